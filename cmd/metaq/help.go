@@ -21,7 +21,7 @@ var tasks = []struct{ title, commands string }{
 	{"Sign in and manage access:", "access audit context login logout"},
 	{"Request and approve topics and groups:", "application apply approve environment"},
 	{"Move data and definitions:", "definitions export import"},
-	{"Other tools:", "bench completion log outbox version"},
+	{"Other tools:", "bench completion log outbox sizing version"},
 }
 
 // unlisted commands work, but no help lists them: the pods of the Helm chart run the first, and the others have a better known counterpart.

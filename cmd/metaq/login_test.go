@@ -120,7 +120,7 @@ func TestNoCommandIgnoresItsCredential(t *testing.T) {
 	l.ok("access init")
 	id := sent[0].OffsetID
 	arguments := map[string]string{
-		"topic": "T", "topic list": "", "topic update": "T --queues 2", "group": "G", "group list": "", "group update": "G --retry-max 1",
+		"topic": "T", "topic list": "", "topic update": "T --queues 2", "topic resize": "T --queues 2", "group": "G", "group list": "", "group update": "G --retry-max 1",
 		"message": id, "message send": "--topic T --body x", "message tail": "--topic T", "message push": id + " --group G --client c", "message resend": id + " --group G",
 		"message consume": "--topic T --group G --idle 1ms",
 		"offset":          "--group G --topic T", "offset reset": "--group G --topic T --to earliest", "offset clone": "--group H --from G --topic T",

@@ -36,6 +36,7 @@ var commandRights = []struct{ line, rules, fails string }{
 	{line: "topic create N", rules: "Topic:N=create"},
 	{line: "topic update N --queues 2", rules: "Topic:N=update"},
 	{line: "topic update N --queues 3", rules: "Topic:N=create,get"}, // as mqadmin does
+	{line: "topic resize N --queues 4", rules: "Topic:N=update"},
 	{line: "topic show N", rules: "Topic:N=get"},
 	{line: "topic stats N", rules: "Topic:N=get"},
 	{line: "topic list", rules: "Topic:*=list"},

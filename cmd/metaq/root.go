@@ -73,6 +73,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 		newOffset(),
 		newOutbox(),
 		newServer(),
+		newSizing(),
 		newTimer(),
 		newTopic(),
 		newTxn(),

@@ -44,7 +44,7 @@ func newTopicShow() *cobra.Command {
 					t.Warnings.ExampleTag, t.Warnings.AmbiguousTags)
 			}
 			if t.TopicUsage != nil { // the server is MetaQ
-				notePartitions(ctx, cmd, server, c, found.Name)
+				noteQueues(ctx, cmd, server, c, found.Name)
 			}
 			return cli.Print(cmd, *output, t, g)
 		})
@@ -52,12 +52,15 @@ func newTopicShow() *cobra.Command {
 	return cmd
 }
 
-// notePartitions tells which queues the partitions of Kafka's clients are, if one has used the topic.
-func notePartitions(ctx context.Context, cmd *cobra.Command, server *cli.Admin, c *admin.Client, name string) {
+// noteQueues tells of a resize, and which queues the partitions of Kafka's clients are, if one has used the topic.
+func noteQueues(ctx context.Context, cmd *cobra.Command, server *cli.Admin, c *admin.Client, name string) {
 	var topic manage.Topic
 	api, _ := server.UseCases(ctx, c, "") // measureTopics has reported an error
 	if api == nil || api.Do(ctx, http.MethodGet, "/topics/"+url.PathEscape(name), nil, &topic) != nil {
 		return
+	}
+	if topic.Resize != nil {
+		cli.Done(cmd, "note: %s", describeStep(topic.Resize))
 	}
 	byShard := map[string][]string{}
 	for _, q := range topic.Queues {

@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/archiveread"
 	"github.com/metaqio/metaq/internal/broker/archiving"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/barrier"
 	"github.com/metaqio/metaq/internal/broker/branches"
 	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/budget"
@@ -112,7 +113,9 @@ type Options struct {
 	Raise func(format int) error
 	// CheckFormat fails while a node of the cluster does not read a format, and changes nothing. It may be nil.
 	CheckFormat func(format int) error
-	Log         *slog.Logger
+	// MayPass asks other shards whether a group has finished its queues. Nil: there are none.
+	MayPass barrier.Check
+	Log     *slog.Logger
 }
 
 // Broker is one shard with its features.
@@ -131,6 +134,7 @@ type Broker struct {
 	Spooled  *spooled.Service
 	Branches *branches.Service
 	Archive  *archiving.Service
+	Barriers *barrier.Service
 
 	store        *store.Store
 	senders      *clients.Senders
@@ -239,6 +243,8 @@ func (b *Broker) assemble(o *Options) {
 	b.senders = clients.NewSenders(st, b.Clients)
 	b.Breakers = breaker.New(st, b.Records)
 	st.Gates.Add(b.Breakers)
+	b.Barriers = barrier.New(st, b.Records, b.pops, b.Clients.Locks.Held, o.MayPass)
+	st.Gates.Barriers = b.Barriers
 	b.throttle = throttle.New(st, b.node)
 	st.Gates.Add(b.throttle)
 	st.Limiter = func(tx *store.Tx) admission.Limiter { return b.throttle.In(tx) }
@@ -354,7 +360,7 @@ func (b *Broker) Run(ctx context.Context) error {
 
 // leaderDuties begin and end with a leadership. Timers, pops and transactions look at the term themselves.
 func (b *Broker) leaderDuties() []func(context.Context) error {
-	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.Archive.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run}
+	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.Archive.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run, b.Barriers.Run}
 }
 
 // tidy reads the meters, and drops silent clients and what else is over, until ctx ends.

@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/pool"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/resizing"
 	"github.com/metaqio/metaq/internal/broker/sample"
 )
 
@@ -73,6 +74,7 @@ func (b *Broker) Gauges() Gauges {
 
 // scheduled tells the sampler of timers and transactions.
 func (b *Broker) scheduled(r *sample.Replica) {
+	r.ResizedTopic, r.Resizing = resizing.Oldest(b.Records)
 	g := b.Gauges()
 	r.Timers, r.TimerOverdue = int64(g.Timers), g.TimerOverdue
 	r.Transactions, r.TransactionAge, r.TransactionGroup = int64(g.Transactions), g.TransactionAge, g.TransactionGroup

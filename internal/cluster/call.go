@@ -84,6 +84,8 @@ func (n *Node) command(ctx context.Context, r wire.Request) (outcome string, err
 		return n.recoverShard(ctx, r)
 	case wire.OpAddShard:
 		return n.addShard(ctx, r)
+	case wire.OpRemoveShard:
+		return n.removeShard(ctx, r)
 	case wire.OpDropShard:
 		return n.dropShard(ctx, r)
 	}

@@ -24,7 +24,7 @@ const forkFormat = 6
 // dropSuperseded removes the replicas that a fork has given up from the state of a node that has not noticed yet.
 func (s *state) dropSuperseded(l placement.Layout) {
 	for _, shard := range l.Shards {
-		if s.Shards[shard.Name].Fork < shard.Fork {
+		if shard.Fork > 0 && s.Shards[shard.Name].Fork < shard.Fork {
 			delete(s.Replicas, shard.Name)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/cluster/wire"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // retryPause is the time between two looks at something that is waited for.
@@ -184,7 +185,7 @@ func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
 	n.opts.Log.Info("joining the cluster", "through", s.address, "as", address)
 	return true, n.commit(func(r *noderecord.Record) {
 		r.Self.Address, r.Cluster, r.Founders, r.SegmentBytes, r.FirstShards = address, s.Cluster, s.Founders, s.SegmentBytes, s.FirstShards
-		r.Former, r.Takeovers, r.Rejoin = s.Former, s.Takeovers, nil
+		r.FirstFormat, r.Former, r.Takeovers, r.Rejoin = s.FirstFormat, s.Former, s.Takeovers, nil
 	})
 }
 
@@ -207,7 +208,8 @@ func (n *Node) found(address string, all []sighting) (done bool, err error) {
 		}
 		return false, err
 	}
-	if err := checkRegions(founders); err != nil {
+	shards, err := n.firstShards(founders)
+	if err := cmp.Or(err, checkRegions(founders)); err != nil {
 		n.opts.Throttled.Error("the cluster cannot be founded", "error", err)
 		return false, nil // a node that ended would keep the others from saying why
 	}
@@ -221,17 +223,24 @@ func (n *Node) found(address string, all []sighting) (done bool, err error) {
 	}
 	n.opts.Log.Info("founding the cluster", "as", address)
 	return true, n.commit(func(r *noderecord.Record) {
-		r.Self.Address, r.Cluster, r.Founders, r.FirstShards = address, rand.Text(), ids, n.firstShards(founders)
+		r.Self.Address, r.Cluster, r.Founders, r.FirstShards, r.FirstFormat = address, rand.Text(), ids, shards, formatOfFounders(founders)
 	})
 }
 
 // firstShards is Record.FirstShards. Data keep their one shard.
-func (n *Node) firstShards(founders []sighting) int {
-	shards := cmp.Or(n.opts.Shards, min(len(founders), placement.MaxShards))
-	if shards == 1 || slices.ContainsFunc(founders, func(s sighting) bool { return s.HasData }) {
-		return 0
+func (n *Node) firstShards(founders []sighting) (int, error) {
+	limit := placement.FewShards
+	if formatOfFounders(founders) >= entry.FormatScaleOut && n.opts.Scaling != nil && n.opts.Scaling(true).ScaleOut {
+		limit = placement.MaxShards
 	}
-	return shards
+	switch shards := cmp.Or(n.opts.Shards, min(len(founders), limit)); {
+	case shards == 1 || slices.ContainsFunc(founders, func(s sighting) bool { return s.HasData }):
+		return 0, nil
+	case shards > limit:
+		return 0, fmt.Errorf("shards is %d, and more than %d need scale-out and this release on all nodes", shards, limit)
+	default:
+		return shards, nil
+	}
 }
 
 // discovers says that Options.Join is one name for all nodes.

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,15 +11,20 @@ import (
 	"net/netip"
 	"reflect"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/wire"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// Each node streams its state to all others: at once when there is news, and else each publishTime. A state that has not changed is an empty chunk.
+// Each node streams its state to all others: at once when there is news, and else each publishTime. A state that has not changed is an empty chunk,
+// and one that has only progressed is an advance.
 const (
 	publishTime = 500 * time.Millisecond
+	// In a large cluster, news gather for gatherTime for each member before they are published, because each publication is work for all nodes.
+	gatherTime = 2 * time.Millisecond
 	// forgetTime is the silence after which a node counts as down.
 	forgetTime = 2 * time.Second
 	// publishTimeout is how long the write of a state may block.
@@ -25,6 +32,22 @@ const (
 )
 
 var errStale = errors.New("the state has waited in a buffer while this process was stopped")
+
+// publication is a state of this node. Each of its forms is encoded once for all streams.
+type publication struct {
+	state, previous *state
+	whole, advance  func() ([]byte, error) // advance leads from previous to state; nil if more has changed
+	replaced        chan struct{}
+}
+
+// encoded is a chunk that is made when it is first needed.
+func encoded(v any) func() ([]byte, error) {
+	return sync.OnceValues(func() ([]byte, error) {
+		var chunk bytes.Buffer
+		err := wire.WriteJSON(&chunk, v)
+		return chunk.Bytes(), err
+	})
+}
 
 // Refresh has the node publish its state soon. It is for changes that the node does not see by itself, such as a new layout.
 func (n *Node) Refresh() {
@@ -41,11 +64,16 @@ func (n *Node) publish() {
 	s := n.state()
 	s.Known, s.Join, s.Shared, s.Losses, s.Clock = nil, nil, nil, nil, time.Time{}
 	s.Takeovers = nil
-	if last := n.view.Load().peers[s.Self.ID].state; reflect.DeepEqual(last, s) {
-		s = last
+	next := *n.published.Load()
+	if last := next.state; !reflect.DeepEqual(last, s) {
+		next = publication{state: s, previous: last, whole: encoded(s)}
+		if a, ok := cmp.Or(last, &state{}).advanceTo(s, n.control.name); ok {
+			next.advance = encoded(a)
+		}
 	}
-	n.see(s.Self.ID, peer{state: s})
-	close(*n.published.Swap(new(make(chan struct{}))))
+	next.replaced = make(chan struct{})
+	n.see(s.Self.ID, peer{state: next.state})
+	close(n.published.Swap(&next).replaced)
 }
 
 // gossip keeps the view up to date until ctx ends.
@@ -68,11 +96,15 @@ func (n *Node) gossip(ctx context.Context) {
 				delete(ends, id)
 			}
 		}
+		due := period.After(publishTime)
+		if len(members) > maxSurveyed {
+			period.Sleep(ctx, min(time.Duration(len(members))*gatherTime, publishTime/2))
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.outdated:
-		case <-period.After(publishTime):
+		case <-due:
 		}
 	}
 }
@@ -112,8 +144,7 @@ func (n *Node) readStates(id uint64, c net.Conn) error {
 		case time.Now().After(deadline):
 			return errStale
 		case len(b) > 0:
-			p.state = new(state)
-			if err := json.Unmarshal(b, p.state); err != nil {
+			if p.state, err = n.decodeState(p.state, b); err != nil {
 				return err
 			}
 			p.dropSuperseded(n.opts.Layout())
@@ -128,19 +159,42 @@ func (n *Node) readStates(id uint64, c net.Conn) error {
 	}
 }
 
-func (n *Node) serveWatch(_ uint64, c net.Conn) {
+// decodeState reads a whole state, or an advance from the last one.
+func (n *Node) decodeState(last *state, b []byte) (*state, error) {
+	var chunk struct {
+		state
+		advance
+	}
+	switch err := json.Unmarshal(b, &chunk); {
+	case err != nil || chunk.Progress == nil:
+		return &chunk.state, err
+	case last == nil:
+		return nil, errors.New("the stream does not begin with a whole state")
+	}
+	return last.after(chunk.advance, n.control.name), nil
+}
+
+func (n *Node) serveWatch(from uint64, c net.Conn) {
 	defer c.Close()
+	watcher, _ := n.Member(from)
 	var told *state
-	for {
-		published, v := *n.published.Load(), n.view.Load()
+	for written := (time.Time{}); ; {
+		p := n.published.Load()
+		var chunk []byte
 		var err error
-		c.SetWriteDeadline(time.Now().Add(publishTimeout))
-		switch s := v.peers[n.Self().ID].state; s {
-		case nil:
-		case told:
-			_, err = c.Write(make([]byte, 4))
+		switch {
+		case p.state == nil, p.state == told && time.Since(written) < publishTime/2:
+		case p.state == told:
+			chunk = make([]byte, 4)
+		case p.previous == told && p.advance != nil && watcher.Format >= entry.FormatScaleOut:
+			chunk, err = p.advance()
 		default:
-			told, err = s, wire.WriteJSON(c, s)
+			chunk, err = p.whole()
+		}
+		if err == nil && chunk != nil {
+			told, written = p.state, time.Now()
+			c.SetWriteDeadline(written.Add(publishTimeout))
+			_, err = c.Write(chunk)
 		}
 		if err != nil {
 			return
@@ -148,7 +202,7 @@ func (n *Node) serveWatch(_ uint64, c net.Conn) {
 		select {
 		case <-n.life.Done():
 			return
-		case <-published:
+		case <-p.replaced:
 		}
 	}
 }

@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -51,15 +52,21 @@ func (n *Node) place(l, next placement.Layout) placement.Layout {
 
 func (n *Node) foundShard(s *placement.Shard) { s.Founders, s.Epoch = n.votersOf(s), s.Epoch+1 }
 
-// spread balances the shards whenever a node has come or gone, and founds those again that cannot begin, until ctx ends.
+// spread measures the shards, balances them whenever a node has come or gone, and founds those again that cannot begin, until ctx ends.
 func (n *Node) spread(ctx context.Context) {
-	suspects := map[string]time.Time{}
+	suspects, down := map[string]time.Time{}, outages{since: map[string]time.Time{}}
 	for v := n.view.Load(); v.awaitNews(ctx); {
 		v = n.view.Load()
-		l, err := n.opts.Layout(), error(nil)
-		switch {
-		case !n.control.state().Leading:
+		n.meter.measure(v, time.Now())
+		if !n.control.state().Leading {
 			clear(suspects)
+			clear(down.since)
+			continue
+		}
+		l, err := n.opts.Layout(), error(nil)
+		switch rebuilt := n.rebuild(ctx, l, v, &down); {
+		case !reflect.DeepEqual(rebuilt, l):
+			err = n.replaceLayout(ctx, l, rebuilt)
 		case n.fits(l):
 			err = n.refound(ctx, l, v, suspects)
 		case n.frozen(l):
@@ -82,8 +89,8 @@ func (n *Node) fits(l placement.Layout) bool {
 	next, hosts := n.arrange(l)
 	switch {
 	case len(l.Shards) == 0:
-		return !next.HasSites() || n.record.Load().FirstShards > 1 // see LayOut
-	case slices.Equal(hosts, l.Shards[0].Nodes) && len(l.SiteChanges(next.Sites)) == 0:
+		return !next.AssignsVotes() || n.record.Load().FirstShards > 1 // see LayOut
+	case slices.Equal(hosts, l.Shards[0].Nodes) && len(l.SiteChanges(next.Sites)) == 0 && l.ScaleOut == next.ScaleOut && len(l.Rebuilt) == len(next.Rebuilt):
 		return true
 	}
 	return n.frozen(l) && !slices.ContainsFunc(next.Standby, func(address string) bool { return !l.IsStandby(address) })
@@ -111,8 +118,17 @@ func (n *Node) replaceLayout(ctx context.Context, old, next placement.Layout) er
 		}
 		return err
 	}
-	n.opts.Log.Info("the shards are placed anew", "changes", strings.Join(append(old.SiteChanges(next.Sites), old.Changes(next)...), ". "))
+	n.opts.Log.Info("the shards are placed anew", "changes", strings.Join(shorten(append(old.SiteChanges(next.Sites), old.Changes(next)...)), ". "))
 	return nil
+}
+
+// shorten cuts a list that has a line for each of many shards.
+func shorten(lines []string) []string {
+	const shown = placement.FewShards
+	if len(lines) <= shown {
+		return lines
+	}
+	return append(lines[:shown:shown], fmt.Sprintf("and %d more", len(lines)-shown))
 }
 
 // settled returns nil when replicas and leads are where the layout wants them, else what is [wire.Pending], or what no waiting can change.
@@ -132,7 +148,7 @@ func (n *Node) settled() error {
 		}
 	}
 	if len(moving) > 0 {
-		return wire.Pending(fmt.Sprintf("%d of %d shards are in place: %s", len(l.Shards)-len(moving), len(l.Shards), strings.Join(moving, "; ")))
+		return wire.Pending(fmt.Sprintf("%d of %d shards are in place: %s", len(l.Shards)-len(moving), len(l.Shards), strings.Join(shorten(moving), "; ")))
 	}
 	return nil
 }
@@ -222,7 +238,7 @@ func (n *Node) lacks(v *view, s *placement.Shard) string {
 func (v *view) awaitsLead(preferred uint64, shard string) bool {
 	p, up := v.peers[preferred]
 	leader, _ := v.leader(shard)
-	return up && preferred != leader && p.replica(shard).hasRoom() && p.Failed[shard] == "" && !v.worseConnected(preferred, leader)
+	return up && preferred != leader && p.replica(shard).hasRoom() && p.Failed[shard] == "" && !v.worseConnected(shard, preferred, leader)
 }
 
 // percentOf is how much of a leader's log a node has.

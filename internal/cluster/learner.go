@@ -54,7 +54,7 @@ func (n *Node) promote(ctx context.Context, r wire.Request) (string, error) {
 	case s.Standby:
 		return "", fmt.Errorf("%s is in the standby region %s, whose nodes get their votes together: see `metaq cluster switchover`", r.Node, s.Region)
 	case s.Spare:
-		return fmt.Sprintf("%s has its share of the shards. It has no vote in %s, where its zone would have too many", r.Node, n.control.name), n.settled()
+		return fmt.Sprintf("%s has its share of the shards. It has no vote in %s, which has enough voters, or enough in that zone", r.Node, n.control.name), n.settled()
 	case s.Role != health.RoleLearner && r.DryRun:
 		return r.Node + " votes already", nil
 	case s.Role != health.RoleLearner:

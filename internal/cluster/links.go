@@ -13,7 +13,11 @@ const brokenTime = time.Second
 
 // deafTo says that a node is known not to hear another one.
 func (s *state) deafTo(id uint64) bool {
-	return s != nil && s.Hears != nil && !slices.Contains(s.Hears, id)
+	if s == nil || s.Hears == nil {
+		return false
+	}
+	_, hears := slices.BinarySearch(s.Hears, id)
+	return !hears
 }
 
 // heardByAll says that no node in the view is deaf to one.
@@ -26,13 +30,13 @@ func (v *view) heardByAll(id uint64) bool {
 	return true
 }
 
-// links counts the voters of the cluster with which a node has a link that works both ways, as far as that is known.
-func (v *view) links(id uint64) (count int) {
+// links counts the voters of the control shard, and those of another one, with which a node has a link that works both ways, as far as that is known.
+func (v *view) links(id uint64, voters []uint64) (count int) {
 	p := v.peers[id]
 	if p.state == nil {
 		return 0
 	}
-	for _, other := range p.Voters {
+	for _, other := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Voters, voters)))) {
 		if !p.deafTo(other) && !v.peers[other].deafTo(id) {
 			count++
 		}
@@ -40,16 +44,20 @@ func (v *view) links(id uint64) (count int) {
 	return count
 }
 
-// worseConnected says that a node is known to have fewer working links than the leader.
-func (v *view) worseConnected(id, leader uint64) bool {
-	return v.peers[id].state != nil && v.links(id) < v.links(leader)
+// worseConnected says that a node is known to have fewer working links than the leader of a shard.
+func (v *view) worseConnected(shard string, id, leader uint64) bool {
+	if v.peers[id].state == nil || v.peers[leader].state == nil {
+		return false
+	}
+	voters := v.peers[leader].replica(shard).Voters
+	return v.links(id, voters) < v.links(leader, voters)
 }
 
 // betterConnected is the voter of a shard with the most working links, if it has more than the leader and could take over; else 0.
 func (v *view) betterConnected(shard string, leader replicaState) (best uint64) {
-	most := v.links(leader.Leader)
+	most := v.links(leader.Leader, leader.Voters)
 	for _, id := range leader.Voters {
-		if links := v.links(id); links > most && !slices.Contains(leader.Trailing, id) && v.peers[id].of(shard).fitToLead(0) {
+		if links := v.links(id, leader.Voters); links > most && !slices.Contains(leader.Trailing, id) && v.peers[id].of(shard).fitToLead(0) {
 			best, most = id, links
 		}
 	}

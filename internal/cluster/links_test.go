@@ -33,7 +33,7 @@ func TestALeadLeavesABrokenLink(t *testing.T) {
 	} {
 		v := &view{peers: c.peers}
 		require.Equal(t, c.to, v.betterConnected("broker-b", c.peers[2].replica("broker-b")), name)
-		require.Equal(t, c.to != 0, v.worseConnected(2, 3), name)
+		require.Equal(t, c.to != 0, v.worseConnected("broker-b", 2, 3), name)
 	}
 }
 

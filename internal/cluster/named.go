@@ -7,15 +7,14 @@ import (
 	"maps"
 
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
-	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 func (n *Node) addShard(ctx context.Context, r wire.Request) (string, error) {
 	l := n.opts.Layout()
 	if l.Find(r.Shard) == nil {
-		if len(l.Shards) >= placement.MaxShards {
-			return "", fmt.Errorf("the cluster has %d shards, which is the limit", placement.MaxShards)
+		if err := n.checkShardCount(len(l.Shards) + 1); err != nil {
+			return "", err
 		}
 		if err := n.Status(ctx).CheckAllReady(); err != nil {
 			return "", err
@@ -35,23 +34,35 @@ func (n *Node) dropShard(ctx context.Context, r wire.Request) (string, error) {
 	return r.Shard + " is dropped", n.replaceLayout(ctx, l, l.Without(r.Shard))
 }
 
-// Shrinking asks for a cluster with at most so many shards.
+// removeShard drains a shard and drops it, and then spreads the others.
+func (n *Node) removeShard(ctx context.Context, r wire.Request) (string, error) {
+	switch l := n.opts.Layout(); {
+	case r.Shard == n.control.name:
+		return "", fmt.Errorf("%s is the control shard, and cannot be removed", r.Shard)
+	case l.Find(r.Shard) == nil && !r.Again:
+		return "", fmt.Errorf("there is no shard %.100q: `metaq cluster status` lists them", r.Shard)
+	}
+	return n.rebalance(ctx, wire.Request{Shard: r.Shard, Discard: r.Discard, Again: r.Again, DryRun: r.DryRun})
+}
+
+// Shrinking asks for a cluster with at most so many shards, or without the one that it names.
 type Shrinking struct {
+	Shard                  string
 	Shards                 int
 	Discard, Again, DryRun bool
 }
 
 // shrink is the part of a rebalance that removes shards. Without a report and an error, the rebalance goes on.
 func (n *Node) shrink(ctx context.Context, r wire.Request, now int) (report string, err error) {
-	switch {
-	case r.Shards < 0 || r.Shards > placement.MaxShards:
-		return "", fmt.Errorf("1 to %d shards are possible, not %d", placement.MaxShards, r.Shards)
-	case r.Shards == 0, n.opts.Shrink == nil && r.Shards >= now:
+	switch err := n.checkShardCount(r.Shards); {
+	case err != nil:
+		return "", err
+	case r.Shard == "" && (r.Shards == 0 || n.opts.Shrink == nil && r.Shards >= now):
 		return "", nil
 	case n.opts.Shrink == nil:
 		return "", errors.New("this cluster cannot remove shards")
 	}
-	report, waiting, err := n.opts.Shrink(ctx, Shrinking{r.Shards, r.Discard, r.Again, r.DryRun})
+	report, waiting, err := n.opts.Shrink(ctx, Shrinking{r.Shard, r.Shards, r.Discard, r.Again, r.DryRun})
 	switch {
 	case err != nil && !n.control.state().Leading:
 		return "", wire.ErrNoLeader

@@ -36,7 +36,10 @@ type Options struct {
 
 	Shard  string // the name of the control shard
 	Shards int    // how many a cluster gets that empty nodes found; 0: one for each node
-	// Layout reads that from the control shard, and SaveLayout stores the next one if that is still its Version. They are called only after Attach.
+	// Scaling returns the settings of now. auto says what their value auto means: the cluster was founded with them. It may be nil.
+	Scaling func(auto bool) Scaling
+	// Layout reads that from the control shard; its callers share the result.
+	// SaveLayout stores the next one if that is still its Version. They are called only after Attach.
 	Layout     func() placement.Layout
 	SaveLayout func(context.Context, placement.Layout) error
 	// Shrink begins, continues or calls off the removal of shards at the control shard's leader. The report is empty if no shard is to go.
@@ -79,6 +82,7 @@ type Node struct {
 	join      atomic.Pointer[[]string]
 	control   *Replica
 	clock     raftClock
+	meter     loadMeter
 	stopping  atomic.Bool
 	stranded  atomic.Bool
 	foreign   atomic.Pointer[[]string] // see Node.Foreign
@@ -89,10 +93,10 @@ type Node struct {
 	credentials *handshake.Credentials
 	left        *tasks // its life ends when the node has left its cluster
 
-	replicas   atomic.Pointer[[]*Replica]    // that are attached, the control shard's first; replaced under mu
-	outdated   chan struct{}                 // has the state published
-	published  atomic.Pointer[chan struct{}] // closed when that was done
-	publishing sync.Mutex                    // before mu
+	replicas   atomic.Pointer[[]*Replica]  // that are attached, the control shard's first; replaced under mu
+	outdated   chan struct{}               // has the state published
+	published  atomic.Pointer[publication] // the last one
+	publishing sync.Mutex                  // before mu
 
 	saving sync.Mutex        // guards saved; before mu
 	saved  noderecord.Record // as on the disk
@@ -129,7 +133,8 @@ func New(o Options) *Node {
 	n.left = newTasks(context.Background())
 	n.replicas.Store(new([]*Replica))
 	n.foreign.Store(new([]string))
-	n.published.Store(new(make(chan struct{})))
+	n.published.Store(&publication{replaced: make(chan struct{})})
+	n.meter.shards = map[string]shardLoad{}
 	if n.join.Store(new([]string)); !n.discovers() {
 		n.join.Store(new(slices.Sorted(slices.Values(o.Join))))
 	}

@@ -136,6 +136,10 @@ func (n *Node) rebalance(ctx context.Context, r wire.Request) (string, error) {
 			n.foundShard(&next.Shards[i])
 		}
 	}
+	loads := n.meter.loads()
+	if !r.Again { // a load that shifts must not keep the command from ending
+		next = next.Level(loads)
+	}
 	changes := l.Changes(next)
 	if err := status.CheckAllReady(); len(changes) > 0 && err != nil {
 		return "", err
@@ -145,12 +149,25 @@ func (n *Node) rebalance(ctx context.Context, r wire.Request) (string, error) {
 		return "", err
 	}
 	if r.DryRun {
-		return outcome(lines, "%d of %d shards would change", len(changes), r.Shards), nil
+		return outcome(append(describeLevels(l, next, loads), lines...), "%d of %d shards would change", len(changes), r.Shards), nil
 	}
 	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%d shards are spread over %d nodes", r.Shards, len(next.Shards[0].Nodes)), nil
+}
+
+// describeLevels says how far the fullest nodes are above the mean, before and after a change.
+func describeLevels(old, next placement.Layout, loads placement.Loads) (lines []string) {
+	traffic, disk := old.Imbalance(loads)
+	nextTraffic, nextDisk := next.Imbalance(loads)
+	if traffic > 0 {
+		lines = append(lines, fmt.Sprintf("the busiest node has %.2f times the mean traffic, and would have %.2f", traffic, nextTraffic))
+	}
+	if disk > 0 {
+		lines = append(lines, fmt.Sprintf("the fullest node has %.2f times the mean disk use, and would have %.2f", disk, nextDisk))
+	}
+	return lines
 }
 
 // prefer is moveLeader where there is a layout: the lead follows the layout.

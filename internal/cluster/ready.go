@@ -59,7 +59,7 @@ func (n *Node) inSync(shard string) bool {
 func (n *Node) kept(l placement.Layout) []string {
 	names := []string{n.control.name}
 	for i := 1; i < len(l.Shards); i++ {
-		if n.wants(&l.Shards[i]) {
+		if n.Keeps(l, &l.Shards[i]) {
 			names = append(names, l.Shards[i].Name)
 		}
 	}
@@ -110,12 +110,12 @@ func (n *Node) Failures() map[string]string {
 func (n *Node) inPlace() (replicas, leads bool) {
 	l, v, own := n.opts.Layout(), n.view.Load(), n.state()
 	replicas = own.serves() && own.Admitted && n.inSync(n.control.name) &&
-		(len(l.Shards) > 0 || own.FirstShards < 2) && (len(l.Shards) == 0 || len(own.Shards) == len(l.Shards)-1 && n.fits(l))
+		(len(l.Shards) > 0 || own.FirstShards < 2) && (len(l.Shards) == 0 || (l.Sparse() || len(own.Shards) == len(l.Shards)-1) && n.fits(l))
 	leads = v.heardByAll(own.Self.ID)
 	for i := range l.Shards {
 		s := &l.Shards[i]
 		id, _ := v.namedLeader(s.Name)
-		if r := own.of(s.Name); i > 0 && n.wants(s) && (id != 0 || r.Leader != 0 || r.LogEnd == 0 && n.electionObstacle(v, s) == "") {
+		if r := own.of(s.Name); i > 0 && n.Keeps(l, s) && (id != 0 || r.Leader != 0 || r.LogEnd == 0 && n.electionObstacle(v, s) == "") {
 			replicas = replicas && r.serves() && n.inSync(s.Name)
 		}
 		leads = leads && id != 0 && (s.Preferred != own.Self.Address || id == own.Self.ID)

@@ -47,7 +47,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		case own.Leading:
 			busy = r.reconcile(own, v, l)
 			busy = r.returnLead(own, v, s.Preferred, l.Version, &back) || busy
-		case r != n.control && !n.wants(s) && r.dismissed(v):
+		case r != n.control && !n.Keeps(l, s) && r.dismissed(v):
 			return ErrMoved
 		}
 		switch rest := time.Until(still.ask); {
@@ -73,7 +73,7 @@ func (r *Replica) Run(ctx context.Context) error {
 func (r *Replica) returnLead(own replicaState, v *view, address string, layout uint64, back *handBack) bool {
 	id := r.node.voterAt(address)
 	p, up := v.peers[id]
-	if !up || id == own.Leader || p.Failed[r.name] != "" || v.worseConnected(id, own.Leader) {
+	if !up || id == own.Leader || p.Failed[r.name] != "" || v.worseConnected(r.name, id, own.Leader) {
 		return false
 	}
 	if back.due(own, p.of(r.name), layout, time.Now()) && r.shard.Load().MoveLead(id) == nil {
@@ -93,19 +93,25 @@ func (r *Replica) dismissed(v *view) bool {
 	return leader.Leading && !slices.Contains(leader.members(), r.node.Self().ID)
 }
 
-// voterAt is the id of the node at an address that may vote in shards, or 0: a voter of the control shard, or a learner that the sites make a host.
-func (n *Node) voterAt(address string) uint64 {
-	own := n.control.state()
-	for _, id := range own.Voters {
-		if m, _ := n.Member(id); m.Address == address {
-			return id
+// voterAt is the id of the node at an address that may vote in shards, or 0: a voter of the control shard, or a learner that the layout makes a host.
+func (n *Node) voterAt(address string) (learner uint64) {
+	own, r := n.control.state(), n.record.Load()
+	for i := -1; i < len(r.Known); i++ {
+		m := &r.Self
+		if i >= 0 {
+			m = &r.Known[i]
+		}
+		switch {
+		case m.Address != address:
+		case slices.Contains(own.Voters, m.ID):
+			return m.ID
+		case learner == 0 && !m.Learner && slices.Contains(own.Learners, m.ID):
+			learner = m.ID
 		}
 	}
-	for _, id := range own.Learners {
-		if m, _ := n.Member(id); m.Address == address && !m.Learner {
-			if l := n.opts.Layout(); l.HasSites() && slices.Contains(l.Shards[0].Nodes, address) {
-				return id
-			}
+	if learner != 0 {
+		if l := n.opts.Layout(); l.AssignsVotes() && slices.Contains(l.Shards[0].Nodes, address) {
+			return learner
 		}
 	}
 	return 0

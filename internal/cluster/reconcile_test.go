@@ -10,7 +10,7 @@ import (
 )
 
 func TestALeadReturnsOnlyToANodeThatCanKeepIt(t *testing.T) {
-	own := replicaState{Term: 1, Leader: 1, Applied: 100, Voters: []uint64{1, 2, 3}}
+	own := replicaState{Term: 1, Leader: 1, progress: progress{Applied: 100}, Voters: []uint64{1, 2, 3}}
 	fit := state{Record: noderecord.Record{Self: noderecord.Member{ID: 2}}, Process: "first", replicaState: own}
 	var h handBack
 	now := time.Now()

@@ -137,13 +137,15 @@ func (n *Node) Founds(s *placement.Shard) bool {
 
 // Wants says whether this node should have a replica of a shard.
 func (n *Node) Wants(name string) bool {
-	s := n.opts.Layout().Find(name)
-	return s != nil && n.wants(s)
+	l := n.opts.Layout()
+	s := l.Find(name)
+	return s != nil && n.Keeps(l, s)
 }
 
-func (n *Node) wants(s *placement.Shard) bool {
+// Keeps is Wants for a shard of a layout.
+func (n *Node) Keeps(l placement.Layout, s *placement.Shard) bool {
 	self := n.Self()
-	return self.Learner || slices.Contains(s.Nodes, self.Address) || n.opts.Layout().IsStandby(self.Address)
+	return self.Learner || slices.Contains(s.Nodes, self.Address) || l.IsStandby(self.Address)
 }
 
 // Resign returns when other nodes lead the shards that this one led, and keeps them from giving a lead back. It is for a node that stops.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -14,6 +15,9 @@ import (
 
 // How often the other nodes are asked how they are: while this one lacks something, and else.
 const urgentSurvey, routineSurvey = 250 * time.Millisecond, 10 * time.Second
+
+// maxSurveyed bounds the nodes that are asked at a time. An answer lists all members, so a routine survey asks even fewer in a larger cluster.
+const maxSurveyed = 8
 
 // ErrRemoved ends the Run of a node that is no member any more.
 var ErrRemoved = errors.New("this node was removed from its cluster. Its spool may have messages that the cluster lacks: run `metaq cluster salvage` on " +
@@ -51,7 +55,7 @@ func (n *Node) run(ctx context.Context) error {
 		if err := n.noteAdmission(); err != nil {
 			n.opts.Throttled.Warn("the list of nodes cannot be saved; it is tried again", "error", err)
 		}
-		if own.serves() && len(n.Members()) == len(own.members()) && time.Since(surveyed) < routineSurvey {
+		if n.isSettled(own) && time.Since(surveyed) < routineSurvey {
 			v.awaitNews(ctx)
 			continue
 		}
@@ -84,6 +88,27 @@ func (n *Node) watchLeader(ctx context.Context) {
 	}
 }
 
+// isSettled reports whether this node serves, and knows all members.
+func (n *Node) isSettled(own *state) bool {
+	return own.serves() && len(n.Members()) == len(own.members())
+}
+
+// sampleOf picks the addresses for one survey. A node that is not settled also asks the leader.
+func (n *Node) sampleOf(addresses []string, own *state) []string {
+	if len(addresses) <= maxSurveyed {
+		return addresses
+	}
+	rand.Shuffle(len(addresses), func(i, j int) { addresses[i], addresses[j] = addresses[j], addresses[i] })
+	if n.isSettled(own) {
+		return addresses[:max(maxSurveyed*maxSurveyed/len(addresses), 1)]
+	}
+	addresses = addresses[:maxSurveyed]
+	if leader, known := n.Member(own.Leader); known && !slices.Contains(addresses, leader.Address) {
+		addresses[0] = leader.Address
+	}
+	return addresses
+}
+
 // tend surveys the other nodes, and compares this one's place with what the leader says.
 func (n *Node) tend(ctx context.Context) error {
 	own := n.state()
@@ -94,7 +119,7 @@ func (n *Node) tend(ctx context.Context) error {
 	if !own.serves() { // its members may be long out of date
 		addresses = n.everywhere()
 	}
-	for _, s := range n.survey(ctx, slices.Compact(addresses)...) {
+	for _, s := range n.survey(ctx, n.sampleOf(slices.Compact(addresses), own)...) {
 		if err := n.fence(&s); err != nil {
 			return err
 		}

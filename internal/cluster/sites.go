@@ -42,10 +42,13 @@ func (n *Node) ActiveRegion() string {
 
 // arrange is [placement.Layout.Arrange] for the members that there are now. There are no hosts while the address of a voter is not known.
 func (n *Node) arrange(l placement.Layout) (next placement.Layout, hosts []string) {
-	if members := n.roster(l); members != nil {
-		return l.Arrange(members)
+	members := n.roster(l)
+	if members == nil {
+		return l.Clone(), nil
 	}
-	return l.Clone(), nil
+	next, hosts = l.Arrange(members)
+	next.ScaleOut = l.ScaleOut || placement.IsLarge(len(hosts), len(l.Shards)) && n.scaling().ScaleOut
+	return next, hosts
 }
 
 // joinsStandby says whether a new node gets no vote because of its region, or why its region keeps it out.
@@ -82,7 +85,7 @@ func checkRegions(founders []sighting) error {
 
 // markVoteless notes in which shards the layout keeps this node as a learner.
 func (s *state) markVoteless(l placement.Layout) {
-	if !l.HasSites() {
+	if !l.AssignsVotes() {
 		return
 	}
 	for name, r := range s.Replicas {
@@ -106,7 +109,7 @@ func (n *Node) controlVoters(own replicaState, l placement.Layout) []uint64 {
 
 // reconcileControl is [Replica.reconcile] for the control shard, which is on all nodes: only votes move.
 func (n *Node) reconcileControl(l placement.Layout) bool {
-	if !l.HasSites() {
+	if !l.AssignsVotes() {
 		return false
 	}
 	if !n.changing.TryLock() {

@@ -37,9 +37,10 @@ func (n *Node) statusOf(own *state, found map[uint64]sighting) health.Status {
 	l := n.opts.Layout()
 	control := n.shardStatus(n.control.name, own.replicaState, found)
 	for i, node := range control.Nodes {
-		control.Nodes[i].Leaving = slices.Contains(l.Leaving, node.ID)
+		control.Nodes[i].Leaving, control.Nodes[i].Rebuilt = slices.Contains(l.Leaving, node.ID), slices.Contains(l.Rebuilt, node.Address)
 	}
 	st, weakest := health.Status{Leader: control.Leader, Term: control.Term, Survives: control.Survives, Nodes: control.Nodes, Shards: []health.ShardStatus{control}}, ""
+	loads := n.meter.loads()
 	for i := range l.Shards {
 		s := &l.Shards[i]
 		if i > 0 {
@@ -47,8 +48,9 @@ func (n *Node) statusOf(own *state, found map[uint64]sighting) health.Status {
 			st.Shards[i].Lost = lost(s, found)
 		}
 		st.Shards[i].Preferred, st.Shards[i].Waiting = s.Preferred, n.lacks(n.view.Load(), s)
+		st.Shards[i].BytesPerSecond, st.Shards[i].LogBytes = int64(loads[s.Name].Rate), loads[s.Name].Size
 		if st.Shards[i].Removing = s.Removal.Begun(); s.Removal.Begun() && st.Shards[i].Waiting == "" {
-			st.Shards[i].Waiting = "is being removed: `metaq cluster rebalance --shards N` shows what is left on it"
+			st.Shards[i].Waiting = "is being removed: `metaq cluster rebalance --remove " + s.Name + "` shows what is left on it"
 		}
 		if spare := st.Shards[i].Survives; spare < st.Survives {
 			st.Survives, weakest = spare, ", because of shard "+s.Name
@@ -58,7 +60,7 @@ func (n *Node) statusOf(own *state, found map[uint64]sighting) health.Status {
 		st.Survives, weakest = 0, ", because its shards are not founded yet"
 	}
 	st.Summary, st.Snapshots = health.Summarize(st.Nodes, st.Survives)+weakest, snapshots(found)
-	st.ActiveRegion = n.ActiveRegion()
+	st.ActiveRegion, st.MaxShards = n.ActiveRegion(), n.maxShards()
 	st.JudgeSites(l, standbyLags(found))
 	st.Losses, st.Takeovers, st.Foreign = recentLosses(own.Losses, found, l), n.Takeovers(), found[own.Leader].Foreign
 	if n.opts.Restored != nil {

@@ -64,16 +64,13 @@ type state struct {
 
 // replicaState is what a node says of one of its replicas.
 type replicaState struct {
-	Full     bool     `json:"full,omitempty"`     // its disk takes no writes
-	Refusing bool     `json:"refusing,omitempty"` // see Options
-	Term     uint64   `json:"term"`
-	Leader   uint64   `json:"leader"`
-	Leading  bool     `json:"leading"` // and it has applied what earlier leaders left
-	InDoubt  bool     `json:"inDoubt"`
-	Applied  int64    `json:"applied"` // position
-	LogStart int64    `json:"logStart"`
-	LogEnd   int64    `json:"logEnd"`
-	Saved    int64    `json:"saved,omitempty"` // bytes, by compressed segments
+	Full     bool   `json:"full,omitempty"`     // its disk takes no writes
+	Refusing bool   `json:"refusing,omitempty"` // see Options
+	Term     uint64 `json:"term"`
+	Leader   uint64 `json:"leader"`
+	Leading  bool   `json:"leading"` // and it has applied what earlier leaders left
+	InDoubt  bool   `json:"inDoubt"`
+	progress
 	Voters   []uint64 `json:"voters"`
 	Learners []uint64 `json:"learners"`
 	Outgoing []uint64 `json:"outgoing"`

@@ -133,12 +133,22 @@ func (v *view) relayedLeaders(shards map[string]noderecord.Holding) (leaders map
 	return leaders
 }
 
-// Endpoint is that of a shard's leader. While none is known it is this node's, where requests wait for one. It does not block.
+// Endpoint is that of a shard's leader. While none is known it is that of a node where requests wait for one: this node's if it has the port.
+// It is zero if no node that is up has the port. It does not block.
 func (n *Node) Endpoint(shard string) Endpoint {
-	if e := n.view.Load().endpoint(shard); e.Port != 0 {
+	v := n.view.Load()
+	if e := v.endpoint(shard); e.Port != 0 {
 		return e
 	}
-	return Endpoint{Holding: n.Holding(shard)}
+	if own := n.Holding(shard); own.Port != 0 {
+		return Endpoint{Holding: own}
+	}
+	for _, id := range slices.Sorted(maps.Keys(v.peers)) {
+		if p := v.peers[id]; p.Shards[shard].Held {
+			return Endpoint{p.Shards[shard], p.ip}
+		}
+	}
+	return Endpoint{}
 }
 
 // endpoint is zero if no node knows that of the leader.

@@ -250,12 +250,12 @@ func duration(field func(*Settings) *time.Duration, low, high time.Duration) bin
 	}, units.FormatDuration).between(units.FormatDuration(low), units.FormatDuration(high))
 }
 
-// compressAge is a duration, auto or off.
-func compressAge() binding {
-	return bind("text", func(s *Settings) *time.Duration { return &s.CompressAfter }, func(v string) (time.Duration, error) {
+// optionalDuration is a duration, auto or off.
+func optionalDuration(field func(*Settings) *time.Duration) binding {
+	return bind("text", field, func(v string) (time.Duration, error) {
 		switch d, err := units.ParseDuration(v); {
 		case strings.EqualFold(v, "auto"):
-			return CompressAuto, nil
+			return AutoDuration, nil
 		case strings.EqualFold(v, "off"), strings.EqualFold(v, "false"): // YAML reads off as false
 			return 0, nil
 		case err != nil || d < time.Second:
@@ -264,7 +264,7 @@ func compressAge() binding {
 			return d, nil
 		}
 	}, func(d time.Duration) string {
-		return cmp.Or(map[time.Duration]string{CompressAuto: "auto", 0: "off"}[d], units.FormatDuration(d))
+		return cmp.Or(map[time.Duration]string{AutoDuration: "auto", 0: "off"}[d], units.FormatDuration(d))
 	})
 }
 

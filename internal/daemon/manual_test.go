@@ -18,7 +18,7 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 	withDefault := regexp.MustCompile("`([a-z-]+)`\\s\\(default\\s`([^`]*)`\\)")
 	otherWords := []string{
 		"unique-key", "not-yet", "old-ns", "broker-a", "broker-b", "broker-c", "metaq-nameserver", "aws-chunked", "dead-letter-states", "resend-progress",
-		"import-stalled", "backup-age", "removal-stalled", "archive-behind", "archive-failing", "zone-a", "zone-b", "zone-c",
+		"import-stalled", "backup-age", "removal-stalled", "resize-stalled", "archive-behind", "archive-failing", "zone-a", "zone-b", "zone-c",
 		"metaq-core", "metaq-classic", "metaq-grpc", "metaq-junit", "metaq-xa", "metaq-spring-boot-starter", "spring-boot-starter-jdbc",
 		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
 	}

@@ -45,6 +45,10 @@ type Settings struct {
 	Join              []string // host:port of nodes; none: the server is alone
 	JoinNodes         int
 	Shards            int // of a new cluster; 0: one for each node
+	ScaleOut          Switch
+	TopicShards       int
+	RebuildAfter      time.Duration // 0 = never, or AutoDuration
+	RebuildShards     int
 	ShardDrainTime    time.Duration
 	ClusterSecret     string
 	ClusterSecretFile string
@@ -55,7 +59,7 @@ type Settings struct {
 	SyncInterval        time.Duration
 	SegmentBytes        int64
 	RingBytes           int64
-	PackedRecords       Packing
+	PackedRecords       Switch
 	CheckpointBytes     int64
 	CheckpointInterval  time.Duration
 	CheckBytesPerSecond int64 // 0 = never
@@ -68,7 +72,7 @@ type Settings struct {
 	RetentionFollowerWait  time.Duration
 
 	// Retention.
-	CompressAfter     time.Duration // 0 = never, or CompressAuto
+	CompressAfter     time.Duration // 0 = never, or AutoDuration
 	Archive           string
 	ArchiveGrace      time.Duration
 	ArchiveCacheBytes int64
@@ -187,18 +191,18 @@ func (s *Settings) derive() {
 	}
 }
 
-// Packing is a value of packed-records.
-type Packing string
+// Switch is the value of a setting that turns a feature on or off.
+type Switch string
 
-// The values of packed-records.
+// The values of a Switch.
 const (
-	PackingAuto Packing = "auto"
-	PackingOn   Packing = "on"
-	PackingOff  Packing = "off"
+	SwitchAuto Switch = "auto"
+	SwitchOn   Switch = "on"
+	SwitchOff  Switch = "off"
 )
 
-// CompressAuto is the value auto of compress-after.
-const CompressAuto time.Duration = -1
+// AutoDuration is the value auto of compress-after and rebuild-after.
+const AutoDuration time.Duration = -1
 
 // Archive is the name of the setting.
 const Archive = "archive"

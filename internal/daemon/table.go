@@ -4,8 +4,6 @@ import (
 	"net/netip"
 	"slices"
 	"time"
-
-	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 // A Setting is one row of Table.
@@ -28,7 +26,7 @@ const (
 )
 
 // Table lists every setting, in the order of the documentation.
-var Table = append([]Setting{
+var Table = slices.Concat([]Setting{
 	{
 		Name: "data", Group: "Data and identity", Default: "./data", RocketMQ: []string{"storePathRootDir"},
 		Help:    "Data folder. Only one process can use it at a time.",
@@ -97,61 +95,7 @@ var Table = append([]Setting{
 		Help:    "External name servers to register with, Apache's or MetaQ's.",
 		binding: addresses(func(s *Settings) *[]string { return &s.Nameservers }),
 	},
-
-	{
-		Name: "join", Group: "Cluster", Unit: "`host:port,…`",
-		Help:    "Broker addresses of the nodes of a cluster, this one included, or one DNS name for all. See [Clusters](cluster.md).",
-		binding: addresses(func(s *Settings) *[]string { return &s.Join }),
-	}, {
-		Name: "join-nodes", Group: "Cluster", Default: "3",
-		Help:    "Number of nodes that a single DNS name in `join` must stand for before a new cluster forms. With `1`, `join` may be this node's own address: a [cluster of one node](cluster.md#a-cluster-of-one-node).",
-		binding: integer(func(s *Settings) *int { return &s.JoinNodes }, 1, 64),
-	}, {
-		Name: "shards", Group: "Cluster", Default: "0", Unit: "0 = one per node",
-		Help:    "Shards of a cluster that empty nodes form. Later, add or remove shards with `metaq cluster rebalance`; an [import](import.md) adds one for each broker.",
-		binding: integer(func(s *Settings) *int { return &s.Shards }, 0, placement.MaxShards),
-	}, {
-		Name: "shard-drain-time", Group: "Cluster", Default: "40s", Reloadable: true,
-		Help:    "How long a shard that is [being removed](cluster.md#removing-shards) still takes sends of producers with old routes. Official clients ask for routes every 30 s.",
-		binding: duration(func(s *Settings) *time.Duration { return &s.ShardDrainTime }, 0, 24*time.Hour),
-	}, {
-		Name: "cluster-secret-file", Group: "Cluster",
-		Help:    "File with the secret by which nodes know each other. `metaq cluster secret` makes one; nodes on loopback need none.",
-		binding: optionalText(func(s *Settings) *string { return &s.ClusterSecretFile }),
-	}, {
-		Name: "cluster-secret", Group: "Cluster",
-		Help:    "The secret itself, for use as an environment variable. `cluster-secret-file` takes precedence.",
-		binding: hidden(func(s *Settings) *string { return &s.ClusterSecret }),
-	}, {
-		Name: "zone", Group: "Cluster",
-		Help:    "Name of the nodes that may fail together with this one, such as a data centre or a rack. See [Zones](disasters.md#zones).",
-		binding: siteName(func(s *Settings) *string { return &s.Zone }),
-	}, {
-		Name: "region", Group: "Cluster",
-		Help:    "Name of this node's region. One region votes; nodes of another one are a [standby](disasters.md#a-standby-region).",
-		binding: siteName(func(s *Settings) *string { return &s.Region }),
-	}, {
-		Name: "learner", Group: "Cluster", Default: "false",
-		Help:    "Join as a copy of all shards that neither votes nor is waited for. See [Learners](../operations/replicas.md#learners).",
-		binding: toggle(func(s *Settings) *bool { return &s.Learner }),
-	}, {
-		Name: "snapshot-bytes-per-second", Group: "Cluster", Default: "64MiB", Unit: "bytes, 0 = no limit", Reloadable: true,
-		Help:    "Rate at which a node sends [snapshots](../operations/replicas.md#snapshots), all together. Keep it above the rate of sends.",
-		binding: size(func(s *Settings) *int64 { return &s.SnapshotBytesPerSecond }, 0, 1<<40),
-	}, {
-		Name: "retention-follower-wait", Group: "Cluster", Default: "30m", Reloadable: true,
-		Help:    "How long retention keeps segments for a replica that lacks them. It does not wait above `disk-max-use`.",
-		binding: duration(func(s *Settings) *time.Duration { return &s.RetentionFollowerWait }, 0, 365*24*time.Hour),
-	}, {
-		Name: "spool-bytes", Group: "Cluster", Default: "1GiB", Unit: "bytes, 0 = none", Reloadable: true,
-		Help:    "How much a node keeps on its disk for [available topics](disasters.md#availability-or-consistency) while it reaches no leader.",
-		binding: size(func(s *Settings) *int64 { return &s.SpoolBytes }, 0, 1<<40),
-	}, {
-		Name: "spare-processor", Group: "Cluster", Default: "true",
-		Help:    "On Linux, a node of a cluster gives Go's scheduler one more processor, which [saves wake-ups](costs.md#the-spare-processor). The node then reads its container's processor limit only at its start.",
-		binding: toggle(func(s *Settings) *bool { return &s.SpareProcessor }),
-	},
-
+}, clusterSettings, []Setting{
 	{
 		Name: "durability", Group: "Log", Default: "sync", Unit: "`sync` or `async`", RocketMQ: []string{"flushDiskType"},
 		Help:    "When a send is acknowledged. `sync`: once the message is on disk. `async`: once it is in the page cache.",
@@ -173,7 +117,7 @@ var Table = append([]Setting{
 		Name: "packed-records", Group: "Log", Default: "auto", Unit: "`auto`, `on` or `off`", Reloadable: true,
 		Help: "Whether small messages that are written together are [packed](../formats/entries.md#packed-records). That needs data format 15. " +
 			"`on` raises the format once all nodes read it. `auto` packs if the data have that format, as those of a new server or cluster do.",
-		binding: choice(func(s *Settings) *Packing { return &s.PackedRecords }, PackingAuto, PackingOn, PackingOff),
+		binding: choice(func(s *Settings) *Switch { return &s.PackedRecords }, SwitchAuto, SwitchOn, SwitchOff),
 	}, {
 		Name: "checkpoint-bytes", Group: "Log", Default: "64MiB", Unit: "bytes",
 		Help:    "Log growth that triggers a checkpoint. Bounds the recovery time after a crash.",
@@ -200,7 +144,7 @@ var Table = append([]Setting{
 		Name: "compress-after", Group: "Retention", Default: "auto", Unit: "`auto`, `off` or a duration", Reloadable: true,
 		Help: "Age at which a log segment is [compressed](archive.md#compressed-segments). That needs data format 17. A duration raises the format once all nodes " +
 			"read it. `auto` is one hour if the data have that format, as those of a new server or cluster do.",
-		binding: compressAge(),
+		binding: optionalDuration(func(s *Settings) *time.Duration { return &s.CompressAfter }),
 	}, {
 		Name: Archive, Group: "Retention", Reloadable: true,
 		Help: "Where topics keep messages [longer than the log](archive.md): `s3://BUCKET/PREFIX`, `https://HOST/BUCKET/PREFIX`, " +
@@ -452,7 +396,7 @@ var Table = append([]Setting{
 		Help:    "Serve Go profiles at `/debug/pprof` to local clients. Profiles can reveal memory contents.",
 		binding: toggle(func(s *Settings) *bool { return &s.Profiling }),
 	},
-}, slices.Concat(accessSettings, signOnSettings, tlsSettings, registrationSettings, monitoring)...)
+}, slices.Concat(accessSettings, signOnSettings, tlsSettings, registrationSettings, monitoring))
 
 // byName finds rows of Table.
 var byName = func() map[string]*Setting {

@@ -35,6 +35,9 @@ func (g *Gateway) Layout(topic string) (parts []Part, err error) {
 		return nil, refusal.New(refusal.TopicNotFound, "topic %s does not exist, and auto-create-topics is off: create it with `metaq topic create`", topic)
 	default:
 		t = entry.Topic{Name: topic, ReadQueues: conf.DefaultQueues, WriteQueues: conf.DefaultQueues, Perm: config.PermRead | config.PermWrite}
+		if shards := g.Catalog().Registry.TemplateShards(); shards != nil {
+			t = g.Catalog().Registry.On(t, shards...)
+		}
 	}
 	for _, shard := range g.router.Shards() {
 		if own, ok := t.On(shard); ok {

@@ -58,7 +58,7 @@ func cloneHeartbeat(h *clients.Heartbeat) *clients.Heartbeat {
 	return &own
 }
 
-// Heartbeat tells all shards who the client is and what it subscribes. A shard that is down learns it when it has a leader again.
+// Heartbeat tells the shards who the client is and what it subscribes. A shard that is down learns it when it has a leader again.
 func (s *Session) Heartbeat(ctx context.Context, h *clients.Heartbeat) error {
 	if s.peer != nil && h.ClientID != "" {
 		s.mu.Lock()
@@ -67,7 +67,7 @@ func (s *Session) Heartbeat(ctx context.Context, h *clients.Heartbeat) error {
 		}
 		s.mu.Unlock()
 	}
-	return callAll(ctx, s, heartbeatOp, h)
+	return callAll(ctx, s, s.presentShards(h), heartbeatOp, h)
 }
 
 // Unregister takes the client out of a group of producers and one of consumers ("": none), on all shards. The messages whose leases the
@@ -76,8 +76,17 @@ func (s *Session) Unregister(ctx context.Context, clientID, producer, consumer s
 	d := departure{clientID, producer, consumer}
 	s.forget(d, false)
 	held := s.leaveGroup(consumer)
-	err := callAll(ctx, s, unregisterOp, d) // first, so that the client's own waiting receives do not take the messages
+	err := callAll(ctx, s, s.departureShards(ctx, d), unregisterOp, d) // first, so that the client's own waiting receives do not take the messages
 	return cmp.Or(err, s.Release(ctx, held...))
+}
+
+// departureShards lists the shards that may know a client in a group. The client may have joined through another session.
+func (s *Session) departureShards(ctx context.Context, d departure) []string {
+	h := &clients.Heartbeat{Producers: []string{d.Producer}}
+	if d.Consumer != "" && s.followsTopics() {
+		h.Producers, h.Consumers = append(h.Producers, s.subscribed(ctx, memberRequest{d.Consumer, d.ClientID})...), []*clients.Consumer{{Group: d.Consumer}}
+	}
+	return s.presentShards(h)
 }
 
 // forget removes groups from the heartbeat and the lite subscriptions that are replayed. If a leader has revoked it, no group means all.
@@ -99,9 +108,9 @@ func (s *Session) forget(d departure, revoked bool) {
 	}
 }
 
-// callAll runs an operation at the shards that have a leader. It fails if one refuses, or none answers.
-func callAll[In any](ctx context.Context, s *Session, op leader.Op[In, none], in In) error {
-	_, errs := leader.Each(s.router.Led(), func(shard string) (none, error) { return call(ctx, s, op, shard, in) })
+// callAll runs an operation at those of some shards that have a leader. It fails if one refuses, or none answers.
+func callAll[In any](ctx context.Context, s *Session, shards []string, op leader.Op[In, none], in In) error {
+	_, errs := leader.Each(s.router.LedOf(shards), func(shard string) (none, error) { return call(ctx, s, op, shard, in) })
 	silent := func(err error) bool { return refusal.NotExecuted(err) || refusal.OutcomeUnknown(err) }
 	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !silent(err) }); i >= 0 {
 		return errs[i]
@@ -114,11 +123,8 @@ func callAll[In any](ctx context.Context, s *Session, op leader.Op[In, none], in
 
 // Partners lists the IDs of the clients with which this one divides the queues of a group.
 func (s *Session) Partners(ctx context.Context, group string) ([]string, error) {
-	return call(ctx, s, partnersOp, s.membersShard(), group)
+	return call(ctx, s, partnersOp, s.membersShard(group), group)
 }
-
-// membersShard is the shard that speaks for the members of groups. All shards know them, and the client is told of each change once.
-func (s *Session) membersShard() string { return s.router.Led()[0] }
 
 // Lock locks queues of a shard for a client, or renews its locks, and returns those that it holds.
 func (s *Session) Lock(ctx context.Context, shard, group, clientID string, queues []clients.QueueID) ([]clients.QueueID, error) {

@@ -60,7 +60,7 @@ func (s *Session) subscribed(ctx context.Context, member memberRequest) []string
 	if known.of != member || time.Since(known.at) > topicsAge {
 		ctx, cancel := context.WithTimeout(ctx, failedPause)
 		defer cancel()
-		names, _ := callDetached(ctx, s, topicsOp, s.membersShard(), member) // without them the receive waits its whole time
+		names, _ := callDetached(ctx, s, topicsOp, s.membersShard(member.Group), member) // without them the receive waits its whole time
 		known = memberTopics{member, names, time.Now()}
 		s.mu.Lock()
 		s.topics = known

@@ -140,5 +140,5 @@ func (s *Session) OffsetsOf(ctx context.Context, shard, group string) ([]pulling
 
 // EndResets is [pulling.Service.EndResets] at all shards that have a leader.
 func (s *Session) EndResets(ctx context.Context, group string) error {
-	return callAll(ctx, s, endResetsOp, group)
+	return callAll(ctx, s, s.router.Shards(), endResetsOp, group)
 }

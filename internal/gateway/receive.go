@@ -118,7 +118,7 @@ func (s *Session) awaitMessages(ctx context.Context, only string, request *poppi
 	for began := time.Now(); ; {
 		shards := []string{only}
 		if only == "" {
-			shards = s.router.Led()
+			shards = s.router.LedOf(s.shardsOf(string(r.Topic)))
 		}
 		if r.Wait = 0; len(shards) == 1 && others == nil {
 			r.Wait = max(request.Wait-time.Since(began), 0)
@@ -185,16 +185,21 @@ func (s *Session) awaitAny(ctx context.Context, shards []string, r popping.Reque
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	r.Wait, r.Only = min(r.Wait, awaitTime), popping.Ask
-	more := make([]bool, len(shards)*(1+len(others)))
+	places, asks := slices.Clone(shards), slices.Repeat([]popping.Request{r}, len(shards))
+	for _, topic := range others {
+		where := shards
+		if s.followsTopics() {
+			where = s.router.LedOf(s.shardsOf(topic))
+		}
+		ask := popping.Request{Group: r.Group, Topic: []byte(topic), QueueID: r.QueueID, Wait: r.Wait, FromEnd: r.FromEnd, Only: popping.Ask}
+		places, asks = append(places, where...), append(asks, slices.Repeat([]popping.Request{ask}, len(where))...)
+	}
+	more := make([]bool, len(asks))
 	var waits sync.WaitGroup
 	for i := range more {
-		ask := r
-		if topic := i/len(shards) - 1; topic >= 0 {
-			ask = popping.Request{Group: r.Group, Topic: []byte(others[topic]), QueueID: r.QueueID, Wait: r.Wait, FromEnd: r.FromEnd, Only: popping.Ask}
-		}
 		waits.Go(func() {
 			defer stop()
-			got, err := s.ReceiveFrom(ctx, shards[i%len(shards)], &ask)
+			got, err := s.ReceiveFrom(ctx, places[i], &asks[i])
 			switch more[i] = got.More; {
 			case err != nil && i >= len(shards): // the topic's own receive reports that
 				period.Sleep(ctx, r.Wait)

@@ -13,12 +13,15 @@ import (
 // failureReportTime bounds the wait for a shard that has no leader.
 const failureReportTime = time.Second
 
-// ReportFailure gives the report of a failed attempt to all shards, because its sender cannot tell which one has the message. It fails only if
+// ReportFailure gives the report of a failed attempt to all shards of the session, because its sender cannot tell which one has the message. It fails only if
 // no shard takes the report.
 func (s *Session) ReportFailure(ctx context.Context, r *sending.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, failureReportTime)
 	defer cancel()
 	shards := s.router.Shards()
+	if s.peer != nil {
+		shards = s.presentShards(nil)
+	}
 	errs := make([]error, len(shards))
 	var calls sync.WaitGroup
 	for i, shard := range shards {

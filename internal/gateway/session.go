@@ -46,7 +46,7 @@ func (g *Gateway) Open(id broker.Identity, peer clients.Peer) *Session {
 	if peer != nil {
 		s.id = rand.Text()
 		s.life, s.end = context.WithCancel(context.Background())
-		s.attachNewShards()
+		s.attach()
 	}
 	return s
 }
@@ -64,17 +64,20 @@ func (s *Session) Close() {
 // target addresses a shard that the client has named.
 func (s *Session) target(shard string) (leader.Target, error) {
 	shard, err := s.router.Resolve(shard)
-	if s.peer != nil {
-		s.attachNewShards()
+	if s.peer != nil && err == nil {
+		s.attach(shard)
 	}
 	return leader.Target{Shard: shard, Identity: s.identity, Session: s.id}, err
 }
 
-// attachNewShards makes the session present at the shards that were added since the last call.
-func (s *Session) attachNewShards() {
+// attach makes the session present at the shards that it needs, or at all if it does not follow its topics.
+func (s *Session) attach(needed ...string) {
+	if !s.followsTopics() {
+		needed = s.router.Shards()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, shard := range s.router.Shards() {
+	for _, shard := range needed {
 		if !slices.Contains(s.shards, shard) && s.life.Err() == nil {
 			s.shards = append(s.shards, shard)
 			s.running.Go(func() { s.stayAttached(shard) })
@@ -126,7 +129,7 @@ func (s *Session) answer(ctx context.Context, shard string, q question) (a answe
 		case n.Revoke != nil:
 			s.forget(*n.Revoke, true)
 			_ = s.Release(ctx, s.leaveGroup(n.Revoke.Consumer)...) // the client has left through another node; see releaseTime
-		case n.Changed != "" && shard == s.membersShard():
+		case n.Changed != "" && shard == s.membersShard(n.Changed):
 			s.peer.ConsumersChanged(n.Changed)
 		}
 	}

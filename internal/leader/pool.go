@@ -3,8 +3,14 @@ package leader
 import (
 	"context"
 	"net"
+	"sync/atomic"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
 )
+
+// idleTime is the period in which a connection has to be used to stay open. Otherwise one call to all shards would connect all nodes for good.
+const idleTime = 20 * time.Second
 
 // dial is the connection to a node, or the attempt to open it.
 type dial struct {
@@ -12,6 +18,9 @@ type dial struct {
 	conn *conn
 	err  error
 	at   time.Time
+
+	begun uint64        // calls; guarded by Router.mu
+	ended atomic.Uint64 // of those
 }
 
 // stale says whether the next call needs another connection. A failure counts for retryPause, so that callers share their attempts.
@@ -30,6 +39,7 @@ func (r *Router) callNode(ctx context.Context, node uint64, h header, in, out an
 	if d == nil {
 		return NotSent(net.ErrClosed)
 	}
+	defer d.ended.Add(1)
 	select {
 	case <-d.done:
 	case <-ctx.Done():
@@ -41,7 +51,7 @@ func (r *Router) callNode(ctx context.Context, node uint64, h header, in, out an
 	return d.conn.call(ctx, request{header: h}, in, out)
 }
 
-// dialOf returns the connection to a node, which may still be opening; nil if the router is closed.
+// dialOf returns the connection to a node, which may still be opening, and counts a call; nil if the router is closed.
 func (r *Router) dialOf(node uint64) *dial {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,9 +59,10 @@ func (r *Router) dialOf(node uint64) *dial {
 		return nil
 	}
 	if d := r.dials[node]; d != nil && !d.stale() {
+		d.begun++
 		return d
 	}
-	d := &dial{done: make(chan struct{})}
+	d := &dial{done: make(chan struct{}), begun: 1}
 	r.dials[node] = d
 	r.running.Go(func() {
 		stream, err := r.opts.Cluster.Dial(r.life, node)
@@ -59,10 +70,22 @@ func (r *Router) dialOf(node uint64) *dial {
 			d.conn = r.newConn(stream)
 		}
 		if close(d.done); err == nil {
+			r.running.Go(func() { r.closeWhenIdle(node, d) })
 			d.conn.run()
 		}
 	})
 	return d
+}
+
+func (r *Router) closeWhenIdle(node uint64, d *dial) {
+	for ended := uint64(0); period.Sleep(d.conn.ctx, idleTime); ended = d.ended.Load() {
+		r.mu.Lock()
+		if d.begun == ended && r.dials[node] == d {
+			delete(r.dials, node)
+			d.conn.close(net.ErrClosed)
+		}
+		r.mu.Unlock()
+	}
 }
 
 // Accept serves the calls on a stream that another node has opened, until the stream ends. It closes the stream.

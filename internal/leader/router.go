@@ -89,19 +89,26 @@ func (r *Router) Shards() []string {
 }
 
 // Led names the shards that have a leader or, if none has, all.
-func (r *Router) Led() []string {
-	all := r.Shards()
+func (r *Router) Led() []string { return r.LedOf(r.Shards()) }
+
+// LedOf is Led for some shards.
+func (r *Router) LedOf(all []string) []string {
 	if some := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return r.Leader(name).ID == 0 }); len(some) > 0 {
 		return some
 	}
 	return all
 }
 
+// maxListed bounds the shards that an error names.
+const maxListed = 16
+
 // Resolve checks the name of a shard that a client has given. "" names the only one.
 func (r *Router) Resolve(shard string) (string, error) {
 	switch all := r.Shards(); {
 	case shard == "" && len(all) == 1:
 		return all[0], nil
+	case !slices.Contains(all, shard) && len(all) > maxListed:
+		return "", refusal.New(refusal.NotFound, "there is no shard %.100q: `metaq cluster status` lists them", shard)
 	case !slices.Contains(all, shard):
 		return "", refusal.New(refusal.NotFound, "there is no shard %.100q, only %s", shard, strings.Join(all, ", "))
 	}

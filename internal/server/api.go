@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/gateway"
@@ -43,6 +44,7 @@ func (n *Server) openAPI() {
 	}
 	n.router = leader.New(o)
 	admin.Owner = func(topic string) string { return n.approval.Owner(approval.Topic, topic) }
+	admin.RouteAge, admin.Throttled = func() time.Duration { return n.settings().ShardDrainTime }, daemon.Throttle(n.log, refusedEvery)
 	n.manage = manage.New(n.router, admin)
 	if n.cluster != nil {
 		n.openRemoval()

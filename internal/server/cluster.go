@@ -32,6 +32,9 @@ const resignTime = 3 * time.Second
 // firstVoteTime bounds [Server.AwaitFirstVote]: a node that hangs, or a long copy, must not keep a program from starting.
 const firstVoteTime = time.Minute
 
+// defaultRebuildTime is what rebuild-after=auto means in a new cluster. It outlasts a restart of a machine.
+const defaultRebuildTime = 30 * time.Minute
+
 var errEmbedded = errors.New("join: this server cannot be a node of a cluster; in a test, use metaqtest.StartCluster")
 
 // openAll opens the parts, in a cluster once that has formed.
@@ -146,8 +149,8 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		HasData: len(files) > 0 || shard.Discarded(n.controlFolder(folder)), Format: daemon.FormatVersion, DataFormat: format, Raise: n.raise,
 		Kafka: n.kafkaPort(), Zone: s.Zone, Region: s.Region, Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
 		Dial: n.opts.Dial, Save: func(r noderecord.Record) error { return n.savePlace(folder, r) },
-		Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return layouts.Get(n.broker) },
-		SaveLayout: func(ctx context.Context, l placement.Layout) error { return shards.SaveLayout(ctx, n.broker, l) },
+		Scaling: n.scaling, Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return layouts.Get(n.broker) },
+		SaveLayout: n.saveLayout,
 		Shrink:     func(ctx context.Context, s cluster.Shrinking) (string, bool, error) { return n.removal.Shrink(ctx, s) },
 		Refusing:   func() bool { return n.broker.Refusing() },
 		Disk:       func() *diskspace.Disk { return n.diskOf(folder) },
@@ -164,6 +167,22 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		Restored:  func() *health.Restore { return backups.Restored(n.broker.Records) },
 		Takeovers: n.takeovers(folder), Log: n.log, Throttled: daemon.Throttle(n.log, refusedEvery),
 	}), nil
+}
+
+func (n *Server) saveLayout(ctx context.Context, l placement.Layout) error {
+	return shards.SaveLayout(ctx, n.broker, l, n.cluster.ScalesOut())
+}
+
+// scaling is [cluster.Options.Scaling]. It takes no lock, because a change of settings waits for the node.
+func (n *Server) scaling(auto bool) cluster.Scaling {
+	s := cmp.Or(n.replica.settings.Load(), &n.opts.Settings)
+	c := cluster.Scaling{ScaleOut: s.ScaleOut == daemon.SwitchOn || s.ScaleOut == daemon.SwitchAuto && auto, RebuildShards: s.RebuildShards}
+	if s.RebuildAfter != daemon.AutoDuration {
+		c.RebuildAfter = s.RebuildAfter
+	} else if auto {
+		c.RebuildAfter = defaultRebuildTime
+	}
+	return c
 }
 
 // savePlace shuts older programs out before the folder belongs to a cluster: they would run it alone.

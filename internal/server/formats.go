@@ -28,8 +28,8 @@ func (n *Server) runFormats(ctx context.Context) error {
 
 func (n *Server) decideFormats() {
 	s := n.settings()
-	n.decide(&n.packing, entry.FormatPacked, s.PackedRecords == daemon.PackingAuto, s.PackedRecords == daemon.PackingOff, "packed-records")
-	n.decide(&n.compression, entry.FormatCompressed, s.CompressAfter == daemon.CompressAuto, s.CompressAfter == 0, "compress-after")
+	n.decide(&n.packing, entry.FormatPacked, s.PackedRecords == daemon.SwitchAuto, s.PackedRecords == daemon.SwitchOff, "packed-records")
+	n.decide(&n.compression, entry.FormatCompressed, s.CompressAfter == daemon.AutoDuration, s.CompressAfter == 0, "compress-after")
 }
 
 func (n *Server) decide(f *formatFeature, format int, auto, off bool, setting string) {
@@ -52,7 +52,7 @@ func (n *Server) compressAfter(setting time.Duration) time.Duration {
 	switch {
 	case !n.compression.on.Load():
 		return 0
-	case setting == daemon.CompressAuto:
+	case setting == daemon.AutoDuration:
 		return time.Hour
 	}
 	return setting

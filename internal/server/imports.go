@@ -51,7 +51,7 @@ func (n *Server) readHolds() (changed bool) {
 		}
 	}
 	for _, s := range shards.Layout(n.broker).Shards {
-		if s.Removal.Begun() {
+		if s.Removal.Begun() && !s.Removal.Resizing {
 			holds[s.Name] = removal.HoldOf(s.Removal)
 		}
 	}

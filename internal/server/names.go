@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/message"
 )
 
 // nameDoor gives the name server the connections of the door.
@@ -58,9 +59,19 @@ func (n *Server) topicsChanged(names []string) {
 	for _, name := range names {
 		n.names.LocalTopicChanged(name)
 	}
+	if n.broker.Registry.Narrow() {
+		n.templateChanged()
+	}
 	n.importedTopicsChanged(n.opts.Settings.Shard)
 	if n.registrar != nil {
 		n.registrar.Changed()
+	}
+}
+
+// templateChanged renews the route of the template. In a large cluster that depends on the layout and on the number of topics.
+func (n *Server) templateChanged() {
+	if n.broker.Config().AutoCreateTopics {
+		n.names.LocalTopicChanged(message.TopicAutoCreate)
 	}
 }
 

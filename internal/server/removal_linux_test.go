@@ -43,7 +43,7 @@ func TestAShardIsRemovedWhenNothingIsLeftAndCanBeAddedAgain(t *testing.T) {
 	last.sends(t, "T")
 	last.sends(t, "T")
 
-	refuses(17, "1 to 16 shards")
+	refuses(257, "1 to 256 shards")
 	refuses(2, "broker-c cannot be removed", "topic Pinned is on no shard that stays")
 	via.does(t, protocol.ReqDeleteTopicInBroker, "", "topic", "Pinned", protocol.FieldShard, protocol.AllShards)
 	require.Contains(t, operate(t, func(ctx context.Context) (string, error) { return o.Rebalance(ctx, 2, true) }), "2 messages of topic T have no consumer group")

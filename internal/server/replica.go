@@ -11,6 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/setting"
@@ -40,6 +41,8 @@ type replica struct {
 
 	mu      sync.Mutex                // held while applied is replaced
 	applied atomic.Pointer[overrides] // those of the log that are in force
+
+	settings atomic.Pointer[daemon.Settings] // in force, for readers that must not wait for a change
 }
 
 // dialer is how the door reaches the leader; nil without a cluster.

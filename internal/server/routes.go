@@ -28,6 +28,11 @@ func (n *Server) localShard(shard string) nameserver.Local {
 		if !exists || !ok {
 			return nil
 		}
+		if registry.IsTemplate(t.Name) {
+			if shards := n.broker.Registry.TemplateShards(); shards != nil && !slices.Contains(shards, shard) {
+				return nil
+			}
+		}
 		if i := slices.Index(first, config.Name); i >= 0 {
 			config.Name = own[i]
 		}
@@ -59,9 +64,9 @@ func (n *Server) localShard(shard string) nameserver.Local {
 
 func (n *Server) addRoutes(shard string) {
 	l := n.localShard(shard)
-	l.Address = func(c nameserver.Conn) string { return endpoint(n.cluster.Endpoint(shard), c.Local().Addr()) }
+	l.Address = func(c nameserver.Conn) string { return endpoint(n.host.Endpoint(shard), c.Local().Addr()) }
 	l.ToolAddress = func(c nameserver.Conn) string {
-		return endpoint(n.cluster.Endpoint(shard), n.forTools(c.Local().Addr()))
+		return endpoint(n.host.Endpoint(shard), n.forTools(c.Local().Addr()))
 	}
 	n.names.AddShard(n.withoutUnusedTemplate(l))
 }

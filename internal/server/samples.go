@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -92,6 +93,9 @@ func (n *Server) readNode(ctx context.Context) sample.Node {
 		r := *cmp.Or(counts[b.Config().Name], b.Sampler.Latest())
 		r.Replica = b.Sampler.Health()
 		r.Replica.Denial = latestDenial(b)
+		if b != n.broker && n.broker.Registry.Narrow() { // the control shard names all groups
+			r.Groups = slices.DeleteFunc(slices.Clone(r.Groups), sample.Group.IsUnused)
+		}
 		node.Readings = append(node.Readings, &r)
 	}
 	for shard, why := range n.failures() {

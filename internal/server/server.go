@@ -22,6 +22,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/usage"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/archiveread"
+	"github.com/metaqio/metaq/internal/broker/barrier"
 	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/throttle"
@@ -313,6 +314,9 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 	}
 	if n.cluster != nil {
 		o.CheckFormat = n.cluster.CheckFormat
+		o.MayPass = func(ctx context.Context, q barrier.Question, awaits map[string]barrier.Offsets) bool {
+			return n.manage.MayPass(ctx, q, awaits)
+		}
 	}
 	return o
 }
@@ -404,6 +408,7 @@ func (n *Server) run(ctx context.Context) error {
 	g.Add("formats", n.runFormats)
 	g.Add("expiry", n.approval.Run)
 	g.Add("resends", n.manage.RunResends)
+	g.Add("resizes", n.manage.RunResizes)
 	g.Add("store host", n.addresses.run)
 	g.Add("name server", n.names.Run)
 	if n.registrar != nil && n.cluster == nil { // else it is the leader's duty
@@ -452,6 +457,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.AdminNetworks, c.MaxAuditEvents = s.ClassicAdminFrom, s.MaxAuditEvents
 	c.Authentication, c.IgnoreRules, c.RestrictBodies = authentications[s.Authentication], !s.EnforceRules, s.RestrictBodies
 	c.MaxTopics, c.MaxGroups, c.MaxSubscriptions = s.MaxTopics, s.MaxGroups, s.MaxSubscriptions
+	c.TopicShards = s.TopicShards
 	c.MaxReplies, c.StoreReplies = s.MaxReplies, s.StoreReplies
 	c.CheckTypes, c.MixedTypes = s.CheckMessageTypes, s.MixedMessageTypes
 	c.RetentionTime, c.RetentionBytes = s.RetentionTime, s.RetentionBytes

@@ -31,6 +31,7 @@ func (n *Server) followSettings() {
 			values[name] = o.Value
 		}
 		n.names.Configure(s.Configured.Extra, values)
+		n.replica.settings.Store(&s.Settings)
 		n.configure(s)
 		n.budget.SetRate(s.ColdReadBytesPerSecond)
 		n.pacer.Enable(s.ColdReadBytesPerSecond == budget.Auto)

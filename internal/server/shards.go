@@ -19,7 +19,8 @@ func (n *Server) openShards(folder string) {
 	n.host = shards.New(shards.Options{
 		Node: n.cluster, Router: n.router, Control: n.broker, Door: n.door, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
 		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, DoorOptions: n.shardDoor,
-		Added: n.addRoutes, Dropped: n.names.DropShard, Register: n.registerShard, Refresh: n.followOverrides, Requests: n.requests, Log: n.log,
+		Added: n.addRoutes, Dropped: n.names.DropShard, Register: n.registerShard, Requests: n.requests, Log: n.log,
+		Refresh: func() { n.followOverrides(); n.templateChanged() },
 	})
 	n.closers = append(n.closers, n.host.Close)
 }
@@ -74,8 +75,13 @@ func (n *Server) connections() remoting.Stats {
 	return s
 }
 
-// Shards names all shards, the control shard first.
-func (n *Server) Shards() []string { return append([]string{n.opts.Settings.Shard}, n.host.Names()...) }
+// Shards names all shards, the control shard first. The list must not be changed.
+func (n *Server) Shards() []string {
+	if n.host == nil {
+		return []string{n.opts.Settings.Shard}
+	}
+	return n.host.Names()
+}
 
 // Brokers are those of the shards that have a replica on this node, the control shard's first.
 func (n *Server) Brokers() []*broker.Broker {
@@ -92,7 +98,7 @@ func (n *Server) Borrow(shard string) (b *broker.Broker, release func()) {
 
 // borrowAt is Borrow for the shard that has a port.
 func (n *Server) borrowAt(port int) (b *broker.Broker, release func()) {
-	for _, name := range n.host.Names() {
+	for _, name := range n.Shards()[1:] {
 		if n.cluster.Holding(name).Port == port {
 			return n.Borrow(name)
 		}

@@ -219,7 +219,7 @@ func TestTopicsGroupsAndSettingsAreTheSameOnAllShards(t *testing.T) {
 	t.Parallel()
 	all := []*member{newMember(t), newMember(t), newMember(t)}
 	for _, m := range all { // the folders then have only the format that the changes need
-		m.change = func(o *server.Options) { o.Settings.PackedRecords, o.Settings.CompressAfter = daemon.PackingOff, 0 }
+		m.change = func(o *server.Options) { o.Settings.PackedRecords, o.Settings.CompressAfter = daemon.SwitchOff, 0 }
 	}
 	startMembers(t, all...)
 	awaitPlaces(t, all)

@@ -5,17 +5,13 @@
 package cluster_test
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
 )
@@ -24,11 +20,6 @@ type attributes = map[string]string
 
 // built returns the path of a program that test/floods/run has built.
 func built(name string) string { return filepath.Join(os.Getenv("METAQ_FLOODS"), name) }
-
-// printRow prints a line of a table.
-func printRow(name string, cells ...any) {
-	fmt.Fprintf(os.Stdout, "%-48s%s\n", name, fmt.Sprintf(strings.Repeat("%16v", len(cells)), cells...))
-}
 
 // startServers starts a single server, or three nodes with three shards. The settings are the defaults, and those in FLOODS_SETTINGS.
 func startServers(t testing.TB, nodes int, program string, more ...string) group {
@@ -64,23 +55,4 @@ func (n *node) putTopicWith(name string, queues int32, a attributes) {
 		}
 		return err
 	})
-}
-
-// startBench starts `metaq bench`. The function that it returns waits for the result, which also lists the errors of the load.
-func startBench[Result any](n *node, args string) (wait func() *Result) {
-	cmd := command(n.t.Context(), binary, strings.Fields("bench "+args+" --output json --server "+n.address)...)
-	var out, said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &said
-	require.NoError(n.t, cmd.Start())
-	return func() (result *Result) {
-		n.t.Helper()
-		err := cmd.Wait()
-		require.NoError(n.t, json.Unmarshal(out.Bytes(), &result), "bench %s: %v: %s", args, err, &said)
-		return result
-	}
-}
-
-func median(values []float64) float64 {
-	sorted := slices.Sorted(slices.Values(values))
-	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
 }

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -115,19 +114,6 @@ func (n *node) turn(args string, limits attributes) (rate, cost float64) {
 		rate, messages = r.Consume.Rate, r.Produce.Total
 	}
 	return rate, float64((n.processorTime() - before).Microseconds()) / float64(messages)
-}
-
-// processorTime is the sum of the run times of the server's threads.
-func (n *node) processorTime() (sum time.Duration) {
-	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/schedstat", n.server.PID()))
-	require.NoError(n.t, err)
-	for _, thread := range threads {
-		var ran time.Duration
-		text, _ := os.ReadFile(thread) // the thread may have ended
-		fmt.Sscan(string(text), &ran)
-		sum += ran
-	}
-	return sum
 }
 
 // meanRatio returns the geometric mean of the ratios of pairs, and two standard errors.

@@ -13,10 +13,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
@@ -126,7 +128,7 @@ func (n *node) requireRecords(name string, format int) {
 		n.requireMessageGroups()
 	}
 	if format >= 9 {
-		n.requireImports()
+		n.requireImports(format)
 	}
 	if format >= 10 { // the nodes are started without a region, so it comes from the stored layout
 		n.awaitAnswer(`"activeRegion": "east"`, "cluster", "status", "--output=json")
@@ -152,6 +154,30 @@ func (n *node) requireRecords(name string, format int) {
 	}
 	if format >= 16 {
 		require.Regexp(t, `^[1-9]\d* objects? with [1-9]\d+ messages .*all whole`, n.must("archive", "verify", "archived", "--token-file", n.path("session")))
+	}
+	if format >= 18 {
+		n.requireResizes()
+	}
+}
+
+// requireResizes looks at the step of one topic, and at the barrier of the other: an ordered pop gets nothing of queue 3, because its group has not finished the old ones.
+func (n *node) requireResizes() {
+	n.awaitAnswer("step 1 of 2", "topic", "show", "resizing", "--token-file", n.path("session"))
+	require.Equal(n.t, "after", n.read("resized")[place{queue{"broker-b", 3}, 0}])
+	for group, order := range map[string]bool{"ordered": true, "unordered": false} {
+		n.admin(func(ctx context.Context, a *admin.Client) error {
+			route, err := a.Route(ctx, "resized")
+			if err != nil {
+				return err
+			}
+			got, err := callOnce(ctx, route.Brokers[0].Addr, protocol.ReqPopMessage, nil, "consumerGroup", fmt.Sprint(group, time.Now().UnixNano()), "topic", "resized",
+				"queueId", 3, "maxMsgNums", 1, "invisibleTime", 60_000, "pollTime", 0, "bornTime", time.Now().UnixMilli(), "initMode", 0, "order", order)
+			if err != nil {
+				return err
+			}
+			want := map[bool]int32{false: protocol.RespSuccess, true: protocol.RespPollingTimeout}[order]
+			return errorUnless(got.Code == want, fmt.Sprint("the ", group, " pop gets ", got.Code, " ", got.Remark))
+		})
 	}
 }
 
@@ -179,7 +205,7 @@ func (n *node) requireKafka() {
 }
 
 // requireImports looks at the shards copying and sealed, and for the one that was dropped.
-func (n *node) requireImports() {
+func (n *node) requireImports(format int) {
 	t := n.t
 	session, err := os.ReadFile(n.path("session"))
 	require.NoError(t, err)
@@ -209,7 +235,7 @@ func (n *node) requireImports() {
 	}
 	in := func(offset int64) place { return place{queue{"sealed", 0}, offset} }
 	require.Equal(t, map[place]string{in(1000): "first", in(1001): "second", in(1002): "late"}, n.read("imported"))
-	require.Len(t, n.awaitLeaders(), 5)
+	require.Len(t, n.awaitLeaders(), map[bool]int{false: 5, true: 9}[format >= 18])
 	require.NoDirExists(t, n.path("data/dropped"))
 }
 

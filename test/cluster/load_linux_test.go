@@ -19,6 +19,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 const topic = "load"
@@ -103,7 +104,7 @@ func startLoad(g group, opts ...client.Option) *load {
 	})
 	g[0].admin(func(ctx context.Context, a *admin.Client) error {
 		shards, err := a.Brokers(ctx)
-		if route, _ := a.Route(ctx, topic); err == nil && len(route.Brokers) != len(shards) {
+		if route, _ := a.Route(ctx, topic); err == nil && len(route.Brokers) != len(shards) && len(shards) <= placement.WideShards {
 			err = fmt.Errorf("the topic is not on all shards: %+v", route)
 		}
 		return err

@@ -283,7 +283,9 @@ func (g group) awaitShards(also func(health.ShardStatus) bool) []health.ShardSta
 	}
 	return g[0].awaitStatus("whole", func(s health.Status) bool {
 		return len(s.Nodes) == len(g) && !slices.ContainsFunc(s.Shards, func(s health.ShardStatus) bool {
-			return s.Leader == "" || len(s.Nodes) < min(len(g), 3) || !also(s) || slices.ContainsFunc(s.Nodes, func(n health.NodeStatus) bool { return !n.InSync() })
+			return s.Leader == "" || len(s.Nodes) < min(len(g), 3) || !also(s) || slices.ContainsFunc(s.Nodes, isBehind)
 		})
 	}).Shards
 }
+
+func isBehind(n health.NodeStatus) bool { return !n.InSync() && !(n.Spare && n.Counts()) }

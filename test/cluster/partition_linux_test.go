@@ -121,7 +121,7 @@ func repeatInNamespace(t *testing.T) {
 func bridgedGroup(t *testing.T) group { return bridge(t, newGroup(t)) }
 
 // bridge gives each node a namespace of its own.
-func bridge(t *testing.T, g group) group {
+func bridge(t testing.TB, g group) group {
 	network, err := localcluster.NewNetwork()
 	require.NoError(t, err)
 	t.Cleanup(network.Close)

@@ -40,6 +40,8 @@ type machine struct {
 	boots   int
 	trap    func() // called in the middle of some write to the disk
 
+	sent map[string]traffic // by the purpose of the connection; nil: it is not counted
+
 	zone, region string
 	settings     map[string]string // that replace those of the cluster
 
@@ -60,7 +62,9 @@ type process struct {
 
 func (w *world) newMachine() *machine {
 	m := &machine{w: w, ip: netip.AddrFrom4([4]byte{192, 0, 2, byte(len(w.machines))}), files: emptyDisk(), region: w.settings["region"]}
-	w.machines[m.ip] = m
+	if w.machines[m.ip] = m; w.counting {
+		m.sent = map[string]traffic{}
+	}
 	return m
 }
 

@@ -70,6 +70,8 @@ type conn struct {
 
 	readBy, writeBy time.Time
 
+	purpose string // if traffic is counted
+
 	last *segment // that it has written
 	raft bool     // it writes Raft's messages
 	old  *segment // some of those, to be sent again
@@ -155,6 +157,7 @@ func (c *conn) Write(b []byte) (int, error) {
 			return 0, netError("write", syscall.EPIPE)
 		case c.last != nil && c.last.sent.Equal(time.Now()):
 			c.last.data = append(c.last.data, b...)
+			c.count(b)
 			if !c.last.due.IsZero() {
 				c.peer.unread += len(b)
 			}

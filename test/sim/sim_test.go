@@ -82,7 +82,8 @@ func enter(t *testing.T, prepare, story func(*world)) {
 	if !*child {
 		return
 	}
-	check(syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: 4 << 30, Max: 4 << 30})) // a loop that never blocks is never collected
+	memory := uint64(4<<30) * allowance(t.Name(), *firstSeed)
+	check(syscall.Setrlimit(syscall.RLIMIT_DATA, &syscall.Rlimit{Cur: memory, Max: memory})) // a loop that never blocks is never collected
 	cryptotest.SetGlobalRandom(t, *firstSeed)
 	fixMessageIDs(t)
 	runtime.GC() // starts the collector's goroutines
@@ -98,6 +99,14 @@ func spawnShifted(t *testing.T, seed uint64) (wait func() result) {
 	return spawnProgram(t, os.Args[0], t.Name(), seed, *with, "PADDING="+strings.Repeat("x", 9000))
 }
 
+// allowance is how many times the usual memory and time a seed gets.
+func allowance(test string, seed uint64) uint64 {
+	if strings.HasPrefix(test, "TestLargeClusters") {
+		return 1 + seed/16
+	}
+	return 1
+}
+
 // spawn plays the test's story in a new process, so that no run depends on an earlier one.
 func spawn(t *testing.T, seed uint64) (wait func() result) {
 	return spawnProgram(t, os.Args[0], t.Name(), seed, *with)
@@ -105,7 +114,7 @@ func spawn(t *testing.T, seed uint64) (wait func() result) {
 
 // spawnProgram is spawn for any test of any build, with features that the seed has to have, and further variables.
 func spawnProgram(t *testing.T, program, test string, seed uint64, features string, variables ...string) (wait func() result) {
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute*time.Duration(allowance(test, seed)))
 	cmd := exec.CommandContext(ctx, program, "-test.run=^"+test+"$", "-child", fmt.Sprint("-seed=", seed), "-with="+features)
 	cmd.Env = append(variables, "METAQ_SIM_RUNTIME=linked", "GOMAXPROCS=1", "GOGC=off", "TZ=UTC")
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // shows where it spins

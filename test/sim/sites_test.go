@@ -48,7 +48,7 @@ func (w *world) across(inside func(*machine) bool) (links []*link) {
 }
 
 func notReady(n health.NodeStatus) bool {
-	if n.Standby {
+	if n.Standby || n.Spare {
 		return !n.Up || n.CatchingUp || n.Role != "learner"
 	}
 	return !n.InSync()

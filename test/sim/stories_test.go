@@ -226,7 +226,7 @@ func (w *world) playTooManyShards() {
 	w.capacity = w.fullest().volume.used * 3 / 2
 	sleep(serviceLimit) // until the nodes have told each other
 	before := w.wanted
-	w.wanted, w.voters = placement.MaxShards, nil
+	w.wanted, w.voters = placement.FewShards, nil
 	switch err := w.rebalanceOnce(w.wanted); {
 	case err == nil:
 		w.checkDiskUse()

@@ -16,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/test/torture"
 )
 
@@ -88,6 +89,8 @@ func forTorture(w *world) {
 	maps.Copy(w.settings, torture.Settings(*firstSeed))
 	if torture.HasSingleServer(*firstSeed) {
 		w.size, w.wanted = 1, 0
+	} else if *firstSeed%10 == 8 {
+		w.wanted = placement.WideShards + 2 // so that topics lie on some shards only
 	}
 }
 

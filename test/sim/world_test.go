@@ -43,8 +43,10 @@ func newResult() result {
 
 // world is a cluster, its clients and what happens to them. Nothing here needs a lock: a goroutine runs alone until it blocks.
 type world struct {
-	sites []string // REGION/ZONE of each node; nil: none
-	idle  bool     // the story brings its own load
+	sites    []string // REGION/ZONE of each node; nil: none
+	idle     bool     // the story brings its own load
+	large    bool     // the seed is the number of nodes
+	counting bool     // machines count what they send
 
 	result
 	rng      *rand.Rand
@@ -105,7 +107,11 @@ func newWorld(seed uint64, prepare func(*world)) *world {
 		w.nodes = append(w.nodes, w.newMachine())
 	}
 	w.assignSites()
-	go collectGarbage()
+	if w.large {
+		go collectMuchGarbage()
+	} else {
+		go collectGarbage(30 * time.Second / time.Duration(1+w.wanted/4))
+	}
 	for _, m := range w.nodes {
 		time.AfterFunc(w.between(0, time.Second), m.start)
 	}
@@ -118,8 +124,8 @@ func newWorld(seed uint64, prepare func(*world)) *world {
 }
 
 // collectGarbage does so while all else waits. Left to itself, the collector would reorder goroutines.
-func collectGarbage() {
-	for range time.Tick(30 * time.Second) {
+func collectGarbage(period time.Duration) {
+	for range time.Tick(period) {
 		synctest.Wait()
 		runtime.GC()
 	}
@@ -201,7 +207,7 @@ func (w *world) recover() {
 		}
 		w.voters = map[string][]string{}
 		for _, shard := range s.Shards {
-			for _, n := range slices.DeleteFunc(shard.Nodes, func(n health.NodeStatus) bool { return n.Standby }) {
+			for _, n := range slices.DeleteFunc(shard.Nodes, func(n health.NodeStatus) bool { return n.Standby || n.Spare }) {
 				w.voters[shard.Name] = append(w.voters[shard.Name], n.Address)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func init() {
-	register(feature{name: "assigned", protocols: []protocol{overClassic}, group: groupKind{ordered: true}, consume: consumeAssigned})
+	register(feature{name: "assigned", protocols: []protocol{overClassic}, group: groupKind{ordered: true, unlocked: true}, consume: consumeAssigned})
 }
 
 // consumeAssigned reads a fixed share of the queues and commits by itself, as a stream processor does.

@@ -85,7 +85,7 @@ func (c *checker) checkRepeats(g *group, m *message) {
 	}
 	last := handlings[len(handlings)-1].start
 	cause := func(e *event) bool {
-		return affectsNodes(e) || e.traits&MovesKeys != 0 || e.kind == membership && e.group.name == g.name
+		return affectsNodes(e) || e.traits&(MovesKeys|Resizes) != 0 || e.kind == membership && e.group.name == g.name
 	}
 	if !c.disturbed(m.find(delivered, g)[0].start-routeAge, last, cause) && !c.replayed(g, m, last) {
 		c.violate("duplicate", g, []*message{m}, "%s has handled %s again, without a fault or a change of members", g, m)

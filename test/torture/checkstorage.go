@@ -155,7 +155,7 @@ func (c *checker) checkKeyOrder(m *message) {
 		age = Patience
 	}
 	switch {
-	case c.disturbed(start-age, end, having(MovesKeys)):
+	case c.disturbed(start-age, end, having(MovesKeys)), !before.sameQueue(after) && c.disturbed(start-age, end, having(Resizes)):
 	case !before.sameQueue(after):
 		c.violate("key order", nil, []*message{m.follows, m}, "%s is in another queue than %s", m, m.follows)
 	case before.offset > after.offset && !(m.repeated && c.disturbed(start, end, having(Throttles))):

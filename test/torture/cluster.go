@@ -61,6 +61,7 @@ const (
 	Forks                         // what is lost comes back by a salvage
 	NeedsData                     // an operation that is not repeated after such a loss
 	Expires                       // retention deletes messages
+	Resizes                       // order keys may get other queues, and keep their order
 )
 
 // MayOverlap reports whether a cluster promises to survive a further fault beside those that have the given traits together.

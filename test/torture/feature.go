@@ -67,6 +67,7 @@ var allProtocols = []protocol{overClassic, overGRPC, overHTTP}
 // groupKind is what the manual promises to a kind of consumer.
 type groupKind struct {
 	ordered   bool // messages with one key are handled in order
+	unlocked  bool // its members hold no locks, so a resize does not keep that order
 	leased    bool // each message has a receipt
 	broadcast bool // each member gets each message
 	retries   bool // members read the retry topic, so dead letters can be resent

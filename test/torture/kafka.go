@@ -32,7 +32,7 @@ const (
 
 func init() {
 	register(feature{name: "Kafka send", kafka: true, produce: sendKafka, check: checkSendOrder})
-	register(feature{name: "Kafka group", kafka: true, group: groupKind{ordered: true, resets: true}, consume: consumeKafka, check: checkPolls})
+	register(feature{name: "Kafka group", kafka: true, group: groupKind{ordered: true, unlocked: true, resets: true}, consume: consumeKafka, check: checkPolls})
 }
 
 // kafkaClient is a producer or a member.

@@ -33,6 +33,10 @@ type Options struct {
 	SegmentBytes int
 	// With switches on the features whose names begin with one of these texts, and has each episode prefer their changes.
 	With []string
+	// Only switches all other features off.
+	Only bool
+	// Topics is their number, if there are more than two.
+	Topics int
 	// Archive is a value for the setting of that name, and BucketFaults are what can happen there.
 	Archive      string
 	BucketFaults []Fault
@@ -86,7 +90,7 @@ func (r *run) choose() []Fault {
 		r.enabled = slices.DeleteFunc(slices.Clone(features), func(f *feature) bool {
 			possible := (f.protocols == nil || r.protocolsOf(f) != nil) && (!f.java || r.java != nil) && !(r.single() && f.needsCluster()) &&
 				!((f.kafka || f.recent) && r.options.Upgrade)
-			chosen := r.oneIn(2) && !(f.rare && r.oneIn(3))
+			chosen := r.oneIn(2) && !(f.rare && r.oneIn(3)) && !r.options.Only
 			return !possible || !chosen && !r.demands(f)
 		})
 	}
@@ -126,7 +130,11 @@ func (r *run) play(faults []Fault) {
 	load, stop := context.WithCancel(r.ctx)
 	defer stop()
 	var actors sync.WaitGroup
-	for _, name := range []string{"orders", "events"} {
+	names := []string{"orders", "events"}
+	for len(names) < r.options.Topics {
+		names = append(names, fmt.Sprint("topic", len(names)+1))
+	}
+	for _, name := range names {
 		t := r.newTopic(name)
 		actors.Go(func() { t.play(load) })
 	}
@@ -209,7 +217,9 @@ func (r *run) checkHealth(status health.Status) error {
 	return nil
 }
 
-func isBehind(n health.NodeStatus) bool { return !n.InSync() && !(n.Standby && n.Counts()) }
+func isBehind(n health.NodeStatus) bool {
+	return !n.InSync() && !((n.Standby || n.Spare) && n.Counts())
+}
 
 // awaitStatus returns the status of a node that knows the control shard's leader.
 func (r *run) awaitStatus() (status health.Status, known bool) {

@@ -34,14 +34,24 @@ func resizeShards(a *actor) {
 		a.complete(a.operation(fmt.Sprint("grows to ", shards+1)), func() error { return rebalance(shards + 1) })
 		return
 	}
-	e := a.operation("removes " + status.Shards[shards-1].Name)
-	e.place.shard = status.Shards[shards-1].Name
+	victim := pick(a.random, status.Shards[1:]...).Name
+	if a.options.Upgrade { // the previous release removes only the last one
+		victim = status.Shards[shards-1].Name
+	}
+	e := a.operation("removes " + victim)
+	e.place.shard = victim
 	end := a.now() + commandTime
 	a.complete(e, func() error {
-		if a.now() < end {
+		switch {
+		case a.now() >= end:
+			return rebalance(shards)
+		case victim == status.Shards[shards-1].Name:
 			return rebalance(shards - 1)
 		}
-		return rebalance(shards)
+		return a.command(func(ctx context.Context, o operator.Client) (string, error) {
+			o.Discard = true
+			return o.RemoveShard(ctx, victim, false)
+		})
 	})
 }
 

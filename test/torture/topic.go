@@ -28,6 +28,7 @@ type topic struct {
 	// The following are guarded by the history's lock.
 	messages []*message
 	starts   []place // the first offsets of the queues that retention has shortened, by the latest audit
+	resized  *resizeSteps
 
 	load context.Context //nolint:containedctx // while it lasts, producers send and consumers fail
 }
@@ -47,6 +48,9 @@ func (t *topic) expired(at place) bool {
 // newTopic chooses the attributes and the features of a topic.
 func (r *run) newTopic(name string) *topic {
 	t := &topic{run: r, name: name, attributes: pick(r.random, nil, nil, map[string]string{"dedup": "unique-key"}, map[string]string{"consistency": "available"})}
+	if r.options.Only {
+		t.attributes = nil
+	}
 	if slices.Contains(r.enabled, featureNamed(archiveName)) && name != importedTopic {
 		t.attributes = maps.Collect(maps.All(t.attributes))
 		t.attributes["retention.time"] = "forever"

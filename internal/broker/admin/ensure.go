@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -14,6 +15,9 @@ func (a *Admin) EnsureTopic(ctx context.Context, name string) (entry.Topic, erro
 	if err == nil {
 		err = a.f.Registry.FromTemplate(ctx, name, message.TopicAutoCreate, 0, a.caller.Addr)
 	}
-	t, _ := a.f.Store.CatalogTopic(name)
+	t, exists := a.f.Store.CatalogTopic(name)
+	if exists && err != nil && refusal.Of(err).Reason == refusal.TopicNotFound { // it was made meanwhile, on other shards
+		err = nil
+	}
 	return t, err
 }

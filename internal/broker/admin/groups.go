@@ -75,7 +75,7 @@ func (a *Admin) planGroup(g entry.Group, created int) ([]entry.Command, error) {
 	if grown := a.withWriteQueues(retry, g.RetryQueues); ok && !grown.Equal(&retry) {
 		commands = append(commands, &entry.PutTopic{Topic: grown, Actor: a.caller.Actor()})
 	}
-	if fresh, has := registry.RetryTopic(&g); has && !ok { // so that its first member finds the route
+	if fresh, has := a.f.Registry.NewRetryTopic(&g); has && !ok { // so that its first member finds the route
 		commands = append(commands, &entry.PutTopic{Topic: fresh})
 	}
 	return commands, nil

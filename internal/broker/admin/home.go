@@ -49,6 +49,9 @@ func (a *Admin) placeTopic(t, old *entry.Topic, keepOrder bool) error {
 		return a.checkHome(t, old)
 	case len(shards) < 2 || t.Name[0] == '%':
 	case old == nil && (deduplicates(t) || keepOrder && t.Order && t.WriteQueues == 1):
+		if chosen := a.f.Registry.ChooseShards(1); chosen != nil {
+			shards = chosen
+		}
 		setHome(t, shards[crc32.ChecksumIEEE([]byte(t.Name))%uint32(len(shards))])
 	case deduplicates(t):
 		a.warnSeparateWindows(t.Name)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"hash/crc32"
+	"maps"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/config"
@@ -115,6 +116,11 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 
 // spreadQueues gives each new queue to the shard with the fewest. The name breaks ties, so that small topics lie on different shards.
 func (a *Admin) spreadQueues(topic, home string, configs map[string]entry.Topic, shards []string, count int32) map[string]int32 {
+	if len(configs) > 0 && a.f.Registry.Narrow() {
+		shards = slices.Sorted(maps.Keys(configs))
+	} else if chosen := a.f.Registry.ChooseShards(int(count)); chosen != nil {
+		shards = chosen
+	}
 	first := int(crc32.ChecksumIEEE([]byte(topic)) % uint32(len(shards)))
 	open := slices.DeleteFunc(slices.Concat(shards[first:], shards[:first]), func(shard string) bool {
 		return a.f.Registry.CheckRemoved(topic, shard) != nil || a.f.Store.Config().SettingsOf(shard).Hold.Covers(topic)

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -100,7 +101,13 @@ func (a *Admin) editUniform(ctx context.Context, name string, old *entry.Topic, 
 	if err := a.placeTopic(t, old, keepOrder); err != nil {
 		return nil, err
 	}
-	return a.changeOf(ctx, old, t, t)
+	row := t
+	if old == nil && HomeOf(t) == "" && t.Name[0] != '%' {
+		if shards := a.f.Registry.ChooseShards(math.MaxInt); shards != nil {
+			row = new(a.f.Registry.On(*t, shards...))
+		}
+	}
+	return a.changeOf(ctx, old, row, t)
 }
 
 // edited applies an edit to the configuration of a shard, which is nil if there is none, and checks the result. exists says that some shard has the topic.

@@ -39,7 +39,7 @@ func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, o
 	}
 	var edited *entry.Topic
 	for _, on := range shards {
-		if only != "" && on != only {
+		if _, there := configs[on]; only != "" && on != only || only == "" && !there && a.f.Registry.Narrow() {
 			continue
 		}
 		var before *entry.Topic
@@ -128,7 +128,7 @@ func (a *Admin) DeleteTopicOn(ctx context.Context, name, only string) error {
 	switch {
 	case only == "" || !light && (!exists || there && len(configs) == 1):
 		defer a.f.Pulling.Forget("", name)
-		return a.f.Store.Do(ctx, append(a.f.Registry.WithTombstones(a.deletions(name)), a.partitionsDeletion(name)...)...)
+		return a.f.Store.Do(ctx, slices.Concat(a.f.Registry.WithTombstones(a.deletions(name)), a.partitionsDeletion(name), a.barriersDeletion(name))...)
 	case !there:
 		return nil
 	}
@@ -138,7 +138,7 @@ func (a *Admin) DeleteTopicOn(ctx context.Context, name, only string) error {
 	var commands []entry.Command
 	if only == shards[0] {
 		defer a.f.Pulling.Forget("", name)
-		commands = a.clearing(name)
+		commands = append(a.clearing(name), a.barriersDeletion(name)...)
 	} else {
 		commands = append(commands, registry.Tombstone{Kind: registry.DeletedTopic, Name: name, Shard: only}.Put())
 	}

@@ -100,12 +100,24 @@ func (t *Table) Beat(c *Client, h *Heartbeat) (changed, needs []string, err erro
 		return changed, nil, err
 	}
 	for _, n := range h.Consumers {
-		g := t.store.GroupOf([]byte(n.Group))
-		if g == nil || !message.IsLight(n.Group) && t.store.TopicOf([]byte(message.RetryTopic(n.Group))) == nil {
+		if t.store.GroupOf([]byte(n.Group)) == nil || t.needsRetryTopic(n) {
 			needs = append(needs, n.Group)
 		}
 	}
 	return changed, needs, err
+}
+
+// needsRetryTopic reports whether a consumer's retry topic is to be made on this shard. A client also sends heartbeats to the shards of its producers,
+// and the retry topic does not follow it there. Only the first shard knows which topics the others have.
+func (t *Table) needsRetryTopic(n *Consumer) bool {
+	retry := t.store.Topics.Get([]byte(message.RetryTopic(n.Group)))
+	if message.IsLight(n.Group) || retry != nil && !retry.Absent() {
+		return false
+	}
+	if c := t.store.Config(); retry == nil && (c.Shards == nil || c.Shards()[0] == c.Name) {
+		return true
+	}
+	return slices.ContainsFunc(n.Subscriptions, func(s Subscription) bool { return t.store.TopicOf([]byte(s.Topic)) != nil })
 }
 
 // understand reads the expressions of a heartbeat. Conditions that the one before had

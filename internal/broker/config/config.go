@@ -19,6 +19,7 @@ type Config struct {
 	AutoCreateTopics bool
 	AutoCreateGroups bool
 	DefaultQueues    int32 // of TBW102, so of topics made by a send
+	TopicShards      int   // of a new topic in a large cluster
 	Permission       int32 // bits 2 WRITE, 4 READ
 	DelayLevels      []time.Duration
 	CheckTypes       bool          // messages are refused whose type is not that of their topic

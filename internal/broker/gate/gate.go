@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/group"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
+	"github.com/metaqio/metaq/message"
 )
 
 // maxWait is how long a held request goes without asking again, so a gate need not announce its changes.
@@ -20,7 +21,7 @@ type Reader struct {
 	User  string // "": anonymous
 	// Broadcast says that the reader gets all messages, whatever the other members get.
 	Broadcast bool
-	// Queue and Offset are where a pull begins. Pops leave them zero.
+	// Queue and Offset are where a pull begins. Pops leave them zero, except for [Barriers].
 	Queue  *queue.Queue
 	Offset int64
 }
@@ -48,8 +49,20 @@ type Gate interface {
 	Delivered(r Reader, d Delivery)
 }
 
+// BarrierPause is after what time a reader that stands at a barrier asks again.
+const BarrierPause = 250 * time.Millisecond
+
+// Barriers are the places in queues that a reader may not pass yet.
+type Barriers interface {
+	// End returns the first offset that a reader may not take of its Queue, from its Offset on. ordered says that the request asks for order;
+	// a pull cannot. It is called under the shard's state lock, and does not block.
+	End(r Reader, ordered bool) (end message.QueueOffset, bounded bool)
+}
+
 // Set is the gates of a shard. The zero value has none.
 type Set struct {
+	Barriers // set before the set is in use
+
 	gates []Gate
 	held  waiters.List
 }

@@ -1,6 +1,7 @@
 package match
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -33,6 +34,7 @@ type Scan struct {
 	Queue    *queue.Queue
 	Filter   filter.Filter
 	Offset   message.QueueOffset // from here on
+	End      message.QueueOffset // up to here, if it is positive
 	Max      int
 	MaxBytes int // lowers max-pull-bytes, if it is positive
 	// Start passes over the records before it. Retention has given those up, though a queue lists them until it is trimmed.
@@ -96,6 +98,14 @@ func (q *Scan) Want(c *config.Config) int {
 // Choose sets Entries to those found that match, up to room bytes, and says where to go on in a queue that ends at end. With a filter it has to read
 // records: hot, only what is in memory. It fails only if it could not look at anything.
 func (p *Picker) Choose(q *Scan, found []queue.Entry, end message.QueueOffset, room int, hot bool) (next message.QueueOffset, err error) {
+	if q.End > 0 {
+		before, _ := slices.BinarySearchFunc(found, q.End, func(e queue.Entry, end message.QueueOffset) int { return cmp.Compare(e.Offset, end) })
+		if before == 0 && len(found) > 0 {
+			p.Entries = found[:0]
+			return q.End, nil
+		}
+		found, end = found[:before], min(end, q.End)
+	}
 	looked := 0
 	c := chosen{picker: p, wanted: q, found: found, room: room, left: p.tx.Config.MaxScanBytes, damaged: p.store.Shard.Log().Damaged() != nil}
 	if !q.selects() {

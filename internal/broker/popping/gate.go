@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/gate"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
 )
 
 // passes says whether the gates let a pop take the messages that it has found. They are asked once for all queues. Peeks and repeated requests
@@ -23,6 +24,19 @@ func (p *Pass) passes(q *attempt) bool {
 		q.until(q.got.Time + time.Second.Milliseconds())
 	}
 	q.max = q.got.count + min(grant.Max, q.max-q.got.count)
+	return true
+}
+
+// beforeBarrier reports whether a pop may read a queue from an offset on, and notes up to where.
+func (p *Pass) beforeBarrier(q *attempt, kind Kind, from *queue.Queue, start message.QueueOffset) bool {
+	if q.end = 0; kind != PopTopic || !q.Order && !q.ByMessageGroup {
+		return true
+	}
+	end, bounded := p.store.Gates.End(gate.Reader{Group: q.group, Topic: q.dest.Config, Queue: from, Offset: int64(start)}, true)
+	if q.end = end; bounded && end <= start {
+		q.until(q.got.Time + gate.BarrierPause.Milliseconds())
+		return false
+	}
 	return true
 }
 

@@ -73,10 +73,11 @@ type attempt struct {
 	got      *Popped
 	cold     error // why a queue could not be looked at
 
-	max       int  // messages that the answer may have
-	asked     bool // the gates have been
-	noRetries bool // they allow none
-	headsOnly bool // one message of each message group, because the client processes an answer in parallel
+	end       message.QueueOffset // of what it may take of the queue at hand, if positive
+	max       int                 // messages that the answer may have
+	asked     bool                // the gates have been
+	noRetries bool                // they allow none
+	headsOnly bool                // one message of each message group, because the client processes an answer in parallel
 
 	ranked     bool // see priority.go
 	unfinished bool // a queue may have more for it than it took
@@ -288,7 +289,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		q.cold, q.unfinished = err, true
 		return
 	}
-	if start >= from.End() || !p.passes(q) || q.noRetries && kind != PopTopic {
+	if start >= from.End() || !p.beforeBarrier(q, kind, from, start) || !p.passes(q) || q.noRetries && kind != PopTopic {
 		p.beginEmpty(q, kind, id, at, start)
 		return
 	}
@@ -373,7 +374,7 @@ func (p *Pass) popStart(q *attempt, kind Kind, from *queue.Queue, at message.Que
 
 // scanFrom leaves out what retention has given up: its segment may be gone already, and then no lease could keep the record.
 func (p *Pass) scanFrom(q *attempt, from *queue.Queue, start message.QueueOffset, limit int) match.Scan {
-	scan := match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals, Offset: start, Max: limit}
+	scan := match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals, Offset: start, End: q.end, Max: limit}
 	if !from.Archived() {
 		scan.Start = p.store.Queues.Start()
 	}

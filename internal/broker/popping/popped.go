@@ -2,6 +2,7 @@ package popping
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker/budget"
@@ -74,6 +75,9 @@ func (g *Popped) takeAhead(a *ahead, scan *match.Scan, limit int, order bool) (n
 		if off < scan.Offset || e.Position < scan.Start {
 			continue
 		}
+		if scan.End > 0 && off >= scan.End {
+			break
+		}
 		if first < 0 {
 			first = off
 		}
@@ -83,7 +87,7 @@ func (g *Popped) takeAhead(a *ahead, scan *match.Scan, limit int, order bool) (n
 		g.take(e)
 		room--
 	}
-	return a.next
+	return min(a.next, cmp.Or(scan.End, a.next))
 }
 
 // popped is an empty answer.

@@ -54,7 +54,7 @@ func (p *Pass) nextScan(q *attempt, in *fifoQueue, at message.QueueOffset) (*key
 	if err != nil {
 		return nil, err
 	}
-	if start >= from.End() || !p.passes(q) {
+	if start >= from.End() || !p.beforeBarrier(q, in.kind, from, start) || !p.passes(q) {
 		p.beginEmpty(q, in.kind, in.id, at, start)
 		return nil, nil
 	}

@@ -60,6 +60,7 @@ type pull struct {
 	member string // under which the server keeps the progress of a member that broadcasts; "": it does not
 
 	admitted admission.AdmittedRead
+	barriers gate.Barriers
 	wanted   int           // messages; Max is what the gates allow of them
 	wait     time.Duration // if positive, a gate holds the pull for so long
 
@@ -146,7 +147,7 @@ func (p *Pass) checkPull(admitted admission.AdmittedRead, q *pull, r *Request) e
 		r.Offset = p.offsets(q).At(r.QueueID)
 	}
 	q.asked, q.Offset = r.Offset, r.Offset
-	q.admitted, q.wanted = admitted, min(max(int(r.Max), 1), p.tx.Config.MaxPullMessages)
+	q.admitted, q.barriers, q.wanted = admitted, p.store.Gates.Barriers, min(max(int(r.Max), 1), p.tx.Config.MaxPullMessages)
 	if q.MaxBytes = r.MaxBytes; r.Groupless {
 		return nil
 	}
@@ -245,7 +246,10 @@ func (q *pull) within(res *Result) bool {
 
 // passes asks the gates. A pull that they hold is answered like one at the end of its queue.
 func (q *pull) passes(res *Result) bool {
-	grant := q.admitted.Allow(q.asReader(), q.wanted)
+	reader, grant := q.asReader(), gate.Grant{Wait: gate.BarrierPause}
+	if end, bounded := q.barriers.End(reader, false); !bounded || end > q.Offset {
+		q.End, grant = end, q.admitted.Allow(reader, q.wanted)
+	}
 	if q.Max, q.wait = grant.Max, grant.Wait; q.wait > 0 {
 		res.Status = OffsetOverflowOne
 	}

@@ -32,6 +32,16 @@ func (t Table[T]) Get(s *Store, key string) (Row[T], bool) {
 	return t.decode(s, r), true
 }
 
+// Peek is Get for a caller that has the state lock, shared. It allocates nothing if the table is empty.
+func (t Table[T]) Peek(s *Store, key string) (value T, ok bool) {
+	if table := s.store.Records.Table(string(t)); table.Len() > 0 {
+		if r := table.Get([]byte(key)); r != nil {
+			return t.decode(s, r).Value, true
+		}
+	}
+	return value, false
+}
+
 // Len is the number of records.
 func (t Table[T]) Len(s *Store) int {
 	s.store.Shard.RLock()

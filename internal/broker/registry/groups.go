@@ -41,12 +41,17 @@ func (reg *Registry) EnsureGroups(ctx context.Context, names []string) error {
 
 // EnsureGroupsWith is EnsureGroups that gives new groups attributes.
 func (reg *Registry) EnsureGroupsWith(ctx context.Context, names []string, attributes map[string]string) error {
+	return reg.ensureGroups(ctx, names, attributes, !reg.avoided())
+}
+
+// ensureGroups makes the retry topics on this shard if here is set. Otherwise only those that no shard has are made, on their groups' home shards.
+func (reg *Registry) ensureGroups(ctx context.Context, names []string, attributes map[string]string, here bool) error {
 	var refused error
 	for some := range slices.Chunk(names, groupsAtOnce) {
-		if reg.haveGroups(some) { // as a rule
+		if reg.haveGroups(some, here) { // as a rule
 			continue
 		}
-		why, err := reg.makeGroups(ctx, some, attributes)
+		why, err := reg.makeGroups(ctx, some, attributes, here)
 		if err != nil {
 			return err
 		}
@@ -64,7 +69,7 @@ func graver(a, b error) error {
 }
 
 // makeGroups is EnsureGroups for as many as fit into one entry.
-func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes map[string]string) (refused, err error) {
+func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes map[string]string, here bool) (refused, err error) {
 	reg.Changing.Lock()
 	defer reg.Changing.Unlock()
 	var commands []entry.Command
@@ -80,23 +85,33 @@ func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes 
 			g, commands = reg.usedGroup(commands, name, attributes)
 		}
 		retry, has := RetryTopic(&g)
-		if _, ok := reg.store.Topic(retry.Name); has && !ok {
+		if !here {
+			retry, _ = reg.NewRetryTopic(&g)
+		}
+		if t, ok := reg.store.CatalogTopic(retry.Name); has && (!ok || t.Absent() && here) {
 			commands = append(commands, &entry.PutTopic{Topic: retry})
 		}
 	}
 	if len(commands) == 0 {
 		return refused, nil
 	}
+	if !here {
+		return refused, reg.store.Do(ctx, commands...)
+	}
 	return refused, reg.create(ctx, commands...)
 }
 
 // haveGroups says whether groups are there, with their retry topics.
-func (reg *Registry) haveGroups(names []string) bool {
+func (reg *Registry) haveGroups(names []string, here bool) bool {
+	find := reg.store.TopicOf
+	if !here {
+		find = reg.store.Topics.Get
+	}
 	reg.store.Shard.RLock()
 	defer reg.store.Shard.RUnlock()
 	for _, name := range names {
 		g := reg.store.GroupOf([]byte(name))
-		if g == nil || !message.IsLight(name) && reg.store.TopicOf([]byte(message.RetryTopic(name))) == nil {
+		if g == nil || !message.IsLight(name) && find([]byte(message.RetryTopic(name))) == nil {
 			return false
 		}
 	}

@@ -9,7 +9,7 @@ import (
 const oldTemplate = "AUTO_CREATE_TOPIC_KEY"
 
 // Implicit is the topic that a name stands for as long as there is none: the template under its old name, or the retry topic of a group that
-// its first heartbeat will make. Consumers ask for that route before the heartbeat, and not again for 30 s. It makes nothing and takes no lock.
+// its first heartbeat will make. Consumers ask for that route before the heartbeat, and not again for 30 s. It makes nothing.
 func (reg *Registry) Implicit(name string) (t entry.Topic, ok bool) {
 	c := reg.store.Config()
 	if name == oldTemplate {
@@ -20,5 +20,5 @@ func (reg *Registry) Implicit(name string) (t entry.Topic, ok bool) {
 		return t, false
 	}
 	g := entry.DefaultGroup(group)
-	return RetryTopic(&g)
+	return reg.NewRetryTopic(&g)
 }

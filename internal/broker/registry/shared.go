@@ -30,6 +30,8 @@ type Sharing struct {
 	Shards func() []string
 	// CheckUnused asks the shards in reach, or only one, whether a topic may be deleted. It is set on the control shard.
 	CheckUnused func(ctx context.Context, topic, only string) error
+	// Placer is set on the control shard of a cluster.
+	Placer Placer
 	// Request has the control shard make something, and returns when this shard has it. It is set on the others.
 	Request func(context.Context, Missing) error
 }
@@ -41,6 +43,7 @@ type Missing struct {
 	Groups []string
 
 	GroupAttributes map[string]string
+	FromTemplate    bool // the topics are for a client's send
 }
 
 // Shards names all shards if this is the control shard of several.
@@ -66,20 +69,25 @@ func (reg *Registry) create(ctx context.Context, commands ...entry.Command) erro
 			m.Groups, m.GroupAttributes = append(m.Groups, c.Group.Name), c.Group.Attributes
 		}
 	}
+	return reg.request(ctx, m)
+}
+
+// request is Sharing.Request. REQUIRES: Changing, which it gives up meanwhile.
+func (reg *Registry) request(ctx context.Context, m Missing) error {
 	reg.Changing.Unlock() // the copy needs it
 	defer reg.Changing.Lock()
 	return reg.Sharing.Request(ctx, m)
 }
 
-// createFor stores the commands of create on the control shard. A new topic is for all shards. One that has a configuration for each shard changes
-// only on the shard that uses it. REQUIRES: Changing.
+// createFor stores the commands of create on the control shard. A new topic is for all shards, unless topics are narrow. One that has a
+// configuration for each shard changes only on the shard that uses it. REQUIRES: Changing.
 func (reg *Registry) createFor(ctx context.Context, shard string, commands ...entry.Command) error {
 	for _, c := range commands {
 		put, ok := c.(*entry.PutTopic)
 		if !ok {
 			continue
 		}
-		old, _ := reg.store.CatalogTopic(put.Topic.Name)
+		old, exists := reg.store.CatalogTopic(put.Topic.Name)
 		put.Topic.Shards = nil
 		if shards := reg.Shards(); old.Shards != nil && slices.Contains(shards, shard) {
 			if err := reg.CheckRemoved(old.Name, shard); err != nil {
@@ -90,6 +98,8 @@ func (reg *Registry) createFor(ctx context.Context, shard string, commands ...en
 			put.Topic = entry.Combine(configs, shards)
 		} else if old.Shards != nil {
 			return refusal.New(refusal.NotFound, "topic %s cannot be made on %q: the cluster has no such shard", old.Name, shard)
+		} else if !exists && reg.Narrow() {
+			put.Topic = reg.On(put.Topic, shard)
 		}
 	}
 	return reg.store.Do(ctx, commands...)
@@ -97,14 +107,14 @@ func (reg *Registry) createFor(ctx context.Context, shard string, commands ...en
 
 // Provide makes what another shard misses. What is there stays as it is; only retry topics grow.
 func (reg *Registry) Provide(ctx context.Context, m Missing) error {
-	err := reg.EnsureGroupsWith(ctx, m.Groups, m.GroupAttributes)
+	err := reg.ensureGroups(ctx, m.Groups, m.GroupAttributes, !reg.Narrow())
 	for i := 0; err == nil && i < len(m.Topics); i++ {
-		err = reg.provideTopic(ctx, m.Topics[i], m.Shard)
+		err = reg.provideTopic(ctx, m.Topics[i], m.Shard, m.FromTemplate)
 	}
 	return err
 }
 
-func (reg *Registry) provideTopic(ctx context.Context, t entry.Topic, shard string) error {
+func (reg *Registry) provideTopic(ctx context.Context, t entry.Topic, shard string, fromTemplate bool) error {
 	reg.Changing.Lock()
 	defer reg.Changing.Unlock()
 	old, exists := reg.store.CatalogTopic(t.Name)
@@ -120,6 +130,9 @@ func (reg *Registry) provideTopic(ctx context.Context, t entry.Topic, shard stri
 		if err := reg.CheckTopics(t.Name, 0); err != nil {
 			return err
 		}
+	}
+	if fromTemplate && reg.Narrow() {
+		return reg.createNarrow(ctx, t, shard)
 	}
 	return reg.createFor(ctx, shard, &entry.PutTopic{Topic: t})
 }

@@ -110,9 +110,14 @@ func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted
 		return err
 	}
 	reg.store.Log.Info("topic created by a send", "topic", name, "queues", queues, "client", client.String())
-	return reg.create(ctx, &entry.PutTopic{Topic: entry.Topic{
-		Name: name, ReadQueues: queues, WriteQueues: queues, Perm: template.Perm &^ 1, MultiTag: template.MultiTag,
-	}})
+	t, own := entry.Topic{Name: name, ReadQueues: queues, WriteQueues: queues, Perm: template.Perm &^ 1, MultiTag: template.MultiTag}, reg.store.Config().Name
+	switch {
+	case reg.Sharing.Request != nil:
+		return reg.request(ctx, Missing{Shard: own, Topics: []entry.Topic{t}, FromTemplate: true})
+	case reg.Narrow():
+		return reg.createNarrow(ctx, t, own)
+	}
+	return reg.create(ctx, &entry.PutTopic{Topic: t})
 }
 
 // EnsureQueue is EnsureTopic for a topic with one queue.

@@ -41,6 +41,8 @@ type Replica struct {
 	Unreadable         int64         // records and commands
 	ClockStep          time.Duration // the largest recent one; negative: backwards
 	Removing           time.Duration // since the shard's removal began; 0 if the shard stays
+	Resizing           time.Duration // since the oldest resize of a topic began; only the control shard has any
+	ResizedTopic       string
 
 	Archive Archive
 
@@ -96,6 +98,11 @@ type Group struct {
 	Jump        *Jump
 	Conflicts   []string // how the members differ
 	Topics      []Subscription
+}
+
+// IsUnused reports whether a shard has nothing to say of a group but its name.
+func (g Group) IsUnused() bool {
+	return g.Members+len(g.Topics)+len(g.Conflicts) == 0 && g.Retries+g.Died+g.DeadLetters == 0 && g.Jump == nil
 }
 
 // Subscription is how a group gets on in one topic.

@@ -43,7 +43,7 @@ type Sources struct {
 	Breakers  *breaker.Service
 	Throttle  *throttle.Service
 	Node      *throttle.Node
-	Scheduled func(*sample.Replica) // fills in timers and transactions
+	Scheduled func(*sample.Replica) // fills in timers, transactions and resizes
 	Archive   func() sample.Archive
 }
 

@@ -19,6 +19,8 @@ type Status struct {
 	Nodes    []NodeStatus  `json:"nodes"`
 	Shards   []ShardStatus `json:"shards"` // the control shard first
 
+	MaxShards int `json:"maxShards,omitempty"` // that the cluster may have with its settings
+
 	ActiveRegion string          `json:"activeRegion,omitempty"` // whose nodes vote and lead
 	Zones        []ZoneStatus    `json:"zones,omitempty"`
 	Standby      []StandbyStatus `json:"standby,omitempty"`
@@ -42,6 +44,9 @@ type ShardStatus struct {
 	Lost      bool         `json:"lost,omitempty"`    // all nodes are up, and none has it
 	Removing  bool         `json:"removing,omitempty"`
 	Nodes     []NodeStatus `json:"nodes"`
+
+	BytesPerSecond int64 `json:"bytesPerSecond,omitempty"` // by which its log grows, over about five minutes
+	LogBytes       int64 `json:"logBytes,omitempty"`       // on one disk
 }
 
 // NodeStatus is how a member is.
@@ -56,7 +61,8 @@ type NodeStatus struct {
 	Port        int    `json:"port,omitempty"`    // of the shard, unless that is the control shard
 	Leaving     bool   `json:"leaving,omitempty"` // its removal has begun
 	Standby     bool   `json:"standby,omitempty"` // its region is not the active one
-	Spare       bool   `json:"spare,omitempty"`   // it has no vote in the control shard, where its zone would have too many
+	Spare       bool   `json:"spare,omitempty"`   // it has no vote in the control shard, which has enough voters, or enough in its zone
+	Rebuilt     bool   `json:"rebuilt,omitempty"` // it has been down for so long that other nodes have its shards
 	Encrypted   bool   `json:"encrypted"`         // its links to the other nodes all use TLS
 	Version     string `json:"version,omitempty"`
 	Problem     string `json:"problem,omitempty"`

@@ -37,6 +37,7 @@ type Record struct {
 	Takeovers []takeover.Takeover `json:"takeovers,omitempty"` // that have led to this cluster, oldest first; likewise
 
 	FirstShards int                `json:"firstShards,omitempty"` // how many the cluster was founded with, if several
+	FirstFormat int                `json:"firstFormat,omitempty"` // the newest data format that all its founders read, if they had no data
 	Shards      map[string]Holding `json:"shards,omitempty"`      // all but the control shard; replaced, never changed
 
 	Rejoin *Rejoin `json:"rejoin,omitempty"` // until the node belongs to a cluster again
@@ -48,7 +49,7 @@ type Record struct {
 
 // Holding is what a node has of a shard.
 type Holding struct {
-	Port      int    `json:"port"`
+	Port      int    `json:"port"`                // 0 if the node has closed it
 	Advertise string `json:"advertise,omitempty"` // what clients are told instead
 	Held      bool   `json:"held,omitempty"`      // it has a replica, in the folder of the shard's name
 	Epoch     int    `json:"epoch,omitempty"`     // of the shard when it last had one, or began to copy it

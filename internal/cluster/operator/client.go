@@ -61,6 +61,11 @@ func (o Client) Rebalance(ctx context.Context, shards int, dryRun bool) (outcome
 	return o.await(ctx, wire.Request{Op: wire.OpRebalance, Shards: shards, Discard: o.Discard, DryRun: dryRun})
 }
 
+// RemoveShard returns when consumers have finished a shard, and it is dropped.
+func (o Client) RemoveShard(ctx context.Context, name string, dryRun bool) (outcome string, err error) {
+	return o.await(ctx, wire.Request{Op: wire.OpRemoveShard, Shard: name, Discard: o.Discard, DryRun: dryRun})
+}
+
 // Promote returns when the learner at an address votes and has its share of the shards.
 func (o Client) Promote(ctx context.Context, node string, dryRun bool) (outcome string, err error) {
 	return o.await(ctx, wire.Request{Op: wire.OpPromote, Node: node, DryRun: dryRun})

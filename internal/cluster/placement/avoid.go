@@ -35,3 +35,25 @@ func (l Layout) Avoid(old Layout, down func(node string) bool) Layout {
 	}
 	return l
 }
+
+// Evacuate is the layout in which a shard's replica on a node that is down has gone to another one, as in [Layout.Avoid]. to is "" if there is none.
+func (l Layout) Evacuate(shard, node string, down func(node string) bool) (next Layout, to string) {
+	old := l.Clone()
+	s := old.Find(shard)
+	s.Nodes = without(s.Nodes, node)
+	next = l.Avoid(old, down)
+	if added := without(next.Find(shard).Nodes, l.Find(shard).Nodes...); len(added) > 0 {
+		to = added[0]
+	}
+	return next, to
+}
+
+// WithRebuilt is the layout in which a node gets no shards, and gives up its vote if the layout assigns those. It is still to be arranged and balanced.
+func (l Layout) WithRebuilt(node string) Layout {
+	l = l.Clone()
+	l.Rebuilt = append(slices.Clone(l.Rebuilt), node)
+	if s := &l.Shards[0]; l.AssignsVotes() && !slices.Contains(s.Spare, node) {
+		s.Spare = append(s.Spare, node)
+	}
+	return l
+}

@@ -10,7 +10,7 @@ import (
 // Else the removal of one of two lost nodes would wait for the other.
 func TestNoReplicaMovesToANodeThatIsDown(t *testing.T) {
 	nodes := []string{"a", "b", "c", "d", "e"}
-	for shards := 2; shards <= MaxShards; shards++ {
+	for shards := 2; shards <= FewShards; shards++ {
 		old := Layout{}.Grow("broker-a", shards).Balance(nodes)
 		next := old.Balance(nodes[:4]).Avoid(old, func(node string) bool { return node == "d" })
 		for i, s := range next.Shards[1:] {

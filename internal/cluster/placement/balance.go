@@ -12,6 +12,7 @@ func (l Layout) Balance(nodes []string) Layout {
 		return l
 	}
 	nodes = slices.Compact(slices.Sorted(slices.Values(nodes)))
+	voted := l.Shards[0].Voters()
 	for i := range l.Shards {
 		s := &l.Shards[i]
 		s.Nodes = slices.DeleteFunc(s.Nodes, func(n string) bool { return !slices.Contains(nodes, n) })
@@ -19,7 +20,7 @@ func (l Layout) Balance(nodes []string) Layout {
 	l.Shards[0].Nodes = nodes
 	b := newBalancer(l, nodes)
 	b.spreadLeads()
-	l.spareVotes()
+	l.spareVotes(voted)
 	for i := 1; i < len(l.Shards); i++ {
 		b.fill(&l.Shards[i])
 	}
@@ -37,6 +38,7 @@ type balancer struct {
 	nodes        []string
 	zoning       zoning
 	leads, keeps counts
+	ring         ring // nil unless the cluster scales out
 }
 
 type counts map[string]int
@@ -44,7 +46,10 @@ type counts map[string]int
 func (c counts) of(node string) int { return c[node] }
 
 func newBalancer(l Layout, nodes []string) *balancer {
-	b := &balancer{l.Shards, nodes, l.zoning(nodes), counts{}, counts{}}
+	b := &balancer{l.Shards, nodes, l.zoning(nodes), counts{}, counts{}, nil}
+	if l.ScaleOut {
+		b.ring = newRing(nodes, b.zoning)
+	}
 	for _, s := range l.Shards {
 		b.leads[s.Preferred]++
 		for _, node := range s.Nodes {
@@ -112,7 +117,7 @@ func (b *balancer) fill(s *Shard) {
 	}
 	for len(s.Nodes) < min(Replicas, len(b.nodes)) {
 		free := slices.DeleteFunc(without(b.nodes, s.Nodes...), func(node string) bool { return !b.zoning.admits(s.Nodes, node) })
-		b.place(s, append(slices.Clone(s.Nodes), slices.MinFunc(free, load)))
+		b.place(s, append(slices.Clone(s.Nodes), slices.MinFunc(b.ring.nearest(free, s.Preferred), load)))
 	}
 }
 

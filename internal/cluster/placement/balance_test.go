@@ -10,7 +10,7 @@ import (
 )
 
 func TestShardsStayEvenlySpreadAsNodesComeAndGo(t *testing.T) {
-	for shards := 2; shards <= MaxShards; shards++ {
+	for shards := 2; shards <= FewShards; shards++ {
 		l := Layout{}.Grow("broker-a", shards)
 		for _, names := range []string{"abc", "abcd", "abcde", "bcde", "bcdefgh", "ch", "c", "abcde"} {
 			nodes, old, kept := strings.Split(names, ""), l, l.Clone()
@@ -47,7 +47,7 @@ func requireEven(t *testing.T, l Layout, nodes []string) {
 }
 
 func TestSixtyFourNodesShareManyShardsEvenly(t *testing.T) {
-	l := Layout{}.Grow("broker-a", 256)
+	l := Layout{ScaleOut: true}.Grow("broker-a", MaxShards)
 	require.Equal(t, []string{"broker-z", "broker-27"}, l.Names()[25:27])
 	for _, nodes := range []int{8, 63, 64, 60} {
 		l = place(l, inZones("", strings.Repeat("abcd", 16)[:nodes]))
@@ -58,7 +58,7 @@ func TestSixtyFourNodesShareManyShardsEvenly(t *testing.T) {
 func BenchmarkPlacementOf256Shards(b *testing.B) {
 	for name, zones := range map[string]string{"no zones": strings.Repeat("a", 64), "three zones": strings.Repeat("abc", 22)[:64], "uneven zones": strings.Repeat("aabc", 16)} {
 		for _, before := range []int{0, 32, 63} {
-			l := Layout{}.Grow("broker-a", 256)
+			l := Layout{ScaleOut: true}.Grow("broker-a", MaxShards)
 			if before > 0 {
 				l = place(l, inZones("", zones[:before]))
 			}

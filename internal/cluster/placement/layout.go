@@ -7,12 +7,8 @@ import (
 	"strings"
 )
 
-const (
-	// Replicas is how many nodes keep a shard, where there are so many.
-	Replicas = 3
-	// MaxShards bounds the shards of a cluster.
-	MaxShards = 16
-)
+// Replicas is how many nodes keep a shard, where there are so many.
+const Replicas = 3
 
 // Layout is where the shards should be. Nodes are named by address, so an emptied one takes over what it had. A cluster with one shard and no
 // sites has the zero Layout. Its JSON is part of the on-disk format.
@@ -23,6 +19,9 @@ type Layout struct {
 
 	Dropped map[string]int `json:"dropped,omitempty"` // the last epoch of each shard that was dropped; replaced, never changed
 
+	ScaleOut bool     `json:"scaleOut,omitempty"` // the rules for large clusters hold, from then on
+	Rebuilt  []string `json:"rebuilt,omitempty"`  // the members that are down and keep no shards any more; replaced, never changed
+
 	Sites
 }
 
@@ -30,12 +29,13 @@ type Layout struct {
 type Shard struct {
 	Name      string   `json:"name"`
 	Nodes     []string `json:"nodes"`              // in order
-	Spare     []string `json:"spare,omitempty"`    // those of the control shard that have no vote, because their zone would have too many
+	Spare     []string `json:"spare,omitempty"`    // those of the control shard that have no vote, because it or their zone would have too many
 	Preferred string   `json:"preferred"`          // the one that leads whenever it can
 	Founders  []uint64 `json:"founders,omitempty"` // ids of the nodes that begin its log
 	Epoch     int      `json:"epoch,omitempty"`    // how often it was founded
 	Fork      int      `json:"fork,omitempty"`     // the epoch of its last recovery; replicas of earlier ones are given up
 	Source    uint64   `json:"source,omitempty"`   // id of the node whose log that recovery has kept; 0: none
+	Slot      int      `json:"slot,omitempty"`     // decides its port; 0: its index does
 
 	Removal Removal `json:"removal,omitzero"`
 }
@@ -45,14 +45,16 @@ func (s *Shard) Voters() []string { return without(s.Nodes, s.Spare...) }
 
 // Differs says whether another layout has to be stored.
 func (l Layout) Differs(next Layout) bool {
-	return len(l.Changes(next)) > 0 || len(l.SiteChanges(next.Sites)) > 0 || !slices.Equal(l.Leaving, next.Leaving)
+	return len(l.Changes(next)) > 0 || len(l.SiteChanges(next.Sites)) > 0 || !slices.Equal(l.Leaving, next.Leaving) ||
+		l.ScaleOut != next.ScaleOut || !slices.Equal(l.Rebuilt, next.Rebuilt)
 }
 
 // Removal is the state of a shard that is being removed; zero for any other.
 type Removal struct {
-	Since   int64 `json:"since"`             // ms since 1970; from then on producers' routes lack the shard
-	Closed  bool  `json:"closed,omitempty"`  // producers with old routes are refused too
-	Discard bool  `json:"discard,omitempty"` // consumed messages do not delay the drop
+	Since    int64 `json:"since"`              // ms since 1970; from then on producers' routes lack the shard, unless Resizing is set
+	Resizing bool  `json:"resizing,omitempty"` // ordered topics leave the shard first
+	Closed   bool  `json:"closed,omitempty"`   // producers with old routes are refused too
+	Discard  bool  `json:"discard,omitempty"`  // consumed messages do not delay the drop
 }
 
 // Begun reports whether the shard is being removed.
@@ -83,6 +85,16 @@ func (l Layout) Names() (names []string) {
 	return names
 }
 
+// KeptBy lists the shards that are on a node, besides the control shard.
+func (l Layout) KeptBy(node string) (names []string) {
+	for i, s := range l.Shards {
+		if i > 0 && slices.Contains(s.Nodes, node) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // Grow is the layout with n shards at least; new ones are on no node yet. They are named after the first: broker-a is followed by broker-b,
 // broker-z by broker-27, and orders by orders-2.
 func (l Layout) Grow(first string, n int) Layout {
@@ -103,7 +115,7 @@ func (l Layout) Grow(first string, n int) Layout {
 // deletes its old replica.
 func (l Layout) With(name string) Layout {
 	if l = l.Clone(); l.Find(name) == nil {
-		s := Shard{Name: name, Epoch: l.Dropped[name]}
+		s := Shard{Name: name, Epoch: l.Dropped[name], Slot: l.freeSlot()}
 		if s.Epoch > 0 {
 			s.Fork = s.Epoch + 1
 		}
@@ -123,6 +135,9 @@ func (l Layout) Without(name string) Layout {
 		dropped := map[string]int{}
 		maps.Copy(dropped, l.Dropped)
 		dropped[name] = s.Epoch
+		for i := slices.Index(l.Names(), name) + 1; i < len(l.Shards); i++ {
+			l.Shards[i].Slot = l.slot(i)
+		}
 		l.Dropped, l.Shards = dropped, slices.DeleteFunc(l.Shards, func(s Shard) bool { return s.Name == name })
 	}
 	return l

@@ -63,7 +63,7 @@ func (l Layout) Arrange(members []Member) (next Layout, hosts []string) {
 		switch {
 		case next.Region != "" && m.Region != next.Region && (newcomer || l.IsStandby(m.Address)):
 			next.Standby = append(next.Standby, m.Address)
-		case !seen && !m.Leaving && (m.Votes || l.HasSites() && !m.Learner && l.lists(m.Address)):
+		case !seen && !m.Leaving && !slices.Contains(l.Rebuilt, m.Address) && (m.Votes || l.AssignsVotes() && !m.Learner && l.lists(m.Address)):
 			zones[m.Address], named = m.Zone, named && m.Zone != ""
 		}
 	}
@@ -76,6 +76,7 @@ func (l Layout) Arrange(members []Member) (next Layout, hosts []string) {
 			return next.IsStandby(node) || !slices.ContainsFunc(members, func(m Member) bool { return m.Address == node })
 		}
 		next.Shards[0].Spare = slices.DeleteFunc(next.Shards[0].Spare, gone)
+		next.Rebuilt = slices.DeleteFunc(slices.Clone(next.Rebuilt), gone)
 	}
 	return next, slices.Sorted(maps.Keys(zones))
 }

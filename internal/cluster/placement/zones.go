@@ -67,18 +67,33 @@ func (l Layout) MayFail(zone string) bool {
 	return len(z.sizes) > 2 || len(z.sizes) == 2 && len(l.Shards[0].Nodes) >= Replicas && zone != z.largest()
 }
 
-// spareVotes takes the control shard's votes from as few nodes as the zones require, if possible from those that had none.
-func (l Layout) spareVotes() {
+// spareVotes takes the control shard's votes from as few nodes as its size and the zones require, if possible from those that have not voted.
+func (l Layout) spareVotes(voted []string) {
 	s := &l.Shards[0]
-	had, voters, all := s.Spare, s.Nodes, l.zoning(s.Nodes)
-	s.Spare = without(had, s.Nodes...) // nodes that are being removed
+	had, voters, main := s.Spare, s.Nodes, l.zoning(s.Nodes).largest()
+	s.Spare = without(had, s.Nodes...) // nodes that are being removed, or were rebuilt
+	rank := func(node string) int {
+		switch {
+		case slices.Contains(had, node):
+			return 0
+		case !slices.Contains(voted, node):
+			return 1
+		}
+		return 2
+	}
 	for len(voters) > Replicas {
-		zone := overweight(l.zoning(voters), all.largest(), len(voters))
-		candidates := slices.DeleteFunc(without(voters, s.Preferred), func(node string) bool { return zone == nil || l.Zones[node] != *zone })
+		z := l.zoning(voters)
+		zone, candidates := overweight(z, main, len(voters)), without(voters, s.Preferred)
+		if l.ScaleOut && len(voters) > ControlVoters && zone == nil {
+			most := z.sizes[z.largest()]
+			candidates = slices.DeleteFunc(candidates, func(node string) bool { return z.sizes[l.Zones[node]] < most })
+		} else {
+			candidates = slices.DeleteFunc(candidates, func(node string) bool { return zone == nil || l.Zones[node] != *zone })
+		}
 		if len(candidates) == 0 {
 			break
 		}
-		node := candidates[max(slices.IndexFunc(candidates, func(node string) bool { return slices.Contains(had, node) }), 0)]
+		node := slices.MinFunc(candidates, by(rank))
 		voters, s.Spare = without(voters, node), append(s.Spare, node)
 	}
 	slices.Sort(s.Spare)

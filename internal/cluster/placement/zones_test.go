@@ -25,7 +25,7 @@ func place(l Layout, members []Member) Layout {
 func TestEveryZoneThatMayFailLeavesAMajority(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 300 {
-		l := Layout{}.Grow("s", 1+random.IntN(MaxShards))
+		l := Layout{}.Grow("s", 1+random.IntN(FewShards))
 		for range 4 { // each starts from the placement before
 			zones, names := make([]byte, 1+random.IntN(9)), 1+random.IntN(5)
 			for i := range zones {

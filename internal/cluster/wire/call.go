@@ -27,6 +27,7 @@ const (
 
 	OpRecoverShard = "recover-shard"
 	OpAddShard     = "add-shard"
+	OpRemoveShard  = "remove-shard"
 	OpDropShard    = "drop-shard"
 
 	// These need no leader.

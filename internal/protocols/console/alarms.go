@@ -24,7 +24,7 @@ var (
 		"archive-behind": "Archive behind", "archive-failing": "Archive fails",
 		"takeover": "Takeover not salvaged", "second-cluster": "A second cluster answers",
 		"spooled": "Messages wait on one node", "spool-refused": "Spooled messages are refused",
-		"backup-age": "Backup too old", "removal-stalled": "Removal stalled",
+		"backup-age": "Backup too old", "removal-stalled": "Removal stalled", "resize-stalled": "Resize stalled",
 		"breaker": "Most deliveries fail", "slowed": "Slowed by a limit", "degraded": "Node is degraded",
 	}
 	alarmStates = map[string]kit.Phrase{"firing": "Firing", "pending": "Pending", "resolved": "Resolved"}

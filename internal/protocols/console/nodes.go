@@ -55,10 +55,12 @@ func (v *view) tolerance(status *health.Status) ui.Block {
 	return notice
 }
 
-// nodeTable has a row for each member, those that are down first.
+// nodeTable has a row for each member, those with a problem first.
 func (v *view) nodeTable(status *health.Status) *ui.Table {
 	t := v.Table("Node", "State", "Leads", "Zone", "Version", "Memory", "Processor", "Open files", "Links")
-	nodes := kit.HighestFirst(status.Nodes, func(n health.NodeStatus) float64 { return map[bool]float64{false: 1}[n.Up] })
+	nodes := kit.HighestFirst(status.Nodes, func(n health.NodeStatus) float64 {
+		return map[bool]float64{false: 1}[n.Up] + urgencies[v.nodeState(status, n).Tone]
+	})
 	if len(nodes) == 0 && len(v.sample.Replicas) > 0 { // a single server goes by the name of its shard
 		nodes = []health.NodeStatus{{Up: true, Version: v.Version}}
 		nodes[0].Address = v.sample.Replicas[0].Node
@@ -84,6 +86,9 @@ func (v *view) nodeTable(status *health.Status) *ui.Table {
 	return t
 }
 
+// urgencies order the rows of a table by their states.
+var urgencies = map[ui.Tone]float64{ui.Bad: 2, ui.Warn: 1}
+
 // linkKinds are by whether they are encrypted.
 var linkKinds = map[string]kit.Phrase{"true": "Encrypted", "false": "Plain text"}
 
@@ -97,6 +102,8 @@ func (v *view) nodeState(status *health.Status, n health.NodeStatus) ui.Cell {
 		}
 	}
 	switch {
+	case !n.Up && n.Rebuilt:
+		return v.Badge(ui.Bad, "Down").Noting(v.T("Its replicas were rebuilt on other nodes"))
 	case !n.Up:
 		return v.Badge(ui.Bad, "Down").Noting(v.problem(n.Problem))
 	case n.Failed:
@@ -122,7 +129,8 @@ func (v *view) problem(text string) string {
 func (v *view) replicas() *ui.Table {
 	t := v.Table("Node", "Shard", "State", "Log size", "Behind", "Slow syncs", "Disk free", "Disk used")
 	t.Empty = v.Empty("The first measurement is under way.", "")
-	for _, r := range kit.Paged(v.Kit, t, "page", kit.CardRows, v.sample.Replicas) {
+	broken := func(r sample.Replica) float64 { return map[ui.Tone]float64{ui.Bad: 1}[v.replicaState(&r).Tone] }
+	for _, r := range kit.Paged(v.Kit, t, "page", kit.CardRows, kit.HighestFirst(v.sample.Replicas, broken)) {
 		subject, role := history.Replica(r.Node, r.Shard), v.T("Follower")
 		if r.Leads {
 			role = v.T("Leader")

@@ -57,6 +57,7 @@ const (
 var actions = map[string]func(*view) (*action, error){
 	"topics-new":                               (*view).createTopic,
 	"topics/{name}/edit":                       (*view).editTopic,
+	"topics/{name}/resize":                     (*view).resizeTopic,
 	"topics/{name}/delete":                     (*view).deleteTopic,
 	"settings/{name}/edit":                     (*view).editSetting,
 	"groups-new":                               (*view).createGroup,

@@ -109,7 +109,7 @@ func (v *view) topic() (*ui.Page, error) {
 	}, v.topicFacts(&t)...)
 	bytes := v.tile("Size", history.TopicBytes, t.Name, float64(t.Bytes), kit.Size)
 	bytes.Value = storedSize(t.Size)
-	p.Add(v.missing(t.Missing)).Add(v.sendWarnings(t.Warnings)...).Add(
+	p.Add(v.missing(t.Missing), v.resizeNotice(t.Resize)).Add(v.sendWarnings(t.Warnings)...).Add(
 		ui.Tiles{
 			v.tile("Messages in", history.TopicIn, t.Name, s.InRate, kit.Rate),
 			v.tile("Messages out", history.TopicOut, t.Name, s.OutRate, kit.Rate),
@@ -118,7 +118,7 @@ func (v *view) topic() (*ui.Page, error) {
 			bytes,
 		},
 		ui.Columns{v.Card("Who subscribes", v.subscribers(&t)), v.Card("Who sends", v.senders(&t))},
-		v.Card("Queues", v.topicQueues(&t)))
+		v.Card("Queues", v.topicQueues(&t)).With(v.buttonIf(v.mayEditTopic(t.Name) && t.Resizable(), "", "Resize", at("topics", t.Name, "resize"))))
 	if len(t.Shards) > 1 {
 		p.Add(v.Card("Shards", v.topicShards(&t)))
 	}

@@ -51,6 +51,7 @@ var routeRules = map[string]routeRule{
 	"GET /timers/{shard}/{position}":           {action: admission.View, resource: admission.Topic, repeatable: true},
 	"POST /topics":                             {action: admission.Create, resource: admission.Topic, classic: true},
 	"PATCH /topics/{topic}":                    {action: admission.Change, resource: admission.Topic, classic: true},
+	"POST /topics/{topic}/resize":              {action: admission.Change, resource: admission.Topic},
 	"DELETE /topics/{topic}":                   {action: admission.Delete, resource: admission.Topic, classic: true},
 	"DELETE /timers/{shard}/{position}":        {action: admission.Intervene, resource: admission.Topic, classic: true},
 

@@ -69,9 +69,10 @@ func (a *API) clusterRoutes(r routes) {
 		By string `json:"by,omitempty" maxLength:"300" doc:"The new node; unless given, one at the same address."`
 	}
 	type rebalancing struct {
-		Shards  int  `json:"shards,omitempty" minimum:"0" doc:"How many there are to be; as now unless given."`
-		Discard bool `json:"discard_consumed,omitempty" doc:"Drop a shard although retention still keeps consumed messages on it."`
-		DryRun  bool `json:"dry_run,omitempty"`
+		Shards  int    `json:"shards,omitempty" minimum:"0" doc:"How many there are to be; as now unless given."`
+		Remove  string `json:"remove,omitempty" maxLength:"255" doc:"A shard to remove, in place of a number."`
+		Discard bool   `json:"discard_consumed,omitempty" doc:"Drop a shard although retention still keeps consumed messages on it."`
+		DryRun  bool   `json:"dry_run,omitempty"`
 	}
 	type shardRecovery struct {
 		Shard  string `json:"shard" minLength:"1" maxLength:"255"`
@@ -101,7 +102,7 @@ func (a *API) clusterRoutes(r routes) {
 		return m.ReplaceNode(ctx, c, in.Node, in.By, in.DiscardSpool, in.DryRun)
 	})
 	clusterRoute(r, "rebalance", "Spread shards evenly, or add or remove some", func(ctx context.Context, c *broker.Caller, in rebalancing) (string, error) {
-		return m.Rebalance(ctx, c, in.Shards, in.Discard, in.DryRun)
+		return m.Rebalance(ctx, c, in.Shards, in.Remove, in.Discard, in.DryRun)
 	})
 	clusterRoute(r, "recover", "Recover a shard whose majority is gone", func(ctx context.Context, c *broker.Caller, in shardRecovery) (string, error) {
 		return m.RecoverShard(ctx, c, in.Shard, in.Node, in.DryRun)

@@ -14,6 +14,10 @@ func (a *API) topicRoutes(r routes) {
 		TopicName
 		Body manage.TopicChange
 	}
+	type resize struct {
+		TopicName
+		Body manage.ResizeRequest
+	}
 	type deletion struct {
 		TopicName
 		Shard string `query:"shard" maxLength:"255" doc:"Only on this shard."`
@@ -27,6 +31,9 @@ func (a *API) topicRoutes(r routes) {
 	})
 	route(r, "PATCH /topics/{topic}", "update-topic", "Change a topic", func(ctx context.Context, c *broker.Caller, in *update) (manage.TopicConfig, error) {
 		return m.UpdateTopic(ctx, c, in.Topic, in.Body)
+	})
+	route(r, "POST /topics/{topic}/resize", "resize-topic", "Give a topic other shards and queues", func(ctx context.Context, c *broker.Caller, in *resize) (manage.Resize, error) {
+		return m.ResizeTopic(ctx, c, in.Topic, in.Body)
 	})
 	routeNoContent(r, "DELETE /topics/{topic}", "delete-topic", "Delete a topic with its messages", func(ctx context.Context, c *broker.Caller, in *deletion) (none, error) {
 		return none{}, m.DeleteTopicOn(ctx, c, in.Topic, in.Shard)

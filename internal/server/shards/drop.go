@@ -24,6 +24,7 @@ func (u *unit) start(ctx context.Context) func() error {
 // dropUnits deletes what this node has of the shards that were dropped, and says whether all of it is gone. It is for Run.
 func (h *Host) dropUnits() (done bool) {
 	l := Layout(h.opts.Control)
+	h.unroute(l)
 	done = true
 	for name, epoch := range l.Dropped {
 		// A newer epoch belongs to a layout that this replica of the control shard has yet to apply again.
@@ -39,14 +40,7 @@ func (h *Host) dropUnits() (done bool) {
 }
 
 func (h *Host) drop(name string) error {
-	if u := h.removeUnit(name); u != nil {
-		if u.stop != nil {
-			u.stop()
-		}
-		if err := errors.Join(u.closeReplica(), u.port.Close()); err != nil {
-			u.log.Warn("the dropped shard was not closed in order", "error", err)
-		}
-	}
+	h.closeUnit(name)
 	if err := shard.Erase(h.opts.Broker(name).Shard); err != nil {
 		return err
 	}
@@ -54,7 +48,21 @@ func (h *Host) drop(name string) error {
 	return h.opts.Node.Forget(name)
 }
 
-// removeUnit takes a shard out of the list and the routes; nil if it is not there.
+// closeUnit closes the replica and the port of a shard, if this node has them. It is for Run.
+func (h *Host) closeUnit(name string) {
+	u := h.removeUnit(name)
+	if u == nil {
+		return
+	}
+	if u.stop != nil {
+		u.stop()
+	}
+	if err := errors.Join(u.closeReplica(), u.port.Close()); err != nil {
+		u.log.Warn("the shard was not closed in order", "error", err)
+	}
+}
+
+// removeUnit takes a shard out of the list; nil if it is not there.
 func (h *Host) removeUnit(name string) *unit {
 	h.adding.Lock()
 	defer h.adding.Unlock()
@@ -63,6 +71,5 @@ func (h *Host) removeUnit(name string) *unit {
 		return nil
 	}
 	h.units.Store(new(slices.Delete(slices.Clone(all), i, i+1)))
-	h.opts.Dropped(name)
 	return all[i]
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -37,18 +36,21 @@ type Options struct {
 	DoorOptions func(shard string) classic.Options
 	Connections remoting.Options
 
-	Added    func(shard string)                                // it has its port now
-	Dropped  func(shard string)                                // it has no port any more
+	Added    func(shard string)                                // routes may name it now
+	Dropped  func(shard string)                                // routes must not name it any more
 	Register func(ctx context.Context, b *broker.Broker) error // runs while b leads
-	Refresh  func()                                            // puts the settings of the control shard's log into force
+	Refresh  func()                                            // puts the settings and the layout of the control shard's log into force
 	Log      *slog.Logger
 }
 
 // Host has the shards of a node, but for the control shard. A nil Host is that of a single server, and has none.
 type Host struct {
 	opts   Options
-	adding sync.Mutex              // held by who adds units
-	units  atomic.Pointer[[]*unit] // in the order of the layout
+	adding sync.Mutex                      // held by who adds units
+	units  atomic.Pointer[[]*unit]         // of the shards that have a port here
+	routed atomic.Pointer[map[string]bool] // the shards in the routes; replaced under adding
+	names  atomic.Pointer[shardNames]
+	open   atomic.Pointer[openShards]
 	layout LayoutCache
 }
 
@@ -56,6 +58,8 @@ type Host struct {
 func New(o Options) *Host {
 	h := &Host{opts: o}
 	h.units.Store(new([]*unit))
+	h.routed.Store(new(map[string]bool))
+	o.Control.Registry.Sharing.Placer = placer{h}
 	o.Control.Registry.Sharing.Shards = func() []string { return sharingShards(Layout(o.Control)) }
 	o.Control.Registry.Sharing.CheckUnused = h.checkUnused
 	o.Control.AddDuty(broker.Duty{Begin: h.takeOver, Run: h.sweep})
@@ -70,28 +74,6 @@ func (h *Host) takeOver(ctx context.Context) error {
 	}
 	h.addUnits()
 	return nil
-}
-
-// addUnits opens the ports of the shards that are new in the layout, and says whether all have one.
-func (h *Host) addUnits() bool {
-	h.adding.Lock()
-	defer h.adding.Unlock()
-	names := Layout(h.opts.Control).Names()
-	for i := 1; i < len(names); i++ {
-		if slices.Contains(h.unitNames(), names[i]) {
-			continue
-		}
-		p, err := h.openPort(names[i], i)
-		if err != nil {
-			h.noteFailure(names[i], fmt.Errorf("open its port: %w", err))
-			return false
-		}
-		h.opts.Node.NoteFailure(names[i], nil)
-		u := &unit{Host: h, name: names[i], port: p, log: h.opts.Log.With("shard", names[i])}
-		h.units.Store(new(append(slices.Clone(h.all()), u)))
-		h.opts.Added(u.name)
-	}
-	return true
 }
 
 // noteFailure reports that a shard does not run on this node, and logs a cause that is new.
@@ -119,6 +101,8 @@ func (h *Host) Run(ctx context.Context) error {
 		h.opts.Refresh()
 		if dropped, added := h.dropUnits(), h.addUnits(); !dropped || !added {
 			again = time.After(minReopenPause)
+		} else if h.closeUnusedPorts() {
+			again = time.After(forwardTime / 8)
 		}
 		for _, u := range h.all() {
 			if u.stop == nil {
@@ -140,16 +124,6 @@ func (h *Host) Close() (err error) {
 		err = errors.Join(err, u.closeReplica(), u.port.Close())
 	}
 	return err
-}
-
-// Names lists the shards. A dropped shard leaves the list at once, although closing its replica may take a while.
-func (h *Host) Names() []string {
-	names := h.unitNames()
-	if len(names) == 0 {
-		return nil
-	}
-	layout := h.layout.shared(h.opts.Control)
-	return slices.DeleteFunc(names, func(name string) bool { return layout.Find(name) == nil })
 }
 
 // unitNames lists the shards that have a port on this node.
@@ -194,7 +168,10 @@ func (h *Host) Leader(shard string) broker.Leader {
 			return u.leader()
 		}
 	}
-	return broker.Leader{}
+	if h == nil || !(*h.routed.Load())[shard] {
+		return broker.Leader{}
+	}
+	return h.distantLeader(shard)
 }
 
 // Configure gives all brokers the configuration of the control shard.

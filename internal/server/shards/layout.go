@@ -3,6 +3,7 @@ package shards
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -38,20 +39,21 @@ type cachedLayout struct {
 }
 
 // Get is [Layout].
-func (c *LayoutCache) Get(control *broker.Broker) placement.Layout { return c.shared(control).Clone() }
+func (c *LayoutCache) Get(control *broker.Broker) placement.Layout { return c.current(control).Layout }
 
-// shared returns the cached layout itself, which the caller must not change.
-func (c *LayoutCache) shared(control *broker.Broker) placement.Layout {
+// current is the same pointer until the layout changes.
+func (c *LayoutCache) current(control *broker.Broker) *cachedLayout {
 	changed, last := layouts.Changed(control.Records), c.last.Load()
 	if last == nil || last.changed != changed {
 		last = &cachedLayout{Layout(control), changed}
 		c.last.Store(last)
 	}
-	return last.Layout
+	return last
 }
 
 // SaveLayout replaces the layout of that version. Before there is a second shard, it pins the topics that have to stay on the first.
-func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout) error {
+// With keepOrder, ordered topics spread to new shards by a resize.
+func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout, keepOrder bool) (err error) {
 	for _, name := range l.Names()[1:] {
 		if _, taken := control.CatalogTopic(name); taken && Layout(control).Find(name) == nil {
 			return fmt.Errorf("there is a topic %s, and the new shard needs that name for its own: delete the topic first", name)
@@ -59,6 +61,11 @@ func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout)
 	}
 	if l.HasSites() {
 		if err := control.RequireFormat(ctx, cluster.SitesFormat); err != nil {
+			return err
+		}
+	}
+	if l.ScaleOut || len(l.Rebuilt) > 0 {
+		if err := control.RequireFormat(ctx, entry.FormatScaleOut); err != nil {
 			return err
 		}
 	}
@@ -78,7 +85,18 @@ func SaveLayout(ctx context.Context, control *broker.Broker, l placement.Layout)
 			return err
 		}
 	}
-	return control.Records.Write(ctx, layouts.Put(layoutKey, l).If(l.Version))
+	old, admin := Layout(control), control.Admin(rebalancer())
+	added := slices.DeleteFunc(l.Names(), func(name string) bool { return old.Find(name) != nil })
+	var ordered []string
+	if keepOrder && len(old.Shards) > 1 && len(added) > 0 {
+		if ordered, err = admin.ConfineOrdered(ctx); err != nil {
+			return err
+		}
+	}
+	if err := control.Records.Write(ctx, layouts.Put(layoutKey, l).If(l.Version)); err != nil {
+		return err
+	}
+	return admin.SpreadOrdered(ctx, ordered, added)
 }
 
 // sharingShards names the shards that share topics and groups. A single shard that has a layout only for its sites shares nothing.

@@ -39,7 +39,7 @@ func TestAShardKeepsItsPortOverRestarts(t *testing.T) {
 			}
 			return namedListener{port: cmp.Or(port, free)}, nil
 		}
-		p, err := h.openPort("c", 2)
+		p, err := h.openPort("c", 200)
 		require.NoError(t, err)
 		require.Equal(t, namedListener{port: saved.Shards["c"].Port + vipOffset}, p.vip)
 		return saved.Shards["c"]

@@ -34,7 +34,8 @@ type unit struct {
 	port   port
 	log    *slog.Logger
 	server atomic.Pointer[remoting.Server]
-	stop   func() // ends run, and waits for that; belongs to Host.Run
+	stop   func()    // ends run, and waits for that; belongs to Host.Run
+	unused time.Time // since when the node has not needed the port; likewise
 
 	mu      sync.Mutex // held to lend, configure or take away the replica
 	replica atomic.Pointer[replica]
@@ -141,7 +142,7 @@ func (u *unit) serve(ctx context.Context, b *broker.Broker) error {
 	o.Broker, o.Admin.Control, o.Log = b, u.askControl, u.log
 	o.Proxy.Dial = func(ctx context.Context, id uint64) (net.Conn, error) { return node.Dial(ctx, id, purpose) }
 	if b == nil {
-		o.Broker, o.Proxy.Leader = u.opts.Control, u.distantLeader
+		o.Broker, o.Proxy.Leader = u.opts.Control, func() broker.Leader { return u.distantLeader(u.name) }
 	}
 	door := classic.New(o)
 	defer door.Close()
@@ -182,7 +183,7 @@ func Serve(ctx, requests context.Context, srv *remoting.Server, log *slog.Logger
 
 // leader is who leads. A replica hears of that only while it is a member.
 func (u *unit) leader() broker.Leader {
-	distant := u.distantLeader()
+	distant := u.distantLeader(u.name)
 	if r := u.replica.Load(); r != nil {
 		if own := r.broker.Leader(); own.Term >= distant.Term || distant.ID == 0 {
 			return own
@@ -192,9 +193,9 @@ func (u *unit) leader() broker.Leader {
 }
 
 // distantLeader is the leader as the other nodes tell it.
-func (u *unit) distantLeader() broker.Leader {
-	id, term, changed := u.opts.Node.Leader(u.name)
-	if id == u.opts.Node.Self().ID {
+func (h *Host) distantLeader(shard string) broker.Leader {
+	id, term, changed := h.opts.Node.Leader(shard)
+	if id == h.opts.Node.Self().ID {
 		id = 0
 	}
 	return broker.Leader{ID: id, Term: term, Changed: changed}

@@ -10,6 +10,9 @@ import (
 // FormatShardTopics is the data format that is needed once topics or settings differ between shards.
 const FormatShardTopics = 6
 
+// FormatScaleOut is the data format of a cluster that scales out, has rebuilt the replicas of a node, or has resized an ordered topic.
+const FormatScaleOut = 18
+
 // AttributeShard names the one shard of a cluster that has a topic's queues.
 const AttributeShard = "shard"
 

@@ -64,6 +64,6 @@ var Configuration = []string{
 	"KindPutTopic", "KindDeleteTopic", "KindPutGroup", "KindDeleteGroup", "KindPopMode", "KindPutSetting", "KindPutOverride", "KindDeleteOverride",
 	"KindNote", "KindPutRecord",
 	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "manage.takeoverTable", "salvaging.Progress",
-	"partitions.Tables", "kafka.storedMembers",
+	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers",
 	"node+cluster", "node+former", "node+history", "node+recover", "node+recovered", "node+restoring",
 }

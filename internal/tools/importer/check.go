@@ -256,8 +256,8 @@ func (im *Importer) checkShards(ctx context.Context, plan *Plan, needed int64, m
 		}
 	}
 	plan.checkNodes(&status, added > 0)
-	if len(shards)+added > placement.MaxShards {
-		plan.block("the source needs %d more shards, MetaQ has %d, and the limit is %d: drain some brokers first", added, len(shards), placement.MaxShards)
+	if limit := cmp.Or(status.MaxShards, placement.FewShards); len(shards)+added > limit {
+		plan.block("the source needs %d more shards, MetaQ has %d, and the limit is %d: drain some brokers first, or see the setting scale-out", added, len(shards), limit)
 	}
 	needed = needed * placement.Replicas / int64(max(len(status.Nodes), placement.Replicas))
 	percent, err := strconv.ParseInt(maxUse, 10, 64)

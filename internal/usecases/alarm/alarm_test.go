@@ -147,6 +147,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		ImportStalled:       {},
 		BackupAge:           {},
 		RemovalStalled:      replica(sample.Replica{Leads: true, Removing: 8 * 24 * time.Hour}),
+		ResizeStalled:       replica(sample.Replica{Leads: true, Resizing: time.Hour, ResizedTopic: "orders"}),
 		Expiry:              {},
 		NewSubscription:     {},
 		SharedProducerGroup: {Producers: map[string][]string{"shared": {"a", "b"}, "own": {"a"}}},

@@ -186,6 +186,7 @@ func (fs *findings) shard(r *sample.Replica) {
 	fs.check(RefusedSends, r.Shard, r.RefusedRate).say("Shard %s refuses %.1f sends a second. The last one: %s", r.Shard, r.RefusedRate, r.Refusal)
 	fs.check(AccessDenied, r.Shard, oneIf(r.Denial != "")).say("Shard %s refuses %s", r.Shard, r.Denial)
 	fs.check(RemovalStalled, r.Shard, r.Removing.Seconds()).say("Shard %s has been in removal for %v", r.Shard, r.Removing.Round(time.Second))
+	fs.check(ResizeStalled, r.Shard, r.Resizing.Seconds()).say("Topic %s has been in a resize for %v", r.ResizedTopic, r.Resizing.Round(time.Second))
 	fs.check(ArchiveBehind, r.Shard, r.Archive.Waiting.Seconds()).say("Messages of shard %s have waited %v for the archive", r.Shard, r.Archive.Waiting.Round(time.Second))
 	fs.check(ArchiveFailing, r.Shard, oneIf(r.Archive.Problem != "")).say("The archive of shard %s fails: %s", r.Shard, r.Archive.Problem)
 	fs.check(OldBranches, r.Shard, r.BranchAge.Seconds()).say("An XA branch has been unfinished for %v on shard %s (%d unfinished)", r.BranchAge.Round(time.Second), r.Shard, r.Branches)

@@ -31,6 +31,7 @@ const (
 	ArchiveBehind        Kind = "archive-behind"
 	ArchiveFailing       Kind = "archive-failing"
 	RemovalStalled       Kind = "removal-stalled"
+	ResizeStalled        Kind = "resize-stalled"
 	Disk                 Kind = "disk"
 	DiskFull             Kind = "disk-full"
 	SlowSync             Kind = "slow-sync"
@@ -122,6 +123,8 @@ var kinds = []KindInfo{
 		"Remove the quoted cause. `metaq archive verify` names all broken objects.", 0, 60, Critical},
 	{RemovalStalled, ofShard, "seconds", "The removal of the shard takes long, because something is left on it.",
 		"Repeat `metaq cluster rebalance` with the same `--shards` to see what is left; give the former number to cancel it.", 7 * 24 * 3600, 0, Warning},
+	{ResizeStalled, ofShard, "seconds", "The resize of a topic takes long, and its ordered consumers wait.",
+		"Run `metaq cluster status`, and see that each of the topic's shards has a leader; the resize then goes on by itself.", 600, 0, Warning},
 	{Disk, ofNode, "percent", "The disk fills up: at `disk-max-use` old messages are deleted early.",
 		"Enlarge the disk, or lower `retention-time` or `retention-bytes`.", 80, 60, Warning},
 	{DiskFull, ofNode, "", "The disk is full or read-only, so the node stores no messages.",

@@ -160,16 +160,21 @@ func (m *Service) ReplaceNode(ctx context.Context, c *broker.Caller, node, by st
 	})
 }
 
-// Rebalance returns when there are so many shards (0: as now), and they are spread evenly. With discard, consumed messages do not delay the
-// removal of a shard.
-func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, discard, dryRun bool) (string, error) {
+// Rebalance returns when there are so many shards (0: as now) or the named one is gone, and they are spread evenly. With discard, consumed messages
+// do not delay the removal of a shard.
+func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, remove string, discard, dryRun bool) (string, error) {
+	if shards != 0 && remove != "" {
+		return "", invalid("give either a number of shards or the one to remove")
+	}
 	if discard { // as for deleting topics
 		if err := m.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
 			return "", err
 		}
 	}
 	return m.operate(ctx, c, "rebalance", "", dryRun, func(o operator.Client) (string, error) {
-		o.Discard = discard
+		if o.Discard = discard; remove != "" {
+			return o.RemoveShard(ctx, remove, dryRun)
+		}
 		return o.Rebalance(ctx, shards, dryRun)
 	})
 }

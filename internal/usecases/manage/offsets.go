@@ -39,7 +39,7 @@ func (m *Service) Offsets(ctx context.Context, c *broker.Caller, group, topic, m
 	if err := m.Admit(c, admission.View, admission.Consumption(group, topic)); err != nil {
 		return Page[Progress]{}, err
 	}
-	parts, missing, err := offsetsOp.All(ctx, m, c, offsetsOf{group, topic, member})
+	parts, missing, err := offsetsOp.ofTopic(ctx, m, c, topic, offsetsOf{group, topic, member})
 	all := slices.Concat(parts...)
 	slices.SortStableFunc(all, func(a, b Progress) int { return cmp.Compare(a.Shard, b.Shard) })
 	page := PageOf(all, p, Progress.key)

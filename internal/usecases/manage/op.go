@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
@@ -61,7 +62,21 @@ func (op Op[In, Out]) All(ctx context.Context, m *Service, c *broker.Caller, in 
 
 // some is All, or the same for one shard if that is named.
 func (op Op[In, Out]) some(ctx context.Context, m *Service, c *broker.Caller, only string, in In) (outs []Out, missing []string, err error) {
-	shards := m.choose(only)
+	return op.among(ctx, m, c, m.choose(only), in)
+}
+
+// ofTopic is All, but in a large cluster it asks only the shards that have a topic.
+func (op Op[In, Out]) ofTopic(ctx context.Context, m *Service, c *broker.Caller, topic string, in In) (outs []Out, missing []string, err error) {
+	shards := m.shards()
+	if t, exists := m.catalog.CatalogTopic(topic); exists && m.catalog.Registry.Narrow() {
+		if own := slices.DeleteFunc(slices.Clone(shards), func(shard string) bool { _, there := t.On(shard); return !there }); len(own) > 0 {
+			shards = own
+		}
+	}
+	return op.among(ctx, m, c, shards, in)
+}
+
+func (op Op[In, Out]) among(ctx context.Context, m *Service, c *broker.Caller, shards []string, in In) (outs []Out, missing []string, err error) {
 	results, errs := op.each(ctx, m, c, shards, in)
 	var absent, silent error
 	for i, err := range errs {

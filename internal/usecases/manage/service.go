@@ -2,9 +2,11 @@ package manage
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -16,8 +18,11 @@ import (
 
 // Options are what the use cases need besides the shards. All may be nil.
 type Options struct {
-	Settle   func(context.Context)  // waits a moment for all shards to have what the control shard has
-	Operator func() operator.Client // of this node, in a cluster
+	// RouteAge is how long producers may use their old routes. It and Throttled are for RunResizes.
+	RouteAge  func() time.Duration
+	Throttled *slog.Logger
+	Settle    func(context.Context)  // waits a moment for all shards to have what the control shard has
+	Operator  func() operator.Client // of this node, in a cluster
 	// Takeovers lists those that have led to the cluster.
 	Takeovers func() []takeover.Takeover
 	// Settings lists those of the process, and Set changes them.

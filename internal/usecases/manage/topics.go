@@ -113,6 +113,7 @@ type Topic struct {
 	Groups        []string               `json:"groups" doc:"That consume it."`
 	Senders       []string               `json:"senders" doc:"The hosts from which its newest messages came."`
 	Missing       []string               `json:"missing,omitempty" doc:"Shards that did not answer."`
+	Resize        *Resize                `json:"resize,omitempty" doc:"The change of its queues that is under way."`
 	TopicUsage
 }
 
@@ -168,13 +169,13 @@ func (m *Service) Topic(ctx context.Context, c *broker.Caller, name string) (Top
 	if err := m.Admit(c, admission.View, admission.Topic.Named(name)); err != nil {
 		return Topic{}, err
 	}
-	parts, missing, err := topicOp.All(ctx, m, c, name)
+	parts, missing, err := topicOp.ofTopic(ctx, m, c, name, name)
 	if err != nil {
 		return Topic{}, err
 	}
 	t := parts[0]
 	listed, _ := m.catalog.CatalogTopic(name) // a leader of an older release would leave it out
-	t.ID = entry.IDText(listed.ID)
+	t.ID, t.Resize = entry.IDText(listed.ID), m.resizing(name)
 	if slices.ContainsFunc(parts, func(p Topic) bool { return !reflect.DeepEqual(p.Config, t.Config) }) {
 		t.ShardConfigs = map[string]TopicConfig{}
 		for _, p := range parts {

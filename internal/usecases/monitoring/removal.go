@@ -1,11 +1,20 @@
 package monitoring
 
+import "github.com/metaqio/metaq/internal/broker/resizing"
+
 func removalFamilies() []family {
 	return []family{{
 		heading: aboutLog, name: "metaq_shard_removal_seconds", kind: gauge, shard: true,
 		help: "Time since the removal of the shard began; 0 if the shard stays.",
 		value: func(s *scrape) float64 {
 			return s.broker.Config().Hold.RemovalAge(s.broker.Records.Now().UnixMilli()).Seconds()
+		},
+	}, {
+		heading: aboutLog, name: "metaq_topic_resize_seconds", kind: gauge, shard: true,
+		help: "Time since the oldest resize of a topic began that is under way; 0 if there is none. Only the control shard has any.",
+		value: func(s *scrape) float64 {
+			_, age := resizing.Oldest(s.broker.Records)
+			return age.Seconds()
 		},
 	}}
 }

@@ -33,11 +33,12 @@ type Options struct {
 	Manage   *manage.Service
 	Operator func() operator.Client
 	// Layout returns a copy of the layout, Save replaces that version, and the channel of Changed is closed at the next change.
-	Layout    func() placement.Layout
-	Save      func(context.Context, placement.Layout) error
-	Changed   func() <-chan struct{}
-	DrainTime func() time.Duration // how long producers may use their old routes
-	Log       *slog.Logger
+	Layout     func() placement.Layout
+	Save       func(context.Context, placement.Layout) error
+	Changed    func() <-chan struct{}
+	KeepsOrder func() bool          // whether ordered topics leave a shard by a resize
+	DrainTime  func() time.Duration // how long producers may use their old routes
+	Log        *slog.Logger
 }
 
 // Service removes shards. Any goroutine may use it.
@@ -115,6 +116,9 @@ func (s *Service) Run(ctx context.Context) error {
 
 // advance reads a shard, and closes or drops it if the time has come.
 func (s *Service) advance(ctx context.Context, place *placement.Shard) check {
+	if place.Removal.Resizing {
+		return s.withdrawOrdered(ctx, place)
+	}
 	last, c := s.lastCheck(place), check{of: place.Removal}
 	found, err := s.read(ctx, s.opts.Layout(), place.Name)
 	c.left, c.arrivals = found.obstacles(place.Removal.Discard), found.Arrivals
@@ -143,6 +147,32 @@ func (s *Service) advance(ctx context.Context, place *placement.Shard) check {
 		c.left = []string{err.Error()}
 	}
 	return c
+}
+
+// withdrawOrdered has the ordered topics leave all shards that go. Then the removal of a shard goes on.
+func (s *Service) withdrawOrdered(ctx context.Context, place *placement.Shard) check {
+	going, admin := leaving(s.opts.Layout()), s.opts.Control.Admin(server)
+	topics := admin.OrderedOn(going)
+	err := admin.WithdrawOrdered(ctx, topics, going)
+	if len(topics) == 0 {
+		err = s.change(ctx, place, s.beginDrain)
+	}
+	if err != nil {
+		return check{of: place.Removal, left: []string{err.Error()}}
+	}
+	return check{of: place.Removal, left: []string{fmt.Sprintf("%d ordered topics are moving their keys to other shards", len(topics))}}
+}
+
+// leaving names the shards that are being removed.
+func leaving(l placement.Layout) []string {
+	l.Shards = slices.DeleteFunc(slices.Clone(l.Shards), func(s placement.Shard) bool { return !s.Removal.Begun() })
+	return l.Names()
+}
+
+func (s *Service) beginDrain(ctx context.Context, l placement.Layout, shard string) error {
+	removal := &l.Find(shard).Removal
+	removal.Resizing, removal.Since = false, s.opts.Control.Records.Now().UnixMilli()
+	return s.opts.Save(ctx, l)
 }
 
 // read lists the contents of a shard, in a layout that says which shards go.
@@ -184,7 +214,7 @@ func (s *Service) drop(ctx context.Context, l placement.Layout, shard string) er
 		return err
 	}
 	for _, node := range status.Nodes {
-		if slices.Contains(l.Find(shard).Nodes, node.Address) && !node.InSync() {
+		if slices.Contains(l.Find(shard).Nodes, node.Address) && !node.Counts() {
 			return fmt.Errorf("%s is not ready: start it, wait for it or remove it", node.Address)
 		}
 	}

@@ -1,6 +1,7 @@
 package removal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,13 +15,13 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
-// Shrink is [cluster.Options.Shrink]. The last shards of the layout go.
+// Shrink is [cluster.Options.Shrink]. The shard that is named goes, or else the last ones of the layout.
 func (s *Service) Shrink(ctx context.Context, r cluster.Shrinking) (report string, waiting bool, err error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	l := s.opts.Layout()
 	next := s.plan(l, r)
-	going := next.Shards[min(r.Shards, len(next.Shards)):]
+	going := slices.DeleteFunc(slices.Clone(next.Shards), func(p placement.Shard) bool { return !p.Removal.Begun() || cmp.Or(r.Shard, p.Name) != p.Name })
 	changes := !slices.EqualFunc(l.Shards, next.Shards, func(a, b placement.Shard) bool { return a.Removal == b.Removal })
 	switch {
 	case changes && r.Again:
@@ -51,17 +52,19 @@ func (s *Service) Shrink(ctx context.Context, r cluster.Shrinking) (report strin
 	return report, len(going) > 0, nil
 }
 
-// plan is the layout in which exactly the shards beyond the wanted number are being removed.
+// plan is the layout in which the named shard is being removed too, or else exactly the shards beyond the wanted number are.
 func (s *Service) plan(l placement.Layout, r cluster.Shrinking) placement.Layout {
 	l = l.Clone()
 	for i := range l.Shards {
 		switch removal := &l.Shards[i].Removal; {
+		case r.Shard != "" && r.Shard != l.Shards[i].Name:
 		case i < r.Shards:
 			*removal = placement.Removal{}
 		case removal.Begun():
 			removal.Discard = r.Discard || removal.Discard
 		default:
 			*removal = placement.Removal{Since: s.opts.Control.Records.Now().UnixMilli(), Discard: r.Discard}
+			removal.Resizing = s.opts.KeepsOrder() && len(s.opts.Control.Admin(server).OrderedOn([]string{l.Shards[i].Name})) > 0
 		}
 	}
 	return l

@@ -12,6 +12,7 @@ import tempfile
 import time
 import urllib.request
 import zlib
+from collections.abc import Callable
 from pathlib import Path
 
 HERE = Path(__file__).resolve().parent
@@ -140,8 +141,23 @@ def add_imports(program: str, host: str, folder: Path) -> None:
         names.wait()
 
 
+def add_scale(run: Callable[[str], str], host: str) -> None:
+    """Adds what came with format 18: one resize that is over, one that is under way, and a layout that scales out."""
+    run("cluster config scale-out=on shard-drain-time=1s")
+    for topic in ("resized", "resizing"):
+        run(f"topic create {topic} --queues 2 --broker broker-b")
+        run(f"message send --topic {topic} --body before --count 2")
+    run("topic resize resized --queues 4 --keep-order")
+    run("message send --topic resized --body after --queue 3")
+    run("cluster rebalance --shards 9 --yes")
+    run("cluster config shard-drain-time=24h")
+    body, headers = json.dumps({"queues": 3, "keep_order": True}).encode(), {"Content-Type": "application/json"}
+    urllib.request.urlopen(urllib.request.Request(f"http://{host}:{PORT}/api/v1/topics/resizing/resize", body, headers)).close()
+    time.sleep(2)  # until its first step has begun
+
+
 def add_records(program: str, hosts: list[str], number: int, name: str, spools: bool, folder: Path) -> str:
-    """Adds what came with formats 5 to 12 and 14 to 17, keeps the administrator's password, and returns the session."""
+    """Adds what came with formats 5 to 12 and 14 to 18, keeps the administrator's password, and returns the session."""
     host = hosts[0]
 
     def run(command: str, stdin: str = "", token: str = "") -> str:
@@ -180,7 +196,9 @@ def add_records(program: str, hosts: list[str], number: int, name: str, spools: 
         run("topic create archived --queues 1 --broker broker-a --attribute retention.time=forever")
         run("message send --topic archived --count 700 --body " + "a" * 50_000)  # enough to be uploaded at once
         time.sleep(15)
-        assert "all whole" in run("archive verify")
+        assert "all whole" in (verdict := run("archive verify")), verdict
+    if number >= 18:
+        add_scale(run, host)
     password = run("access init")
     (HERE / f"{name}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()
@@ -238,6 +256,7 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
     kafka = [f"--kafka-port={KAFKA_PORT}"] if number >= 14 else []
     archive = [f"--set=archive={folder / 'archive'}"] if number >= 16 else []
     (folder / hosts[0]).mkdir()
+    (folder / "archive").mkdir()
     subprocess.run(["tar", "-xf", FIRST, "-C", folder / hosts[0]], check=True)
     flags = [f"--broker-port={PORT}", *FLAGS, *kafka, *archive, *join]
     lines = [[program, "server", "--data", str(folder / host), "--bind", host, *flags, *sites[host]] for host in hosts]

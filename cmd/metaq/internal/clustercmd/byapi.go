@@ -88,6 +88,10 @@ func (o apiOperator) Rebalance(ctx context.Context, shards int, dryRun bool) (st
 	return o.change(ctx, "rebalance", dryRun, o.withDiscard("discard_consumed", map[string]any{"shards": shards}))
 }
 
+func (o apiOperator) RemoveShard(ctx context.Context, name string, dryRun bool) (string, error) {
+	return o.change(ctx, "rebalance", dryRun, o.withDiscard("discard_consumed", map[string]any{"remove": name}))
+}
+
 // withDiscard adds a field only if it is true, because older servers refuse it.
 func (o apiOperator) withDiscard(field string, in map[string]any) map[string]any {
 	if o.discard {

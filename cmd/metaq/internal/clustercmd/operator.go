@@ -27,6 +27,7 @@ type clusterClient interface {
 	Remove(ctx context.Context, node string, dryRun bool) (string, error)
 	Replace(ctx context.Context, node, by string, dryRun bool) (string, error)
 	Rebalance(ctx context.Context, shards int, dryRun bool) (string, error)
+	RemoveShard(ctx context.Context, name string, dryRun bool) (string, error)
 	MoveLeader(ctx context.Context, to string, dryRun bool) (string, error)
 	Takeover(ctx context.Context, by string, dryRun bool) (string, error)
 	RecoverShard(ctx context.Context, from string, dryRun bool) (string, error)

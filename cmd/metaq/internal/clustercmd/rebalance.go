@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,14 +15,16 @@ func newRebalance() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rebalance",
 		Short: "Spread replicas and leads evenly, and add or remove shards",
-		Long: "Spreads the replicas and leads of the shards evenly over the nodes, while they serve.\n" +
+		Long: "Evens out the replicas, leads, traffic and disk use of the nodes, while they serve. It shows its plan first.\n" +
 			"With --shards, topics get more or fewer queues, so messages with the same order key may go to another queue than before.\n" +
-			"With fewer, the last shards take no new messages, and are dropped when nothing is left on them. With --yes, consumed messages do not count.",
-		Example: "  metaq cluster rebalance --dry-run\n  metaq cluster rebalance --shards 5 --yes",
+			"With fewer, or with --remove, shards take no new messages, and are dropped when nothing is left on them. With --yes, consumed messages do not count.",
+		Example: "  metaq cluster rebalance --dry-run\n  metaq cluster rebalance --shards 5 --yes\n  metaq cluster rebalance --remove broker-c",
 		Args:    cli.Args(cobra.NoArgs),
 	}
 	node, yes, dryRun := addMoveFlags(cmd), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
 	shards := cmd.Flags().Int("shards", 0, "add or remove shards until there are so many")
+	remove := cmd.Flags().String("remove", "", "remove the shard of that `NAME`")
+	cmd.MarkFlagsMutuallyExclusive("shards", "remove")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *shards < 0 {
 			return cli.Usagef("--shards is %d: the control shard stays, so at least 1", *shards)
@@ -30,10 +33,22 @@ func newRebalance() *cobra.Command {
 			if err := cli.Confirm(cmd, *yes || *dryRun || *shards <= len(status.Shards), "add shards, which moves order keys to other queues"); err != nil {
 				return err
 			}
-			if *yes && *shards > 0 && *shards < len(status.Shards) {
+			if *yes && (*remove != "" || *shards > 0 && *shards < len(status.Shards)) {
 				o = discarding(o)
 			}
-			outcome, err := o.Rebalance(ctx, *shards, *dryRun)
+			rebalance := func(dryRun bool) (string, error) {
+				if *remove != "" {
+					return o.RemoveShard(ctx, *remove, dryRun)
+				}
+				return o.Rebalance(ctx, *shards, dryRun)
+			}
+			outcome, err := rebalance(true)
+			if err == nil && !*dryRun {
+				if strings.Contains(outcome, "\n") { // something changes
+					cli.DoneLines(cmd, "the plan: "+outcome)
+				}
+				outcome, err = rebalance(false)
+			}
 			if err == nil {
 				cli.DoneLines(cmd, outcome)
 			}

@@ -12,25 +12,36 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "status",
-		Short:   "Show who leads, who is behind, and what failure is survived",
-		Long:    "Shows the nodes of a cluster as one of them sees them, or a single server. The exit code is 1 when a shard has no leader.",
+		Use:   "status",
+		Short: "Show who leads, who is behind, and what failure is survived",
+		Long: "Shows the nodes of a cluster as one of them sees them, or a single server. With more than 16 shards it begins with a summary and\n" +
+			"what is wrong, and has a row for each node. The exit code is 1 when a shard has no leader.",
 		Example: "  metaq cluster status\n  metaq cluster status --output json | jq .survives",
 		Args:    cli.Args(cobra.NoArgs),
 	}
 	node, output := addOperatorFlags(cmd), cli.OutputFlag(cmd)
+	replicas := cmd.Flags().Bool("replicas", false, "list each replica, also if there are more than 16 shards")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return node.run(cmd, func(_ context.Context, _ clusterClient, status health.Status) error {
-			if err := cli.Print(cmd, *output, status, statusGrid(status)); err != nil {
+			grid, summarized := statusGrid(status), len(status.Shards) > placement.FewShards && !*replicas && *output == cli.FormatTable
+			if summarized {
+				nodes := summarizeNodes(status)
+				printOverview(cmd, status, nodes)
+				grid = nodeGrid(nodes)
+			}
+			if err := cli.Print(cmd, *output, status, grid); err != nil {
 				return err
 			}
 			led := status.Leader != ""
 			for _, s := range status.Shards {
-				if led = led && s.Leader != ""; s.Lost {
+				if led = led && s.Leader != ""; summarized {
+					continue
+				} else if s.Lost {
 					cli.Done(cmd, "no node has %s any more: `metaq cluster rebalance` begins it anew, empty", s.Name)
 				} else if s.Waiting != "" {
 					cli.Done(cmd, "%s %s", s.Name, s.Waiting)
@@ -108,19 +119,28 @@ func statusGrid(status health.Status) cli.Grid {
 	return g
 }
 
-func statusRow(n health.NodeStatus) []any {
-	state, behind := "ready", strconv.FormatInt(n.BehindBytes, 10)
+func stateOf(n health.NodeStatus) string {
 	switch {
 	case n.Failed:
-		state, behind = "failed", "-"
+		return "failed"
+	case !n.Up && n.Rebuilt:
+		return "down, rebuilt elsewhere"
 	case !n.Up:
-		state, behind = "down", "-"
+		return "down"
 	case n.CutOff:
-		state = "cut off"
+		return "cut off"
 	case n.CatchingUp:
-		state = "catching up"
+		return "catching up"
 	case n.Leaving:
-		state = "leaving"
+		return "leaving"
+	}
+	return "ready"
+}
+
+func statusRow(n health.NodeStatus) []any {
+	state, behind := stateOf(n), strconv.FormatInt(n.BehindBytes, 10)
+	if n.Failed || !n.Up {
+		behind = "-"
 	}
 	links := "plain"
 	if !n.Up {

@@ -10,16 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-const (
-	// portStep is the distance between the ports of two shards. It leaves room for nodes on one machine whose ports are close together.
-	portStep = 100
-	// vipOffset is where clients look for a broker's "VIP channel".
-	vipOffset = -2
-)
+// vipOffset is where clients look for a broker's "VIP channel".
+const vipOffset = -2
 
 // Listener is one whose Accept can be interrupted.
 type Listener = remoting.DeadlineListener
@@ -31,11 +28,11 @@ type port struct {
 }
 
 // openPort takes the port that the shard had, else its usual one, else any; and notes that.
-func (h *Host) openPort(name string, index int) (p port, err error) {
+func (h *Host) openPort(name string, offset int) (p port, err error) {
 	s, held := &h.opts.Settings, h.opts.Node.Holding(name)
-	usual := s.BrokerPort + index*portStep
+	usual := s.BrokerPort + offset
 	for held.Port == 0 && slices.ContainsFunc(h.unitNames(), func(other string) bool { return h.opts.Node.Holding(other).Port == usual }) {
-		usual += portStep // a shard before it was dropped
+		usual += placement.PortStep // a shard before it was dropped
 	}
 	wanted := cmp.Or(held.Port, usual)
 	for _, number := range []int{wanted, usual, 0} {

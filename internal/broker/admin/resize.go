@@ -1,0 +1,271 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/barrier"
+	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/resizing"
+	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/storage/entry"
+)
+
+// ResizeRequest asks for other write queues of a topic. A number that is 0 stays as it is.
+type ResizeRequest struct {
+	Shards    int
+	Queues    int32 // on each shard
+	KeepOrder bool  // also if the topic is not marked as ordered
+	DryRun    bool
+}
+
+// IsOrdered reports whether a topic is marked as one whose consumers need the order of each key.
+func IsOrdered(t *entry.Topic) bool {
+	config := t.Any()
+	return config.Order || sending.RequiredType(&config) == sending.TypeFIFO
+}
+
+// HasFixedQueues reports whether the messages of a topic must stay in their queues, so that it cannot be resized.
+func HasFixedQueues(t *entry.Topic) bool {
+	return strings.HasPrefix(t.Name, "%") || t.Compacted() || sending.RequiredType(t) == sending.TypeLite
+}
+
+// RouteOf returns the queues of a topic that producers use.
+func (a *Admin) RouteOf(t *entry.Topic) resizing.Route {
+	route, c := resizing.Route{}, a.f.Store.Config()
+	for shard, own := range t.Configs(a.allShards()) {
+		if own.WriteQueues > 0 && own.Perm&c.SettingsOf(shard).Permission&config.PermWrite != 0 {
+			route[shard] = own.WriteQueues
+		}
+	}
+	return route
+}
+
+// ResizeTopic gives a topic other write queues, and returns the routes by which it gets there. If it keeps the order of keys, the steps are yet to be taken.
+func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (routes []resizing.Route, keepsOrder bool, err error) {
+	if err := a.checkTopicName(name); err != nil {
+		return nil, false, err
+	}
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	t := a.topicRow(name)
+	if t == nil {
+		return nil, false, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", name)
+	}
+	from := a.RouteOf(t)
+	to, err := a.targetRoute(t, from, r)
+	if err != nil {
+		return nil, false, err
+	}
+	routes, keepsOrder = slices.CompactFunc([]resizing.Route{from, to}, maps.Equal), r.KeepOrder || IsOrdered(t)
+	if keepsOrder {
+		routes = resizing.Plan(from, to)
+	}
+	switch {
+	case r.DryRun || len(routes) == 1:
+	case keepsOrder:
+		err = a.beginResize(ctx, t, routes)
+	default:
+		err = a.setRoute(ctx, t, from, to, to)
+	}
+	return routes, keepsOrder, err
+}
+
+// Resizing returns the resize of a topic that is under way.
+func (a *Admin) Resizing(t *entry.Topic) (r resizing.Resize, ok bool) {
+	row, ok := resizing.Resizes.Get(a.f.Records, t.Name)
+	return row.Value, ok && row.Value.TopicID == t.ID
+}
+
+// targetRoute checks a request, and chooses the shards that are added.
+func (a *Admin) targetRoute(t *entry.Topic, from resizing.Route, r ResizeRequest) (resizing.Route, error) {
+	like, shards := t.Any(), from.Shards()
+	_, busy := a.Resizing(t)
+	switch {
+	case busy:
+		return nil, refusal.New(refusal.Conflict, "topic %s is being resized: wait for that to end", t.Name)
+	case len(from) == 0:
+		return nil, refusal.New(refusal.Conflict, "topic %s takes no messages: first make it writable with `metaq topic update`", t.Name)
+	case HasFixedQueues(&entry.Topic{Name: t.Name, Attributes: like.Attributes}):
+		return nil, refusal.New(refusal.InvalidParameter, "topic %s cannot be resized: its messages must stay in their queues", t.Name)
+	case r.Shards < 0 || r.Queues < 0 || r.Queues > maxQueues:
+		return nil, refusal.New(refusal.InvalidParameter, "topic %s: %d shards with %d queues; 1 to %d queues are possible", t.Name, r.Shards, r.Queues, maxQueues)
+	case r.Shards > len(shards) && deduplicates(&like):
+		return nil, refusal.New(refusal.InvalidParameter, "topic %s deduplicates, and each shard has its own window: it gets no more shards", t.Name)
+	case r.Shards > len(shards):
+		added, err := a.furtherShards(t, shards, r.Shards-len(shards))
+		if err != nil {
+			return nil, err
+		}
+		shards = append(shards, added...)
+	case r.Shards > 0:
+		shards = shards[:r.Shards]
+	}
+	to := resizing.Route{}
+	for _, shard := range shards {
+		to[shard] = cmp.Or(r.Queues, from[shard], from[shards[0]])
+	}
+	return to, nil
+}
+
+// furtherShards picks shards for a topic that is written on some. It prefers those that producers list behind the first, because that allows a larger hub.
+func (a *Admin) furtherShards(t *entry.Topic, has []string, count int) ([]string, error) {
+	var free []string
+	placer := a.f.Registry.Sharing.Placer
+	if placer != nil {
+		open, _ := placer.Open()
+		free = slices.DeleteFunc(slices.Clone(open), func(shard string) bool {
+			own, there := t.On(shard)
+			return slices.Contains(has, shard) || there && own.Perm&config.PermWrite == 0 || a.f.Registry.CheckRemoved(t.Name, shard) != nil
+		})
+	}
+	if len(free) < count {
+		return nil, refusal.New(refusal.InvalidParameter, "topic %s can be on %d shards at most: `metaq cluster rebalance --shards` adds more", t.Name, len(has)+len(free))
+	}
+	if behind := slices.DeleteFunc(slices.Clone(free), func(shard string) bool { return shard < has[0] }); len(behind) >= count {
+		free = behind
+	}
+	return placer.Choose(free, count), nil
+}
+
+// beginResize stores a resize for the control shard's leader to carry out. REQUIRES: Registry.Changing.
+func (a *Admin) beginResize(ctx context.Context, t *entry.Topic, routes []resizing.Route) error {
+	if err := a.f.Store.RequireFormat(ctx, entry.FormatScaleOut); err != nil {
+		return err
+	}
+	return a.f.Records.Write(ctx, resizing.Resizes.Put(t.Name, resizing.Resize{TopicID: t.ID, Begun: a.f.Store.Now(), Routes: routes}))
+}
+
+// SetRoute takes the topic of a resize to one of its routes. All queues of the last one are read from the first step on, so that consumers find them early.
+func (a *Admin) SetRoute(ctx context.Context, name string, r *resizing.Resize, step int) error {
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	t := a.topicRow(name)
+	if t == nil || t.ID != r.TopicID {
+		return nil
+	}
+	return a.setRoute(ctx, t, r.Routes[step-1], r.Routes[step], r.Routes[len(r.Routes)-1])
+}
+
+// setRoute replaces the write queues of one route by those of another. No queue stops being read. REQUIRES: Registry.Changing.
+func (a *Admin) setRoute(ctx context.Context, old *entry.Topic, from, to, read resizing.Route) error {
+	ctx, done := a.auditTopic(ctx, old.Name)
+	defer done()
+	shards := a.allShards()
+	configs, like := old.Configs(shards), old.Any()
+	like.ReadQueues, like.Perm = 0, like.Perm|config.PermWrite
+	for _, shard := range shards {
+		own, there := configs[shard]
+		if from[shard]+to[shard]+read[shard] == 0 {
+			continue
+		} else if !there {
+			own = like
+		}
+		own.ReadQueues, own.WriteQueues = max(own.ReadQueues, read[shard]), to[shard]
+		configs[shard] = own
+	}
+	row := configs[HomeOf(old)]
+	if HomeOf(old) == "" || len(configs) > 1 {
+		for shard, own := range configs {
+			own.Attributes = maps.Clone(own.Attributes)
+			delete(own.Attributes, entry.AttributeShard)
+			configs[shard] = own
+		}
+		row = entry.Combine(configs, shards)
+	}
+	change, err := a.changeOf(ctx, old, &row, new(row.Any()))
+	if err != nil || change == nil {
+		return err
+	}
+	return a.storeTopics(ctx, change)
+}
+
+// ConfineOrdered keeps the ordered topics that all shards have from spreading to a shard that is added next, and names them.
+func (a *Admin) ConfineOrdered(ctx context.Context) (names []string, err error) {
+	shards := a.allShards()
+	err = a.rewriteTopics(ctx, func(t *entry.Topic) entry.Command {
+		if !IsOrdered(t) {
+			return nil
+		}
+		c := a.confinement(t, shards)
+		if c != nil {
+			names = append(names, t.Name)
+		}
+		return c
+	})
+	return names, err
+}
+
+// SpreadOrdered begins to resize topics so that they are also written on some new shards.
+func (a *Admin) SpreadOrdered(ctx context.Context, names, added []string) error {
+	return a.resizeEach(ctx, names, func(from resizing.Route) resizing.Route {
+		to := maps.Clone(from)
+		for _, shard := range added {
+			to[shard] = from[from.Shards()[0]]
+		}
+		return to
+	})
+}
+
+// OrderedOn names the ordered topics that are written on some shards and also on others, or whose resize concerns those shards.
+func (a *Admin) OrderedOn(shards []string) (names []string) {
+	topics, _, _ := a.f.Registry.Topics()
+	for i := range topics {
+		t := &topics[i]
+		if !IsOrdered(t) {
+			continue
+		}
+		route := a.RouteOf(t)
+		r, busy := a.Resizing(t)
+		uses := func(route resizing.Route) bool { return len(withoutShards(route, shards)) < len(route) }
+		if busy && slices.ContainsFunc(r.Routes, uses) || uses(route) && len(withoutShards(route, shards)) > 0 {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// WithdrawOrdered begins to resize topics so that they are no longer written on some shards.
+func (a *Admin) WithdrawOrdered(ctx context.Context, names, shards []string) error {
+	return a.resizeEach(ctx, names, func(from resizing.Route) resizing.Route { return withoutShards(from, shards) })
+}
+
+func withoutShards(route resizing.Route, shards []string) resizing.Route {
+	route = maps.Clone(route)
+	maps.DeleteFunc(route, func(shard string, _ int32) bool { return slices.Contains(shards, shard) })
+	return route
+}
+
+// resizeEach passes over the topics that are being resized, or would be written nowhere.
+func (a *Admin) resizeEach(ctx context.Context, names []string, target func(from resizing.Route) resizing.Route) error {
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	for _, name := range names {
+		t := a.topicRow(name)
+		if t == nil {
+			continue
+		}
+		from := a.RouteOf(t)
+		if _, busy := a.Resizing(t); busy || len(from) == 0 {
+			continue
+		}
+		if to := target(from); len(to) > 0 && !maps.Equal(from, to) {
+			if err := a.beginResize(ctx, t, resizing.Plan(from, to)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// barriersDeletion returns the command that deletes this shard's barriers of a topic, if there are any.
+func (a *Admin) barriersDeletion(topic string) []entry.Command {
+	if _, ok := barrier.Topics.Get(a.f.Records, topic); !ok {
+		return nil
+	}
+	return []entry.Command{&entry.PutRecord{Table: string(barrier.Topics), Key: topic}}
+}

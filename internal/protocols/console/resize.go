@@ -1,0 +1,57 @@
+package console
+
+import (
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/resizing"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+// resizeNotice says how far the resize of a topic is, if there is one.
+func (v *view) resizeNotice(r *manage.Resize) ui.Block {
+	if r == nil {
+		return nil
+	}
+	describe := func(route resizing.Route) ui.Cell {
+		return kit.Text(kit.Digits(route.Len()) + ": " + strings.Join(route.Shards(), ", "))
+	}
+	return ui.Notice{
+		Tone: ui.Neutral, Title: v.T("The topic is being resized: step %s of %s.", kit.Digits(max(r.Step, 1)), kit.Digits(len(r.Routes)-1)),
+		Text:  v.T("Producers go on. Ordered consumers get some messages later, so that each key keeps its order."),
+		Facts: ui.Facts{v.Fact("Write queues now", describe(r.Routes[r.Step])), v.Fact("Write queues afterwards", describe(r.Routes[len(r.Routes)-1]))},
+	}
+}
+
+func (v *view) resizeTopic() (*action, error) {
+	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
+	var written int64
+	var queues int32
+	for _, shard := range t.Shards {
+		if n := t.ConfigOn(shard).WriteQueues; n > 0 {
+			written, queues = written+1, max(queues, n)
+		}
+	}
+	var r manage.ResizeRequest
+	if shards := v.Optional("shards"); shards != nil {
+		r.Shards = int(*shards)
+	}
+	if queues := v.Optional("queues"); queues != nil {
+		r.Queues = *queues
+	}
+	if keep := v.Flag("keep-order"); keep != nil {
+		r.KeepOrder = *keep
+	}
+	return &action{
+		title: v.T("Resize topic"), subject: t.Name, back: at("topics", t.Name),
+		effect: v.T("Changes where the topic is written, while its producers go on. Queues that are no longer written are still read."),
+		undo:   v.T("Resize it again with the old numbers."),
+		fields: []ui.Field{
+			v.NumberField("Shards", "shards", written),
+			v.NumberField("Queues", "queues", int64(queues)).Hinting(v.T("On each shard. Members of a group divide the queues among themselves.")),
+			v.Toggle("Keep the order of each key", "keep-order", false).Hinting(v.T("This takes up to 80 seconds. Ordered and FIFO topics always keep it.")),
+		},
+		do: func() error { return errorOf(v.Manage.ResizeTopic(v.ctx, v.caller, t.Name, r)) },
+	}, err
+}

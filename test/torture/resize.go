@@ -1,0 +1,113 @@
+package torture
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/orderkey"
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/resizing"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+func init() {
+	register(feature{name: "widen topic", rare: true, recent: true, traits: Resizes, setUp: setRouteAge, manage: resizeTopic, check: checkOrderAcrossQueues})
+}
+
+// setRouteAge has each step of a resize outlast the routes of the classic clients.
+func setRouteAge(a *actor) bool {
+	return a.set(map[string]string{"shard-drain-time": routeAge.String()})
+}
+
+// resizeSteps is what the operator has seen of a resize.
+type resizeSteps struct {
+	routes []map[string]int32
+	seen   []time.Duration // by route: until when no later one was in force
+}
+
+// resizeTopic gives the topic one more queue on each shard, once. That moves keys also between the old queues.
+func resizeTopic(a *actor) {
+	t := a.topic
+	if done := stateOf[bool](a); *done || t.server != "" || !period.Sleep(a.load, a.upTo(operationPause)) {
+		return
+	}
+	*stateOf[bool](a) = true
+	_ = a.record(a.operation(""), func() error { // until reports a failure
+		var begun manage.Resize
+		start := a.now()
+		a.until("begin a resize", func() error {
+			request := manage.ResizeRequest{Queues: initialQueues + 1, KeepOrder: true}
+			return ignoreStatus(a.administer(http.MethodPost, t.path()+"/resize", request, &begun), http.StatusConflict)
+		})
+		steps := &resizeSteps{begun.Routes, slices.Repeat([]time.Duration{start}, len(begun.Routes))}
+		a.until("end the resize", func() error { return a.followResize(steps, begun.Begun) })
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		t.resized = steps
+		return nil
+	})
+}
+
+// followResize notes the step of a resize, and returns nil when that is over.
+func (a *actor) followResize(steps *resizeSteps, begun time.Time) error {
+	var shown manage.Topic
+	asked := a.now()
+	if err := a.administer(http.MethodGet, a.topic.path(), nil, &shown); err != nil || shown.Resize == nil {
+		return err
+	}
+	if shown.Resize.Begun.Equal(begun) {
+		for i := shown.Resize.Step; i < len(steps.seen); i++ {
+			steps.seen[i] = asked - resizeSlack
+		}
+	}
+	return errPending
+}
+
+// resizeSlack is how long after its end a step may still be shown, while the next one is prepared.
+const resizeSlack = 10 * time.Second
+
+// chooses reports whether a route takes a key to a queue.
+func chooses(route resizing.Route, key string, at place) bool {
+	i := int32(orderkey.Queue([]byte(key), int(route.Len())))
+	for _, shard := range route.Shards() {
+		if i < route[shard] {
+			return at.shard == shard && int32(at.queue) == i
+		}
+		i -= route[shard]
+	}
+	return false
+}
+
+// keepsOrder reports whether the second message was sent by a later route than the first, and the first before the step after its route was over.
+func (r *resizeSteps) keepsOrder(key string, first, second *event, before, after place) bool {
+	for i := range len(r.routes) - 1 {
+		for j := i + 1; j < len(r.routes); j++ {
+			if chooses(r.routes[i], key, before) && chooses(r.routes[j], key, after) && first.end < r.seen[i+1] && second.end > r.seen[j-1]+resizeSlack {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// checkOrderAcrossQueues requires that an ordered group begins a message only after it has handled the one before it, which a resize has left in another queue.
+func checkOrderAcrossQueues(c *checker, m *message) {
+	if c.topic.resized == nil || m.follows == nil || c.disturbed(0, forever, having(MovesKeys|LosesData|Expires|Replays)) {
+		return
+	}
+	first, second, before, after := m.follows.find(sent, nil), m.find(sent, nil), c.firstPlace(m.follows), c.firstPlace(m)
+	if len(first) != 1 || len(second) != 1 || first[0].outcome != succeeded || first[0].note != second[0].note || !before.known() || !after.known() ||
+		before.sameQueue(after) || !c.topic.resized.keepsOrder(m.key, first[0], second[0], before, after) {
+		return
+	}
+	for _, g := range c.topic.groups {
+		begun := m.find(handled, g)
+		if !g.ordered || g.unlocked || begun == nil || !g.subscribes(m.follows) || m.follows.find(deadLetter, g) != nil {
+			continue
+		}
+		if !slices.ContainsFunc(m.follows.find(handled, g, succeeded), func(e *event) bool { return e.end <= begun[0].start }) {
+			c.violate("handled in order", g, []*message{m.follows, m}, "%s has begun %s before it had handled %s, which is in another queue", g, m, m.follows)
+		}
+	}
+}
