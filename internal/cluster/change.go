@@ -171,6 +171,8 @@ func successor(nodes []health.NodeStatus, address string) (best health.NodeStatu
 		return best, nil
 	case address != "" && !slices.ContainsFunc(nodes, func(s health.NodeStatus) bool { return s.Address == address }):
 		return best, noMember(address)
+	case slices.ContainsFunc(nodes, func(s health.NodeStatus) bool { return s.Address == address && s.Spare }):
+		return best, fmt.Errorf("%s has no vote in the control shard, so it cannot lead that: `metaq cluster status --replicas` lists the voters", address)
 	}
 	return best, errors.New("only a follower that is up and has caught up can take the lead: see `metaq cluster status`")
 }

@@ -7,12 +7,16 @@ import (
 	"maps"
 
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
 func (n *Node) addShard(ctx context.Context, r wire.Request) (string, error) {
 	l := n.opts.Layout()
 	if l.Find(r.Shard) == nil {
+		if err := checkDropped(l, r); err != nil {
+			return "", err
+		}
 		if err := n.checkShardCount(len(l.Shards) + 1); err != nil {
 			return "", err
 		}
@@ -31,7 +35,18 @@ func (n *Node) dropShard(ctx context.Context, r wire.Request) (string, error) {
 		return "", fmt.Errorf("%s is the control shard, and cannot be dropped", r.Shard)
 	}
 	l := n.opts.Layout()
+	if err := checkDropped(l, r); err != nil && l.Find(r.Shard) != nil {
+		return "", err
+	}
 	return r.Shard + " is dropped", n.replaceLayout(ctx, l, l.Without(r.Shard))
+}
+
+// checkDropped refuses a request that was made for an earlier shard of that name.
+func checkDropped(l placement.Layout, r wire.Request) error {
+	if r.Dropped != nil && *r.Dropped != l.Dropped[r.Shard] {
+		return fmt.Errorf("%s was dropped after this request was made: try again", r.Shard)
+	}
+	return nil
 }
 
 // removeShard drains a shard and drops it, and then spreads the others.

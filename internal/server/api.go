@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/grpcapi"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
+	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
@@ -33,6 +34,7 @@ func (n *Server) openAPI() {
 	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf, Reach: n.reachNameservers}
 	if n.cluster != nil {
 		admin.ForgetShard = n.forgetShard
+		admin.Dropped = func(shard string) int { return shards.Layout(n.broker).Dropped[shard] }
 		admin.Remaining = func(shard string) []string { return n.removal.Remaining(shard) }
 		admin.Operator, admin.Takeovers = n.cluster.Operator, n.cluster.Takeovers
 		o.Cluster = &leader.Cluster{

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/server"
+	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -81,4 +82,18 @@ func TestAShardIsRemovedWhenNothingIsLeftAndCanBeAddedAgain(t *testing.T) {
 	require.Contains(t, operate(t, func(ctx context.Context) (string, error) { return o.Rebalance(ctx, 1, false) }), "there is one shard")
 	via.awaitDropped(t, "broker-b")
 	via.sends(t, "T")
+}
+
+func TestALateRequestDoesNotUndoTheDropOfAShard(t *testing.T) {
+	t.Parallel()
+	all := startThree(t)
+	defer stopAll(all)
+	o := all[0].cluster.Operator()
+	until(t, func() error { return o.AddShard(t.Context(), "legacy", 0) })
+	until(t, func() error { return o.DropShard(t.Context(), "legacy", 0) })
+	refused := func(err error) error { return unless(strings.Contains(fmt.Sprint(err), "was dropped after"), err) }
+	until(t, func() error { return refused(o.AddShard(t.Context(), "legacy", 0)) })
+	all[0].awaitDropped(t, "legacy")
+	until(t, func() error { return o.AddShard(t.Context(), "legacy", shards.Layout(all[0].broker).Dropped["legacy"]) })
+	until(t, func() error { return refused(o.DropShard(t.Context(), "legacy", 0)) })
 }

@@ -41,7 +41,7 @@ func TestTwelveNodesWith48ShardsServeTheOfficialClient(t *testing.T) {
 	l.awaitProgress()
 	victim.start(g.join())
 	g.awaitBalance()
-	l.check(g[:1])
+	l.check(group{g.at(status.Leader)})
 	shards := map[string]bool{}
 	for at := range g[1].read(topic) {
 		shards[at.shard] = true

@@ -90,14 +90,14 @@ func (o Client) Takeover(ctx context.Context, by string, dryRun bool) (statement
 }
 
 // AddShard returns when the cluster has a shard of that name, and all shards are in place.
-func (o Client) AddShard(ctx context.Context, name string) error {
-	_, err := o.await(ctx, wire.Request{Op: wire.OpAddShard, Shard: name})
+func (o Client) AddShard(ctx context.Context, name string, dropped int) error {
+	_, err := o.await(ctx, wire.Request{Op: wire.OpAddShard, Shard: name, Dropped: &dropped})
 	return err
 }
 
 // DropShard removes a shard with all its messages. Each node deletes its replica when it learns of that.
-func (o Client) DropShard(ctx context.Context, name string) error {
-	_, err := o.await(ctx, wire.Request{Op: wire.OpDropShard, Shard: name})
+func (o Client) DropShard(ctx context.Context, name string, dropped int) error {
+	_, err := o.await(ctx, wire.Request{Op: wire.OpDropShard, Shard: name, Dropped: &dropped})
 	return err
 }
 

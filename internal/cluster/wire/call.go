@@ -52,6 +52,9 @@ type Request struct {
 	DryRun    bool   `json:"dryRun,omitempty"`
 	Forwarded bool   `json:"forwarded,omitempty"`
 
+	// Dropped is the epoch in which the shard was last dropped, as the caller knows it. So a request that arrives late does not undo a later one.
+	Dropped *int `json:"dropped,omitempty"`
+
 	Audited bool           `json:"audited,omitempty"` // the caller writes the audit trail
 	From    netip.AddrPort `json:"from,omitzero"`     // the operator's, unless it is audited; set by the first node that gets it
 }

@@ -177,7 +177,7 @@ func (m *Service) addShard(ctx context.Context, c *broker.Caller, shard string) 
 	} else if m.router.Leader(shard).ID != 0 {
 		return nil
 	}
-	if err := m.opts.Operator().AddShard(ctx, shard); err != nil {
+	if err := m.opts.Operator().AddShard(ctx, shard, m.opts.Dropped(shard)); err != nil {
 		return refusal.New(refusal.Unavailable, "add shard %s: %v", shard, err)
 	}
 	m.settle(ctx)
@@ -268,7 +268,7 @@ func (m *Service) AbandonImport(ctx context.Context, c *broker.Caller, shard str
 	case row.Value.Phase.Serves():
 		return refusal.New(refusal.Conflict, "%s serves clients, so there is no way back", shard)
 	case row.Value.Made:
-		if err := m.opts.Operator().DropShard(ctx, shard); err != nil {
+		if err := m.opts.Operator().DropShard(ctx, shard, m.opts.Dropped(shard)); err != nil {
 			return refusal.New(refusal.Unavailable, "drop shard %s: %v", shard, err)
 		}
 		err = m.ForgetShard(ctx, c, shard)

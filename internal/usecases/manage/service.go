@@ -23,6 +23,8 @@ type Options struct {
 	Throttled *slog.Logger
 	Settle    func(context.Context)  // waits a moment for all shards to have what the control shard has
 	Operator  func() operator.Client // of this node, in a cluster
+	// Dropped is the epoch in which a shard of that name was last dropped, or 0.
+	Dropped func(shard string) int
 	// Takeovers lists those that have led to the cluster.
 	Takeovers func() []takeover.Takeover
 	// Settings lists those of the process, and Set changes them.

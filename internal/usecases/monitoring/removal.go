@@ -11,7 +11,7 @@ func removalFamilies() []family {
 		},
 	}, {
 		heading: aboutLog, name: "metaq_topic_resize_seconds", kind: gauge, shard: true,
-		help: "Time since the oldest resize of a topic began that is under way; 0 if there is none. Only the control shard has any.",
+		help: "In the control shard, the age of the oldest resize of a topic that is under way; otherwise 0.",
 		value: func(s *scrape) float64 {
 			_, age := resizing.Oldest(s.broker.Records)
 			return age.Seconds()
