@@ -36,7 +36,7 @@ var routeRules = map[string]routeRule{
 
 	// Topics and messages.
 	"GET /topics":                              {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
-	"GET /topics/{topic}":                      {action: admission.View, resource: admission.Topic, repeatable: true},
+	"GET /topics/{topic}":                      {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
 	"GET /topics/{topic}/messages":             {action: admission.Browse, resource: admission.Topic, repeatable: true},
 	"GET /topics/{topic}/events":               {action: admission.Browse, resource: admission.Topic, repeatable: true},
 	"GET /topics/{topic}/search":               {action: admission.Browse, resource: admission.Topic, repeatable: true, classic: true},
