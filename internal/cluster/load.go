@@ -68,25 +68,34 @@ func (m *loadMeter) loads() placement.Loads {
 	return loads
 }
 
-// ChooseShards picks the count shards of a list that have the least load, for a topic. It expects load on them from then on, so that topics which are
-// created together lie on different shards.
+// ChooseShards picks the count shards of a list that have the least load, for a topic.
 func (n *Node) ChooseShards(among []string, count int) []string {
 	l, m := n.opts.Layout(), &n.meter
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	loads, total := placement.Loads{}, 0.0
+	loads := placement.Loads{}
 	for _, name := range among {
 		s := m.shards[name]
-		loads[name], total = placement.Load{Rate: s.Rate + s.expected, Size: s.Size}, total+s.Rate
+		loads[name] = placement.Load{Rate: s.Rate + s.expected, Size: s.Size}
 	}
-	chosen := l.Lightest(loads, among, count)
-	for _, name := range chosen {
+	return l.Lightest(loads, among, count)
+}
+
+// ExpectTopic counts the load of a new topic on its shards before it is measured, so that topics which are created together lie on different shards.
+func (n *Node) ExpectTopic(shards []string) {
+	m := &n.meter
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	mean := 0.0
+	for _, s := range m.shards {
+		mean += s.Rate / float64(len(m.shards))
+	}
+	for _, name := range shards {
 		s, known := m.shards[name]
 		if !known {
 			s.at = time.Now()
 		}
-		s.expected += max(minTopicRate, total/float64(len(among))/placement.WideShards)
+		s.expected += max(minTopicRate, mean/placement.WideShards)
 		m.shards[name] = s
 	}
-	return chosen
 }

@@ -101,7 +101,9 @@ func (a *Admin) targetRoute(t *entry.Topic, from resizing.Route, r ResizeRequest
 		if err != nil {
 			return nil, err
 		}
-		shards = append(shards, added...)
+		if shards = append(shards, added...); !r.DryRun {
+			a.f.Registry.Sharing.Placer.Expect(added)
+		}
 	case r.Shards > 0:
 		shards = shards[:r.Shards]
 	}

@@ -20,6 +20,8 @@ type Placer interface {
 	Open() (shards []string, width int)
 	// Choose picks the count shards of a list that have the least load.
 	Choose(among []string, count int) []string
+	// Expect notes that a topic is put on some shards.
+	Expect(shards []string)
 }
 
 // topicsPerStripe is how many topics are added to the catalog before the template's route names other shards.
@@ -43,7 +45,9 @@ func (reg *Registry) ChooseShards(limit int) []string {
 		return nil
 	}
 	open, width := reg.Sharing.Placer.Open()
-	return reg.Sharing.Placer.Choose(open, min(width, limit))
+	chosen := reg.Sharing.Placer.Choose(open, min(width, limit))
+	reg.Sharing.Placer.Expect(chosen)
+	return chosen
 }
 
 // On returns the row of a topic that has one configuration on some shards.

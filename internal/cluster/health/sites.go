@@ -21,7 +21,7 @@ type ZoneStatus struct {
 
 // String is a line for the operator.
 func (z ZoneStatus) String() string {
-	name, stops := "zone "+z.Name, strings.Join(z.Stops, ", ")
+	name, stops := "zone "+z.Name, listShards(z.Stops)
 	switch {
 	case z.Name == "":
 		return strings.Join(z.Nodes, ", ") + ": no zone is set, so it is not known what fails together"
@@ -108,4 +108,12 @@ type StandbyLag struct {
 	Shard, Node, Region string
 	Bytes               int64
 	Age                 time.Duration // of the oldest entry that it lacks
+}
+
+// listShards names some shards, or counts them if they are many.
+func listShards(names []string) string {
+	if len(names) > placement.WideShards {
+		return fmt.Sprintf("%s and %d more shards", strings.Join(names[:placement.WideShards/2], ", "), len(names)-placement.WideShards/2)
+	}
+	return strings.Join(names, ", ")
 }

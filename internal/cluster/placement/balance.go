@@ -117,8 +117,26 @@ func (b *balancer) fill(s *Shard) {
 	}
 	for len(s.Nodes) < min(Replicas, len(b.nodes)) {
 		free := slices.DeleteFunc(without(b.nodes, s.Nodes...), func(node string) bool { return !b.zoning.admits(s.Nodes, node) })
-		b.place(s, append(slices.Clone(s.Nodes), slices.MinFunc(b.ring.nearest(free, s.Preferred), load)))
+		b.place(s, append(slices.Clone(s.Nodes), slices.MinFunc(b.partners(free, s.Preferred), load)))
 	}
+}
+
+// partners returns the nodes that may follow a leader in a further shard. In a ring those are the neighbours that follow it in the fewest, so that
+// its leads go to several nodes when it fails.
+func (b *balancer) partners(free []string, leader string) []string {
+	if b.ring == nil {
+		return free
+	}
+	follows, near := counts{}, b.ring.nearest(free, leader)
+	for i := 1; i < len(b.shards); i++ {
+		if b.shards[i].Preferred == leader {
+			for _, node := range b.shards[i].Nodes {
+				follows[node]++
+			}
+		}
+	}
+	fewest := follows[slices.MinFunc(near, by(follows.of))]
+	return slices.DeleteFunc(near, func(node string) bool { return follows[node] > fewest })
 }
 
 // relieve takes shards from the fullest nodes for as long as a node with two fewer can get one, and says whether it has moved any.

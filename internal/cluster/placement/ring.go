@@ -30,11 +30,8 @@ func newRing(nodes []string, z zoning) ring {
 	return r
 }
 
-// nearest returns the neighbours of a node among some others or, if there are none, the closest ones. Without a ring it returns all.
+// nearest returns the neighbours of a node among some others or, if there are none, the closest ones.
 func (r ring) nearest(others []string, node string) []string {
-	if r == nil {
-		return others
-	}
 	distance := func(other string) int {
 		ahead := (r[other] - r[node] + len(r)) % len(r)
 		return min(ahead, len(r)-ahead)

@@ -121,5 +121,6 @@ func TestANodeOfALargeClusterSharesShardsWithAFewOthers(t *testing.T) {
 			}
 		}
 		require.LessOrEqual(t, 2*len(links), 6*len(hosts), "%d zones", zones)
+		require.GreaterOrEqual(t, 2*len(links), 3*len(hosts), "%d zones: the leads of a node that fails go to several", zones)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/cluster/health"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/history"
@@ -72,6 +73,9 @@ func (v *view) nodeTable(status *health.Status) *ui.Table {
 			if shard.Leader == n.Address {
 				leads = append(leads, shard.Name)
 			}
+		}
+		if len(status.Shards) > placement.FewShards && len(leads) > 1 {
+			leads = []string{v.T("%s shards", kit.Digits(len(leads)))}
 		}
 		var memory, processor, files, links string
 		if used, known := v.sample.Usage[n.Address]; known && n.Up {

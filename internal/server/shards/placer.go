@@ -59,3 +59,5 @@ func (p placer) Choose(among []string, count int) []string {
 	}
 	return p.h.opts.Node.ChooseShards(among, count)
 }
+
+func (p placer) Expect(shards []string) { p.h.opts.Node.ExpectTopic(shards) }
