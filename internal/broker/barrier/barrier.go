@@ -68,14 +68,20 @@ type Service struct {
 
 	mu      sync.Mutex // guards the following
 	waiting map[Question]map[string]Offsets
-	passed  map[Question]time.Time
+	passed  map[pass]time.Time
+}
+
+// pass identifies an answer. One for a barrier that did not know what it waits for does not hold once it does.
+type pass struct {
+	Question
+	complete bool
 }
 
 // New makes the service. locked reports whether a group has queue locks. Without check, the awaited queues are all on this shard.
 func New(st *store.Store, r *records.Store, pops *pop.View, locked func(group string) bool, check Check) *Service {
 	s := &Service{
 		store: st, records: r, pops: pops, locked: locked, check: check, wake: make(chan struct{}, 1),
-		waiting: map[Question]map[string]Offsets{}, passed: map[Question]time.Time{},
+		waiting: map[Question]map[string]Offsets{}, passed: map[pass]time.Time{},
 	}
 	if check == nil {
 		s.check = func(_ context.Context, q Question, awaits map[string]Offsets) bool {
@@ -108,7 +114,7 @@ func (s *Service) End(r gate.Reader, ordered bool) (end message.QueueOffset, bou
 func (s *Service) mayPass(q Question, awaits map[string]Offsets) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.passed[q]) < passTime {
+	if time.Since(s.passed[pass{q, awaits != nil}]) < passTime {
 		return true
 	}
 	s.waiting[q] = awaits
@@ -130,7 +136,7 @@ func (s *Service) Run(ctx context.Context) error {
 		s.mu.Lock()
 		waiting := maps.Clone(s.waiting)
 		clear(s.waiting)
-		maps.DeleteFunc(s.passed, func(_ Question, at time.Time) bool { return time.Since(at) >= passTime })
+		maps.DeleteFunc(s.passed, func(_ pass, at time.Time) bool { return time.Since(at) >= passTime })
 		s.mu.Unlock()
 		var checks sync.WaitGroup
 		for q, awaits := range waiting {
@@ -146,7 +152,7 @@ func (s *Service) ask(ctx context.Context, q Question, awaits map[string]Offsets
 	defer cancel()
 	if s.check(ctx, q, awaits) {
 		s.mu.Lock()
-		s.passed[q] = time.Now()
+		s.passed[pass{q, awaits != nil}] = time.Now()
 		s.mu.Unlock()
 		s.store.Gates.Wake()
 	}
