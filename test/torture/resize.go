@@ -1,8 +1,10 @@
 package torture
 
 import (
+	"context"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/orderkey"
@@ -33,6 +35,11 @@ func resizeTopic(a *actor) {
 		return
 	}
 	*stateOf[bool](a) = true
+	if a.options.Only { // few faults hold consumers up there
+		a.setBreakers("open")
+		defer a.setBreakers("close")
+		defer a.sendKeys()()
+	}
 	_ = a.record(a.operation(""), func() error { // until reports a failure
 		var begun manage.Resize
 		start := a.now()
@@ -47,6 +54,27 @@ func resizeTopic(a *actor) {
 		t.resized = steps
 		return nil
 	})
+}
+
+// setBreakers holds or resumes the topic's groups. With a backlog in the old queues, they would begin the new ones too early unless the server prevents that.
+func (a *actor) setBreakers(order string) {
+	for _, g := range a.topic.groups {
+		a.until(order+" a breaker", func() error { return a.administer(http.MethodPost, g.path()+"/breaker/"+order, nil, nil) })
+	}
+}
+
+// sendKeys sends messages with further keys until stop is called, also after the faults are over.
+func (a *actor) sendKeys() (stop func()) {
+	load, end := context.WithCancel(a.ctx)
+	var senders sync.WaitGroup
+	for _, name := range []string{"u", "v", "w", "x"} { // an actor's keys begin with its initial
+		senders.Go(func() {
+			sender := a.newActor(name+" keys in "+a.topic.name, featureNamed("keyed send"), a.topic)
+			defer sender.close()
+			sender.repeat(load, sendPause, sender.feature.produce)
+		})
+	}
+	return func() { end(); senders.Wait() }
 }
 
 // followResize notes the step of a resize, and returns nil when that is over.
