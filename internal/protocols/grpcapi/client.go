@@ -36,8 +36,9 @@ type client struct {
 	addr      netip.AddrPort // at its first call
 	began     time.Time
 
-	current atomic.Pointer[signedSession]
-	calls   atomic.Int64 // so far
+	current    atomic.Pointer[signedSession]
+	calls      atomic.Int64 // so far
+	terminated atomic.Bool  // from NotifyClientTermination until a route query or a heartbeat shows a new start
 
 	mu        sync.Mutex // guards the following
 	timer     *time.Timer

@@ -57,6 +57,7 @@ func (s *Server) Heartbeat(ctx context.Context, r *v2.HeartbeatRequest) (*v2.Hea
 }
 
 func (c call) serveHeartbeat(ctx context.Context, r *v2.HeartbeatRequest) error {
+	c.terminated.Store(false)
 	if r.GetGroup().GetName() == "" || r.GetClientType() == v2.ClientType_PRODUCER { // the Go producer names a group that means nothing
 		return c.beat(ctx, nil)
 	}
@@ -82,6 +83,7 @@ func (s *Server) NotifyClientTermination(ctx context.Context, r *v2.NotifyClient
 
 // terminate keeps the session: a consumer still acknowledges the messages that it is processing.
 func (c call) terminate(ctx context.Context, named *v2.Resource) error {
+	c.terminated.Store(true)
 	c.mu.Lock()
 	h := c.heartbeat
 	c.heartbeat.Producers, c.heartbeat.Consumers, c.beatAt = nil, nil, time.Time{}

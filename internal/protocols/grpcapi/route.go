@@ -23,6 +23,7 @@ func (s *Server) QueryRoute(ctx context.Context, r *v2.QueryRouteRequest) (*v2.Q
 	c, err := s.begin(ctx)
 	var queues []*v2.MessageQueue
 	if err == nil {
+		c.terminated.Store(false)
 		queues, err = c.route(r.GetTopic(), r.GetEndpoints())
 		if err != nil && refusal.Of(err).Reason == refusal.TopicNotFound && message.IsRetryTopic(c.fullName(r.GetTopic())) {
 			queues, err = c.reportRoute(r.GetTopic(), r.GetEndpoints()), nil

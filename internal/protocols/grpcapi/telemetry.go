@@ -41,6 +41,9 @@ func (s *Server) Telemetry(stream v2.MessagingService_TelemetryServer) error {
 	if err != nil {
 		return streamError(err)
 	}
+	if c.terminated.Load() {
+		return nil // the Java client may reopen a failed stream while it closes, and then waits for that stream without a time limit
+	}
 	t := &telemetryStream{grpc: stream}
 	defer c.endStream(t)
 	for {

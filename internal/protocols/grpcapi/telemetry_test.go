@@ -1,6 +1,7 @@
 package grpcapi_test
 
 import (
+	"io"
 	"testing"
 	"time"
 
@@ -78,4 +79,26 @@ func TestAMemberStaysWithItsStreamAndLeavesWithItsConnection(t *testing.T) {
 	require.Equal(t, 1, members())
 	killed.conn.Close()
 	require.Eventually(t, func() bool { return members() == 0 }, limit, 10*time.Millisecond)
+}
+
+func TestAStreamThatOpensAfterTheTerminationIsEnded(t *testing.T) {
+	t.Parallel()
+	server := metaqtest.Start(t)
+	a, c := administrator(t, server.Addr()), dial(t, server.Addr())
+	members := func() int { m, _ := a.Members(t.Context(), "g"); return len(m.Members) }
+	for name, restart := range map[string]func(){
+		"route":     func() { must(c.QueryRoute(c.ctx(), &v2.QueryRouteRequest{Topic: named("t")})) },
+		"heartbeat": func() { must(c.Heartbeat(c.ctx(), &v2.HeartbeatRequest{})) },
+	} {
+		requireStatus(t, must(c.NotifyClientTermination(c.ctx(), &v2.NotifyClientTerminationRequest{Group: named("g")})).GetStatus(), v2.Code_OK)
+		late := must(c.Telemetry(c.ctx()))
+		late.Send(&v2.TelemetryCommand{Command: &v2.TelemetryCommand_Settings{Settings: consumerSettings("g", "t")}}) // the stream may have ended already
+		_, err := late.Recv()
+		require.ErrorIs(t, err, io.EOF, name)
+		require.Zero(t, members(), name)
+
+		restart()
+		c.telemetry(consumerSettings("g", "t"))
+		require.Eventually(t, func() bool { return members() == 1 }, limit, 10*time.Millisecond, name)
+	}
 }
