@@ -34,7 +34,7 @@ func TestAllFeaturesTogether(t *testing.T) {
 	var ahead []func() result
 	for i := range uint64(*tortureSeeds) {
 		seed := *firstSeed + i
-		for len(ahead) < min(runtime.NumCPU(), *tortureSeeds-int(i)) {
+		for len(ahead) < min(2*runtime.NumCPU(), *tortureSeeds-int(i)) { // a long seed leaves no core idle
 			ahead = append(ahead, spawn(t, seed+uint64(len(ahead))))
 		}
 		var again func() result

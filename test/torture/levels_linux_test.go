@@ -3,6 +3,7 @@
 package torture_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -24,12 +25,12 @@ const (
 	levelTime = 30 * time.Minute
 )
 
-// level is what a node uses of each resource.
-type level [4]int
+// level is what a node uses of each resource, and how many replicas it has.
+type level [5]int
 
-const memory, descriptors, goroutines, disk = 0, 1, 2, 3
+const memory, descriptors, goroutines, disk, replicas = 0, 1, 2, 3, 4
 
-var resources = [len(level{})]string{"memory in MiB", "descriptors", "goroutines", "disk in MiB"}
+var resources = [...]string{"memory in MiB", "descriptors", "goroutines", "disk in KiB"}
 
 func (l level) max(other level) level {
 	for i := range l {
@@ -79,7 +80,7 @@ func (n *node) measure(ctx context.Context) (l level) {
 		}
 		return nil
 	})
-	l[disk] = int(used >> 20)
+	l[disk] = int(used >> 10)
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	request, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+n.Address+"/metrics", nil)
@@ -87,6 +88,7 @@ func (n *node) measure(ctx context.Context) (l level) {
 		defer answer.Body.Close()
 		metrics, _ := io.ReadAll(answer.Body)
 		l[goroutines] = numberAfter(metrics, "go_goroutines ")
+		l[replicas] = 1 + bytes.Count(metrics, []byte("\nmetaq_sends_accepted{")) // the control shard has no such series
 	}
 	return l
 }
@@ -99,17 +101,19 @@ func numberAfter(text []byte, label string) (number int) {
 }
 
 // checkLevels compares the peak of a run's last third with that of its first. Steady growth would triple it.
+// The peaks are divided by the number of replicas, because the workload adds and removes shards, and the limit of retention is for each shard.
 func checkLevels(t *testing.T, samples []level, retention bool) {
 	var thirds [3]level
 	for i, sample := range samples {
 		third := &thirds[3*i/len(samples)]
 		*third = third.max(sample)
 	}
+	t.Logf("replicas of the fullest node, by thirds of the run: %d, %d, %d", thirds[0][replicas], thirds[1][replicas], thirds[2][replicas])
 	for i, name := range resources {
-		first, last := thirds[0][i], thirds[2][i]
-		t.Logf("%s of the fullest node, by thirds of the run: %d, %d, %d", name, first, thirds[1][i], last)
+		t.Logf("%s of the fullest node, by thirds of the run: %d, %d, %d", name, thirds[0][i], thirds[1][i], thirds[2][i])
+		first, last := thirds[0][i]/max(thirds[0][replicas], 1), thirds[2][i]/max(thirds[2][replicas], 1)
 		if *duration >= levelTime && last > 2*first && (i != disk || retention) {
-			t.Errorf("%s have grown from %d to %d", name, first, last)
+			t.Errorf("%s for each replica: %d at first, and %d at last", name, first, last)
 		}
 	}
 }
