@@ -33,8 +33,23 @@ func resetOffsets(a *actor) {
 	if len(a.snapshot()) > maxReplay {
 		return
 	}
-	a.operateOnGroup(func(g *group) bool { return g.resets }, func(g *group) error {
-		return a.administer(http.MethodPost, g.path()+"/reset", manage.Reset{Topic: a.topic.name, To: "earliest"}, nil)
+	a.operateOnGroup(func(g *group) bool { return g.resets }, a.resetToEarliest)
+}
+
+func (a *actor) resetToEarliest(g *group) error {
+	return a.administer(http.MethodPost, g.path()+"/reset", manage.Reset{Topic: a.topic.name, To: "earliest"}, nil)
+}
+
+// setFirstOffsets follows the manual's advice for a new group. A gRPC consumer cannot choose its start, and begins at the end of a queue
+// whose first message has left the log before the first receive.
+func (a *actor) setFirstOffsets(g *group) bool {
+	if !g.leased || g.feature.name == liteName || !slices.ContainsFunc(a.enabled, func(f *feature) bool { return f.traits&Expires != 0 }) {
+		return true
+	}
+	return a.until("set the offsets of "+g.name, func() error {
+		e := a.event(operation, nil, "sets the offsets of "+g.name)
+		e.feature, e.group, e.traits = "first offsets", g, Replays
+		return a.record(e, func() error { return a.resetToEarliest(g) })
 	})
 }
 

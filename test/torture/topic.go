@@ -117,7 +117,7 @@ func (a *actor) createTopic() bool {
 	a.log("topic %s has %v", t, slices.Sorted(maps.Values(t.attributes)))
 	created := a.create("/topics", t.name, manage.NewTopic{Name: t.name, TopicChange: manage.TopicChange{Queues: new(int32(initialQueues)), Attributes: t.attributes}})
 	for _, g := range t.groups {
-		created = created && a.create("/groups", g.name, g.definition())
+		created = created && a.create("/groups", g.name, g.definition()) && a.setFirstOffsets(g)
 	}
 	return created
 }
