@@ -99,7 +99,7 @@ func (r *Recovery) describe(name string) (string, error) {
 	if last.Index == 0 {
 		text = "its log is empty, so ALL its messages are missing."
 	}
-	fork := takeover.Fork{Shard: name, Source: r.record.Self.Address, End: endOf(last, 0), Voters: []uint64{r.record.Self.ID}}
+	fork := takeover.Fork{Shard: name, Source: r.record.Self.Address, End: endOf(shard.LogEnd{Newest: last}), Voters: []uint64{r.record.Self.ID}}
 	fork.Recovery = r.record.Shards[name].Fork
 	r.forks = append(r.forks, fork)
 	var others []string

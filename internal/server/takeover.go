@@ -11,7 +11,6 @@ import (
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -23,8 +22,8 @@ func (n *Server) takeovers(folder string) cluster.Takeovers {
 	}
 	return cluster.Takeovers{
 		Inspect: func(name string, applied int64) (takeover.End, error) {
-			last, changed, err := shard.InspectEnd(replica(name), message.Position(applied))
-			return endOf(last, changed), err
+			end, err := shard.InspectEnd(replica(name), message.Position(applied))
+			return endOf(end), err
 		},
 		Regroup: func(name string, voters []uint64, ran bool) error {
 			switch o := replica(name); {
@@ -44,13 +43,14 @@ func (n *Server) takeovers(folder string) cluster.Takeovers {
 	}
 }
 
-func endOf(last commitlog.Header, changed uint64) takeover.End {
+func endOf(end shard.LogEnd) takeover.End {
+	last := end.Newest
 	if last.Index == 0 {
 		return takeover.End{}
 	}
 	return takeover.End{
 		Entry: takeover.Entry{Term: last.Term, Index: last.Index}, Start: int64(last.Position), Position: int64(last.Position) + int64(last.Size),
-		Written: time.UnixMilli(last.Time).UTC(), Changed: changed,
+		Written: time.UnixMilli(last.Time).UTC(), Committed: end.Committed, Changed: end.Changed,
 	}
 }
 

@@ -210,6 +210,11 @@ var kafkaAnomalies = []anomaly{
 		s.disturb(fault, Kills)
 		s.announce("broker-a", LosesData)
 	}, cause: func(s *script) { s.announce("broker-a", LosesData|Forks) }},
+	{name: "duplicate at a fork", rule: "stored once", play: func(s *script) {
+		s.consume(s.store(s.send(succeeded), at(0), at(1)))
+		s.disturb(fault, Kills)
+		s.announce("broker-a", LosesData|Forks)
+	}, cause: func(s *script) { s.announce("broker-a", LosesData|Forks).note = uncommitted }},
 	{name: "nonmonotonic send", rule: "send order", feature: "Kafka send", play: func(s *script) {
 		early, late := s.store(s.send(succeeded), at(1)), s.store(s.send(succeeded), at(0))
 		s.consume(late, early)

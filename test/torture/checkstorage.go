@@ -17,8 +17,10 @@ func (c *checker) bounds(m *message) (least, most int) {
 		if m.repeated && c.disturbed(e.start-aftermath, e.end, affectsNodes) {
 			most += clientRetries
 		}
-		if m.numbered && slices.ContainsFunc(c.losses, func(l *event) bool { return l.traits&Forks != 0 && l.overlaps(e.start, e.end) }) {
-			most++ // a salvage brings back an attempt that got no answer
+		if slices.ContainsFunc(c.losses, func(l *event) bool {
+			return l.traits&Forks != 0 && l.overlaps(e.start, e.end) && (m.numbered || l.note == uncommitted)
+		}) {
+			most++ // the client or a node has repeated the send, and the survivors and the salvage bring an attempt each
 		}
 		// A spool has one copy, which leaves the node as soon as that reaches a leader.
 		lost := e.spooled && c.disturbed(e.start, e.end+Patience, having(LosesDisk)) || !m.synced && c.undone(e.start, e.end, e.place)

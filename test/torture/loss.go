@@ -24,7 +24,7 @@ func (r *run) watchLosses(traits Trait, play func()) {
 	play()
 	status, _ := r.awaitStatus()                        // it has no losses after an error
 	if d != nil && r.single() && status.Shards != nil { // its log says only that it did not stop in order
-		r.recordLoss(status.Shards[0].Name, r.began, time.Now())
+		r.recordLoss(status.Shards[0].Name, r.began, time.Now(), "")
 	}
 	for _, l := range status.Losses {
 		key := fmt.Sprint(l.Shard, l.Epoch, l.Elected.UnixMilli())
@@ -33,15 +33,18 @@ func (r *run) watchLosses(traits Trait, play func()) {
 		case d == nil:
 			r.fail("loss", nil, "no fault explains this report: %s", l)
 		case traits&Forks == 0: // a takeover records its forks
-			r.recordLoss(l.Shard, l.Written, l.Elected)
+			r.recordLoss(l.Shard, l.Written, l.Elected, "")
 		}
 		r.announced[key] = true
 	}
 }
 
+// uncommitted is the note of the time in which a kept log has entries that the former cluster may have replaced.
+const uncommitted = "uncommitted"
+
 // recordLoss notes that a shard may lack what was acknowledged between two times of the servers' clocks, within the current disaster.
-func (r *run) recordLoss(shard string, from, to time.Time) {
-	e := &event{kind: loss, actor: shard, outcome: succeeded, place: place{shard: shard}, end: r.now()}
+func (r *run) recordLoss(shard string, from, to time.Time, note string) {
+	e := &event{kind: loss, actor: shard, outcome: succeeded, place: place{shard: shard}, end: r.now(), note: note}
 	r.locked(func() {
 		d := r.disturbances[slices.IndexFunc(r.disturbances, func(e *event) bool { return e.kind == disaster && e.end == forever })]
 		if e.start, e.traits = d.start, d.traits; !r.disturbed(d.start-Patience, e.end, having(ShiftsClock)) {

@@ -43,7 +43,9 @@ func (a *actor) resetToEarliest(g *group) error {
 // setFirstOffsets follows the manual's advice for a new group. A gRPC consumer cannot choose its start, and begins at the end of a queue
 // whose first message has left the log before the first receive.
 func (a *actor) setFirstOffsets(g *group) bool {
-	if !g.leased || g.feature.name == liteName || !slices.ContainsFunc(a.enabled, func(f *feature) bool { return f.traits&Expires != 0 }) {
+	expires := slices.ContainsFunc(a.enabled, func(f *feature) bool { return f.traits&Expires != 0 })
+	imported := g.topic.name == importedTopic && g.topic.server == "" // its groups have the offsets of the source
+	if !expires || imported || !g.leased || g.feature.name == liteName {
 		return true
 	}
 	return a.until("set the offsets of "+g.name, func() error {

@@ -145,7 +145,10 @@ func (d *drill) stopFormerNodes() bool {
 		}
 	}
 	for _, fork := range d.record.Forks {
-		d.recordLoss(fork.Shard, fork.Written, d.record.Time)
+		d.recordLoss(fork.Shard, fork.Written, d.record.Time, "")
+		if !fork.Committed.IsZero() {
+			d.recordLoss(fork.Shard, fork.Committed, fork.Written, uncommitted)
+		}
 	}
 	return fenced
 }

@@ -78,7 +78,7 @@ func (t *topic) play(load context.Context) bool {
 	auditor := r.newActor(auditorName, nil, t)
 	auditor.user = administrator
 	defer auditor.close()
-	if !auditor.createTopic() {
+	if auditor.record(auditor.creation(), auditor.createTopic) != nil {
 		return false
 	}
 	t.load = load
@@ -111,7 +111,16 @@ func (t *topic) playFor(load context.Context, limit time.Duration) bool {
 	return t.play(load)
 }
 
-func (a *actor) createTopic() bool {
+// creation is the event of createTopic. Under a reused name it counts for that feature, whose deletions wait for a drain and so meet few faults.
+func (a *actor) creation() *event {
+	e := a.event(operation, nil, "creates "+a.topic.name)
+	if e.feature = "create topic"; a.topic.name == reusedTopic {
+		e.feature = reuseName
+	}
+	return e
+}
+
+func (a *actor) createTopic() error {
 	t := a.topic
 	t.created = fmt.Sprintf("@%.0f", a.now().Seconds())
 	a.log("topic %s has %v", t, slices.Sorted(maps.Values(t.attributes)))
@@ -119,7 +128,10 @@ func (a *actor) createTopic() bool {
 	for _, g := range t.groups {
 		created = created && a.create("/groups", g.name, g.definition()) && a.setFirstOffsets(g)
 	}
-	return created
+	if !created {
+		return errPending
+	}
+	return nil
 }
 
 // create repeats a request until the object exists. A conflict is no proof of that, because a name stays taken until all shards have deleted it.

@@ -47,11 +47,12 @@ func (e Entry) Compare(o Entry) int {
 // End is where a replica's log ends.
 type End struct {
 	Entry
-	Start    int64     `json:"start" doc:"The position of the last entry."`
-	Position int64     `json:"position" doc:"Where that entry ends."`
-	Written  time.Time `json:"written,omitzero"`
-	Changed  uint64    `json:"changed,omitempty" doc:"The index of the last change of members."`
-	Recovery int       `json:"recovery,omitempty" doc:"The epoch of the shard's last recovery."`
+	Start     int64     `json:"start" doc:"The position of the last entry."`
+	Position  int64     `json:"position" doc:"Where that entry ends."`
+	Written   time.Time `json:"written,omitzero"`
+	Committed time.Time `json:"committed,omitzero" doc:"When the last entry was written that is known to be committed, if other entries follow it."`
+	Changed   uint64    `json:"changed,omitempty" doc:"The index of the last change of members."`
+	Recovery  int       `json:"recovery,omitempty" doc:"The epoch of the shard's last recovery."`
 }
 
 // Fork is the last entry of a shard that both clusters have.

@@ -1,7 +1,9 @@
 package takeover
 
 import (
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -23,6 +25,13 @@ func TestPlanKeepsTheBestLogAndTheReplicasThatLeadToIt(t *testing.T) {
 	statement := over.Statement([]string{"term", "nowhere"})
 	require.Contains(t, statement, "term has a single copy until another survivor has copied it")
 	require.Contains(t, statement, "nowhere: no survivor has an entry of it, so ALL its messages are missing")
+}
+
+func TestAForkNamesTheTimeOfItsLastCommittedEntry(t *testing.T) {
+	f := Fork{Shard: "a", Source: "d", End: End{Entry: Entry{2, 9}, Written: time.UnixMilli(2000).UTC()}}
+	require.True(t, strings.HasSuffix(f.String(), "after 1970-01-01T00:00:02.000Z is missing"), f)
+	f.Committed = time.UnixMilli(1000).UTC()
+	require.Contains(t, f.String(), "the loss may begin at 1970-01-01T00:00:01.000Z")
 }
 
 func TestTheSameSurvivorsGetTheSameCluster(t *testing.T) {

@@ -30,8 +30,12 @@ func (f Fork) String() string {
 	if f.Source == "" || f.Index == 0 {
 		return f.Shard + ": no survivor has an entry of it, so ALL its messages are missing"
 	}
-	return fmt.Sprintf("%s: the log of %s is kept, up to entry %d of term %d, position %d. What was acknowledged after %s is missing",
+	text := fmt.Sprintf("%s: the log of %s is kept, up to entry %d of term %d, position %d. What was acknowledged after %s is missing",
 		f.Shard, f.Source, f.Index, f.Term, f.Position, f.Written.Format(timeForm))
+	if !f.Committed.IsZero() {
+		text += fmt.Sprintf(". Its last entries may not have been committed: if the shard's leader has changed, the loss may begin at %s", f.Committed.Format(timeForm))
+	}
+	return text
 }
 
 // Messages counts those that were salvaged.

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"compress/gzip"
 	"encoding/gob"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	iofs "io/fs"
 	"strings"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -154,25 +156,37 @@ func Inspect(o Options) (commitlog.Header, raftlog.Status, error) {
 	return newest, status, err
 }
 
-// InspectEnd gives the newest entry of a replica that has applied a position, and the index of its last change of members, applied or not.
+// LogEnd describes the end of a replica's log.
+type LogEnd struct {
+	Newest  commitlog.Header
+	Changed uint64 // the index of the last change of members, applied or not
+	// Committed is the time of the last applied entry if other entries follow it, and else zero. A later leader may have replaced those entries.
+	Committed time.Time
+}
+
+// InspectEnd reads the end of the log of a replica that has applied a position.
 // It reads little more than what lies behind that position, and changes nothing. The replica may be open.
-func InspectEnd(o Options, applied message.Position) (newest commitlog.Header, changed uint64, err error) {
+func InspectEnd(o Options, applied message.Position) (end LogEnd, err error) {
 	const before = 1 << 20 // most last entries begin within that
 	o.ensureDefaults()
-	if changed, err = raftlog.ReadSince(o.FS, o.FS.PathJoin(o.Dir, stateName)); err != nil {
-		return newest, 0, err
+	if end.Changed, err = raftlog.ReadSince(o.FS, o.FS.PathJoin(o.Dir, stateName)); err != nil {
+		return end, err
 	}
 	dir := o.FS.PathJoin(o.Dir, "log")
 	err = commitlog.Walk(dir, o.FS, max(applied-before, 0), func(_ string, f commitlog.Frame) error {
-		if newest = f.Header; f.Kind == commitlog.KindConfig {
-			changed = max(changed, f.Index)
+		if f.Position >= applied && end.Committed.IsZero() {
+			end.Committed = time.UnixMilli(cmp.Or(end.Newest.Time, f.Time)).UTC()
+		}
+		if end.Newest = f.Header; f.Kind == commitlog.KindConfig {
+			end.Changed = max(end.Changed, f.Index)
 		}
 		return nil
 	})
-	if err == nil && newest.Index == 0 {
-		newest, err = commitlog.Newest(dir, o.FS)
+	if err == nil && end.Newest.Index == 0 {
+		end.Newest, err = commitlog.Newest(dir, o.FS)
 	}
-	return newest, min(changed, newest.Index), err
+	end.Changed = min(end.Changed, end.Newest.Index)
+	return end, err
 }
 
 // Secede makes a replica that is closed, if there is one, the only member or one of some voters: see [raftlog.Secede]. What is left of copies is deleted.
