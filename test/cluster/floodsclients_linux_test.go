@@ -160,7 +160,7 @@ func BenchmarkFloodLimits(b *testing.B) {
 		require.NoError(b, send(topic, []byte("first")))
 		free, errs := push(send, topic, 3*time.Second, 2*time.Second)
 		require.Empty(b, errs[:min(len(errs), 1)], "without a limit")
-		limit := int(free / 10)
+		limit := max(int(free/10), 2*senders*len(g)) // below that, the senders at one shard would wait for a second, and be refused
 		g[0].putTopicWith(topic, 4, attributes{"limit.messages": fmt.Sprint(limit)})
 		const measured = 4 * time.Second
 		rate, errs := push(send, topic, time.Second, measured) // the warm-up takes the burst
