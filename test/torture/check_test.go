@@ -220,6 +220,12 @@ var kafkaAnomalies = []anomaly{
 		s.consume(late, early)
 		chain(sent, early, late)
 	}, cause: func(s *script) { s.announce("broker-a", LosesData) }},
+	{name: "send to a shard with a reused name", rule: "send order", feature: "Kafka send", play: func(s *script) {
+		early, late := s.store(s.send(succeeded), at(1)), s.store(s.send(succeeded), at(0))
+		s.consume(late, early)
+		chain(sent, early, late)
+		s.disturb(operation, 0).place.shard = "broker-b"
+	}, cause: func(s *script) { s.disturb(operation, 0).place.shard = "broker-a" }},
 	{name: "nonmonotonic poll", rule: "poll order", feature: "Kafka group", play: func(s *script) {
 		early, late := s.stored(), s.stored()
 		s.consume(late, early)

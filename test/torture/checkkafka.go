@@ -42,7 +42,10 @@ func (c *checker) comparable(e *event, kind eventKind) *event {
 		return nil
 	}
 	before := e.step.previous
-	if c.displaced(before.message) || !(before.place.known() && before.place.sameQueue(e.place)) && c.disturbed(before.start, e.end, removesShard) {
+	sameQueue := before.place.known() && before.place.sameQueue(e.place)
+	if c.displaced(before.message) || c.disturbed(before.start, e.end, func(removal *event) bool {
+		return removesShard(removal) && (!sameQueue || removal.place.shard == e.place.shard) // a new shard of that name begins at offset 0
+	}) {
 		return nil
 	}
 	return before
