@@ -80,7 +80,8 @@ func (r *Recovery) plan() error {
 		r.Statement += fmt.Sprintf("Shard %s: %s\n", name, text)
 	}
 	r.Statement += "What is missing may be messages, offsets, decisions on transactions and administrative changes. Consumers may get messages again,\n" +
-		"new messages take the offsets of missing ones, and sends that were never acknowledged may appear.\n"
+		"new messages take the offsets of missing ones, and sends that were never acknowledged may appear.\n" +
+		"If the other nodes had elected a new leader without this one, the loss begins at that election, even if a log here ends later.\n"
 	return nil
 }
 
