@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
-// The winner of an election that may have lost entries notes that in its record, and the others copy it from there. So it is shown without a majority too.
+// Each voter in an election that may have lost entries notes that in its record, and other nodes copy it from there. So it is shown without a majority too.
 
 const lossShown = 30 * 24 * time.Hour
 

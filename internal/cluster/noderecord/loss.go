@@ -34,7 +34,7 @@ func (l Loss) String() string {
 func MergeLosses(a, b []Loss) (kept []Loss) {
 	all := slices.Concat(a, b)
 	order := func(a, b Loss) int { return cmp.Or(a.Elected.Compare(b.Elected), cmp.Compare(a.Shard, b.Shard)) }
-	slices.SortFunc(all, order)
+	slices.SortStableFunc(all, order) // of two reports of one loss, the first stays
 	count := map[string]int{}
 	for _, l := range slices.Backward(slices.CompactFunc(all, func(a, b Loss) bool { return order(a, b) == 0 })) {
 		if count[l.Shard]++; count[l.Shard] <= maxLosses {

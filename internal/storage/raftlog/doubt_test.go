@@ -87,9 +87,29 @@ func TestAllVotersTogetherChooseTheMostCompleteLog(t *testing.T) {
 	require.Contains(t, c.said.String(), `is missing" last_entry=201`)
 	kept, _ := c.nodes[1].st.find(last)
 	require.Equal(t, Loss{Elected: 1, Entry: last, End: kept.end(), near: kept.pos, term: c.nodes[1].Term()}, c.nodes[1].Status().Loss)
-	require.Zero(t, c.nodes[0].Status().Loss)
 	for _, n := range c.nodes {
 		require.Equal(t, []message.Position{kept.end()}, c.recordedLosses(n))
+	}
+}
+
+func TestALossIsKnownAfterItsWinnerHasFailed(t *testing.T) {
+	c, _ := confirmedByTwo(t)
+	require.NoError(t, c.nodes[0].opts.Log.Sync())
+	var now int64
+	for i := range c.nodes {
+		require.NoError(t, c.cutPower(i, func(o *Options) { o.Now = func() int64 { now++; return now } }))
+	}
+	c.requireAgreement()
+	loss := c.nodes[0].Status().Loss
+	require.NotZero(t, loss)
+	c.write(c.nodes[0], 5, 10)
+	c.run(3, c.nodes)
+
+	require.NoError(t, c.cutPower(0, nil))
+	c.run(100, c.nodes[1:])
+	require.NotNil(t, leader(c.nodes[1:]))
+	for _, n := range c.nodes[1:] {
+		require.Equal(t, loss, n.Status().Loss)
 	}
 }
 
@@ -118,6 +138,11 @@ func TestElectionsWithoutALossRecordNone(t *testing.T) {
 	c.requireAgreement()
 	require.Greater(t, c.nodes[0].Term(), uint64(1))
 	require.Empty(t, c.recordedLosses(c.nodes[0]))
+	c.write(leader(c.nodes), 5, 10)
+	c.requireAgreement()
+	for _, n := range c.nodes {
+		require.Zero(t, n.Status().Loss)
+	}
 }
 
 func TestASoleVoterRecordsItsPowerCut(t *testing.T) {

@@ -51,3 +51,12 @@ func TestAShardThatBeginsAnewRecordsTheLoss(t *testing.T) {
 		require.Zero(t, first.Status().Loss.Written(first.opts.Log))
 	}
 }
+
+func TestAReusedNameIsNoLossForAnyVoter(t *testing.T) {
+	c := emptyTrio(t, func(o *Options) { o.Founder, o.NameReused = true, true })
+	c.requireAgreement()
+	for _, n := range c.nodes {
+		require.Len(t, c.recordedLosses(n), 1)
+		require.Zero(t, n.Status().Loss)
+	}
+}

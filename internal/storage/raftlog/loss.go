@@ -36,20 +36,44 @@ func (n *Node) appendFirst(e *raftpb.Entry) error {
 	if n.opts.Refounded && n.st.last() == 0 || !others && n.doubt.id != 0 && !n.fresh && !n.founding(term) {
 		n.noteLoss(term)
 	}
-	if n.loss.term != term && (!n.opts.NameReused || n.st.last() > 0) {
-		return n.appendOwn(e, commitlog.KindEmpty, nil)
+	at := n.opts.Now()
+	if n.loss.term == term {
+		at = n.loss.Elected // identifies the loss in the reports of all voters
+	} else if !n.opts.NameReused || n.st.last() > 0 {
+		return n.appendOwn(e, commitlog.KindEmpty, at, nil)
 	}
-	return n.appendOwn(e, commitlog.KindMessages, entry.Append(nil, entry.PutLoss(n.opts.Log.Tail(), entry.LossMinutes)))
+	return n.appendOwn(e, commitlog.KindMessages, at, entry.Append(nil, entry.PutLoss(n.opts.Log.Tail(), entry.LossMinutes)))
+}
+
+// noteRecordedLoss notes the loss if the next frame is the record of an election in which this node has voted. The winner may fail before its own report.
+func (n *Node) noteRecordedLoss(f received) {
+	last := n.st.last()
+	newShard := last == 0 && !n.opts.Refounded // has that record for a reused name
+	if f.kind != commitlog.KindMessages || f.term != n.state.term || n.state.vote == 0 || newShard {
+		return
+	}
+	if previous, err := n.st.Term(last); err != nil || previous == f.term {
+		return
+	}
+	if h, err := commitlog.ParseHeader(f.bytes); err == nil {
+		n.loss = n.lossAtEnd(f.term, h.Time)
+	}
+}
+
+// lossAtEnd describes a loss at the current end of the log.
+func (n *Node) lossAtEnd(term uint64, elected int64) Loss {
+	last := n.st.last()
+	l := Loss{Elected: elected, Entry: last, End: n.opts.Log.Tail(), near: n.st.history.before(last).pos, term: term}
+	if d, ok := n.st.find(last); ok {
+		l.near = d.pos
+	}
+	return l
 }
 
 func (n *Node) noteLoss(term uint64) {
-	last := n.st.last()
-	n.loss = Loss{Elected: n.opts.Now(), Entry: last, End: n.opts.Log.Tail(), near: n.st.history.before(last).pos, term: term}
-	if d, ok := n.st.find(last); ok {
-		n.loss.near = d.pos
-	}
+	n.loss = n.lossAtEnd(term, n.opts.Now())
 	n.opts.Logger.Error("a majority of the replicas may have lost the end of the log. All voters chose this one as the most complete; "+
-		"what was acknowledged behind its end, if anything, is missing", "last_entry", last, "log_ends_at", int64(n.loss.End))
+		"what was acknowledged behind its end, if anything, is missing", "last_entry", n.loss.Entry, "log_ends_at", int64(n.loss.End))
 }
 
 // Written is the time of Entry in ms; 0 if there is none, or it cannot be read. It may read a whole segment, which an election cannot wait for.

@@ -164,9 +164,10 @@ func (n *Node) appendOne(e *raftpb.Entry) error {
 	frame, ok := n.frames[entryID{e.GetTerm(), e.GetIndex()}]
 	switch {
 	case ok:
+		n.noteRecordedLoss(frame)
 		return n.appendFrame(frame)
 	case e.GetType() == raftpb.EntryConfChangeV2:
-		return n.appendOwn(e, commitlog.KindConfig, n.changing.append(nil))
+		return n.appendOwn(e, commitlog.KindConfig, n.opts.Now(), n.changing.append(nil))
 	}
 	n.leadFrom = e.GetIndex()
 	return n.appendFirst(e)
@@ -189,7 +190,7 @@ func (n *Node) appendFrame(f received) error {
 	return err
 }
 
-func (n *Node) appendOwn(e *raftpb.Entry, kind byte, payload []byte) error {
+func (n *Node) appendOwn(e *raftpb.Entry, kind byte, ms int64, payload []byte) error {
 	var buf []byte
 	var pos message.Position
 	err := n.store(func() (err error) {
@@ -200,7 +201,7 @@ func (n *Node) appendOwn(e *raftpb.Entry, kind byte, payload []byte) error {
 		return err
 	}
 	copy(buf[commitlog.HeaderSize:], payload)
-	h := commitlog.Header{Kind: kind, Term: e.GetTerm(), Index: e.GetIndex(), Time: n.opts.Now(), Position: pos, Size: len(buf)}
+	h := commitlog.Header{Kind: kind, Term: e.GetTerm(), Index: e.GetIndex(), Time: ms, Position: pos, Size: len(buf)}
 	if n.opts.Sync == nil {
 		h.Flags = commitlog.FlagAsync
 	}
