@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/buffers"
@@ -42,13 +43,13 @@ func (b *Broker) Fetch(ctx context.Context, c *Caller, r *FetchRequest) ([]Fetch
 	if err := b.store.StillLeads(ctx); err != nil {
 		return nil, refusal.ErrFollower
 	}
-	out, tx := make([]Fetched, len(r.Reads)), b.store.Begin()
-	for i := range r.Reads {
-		if err := out[i].begin(tx, c, &r.Reads[i]); err != nil {
-			out[i].Refusal = refusal.Of(err)
+	out := b.beginFetch(c, r)
+	if b.replica != nil && slices.ContainsFunc(out, func(f Fetched) bool { return f.Next > f.End }) {
+		if err := b.leadCheck()(ctx); err != nil {
+			return nil, err
 		}
+		out = b.beginFetch(c, r)
 	}
-	tx.Pause()
 	left := r.MaxBytes
 	for i := range out {
 		if read := &r.Reads[i]; out[i].Refusal == nil && left > 0 {
@@ -56,6 +57,17 @@ func (b *Broker) Fetch(ctx context.Context, c *Caller, r *FetchRequest) ([]Fetch
 		}
 	}
 	return out, context.Cause(ctx)
+}
+
+func (b *Broker) beginFetch(c *Caller, r *FetchRequest) []Fetched {
+	out, tx := make([]Fetched, len(r.Reads)), b.store.Begin()
+	for i := range r.Reads {
+		if err := out[i].begin(tx, c, &r.Reads[i]); err != nil {
+			out[i].Refusal = refusal.Of(err)
+		}
+	}
+	tx.Pause()
+	return out
 }
 
 // begin admits a read, and notes the bounds of its queue.

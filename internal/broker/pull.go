@@ -81,6 +81,10 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 	case errors.Is(err, store.ErrNewGroup):
 		own := r.Clone()
 		l.Go(to, prepare(func(ctx context.Context) error { return l.b.pulling.Prepare(ctx, own) }, func() { l.pull(c, own, to) }))
+	case errors.Is(err, pulling.ErrBeyondEnd):
+		own := r.Clone()
+		own.LeadChecked = true
+		l.Go(to, prepare(l.b.leadCheck(), func() { l.pull(c, own, to) }))
 	case err != nil && !errors.Is(err, store.ErrCold):
 		l.b.finish(to, err)
 	case to.OneWay:

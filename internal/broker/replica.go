@@ -38,13 +38,14 @@ type replica struct {
 	id     uint64
 	leader atomic.Pointer[Leader]
 	duties []Duty
+	checks leadChecks
 
 	changed chan struct{} // of leader; belongs to follow
 	wake    chan struct{}
 }
 
 func newReplica(id uint64) *replica {
-	r := &replica{id: id, changed: make(chan struct{}), wake: make(chan struct{}, 1)}
+	r := &replica{id: id, checks: leadChecks{lock: make(chan struct{}, 1)}, changed: make(chan struct{}), wake: make(chan struct{}, 1)}
 	r.leader.Store(&Leader{Changed: r.changed})
 	return r
 }

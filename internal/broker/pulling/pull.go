@@ -3,6 +3,7 @@ package pulling
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -42,7 +43,11 @@ type Request struct {
 
 	Client      *clients.Client // set by the broker: who asks, as far as known by heartbeats
 	UsesOffsets bool            // set by the broker for a lite pull: see [clients.Caller.NoteOffsets]
+	LeadChecked bool            `cbor:"-"` // set by the broker after [ErrBeyondEnd]
 }
+
+// ErrBeyondEnd says that a replica has to confirm its lead before it answers a pull, because a successor may have stored the offset.
+var ErrBeyondEnd = errors.New("the offset is beyond the end of the queue")
 
 // pull is a request whose names are looked up and checked.
 type pull struct {
@@ -179,6 +184,9 @@ func (p *Pass) Pull(admitted admission.AdmittedRead, r *Request) (*Pulled, error
 	q := &p.looked
 	if err := p.checkPull(admitted, q, r); err != nil {
 		return nil, err
+	}
+	if q.Offset > q.Queue.End() && !r.LeadChecked && p.store.Replicated() {
+		return nil, ErrBeyondEnd
 	}
 	if r.Commit >= 0 || q.member != "" {
 		if err := p.store.CheckSubscription(cmp.Or(q.member, q.group.Name), q.dest.Config.Name); err != nil {

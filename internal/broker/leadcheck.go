@@ -1,0 +1,39 @@
+package broker
+
+import (
+	"context"
+	"sync/atomic"
+)
+
+// A deposed leader lacks the messages of its successor. If it corrected an offset beyond its end, the consumer would skip messages: RocketMQ's
+// clients drop those that they have fetched, and Kafka's may go on at the newest offset. So a leader first confirms that it still leads.
+
+// leadChecks lets concurrent requests share the entry that confirms a leader.
+type leadChecks struct {
+	begun  atomic.Uint64
+	lock   chan struct{} // held during a check
+	passed uint64        // the number of the last successful check; guarded by lock
+}
+
+// leadCheck returns a function that succeeds if this replica has all entries that were committed before the call of leadCheck.
+func (b *Broker) leadCheck() func(context.Context) error {
+	checks := &b.replica.checks
+	earlier := checks.begun.Load()
+	return func(ctx context.Context) error {
+		select {
+		case checks.lock <- struct{}{}:
+			defer func() { <-checks.lock }()
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		if checks.passed > earlier {
+			return nil
+		}
+		number := checks.begun.Add(1)
+		_, err := b.Fence(ctx)
+		if err == nil {
+			checks.passed = number
+		}
+		return err
+	}
+}
