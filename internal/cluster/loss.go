@@ -32,6 +32,18 @@ func (r *Replica) reportLoss() {
 	}
 }
 
+// mayDiscardDiverged says whether a replica may give up the applied entries that its leader lacks. Unless their loss is reported, an operator decides.
+func (r *Replica) mayDiscardDiverged(layout placement.Layout) bool {
+	n := r.node
+	if !slices.ContainsFunc(recentLosses(n.record.Load().Losses, nil, layout), func(l noderecord.Loss) bool { return l.Shard == r.name }) {
+		n.opts.Throttled.Warn("this replica has applied entries that its leader lacks, and waits for the report of their loss. "+
+			"If `metaq cluster status` shows none, keep this data folder, and start the node with an empty one", "shard", r.name)
+		return false
+	}
+	n.opts.Log.Warn("this replica has applied entries that the voters have lost, so it takes a snapshot", "shard", r.name)
+	return true
+}
+
 // keepLosses adds losses to the record, and says whether they are on the disk.
 func (n *Node) keepLosses(losses ...noderecord.Loss) bool {
 	if len(losses) == 0 {

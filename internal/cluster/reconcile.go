@@ -40,6 +40,10 @@ func (r *Replica) Run(ctx context.Context) error {
 		switch s := l.Find(r.name); {
 		case s != nil && s.Fork > r.fork:
 			return ErrForked
+		case r.shard.Load().Status().Diverged:
+			if r.mayDiscardDiverged(l) {
+				return ErrStranded
+			}
 		case still.stranded(own, func() *state { return r.leaderState(ctx, v, own) }):
 			n.opts.Log.Warn("this replica cannot catch up by the log", "shard", r.name, "reason", ErrStranded)
 			return ErrStranded

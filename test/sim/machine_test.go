@@ -87,6 +87,9 @@ func (p *process) Write(line []byte) (int, error) {
 		if strings.Contains(text, cluster.ErrStranded.Error()) {
 			p.w.Effects["replicas behind the log's start"]++
 		}
+		if strings.Contains(text, "entries that the voters have lost") {
+			p.w.Effects[divergedReplicas]++
+		}
 	}
 	return len(line), nil
 }

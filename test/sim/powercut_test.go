@@ -19,19 +19,30 @@ const lostMessages = "acknowledged messages lost"
 
 const maxExtraCuts = 12
 
+const divergedReplicas = "replicas that had applied lost entries"
+
 func TestAPowerCutOfAllNodesTakesOnlyTheLastMoments(t *testing.T) {
 	enter(t, nil, (*world).playPowerCut)
-	total, first := newResult(), *firstSeed+*firstSeed%2
-	least, runs := max(3, *seconds/2000), 0
+	cutPowerUntil(t, lostMessages, max(3, *seconds/2000))
+}
+
+func TestAStandbyFollowsAgainAfterAPowerCutOfTheActiveRegion(t *testing.T) {
+	enter(t, twoRegions, (*world).playPowerCut)
+	cutPowerUntil(t, divergedReplicas, max(1, *seconds/2000))
+}
+
+// cutPowerUntil plays a least number of seeds, and requires an effect.
+func cutPowerUntil(t *testing.T, effect string, least int) {
+	total, first, runs := newResult(), *firstSeed+*firstSeed%2, 0
 	// A cut loses messages only if no node's disk happens to keep them, so further seeds are played until one has.
-	for ; runs < least || total.Effects[lostMessages] == 0 && runs < least+maxExtraCuts; runs++ {
+	for ; runs < least || total.Effects[effect] == 0 && runs < least+maxExtraCuts; runs++ {
 		seed := first + 2*uint64(runs) // even ones have async durability
 		r := spawn(t, seed)()
 		r.report(t, seed)
 		total.add(r)
 	}
 	t.Logf("%d seeds from %d: %d simulated seconds\neffects: %s\nchecked: %s", runs, first, total.Seconds, list(total.Effects), list(total.Checked))
-	require.Positive(t, total.Effects[lostMessages])
+	require.Positive(t, total.Effects[effect])
 }
 
 // playPowerCut requires all that clients were told up to a sync-interval before the cut, and a true report of the rest.
@@ -48,7 +59,9 @@ func (w *world) playPowerCut() {
 	pick(w, w.nodes...).midWrite(func() {
 		horizon = w.now() - syncInterval - 4*w.syncTime // a sync may wait for the last one, and for those of a new segment
 		for _, m := range w.nodes {
-			ups = append(ups, m.down(m.cutPower))
+			if m.region != "west" { // a standby keeps its power
+				ups = append(ups, m.down(m.cutPower))
+			}
 		}
 	})
 	w.quiet = true

@@ -141,13 +141,14 @@ func (c tortured) Faults() (list []torture.Fault) {
 	return list
 }
 
-// cutPowerOfMajority spares at most one node.
+// cutPowerOfMajority spares at most one node of the first one's region, and sometimes the other region.
 func (w *world) cutPowerOfMajority(first *machine) {
 	var returning sync.WaitGroup
 	first.midWrite(func() {
 		spared := pick(w, nil, pick(w, w.nodes...))
+		regional := slices.ContainsFunc(w.nodes, func(m *machine) bool { return m.region != first.region }) && w.oneIn(2)
 		for _, m := range w.nodes {
-			if m != spared {
+			if m != spared && (!regional || m.region == first.region) {
 				up := m.down(m.cutPower)
 				returning.Go(func() { w.hold(); up() })
 			}

@@ -139,7 +139,8 @@ func (n *Node) answerHeartbeat(m Message) error {
 	n.send(Message{raft: answer})
 	if n.doubt.id == 0 && n.st.applied > beat.GetIndex() { // after a snapshot the leader has nothing to send that would make it ask
 		confirmation := n.message(raftpb.MsgAppResp, m.From())
-		confirmation.Index = answer.Index
+		term, _ := n.st.Term(n.st.applied) // 0 is not compared
+		confirmation.Index, confirmation.LogTerm = answer.Index, &term
 		n.send(Message{raft: confirmation})
 	}
 	return nil

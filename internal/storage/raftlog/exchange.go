@@ -74,9 +74,12 @@ func (n *Node) step(m Message) error {
 		return nil
 	case raftpb.MsgApp:
 		n.clock.silent = 0
+		if n.diverged = n.diverged || n.conflictsWithApplied(m.raft); n.diverged {
+			return nil
+		}
 		n.doubt.aim(m)
 	case raftpb.MsgHeartbeatResp, raftpb.MsgAppResp:
-		if !n.noteAnswer(m) {
+		if n.confirmsUnknownEntry(m.raft) || !n.noteAnswer(m) {
 			return nil
 		}
 	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:

@@ -104,6 +104,8 @@ type Node struct {
 	offer   *raftpb.Message // of the lead, see takeLead
 	beats   map[uint64]heardBeat
 
+	diverged bool // see diverged.go
+
 	// Of a leader.
 	leadFrom  uint64 // index of the empty entry that it began its term with
 	followers map[uint64]*follower
@@ -189,6 +191,8 @@ type Status struct {
 	Loss    Loss // the last one since Open
 	// LastTerm is that of the last entry in the log.
 	LastTerm uint64
+	// Diverged says that this replica has applied entries that its leader lacks. It takes no further entries.
+	Diverged bool
 }
 
 // Status may be called by any goroutine.
@@ -200,7 +204,7 @@ func (n *Node) Status() Status {
 	if !ok {
 		last.term = n.st.baseTerm
 	}
-	return Status{Members: n.replica.members, Term: s.GetTerm(), Leader: s.Lead, InDoubt: n.doubt.id != 0, Loss: n.loss, LastTerm: last.term}
+	return Status{Members: n.replica.members, Term: s.GetTerm(), Leader: s.Lead, InDoubt: n.doubt.id != 0, Loss: n.loss, LastTerm: last.term, Diverged: n.diverged}
 }
 
 // Leading says whether the node leads and has applied everything that earlier leaders left: it may stamp and propose.
