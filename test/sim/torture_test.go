@@ -22,7 +22,7 @@ import (
 
 var (
 	tortureSeeds = flag.Int("torture", 1, "how many seeds the workload of test/torture is played with")
-	with         = flag.String("with", "", "features that each of those seeds has, by the beginnings of their names, separated by commas")
+	with         = flag.String("with", "", "features or faults that each of those seeds has, by the beginnings of their names, separated by commas")
 )
 
 // tortureTime is for how long faults begin in a seed.

@@ -20,7 +20,7 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "the first seed")
 	seeds     = flag.Int("seeds", 1, "how many seeds are played")
 	duration  = flag.Duration("time", 30*time.Second, "for how long faults begin in each seed")
-	with      = flag.String("with", "", "features that each seed has, by the beginnings of their names, separated by commas")
+	with      = flag.String("with", "", "features or faults that each seed has, by the beginnings of their names, separated by commas")
 	logs      = flag.String("logs", "", "a folder for the history and the nodes' logs of each seed")
 )
 

@@ -31,7 +31,7 @@ type Options struct {
 	Duration time.Duration // for which faults begin
 	// SegmentBytes is the size of the segments of the nodes' logs.
 	SegmentBytes int
-	// With switches on the features whose names begin with one of these texts, and has each episode prefer their changes.
+	// With switches on the features and faults whose names begin with one of these texts, and has each episode prefer them.
 	With []string
 	// Only switches all other features off.
 	Only bool
@@ -95,21 +95,24 @@ func (r *run) choose() []Fault {
 		})
 	}
 	faults := subset(r.random, r.cluster.Faults())
+	demanded := slices.DeleteFunc(r.cluster.Faults(), func(f Fault) bool { return !r.demandsName(f.Name) })
 	var names []string
 	for _, f := range r.enabled {
 		names = append(names, f.name)
 	}
-	for _, f := range faults {
+	for _, f := range slices.Concat(faults, demanded) {
 		names = append(names, f.Name)
 	}
 	r.log("seed %d has %s and %q", r.options.Seed, r.protocols, names)
-	return faults
+	return append(faults, slices.Repeat(demanded, len(faults))...)
 }
 
 func (r *run) single() bool { return HasSingleServer(r.options.Seed) }
 
-func (r *run) demands(f *feature) bool {
-	return slices.ContainsFunc(r.options.With, func(prefix string) bool { return strings.HasPrefix(f.name, prefix) })
+func (r *run) demands(f *feature) bool { return r.demandsName(f.name) }
+
+func (r *run) demandsName(name string) bool {
+	return slices.ContainsFunc(r.options.With, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // usable returns the enabled features that match.
