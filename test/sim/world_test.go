@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"runtime"
+	"runtime/pprof"
 	"slices"
 	"sync"
 	"testing/synctest"
@@ -267,6 +268,9 @@ func (w *world) stopIfViolated() {
 
 // finish prints the result as the last line, and ends the process.
 func (w *world) finish() {
+	if len(w.Violations) > 0 { // they show where a node hangs
+		check(pprof.Lookup("goroutine").WriteTo(os.Stdout, 1))
+	}
 	w.Seconds, w.Digest = int(time.Since(w.began).Seconds()), w.digest.Sum32()
 	check(json.NewEncoder(os.Stdout).Encode(w.result))
 	os.Exit(0)
