@@ -5,3 +5,6 @@ var Evict = (*Shard).evict
 
 // RunEvictions is a part of Run.
 var RunEvictions = (*Shard).runEvictions
+
+// Fail stops a shard as an error of its disk does.
+var Fail = (*Shard).fail

@@ -149,10 +149,12 @@ func (s *Shard) Resign(ctx context.Context) error {
 // Abandon answers what is not committed, and all later batches, with [ErrStopped]. It is for a replica whose Run has ended: without a clock it would
 // never notice that it has lost its majority. It does not block.
 func (s *Shard) Abandon() {
-	s.do(func() {
+	s.mu.Lock()
+	s.jobs = append(s.jobs, func() { // also on a shard that has failed, whose proposals nothing else answers
 		s.tail.abandoned = true
 		s.failProposals(ErrStopped)
 	})
+	s.unlockAndHold(s.opts.Manual, nil)
 }
 
 // leaveReplicas ends the work of the tail, and answers what is not committed: the others may still do that. REQUIRES: the caller holds the tail.

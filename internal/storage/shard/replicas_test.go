@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -95,6 +96,14 @@ func TestAnAbandonedLeaderAnswersAllBatchesWithoutItsClock(t *testing.T) {
 		require.ErrorIs(t, b.Err, shard.ErrStopped)
 	}
 	require.NoError(t, r.Close())
+}
+
+func TestAFailedLeaderAnswersItsProposalsBeforeItIsClosed(t *testing.T) {
+	_, r := calmWorld(t)
+	proposed, _ := r.begin()
+	shard.Fail(r.Shard, syscall.EIO)
+	r.Abandon()
+	require.ErrorIs(t, proposed.Err, shard.ErrStopped)
 }
 
 // Replicas with their own goroutines elect a leader, which resigns; the next one is stopped without a word.
