@@ -230,5 +230,8 @@ func (l *Loop) SendBack(c *Caller, r retries.Request, to Reply) {
 		return
 	}
 	r.Client, r.From, r.Consumer = c.Client(), c.Addr.String(), &c.Identity
+	if r.Client != nil {
+		r.Joined = l.b.Clients.Consumer(r.Client, r.Group)
+	}
 	l.complete(to, func(ctx context.Context) error { return l.b.retries.SendBack(ctx, &r) })
 }

@@ -42,10 +42,15 @@ func (t *Table) MemberOf(g *group.Group, c *Client) string {
 
 // RetryMember is the client that a group's retries are for when each member has its own; "" when they are for any.
 func (t *Table) RetryMember(g *entry.Group, c *Client) string {
-	if len(g.Attributes) == 0 || g.Attributes[AttributeRetry] != "member" || !t.broadcasts(c, []byte(g.Name)) {
+	if !RetriesByMember(g) || !t.broadcasts(c, []byte(g.Name)) {
 		return ""
 	}
 	return c.ID
+}
+
+// RetriesByMember reports whether each broadcast member of a group has its own retries.
+func RetriesByMember(g *entry.Group) bool {
+	return len(g.Attributes) > 0 && g.Attributes[AttributeRetry] == "member"
 }
 
 // KeepsProgress reports whether the server stores the progress of a group's broadcast members.
@@ -166,15 +171,4 @@ func (p *PullPositions) topics(group string) (list []string) {
 		}
 	}
 	return list
-}
-
-// UnknownMember reports whether a group has retries for each member, and the client has not joined it on this connection. That happens for a moment
-// after a change of leader. A retry would then name no member, and no broadcast member would get it.
-func (t *Table) UnknownMember(g *entry.Group, c *Client) bool {
-	if g.Attributes[AttributeRetry] != "member" {
-		return false
-	}
-	t.mu.RLock()
-	defer t.mu.RUnlock()
-	return c == nil || c.consumers[g.Name] == nil
 }

@@ -56,6 +56,16 @@ type Request struct {
 	Client   *clients.Client     // who sends it back, as far as known
 	From     string              // its address
 	Consumer *admission.Identity // needs the right to consume the message, which a position does not prove; nil: the server
+	// Joined is Client's membership when the request arrived, or nil. A newer connection of the client may take it over while the request waits.
+	Joined *clients.Consumer `cbor:"-"`
+}
+
+// member is the client that the retry is for; "" if it is for any.
+func (r *Request) member(g *entry.Group) string {
+	if !clients.RetriesByMember(g) || r.Joined == nil || r.Joined.Model != clients.Broadcasting {
+		return ""
+	}
+	return r.Client.ID
 }
 
 // SendBack puts a copy of a message into the group's retry topic, after a delay, or
@@ -75,7 +85,7 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	if conf.Permission&config.PermWrite == 0 && !conf.Hold.Removes() { // consumers must be able to finish a shard that is removed
 		return refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", conf.Name)
 	}
-	if s.clients.UnknownMember(&g, r.Client) {
+	if clients.RetriesByMember(&g) && r.Joined == nil { // as just after a change of leader; no member would get the retry
 		return refusal.New(refusal.NotSubscribed, "group %s has retries for each member, and this connection has not joined it: send a heartbeat first", r.Group)
 	}
 	if g.RetryQueues <= 0 {
@@ -133,7 +143,7 @@ func (s *Service) retry(ctx context.Context, r *Request, g *entry.Group, retry *
 		send.Properties = sending.DelayedBy(send.Properties, r.Report.After)
 	}
 	send.Properties = message.AppendProperty(send.Properties, message.PropertyLastAttempt, last)
-	send.Properties = message.AppendProperty(message.AppendWithout(nil, send.Properties, clients.PropertyMember), clients.PropertyMember, s.clients.RetryMember(g, r.Client))
+	send.Properties = message.AppendProperty(message.AppendWithout(nil, send.Properties, clients.PropertyMember), clients.PropertyMember, r.member(g))
 	if _, err := s.sending.Send(ctx, admission.Copied(), send); !errors.Is(err, sending.ErrNoRoom) {
 		return err
 	}
@@ -157,7 +167,7 @@ func (s *Service) sendToDLQ(ctx context.Context, r *Request, rec *message.Record
 		return err
 	}
 	if g, ok := s.store.Group(r.Group); ok {
-		if member := s.clients.RetryMember(&g, r.Client); member != "" { // a resend goes to this member
+		if member := r.member(&g); member != "" { // a resend goes to this member
 			rec.Properties = message.AppendProperty(message.AppendWithout(nil, rec.Properties, clients.PropertyMember), clients.PropertyMember, member)
 		}
 	}
