@@ -111,8 +111,14 @@ func (s *Service) recallAt(ctx context.Context, at timer.Place, actor string) er
 	if err != errNotPending { //nolint:errorlint // this very one
 		return err
 	}
-	if at.Due > s.store.Now() {
+	s.store.Shard.RLock()
+	recalled := s.timers.RecalledLately(at.Position)
+	s.store.Shard.RUnlock()
+	if recalled {
 		return &refusal.Error{Reason: refusal.IllegalOperation, Detail: refusal.Recalled, Text: "recall failed, the message was recalled before"}
+	}
+	if at.Due > s.store.Now() { // no proof of a recall: the clock that delivered the message may have been ahead
+		return errNotPending
 	}
 	return refusal.New(refusal.IllegalOperation, "recall failed, it is too late: the message was due at %s, and has been delivered or recalled", time.UnixMilli(at.Due).UTC().Format(time.RFC3339Nano))
 }

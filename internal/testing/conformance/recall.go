@@ -44,7 +44,7 @@ func (s suite) TestC087ARecalledMessageIsNeverDelivered(t *testing.T) {
 	require.Equal(t, "B", string(c.await("T", 0, 1).Body), "the one between was recalled")
 
 	for _, test := range []struct{ topic, handle, why string }{
-		{"T", handle, "not pending|was recalled before|too late"},
+		{"T", handle, "was recalled before"},
 		{"T", delivered, "too late"},
 		{"T", second, "too late"},
 		{"U", later, "topic not match"},
@@ -68,6 +68,18 @@ func (s suite) TestC087ARecalledMessageIsNeverDelivered(t *testing.T) {
 	require.Zero(t, r.b.Gauges().Timers)
 	require.Empty(t, c.send("T", 0, "now", props("TIMER_DELAY_MS", "0")).Handle)
 	require.Empty(t, c.send("T", 0, "level", props("DELAY", "18")).Handle)
+}
+
+// The Go client takes "recalled before" for the success of its repeated request.
+func (s suite) TestAClockThatIsBehindCallsNoDeliveredMessageRecalled(t *testing.T) {
+	r, c := s.start(t, options{queues: 1, stopped: true})
+	handle := c.timed(300, "A")
+	r.pass(time.Second)
+	c.await("T", 0, 0)
+	r.pass(-time.Second)
+	err := r.restart().recall("T", handle).err
+	requireRefused(t, err, refusal.IllegalOperation)
+	require.ErrorContains(t, err, "not pending")
 }
 
 func mustDecode(t *testing.T, handle string) []byte {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -46,6 +47,16 @@ type View struct {
 	old   changes // of the checkpoint that is being written
 	news  news
 	woken bool // the agenda is to be woken; tail's holder only
+
+	recalled []message.Position // of the latest recalls that were folded since the start
+}
+
+// maxRecalled bounds the recalls that are remembered for clients that repeat one.
+const maxRecalled = 1 << 14
+
+// RecalledLately says whether the message that was parked at a position is known to be recalled.
+func (v *View) RecalledLately(parked message.Position) bool {
+	return slices.Contains(v.recalled, parked)
 }
 
 // news is what folding tells the agenda. The agenda changes it too, with the state lock held shared: it is the only reader
@@ -80,6 +91,9 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 	}
 	v.young.done.add(Place{Due: d.Due, Position: d.Parked})
 	v.n--
+	if d.Outcome == entry.Recalled {
+		v.recalled = append(v.recalled[max(len(v.recalled)+1-maxRecalled, 0):], d.Parked)
+	}
 	return nil
 }
 
