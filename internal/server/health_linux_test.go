@@ -93,6 +93,20 @@ func TestAFailedReplicaIsReportedAndOpenedAgain(t *testing.T) {
 	sick.says(t, "/metrics", "\nmetaq_failed_replicas 0\n")
 }
 
+// A node that left a shard out would send order keys to other queues than the other nodes do.
+func TestANodeRoutesToShardsWhosePortsItHasNotOpened(t *testing.T) {
+	t.Parallel()
+	all := startThree(t)
+	defer stopAll(all)
+	m := all[2]
+	stopAll(all[2:])
+	m.join, m.change = all[:2], func(o *server.Options) {
+		o.Listen = func(string, string) (net.Listener, error) { return nil, syscall.EMFILE }
+	}
+	startMembers(t, m)
+	require.Equal(t, threeShards, m.Shards())
+}
+
 func TestAnIdleLeaderWhoseDiskHangsGivesUpTheLead(t *testing.T) {
 	t.Parallel()
 	all := []*member{newMember(t), newMember(t), newMember(t)}

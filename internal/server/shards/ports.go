@@ -23,9 +23,8 @@ func (h *Host) needsPort(l placement.Layout, s *placement.Shard) bool {
 func (h *Host) addUnits() (done bool) {
 	h.adding.Lock()
 	defer h.adding.Unlock()
-	l, open, routed := Layout(h.opts.Control), h.unitNames(), map[string]bool{}
-	maps.Copy(routed, *h.routed.Load())
-	defer h.routed.Store(&routed)
+	l, open := Layout(h.opts.Control), h.unitNames()
+	defer h.route(l)
 	for i := 1; i < len(l.Shards); i++ {
 		s := &l.Shards[i]
 		if !slices.Contains(open, s.Name) && (h.needsPort(l, s) || h.opts.Node.Holding(s.Name).Port != 0) {
@@ -37,12 +36,22 @@ func (h *Host) addUnits() (done bool) {
 			h.opts.Node.NoteFailure(s.Name, nil)
 			h.units.Store(new(append(slices.Clone(h.all()), &unit{Host: h, name: s.Name, port: p, log: h.opts.Log.With("shard", s.Name)})))
 		}
-		if !routed[s.Name] {
+	}
+	return true
+}
+
+// route adds all shards of a layout to the routes, also those without a port here: a shorter list would send order keys to other queues.
+// REQUIRES: adding, once the host is shared.
+func (h *Host) route(l placement.Layout) {
+	routed := map[string]bool{}
+	maps.Copy(routed, *h.routed.Load())
+	for i, s := range l.Shards {
+		if i > 0 && !routed[s.Name] {
 			routed[s.Name] = true
 			h.opts.Added(s.Name)
 		}
 	}
-	return true
+	h.routed.Store(&routed)
 }
 
 // unroute takes the shards that a layout lacks out of the routes.
