@@ -100,7 +100,7 @@ func (c *processes) crashAll(*node) {
 // freeze ignores errors, because another fault or an operation may end the process at any time.
 func (c *processes) freeze(n *node) {
 	c.locked(func() {
-		n.frozen++
+		n.frozen, n.lastFreeze = n.frozen+1, time.Now()
 		n.Freeze(c.t.Context())
 	})
 	c.hold()

@@ -22,6 +22,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/tools/localcluster"
 	"github.com/metaqio/metaq/test/torture"
 )
@@ -62,6 +63,7 @@ type node struct {
 	host               *localcluster.Host
 	held, frozen, slow int // how many faults make it so
 	mayExit            int // how many faults and operations allow that
+	lastFreeze         time.Time
 }
 
 type firewallRules struct {
@@ -294,14 +296,26 @@ func (c *processes) Restart(address string) {
 		}
 	})
 	if running != nil {
-		ctx, cancel := context.WithTimeout(c.t.Context(), torture.Patience)
-		defer cancel()
-		// A process that has just begun has no handler for the signal yet.
-		if err := running.Stop(ctx); err != nil && !strings.Contains(err.Error(), "signal: terminated") {
-			c.check(err)
-		}
+		c.stop(n, running)
 	}
 	c.release(n)
+}
+
+// stop requires an orderly exit.
+func (c *processes) stop(n *node, running *localcluster.Process) {
+	ctx, cancel := context.WithTimeout(c.t.Context(), torture.Patience)
+	defer cancel()
+	began := time.Now()
+	err := running.Stop(ctx)
+	var frozen bool
+	c.locked(func() { frozen = n.lastFreeze.After(began) })
+	switch {
+	case err == nil:
+	case strings.Contains(err.Error(), "signal: terminated"): // a process that has just begun has no handler for the signal yet
+	case frozen && time.Since(began) >= daemon.GracePeriod && strings.Contains(err.Error(), "exit status 1\n"): // the freeze counts towards that limit
+	default:
+		c.check(err)
+	}
 }
 
 func (c *processes) release(n *node) {
