@@ -68,18 +68,18 @@ func (n *Node) countVote(m Message) error {
 	n.votes = append(slices.DeleteFunc(n.votes, func(v Message) bool {
 		return v.From() == m.From() || v.raft.GetTerm() != term || v.raft.GetType() != m.raft.GetType()
 	}), m)
-	inDoubt := map[uint64]bool{n.opts.ID: n.doubt.id != 0}
+	doubtOf := map[uint64]uint64{n.opts.ID: n.doubt.id}
 	for _, v := range n.votes {
-		inDoubt[v.From()] = v.doubt != 0
+		doubtOf[v.From()] = v.doubt
 	}
 	members := n.replica.members
-	if slices.ContainsFunc(slices.Concat(members.Voters, members.Outgoing), func(id uint64) bool { _, voted := inDoubt[id]; return !voted }) {
+	if slices.ContainsFunc(slices.Concat(members.Voters, members.Outgoing), func(id uint64) bool { _, voted := doubtOf[id]; return !voted }) {
 		if n.doubt.id != 0 || m.doubt != 0 {
 			return nil
 		}
 		return n.rn.Step(m.raft)
 	}
-	doubts := func(id uint64) bool { return inDoubt[id] }
+	doubts := func(id uint64) bool { return doubtOf[id] != 0 && doubtOf[id] != n.firstDoubts[id] }
 	if !pre && !n.founding(term) && (majority(members.Voters, doubts) || majority(members.Outgoing, doubts)) {
 		n.noteLoss(term)
 	}

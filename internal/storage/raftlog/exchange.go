@@ -32,6 +32,7 @@ func (n *Node) Step(m Message) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if m.isVote() {
+		n.noteFirstDoubts(m)
 		if err := n.learnCommitted(m); err != nil {
 			return err
 		}

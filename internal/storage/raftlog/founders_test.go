@@ -60,3 +60,24 @@ func TestAReusedNameIsNoLossForAnyVoter(t *testing.T) {
 		require.Zero(t, n.Status().Loss)
 	}
 }
+
+func TestAnElectionBeforeTheFirstFollowersHaveCaughtUpLeavesNoLoss(t *testing.T) {
+	for _, restarted := range []bool{false, true} {
+		c := emptyTrio(t, nil)
+		c.drops = func(m Message) bool { return m.ends.id != 0 }
+		require.NoError(t, c.nodes[0].Campaign())
+		c.run(3, c.nodes)
+		for i := 1; i < len(c.nodes); i++ {
+			require.EqualValues(t, 1, c.nodes[i].st.applied)
+			require.True(t, c.nodes[i].Status().InDoubt)
+			if restarted { // nobody knows what it had before
+				require.NoError(t, c.cutPower(i, nil))
+			}
+		}
+		c.run(100, nil)
+		c.drops = nil
+		c.requireAgreement()
+		require.Greater(t, c.nodes[0].Term(), uint64(1))
+		require.Equal(t, restarted, c.recordedLosses(leader(c.nodes)) != nil)
+	}
+}

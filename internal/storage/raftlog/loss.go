@@ -28,6 +28,15 @@ func (n *Node) founding(term uint64) bool {
 	return n.fresh && n.rn.BasicStatus().GetCommit() == 0 || term == 1 && n.st.last() == 0
 }
 
+// noteFirstDoubts remembers the doubts with which replicas take part in an election among empty logs. A replica that still has the same doubt has run
+// since the shard began, and so has lost nothing.
+func (n *Node) noteFirstDoubts(m Message) {
+	kind := m.raft.GetType()
+	if (kind == raftpb.MsgVote || kind == raftpb.MsgVoteResp) && !m.raft.GetReject() && m.raft.GetIndex() == 0 && n.fresh && n.st.last() == 0 {
+		n.firstDoubts[n.opts.ID], n.firstDoubts[m.From()] = n.doubt.id, m.doubt
+	}
+}
+
 // appendFirst appends the entry with which a leader begins its term. After a loss that entry records the loss, so nothing is committed without the
 // record. A sole voter in doubt counts no votes and finds the loss here.
 func (n *Node) appendFirst(e *raftpb.Entry) error {

@@ -104,7 +104,8 @@ type Node struct {
 	offer   *raftpb.Message // of the lead, see takeLead
 	beats   map[uint64]heardBeat
 
-	diverged bool // see diverged.go
+	diverged    bool              // see diverged.go
+	firstDoubts map[uint64]uint64 // by replica; see noteFirstDoubts
 
 	// Of a leader.
 	leadFrom  uint64 // index of the empty entry that it began its term with
@@ -124,6 +125,7 @@ func Open(o Options) (n *Node, rec commitlog.Recovery, err error) {
 		o.ElectionTicks = 10
 	}
 	n = &Node{opts: o, frames: map[entryID]received{}, followers: map[uint64]*follower{}, lags: map[uint64]lag{}, beats: map[uint64]heardBeat{}}
+	n.firstDoubts = map[uint64]uint64{}
 	n.prop = &raftpb.Message{Type: raftpb.MsgProp.Enum(), From: new(o.ID), Entries: []*raftpb.Entry{{}}}
 	if err := n.loadReplica(); err != nil {
 		return nil, rec, err
