@@ -26,7 +26,7 @@ var stories = []struct {
 	{"RestartsByReadiness", severalShards, (*world).playRestarts},
 	{"LostFounder", severalShards, (*world).playLostFounder},
 	{"FillingDisks", smallDisks, (*world).playFillingDisks},
-	{"ShardsBeyondCapacity", defaultDiskUse, (*world).playTooManyShards},
+	{"ShardsBeyondCapacity", plainSegments, (*world).playTooManyShards},
 	{"LostZones", threeZones, (*world).playLostZones},
 	{"Switchover", twoRegions, (*world).playSwitchover},
 }
@@ -71,6 +71,12 @@ func severalShards(w *world) { w.wanted = w.size }
 func defaultDiskUse(w *world) {
 	severalShards(w)
 	delete(w.settings, "disk-max-use")
+}
+
+// plainSegments is for a story that sizes the disks by what a flood leaves. Compressed, that is less than the newest segments of the shards need.
+func plainSegments(w *world) {
+	defaultDiskUse(w)
+	w.settings["compress-after"] = "auto"
 }
 
 // smallDisks leaves retention to disk-max-use alone.
