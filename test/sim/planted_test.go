@@ -27,7 +27,7 @@ const anyRule = ".*"
 var plantedFaults = []plantedFault{
 	{"an acknowledgement before the sync", anyRule, "storage/commitlog/append.go", "for pos := from; pos < to; {", "for pos := from; pos < to && !PLANTED; {"},
 	{"a skipped term check", anyRule, "storage/shard/fold.go", "if f.index == e.Index && f.term == e.Term {", "if f.index == e.Index && (f.term == e.Term || PLANTED) {"},
-	{"a held send is repeated without a search", "stored once|export", "broker/sending/doubt.go", "if in.wants(f.Term, rec.Position) {", "if in.wants(f.Term, rec.Position) && !PLANTED {"},
+	{"a held send is repeated without a search", "stored once|export|acknowledged", "broker/sending/doubt.go", "if in.wants(f.Term, rec.Position) {", "if in.wants(f.Term, rec.Position) && !PLANTED {"},
 	{"a lost lease", "delivered|all or nothing", "broker/popping/expiry.go", "list = append(list, r)\n", "if PLANTED && r.Offset%4 == 0 { r.send = nil }; list = append(list, r)\n"},
 	{"a lease ends early", "lease", "broker/popping/expiry.go", "\tnow := s.store.Now()\n\ts.store.Shard.RLock()", "\tnow := s.store.Now(); if PLANTED { now += 8000 }\n\ts.store.Shard.RLock()"},
 	{"an ordered pop blocks no queue", "handled in order", "broker/popping/pop.go", "q.Request, q.max = r,", "r.Order = r.Order && !PLANTED; q.Request, q.max = r,"},
