@@ -127,6 +127,10 @@ var storageAnomalies = []anomaly{
 		s.topic.starts = []place{at(1)}
 	}, cause: func(s *script) { s.topic.starts = []place{at(2)} }},
 	{name: "deletion without retention", rule: "stored", play: func(s *script) { s.topic.starts = []place{at(1)} }, cause: cause(operation, Expires)},
+	{name: "lost retry of an archived message", rule: "delivered", play: func(s *script) {
+		s.topic.attributes = map[string]string{"retention.time": "forever"}
+		s.record(delivered, s.stored(), succeeded)
+	}, cause: func(s *script) { s.disturb(operation, Expires).end = time.Second }},
 	{name: "lost spool", rule: "stored", kind: groupKind{broadcast: true}, play: func(s *script) {
 		s.send(succeeded).events[0].spooled = true
 	}, cause: cause(fault, LosesDisk)},

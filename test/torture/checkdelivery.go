@@ -42,7 +42,7 @@ func (c *checker) lostCopy(g *group, m *message, deliveries int) bool {
 	if g.leased {
 		got++
 	}
-	return c.topic.archived() && (g.feature.name == "lite" || got >= deliveries) && c.disturbed(m.events[0].start, forever, having(Expires))
+	return c.topic.archived() && (g.feature.name == "lite" || got >= deliveries) && c.disturbed(0, forever, having(Expires))
 }
 
 // replayed reports whether an operator has had the group consume again before a time.

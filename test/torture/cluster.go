@@ -60,7 +60,7 @@ const (
 	LosesData                     // the end of a log may be lost, and the cluster then announces that
 	Forks                         // what is lost comes back by a salvage
 	NeedsData                     // an operation that is not repeated after such a loss
-	Expires                       // retention deletes messages
+	Expires                       // retention deletes messages from then on
 	Resizes                       // order keys may get other queues, and keep their order
 )
 
