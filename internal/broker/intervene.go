@@ -1,11 +1,13 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -43,6 +45,11 @@ func (l *Loop) endAudited(c *Caller, r transactions.EndRequest, to Reply) {
 
 // recallTimer recalls a timed message, and audits that if asked to.
 func (b *Broker) recallTimer(ctx context.Context, c *Caller, r *timers.RecallRequest, audited bool) (unique string, err error) {
+	defer func() {
+		if err != nil && refusal.Of(err).Reason == refusal.IllegalOperation { // a deposed leader lacks its successor's messages
+			err = cmp.Or(b.ConfirmLead(ctx), err)
+		}
+	}()
 	if !audited {
 		return b.delays.Recall(ctx, r, c.Actor())
 	}

@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 	"sync/atomic"
+
+	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
 // A deposed leader lacks the messages of its successor. If it corrected an offset beyond its end, the consumer would skip messages: RocketMQ's
@@ -36,4 +38,16 @@ func (b *Broker) leadCheck() func(context.Context) error {
 		}
 		return err
 	}
+}
+
+// ConfirmLead is for changes that a deposed leader might refuse or find unnecessary because of its old state.
+// The error is [refusal.ErrFollower]. A leader that cannot write passes, so that an administrator can free a full disk.
+func (b *Broker) ConfirmLead(ctx context.Context) error {
+	if !b.store.Replicated() {
+		return nil
+	}
+	if err := b.leadCheck()(ctx); refusal.NotExecuted(err) || refusal.OutcomeUnknown(err) || ctx.Err() != nil {
+		return refusal.ErrFollower
+	}
+	return nil
 }

@@ -2,16 +2,19 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 // stories are sequences of events that random faults would rarely produce. All checks apply to them.
@@ -23,6 +26,7 @@ var stories = []struct {
 	{"LinkBetweenLeaders", severalShards, (*world).playBrokenLink},
 	{"AbandonedDeletion", severalShards, (*world).playAbandonedDeletion},
 	{"BackupAtADeposedLeader", oneShardWithUser, (*world).playBackupAtADeposedLeader},
+	{"ChangesAtADeposedLeader", oneShardWithUser, (*world).playChangesAtADeposedLeader},
 	{"RestartsByReadiness", severalShards, (*world).playRestarts},
 	{"LostFounder", severalShards, (*world).playLostFounder},
 	{"FillingDisks", smallDisks, (*world).playFillingDisks},
@@ -256,5 +260,28 @@ func (w *world) playBackupAtADeposedLeader() {
 		if cut() == nil {
 			w.violate("backup", "%s has named the end of the log without a majority", m.ip)
 		}
+	})
+}
+
+// playChangesAtADeposedLeader asks a leader for changes just after it was cut off. By its own state, each is unnecessary or impossible.
+func (w *world) playChangesAtADeposedLeader() {
+	m := w.node(must(w.status(w.nodes)).Leader)
+	api := &apiclient.Client{Address: m.String(), AccessKey: "root", SecretKey: secret, Timeout: patience, Dial: m.running.dial}
+	group := map[string]string{"name": "billing"}
+	check(api.Do(context.Background(), http.MethodPost, "/groups", group, nil))
+	w.cutFor(w.across(func(o *machine) bool { return o == m }), func() {
+		var requests sync.WaitGroup
+		for route, body := range map[string]any{
+			"POST /groups": group, "PATCH /groups/billing": map[string]bool{"consume": true}, "DELETE /topics/new": nil, "DELETE /users/new": nil,
+		} {
+			requests.Go(func() {
+				method, path, _ := strings.Cut(route, " ")
+				err := api.Do(context.Background(), method, path, body, nil)
+				if p, ok := errors.AsType[*problem.Problem](err); !ok || p.Status != http.StatusServiceUnavailable {
+					w.violate("operator", "%s has decided %s without a majority: %v", m.ip, route, err)
+				}
+			})
+		}
+		requests.Wait()
 	})
 }

@@ -43,6 +43,42 @@ func TestADeposedLeaderCorrectsNoPull(t *testing.T) {
 	})
 }
 
+func TestADeposedLeaderSkipsNoChange(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		update := func(retries string) *protocol.Command {
+			return command(protocol.ReqUpdateAndCreateSubscriptiongroup, `{"groupName":"G","retryMaxTimes":`+retries+`}`)
+		}
+		first := c.raw(c.leader())
+		first.succeeds(first.later(update("1")))
+		old := c.depose()
+		successor := c.leader()
+		second := c.raw(successor)
+		second.succeeds(second.later(update("2")))
+
+		f := flight{r: c.raw(old)}
+		f.send(update("1"))
+		old.cut(false)
+		require.EqualValues(t, protocol.RespSuccess, f.land()[0].Code)
+		group, _ := successor.b.Group("G")
+		require.EqualValues(t, 1, group.RetryMaxTimes)
+	})
+}
+
+func TestADeposedLeaderRefusesNoRecall(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		old := c.depose()
+		send := sendOf("T", "later")
+		send.Ext.Set("i", "TIMER_DELAY_SEC\x013600\x02UNIQ_KEY\x01K\x02")
+		sent := <-c.raw(c.leader()).later(send)
+
+		f := flight{r: c.raw(old)}
+		f.send(command(protocol.ReqRecallMessage, "", "producerGroup", "P", "topic", "T", "recallHandle", sent.Ext.Text("recallHandle")))
+		old.cut(false)
+		answer := f.land()[0]
+		require.EqualValues(t, protocol.RespSuccess, answer.Code, answer.Remark)
+	})
+}
+
 func TestADeposedLeaderCorrectsNoFetch(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		fetch := func(n *testNode, offset message.QueueOffset) ([]broker.Fetched, error) {

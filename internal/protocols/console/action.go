@@ -30,6 +30,11 @@ type action struct {
 // acting makes a page of an action.
 func acting(describe func(*view) (*action, error)) page {
 	return func(v *view) (*ui.Page, error) {
+		if v.r.Method == http.MethodPost {
+			if err := v.Manage.CatchUp(v.ctx, v.caller); err != nil {
+				return nil, err
+			}
+		}
 		a, err := describe(v)
 		if err != nil {
 			return nil, err

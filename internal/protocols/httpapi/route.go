@@ -109,6 +109,9 @@ func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
 		if err == nil {
 			body, err = normalizeJSON(body, op, d.schemas)
 		}
+		if err == nil && !rule.repeatable && !rule.anyNode && rule.action.Administrative() {
+			err = d.a.opts.Manage.CatchUp(r.Context(), c)
+		}
 		if err != nil {
 			problem.Write(w, err)
 			return

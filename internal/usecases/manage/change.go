@@ -3,8 +3,11 @@ package manage
 import (
 	"context"
 	"errors"
+	"time"
 
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/message"
 )
 
 // named is a request about a topic or a group.
@@ -29,6 +32,34 @@ func defineChange[In, Out any](name string, run func(context.Context, Shard, In)
 		}
 		return run(ctx, s, in)
 	})
+}
+
+// catchUpTime is how long a change waits for this node's replica of the control shard.
+const catchUpTime = 4 * time.Second
+
+var committedOp = DefineRead("committed-position", func(ctx context.Context, s Shard, _ struct{}) (message.Position, error) {
+	err := s.ConfirmLead(ctx)
+	return s.Shard().Applied(), err
+})
+
+// CatchUp waits until this node has all that the control shard has committed. The API and the console call it before a change, because use cases
+// read this node's replica, and a deposed leader's is out of date.
+func (m *Service) CatchUp(ctx context.Context, c *broker.Caller) error {
+	if !m.router.Clustered() {
+		return nil
+	}
+	at, err := committedOp.On(ctx, m, c, m.Control(), struct{}{})
+	if is(err, refusal.Unsupported) { // a node of an older release has taken the lead
+		return refusal.ErrFollower
+	} else if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, catchUpTime)
+	defer cancel()
+	if m.catalog.AwaitApplied(ctx, at) != nil {
+		return refusal.ErrFollower
+	}
+	return nil
 }
 
 // blame gives a refusal of an [admin.Admin] a reason if it has none: the classic protocol answers many mistakes with "system error". Limits keep theirs.

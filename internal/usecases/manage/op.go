@@ -27,9 +27,14 @@ type Op[In, Out any] struct{ op leader.Op[In, Out] }
 // handlers add the operations to the router of a new service. They do not change once the program is initialized.
 var handlers []func(*Service)
 
-// Define makes an operation. It is for the initializer of a package-level variable.
+// Define makes an operation that changes something. It is for the initializer of a package-level variable.
 func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	return define(leader.Op[In, Out]{Name: name, Large: true}, run)
+	return define(leader.Op[In, Out]{Name: name, Large: true}, func(ctx context.Context, s Shard, in In) (out Out, err error) {
+		if err := s.ConfirmLead(ctx); err != nil {
+			return out, err
+		}
+		return run(ctx, s, in)
+	})
 }
 
 // DefineRead is [Define] for an operation that changes nothing. It is repeated at the next leader if its answer is lost.

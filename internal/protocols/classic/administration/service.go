@@ -67,7 +67,21 @@ func (s *Service) Codes() iter.Seq[int32] { return maps.Keys(s.handlers) }
 
 // Serve answers an admitted request with one of [Service.Codes]. The handler may change c.
 func (s *Service) Serve(ctx context.Context, session *remoting.Session, by *broker.Caller, c *protocol.Command) *protocol.Command {
-	return s.handlers[c.Code](ctx, &request{Command: c, Service: s, s: session, caller: by})
+	r := &request{Command: c, Service: s, s: session, caller: by}
+	if s.changesShard(c.Code) {
+		if err := s.b.ConfirmLead(ctx); err != nil {
+			return r.fail(err)
+		}
+	}
+	return s.handlers[c.Code](ctx, r)
+}
+
+// changesShard reports whether a request changes definitions or offsets in this shard. The API confirms the lead by itself.
+func (s *Service) changesShard(code int32) bool {
+	if codes.Has(code, codes.Shared) {
+		return s.opts.Control == nil && !codes.Has(code, codes.Repeatable) && code != protocol.ReqCallApi
+	}
+	return codes.RuleOf(code).Action == admission.ChangeOffsets
 }
 
 // request is a command with its sender, and the service that serves it.
