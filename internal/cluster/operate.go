@@ -131,9 +131,9 @@ func (n *Node) rebalance(ctx context.Context, r wire.Request) (string, error) {
 		return "there is one shard, on all nodes; --shards adds more", nil
 	}
 	next := n.plan(l, r.Shards)
-	for i, s := range status.Shards {
-		if s.Lost && i < len(next.Shards) {
-			n.foundShard(&next.Shards[i])
+	for _, s := range status.Shards {
+		if place := next.Find(s.Name); s.Lost && place != nil {
+			n.foundShard(place)
 		}
 	}
 	loads := n.meter.loads()
@@ -174,8 +174,11 @@ func describeLevels(old, next placement.Layout, loads placement.Loads) (lines []
 func (n *Node) prefer(ctx context.Context, r wire.Request) (string, error) {
 	l, shards := n.opts.Layout(), n.Status(ctx).Shards
 	next := l.Clone()
-	s := next.Find(r.Shard)
-	now := shards[slices.Index(l.Names(), r.Shard)]
+	s, i := next.Find(r.Shard), slices.IndexFunc(shards, func(o health.ShardStatus) bool { return o.Name == r.Shard })
+	if s == nil || i < 0 {
+		return "", fmt.Errorf("shard %s has just been removed", r.Shard)
+	}
+	now := shards[i]
 	if r.Node != "" && n.voterAt(r.Node) != 0 && !slices.Contains(s.Nodes, r.Node) {
 		return "", fmt.Errorf("%s does not keep shard %s: name one of %s", r.Node, s.Name, strings.Join(s.Nodes, ", "))
 	}
