@@ -84,6 +84,9 @@ func (p *process) Write(line []byte) (int, error) {
 	if !p.dead() {
 		_, text, _ := strings.Cut(string(line), " level=")
 		p.w.logf("%s %s", p.ip, strings.TrimSpace(text))
+		if strings.Contains(text, "runtime/debug.Stack") { // a client sees only a failed request
+			p.w.violate("panic", "%s %s", p.ip, text)
+		}
 		if strings.Contains(text, cluster.ErrStranded.Error()) {
 			p.w.Effects["replicas behind the log's start"]++
 		}

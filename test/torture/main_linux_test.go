@@ -50,6 +50,7 @@ func TestOnProcesses(t *testing.T) {
 				t.Errorf("the same features and faults run with: test/torture/run -seed %d -time %s -with %q -logs /tmp\n%s",
 					seed, *duration, *with, strings.Join(report.Violations, "\n"))
 			}
+			c.checkLogs()
 			checkLevels(t, levels(), report.Reached["retention"] > 0)
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -118,6 +119,20 @@ func (c *processes) historyLog() func(string, ...any) {
 		mu.Lock()
 		defer mu.Unlock()
 		fmt.Fprintln(w, time.Now().UTC().Format("15:04:05.000"), fmt.Sprintf(format, args...))
+	}
+}
+
+// checkLogs finds the panics and data races that clients take for failed requests, or do not notice.
+func (c *processes) checkLogs() {
+	defect := regexp.MustCompile(`(?m)^(panic: |fatal error: |WARNING: DATA RACE|.*runtime/debug\.Stack).*`)
+	names, err := filepath.Glob(c.logs + "-[0-9]*.log")
+	require.NoError(c.t, err)
+	require.NotEmpty(c.t, names)
+	for _, name := range names {
+		log, err := os.ReadFile(name)
+		if c.check(err); defect.Match(log) {
+			c.t.Errorf("%s has: %s", name, defect.Find(log))
+		}
 	}
 }
 
