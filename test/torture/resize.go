@@ -48,7 +48,13 @@ func resizeTopic(a *actor) {
 			return ignoreStatus(a.administer(http.MethodPost, t.path()+"/resize", request, &begun), http.StatusConflict)
 		})
 		steps := &resizeSteps{begun.Routes, slices.Repeat([]time.Duration{start}, len(begun.Routes))}
-		a.until("end the resize", func() error { return a.followResize(steps, begun.Begun) })
+		a.until("end the resize", func() error {
+			for { // each new leader begins the step's wait again, so the time counts from the last fault
+				if err := a.followResize(steps, begun.Begun); err == nil || a.overdue(start) || !period.Sleep(a.ctx, time.Second) {
+					return err
+				}
+			}
+		})
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		t.resized = steps
