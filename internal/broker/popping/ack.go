@@ -119,6 +119,8 @@ func (p *Pass) held(r *Receipt, d *store.Topic, off message.QueueOffset, now int
 	case r.Time+r.Invisible <= now && r.Flags&Renewed == 0:
 		return false, refusal.New(refusal.BadReceipt, "the receipt for message %d of queue %d of %s is over: the message was popped at %d for %d ms (invisibleTime), and it is %d",
 			off, r.Queue, d.Name, r.Time, r.Invisible, now)
+	case r.Time+r.Invisible <= p.opened && r.Flags&Renewed != 0:
+		return false, refusal.New(refusal.BadReceipt, "the receipt for message %d of queue %d of %s is over: the message was acknowledged before, or comes again", off, r.Queue, d.Name)
 	case off >= p.poppedUpTo(r, d), r.Time > now+1000:
 		return false, refusal.New(refusal.BadReceipt, "group %s has not popped message %d of queue %d of %s: the receipt is forged, or another group's", r.Group, off, r.Queue, d.Name)
 	}

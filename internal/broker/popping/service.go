@@ -31,6 +31,7 @@ type Service struct {
 	breakers *breaker.Service
 	meters   *metrics.Meters
 	pops     *pop.View
+	opened   int64 // ms; the view may not remember the leases that ended earlier
 
 	poppers   poppers
 	returning *semaphore.Weighted         // held exclusively while messages are returned; see giveback.go and branch.go
@@ -47,7 +48,7 @@ func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sendin
 	pops *pop.View,
 ) *Service {
 	return &Service{
-		store: st, registry: reg, clients: t, sending: send, retries: retry, breakers: b, meters: m, pops: pops,
+		store: st, registry: reg, clients: t, sending: send, retries: retry, breakers: b, meters: m, pops: pops, opened: st.Now(),
 		Due: make(clock.Trigger), returning: semaphore.NewWeighted(exclusively), returns: store.Backoff{}, wake: make(chan struct{}, 1),
 		orderedChange: func(string, string) {},
 	}

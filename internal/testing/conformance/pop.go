@@ -206,6 +206,18 @@ func (s suite) TestReceiptsOutliveARestart(t *testing.T) {
 	require.Equal(t, 8, r.b.Gauges().Popped)
 }
 
+func (s suite) TestALeaseThatEndedBeforeARestartCannotBeAcknowledged(t *testing.T) {
+	r, c := s.start(t, options{queues: 1, stopped: true})
+	c.fill("T", 0, 1, "x")
+	receipt := c.pop("G", "T")[0].Receipt
+	receipt.Flags |= popping.Renewed
+	r.pass(time.Duration(receipt.Invisible) * time.Millisecond)
+	require.Len(t, c.pop("G", "T"), 1)
+	c.close()
+	c = r.restart()
+	requireRefused(t, c.Ack(c.ctx, receipt), refusal.BadReceipt, "is over")
+}
+
 // What is wrong with a receipt is told, and disturbs nothing.
 func (s suite) TestC137WrongReceipts(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, stopped: true})
