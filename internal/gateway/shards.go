@@ -31,7 +31,7 @@ func (s *Session) shardsOf(topics ...string) (shards []string) {
 }
 
 // presentShards lists the shards that are to know the client: those that it has used, and those of the topics and groups of a heartbeat, if there is one.
-// A producer's groups are its topics, so that it is asked about their transactions also after it has connected anew.
+// A producer's groups are its topics, so that it is asked about their transactions also after it has connected anew. The list is never empty.
 func (s *Session) presentShards(h *clients.Heartbeat) []string {
 	if !s.followsTopics() {
 		return s.router.Shards()
@@ -46,11 +46,12 @@ func (s *Session) presentShards(h *clients.Heartbeat) []string {
 	s.mu.Lock()
 	shards = append(shards, s.shards...)
 	s.mu.Unlock()
+	shards = slices.DeleteFunc(shards, func(shard string) bool { return !s.gateway.HasShard(shard) })
 	if of := s.shardsOf(topics...); len(shards) == 0 || !slices.Equal(of, s.router.Shards()[:1]) {
 		shards = append(shards, of...)
 	}
 	slices.Sort(shards)
-	return slices.DeleteFunc(slices.Compact(shards), func(shard string) bool { return !s.gateway.HasShard(shard) })
+	return slices.Compact(shards)
 }
 
 // membersShard is the shard that speaks for the members of a group. It knows them all, and the client is told of each change once.

@@ -64,7 +64,7 @@ func New(o Options) *Host {
 	o.Control.Registry.Sharing.CheckUnused = h.checkUnused
 	o.Control.AddDuty(broker.Duty{Begin: h.takeOver, Run: h.sweep})
 	h.handleOperations()
-	h.route(Layout(o.Control))
+	h.route(Layout(o.Control).Names())
 	return h
 }
 

@@ -24,7 +24,9 @@ func (h *Host) addUnits() (done bool) {
 	h.adding.Lock()
 	defer h.adding.Unlock()
 	l, open := Layout(h.opts.Control), h.unitNames()
-	defer h.route(l)
+	// Opening ports waits for the disk, so a joining node first routes to the shards that run elsewhere.
+	h.route(slices.DeleteFunc(l.Names(), func(name string) bool { return h.opts.Node.Endpoint(name).Port == 0 }))
+	defer h.route(l.Names())
 	for i := 1; i < len(l.Shards); i++ {
 		s := &l.Shards[i]
 		if !slices.Contains(open, s.Name) && (h.needsPort(l, s) || h.opts.Node.Holding(s.Name).Port != 0) {
@@ -40,15 +42,15 @@ func (h *Host) addUnits() (done bool) {
 	return true
 }
 
-// route adds all shards of a layout to the routes, also those without a port here: a shorter list would send order keys to other queues.
+// route adds shards to the routes, also those without a port here: a shorter list would send order keys to other queues.
 // REQUIRES: adding, once the host is shared.
-func (h *Host) route(l placement.Layout) {
+func (h *Host) route(names []string) {
 	routed := map[string]bool{}
 	maps.Copy(routed, *h.routed.Load())
-	for i, s := range l.Shards {
-		if i > 0 && !routed[s.Name] {
-			routed[s.Name] = true
-			h.opts.Added(s.Name)
+	for _, name := range names {
+		if name != h.opts.Router.Control() && !routed[name] {
+			routed[name] = true
+			h.opts.Added(name)
 		}
 	}
 	h.routed.Store(&routed)
