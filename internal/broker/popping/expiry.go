@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/storage/view/pop"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -108,7 +109,7 @@ func (s *Service) tendOnce(ctx context.Context) (more bool, err error) {
 	if err := s.returning.Acquire(ctx, exclusively); err != nil {
 		return false, err
 	}
-	defer s.returning.Release(exclusively)
+	defer s.endReturning()
 	term := s.store.Term() // before the views
 	if term == 0 {
 		return false, nil
@@ -264,7 +265,13 @@ func (s *Service) storeReturned(ctx context.Context, term uint64, list []returne
 		}
 		batch.Command(left(r))
 	}
-	if err := tx.Commit(ctx); err != nil || len(list) > 0 {
+	done, landed := make(chan struct{}), batch.Done
+	batch.Done = func(b *shard.Batch) { landed(b); close(done) }
+	err := tx.Commit(ctx)
+	if err != nil {
+		s.inFlight = done
+	}
+	if err != nil || len(list) > 0 {
 		return list, err
 	}
 	return nil, problem

@@ -52,7 +52,7 @@ func (s *Service) giveBack(ctx context.Context, receipts []Receipt, mark func(*r
 	if err := s.returning.Acquire(ctx, exclusively); err != nil {
 		return context.Cause(ctx)
 	}
-	defer s.returning.Release(exclusively)
+	defer s.endReturning()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), commitTime)
 	defer cancel()
 	for ctx.Err() == nil {
@@ -72,6 +72,19 @@ func (s *Service) giveBack(ctx context.Context, receipts []Receipt, mark func(*r
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// endReturning releases the lock Service.returning, but only once the outcome of the holder's last entry is known.
+func (s *Service) endReturning() {
+	inFlight := s.inFlight
+	if s.inFlight = nil; inFlight == nil {
+		s.returning.Release(exclusively)
+		return
+	}
+	go func() {
+		<-inFlight
+		s.returning.Release(exclusively)
+	}()
 }
 
 // leased lists the messages of receipts that their groups still have, each once.

@@ -37,6 +37,7 @@ type Service struct {
 	returning *semaphore.Weighted         // held exclusively while messages are returned; see giveback.go and branch.go
 	returns   store.Backoff               // guarded by returning
 	scans     map[*queue.Queue]*retryScan // likewise
+	inFlight  chan struct{}               // likewise; closed when an entry is done for which its writer has stopped waiting
 	wake      chan struct{}
 	until     atomic.Int64 // ms, when Run looks again
 

@@ -116,6 +116,9 @@ func (t *deliverer) tend(ctx context.Context, asked []*recall) (time.Duration, e
 			t.recall(ctx, asked)
 			asked = nil
 		}
+		if ctx.Err() != nil { // the entry of a recall may still be in flight, and its message is on the agenda
+			return 0, context.Cause(ctx)
+		}
 		if any, err := t.deliver(ctx); err != nil {
 			t.limit = 1
 			return 0, err
