@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // A deposed leader lacks the messages of its successor. If it corrected an offset beyond its end, the consumer would skip messages: RocketMQ's
@@ -32,7 +33,7 @@ func (b *Broker) leadCheck() func(context.Context) error {
 			return nil
 		}
 		number := checks.begun.Add(1)
-		_, err := b.Fence(ctx)
+		err := b.store.Do(ctx, &entry.Note{What: "confirm the lead"}) // unlike Fence, it does not raise the data format
 		if err == nil {
 			checks.passed = number
 		}
