@@ -9,8 +9,8 @@ import (
 )
 
 // SetOffsets is [pulling.Service.SetOffsets].
-func (b *Broker) SetOffsets(ctx context.Context, c *Caller, r *pulling.SetRequest) ([]*refusal.Error, error) {
-	return b.pulling.SetOffsets(ctx, c, r)
+func (b *Broker) SetOffsets(ctx context.Context, c *Caller, r *pulling.SetRequest, isCurrent func() bool) ([]*refusal.Error, error) {
+	return b.pulling.SetOffsets(ctx, c, r, isCurrent)
 }
 
 // OffsetsOf is [pulling.Service.OffsetsOf].

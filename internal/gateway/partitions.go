@@ -62,8 +62,15 @@ func (g *Gateway) handlePartitions() {
 		}
 		return b.Admin(c).FindBorn(ctx, s.Topic, s.Queue, s.Time)
 	})
-	handle(g, setOffsetsOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, r *pulling.SetRequest) ([]*refusal.Error, error) {
-		return b.SetOffsets(ctx, c, r)
+	leader.Handle(g.router, setOffsetsOp, func(ctx context.Context, s leader.Shard, r *pulling.SetRequest) ([]*refusal.Error, error) {
+		c, err := g.callerAt(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		return s.SetOffsets(ctx, c, r, func() bool {
+			current, err := leader.Ask[bool](ctx, s.Callback, none{})
+			return current && err == nil
+		})
 	})
 	handle(g, offsetsOfOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, group string) ([]pulling.QueueOffset, error) {
 		return b.OffsetsOf(ctx, c, group)
@@ -128,9 +135,18 @@ func (s *Session) FindBorn(ctx context.Context, shard string, seek Seek) (admin.
 	return call(ctx, s, findBornOp, shard, seek)
 }
 
-// SetOffsets is [pulling.Service.SetOffsets] at a shard.
+// SetOffsets is [pulling.Service.SetOffsets] at a shard. The request is current until ctx ends or this node loses the lead of the control shard.
 func (s *Session) SetOffsets(ctx context.Context, shard string, r *pulling.SetRequest) ([]*refusal.Error, error) {
-	return call(ctx, s, setOffsetsOp, shard, r)
+	to, err := s.target(shard)
+	if err != nil {
+		return nil, err
+	}
+	to.Callback = leader.NewCallback(func(ctx context.Context, _ none) (bool, error) {
+		control := s.router.Catalog()
+		ctx = control.InTerm(ctx, control.Leader().Term) // a local question has the term of the shard that asks
+		return control.ConfirmLead(ctx) == nil && ctx.Err() == nil, nil
+	})
+	return setOffsetsOp.Call(ctx, s.router, to, r)
 }
 
 // OffsetsOf is [pulling.Service.OffsetsOf] at a shard.

@@ -35,10 +35,14 @@ type SetRequest struct {
 	ByMember bool
 }
 
-var errWasReset = &refusal.Error{Reason: refusal.Conflict, Detail: refusal.WasReset, Text: "the offset was reset since the member read it"}
+var (
+	errWasReset = &refusal.Error{Reason: refusal.Conflict, Detail: refusal.WasReset, Text: "the offset was reset since the member read it"}
+	errOutdated = &refusal.Error{Reason: refusal.Busy, Text: "the commit might overwrite a later commit"}
+)
 
 // SetOffsets returns when the offsets are stored, with a refusal for each one that is not.
-func (s *Service) SetOffsets(ctx context.Context, c *clients.Caller, r *SetRequest) ([]*refusal.Error, error) {
+// A request may arrive after a later one, so it lowers an offset only if isCurrent confirms that the coordinator still waits for it.
+func (s *Service) SetOffsets(ctx context.Context, c *clients.Caller, r *SetRequest, isCurrent func() bool) ([]*refusal.Error, error) {
 	if err := cmp.Or(
 		s.store.Admit(&c.Identity, admission.Commit, admission.Group.Named(r.Group)), s.store.Admit(nil, admission.Use, admission.Group.Named(r.Group)),
 		s.clients.CheckProtocol(r.Group, c.Protocol),
@@ -48,9 +52,13 @@ func (s *Service) SetOffsets(ctx context.Context, c *clients.Caller, r *SetReque
 	if err := s.registry.EnsureGroups(ctx, []string{r.Group}); err != nil {
 		return nil, err
 	}
+	before, lowers := s.storedOffsets(r)
+	if lowers && !isCurrent() {
+		return nil, errOutdated
+	}
 	p, refusals := s.begin(), make([]*refusal.Error, len(r.Offsets))
 	for i, o := range r.Offsets {
-		if err := p.setOffset(c, r, o); err != nil {
+		if err := p.setOffset(c, r, o, before[i]); err != nil {
 			refusals[i] = refusal.Of(err)
 		}
 	}
@@ -58,7 +66,19 @@ func (s *Service) SetOffsets(ctx context.Context, c *clients.Caller, r *SetReque
 	return refusals, p.tx.Commit(ctx)
 }
 
-func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, to QueueOffset) error {
+// storedOffsets returns the offsets that a request would replace, and whether it lowers any.
+func (s *Service) storedOffsets(r *SetRequest) (stored []message.QueueOffset, lowers bool) {
+	tx := s.store.Begin()
+	defer tx.Pause()
+	stored = make([]message.QueueOffset, len(r.Offsets))
+	for i, o := range r.Offsets {
+		stored[i] = s.store.Offsets.Named(r.Group, o.Topic).At(o.Queue)
+		lowers = lowers || o.Offset < stored[i]
+	}
+	return stored, lowers
+}
+
+func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, to QueueOffset, before message.QueueOffset) error {
 	if err := p.tx.Admit(&c.Identity, admission.Commit, admission.Consumption(r.Group, to.Topic)); err != nil {
 		return err
 	}
@@ -76,6 +96,8 @@ func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, to QueueOffset) error
 	switch at, pending := t.At(o.queue), t.Pending(o.queue); {
 	case r.ByMember && (pending || p.isResetting(o)):
 		return errWasReset
+	case to.Offset < at && at != before:
+		return errOutdated
 	case pending || to.Offset < at:
 		p.rewind(o.group, o, to.Offset, false, c.Actor())
 	case to.Offset > at:

@@ -34,6 +34,33 @@ func TestSequencesAndGroupsOutlastTheirLeader(t *testing.T) {
 	require.Equal(t, []string{"a", "b", "c"}, c.fetch("t", 0, 0).values())
 }
 
+func TestACommitLowersOffsetsInEveryShard(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "3"})
+	c, _ := r.leader("t", -1)
+	c.create("t", 3)
+	m := c.join("g", "t")
+	for partition := range int32(3) {
+		untilEqual(t, code.None, func() code.Code {
+			leader, _ := r.leader("t", int(partition))
+			_, result := leader.produce("t", partition, kafkatest.Values("a", "b"))
+			return result
+		})
+		for _, offset := range []int64{2, 1} {
+			untilEqual(t, code.None, func() code.Code {
+				coordinator, _ := r.leader("t", -1) // the leads of a new cluster still move
+				return coordinator.commit(m, "t", partition, offset)
+			})
+		}
+	}
+	var shown manage.Group
+	require.NoError(t, r.api(http.MethodGet, "/groups/g", nil, &shown))
+	require.Len(t, shown.Queues, 3)
+	for _, q := range shown.Queues {
+		require.EqualValues(t, 1, q.Offset)
+	}
+}
+
 func TestANodeThatIsBehindDeniesNoKeyOrTopic(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 3, map[string]string{"shards": "1"})

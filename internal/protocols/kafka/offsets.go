@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"context"
 	"maps"
 	"slices"
 
@@ -38,9 +39,10 @@ func (c *call) offsetCommit(in *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommit
 		return
 	}
 	var wasReset bool
-	err = groups.Commit(coordinator.Ref{Group: name, MemberID: in.MemberID, InstanceID: orEmpty(in.InstanceID), Generation: in.Generation}, func(byMember bool) {
+	ref := coordinator.Ref{Group: name, MemberID: in.MemberID, InstanceID: orEmpty(in.InstanceID), Generation: in.Generation}
+	err = groups.Commit(c.ctx, ref, func(ctx context.Context, byMember bool) {
 		resets, _ := leader.Each(slices.Collect(maps.Keys(shards)), func(shard string) (bool, error) {
-			return c.commitAt(shard, &pulling.SetRequest{Group: name, Offsets: shards[shard].offsets, ByMember: byMember}, shards[shard].codes), nil
+			return c.commitAt(ctx, shard, &pulling.SetRequest{Group: name, Offsets: shards[shard].offsets, ByMember: byMember}, shards[shard].codes), nil
 		})
 		wasReset = slices.Contains(resets, true)
 	})
@@ -85,8 +87,8 @@ func (c *call) planCommit(in *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommitRe
 }
 
 // commitAt stores offsets in a shard, and reports whether some were reset since the member read them.
-func (c *call) commitAt(shard string, r *pulling.SetRequest, codes []*int16) (wasReset bool) {
-	refusals, err := c.session.SetOffsets(c.ctx, shard, r)
+func (c *call) commitAt(ctx context.Context, shard string, r *pulling.SetRequest, codes []*int16) (wasReset bool) {
+	refusals, err := c.session.SetOffsets(ctx, shard, r)
 	for i, result := range codes {
 		switch {
 		case err != nil:

@@ -186,11 +186,15 @@ func (c *Coordinator) Leave(r Ref) error {
 
 // Commit calls store if a commit counts: that of a member of the current generation, or one from outside a group without members.
 // No member gets a new assignment until store has returned.
-func (c *Coordinator) Commit(r Ref, store func(byMember bool)) error {
+// The context of store ends with the term and with the member's next commit, so that a delayed commit does not overwrite a later one.
+func (c *Coordinator) Commit(ctx context.Context, r Ref, store func(ctx context.Context, byMember bool)) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.life, cancel)()
 	g := c.lock(r.Group)
 	if len(g.members) == 0 && r.Generation < 0 {
 		g.unlock()
-		store(false)
+		store(ctx, false)
 		return nil
 	}
 	m, err := g.current(r)
@@ -202,10 +206,14 @@ func (c *Coordinator) Commit(r Ref, store func(byMember bool)) error {
 		return err
 	}
 	g.touch(m)
+	if m.cancelCommit != nil {
+		m.cancelCommit()
+	}
+	m.cancelCommit = cancel
 	g.commits.RLock()
 	defer g.commits.RUnlock()
 	g.unlock()
-	store(true)
+	store(ctx, true)
 	return nil
 }
 

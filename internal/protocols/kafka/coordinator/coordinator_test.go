@@ -135,7 +135,28 @@ func (r *rig) pair(a, b *consumer) (_, _ *consumer) {
 	return a, b
 }
 
-func (r *rig) commit(ref Ref) error { return r.Commit(ref, func(bool) {}) }
+func (r *rig) commit(ref Ref) error {
+	return r.Commit(r.t.Context(), ref, func(context.Context, bool) {})
+}
+
+func TestACommitEndsWithTheMembersNextCommitAndWithTheTerm(t *testing.T) {
+	play(t, func(t *testing.T, r *rig) {
+		delayed := func(ref Ref) context.Context {
+			begun := make(chan context.Context)
+			go func() {
+				_ = r.Commit(t.Context(), ref, func(ctx context.Context, _ bool) { begun <- ctx; <-ctx.Done() })
+			}()
+			return <-begun
+		}
+		a, b := r.pair(r.consumer(""), r.consumer(""))
+		ofA, ofB, withoutMember := delayed(a.ref), delayed(b.ref), delayed(Ref{Group: "empty", Generation: -1})
+		require.NoError(t, r.commit(a.ref))
+		require.Equal(t, []error{context.Canceled, nil, nil}, []error{ofA.Err(), ofB.Err(), withoutMember.Err()})
+		r.restart()
+		synctest.Wait()
+		require.Equal(t, []error{context.Canceled, context.Canceled}, []error{ofB.Err(), withoutMember.Err()})
+	})
+}
 
 // beat keeps members alive for a time.
 func (r *rig) beat(d time.Duration, members ...*consumer) {

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"sync"
 	"time"
@@ -82,6 +83,8 @@ type member struct {
 	session   timer
 	joining   chan outcome[Joined] // not nil while it waits for the others
 	syncing   chan outcome[[]byte] // not nil while it waits for its assignment
+
+	cancelCommit context.CancelFunc // of the latest commit; may be nil
 }
 
 type outcome[T any] struct {
