@@ -95,8 +95,13 @@ func (a *actor) checkIdle() error {
 	return nil
 }
 
-// audit reads the whole topic, and then the dead letters of its groups.
+// audit reads the dead letters of the groups, and then the whole topic. In this order, retention cannot delete the letter of a message that is found.
 func (a *actor) audit() error {
+	for _, g := range a.topic.groups {
+		if err := a.readDeadLetters(g); err != nil {
+			return err
+		}
+	}
 	copies, starts, err := a.readTopic()
 	if err != nil {
 		return err
@@ -111,11 +116,6 @@ func (a *actor) audit() error {
 				e.place = at
 				a.observe(e)
 			}
-		}
-	}
-	for _, g := range a.topic.groups {
-		if err := a.readDeadLetters(g); err != nil {
-			return err
 		}
 	}
 	return nil
@@ -170,6 +170,7 @@ func (a *actor) connectReader() (*admin.Client, error) {
 func (a *actor) readDeadLetters(g *group) error {
 	ctx, cancel := a.call()
 	defer cancel()
+	began := a.now()
 	list, err := apiclient.All[manage.DeadLetter](ctx, a.api(), "/dead-letters/"+g.name+"?state=all", 0)
 	if err != nil {
 		return err
@@ -189,6 +190,6 @@ func (a *actor) readDeadLetters(g *group) error {
 			a.observe(e)
 		}
 	}
-	a.locked(func() { g.dead = dead })
+	a.locked(func() { g.dead, g.audited = dead, began })
 	return nil
 }

@@ -278,3 +278,13 @@ func TestAViolationShowsOnlyTheEventsThatMatter(t *testing.T) {
 	require.NotContains(t, text, "delivery of 0")
 	require.NotContains(t, text, "an earlier crash")
 }
+
+func TestAWrongOrderIsFinalOnceAnAuditHasFoundNoDeadLetter(t *testing.T) {
+	s := newScript(groupKind{ordered: true}, "")
+	early, late := s.stored(), s.stored()
+	s.group.audited = s.clock
+	s.consume(late, early)
+	require.True(t, check(&s.history, s.topic)[0].pending)
+	s.group.audited = s.clock
+	require.False(t, check(&s.history, s.topic)[0].pending)
+}

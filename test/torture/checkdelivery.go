@@ -2,6 +2,7 @@ package torture
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 )
@@ -118,7 +119,16 @@ func (c *checker) checkHandlingOrder(g *group) {
 		}
 		if !slices.ContainsFunc(before.find(handled, g, succeeded), func(e *event) bool { return e.end <= begun[0].start }) &&
 			!c.passed(g, before.message) && !c.lostCopy(g, before.message, 2) {
-			c.violate("handled in order", g, []*message{before.message, after.message}, "%s has begun %s before it had handled %s", g, after.message, before.message)
+			c.violateOrder(g, before.message, begun[0])
 		}
 	}
+}
+
+// violateOrder notes a handling that has begun before an earlier message was handled. If the handling is newer than the audit, the next audit decides:
+// the earlier message may have become a dead letter.
+func (c *checker) violateOrder(g *group, earlier *message, handling *event) {
+	c.violations = append(c.violations, violation{
+		rule: "handled in order", text: fmt.Sprintf("%s has begun %s before it had handled %s", g, handling.message, earlier),
+		group: g, messages: []*message{earlier, handling.message}, pending: handling.start >= g.audited,
+	})
 }

@@ -25,7 +25,8 @@ type group struct {
 	topic   *topic
 	feature *feature
 	members []int
-	dead    map[int]bool // the numbers of the messages with a new dead letter, by the latest audit; guarded by the history's lock
+	dead    map[int]bool  // the numbers of the messages with a new dead letter, by the latest audit; guarded by the history's lock
+	audited time.Duration // when that audit asked for the dead letters; guarded likewise
 }
 
 func newGroups(t *topic, f *feature) (groups []*group) {

@@ -141,7 +141,7 @@ func checkOrderAcrossQueues(c *checker, m *message) {
 			continue
 		}
 		if !slices.ContainsFunc(m.follows.find(handled, g, succeeded), func(e *event) bool { return e.end <= begun[0].start }) {
-			c.violate("handled in order", g, []*message{m.follows, m}, "%s has begun %s before it had handled %s, which is in another queue", g, m, m.follows)
+			c.violateOrder(g, m.follows, begun[0])
 		}
 	}
 }
