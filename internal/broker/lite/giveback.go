@@ -91,7 +91,10 @@ func (s *Service) deadLetter(ctx context.Context, group, name, reason string, ch
 	tx.Durable = true
 	tx.Batch.Command(&entry.AckPops{Group: group, Topic: name, Items: []entry.Acked{{Time: out.Time, Base: at, Bits: 1}}})
 	if reason == sending.MaxAttempts {
-		s.restartAttempts(tx, group, name, &out)
+		if release := tx.HoldResets(group, name); release != nil { // a reset restarts the attempts by itself
+			defer release()
+			s.restartAttempts(tx, group, name, &out)
+		}
 	}
 	if err = tx.Commit(context.WithoutCancel(ctx)); err == nil && letter != nil {
 		s.src.Meters.Stats.PopDead.Add(1)

@@ -11,6 +11,9 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
+// resetPauseMillis is when a pop looks again at a queue that is being reset.
+const resetPauseMillis = 50
+
 // popAgain serves a pop in order of a queue from which the group has messages that it has not acknowledged: nothing, until their time is
 // over; then those that are left of them. Whoever repeats a request gets them again at once.
 func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at message.QueueOffset, o *pop.InOrder) {
@@ -32,6 +35,13 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 		q.got.More = true
 		return
 	}
+	// Behind a reset to the same offset, the command would count and skip the acknowledged messages.
+	release := p.tx.HoldResets(q.group.Name, d.Config.Name)
+	if release == nil {
+		q.until(q.got.Time + resetPauseMillis)
+		q.got.Rest++
+		return
+	}
 	before := len(q.got.offsets)
 	places := p.pops.Places(nil, q.Group, d.Name, id)
 	for i, rest := 0, o.Left; rest != 0; i, rest = i+1, rest&(rest-1) {
@@ -48,7 +58,7 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 		last = at
 	}
 	p.command.Items = append(p.command.Items, entry.Popped{Queue: id, From: at, Next: o.Next, Base: o.Base, Bits: o.Left, Places: p.places[start:]})
-	q.got.Parts = append(q.got.Parts, Part{Kind: kind, Queue: id, Count: count, from: at, at: before, end: len(q.got.offsets)})
+	q.got.Parts = append(q.got.Parts, Part{Kind: kind, Queue: id, Count: count, from: at, at: before, end: len(q.got.offsets), release: release})
 	q.by.cursor(kind, id).flying++
 }
 

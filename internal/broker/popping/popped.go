@@ -50,6 +50,7 @@ type Part struct {
 
 	from    message.QueueOffset // the group's offset before
 	at, end int                 // in offsets and entries
+	release func()              // of [store.Tx.HoldResets]; may be nil
 }
 
 // Count is how many messages there are.

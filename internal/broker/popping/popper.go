@@ -215,6 +215,9 @@ func (s *Service) Landed(batch *shard.Batch, pops []*Popped, acks []Acked) {
 				s.breakers.NotDelivered(p.by.group, part.first(), p.Time)
 			}
 			p.by.landed(part.Kind, part.Queue, counts, p.Order)
+			if part.release != nil {
+				part.release()
+			}
 		}
 		if p.fifo {
 			p.by.landedFIFO(p)

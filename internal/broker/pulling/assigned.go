@@ -94,7 +94,7 @@ func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, to QueueOffset, befor
 	}
 	o, t := committed{r.Group, to.Topic, to.Queue}, p.tx.Offsets(r.Group, to.Topic)
 	switch at, pending := t.At(o.queue), t.Pending(o.queue); {
-	case r.ByMember && (pending || p.isResetting(o)):
+	case r.ByMember && (pending || p.store.Resetting(o.group, o.topic)):
 		return errWasReset
 	case to.Offset < at && at != before:
 		return errOutdated

@@ -203,7 +203,7 @@ func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, q *queue
 func (p *Pass) apply(g *reading, m *member, o committed, f *facts, off message.QueueOffset, to move) bool {
 	switch to {
 	case backward:
-		if p.isResetting(o) {
+		if p.store.Resetting(o.group, o.topic) { // behind the reset in the log, the seek would mean that the member has heard of the reset
 			return false
 		}
 		g.rewind(m.name)

@@ -49,7 +49,13 @@ func (s *Service) wakeWaiting(topic string, items []entry.QueueAt) {
 // the group's next pulls.
 func (s *Service) ResetOffset(ctx context.Context, group, topic string, items []entry.QueueAt, pending bool, actor string) error {
 	reset := entry.ResetOffsets{Group: group, Topic: topic, Items: items, Pending: pending, Actor: actor}
-	return s.store.Do(ctx, append(s.resetSubgroups(reset), &reset)...)
+	commands := append(s.resetSubgroups(reset), &reset)
+	end, err := s.store.BeginResets(ctx, commands)
+	if err != nil {
+		return err
+	}
+	defer end()
+	return s.store.Do(ctx, commands...)
 }
 
 // resetSubgroups is the commands by which a reset of a group counts for its subgroups too.
@@ -62,28 +68,20 @@ func (s *Service) resetSubgroups(reset entry.ResetOffsets) (commands []entry.Com
 	return commands
 }
 
-// isResetting says whether a reset of a group's offsets is not applied yet. A member's seek that followed it in the log would be taken for the
-// sign that the member has heard of it.
-func (s *Service) isResetting(o committed) bool {
-	for key := range s.resetting.Range {
-		if r, ok := key.(*entry.ResetOffsets); ok && r.Group == o.group && r.Topic == o.topic {
-			return true
-		}
-	}
-	return false
-}
-
 // Reset sets offsets in one entry, with those of the groups' subgroups. Pulls that wait follow at once.
 func (s *Service) Reset(ctx context.Context, resets ...*entry.ResetOffsets) error {
 	s.notes.dropReset(resets)
 	var commands []entry.Command
 	for _, r := range resets {
-		s.resetting.Store(r, nil)
-		defer s.resetting.Delete(r)
 		binding := *r
 		binding.Pending = true
 		commands = append(append(commands, s.resetSubgroups(binding)...), r)
 	}
+	end, err := s.store.BeginResets(ctx, commands)
+	if err != nil {
+		return err
+	}
+	defer end()
 	if err := s.store.Do(ctx, commands...); err != nil {
 		return err
 	}

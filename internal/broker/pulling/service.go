@@ -33,8 +33,6 @@ type Service struct {
 	readings readings
 	notes    notes
 	firsts   firstCommits
-	// resetting has the *entry.ResetOffsets that are on their way into the log.
-	resetting sync.Map
 }
 
 // Open makes the service for a store that was just opened, and corrects the offsets of messages that it has lost.

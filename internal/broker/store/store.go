@@ -76,7 +76,8 @@ type Store struct {
 	conf       atomic.Pointer[config.Config]
 	raised     raised
 	lastPolicy atomic.Pointer[cachedPolicy]
-	unheard    atomic.Bool   // commits that were announced may have failed
+	unheard    atomic.Bool // commits that were announced may have failed
+	resets     resets
 	serving    atomic.Uint64 // see Serve
 }
 
