@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -80,6 +81,24 @@ func TestDamagedTableIsNamedAndTheNextOpenSaysIt(t *testing.T) {
 	require.ErrorContains(t, err, paths[1])
 	require.NoError(t, mem.RemoveAll("views"))
 	require.NoError(t, open(t, mem).Close())
+}
+
+func TestACompactionOfADamagedTableIsRepeatedWithPauses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem := vfs.NewMem()
+		two(t, mem)
+		flip(t, mem, tables(t, mem)[1], 1000)
+		s := open(t, mem)
+		for i := 0; s.Failure() == nil; i++ {
+			require.Less(t, i, 40, "no compaction has read the table")
+			b := s.NewBatch()
+			b.Set([]byte("q0500"), nil)
+			_, _ = s.Commit(b, Applied{Index: 2}), s.Flush() // the last one may fail
+			synctest.Wait()                                  // it would not return beside a busy loop
+		}
+		require.ErrorIs(t, s.Failure(), ErrDamaged)
+		require.NoError(t, s.Close())
+	})
 }
 
 func TestDamageOfAnyFileIsNeverAPanic(t *testing.T) {

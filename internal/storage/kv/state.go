@@ -168,6 +168,17 @@ func (s *state) damaged(err error) {
 	}
 }
 
+// corruptionPause slows down the engine, which repeats a failed compaction at once until the store is closed.
+const corruptionPause = 50 * time.Millisecond
+
+// corrupted is called for each read of a damaged block. Unlike in background, the engine does not hold its lock.
+func (s *state) corrupted(i pebble.DataCorruptionInfo) {
+	if s.broken.Load() != nil {
+		<-time.After(corruptionPause)
+	}
+	s.damaged(fmt.Errorf("%w: %s: %w", ErrDamaged, i.Path, i.Details))
+}
+
 // Distrust has the next [Open] of the store in a folder say that it is damaged, and why.
 func Distrust(fs vfs.FS, dir, why string) error {
 	return writeSynced(fs, dir, damagedName, func(w io.Writer) error { _, err := io.WriteString(w, why); return err })

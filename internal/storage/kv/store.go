@@ -106,9 +106,7 @@ func options(fs vfs.FS, state *state) *pebble.Options {
 		Logger:                logger{state},
 		EventListener: &pebble.EventListener{
 			BackgroundError: state.background,
-			DataCorruption: func(i pebble.DataCorruptionInfo) {
-				state.damaged(fmt.Errorf("%w: %s: %w", ErrDamaged, i.Path, i.Details))
-			},
+			DataCorruption:  state.corrupted,
 		},
 	}
 	// Index chunks do not compress, and trying to cost an eighth of a pipelined send.
