@@ -105,7 +105,7 @@ func TestOrderedTopicsAreResizedWhenAnyShardIsRemovedOrAdded(t *testing.T) {
 	require.Equal(t, port, via.at("broker-c").addr)
 
 	operate(t, func(ctx context.Context) (string, error) { return o.Rebalance(ctx, 3, false) })
-	via.awaitQueues(t, "T", map[string]string{"broker-a": "2/6", "broker-c": "2/6", "broker-d": "2/6"})
+	via.awaitQueues(t, "T", map[string]string{"broker-a": "2/6", "broker-b": "2/6", "broker-c": "2/6"})
 }
 
 func TestAClusterScalesOutOnlyWhenThatIsSwitchedOn(t *testing.T) {

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -95,20 +96,29 @@ func (l Layout) KeptBy(node string) (names []string) {
 	return names
 }
 
-// Grow is the layout with n shards at least; new ones are on no node yet. They are named after the first: broker-a is followed by broker-b,
-// broker-z by broker-27, and orders by orders-2.
+// Grow is the layout with n shards at least; new ones are on no node yet. A new shard is named by its slot, so it takes the name of a dropped
+// shard along with the port, which is all that a client with an old route addresses.
 func (l Layout) Grow(first string, n int) Layout {
-	l = l.Clone()
-	for i := len(l.Shards); len(l.Shards) < n; i++ {
-		name := first
-		if stem, lettered := strings.CutSuffix(first, "-a"); lettered && 'a'+i <= 'z' {
-			name = fmt.Sprintf("%s-%c", stem, 'a'+i)
-		} else if i > 0 {
-			name = fmt.Sprintf("%s-%d", stem, i+1)
+	for l = l.Clone(); len(l.Shards) < n; {
+		i := cmp.Or(l.freeSlot(), len(l.Shards))
+		for l.Find(shardName(first, i)) != nil { // an imported shard may have the name
+			i++
 		}
-		l = l.With(name)
+		l = l.With(shardName(first, i))
 	}
 	return l
+}
+
+// shardName names a shard after the first: broker-a is followed by broker-b, broker-z by broker-27, and orders by orders-2.
+func shardName(first string, index int) string {
+	switch stem, lettered := strings.CutSuffix(first, "-a"); {
+	case index == 0:
+		return first
+	case lettered && 'a'+index <= 'z':
+		return fmt.Sprintf("%s-%c", stem, 'a'+index)
+	default:
+		return fmt.Sprintf("%s-%d", stem, index+1)
+	}
 }
 
 // With is the layout with a shard of that name. If one of the name was dropped, the new shard is a fork of it: a node that has missed the drop

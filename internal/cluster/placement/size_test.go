@@ -47,7 +47,7 @@ func TestShardsKeepTheirPortsWhenAnotherIsDropped(t *testing.T) {
 	}
 	l := Layout{}.Grow("broker-a", 4)
 	require.Equal(t, map[string]int{"broker-a": 0, "broker-c": 200, "broker-d": 300}, offsets(l.Without("broker-b")))
-	require.Equal(t, map[string]int{"broker-a": 0, "broker-c": 200, "broker-d": 300, "broker-e": 100, "broker-f": 400}, offsets(l.Without("broker-b").Grow("broker-a", 5)))
+	require.Equal(t, map[string]int{"broker-a": 0, "broker-c": 200, "broker-d": 300, "broker-b": 100, "broker-e": 400}, offsets(l.Without("broker-b").Grow("broker-a", 5)))
 	all := offsets(l.Grow("broker-a", MaxShards))
 	require.Equal(t, []int{1500, 1600, 1650, 13550}, []int{all["broker-p"], all["broker-q"], all["broker-r"], all["broker-256"]})
 }
