@@ -190,6 +190,11 @@ var deliveryAnomalies = []anomaly{
 		s.consume(s.stored())
 		s.record(operation, nil, succeeded).feature = resetName
 	}, cause: func(s *script) { s.record(delivered, first(s), succeeded) }},
+	{name: "lost retry after a reset into the archive", rule: "reset", feature: resetName, kind: groupKind{leased: true}, play: func(s *script) {
+		s.topic.attributes = map[string]string{"retention.time": "forever"}
+		s.consume(s.stored())
+		s.record(operation, nil, succeeded).feature = resetName
+	}, cause: cause(operation, Expires)},
 	{name: "two outputs", rule: "all or nothing", feature: transformName, kind: groupKind{wants: func(m *message) bool { return m.number == 0 }}, play: func(s *script) {
 		input := s.stored()
 		s.consume(input)

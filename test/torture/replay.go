@@ -62,6 +62,9 @@ func checkReplay(c *checker, m *message) {
 		if len(deliveries) == 0 || len(m.copies) == 0 || g.dead[m.number] {
 			continue
 		}
+		if g.leased && !g.ordered && c.lostCopy(g, m, 1) { // a lease whose answer was lost ends in a retry
+			continue
+		}
 		last := deliveries[len(deliveries)-1].end
 		if c.disturbed(last, forever, func(e *event) bool {
 			return e.feature == resetName && e.outcome == succeeded && e.start > last && e.group.name == g.name && e.group.topic == c.topic &&
