@@ -83,7 +83,7 @@ type Batch struct {
 	// submitting goroutine when it held the tail, else on the holder's. It must not block.
 	Done func(*Batch)
 	// Stuck, when it is set, is called if Submit does not return because the disk hangs: somebody else has to do what the submitter would have done
-	// next, for Submit returns when the disk answers. It may come late, when Submit has returned after all. It must not block.
+	// next, for Submit returns when the disk answers. It is called before Submit returns, and must neither block nor use the shard.
 	Stuck func()
 
 	// What the tail says of it.

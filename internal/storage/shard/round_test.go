@@ -190,3 +190,25 @@ func TestADiskThatHangsKeepsOnlyTheHolder(t *testing.T) {
 	require.Eventually(t, func() bool { return r.Hangs() == nil }, patience, time.Millisecond)
 	require.NoError(t, errors.Join(b.Err, second.Err, r.Close()))
 }
+
+// A call of Stuck after Submit has returned would give a running event loop to a second goroutine.
+func TestSubmitDoesNotReturnDuringTheCallOfStuck(t *testing.T) {
+	disk := newStall()
+	r := mustOpen(t, setup{fs: disk.fs()})
+	r.command(t, putTopic("T", 1))
+	disk.hangs.Store(true)
+	called, resume, returned := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	b := &shard.Batch{Stuck: func() { close(called); <-resume }, Done: func(*shard.Batch) {}}
+	require.True(t, r.add(b, "T", 0, "x"))
+	go func() { r.Submit(b); close(returned) }()
+	await(t, called, "Stuck is called")
+	disk.release()
+	select {
+	case <-returned:
+		t.Error("Submit has returned before Stuck")
+	case <-time.After(100 * time.Millisecond):
+	}
+	close(resume)
+	await(t, returned, "Submit returns")
+	require.NoError(t, errors.Join(b.Err, r.Close()))
+}

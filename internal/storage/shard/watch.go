@@ -44,12 +44,14 @@ func (s *Shard) beginRound() time.Duration {
 
 func (s *Shard) endRound() { s.watch.since.Store(0) }
 
-// takeStuck returns and forgets whom to tell that the holder is stuck; nil: nobody.
-func (s *Shard) takeStuck() (stuck func()) {
+// reportStuck calls the holder's Batch.Stuck once. The lock keeps the holder inside Submit: a later call would interrupt the holder's next pass.
+func (s *Shard) reportStuck() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stuck, s.watch.stuck = s.watch.stuck, nil
-	return stuck
+	if s.watch.stuck != nil {
+		s.watch.stuck()
+		s.watch.stuck = nil
+	}
 }
 
 // lookAfter tells who submitted when its round takes too long. It comes again only while there are rounds, so that an idle process sleeps.
@@ -57,9 +59,7 @@ func (s *Shard) lookAfter() {
 	left := stuckTime
 	if since := s.watch.since.Load(); since != 0 {
 		if left -= clock() - time.Duration(since); left <= 0 {
-			if stuck := s.takeStuck(); stuck != nil {
-				stuck()
-			}
+			s.reportStuck()
 		}
 	}
 	if left > 0 && left < stuckTime {

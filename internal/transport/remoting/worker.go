@@ -30,7 +30,7 @@ type Driver interface {
 	// StoreAgain has f and Flush called once more before anything is written. It is for Flush.
 	StoreAgain()
 	// Replace has another goroutine go on with the pass, and with the driver, if f has not returned: what f does from then on must not touch the
-	// worker. Any goroutine may call it, also too late.
+	// worker. Any goroutine may call it, but only while f waits: a late call would interrupt the next pass.
 	Replace()
 	// Resume has all sessions of the server go on that were paused (Session.Pause). Any goroutine may call it.
 	Resume()
