@@ -194,7 +194,7 @@ func (c *creation) round(ctx context.Context, cut backup.Cut) (complete bool, er
 
 // copyBase adds a base if retention has moved the start of the log since the last one.
 func (c *creation) copyBase(ctx context.Context, s *Shard, at backup.ShardCut) (err error) {
-	if n := len(s.Bases); n > 0 && s.Bases[n-1].Start >= at.Start {
+	if s.hasBaseFrom(at.Start) {
 		return nil
 	}
 	var b Base
@@ -203,7 +203,7 @@ func (c *creation) copyBase(ctx context.Context, s *Shard, at backup.ShardCut) (
 			c.advance(0, int64(len(piece)))
 			return c.put(ctx, piece)
 		})
-		if err != nil {
+		if err != nil || s.hasBaseFrom(b.Start) { // the log of a new leader may start before that of the cut
 			return err
 		}
 	}
@@ -280,6 +280,9 @@ func (c *creation) put(ctx context.Context, content []byte) (Object, error) {
 
 // finish stores the manifest, which makes the backup complete, and tells the server.
 func (c *creation) finish(ctx context.Context) error {
+	if err := c.check(true); err != nil {
+		return fmt.Errorf("no restore would read the manifest: %w", err)
+	}
 	b, err := c.encode()
 	if err == nil {
 		err = c.Place.Put(ctx, manifestName(c.ID()), b)

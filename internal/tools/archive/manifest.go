@@ -140,6 +140,11 @@ func (s *Shard) continues(last, next Part) bool {
 		(next.From == last.end() || int64(next.From) == (int64(last.end())/s.SegmentBytes+1)*s.SegmentBytes)
 }
 
+// hasBaseFrom says whether the newest base starts at or after a position.
+func (s *Shard) hasBaseFrom(start message.Position) bool {
+	return len(s.Bases) > 0 && s.Bases[len(s.Bases)-1].Start >= start
+}
+
 // covers says whether the log has all that a base needs.
 func (s *Shard) covers(b Base) bool {
 	return b.Position <= s.end() && (len(s.Log) == 0 && b.Start == 0 || len(s.Log) > 0 && s.Log[0].From <= b.Start)

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"bytes"
 	"context"
 	"net/http"
 	"os"
@@ -117,6 +118,39 @@ func TestTheLastBackupIsTheNewestAlsoAfterAClockWasAhead(t *testing.T) {
 	_, err = r.tryBackup(p)
 	require.NoError(t, err)
 	require.Equal(t, []string{"one", "two"}, restored(t, p, time.Time{}).bodies("orders"))
+}
+
+// staleBase answers the first request for a base like a new leader whose retention is behind.
+type staleBase struct {
+	apiclient.Doer
+	base bytes.Buffer
+}
+
+func (s *staleBase) Do(ctx context.Context, method, path string, in, out any) error {
+	if strings.HasSuffix(path, "/base") && s.base.Len() > 0 {
+		return out.(apiclient.Reading)(&s.base)
+	}
+	return s.Doer.Do(ctx, method, path, in, out)
+}
+
+func TestABaseFromALeaderWithALongerLogDoesNotDamageTheBackup(t *testing.T) {
+	t.Parallel()
+	r, p := start(t, vfs.NewMem()), newPlace()
+	r.fill(3)
+	r.dropOld()
+	api := &staleBase{Doer: r.api}
+	require.NoError(t, r.Broker().Shard().WriteBase(&api.base))
+	for range 2 {
+		r.backUp(p)
+		r.fill(1)
+		r.dropOld()
+	}
+	r.send("orders", "one")
+	_, err := (&archive.Archive{Place: p}).Create(t.Context(), archive.NewServer(api, 0, time.Minute))
+	require.NoError(t, err)
+	require.Zero(t, api.base.Len())
+	require.Empty(t, problems(t, p))
+	require.Equal(t, []string{"one"}, restored(t, p, time.Time{}).bodies("orders"))
 }
 
 // hooked is a place that calls a function before each Put.
