@@ -55,7 +55,7 @@ func (w *Window) enter(hash, term uint64, b *shard.Batch, msg int32) {
 	w.arrivals.begin(term, w.end)
 	number := w.arrivals.add(arrival{hash, b, msg})
 	if number%blockItems == 0 {
-		w.span()
+		w.extend()
 	}
 	w.index.add(hash, number/blockItems)
 }

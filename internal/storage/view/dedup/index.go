@@ -11,6 +11,7 @@ import "slices"
 // block for which there was no room, and which stands in the next line.
 type index struct {
 	lines []line
+	count int // of the messages that it is made for
 	shift uint8
 	last  int64 // the newest block
 	tag   int32 // of it
@@ -28,14 +29,13 @@ const (
 	tags     = 1<<16 - 1 // more than twice the blocks of the largest window
 )
 
-// newIndex makes the index of a window of so many messages, and of those in a block that is not wholly out of it. Memory is
-// taken as it is used.
+// newIndex makes the index of a window of so many messages, and of those in a block that is not wholly out of it.
 func newIndex(count int) index {
 	bits := uint8(4)
 	for perLine<<bits < count+blockItems {
 		bits++
 	}
-	return index{lines: make([]line, 1<<bits), shift: 64 - bits}
+	return index{lines: make([]line, 1<<bits), count: count, shift: 64 - bits}
 }
 
 // tagOf is a block's number in 16 bits, and never 0.

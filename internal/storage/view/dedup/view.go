@@ -106,7 +106,9 @@ func (v *View) set(topic string, s Settings) {
 		delete(v.windows, topic)
 	}
 	if s.On {
-		v.windows[topic] = &Window{view: v, topic: topic, id: v.nextID, settings: s, start: v.start, index: newIndex(s.Count)}
+		w = &Window{view: v, topic: topic, id: v.nextID, settings: s, start: v.start}
+		w.reindex()
+		v.windows[topic] = w
 		v.nextID++
 	}
 	v.epoch++

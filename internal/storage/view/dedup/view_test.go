@@ -457,3 +457,28 @@ func TestAnEmptyWindowGoesOn(t *testing.T) {
 }
 
 func mixed(i int) uint64 { return Hash(binary.BigEndian.AppendUint64(nil, uint64(i))) }
+
+func TestTheIndexGrowsWithItsWindow(t *testing.T) {
+	const messages = 4 * smallIndex
+	for name, arriving := range map[string]bool{"folded": false, "on their way": true} {
+		t.Run(name, func(t *testing.T) {
+			v := New()
+			fold(t, v, putTopic("T", AttributeMode, "unique-key"))
+			w := v.Of([]byte("T"))
+			for i := range messages {
+				if i == smallIndex/2 {
+					_, bytes, _ := v.Usage()
+					require.Less(t, bytes, 1<<20)
+				}
+				if arriving {
+					w.enter(mixed(i), 1, nil, int32(i))
+				} else {
+					w.append(mixed(i), shard.At{Position: message.Position(i), Time: 1}, -1)
+				}
+			}
+			for i := range messages {
+				require.Len(t, w.Find(nil, mixed(i), 1), 1, "message %d", i)
+			}
+		})
+	}
+}

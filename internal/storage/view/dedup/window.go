@@ -3,6 +3,7 @@ package dedup
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
@@ -10,6 +11,10 @@ import (
 
 // blockItems is how many messages a block of a window has (part of the on-disk format).
 const blockItems = 1024
+
+// smallIndex is how many messages fit the index with which a window begins, in 256 KiB. The whole one takes 8 MiB by default, and a few thousand
+// messages touch all its pages. It is made in one step, so that no send waits for the indexing of a large window.
+const smallIndex = 31 * blockItems
 
 // item is one message of a window.
 type item struct {
@@ -35,7 +40,8 @@ type Window struct {
 	first, end int64    // numbers: first <= number < end
 	blocks     []*block // the first one has number first
 	index      index
-	arrivals   arrivals // from end on
+	arrivals   arrivals     // from end on
+	indexBytes atomic.Int64 // the tail's holder may replace the index without the state lock
 
 	saved   int64 // numbers before it are in the store
 	cleared int64 // blocks before it are not in the store any more
@@ -112,6 +118,19 @@ func (w *Window) span() {
 	w.index.span(w.first/blockItems, (max(w.end, w.arrivals.next())-1)/blockItems)
 }
 
+// outgrown reports whether the window needs the whole index before the next block is full.
+func (w *Window) outgrown() bool {
+	return max(w.end, w.arrivals.next())-w.first+blockItems > smallIndex
+}
+
+// extend prepares the index for a message that may be the first of its block.
+func (w *Window) extend() {
+	if w.index.count < w.settings.Count && w.outgrown() {
+		w.reindex()
+	}
+	w.span()
+}
+
 // append folds a message. One that was on its way has the number that it had there, or -1.
 func (w *Window) append(hash uint64, at shard.At, number int64) {
 	now := w.timeAt(at.Time)
@@ -123,7 +142,7 @@ func (w *Window) append(hash uint64, at shard.At, number int64) {
 	b.last, w.behind = now, at.Time-now
 	w.end++
 	if no := (w.end - 1) / blockItems; number < 0 || number/blockItems != no {
-		w.span()
+		w.extend()
 		w.index.add(hash, no)
 	}
 	w.forget(now, 2)
@@ -148,7 +167,12 @@ func (w *Window) forget(now int64, limit int) int64 {
 
 // reindex makes the index anew.
 func (w *Window) reindex() {
-	w.index = newIndex(max(w.settings.Count, w.Len())) // a window that got smaller forgets little by little
+	count := max(w.settings.Count, w.Len()) // a window that got smaller forgets little by little
+	if !w.outgrown() {
+		count = min(count, smallIndex)
+	}
+	w.index = newIndex(count)
+	w.indexBytes.Store(int64(len(w.index.lines)) * 4 * (lineSlots + 1))
 	w.span()
 	for number := w.first; number < w.end; number++ {
 		w.index.add(w.at(number).hash, number/blockItems)
@@ -166,5 +190,5 @@ func (w *Window) out(now int64) bool {
 
 // bytes is the memory that the window takes.
 func (w *Window) bytes() int {
-	return len(w.blocks)*(blockItems*16+8) + len(w.index.lines)*4*(lineSlots+1)
+	return len(w.blocks)*(blockItems*16+8) + int(w.indexBytes.Load())
 }
