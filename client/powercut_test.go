@@ -3,6 +3,8 @@ package client_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -66,4 +68,47 @@ func TestACommitThatAPowerCutHasTakenIsRepeated(t *testing.T) {
 	srv.WaitLag("G", "T", 0)
 	srv.CutPower()
 	srv.WaitLag("G", "T", 0)
+}
+
+func TestAConsumerWithoutAnOffsetSkipsNothingThatItHadFetchedBeforeAPowerCut(t *testing.T) {
+	srv := metaqtest.Start(t, metaqtest.Setting("sync-interval", "1m"))
+	srv.CreateTopic("T", 1)
+	send := func(bodies ...string) {
+		for _, body := range bodies {
+			srv.Send(metaqtest.Message{Topic: "T", Body: []byte(body)})
+		}
+	}
+	send("a", "b", "c")
+	require.NoError(t, must(quiet(t, srv.Addr()).Admin(within(t))).PutGroup(t.Context(), "G", admin.DefaultGroup()))
+	srv.Restart() // syncs
+	send("lost", "lost")
+	moved := awaitedLine{"another offset", make(chan struct{}, 1)}
+	puller := must(connect(t, srv.Addr(), client.WithLogger(slog.New(slog.NewTextHandler(moved, nil)))).Puller("G", client.FromFirst(), client.ManualCommit()))
+	require.NoError(t, puller.Assign(within(t), must(puller.Queues(within(t), "T"))...))
+	require.Equal(t, "a", string(must(puller.Poll(within(t), 1))[0].Body)) // all five are fetched
+	srv.CutPower()
+	send("d", "e", "f")
+	select {
+	case <-moved.written:
+	case <-within(t).Done():
+		t.Fatal("the consumer was not moved")
+	}
+	got := ""
+	for !strings.HasSuffix(got, "f") {
+		got += string(must(puller.Poll(within(t), 1))[0].Body)
+	}
+	require.Equal(t, "abcdef", got)
+}
+
+// awaitedLine is a log that signals a line with some text.
+type awaitedLine struct {
+	text    string
+	written chan struct{}
+}
+
+func (a awaitedLine) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), a.text) && len(a.written) == 0 {
+		a.written <- struct{}{}
+	}
+	return len(line), nil
 }

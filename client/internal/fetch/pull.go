@@ -148,6 +148,10 @@ func (p nextPull[M]) take(code int32, next int64, records, given []byte) {
 		p.moved(p.epoch, next)
 		return
 	}
+	if code == protocol.RespPullRetryImmediately && next < p.from { // the server has lost messages, and does not know which of the others are done
+		p.moved(p.epoch, min(next, p.State().Position))
+		return
+	}
 	b := &Batch[M]{epoch: p.epoch, next: next}
 	if code == protocol.RespSuccess {
 		if err := p.parse(b, records, given); err != nil {
@@ -169,7 +173,7 @@ func (q *Queue[M]) moved(epoch int, to int64) {
 	if !q.moveSince(epoch, to) {
 		return // who has sought meanwhile knows better
 	}
-	q.f.Member.Log.Warn("the server sends us to another offset: messages were deleted, or the group was reset", "queue", q.place.Name, "to", to)
+	q.f.Member.Log.Warn("the server sends us to another offset: messages were deleted or lost, or the group was reset", "queue", q.place.Name, "to", to)
 	q.Pull()
 }
 

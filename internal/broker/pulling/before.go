@@ -236,31 +236,38 @@ func (r *reader) continues(off message.QueueOffset) bool {
 	return r.group != nil && r.group.unnamed.Load() == int64(off)
 }
 
-// sendBack says whether a pull is for an offset that its consumer knows from before, and where it has to go on.
-func (k *before) sendBack(r *Request, q *pull, at message.QueueOffset) (to message.QueueOffset, back bool) {
+// sendBack answers a pull for an offset that its consumer knows from before.
+func (p *Pass) sendBack(r *Request, q *pull, at message.QueueOffset) (res Result, back bool) {
+	k := p.before.Load()
 	if k == nil {
-		return 0, false
+		return res, false
 	}
 	if c := q.role.Consumer; c != nil && c.Model == clients.Broadcasting && q.member == "" {
 		at = offset.None // the group's offset is another member's progress
 	}
-	to = k.end(q.Queue, at)
+	end := k.end(q.Queue, at)
 	if q.reader == nil {
 		q.reader = k.meet(q, r.Client)
-		back = q.reader != nil && r.Offset > to && !q.reader.continues(r.Offset) && !k.answered(r.Topic, r.QueueID, r.Offset, r.Client)
+		back = q.reader != nil && r.Offset > end && !q.reader.continues(r.Offset) && !k.answered(r.Topic, r.QueueID, r.Offset, r.Client)
 	} else if last := q.reader.back.Load(); last != nil { // asked over a new connection, the answer was lost with the old one
 		back = r.Offset == last.from && r.Client != last.over
 		q.reader.back.Store(nil)
 	}
 	if !back {
-		return 0, false
+		return res, false
 	}
 	q.reader.back.Store(&sentBack{r.Offset, r.Client})
-	// The consumer will drop what it has fetched and not consumed. Its first pull may arrive before the heartbeat that tells its role.
-	if consumed := max(r.Commit, at); consumed >= 0 {
-		to = max(min(to, consumed), q.Queue.Min())
+	// After a reset a consumer drops what it has fetched, so it has to go on at what it has consumed. If that is unknown, another status lets it
+	// keep those messages. Its first pull may arrive before the heartbeat that tells its role.
+	consumed := max(r.Commit, at)
+	if consumed < 0 {
+		res = p.redirect(q, end)
+		res.Status = NoMatchedMessage
+		return res, true
 	}
-	return to, true
+	res = p.redirect(q, max(min(end, consumed), q.Queue.Min()))
+	q.soften(&res)
+	return res, true
 }
 
 // credible is how far a client can have consumed a queue that says to have consumed it up to off, in a group that has committed at.

@@ -67,9 +67,7 @@ func (p *Pass) place(q *pull, r *Request) (res Result, moved bool) {
 	if r == nil {
 		return res, false
 	}
-	if to, back := p.before.Load().sendBack(r, q, t.At(o.queue)); back {
-		res = p.redirect(q, to)
-		q.soften(&res)
+	if res, moved = p.sendBack(r, q, t.At(o.queue)); moved {
 		return res, true
 	}
 	r.Commit = min(p.before.Load().credible(o, q.Queue, r.Client, r.Commit, t.At(o.queue)), q.Queue.End())
@@ -139,8 +137,8 @@ func (p *Pass) placeMember(q *pull, r *Request, t *offset.Table) (res Result, mo
 		if f.reset != 0 {
 			p.settle(c.name, o, t, r)
 		}
-		if to, back := p.before.Load().sendBack(r, q, f.at); back {
-			return p.redirect(q, to), true
+		if res, moved = p.sendBack(r, q, f.at); moved {
+			return res, true
 		}
 		p.pulls(q, r, &f)
 	}

@@ -127,6 +127,17 @@ func (s suite) TestAMemberIsSentBackToWhatItHasNotConsumed(t *testing.T) {
 	require.Equal(t, int64(1), two.pull("H", "T", 0, 10, asMember(1)).next())
 }
 
+// After the status OffsetReset it would drop what it has fetched, and nothing says where it began.
+func (s suite) TestAMemberWithoutAnOffsetKeepsWhatItHasFetched(t *testing.T) {
+	r := s.cut(t, 15, nil)
+	one, all := r.client(), r.client()
+	one.join("c1", "G", "T")
+	requirePulled(t, one.pull("G", "T", 0, 10, asMember(1)), pulling.NoMatchedMessage, 4, 0, 19)
+	require.Len(t, one.pull("G", "T", 0, 4, asMember(1)).records, 15)
+	all.joinBroadcast("c2", "All", "T")
+	requirePulled(t, all.pullBroadcast("All", "T", 10), pulling.NoMatchedMessage, 4, 0, 19)
+}
+
 // Official clients pull over a new connection before they send a heartbeat there, as after each change of leaders.
 func (s suite) TestAHeartbeatBetweenTwoPullsSendsNobodyBack(t *testing.T) {
 	r := s.cut(t, 15, nil)
