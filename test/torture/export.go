@@ -52,7 +52,7 @@ func exportTopic(a *actor) {
 func (a *actor) exportPass(x *exported) error {
 	var outdated bool
 	a.locked(func() {
-		outdated = a.disturbed(x.began-aftermath, forever, func(e *event) bool { return e.kind == disaster || e.kind == operation && e.place.known() })
+		outdated = a.disturbed(x.began-aftermath, forever, func(e *event) bool { return e.kind == disaster || removesShard(e) || e.note == abandonment })
 	})
 	if x.target == nil || outdated {
 		*x = exported{target: folders.Folder(vfs.NewMem(), "export"), began: a.now(), files: map[string]bool{}, rows: map[int]int{}}

@@ -20,6 +20,9 @@ import (
 
 const importedTopic, importedShard = "imported", "legacy"
 
+// abandonment is the note of the operation that gives an import up.
+const abandonment = "is abandoned"
+
 // importLoad is how long the topic is loaded on each side.
 const importLoad = 8 * time.Second
 
@@ -68,7 +71,7 @@ func importServer(a *actor) {
 	})
 	_ = a.record(a.operation(""), func() error { // until reports a failure
 		if a.follow(im) && a.oneIn(2) {
-			a.endImport(im, "/abandon")
+			a.abandonImport(im)
 		}
 		stop()
 		if sending.Wait(); !a.follow(im) || !a.switchImport(im) || !a.endImport(im, "/finish") {
@@ -113,6 +116,14 @@ func (a *actor) switchImport(im *importer.Importer) bool {
 		})
 	}
 	return done
+}
+
+// abandonImport removes the shard, on which topics may have been created meanwhile.
+func (a *actor) abandonImport(im *importer.Importer) {
+	e := a.begin(a.operation(abandonment))
+	if a.endImport(im, "/abandon") {
+		a.finish(e, result{outcome: succeeded})
+	}
 }
 
 func (a *actor) endImport(im *importer.Importer, route string) bool {
