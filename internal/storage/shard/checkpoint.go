@@ -71,6 +71,7 @@ func (s *Shard) beginCheckpoint() {
 		s.Stats.Checkpoints.Add(1)
 		s.Stats.Checkpoint.Observe(time.Since(start))
 		s.dropSegments(true)
+		s.renewMemory()
 	})
 }
 
@@ -212,9 +213,7 @@ func (s *Shard) dropSome(keep bool) (more bool, err error) {
 	if before == n.starts[0] || !s.untaken(n.starts[1], at) {
 		return false, nil
 	}
-	if err = s.remember(before); err != nil {
-		return false, err
-	}
+	s.remember(before)
 	dropped := 0
 	for _, next := range n.starts[1:] {
 		if next > before || !s.untaken(next, at) {

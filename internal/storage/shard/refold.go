@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/metaqio/metaq/internal/storage/commitlog"
@@ -24,6 +25,7 @@ type refold struct {
 	s     *Shard
 	from  message.Position // the log begins there
 	until message.Position // 0: nothing is remembered
+	kept  message.Position // the records that views need are remembered up to there
 	begun time.Time
 
 	folders map[entry.Kind][]CommandView // of the shard, while only some views fold
@@ -60,6 +62,9 @@ func (s *Shard) foldAgain(why error) (rec commitlog.Recovery, err error) {
 	}
 	remembered := from > 0 || errors.Is(why, errUnfit)
 	if err = r.make(remembered); remembered && isDamage(err) {
+		if from > 0 && errors.Is(err, syscall.EIO) {
+			return rec, s.unreadable(memoryDir, err)
+		}
 		s.opts.Log.Warn("the second copy of settings and offsets cannot be used", "error", err)
 		if err = r.setAside(true); err == nil {
 			err = r.make(false)
@@ -167,7 +172,9 @@ func (s *Shard) createStore() (err error) {
 // copyMemory puts everything that is remembered into the new store.
 func (r *refold) copyMemory() (err error) {
 	s := r.s
-	if _, err := s.opts.FS.Stat(s.opts.FS.PathJoin(s.opts.Dir, memoryDir)); err != nil {
+	if _, err := s.opts.FS.Stat(s.opts.FS.PathJoin(s.opts.Dir, memoryDir)); errors.Is(err, syscall.EIO) {
+		return err
+	} else if err != nil {
 		return nil // nothing is
 	}
 	m, err := kv.Open(s.opts.FS, s.opts.FS.PathJoin(s.opts.Dir, memoryDir), s.opts.Log)
@@ -177,6 +184,9 @@ func (r *refold) copyMemory() (err error) {
 	defer func() { err = errors.Join(err, m.Close()) }()
 	at, ok, err := m.Reached()
 	if err != nil || !ok {
+		return err
+	}
+	if r.kept, err = m.Copied(); err != nil {
 		return err
 	}
 	c := copier{s: s, to: s.store, batch: s.store.NewBatch()}
@@ -400,11 +410,14 @@ func (r *refold) end() error {
 func (r *refold) report() {
 	log, took := r.s.opts.Log, time.Since(r.begun).Round(time.Millisecond)
 	switch {
+	case !r.blind() && r.kept < r.from:
+		log.Warn("the views are folded again. Delayed, half and popped messages that were stored between two positions of the log are missing",
+			"took", took, "from", int64(r.kept), "to", int64(r.from))
 	case !r.blind():
 		log.Info("the views are folded again, and nothing of them is missing", "took", took)
 	case r.until > 0:
-		log.Warn("the views are folded again. Settings and offsets that were changed between two positions of the log, and not since, are as they were at the first",
-			"took", took, "from", int64(r.until), "to", int64(r.from))
+		log.Warn("the views are folded again. Settings and offsets that were changed between two positions of the log, and not since, may be as they were "+
+			"at the first. Delayed, half and popped messages that were stored between them are missing", "took", took, "from", int64(min(r.until, r.kept)), "to", int64(r.from))
 	default:
 		var topics []string
 		for name, queues := range r.found {

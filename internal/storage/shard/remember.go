@@ -9,8 +9,8 @@ import (
 )
 
 // Retention takes entries from the log that made topics, groups, offsets and much else. The store of the views has what came of them, and if the disk damages
-// that, the log cannot say it again. So it is kept a second time, in a small store of its own beside views/, which is opened when segments are about to go
-// and when the views are folded again, and at no other time. It has the keys that views name ([Restorer]), as they were at the last checkpoint, and the
+// that, the log cannot say it again. So it is kept a second time, in a small store of its own beside views/, which is open only while it is
+// renewed or read. It has the keys that views name ([Restorer]), as they were at the last checkpoint, and the
 // records that are needed for longer than the log has them. Of these, only what is new is copied, and only what was released is removed.
 
 // memoryDir is the folder of that store, in the shard's.
@@ -20,30 +20,50 @@ const memoryDir = "memory"
 const memoryRoom = 32 << 20
 
 // remember keeps what the log will not say any more when its segments before a position are gone, so that the views can be folded again without them. It
-// is called before they are removed. If it fails, the older copy stays, and with it all but the newest settings and offsets.
-func (s *Shard) remember(before message.Position) error {
+// is called before they are removed. If it fails, they are removed nevertheless, and renewMemory completes the copy from the views.
+func (s *Shard) remember(before message.Position) {
 	s.remembering.Lock()
 	defer s.remembering.Unlock()
 	err := error(kv.ErrFull)
-	if total, free := s.DiskSize(); total == 0 || free >= memoryRoom {
+	if s.hasRoomForMemory() {
 		err = s.copyLasting(before)
 	}
 	if err != nil {
-		s.opts.Log.Warn("the second copy of settings and offsets was not renewed; it is tried again with the next segment that goes", "error", err)
+		s.opts.Log.Warn("the second copy of settings and offsets was not renewed; it is tried again after the next checkpoint", "error", err)
 	}
-	return nil
 }
 
-// rememberFirst makes the copy after an upgrade: the log has lost its beginning already.
-func (s *Shard) rememberFirst() {
+func (s *Shard) hasRoomForMemory() bool {
+	total, free := s.DiskSize()
+	return total == 0 || free >= memoryRoom
+}
+
+// renewMemory completes a copy that does not reach the start of the log: after a failure, an upgrade or a snapshot.
+func (s *Shard) renewMemory() {
 	start := s.log.Start()
-	if start == 0 {
-		return
+	if s.remembered.Load() < int64(start) && s.hasRoomForMemory() && !s.memoryIsComplete() {
+		s.remember(start)
 	}
-	if _, err := s.opts.FS.Stat(s.opts.FS.PathJoin(s.opts.Dir, memoryDir)); err == nil {
-		return
+}
+
+// memoryIsComplete reports whether the second copy and the log together have all that the views have.
+func (s *Shard) memoryIsComplete() bool {
+	s.remembering.Lock()
+	defer s.remembering.Unlock()
+	start, dir := s.log.Start(), s.opts.FS.PathJoin(s.opts.Dir, memoryDir)
+	if _, err := s.opts.FS.Stat(dir); err != nil {
+		return start == 0
 	}
-	_ = s.remember(start)
+	m, err := kv.Open(s.opts.FS, dir, s.opts.Log)
+	if err != nil {
+		return start == 0
+	}
+	m.Hurry()
+	copied, err := m.Copied()
+	if errors.Join(err, m.Close()) == nil {
+		s.remembered.Store(int64(min(copied, m.Applied().Position)))
+	}
+	return s.remembered.Load() >= int64(start)
 }
 
 // openMemory opens the second copy. One that is damaged itself is made anew.
@@ -104,8 +124,11 @@ func (s *Shard) copyLasting(before message.Position) (err error) {
 	if err := m.Commit(c.batch, at); err != nil {
 		return err
 	}
-	if err := m.Flush(); err != nil || len(released) == 0 {
+	if err := m.Flush(); err != nil {
 		return err
+	}
+	if s.remembered.Store(int64(max(copied, before))); len(released) == 0 {
+		return nil
 	}
 	b := s.store.NewBatch()
 	for _, pos := range released {

@@ -25,7 +25,7 @@ func (r *refold) restoreReplica(why error) (rec commitlog.Recovery, err error) {
 		return rec, fmt.Errorf("%w (%w; %w)", ErrNeedsSnapshot, why, err)
 	case err != nil:
 		return rec, fmt.Errorf("make the views anew: %w", err)
-	case r.blind():
+	case r.blind() || r.kept < r.from:
 		return rec, fmt.Errorf("%w (%w)", ErrNeedsSnapshot, why)
 	}
 	at, err := r.foldCommitted()

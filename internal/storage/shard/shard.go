@@ -185,6 +185,7 @@ type Shard struct {
 	checkpoint checkpoint
 	// remembering is held while the second copy of what the log does not say any more is written.
 	remembering sync.Mutex
+	remembered  atomic.Int64            // the second copy is known to replace the log before this position
 	applied     atomic.Int64            // position after the last folded frame
 	leads       atomic.Uint64           // term in which this replica leads, 0: it does not
 	full        atomic.Pointer[refusal] // nil while messages can be stored
@@ -210,8 +211,10 @@ func Open(o Options) (*Shard, commitlog.Recovery, error) {
 		return nil, rec, errors.Join(fmt.Errorf("open shard %s: %w", o.Dir, err), s.closeParts())
 	}
 	s.closing.Go(s.runTail)
-	s.closing.Go(s.rememberFirst)
-	if !o.Manual {
+	if o.Manual {
+		s.renewMemory()
+	} else {
+		s.closing.Go(s.renewMemory)
 		s.closing.Go(s.watchStore)
 	}
 	return s, rec, nil

@@ -33,12 +33,21 @@ func (s *Shard) recover() (rec commitlog.Recovery, err error) {
 		if err = s.explainShort(at, err); !errors.Is(err, errUnfit) {
 			return rec, err
 		}
-		_ = s.remember(s.log.Start()) // nothing knows offsets better than this store; if it fails, an older copy is there
+		s.remember(s.log.Start()) // nothing knows offsets better than this store; if it fails, an older copy is there
 	}
 	if !isDamage(err) {
 		return rec, err
 	}
+	if s.alone() && errors.Is(err, syscall.EIO) && !s.memoryIsComplete() {
+		return rec, s.unreadable(viewsName, err)
+	}
 	return s.foldAgain(err)
+}
+
+// unreadable is the error of a single server that would lose state by doing without one of its stores. The disk's error may pass.
+func (s *Shard) unreadable(name string, err error) error {
+	return fmt.Errorf("%s/ cannot be read, and older settings, offsets and delayed messages may be nowhere else: check the disk and start again. "+
+		"To start without them, move the folder %s away: %w", name, s.opts.FS.PathJoin(s.opts.Dir, name), err)
 }
 
 // ErrReopen says that the store turned out to be damaged when the views had folded a part of the log already. An Open with new views makes it anew.
