@@ -43,7 +43,7 @@ func failingReads(fs vfs.FS, dir string) vfs.FS {
 // withIncompleteCopy returns a shard that has dropped the segment of a popped record without renewing the second copy.
 func withIncompleteCopy(t *testing.T) (setup, *tightDisk, *replica, entry.Place) {
 	disk := &tightDisk{FS: vfs.NewMem()}
-	set := setup{segment: 64 << 10, fs: disk}
+	set := setup{segment: 64 << 10, fs: disk, keys: true}
 	r := mustOpen(t, set)
 	precious(t, r, 200)
 	at := precious(t, r, 200)
@@ -130,4 +130,38 @@ func TestAReplicaWithAnIncompleteSecondCopyNeedsASnapshot(t *testing.T) {
 	require.NoError(t, replicated.fs.RemoveAll("shard/views"))
 	_, err := replicated.open()
 	require.ErrorIs(t, err, shard.ErrNeedsSnapshot)
+}
+
+// damageKeyIndex changes the header of each file of the key index.
+func damageKeyIndex(t *testing.T, fs vfs.FS) {
+	t.Helper()
+	names, err := fs.List("shard/views/files")
+	require.NoError(t, err)
+	require.NotEmpty(t, names)
+	for _, name := range names {
+		flipAt(t, fs, "shard/views/files/"+name, 20)
+	}
+}
+
+func TestAReplicaRebuildsADamagedKeyIndex(t *testing.T) {
+	w, _ := trimmedFollower(t)
+	follower := w.nodes[2]
+	damageKeyIndex(t, follower.fs)
+	require.NoError(t, w.start(follower))
+	require.NoError(t, follower.r.keys.Lost())
+	require.NoError(t, follower.r.Close())
+}
+
+func TestADamagedKeyIndexIsRebuiltOnlyFromACompleteSecondCopy(t *testing.T) {
+	set, disk, r, at := withIncompleteCopy(t)
+	mustPut(t, r, "a message with a key")
+	require.NoError(t, r.Close())
+	damageKeyIndex(t, disk)
+	disk.freed.Store(true)
+	for _, rebuilt := range []bool{false, true} {
+		r = mustOpen(t, set)
+		require.Equal(t, rebuilt, r.keys.Lost() == nil)
+		require.NoError(t, still(r, at))
+		require.NoError(t, r.Close())
+	}
 }
