@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -146,13 +147,13 @@ func (s *Shard) Resign(ctx context.Context) error {
 	}
 }
 
-// Abandon answers what is not committed, and all later batches, with [ErrStopped]. It is for a replica whose Run has ended: without a clock it would
-// never notice that it has lost its majority. It does not block.
+// Abandon answers what is not committed, and all later batches, with [ErrStopped]. It is for a replica that has failed or whose Run has ended: without
+// a clock it would never notice that it has lost its majority. It does not block.
 func (s *Shard) Abandon() {
 	s.mu.Lock()
-	s.jobs = append(s.jobs, func() { // also on a shard that has failed, whose proposals nothing else answers
+	s.jobs = append(s.jobs, func() {
 		s.tail.abandoned = true
-		s.failProposals(ErrStopped)
+		s.failProposals(cmp.Or(s.Failure(), ErrStopped))
 	})
 	s.unlockAndHold(s.opts.Manual, nil)
 }

@@ -98,12 +98,16 @@ func TestAnAbandonedLeaderAnswersAllBatchesWithoutItsClock(t *testing.T) {
 	require.NoError(t, r.Close())
 }
 
-func TestAFailedLeaderAnswersItsProposalsBeforeItIsClosed(t *testing.T) {
+func TestAFailedLeaderAnswersAllBatchesAtOnce(t *testing.T) {
 	_, r := calmWorld(t)
 	proposed, _ := r.begin()
+	require.NoError(t, r.MoveLead(2))
+	waiting, _ := r.begin()
 	shard.Fail(r.Shard, syscall.EIO)
-	r.Abandon()
-	require.ErrorIs(t, proposed.Err, shard.ErrStopped)
+	for _, b := range []*shard.Batch{proposed, waiting} {
+		require.ErrorIs(t, b.Err, shard.ErrStopped)
+		require.ErrorIs(t, b.Err, syscall.EIO)
+	}
 }
 
 // Replicas with their own goroutines elect a leader, which resigns; the next one is stopped without a word.

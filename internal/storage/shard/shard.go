@@ -419,6 +419,7 @@ func (s *Shard) fail(err error) {
 	s.mu.Unlock()
 	if first {
 		s.opts.Log.Error("shard stops", "dir", s.opts.Dir, "error", err)
+		s.Abandon() // the node's stop waits for requests that wait for these batches
 		s.opts.Failed(err)
 	}
 }

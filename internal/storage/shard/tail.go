@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"runtime"
@@ -281,7 +282,7 @@ func (s *Shard) process(batches []*Batch) {
 		return
 	}
 	if s.tail.abandoned {
-		s.refuse(batches, ErrStopped)
+		s.refuse(batches, cmp.Or(s.Failure(), ErrStopped))
 	} else if batches = s.fitting(s.possible(batches)); len(batches) > 0 {
 		if err := s.mayPropose(); err != nil {
 			s.refuse(batches, err)
