@@ -60,6 +60,7 @@ func (p *Pass) followMemberReset(q *pull, r *Request) (res Result, moved bool) {
 	member, at := store.MemberName(o.group, q.client.ID), t.At(o.queue)
 	if q.Offset == at {
 		p.settle(member, o, t, r)
+		p.beginReplay(q, member)
 		q.client.Pulls.Set(o.group, o.topic, o.queue, at)
 		return res, false
 	}
@@ -67,6 +68,41 @@ func (p *Pass) followMemberReset(q *pull, r *Request) (res Result, moved bool) {
 		q.soften(&res)
 	}
 	return res, true
+}
+
+// replay is a broadcast member's way from a reset to where the queue ended then.
+type replay struct {
+	over  *clients.Client // the connection that has followed the reset; nil: there was none
+	until message.QueueOffset
+}
+
+func (p *Pass) beginReplay(q *pull, member string) {
+	g := p.readings.reach(committed{member, q.dest.Config.Name, q.Queue.ID()})
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.replay = replay{q.client, q.Queue.End()}
+}
+
+// predatesReset reports whether a member's position may be from before its last reset, because it comes over another connection than the replay.
+// A frozen node or a broken link can deliver the requests of a former process late. A pull from the stored progress takes the replay over.
+func (p *Pass) predatesReset(member string, o committed, client *clients.Client, off message.QueueOffset, pulls bool) bool {
+	g := p.readings.find(committed{member, o.topic, o.queue})
+	if g == nil {
+		return false
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	over, at := g.replay.over, p.store.Offsets.Named(member, o.topic).At(o.queue)
+	switch {
+	case over == nil || over == client:
+	case at >= g.replay.until || over.Gone.Load() || p.clients.Consumer(over, o.group) == nil:
+		g.replay = replay{}
+	case off > at:
+		return true
+	case pulls:
+		g.replay.over = client
+	}
+	return false
 }
 
 // toldBefore says whether a member that broadcasts is told of the pending reset for the second time or more.
@@ -140,6 +176,9 @@ func (n *notes) take() map[note]notedOffset {
 
 // advance notes what a pull says of the progress of a member.
 func (p *Pass) advance(r *Request, q *pull, member string) {
+	if p.predatesReset(member, q.key(), r.Client, r.Offset, true) {
+		return
+	}
 	if r.Commit >= 0 {
 		p.commitMember(member, r.Topic, r.QueueID, r.Commit)
 		r.Client.Pulls.SetCommits(q.group.Name)
@@ -245,6 +284,10 @@ func (s *Service) flushNotes(ctx context.Context) {
 // commitOwn is Pass.Commit of a member whose progress the server keeps. It goes forth only: a reset takes it back.
 func (p *Pass) commitOwn(r *CommitRequest, member string, o committed) Committed {
 	r.Client.Pulls.SetCommits(o.group)
+	if p.predatesReset(member, o, r.Client, r.Offset, false) {
+		p.meters.Stats.IgnoredCommits.Add(1)
+		return CommitLate
+	}
 	if r.Offset < 0 || !p.commitMember(member, r.Topic, r.QueueID, r.Offset) && !p.awaitAnnounced(member, o, r.Offset) {
 		return CommitKnown
 	}

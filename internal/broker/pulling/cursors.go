@@ -43,6 +43,7 @@ type reading struct {
 	split   *clients.Split // that shares were made for
 	shares  []*share
 	outside message.QueueOffset // committed last from outside the group; it may be on its way still
+	replay  replay              // if this is the reading of a broadcast member
 
 	fence   entry.Fence // that of the log, with the changes since
 	loaded  bool        // the fence was read from the log

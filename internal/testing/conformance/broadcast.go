@@ -25,6 +25,31 @@ func (c *client) pullBroadcast(group, topic string, offset int64) pulled {
 	return c.pull(group, topic, 0, offset, asMember(1))
 }
 
+func (s suite) TestAFormerConnectionDoesNotUndoTheResetOfABroadcastMember(t *testing.T) {
+	r, former := s.start(t, options{queues: 1})
+	r.broadcastGroup("G", map[string]string{"broadcast.progress": "server"})
+	former.fill("T", 0, 9, "x")
+	former.joinBroadcast("c1", "G", "T")
+	former.commit("G", "T", 0, 7)
+	require.NoError(t, r.reset("G", "T", 0, 1))
+	current, next := r.client(), r.client()
+	current.joinBroadcast("c1", "G", "T")
+	current.pullBroadcast("G", "T", 1)
+
+	former.pull("G", "T", 0, 8, asMember(1), committing(8))
+	require.Equal(t, pulling.CommitLate, former.commit("G", "T", 0, 8))
+	current.commit("G", "T", 0, 3)
+	current.requireCommitted("G", "T", 0, 3)
+
+	next.joinBroadcast("c1", "G", "T") // the member starts again before the server misses its connection
+	next.pullBroadcast("G", "T", 3)
+	next.commit("G", "T", 0, 5)
+	next.requireCommitted("G", "T", 0, 5)
+
+	next.close()
+	eventually(t, func() bool { return former.commit("G", "T", 0, 8) != pulling.CommitLate }, "the commit of a member that has connected anew")
+}
+
 func (s suite) TestC038ProgressOfBroadcastMembers(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	r.broadcastGroup("G", map[string]string{"broadcast.progress": "server"})
