@@ -40,6 +40,9 @@ func (n *Node) Members() (members []noderecord.Member) {
 	return members
 }
 
+// IsMember reports whether this node is a member according to its own replica of the control shard.
+func (n *Node) IsMember() bool { return n.control.state().has(n.Self().ID) }
+
 // learn notes what a node says of itself and, if they are new, of others.
 func (n *Node) learn(m noderecord.Member, others []noderecord.Member) {
 	n.mu.Lock()

@@ -28,6 +28,7 @@ func (n *Server) openSpool() {
 		return id == n.place.Cluster || slices.Contains(n.place.Former, id) || restore != nil && id == restore.Cluster
 	}
 	if n.cluster != nil {
+		o.IsMember = n.cluster.IsMember
 		o.Self, o.Nodes = n.cluster.Self().Address, func() map[string]uint64 {
 			ids, heard := map[string]uint64{}, n.cluster.Heard()
 			for _, m := range n.cluster.Members() {

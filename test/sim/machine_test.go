@@ -38,7 +38,8 @@ type machine struct {
 	mayExit int      // how many operations allow that
 	edited  bool     // the workload has had its folder, and may have damaged a view
 	boots   int
-	trap    func() // called in the middle of some write to the disk
+	trap    func()       // called in the middle of some write to the disk
+	watch   func(string) // called with each line of the server's log
 
 	sent map[string]traffic // by the purpose of the connection; nil: it is not counted
 
@@ -84,6 +85,9 @@ func (p *process) Write(line []byte) (int, error) {
 	if !p.dead() {
 		_, text, _ := strings.Cut(string(line), " level=")
 		p.w.logf("%s %s", p.ip, strings.TrimSpace(text))
+		if p.watch != nil {
+			p.watch(text)
+		}
 		if strings.Contains(text, "runtime/debug.Stack") { // a client sees only a failed request
 			p.w.violate("panic", "%s %s", p.ip, text)
 		}

@@ -27,6 +27,7 @@ var stories = []struct {
 	{"AbandonedDeletion", severalShards, (*world).playAbandonedDeletion},
 	{"BackupAtADeposedLeader", oneShardWithUser, (*world).playBackupAtADeposedLeader},
 	{"ChangesAtADeposedLeader", oneShardWithUser, (*world).playChangesAtADeposedLeader},
+	{"SpoolOfARemovedNode", fourNodesWithUser, (*world).playSpoolOfARemovedNode},
 	{"RestartsByReadiness", severalShards, (*world).playRestarts},
 	{"LostFounder", severalShards, (*world).playLostFounder},
 	{"FillingDisks", smallDisks, (*world).playFillingDisks},
@@ -67,6 +68,11 @@ func TestOrdinaryOperationsStopNothing(t *testing.T) {
 func oneShardWithUser(w *world) {
 	w.wanted, w.settings["classic-admin-from"] = 1, "0.0.0.0/0"
 	w.settings["initial-user"] = fmt.Sprintf(`{"username":"root","password":%q}`, secret)
+}
+
+func fourNodesWithUser(w *world) {
+	oneShardWithUser(w)
+	w.size = 4
 }
 
 // severalShards gives every node a shard to lead.
@@ -284,4 +290,39 @@ func (w *world) playChangesAtADeposedLeader() {
 		}
 		requests.Wait()
 	})
+}
+
+// playSpoolOfARemovedNode keeps a node from asking the others about its removal, so it runs on. Nobody would deliver its spool.
+func (w *world) playSpoolOfARemovedNode() {
+	leader := w.node(must(w.status(w.nodes)).Leader)
+	rest := slices.DeleteFunc(slices.Clone(w.nodes), func(o *machine) bool { return o == leader })
+	m := pick(w, rest...)
+	api := &apiclient.Client{Address: m.String(), AccessKey: "root", SecretKey: secret, Timeout: callTime, Dial: w.outside.dial}
+	topic := map[string]any{"name": "clicks", "attributes": map[string]string{"consistency": "available"}}
+	check(api.Do(context.Background(), http.MethodPost, "/topics", topic, nil))
+	sleep(readyLag) // until the node has the topic in its own replica
+	send := func() error {
+		sleep(serviceLimit)
+		return api.Do(context.Background(), http.MethodPost, "/topics/clicks/messages", map[string]string{"body": "x"}, nil)
+	}
+	links := w.across(func(o *machine) bool { return o == m })
+	w.cutFor(links, func() { check(send()) })
+	w.recover()
+
+	applied := false
+	m.leaving, w.voters = true, nil
+	m.watch = func(line string) {
+		if !applied && strings.Contains(line, `"members changed"`) && strings.HasSuffix(strings.TrimSpace(line), "learners=[] outgoing=[]") {
+			applied = true
+			for _, l := range links {
+				l.cut++
+			}
+		}
+	}
+	must(w.operator(leader).Remove(context.Background(), m.String(), false))
+	if err := send(); !applied || err == nil || !strings.Contains(err.Error(), "is no member") {
+		w.violate("spool", "%s has applied its removal: %t, and answers a send with: %v", m.ip, applied, err)
+	}
+	m.down(m.cutPower)
+	w.nodes = slices.DeleteFunc(slices.Clone(w.nodes), func(o *machine) bool { return o == m })
 }

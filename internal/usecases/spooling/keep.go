@@ -79,8 +79,20 @@ type frame struct {
 	bytes   int64
 }
 
+// errRemoved keeps sends out of a spool that the removal of its node has found empty, and that nobody will deliver.
+var errRemoved = &refusal.Error{
+	Reason: refusal.Unavailable, Detail: refusal.NoLeader, Next: "try another node",
+	Text: "this node reaches no leader, and is no member of the cluster. Nothing was stored",
+}
+
 // write spools and answers sends. Those of one shard share a sync.
 func (s *Service) write(sends []send) {
+	if len(sends) > 0 && s.opts.IsMember != nil && !s.opts.IsMember() {
+		for _, one := range sends {
+			s.answer(one, nil, errRemoved)
+		}
+		return
+	}
 	var shards []string
 	byShard := map[string][]send{}
 	for _, one := range sends {

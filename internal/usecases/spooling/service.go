@@ -20,6 +20,7 @@ type Options struct {
 	Spool    *spool.Spool
 	Self     string                    // this node's address
 	Nodes    func() map[string]uint64  // the members' IDs by address, 0 for one that is not heard; not called on a single server
+	IsMember func() bool               // false after this node's removal; nil on a single server
 	Descends func(cluster string) bool // says whether this cluster has that ID, or comes from it by takeovers or a restore
 	Limit    func() int64              // spool-bytes
 	Log      *slog.Logger              // may be nil
