@@ -20,12 +20,15 @@ func TestClassicClientsUseTwoClustersAsOne(t *testing.T) {
 	}
 	east.form(1, flags("east", west)...)
 	west.form(1, flags("west", east)...)
-	for _, n := range slices.Concat(east, west) {
-		n.admin(func(ctx context.Context, a *admin.Client) error {
-			brokers, err := a.Brokers(ctx)
-			return errorUnless(err == nil && len(brokers) == 2, "a cluster has not registered")
-		})
+	awaitRegistration := func() {
+		for _, n := range slices.Concat(east, west) {
+			n.admin(func(ctx context.Context, a *admin.Client) error {
+				brokers, err := a.Brokers(ctx)
+				return errorUnless(err == nil && len(brokers) == 2, "a cluster has not registered")
+			})
+		}
 	}
+	awaitRegistration()
 
 	l := startLoad(east)
 	l.keysMove = true
@@ -37,6 +40,7 @@ func TestClassicClientsUseTwoClustersAsOne(t *testing.T) {
 		leader.start(append(flags(name, g[1]), g[0].join())...)
 		g[0].awaitWhole()
 	}
+	awaitRegistration() // the routes of a restarted node lack the other cluster until its next registration
 	l.check(slices.Concat(east, west))
 	for _, sender := range []string{goPlain, javaPlain} {
 		shards := map[string]bool{}
