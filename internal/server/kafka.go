@@ -8,12 +8,21 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/protocols/kafka"
+	"github.com/metaqio/metaq/internal/server/shards"
 )
 
 // openKafka makes the server of Kafka's protocol. It runs only if its port is open.
 func (n *Server) openKafka(gate *gateway.Gateway) {
 	o := kafka.Options{Gateway: gate, Manage: n.manage, Brokers: n.kafkaBrokers, RequireTLS: n.requiresTLS(), Log: daemon.Throttle(n.log, refusedEvery)}
 	o.Current = func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() }
+	var layouts shards.LayoutCache
+	o.Incarnations = func() map[string]int {
+		layout, all := layouts.Get(n.broker), map[string]int{n.opts.Settings.Shard: 0} // a single server has no layout
+		for _, name := range layout.Names() {
+			all[name] = layout.Dropped[name]
+		}
+		return all
+	}
 	if n.cluster != nil {
 		o.Voters = n.cluster.Voters
 	} else {

@@ -69,6 +69,24 @@ func (b backend) Attach(group, memberID string, c *coordinator.Client, evict fun
 	return p
 }
 
+// Shards implements [coordinator.Backend].
+func (b backend) Shards(protocolType string, metadata []byte) coordinator.TopicShards {
+	byTopic, shards := coordinator.TopicShards{}, b.opts.Incarnations()
+	for _, name := range subscribedTopics(protocolType, metadata) {
+		t, exists := b.catalog.CatalogTopic(name)
+		if !exists {
+			continue
+		}
+		byTopic[name] = map[string]int{}
+		for shard, incarnation := range shards {
+			if _, ok := t.On(shard); ok {
+				byTopic[name][shard] = incarnation
+			}
+		}
+	}
+	return byTopic
+}
+
 // presence is a member as a client of all shards, so that they admit its subscriptions, and lag, alarms and the console show it.
 type presence struct {
 	*gateway.Session

@@ -140,3 +140,35 @@ func TestPartitionsKeepTheirQueuesWhenShardsComeAndGo(t *testing.T) {
 	untilEqual(t, code.None, func() code.Code { _, result := last.produce("exact", 4, kafkatest.Values("v")); return result })
 	require.Subset(t, r.queues("exact"), before)
 }
+
+func TestAPositionInARemovedShardIsNotCommittedInItsSuccessor(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "2", "shard-drain-time": "1s"})
+	c, _ := r.leader("t", -1)
+	require.NoError(t, r.api(http.MethodPost, "/topics", map[string]any{"name": "t", "queues": 2}, nil))
+	atCoordinator := func(request func(conn) code.Code) (result code.Code) {
+		untilEqual(t, false, func() bool {
+			coordinator, _ := r.leader("t", -1) // leads move when shards come and go
+			defer coordinator.Close()
+			result = request(coordinator)
+			return result == code.NotCoordinator || result == code.CoordinatorNotAvailable || result == code.CoordinatorLoadInProgress
+		})
+		return result
+	}
+	untilEqual(t, 4, func() int { return len(c.metadata("t").Topics[0].Partitions) })
+	var old member
+	require.Zero(t, atCoordinator(func(c conn) (result code.Code) { old, result = c.tryJoin("g", "t"); return result }))
+
+	r.rebalance(1, false)
+	for _, s := range r.servers {
+		untilEqual(t, 1, func() int { return len(s.Shards()) })
+	}
+	r.rebalance(2, false)
+	untilEqual(t, code.None, func() code.Code {
+		leader, _ := r.leader("t", 2)
+		defer leader.Close()
+		_, result := leader.produce("t", 2, kafkatest.Values("a", "b"))
+		return result
+	})
+	require.Equal(t, code.UnknownMemberID, atCoordinator(func(c conn) code.Code { return c.commit(old, "t", 2, 2) }))
+}

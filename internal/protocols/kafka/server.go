@@ -29,6 +29,8 @@ type Options struct {
 	Brokers func(reached netip.Addr) map[uint64]string
 	// Voters returns the nodes that vote in a shard, and those of them that are in sync.
 	Voters func(shard string) (all, inSync []uint64)
+	// Incarnations returns a number for each shard, which differs from that of a removed shard with the same name.
+	Incarnations func() map[string]int
 	// Current reports whether this node has the latest users and keys.
 	Current    func() bool
 	RequireTLS bool

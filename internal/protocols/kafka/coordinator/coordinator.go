@@ -27,6 +27,8 @@ type Backend interface {
 	Begin(ctx context.Context, group string, first *Client)
 	// Attach makes a member known to the shards. evict removes all members of its group.
 	Attach(group, memberID string, c *Client, evict func()) Presence
+	// Shards returns where the topics in a member's metadata are now. It leaves out the topics that do not exist.
+	Shards(protocolType string, metadata []byte) TopicShards
 }
 
 // Presence is a member at the shards.
@@ -215,18 +217,4 @@ func (c *Coordinator) Commit(ctx context.Context, r Ref, store func(ctx context.
 	g.unlock()
 	store(ctx, true)
 	return nil
-}
-
-// Evict removes all members of a group, so that they drop their positions and read the offsets again. It does nothing if the member that
-// has shown the need is gone.
-func (c *Coordinator) Evict(group, memberID string) {
-	g := c.lock(group)
-	defer g.unlock()
-	if g.members[memberID] == nil {
-		return
-	}
-	for _, m := range g.members {
-		g.remove(m, code.UnknownMemberID)
-	}
-	g.afterRemoval("the offsets were reset")
 }

@@ -26,6 +26,7 @@ type rig struct {
 	mu     sync.Mutex
 	stored map[string][]Stored
 	broken error
+	shards TopicShards
 }
 
 func (r *rig) Load() map[string][]Stored { return maps.Clone(r.stored) }
@@ -48,6 +49,8 @@ func (r *rig) Attach(string, string, *Client, func()) Presence {
 	r.present.Add(1)
 	return presence{r}
 }
+
+func (r *rig) Shards(string, []byte) TopicShards { return r.shards }
 
 type presence struct{ r *rig }
 

@@ -48,6 +48,7 @@ type Member struct {
 	Protocols        []Protocol    `json:"protocols"`
 	Assignment       []byte        `json:"assignment"`
 	Queues           int           `json:"queues,omitempty"` // of its topics, when it joined
+	Shards           TopicShards   `json:"shards,omitempty"` // in which the member may have positions
 }
 
 // Metadata returns what the member has said for a protocol.
@@ -59,7 +60,7 @@ func (m *Member) Metadata(protocol string) (metadata []byte, ok bool) {
 }
 
 func (m *Member) size() int64 {
-	n := len(m.ID) + len(m.InstanceID) + len(m.Client.ID) + len(m.Assignment)
+	n := len(m.ID) + len(m.InstanceID) + len(m.Client.ID) + len(m.Assignment) + m.Shards.size()
 	for _, p := range m.Protocols {
 		n += len(p.Name) + len(p.Metadata)
 	}
@@ -152,10 +153,13 @@ func (g *group) find(r Ref) (*member, error) {
 
 func (g *group) current(r Ref) (*member, error) {
 	m, err := g.find(r)
-	if err == nil && r.Generation != g.generation {
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Generation != g.generation:
 		return nil, code.IllegalGeneration
 	}
-	return m, err
+	return m, g.checkShards(m)
 }
 
 func (g *group) add(said Member, p Presence) *member {

@@ -98,6 +98,7 @@ func (c *Coordinator) admit(ctx context.Context, r *JoinRequest) (Presence, erro
 }
 
 func (g *group) join(r *JoinRequest, p Presence, fresh bool) (<-chan outcome[Joined], error) {
+	r.Shards = g.c.backend.Shards(r.ProtocolType, r.Protocols[0].Metadata)
 	old, err := g.checkJoin(r, fresh)
 	if err != nil {
 		return nil, err
@@ -145,6 +146,9 @@ func (g *group) checkJoin(r *JoinRequest, fresh bool) (old *member, err error) {
 	}
 	if old = g.instances[r.InstanceID]; !fresh {
 		if old, err = g.find(Ref{MemberID: r.ID, InstanceID: r.InstanceID}); err != nil {
+			return nil, err
+		}
+		if err := g.checkShards(old); err != nil { // a cooperative member keeps its positions through a rebalance
 			return nil, err
 		}
 	}

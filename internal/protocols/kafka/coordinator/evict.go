@@ -1,0 +1,73 @@
+package coordinator
+
+import (
+	"maps"
+
+	"github.com/metaqio/metaq/internal/protocols/kafka/code"
+)
+
+// Evict removes all members of a group, so that they drop their positions and read the offsets again. It does nothing if the member that
+// has shown the need is gone.
+func (c *Coordinator) Evict(group, memberID string) {
+	g := c.lock(group)
+	defer g.unlock()
+	if g.members[memberID] != nil {
+		g.evict()
+	}
+}
+
+func (g *group) evict() {
+	for _, m := range g.members {
+		g.remove(m, code.UnknownMemberID)
+	}
+	g.afterRemoval("the members were evicted")
+}
+
+// TopicShards has the incarnation of each shard, by the names of topic and shard. Part of the on-disk format.
+type TopicShards map[string]map[string]int
+
+// size estimates the memory in bytes.
+func (s TopicShards) size() (bytes int) {
+	const topicBytes, shardBytes = 256, 32
+	for _, shards := range s {
+		bytes += topicBytes + shardBytes*len(shards)
+	}
+	return bytes
+}
+
+// lostSince reports whether a topic has left a shard. Clients notice a deleted topic by themselves.
+func (s TopicShards) lostSince(before TopicShards) bool {
+	for topic, shards := range s {
+		for shard, old := range before[topic] {
+			if now, ok := shards[shard]; !ok || now != old {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (g *group) shardsOf(m *Member) TopicShards {
+	return g.c.backend.Shards(g.protocolType, m.Protocols[0].Metadata)
+}
+
+// checkShards evicts the group if a topic has left a shard. New queues will take the numbers of those partitions, and a member that
+// kept its positions would skip their first messages.
+func (g *group) checkShards(caller *member) error {
+	if maps.EqualFunc(caller.Shards, g.shardsOf(&caller.Member), maps.Equal) {
+		return nil
+	}
+	for _, m := range g.members { // all at once, so that the group is saved once
+		next := m.Member
+		if next.Shards = g.shardsOf(&next); next.Shards.lostSince(m.Shards) {
+			g.c.log.Info("the members of a Kafka group are evicted, because a topic has left a shard", "group", g.name)
+			g.evict()
+			return code.UnknownMemberID
+		}
+		g.set(m, next)
+	}
+	if g.state == Stable { // otherwise the next assignment saves the members
+		_ = g.save() // the next coordinator finds the added shards again
+	}
+	return nil
+}
