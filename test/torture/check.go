@@ -31,8 +31,8 @@ func newChecker(h *history, t *topic) *checker {
 func check(h *history, t *topic) []violation {
 	c := newChecker(h, t)
 	c.checkOffsets()
+	c.checkAllCopies()
 	for _, m := range t.messages {
-		c.checkCopies(m)
 		c.checkBatch(m)
 		c.checkKeyOrder(m)
 		for _, g := range t.groups {

@@ -293,3 +293,14 @@ func TestAWrongOrderIsFinalOnceAnAuditHasFoundNoDeadLetter(t *testing.T) {
 	s.group.audited = s.clock
 	require.False(t, check(&s.history, s.topic)[0].pending)
 }
+
+func TestALossUnderRetentionNamesTheMessageThatWasNeverDelivered(t *testing.T) {
+	s := newScript(groupKind{}, "")
+	s.disturb(operation, Expires)
+	lost := s.send(succeeded)
+	s.consume(s.send(succeeded))
+	s.topic.starts = []place{at(1)}
+	violations := check(&s.history, s.topic)
+	require.Len(t, violations, 1)
+	require.Same(t, lost, violations[0].messages[0])
+}

@@ -67,11 +67,22 @@ func (c *checker) acknowledgedPlaces(m *message, before time.Duration) (places [
 	return places
 }
 
+// checkAllCopies assigns the unclaimed offsets to delivered messages first, because those were stored. So a violation names a message that may be lost.
+func (c *checker) checkAllCopies() {
+	for _, wasDelivered := range []bool{true, false} {
+		for _, m := range c.topic.messages {
+			if m.wasDelivered() == wasDelivered {
+				c.checkCopies(m)
+			}
+		}
+	}
+}
+
 // checkCopies requires that an acknowledged message is stored where it was seen, and that no message is stored more often than it was sent.
 func (c *checker) checkCopies(m *message) {
 	least, most := c.bounds(m)
 	places := c.placesOf(m)
-	seen := len(places) > 0 || slices.ContainsFunc(m.events, func(e *event) bool { return e.kind == delivered })
+	seen := len(places) > 0 || m.wasDelivered()
 	switch {
 	case most == 0 && seen:
 		c.violate("never visible", nil, []*message{m}, "%s was refused, rolled back or recalled, but is visible", m)

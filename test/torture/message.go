@@ -109,6 +109,10 @@ func (m *message) find(kind eventKind, g *group, outcomes ...outcome) (found []*
 	return found
 }
 
+func (m *message) wasDelivered() bool {
+	return slices.ContainsFunc(m.events, func(e *event) bool { return e.kind == delivered })
+}
+
 // places returns all places at which any client has seen the message.
 func (m *message) places() (all []place) {
 	for _, e := range m.events {
