@@ -12,6 +12,10 @@ import org.apache.rocketmq.common.message.Message;
 /** Sends one message and receives it, with the official client as it is. The name server's address may be given. */
 public class Hello {
     public static void main(String[] args) throws Exception {
+        Thread.currentThread().setUncaughtExceptionHandler((thread, error) -> {
+            error.printStackTrace();
+            System.exit(1); // the client's threads would keep the program running
+        });
         String server = args.length > 0 ? args[0] : "127.0.0.1:9876";
         String text = "hello " + UUID.randomUUID();
 
