@@ -113,6 +113,7 @@ func (st *step) attempt(ctx context.Context, keepLeases bool, fill func(*step) e
 		return err
 	}
 	batch.Term, batch.Sync, st.tx.Durable = st.tx.Term, true, true
+	batch.Exclusive = true // a salvage skips the messages of a branch that is committed already
 	batch.Done = func(done *shard.Batch) {
 		if done.Err == nil {
 			st.count(done)

@@ -4,5 +4,5 @@
 // folders of several former nodes may follow each other.
 //
 // Two kinds of message can reach this cluster in another way too. That of an XA branch is skipped if the branch is committed here, and that of a
-// spool if the spool's record has passed it. So each carries the command of its entry.
+// spool if the spool's record has passed it. So such messages share no entry with others, and carry the command of their entry.
 package salvaging

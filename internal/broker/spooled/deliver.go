@@ -60,6 +60,7 @@ func (s *Service) Deliver(ctx context.Context, catalog *Service, d *Delivery) (S
 	if !known && !d.Spool.Salvaged {
 		changes = append(changes, s.outdated(&d.Spool)...)
 	}
+	t.Tx.Batch.Exclusive = true // a salvage numbers the messages by the spool's record
 	if err := t.Commit(ctx, changes...); err != nil {
 		return before, err
 	}

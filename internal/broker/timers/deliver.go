@@ -167,6 +167,7 @@ func (t *deliverer) prepare(d *delivery) {
 	}
 	d.batch.Reset()
 	d.batch.Term, d.batch.Done = t.term, nil
+	d.batch.Exclusive = true // a salvage skips these copies, and a forwarded message has the same properties
 	d.props = d.props[:0]
 	tx := t.s.store.NewTx()
 	p := t.s.sending.In(tx)

@@ -71,6 +71,8 @@ const (
 	FlagLost uint32 = 4
 	// FlagSync marks an async frame that each replica syncs before it confirms the frame.
 	FlagSync uint32 = 8
+	// FlagExclusive says that all records of the frame belong to its commands. Other frames may combine unrelated requests.
+	FlagExclusive uint32 = 16
 )
 
 // noPromise in the field group promises nothing about syncs.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/message"
@@ -76,6 +77,8 @@ type Batch struct {
 	Late bool
 	// KeepsTimes says that the records have their store times already. The batch needs an [entry.Backdate].
 	KeepsTimes bool
+	// Exclusive gives a batch with messages an entry of its own, so that a reader of the log can tell which messages belong to its commands.
+	Exclusive bool
 	// Term, when it is not 0, is the leadership (see [Shard.LeadingTerm]) in which the batch makes sense: it was decided
 	// by what views said then. In another one it fails with ErrNotLeader.
 	Term uint64
@@ -105,7 +108,7 @@ func (b *Batch) Reset() {
 	clear(b.omitted)
 	b.Claims, b.Epoch, b.omitted, b.earlier, b.fetched = b.Claims[:0], 0, b.omitted[:0], nil, false
 	b.slots = b.slots[:0]
-	b.Lazy, b.Sync, b.Late, b.KeepsTimes, b.Term, b.Base, b.Time, b.Err = false, false, false, false, 0, 0, 0, nil
+	b.Lazy, b.Sync, b.Late, b.KeepsTimes, b.Exclusive, b.Term, b.Base, b.Time, b.Err = false, false, false, false, false, 0, 0, 0, nil
 }
 
 // Empty says whether there is nothing in it.
@@ -137,6 +140,16 @@ func (b *Batch) fillSlots() {
 func (b *Batch) Record(i int) []byte { return b.Records[b.Msgs[i].Start:][:b.Msgs[i].Size] }
 
 func (b *Batch) size() int { return len(b.Records) - b.cut() + len(b.Commands) }
+
+func (b *Batch) needsOwnEntry() bool { return b.Exclusive && len(b.Msgs) > 0 }
+
+// logSize includes the headers of the two frames that an exclusive batch may add.
+func (b *Batch) logSize() int {
+	if b.needsOwnEntry() {
+		return b.size() + 2*commitlog.HeaderSize
+	}
+	return b.size()
+}
 
 // stored is how many of its messages are stored.
 func (b *Batch) stored() int { return len(b.Msgs) - len(b.omitted) }

@@ -18,7 +18,7 @@ func (s *Shard) reserve() int64 { return min(s.opts.SegmentBytes/8, 1<<20) }
 func (s *Shard) fitting(batches []*Batch) []*Batch {
 	size := int64(0)
 	for _, b := range batches {
-		size += int64(b.size())
+		size += int64(b.logSize())
 	}
 	err := s.log.EnsureRoom(size + s.reserve())
 	if err == nil {
@@ -105,7 +105,7 @@ func (s *Shard) split(batches []*Batch) {
 	limit, size := s.maxFrame(), 0
 	for i, b := range batches {
 		n := b.size()
-		if i == 0 || size+n > limit {
+		if i == 0 || size+n > limit || b.needsOwnEntry() || batches[i-1].needsOwnEntry() {
 			s.tail.groups = append(s.tail.groups, group{from: i})
 			size = 0
 		}
@@ -146,6 +146,9 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message
 		if h.Flags = commitlog.FlagAsync; slices.ContainsFunc(batches, func(b *Batch) bool { return b.Sync }) {
 			h.Flags |= commitlog.FlagSync
 		}
+	}
+	if batches[0].needsOwnEntry() {
+		h.Flags |= commitlog.FlagExclusive
 	}
 	s.log.Seal(frame, h)
 	g.pos, g.size = pos, len(frame)

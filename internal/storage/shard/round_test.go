@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -92,6 +93,43 @@ func TestMoreThanARoundIsStoredInItsOrder(t *testing.T) {
 		require.ErrorIs(t, tooLarge.Err, shard.ErrTooLarge)
 		require.NoError(t, r.Close())
 	}
+}
+
+// The batches are so small and so many that their headers count for the size of a round.
+func TestAnExclusiveBatchSharesNoEntry(t *testing.T) {
+	disk := newStall()
+	files := disk.fs()
+	r := mustOpen(t, setup{fs: files})
+	r.command(t, putTopic("T", 1))
+	disk.hangs.Store(true)
+	batches := make([]shard.Batch, 6001)
+	var all sync.WaitGroup
+	all.Add(len(batches))
+	for i := range batches {
+		b := &batches[i]
+		b.Exclusive, b.Done = i%3 == 0, func(*shard.Batch) { all.Done() }
+		require.True(t, r.add(b, "T", 0, "x"))
+		if i == 0 {
+			go r.Submit(b)
+			await(t, disk.held, "a sync hangs")
+		} else {
+			r.Submit(b)
+		}
+	}
+	disk.release()
+	all.Wait()
+	require.NoError(t, r.Close())
+	stored, shared := 0, false
+	require.NoError(t, commitlog.Walk("shard/log", files, 0, func(_ string, f commitlog.Frame) error {
+		for range f.Count {
+			require.Equal(t, batches[stored].Exclusive, f.Flags&commitlog.FlagExclusive != 0, "batch %d", stored)
+			stored++
+		}
+		shared = shared || f.Count > 1
+		return nil
+	}))
+	require.Len(t, batches, stored)
+	require.True(t, shared, "other batches still share entries")
 }
 
 // Others go on submitting without end; who found the tail free is not kept by that.

@@ -258,7 +258,7 @@ func (s *Shard) unfolded() int64 { return int64(s.log.Tail()) - s.applied.Load()
 func (s *Shard) take(full bool) (relieved []func()) {
 	n, size, limit := 0, 0, s.maxRound()
 	for ; n < len(s.waiting) && !full; n++ {
-		if size += s.waiting[n].size(); n > 0 && size > limit {
+		if size += s.waiting[n].logSize(); n > 0 && size > limit {
 			break
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/salvaging"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -161,34 +162,43 @@ func (s *Shard) each(fn func(*salvaging.Message) error) error {
 		if c.isImported() && !s.switched {
 			return nil
 		}
-		command := c.carried()
+		var owner entry.Command // of the messages
+		commands := c.carried()
+		if c.Flags&commitlog.FlagExclusive != 0 && len(commands) == 1 && len(c.messages) > 0 {
+			owner = commands[0]
+		}
 		for i := range c.messages {
 			m := &c.messages[i]
 			committed, ended := s.ended[m.Record.Position]
 			if m.Committed = committed; ended && !committed || c.derives(m) || s.repeats(m) {
 				continue
 			}
-			m.Command, m.Following = command, len(c.messages)-1-i
+			m.Command, m.Following = owner, len(c.messages)-1-i
 			if err := fn(m); err != nil {
 				return err
 			}
 		}
-		if !s.isSentAlone(command, len(c.messages)) {
-			return nil
+		for i, command := range commands {
+			if !s.isSentAlone(command, owner != nil) {
+				continue
+			}
+			if err := fn(&salvaging.Message{Entry: entryOf(c.Header), Number: len(c.messages) + i, Command: command}); err != nil {
+				return err
+			}
 		}
-		return fn(&salvaging.Message{Entry: entryOf(c.Header), Number: len(c.messages), Command: command})
+		return nil
 	})
 }
 
 // isSentAlone says whether the cluster needs a command behind the messages of its entry.
-func (s *Shard) isSentAlone(command entry.Command, messages int) bool {
+func (s *Shard) isSentAlone(command entry.Command, ownsMessages bool) bool {
 	switch c := command.(type) {
 	case *entry.PrepareBranch:
 		return !s.decided[c.XID] && len(c.Messages) > 0
 	case *entry.EndBranch:
-		return messages == 0
+		return !ownsMessages
 	}
-	return command != nil
+	return true
 }
 
 // repeats says that a message is the retry or the dead letter of one behind the fork, which its group gets anew.

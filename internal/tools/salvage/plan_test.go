@@ -142,6 +142,7 @@ func TestBranchesGoWithTheirDecisions(t *testing.T) {
 	prepare("open")
 	prepare("late")
 	l.add(1, record("orders", "early"), &entry.EndBranch{XID: "early", Decision: entry.Commit})
+	l[3].Flags = commitlog.FlagExclusive
 	l.add(1, nil, &entry.EndBranch{XID: "late", Decision: entry.Rollback})
 	p, kinds := l.plan(t, takeover.Entry{Term: 1, Index: 1}, takeover.Salvaged{})
 	require.Equal(t, []string{"early message"}, kinds)
@@ -153,6 +154,26 @@ func TestBranchesGoWithTheirDecisions(t *testing.T) {
 		return nil
 	}))
 	require.Equal(t, []string{"2 *entry.PrepareBranch", "4 *entry.EndBranch", "5 *entry.EndBranch"}, sent)
+}
+
+func TestRequestsThatShareAnEntryAreSalvagedSeparately(t *testing.T) {
+	work := [][]byte{message.AppendRecord(nil, record("orders", "work"))}
+	spool := &entry.PutRecord{Table: "spools", Key: "A", Value: `{"id":"A","delivered":1}`}
+	var l log
+	l.add(1, record("orders", "forwarded", message.PropertyRealTopic, "reminders"), spool, &entry.TimerDone{Outcome: entry.Recalled},
+		&entry.PrepareBranch{XID: "a", Messages: work}, &entry.PrepareBranch{XID: "b", Messages: work}, &entry.EndBranch{XID: "c", Decision: entry.Commit})
+	l.add(1, record("orders", "spooled"), spool)
+	l[1].Flags = commitlog.FlagExclusive
+	p, _ := l.plan(t, takeover.Entry{}, takeover.Salvaged{})
+	var sent []string
+	require.NoError(t, p.Shards[0].each(func(m *salvaging.Message) error {
+		sent = append(sent, fmt.Sprintf("%d.%d %s%T", m.Entry.Index, m.Number, m.Property(message.PropertyUniqueKey), m.Command))
+		return nil
+	}))
+	require.Equal(t, []string{
+		"1.0 forwarded<nil>", "1.1 *entry.PutRecord", "1.2 *entry.PrepareBranch", "1.3 *entry.PrepareBranch", "1.4 *entry.EndBranch",
+		"2.0 spooled*entry.PutRecord", "2.1 *entry.PutRecord",
+	}, sent)
 }
 
 func TestCopiesOfAnImportAreSalvagedOnlyAfterItsSwitch(t *testing.T) {

@@ -98,19 +98,19 @@ func parse(frame commitlog.Frame) (*content, error) {
 	return c, commands.Err()
 }
 
-// carried returns the command that goes to the cluster with the entry's messages, or nil: see [salvaging.Message].
-func (c *content) carried() entry.Command {
+// carried returns the commands that go to the cluster: see [salvaging.Message].
+func (c *content) carried() (commands []entry.Command) {
 	for _, command := range c.commands {
 		switch command := command.(type) {
 		case *entry.PrepareBranch, *entry.EndBranch:
-			return command
+			commands = append(commands, command)
 		case *entry.PutRecord:
 			if _, ok := spooled.RecordOf(command); ok {
-				return command
+				commands = append(commands, command)
 			}
 		}
 	}
-	return nil
+	return commands
 }
 
 // isImported says whether an import has copied the entry's messages.
@@ -127,7 +127,7 @@ func (c *content) derives(m *salvaging.Message) bool {
 	for _, command := range c.commands {
 		switch command := command.(type) {
 		case *entry.TimerDone:
-			if !m.IsDelayed() && !m.IsHalf() && m.Property(message.PropertyRealTopic) != "" {
+			if command.Outcome == entry.Delivered && !m.IsDelayed() && !m.IsHalf() && m.Property(message.PropertyRealTopic) != "" {
 				return true
 			}
 		case *entry.EndTransaction:

@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/broker/spooled"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
@@ -22,14 +23,16 @@ import (
 // shardWithTopic is a broker with the available topic T.
 type shardWithTopic struct {
 	*broker.Broker
-	t *testing.T
+	t    *testing.T
+	disk vfs.FS
 }
 
 func openShard(t *testing.T) shardWithTopic {
-	b, _, err := broker.Open(broker.Options{Shard: shard.Options{FS: vfs.NewMem(), Dir: "shard", SegmentBytes: 16 << 20}, Config: broker.Defaults()})
+	disk := vfs.NewMem()
+	b, _, err := broker.Open(broker.Options{Shard: shard.Options{FS: disk, Dir: "shard", SegmentBytes: 16 << 20}, Config: broker.Defaults()})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, b.Close()) })
-	s := shardWithTopic{b, t}
+	s := shardWithTopic{b, t, disk}
 	s.do(topicWithID(1))
 	return s
 }
@@ -138,6 +141,23 @@ func TestASalvagedBranchEndsAsInTheFormerClusterAndStoresItsMessageOnce(t *testi
 		require.Empty(t, s.Branches.List())
 		require.EqualValues(t, c.stored, s.stored(), "%+v", c)
 	}
+}
+
+func TestTheLogSaysWhichMessagesBelongToASpoolOrABranch(t *testing.T) {
+	s, host := openShard(t), netip.MustParseAddrPort("127.0.0.1:10911")
+	s.drain(s, s.accept())
+	work := message.AppendRecord(nil, &message.Record{Topic: []byte("T"), Body: []byte("x"), BornHost: host, StoreHost: host})
+	s.do(&entry.PrepareBranch{XID: "1:aa:", Messages: [][]byte{work}})
+	require.NoError(t, s.Branches.End(t.Context(), new(broker.Caller), "1:aa:", entry.Commit))
+	s.salvage(s, 1, 1, &entry.PutRecord{Table: "spools", Key: "B", Value: `{"id":"B","kept":1,"delivered":1}`})
+	var exclusive []bool
+	require.NoError(t, commitlog.Walk("shard/log", s.disk, 0, func(_ string, f commitlog.Frame) error {
+		if f.Count > 0 {
+			exclusive = append(exclusive, f.Flags&commitlog.FlagExclusive != 0)
+		}
+		return nil
+	}))
+	require.Equal(t, []bool{true, true, false}, exclusive, "a salvage combines the record of a spool with other messages")
 }
 
 func TestADeliveryMayBeRepeated(t *testing.T) {
