@@ -102,7 +102,7 @@ func (f *diskFile) Write(p []byte) (n int, err error) {
 		n += k
 		return err
 	})
-	return n, f.named("write", err)
+	return n, f.state.interceptFatal(f.name, f.named("write", err))
 }
 
 // WriteAt implements io.WriterAt.
@@ -112,7 +112,7 @@ func (f *diskFile) WriteAt(p []byte, off int64) (n int, err error) {
 		n += k
 		return err
 	})
-	return n, f.named("write", err)
+	return n, f.state.interceptFatal(f.name, f.named("write", err))
 }
 
 // Sync implements vfs.File. It is tried once: after a failed one, the kernel may have dropped what it could not write.
@@ -133,12 +133,8 @@ func (f *diskFile) synced(err error) error {
 	}
 	if err != nil {
 		f.state.broken.CompareAndSwap(nil, &err)
-		if f.name == f.state.dir && f.state.open.Load() { // the engine's background may answer that with a panic
-			f.state.abandon(f.named("sync", err))
-			f.state.admit()
-		}
 	}
-	return f.named("sync", err)
+	return f.state.interceptFatal(f.name, f.named("sync", err))
 }
 
 // named puts the path into an error that does not have it.

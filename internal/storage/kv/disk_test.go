@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -228,4 +229,49 @@ func TestAnySyncOfTheFolderMayFail(t *testing.T) {
 			told++
 		}
 	}
+}
+
+// The engine takes these errors for fatal, and reports them with its lock held.
+func TestSnapshotsDoNotHangAfterAnyErrorOfTheManifest(t *testing.T) {
+	for n := int64(1); ; n++ {
+		var left atomic.Int64
+		disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+			writes := slices.Contains([]errorfs.OpKind{errorfs.OpCreate, errorfs.OpFileWrite, errorfs.OpFileSync}, op.Kind)
+			if writes && strings.Contains(op.Path, "MANIFEST") && left.Add(-1) == 0 {
+				return syscall.EIO
+			}
+			return nil
+		}))
+		require.NoError(t, open(t, disk).Close())
+		s := open(t, disk) // its first checkpoint begins a new manifest
+		before := s.Snapshot()
+		left.Store(n)
+		put(t, s, 1)
+		err := s.Flush()
+		failed := left.Swap(0) <= 0
+		require.Equal(t, "1", value(t, s))
+		err = errors.Join(err, before.Close(), s.Snapshot().Close())
+		require.NoError(t, s.Close())
+		if !failed {
+			require.NoError(t, err)
+			require.Greater(t, n, int64(4))
+			return
+		}
+		require.ErrorIs(t, err, syscall.EIO, "operation %d", n)
+	}
+}
+
+// The engine stalls writes until such a batch is on the disk.
+func TestALargeCheckpointDoesNotWaitForAFailedDisk(t *testing.T) {
+	disk := newBadDisk()
+	s := open(t, errorfs.Wrap(vfs.NewMem(), disk))
+	disk.fail(&fullError{})
+	b := s.NewBatch()
+	b.Set([]byte("k"), make([]byte, 2*memTableBytes))
+	done := make(chan error)
+	go func() { done <- errors.Join(s.Commit(b, Applied{Index: 1}), s.Flush()) }()
+	<-disk.first
+	disk.fail(syscall.EIO)
+	require.ErrorIs(t, <-done, syscall.EIO)
+	require.NoError(t, s.Close())
 }

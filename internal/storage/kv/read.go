@@ -13,7 +13,8 @@ type Reader struct{ from opaque }
 // Snapshot is the store at one moment. It holds up the removal of what was deleted since, so it is to be closed soon.
 type Snapshot struct {
 	Reader
-	of opaque
+	of    opaque
+	state *state
 }
 
 // Snapshot takes one; that costs next to nothing.
@@ -21,12 +22,12 @@ type Snapshot struct {
 //go:noinline
 func (s *Store) Snapshot() Snapshot {
 	of := pebbleDB(s).NewSnapshot()
-	return Snapshot{Reader{of}, of}
+	return Snapshot{Reader{of}, of, s.state}
 }
 
 // Close ends the snapshot.
 func (s Snapshot) Close() error {
-	if err := s.of.Close(); err != nil {
+	if err := s.state.unlessAbandoned(s.of.Close); err != nil {
 		return fmt.Errorf("close snapshot of view store: %w", err)
 	}
 	return nil

@@ -43,7 +43,7 @@ func (d *disk) Create(name string, c vfs.DiskWriteCategory) (f vfs.File, err err
 		return d.scratch.mem.Create(d.PathBase(name), c)
 	}
 	err = d.state.patiently(func() error { f, err = d.FS.Create(name, c); return err })
-	return d.file(f, name), err
+	return d.file(f, name), d.state.interceptFatal(name, err)
 }
 
 // Rename implements vfs.FS.

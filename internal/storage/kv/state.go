@@ -6,6 +6,7 @@ import (
 	"io"
 	iofs "io/fs"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -86,6 +87,29 @@ func (s *state) admit() {
 	case <-s.stuck:
 		select {} // the process is about to end, or the store has been given up
 	default:
+	}
+}
+
+// interceptFatal does not return after a write error in the manifest, its marker or the folder. The engine would answer that error with a panic,
+// or with Fatalf while it holds the lock that snapshots and iterators need.
+func (s *state) interceptFatal(path string, err error) error {
+	if err != nil && s.open.Load() && (path == s.dir || strings.Contains(s.fs.PathBase(path), "MANIFEST-")) {
+		s.abandon(err)
+		s.admit()
+	}
+	return err
+}
+
+// unlessAbandoned makes a call in which the engine may wait for a flush or a compaction. An abandoned engine never completes those.
+func (s *state) unlessAbandoned(call func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- call() }()
+	select {
+	case err := <-done:
+		return err
+	case <-s.stuck:
+		<-s.failed
+		return s.err
 	}
 }
 

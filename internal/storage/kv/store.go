@@ -147,7 +147,7 @@ func (s *Store) commit(b *Batch) error {
 	if b.err != nil {
 		return errors.Join(b.err, b.b.Close())
 	}
-	if err := pebbleBatch(b).Commit(pebble.NoSync); err != nil {
+	if err := s.state.unlessAbandoned(func() error { return pebbleBatch(b).Commit(pebble.NoSync) }); err != nil {
 		return fmt.Errorf("commit to view store: %w", err)
 	}
 	return b.b.Close()
@@ -159,7 +159,8 @@ func (s *Store) Flush() error {
 	if err := s.state.failure(); err != nil {
 		return err
 	}
-	done, err := pebbleDB(s).AsyncFlush()
+	var done <-chan struct{}
+	err := s.state.unlessAbandoned(func() (err error) { done, err = pebbleDB(s).AsyncFlush(); return err })
 	if err != nil {
 		return fmt.Errorf("flush view store: %w", err)
 	}
