@@ -128,7 +128,7 @@ func (w *writer) add(ctx context.Context, m *Message) (err error) {
 	known, changes := false, []records.Change(nil)
 	switch c := m.Command.(type) {
 	case *entry.PrepareBranch:
-		err = w.Branches.AdoptPrepare(ctx, w.caller, *c)
+		err = w.prepare(ctx, c)
 	case *entry.EndBranch:
 		known, err = w.decide(ctx, c)
 	case *entry.PutRecord:
@@ -148,6 +148,20 @@ func (w *writer) add(ctx context.Context, m *Message) (err error) {
 		return w.flush(ctx, changes...)
 	}
 	return nil
+}
+
+// prepare adopts an undecided branch, and makes the light queues that its commit needs.
+func (w *writer) prepare(ctx context.Context, b *entry.PrepareBranch) error {
+	for _, record := range b.Messages {
+		var r message.Record
+		if _, err := r.Parse(record); err != nil {
+			return refusal.New(refusal.MessageIllegal, "a message of XA branch %s cannot be read: %v", b.XID, err)
+		}
+		if err := w.Sending.EnsureLights(ctx, &sending.Request{Topic: r.Topic, Properties: r.Properties}); err != nil {
+			return err
+		}
+	}
+	return w.Branches.AdoptPrepare(ctx, w.caller, *b)
 }
 
 // decide ends a branch that is prepared here as the former cluster has ended it, and says whether this shard has the branch's messages.
@@ -186,13 +200,13 @@ func (w *writer) store(ctx context.Context, m *Message) error {
 			return err
 		}
 	}
-	err := w.send(m)
+	err := w.send(ctx, m)
 	if errors.Is(err, store.ErrCold) {
 		if err = w.flush(ctx); err == nil {
 			err = w.provide(ctx, m)
 		}
 		if err == nil {
-			err = w.send(m)
+			err = w.send(ctx, m)
 		}
 	}
 	if topic, _ := m.Destination(); errors.Is(err, store.ErrCold) || err != nil && refusal.Of(err).Reason == refusal.TopicNotFound {
@@ -201,16 +215,19 @@ func (w *writer) store(ctx context.Context, m *Message) error {
 	return err
 }
 
-func (w *writer) send(m *Message) error {
+func (w *writer) send(ctx context.Context, m *Message) error {
 	r := m.request()
 	r.StoreHost = w.host
+	if err := w.Sending.EnsureLights(ctx, r); err != nil {
+		return err
+	}
 	return w.transfer.Fill(func() error {
 		_, err := w.pass.Send(admission.Copied(), r)
 		return err
 	})
 }
 
-// provide makes what the broker makes by itself: topics of retries and dead letters, and lite topics.
+// provide makes what the broker makes by itself: topics of retries and dead letters.
 func (w *writer) provide(ctx context.Context, m *Message) error {
 	if topic, _ := m.Destination(); message.IsDLQTopic(topic) {
 		return w.Registry.EnsureQueue(ctx, topic)

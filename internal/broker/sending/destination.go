@@ -271,7 +271,7 @@ func (p *Pass) chooseQueue(r *Request, d *destination) (int32, error) {
 func (s *Service) ensureDestination(ctx context.Context, r *Request) error {
 	name := string(r.Topic)
 	if message.IsLight(name) {
-		return nil // see ensureLightsOf
+		return nil // see EnsureLights
 	}
 	if _, ok := s.store.Topic(name); ok && r.internal { // it may be a retry topic of pops, which names no group
 		return nil

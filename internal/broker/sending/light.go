@@ -92,8 +92,8 @@ func (p *Pass) also(lights []*queue.Queue, at int) {
 	}
 }
 
-// ensureLightsOf makes the light queues that the messages of a request name.
-func (s *Service) ensureLightsOf(ctx context.Context, r *Request) error {
+// EnsureLights makes the light queues that the messages of a request name. A [Copy] enters only those that exist.
+func (s *Service) EnsureLights(ctx context.Context, r *Request) error {
 	names := [][]byte{r.Topic}
 	add := func(props []byte) {
 		if list, ok := message.Property(props, message.PropertyMultiDispatch); ok && message.HasLights(r.Topic) {

@@ -115,7 +115,7 @@ func (s *Service) Stage(ctx context.Context, admitted admission.AdmittedSend, r 
 	if err := s.ensureDestination(ctx, r); err != nil {
 		return Staged{}, err
 	}
-	if err := s.ensureLightsOf(ctx, r); err != nil {
+	if err := s.EnsureLights(ctx, r); err != nil {
 		return Staged{}, err
 	}
 	if staged, err = s.stage(admitted, r); errors.Is(err, store.ErrCold) {

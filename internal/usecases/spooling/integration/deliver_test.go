@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -158,6 +159,28 @@ func TestTheLogSaysWhichMessagesBelongToASpoolOrABranch(t *testing.T) {
 		return nil
 	}))
 	require.Equal(t, []bool{true, true, false}, exclusive, "a salvage combines the record of a spool with other messages")
+}
+
+func TestACopyMakesItsLiteTopic(t *testing.T) {
+	host, room := netip.MustParseAddrPort("127.0.0.1:10911"), queue.LiteQueue("T", "room")
+	r := message.Record{Topic: []byte("T"), Body: []byte("x"), BornHost: host, StoreHost: host, Properties: message.AppendProperty(nil, message.PropertyMultiDispatch, room)}
+	for name, store := range map[string]func(shardWithTopic) error{
+		"salvaged message": func(s shardWithTopic) error {
+			m := salvaging.Message{Entry: takeover.Entry{Term: 1, Index: 1}, Record: r}
+			_, err := s.Salvager.Store(t.Context(), new(broker.Caller), s.Salvager, salvaging.Request{Cluster: "former", Messages: m.Append(nil)}, host)
+			return err
+		},
+		"salvaged branch": func(s shardWithTopic) error {
+			s.salvage(s, 1, 0, &entry.PrepareBranch{XID: "1:aa:", Messages: [][]byte{message.AppendRecord(nil, &r)}})
+			return s.Branches.End(t.Context(), new(broker.Caller), "1:aa:", entry.Commit)
+		},
+	} {
+		s := openShard(t)
+		require.NoError(t, store(s), name)
+		end, err := s.Bound(t.Context(), new(broker.Caller), room, 0, true)
+		require.NoError(t, err, name)
+		require.EqualValues(t, 1, end, name)
+	}
 }
 
 func TestADeliveryMayBeRepeated(t *testing.T) {
