@@ -162,7 +162,8 @@ func (n *Node) logEnds() (map[string]takeover.End, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the log of %s: %w", name, err)
 		}
-		end.Recovery = n.Holding(name).Fork
+		held := n.Holding(name)
+		end.Recovery, end.Epoch = held.Fork, held.Epoch
 		ends[name] = end
 	}
 	return ends, nil

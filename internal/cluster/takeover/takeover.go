@@ -53,6 +53,7 @@ type End struct {
 	Committed time.Time `json:"committed,omitzero" doc:"When the last entry was written that is known to be committed, if other entries follow it."`
 	Changed   uint64    `json:"changed,omitempty" doc:"The index of the last change of members."`
 	Recovery  int       `json:"recovery,omitempty" doc:"The epoch of the shard's last recovery."`
+	Epoch     int       `json:"epoch,omitempty" doc:"How often the shard was founded or recovered."`
 }
 
 // Fork is the last entry of a shard that both clusters have.

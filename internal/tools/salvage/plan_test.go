@@ -25,10 +25,14 @@ func TestAClockThatWasSetBackDoesNotMakeALogNew(t *testing.T) {
 	l.add(1, record("orders", "c"))
 	l[0].Time = 5000
 	p := &Plan{folder: l.folder()}
-	p.folder.Shards = map[string]noderecord.Holding{"broker-a": {}}
+	p.folder.Shards = map[string]noderecord.Holding{"broker-a": {Epoch: 1}}
 	end := takeover.End{Entry: takeover.Entry{Term: 1, Index: 2}, Start: int64(start), Written: time.UnixMilli(1)}
 	require.NoError(t, p.planLogs(&takeover.Takeover{Forks: []takeover.Fork{{Shard: "broker-a", End: end}}}))
 	require.Equal(t, "broker-a 1", fmt.Sprint(p.Shards[0].Name, " ", p.Messages()))
+
+	p.Shards, p.folder.Walk, end.Epoch = nil, l[:1].folder().Walk, 1
+	require.NoError(t, p.planLogs(&takeover.Takeover{Forks: []takeover.Fork{{Shard: "broker-a", End: end}}}))
+	require.Zero(t, p.Messages(), "the folder's log ends before the fork")
 }
 
 // log has one record in an entry at most. Entry i is at position 1000·i, and so is its record.

@@ -35,6 +35,10 @@ func (f *Folder) start(fork takeover.Fork) (message.Position, error) {
 
 // beganBehind says whether the former cluster has begun the folder's log of a shard behind the fork: it has added the shard again, or has lost it.
 func (f *Folder) beganBehind(fork takeover.Fork) (began bool, err error) {
+	if f.Shards[fork.Shard].Epoch <= fork.Epoch {
+		return false, nil
+	}
+	// A recovery raises the epoch too, and older releases have recorded no epoch in the fork.
 	first, err := f.firstFrom(fork.Shard, 0)
 	other := f.Shards[fork.Shard].Fork > fork.Recovery || first.Index == 1 && fork.Index > 0
 	if err != nil || !other || !time.UnixMilli(first.Time).After(fork.Written) {
