@@ -1,6 +1,7 @@
 package barrier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -172,13 +173,28 @@ func (s *Service) Finished(q Question, ends Offsets) bool {
 			continue
 		}
 		queue := queues.Queues[id]
-		end = min(end, queue.End())
+		end = s.beforeLaterBarriers(q, id, min(end, queue.End()))
 		oldest, _ := s.pops.Oldest(q.Group, q.Topic, id)
 		if max(s.store.Offsets.Of(group, name).At(id), queue.Min()) < end || oldest < end || s.pops.FIFO(group, name, id).WaitingBetween(0, end) > 0 {
 			return false
 		}
 	}
 	return true
+}
+
+// beforeLaterBarriers lowers an awaited offset to the later barriers in its queue. If a shard has lost entries, the offset may lie behind such a
+// barrier, and the two barriers would wait for each other. REQUIRES: the state lock, shared.
+func (s *Service) beforeLaterBarriers(q Question, id int32, end message.QueueOffset) message.QueueOffset {
+	t, ok := Topics.Peek(s.records, q.Topic)
+	if !ok || t.ID != q.TopicID {
+		return end
+	}
+	for _, b := range t.Barriers {
+		if at, has := b.At[id]; has && at >= 0 && cmp.Or(cmp.Compare(b.Begun, q.Begun), cmp.Compare(b.Step, q.Step)) > 0 {
+			end = min(end, at)
+		}
+	}
+	return end
 }
 
 // Ends returns the next offsets of some queues; 0 for those that do not exist yet.

@@ -1,0 +1,28 @@
+package broker
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/broker/barrier"
+	"github.com/metaqio/metaq/internal/storage/entry"
+)
+
+// After a takeover, the first step of a resize may end a second time although the second one has begun.
+func TestABarrierAwaitsNothingBehindALaterOne(t *testing.T) {
+	b := benchBroker(t)
+	require.NoError(t, b.store.Do(t.Context(), &entry.PutTopic{Topic: entry.Topic{Name: "R", ReadQueues: 1, WriteQueues: 1, Perm: 6}}))
+	topic, _ := b.store.Topic("R")
+	step := func(n int) barrier.Question {
+		return barrier.Question{Group: "g", Topic: "R", TopicID: topic.ID, Key: barrier.Key{Begun: 1, Step: n}}
+	}
+	require.NoError(t, sendBytes(t, b, "R", 1))
+	require.NoError(t, b.Barriers.Raise(t.Context(), step(2), []int32{0}))
+	require.NoError(t, sendBytes(t, b, "R", 1))
+	ends := b.Barriers.Ends("R", []int32{0})
+	require.False(t, b.Barriers.Finished(step(1), ends))
+	require.NoError(t, b.store.Do(t.Context(), &entry.CommitOffsets{Group: "g", Topic: "R", Items: []entry.QueueAt{{Offset: 1}}}))
+	require.True(t, b.Barriers.Finished(step(1), ends))
+	require.False(t, b.Barriers.Finished(step(3), ends))
+}
