@@ -26,4 +26,6 @@
 // An Expression may be used by any number of goroutines.
 package sql
 
-//go:generate env GOWORK=off go tool -modfile=../../../tools/go.mod goyacc -l -v "" -o zz_generated_parser.go grammar.y
+// The rename keeps a concurrent build from reading a partly written parser.
+//go:generate env GOWORK=off go tool -modfile=../../../tools/go.mod goyacc -l -v "" -o parser.tmp grammar.y
+//go:generate mv parser.tmp zz_generated_parser.go
