@@ -124,6 +124,7 @@ func spawnProgram(t *testing.T, program, test string, seed uint64, features stri
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { cancel(); cmd.Process.Kill(); cmd.Wait() })
 	return func() (r result) {
+		r.forced = features
 		err := cmd.Wait()
 		out := bytes.TrimSpace(must(os.ReadFile(log.Name())))
 		if *logs != "" {
@@ -131,7 +132,8 @@ func spawnProgram(t *testing.T, program, test string, seed uint64, features stri
 		}
 		if err != nil {
 			at := max(0, bytes.Index(out, []byte("\ngoroutine "))-500)
-			return result{Seconds: usualSeconds, Violations: []string{fmt.Sprintf("%v: …%.3000s", err, out[at:])}} // so that the test ends
+			r.Seconds, r.Violations = usualSeconds, []string{fmt.Sprintf("%v: …%.3000s", err, out[at:])} // so that the test ends
+			return r
 		}
 		require.NoError(t, json.Unmarshal(out[bytes.LastIndexByte(out, '\n')+1:], &r))
 		return r
@@ -143,7 +145,7 @@ func (r *result) report(t *testing.T, seed uint64) {
 	t.Helper()
 	if n := len(r.Violations); n > 0 {
 		t.Errorf("%d violations; repeat with: test/sim/run -run %s -seed %d -with %q -logs /tmp\n%s",
-			n, t.Name(), seed, *with, strings.Join(r.Violations[:min(n, 3)], "\n"))
+			n, t.Name(), seed, r.forced, strings.Join(r.Violations[:min(n, 3)], "\n"))
 	}
 }
 

@@ -54,10 +54,30 @@ func TestAllFeaturesTogether(t *testing.T) {
 			}
 		}
 	}
+	if *tortureSeeds >= torture.SeedsToReachAll {
+		forceMissedPairs(t, total, *firstSeed+uint64(*tortureSeeds))
+	}
 	missed := total.Missed(tortured{new(world)}.Faults())
 	t.Logf("%s\nnever reached: %q", total, missed)
 	if *tortureSeeds >= torture.SeedsToReachAll && len(missed) > 0 {
 		t.Errorf("%d features, faults or pairs of a fault and an operation were never reached", len(missed))
+	}
+}
+
+// forceMissedPairs plays further seeds, because a series misses one of the rarest pairs by chance too often to fail for it.
+func forceMissedPairs(t *testing.T, total *torture.Total, first uint64) {
+	const maxSeeds = 50
+	for i := range maxSeeds {
+		pairs := total.MissedPairs(tortured{new(world)}.Faults())
+		if len(pairs) == 0 {
+			return
+		}
+		seed := first + uint64(i)
+		r := spawnProgram(t, os.Args[0], t.Name(), seed, strings.Join(pairs[i%len(pairs)], ","))()
+		if r.report(t, seed); r.Torture != nil {
+			t.Logf("seed %d with %s: %d s, history %08x", seed, r.forced, r.Seconds, r.Torture.Digest)
+			total.Add(*r.Torture, time.Duration(r.Seconds)*time.Second)
+		}
 	}
 }
 

@@ -36,6 +36,7 @@ type result struct {
 	Checked    map[string]int // acknowledgements
 	Violations []string
 	Torture    *torture.Report
+	forced     string // the run's -with, for the command that repeats it
 }
 
 func newResult() result {

@@ -51,6 +51,16 @@ func (t *Total) Missed(faults []Fault) []string {
 	return slices.DeleteFunc(names, func(name string) bool { return t.reached[name] > 0 })
 }
 
+// MissedPairs lists the pairs among [Total.Missed], each as a value for [Options.With].
+func (t *Total) MissedPairs(faults []Fault) (pairs [][]string) {
+	for _, name := range t.Missed(faults) {
+		if parts := strings.Split(name, pairSeparator); len(parts) == 2 {
+			pairs = append(pairs, parts)
+		}
+	}
+	return pairs
+}
+
 // String gives the counts; of the pairs, only their number.
 func (t *Total) String() string {
 	single := maps.Clone(t.reached)
