@@ -82,7 +82,7 @@ func (a *AnonymousConns) Add(c net.Conn) {
 	if a.places[c] = a.order.PushBack(c); a.order.Len() > MaxAnonymousConns {
 		oldest := a.order.Remove(a.order.Front()).(net.Conn)
 		delete(a.places, oldest)
-		oldest.SetDeadline(time.Now()) // so that closing a TLS connection does not wait for a write
+		oldest.SetWriteDeadline(time.Now()) // so that closing a TLS connection does not wait for a write
 		oldest.Close()
 	}
 }
