@@ -68,6 +68,12 @@ type recorder struct {
 func (r *recorder) Sent(to Reply, _ *sending.Sent)      { r.stored = append(r.stored, to.ID) }
 func (r *recorder) Refused(_ Reply, why *refusal.Error) { r.refused = append(r.refused, why) }
 
+// pass first waits for the goroutine that has stored an earlier change: while that goroutine holds the tail, answers come in a later pass.
+func (r *recorder) pass(n int, serve func(*Loop, Reply)) {
+	synctest.Wait()
+	r.sink.pass(n, serve)
+}
+
 func (r *recorder) send(topic string, first, n int32, oneWay bool) {
 	send := benchSend()
 	send.Topic = []byte(topic)
@@ -80,7 +86,6 @@ func (r *recorder) send(topic string, first, n int32, oneWay bool) {
 // after runs the passes that the timers of so long a time ask for.
 func (r *recorder) after(d time.Duration) {
 	<-time.After(d)
-	synctest.Wait()
 	r.pass(0, nil)
 	r.pass(0, nil)
 }
