@@ -56,6 +56,34 @@ func still(r *replica, at entry.Place) error {
 	return err
 }
 
+// Retention copies records by the last checkpoint, which still has the lease.
+func TestARecordThatWasAcknowledgedBeforeRetentionIsNotKept(t *testing.T) {
+	for _, ordered := range []bool{false, true} {
+		for _, restart := range []bool{false, true} {
+			t.Run(fmt.Sprintf("ordered: %v, restart: %v", ordered, restart), func(t *testing.T) {
+				set := setup{segment: 64 << 10, fs: vfs.NewMem()}
+				r := mustOpen(t, set)
+				at := precious(t, r, 200)
+				pop := popOf(at)
+				pop.Order = ordered
+				r.command(t, pop)
+				r.CheckpointNow()
+				if restart {
+					require.NoError(t, r.Close())
+					r = mustOpen(t, set)
+				}
+				r.command(t, &entry.AckPops{Group: "G", Topic: "T", Items: []entry.Acked{{Time: 1, Bits: 1}}})
+				giveUp(t, r)
+				r.CheckpointNow()
+				require.Positive(t, r.Log().Start())
+				_, err := r.ReadKept(nil, at.Position)
+				require.Error(t, err)
+				require.NoError(t, r.Close())
+			})
+		}
+	}
+}
+
 // TestPoppedRecordOutlivesItsSegment pops a message before and after retention's word, with the last checkpoint before either, and cuts the power at each
 // step from then on.
 func TestPoppedRecordOutlivesItsSegment(t *testing.T) {

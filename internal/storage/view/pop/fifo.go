@@ -72,7 +72,7 @@ func (q *queue) read(c *entry.PopFIFO) bool {
 		return false
 	}
 	if o := q.order; o != nil { // its messages were read again
-		q.view.gone(o.all, o.all, o.places)
+		q.gone(o.all, o.all, o.places)
 		q.order = nil
 		q.mark()
 	}
@@ -264,7 +264,7 @@ func (f *FIFO) remove(m *Queued) {
 			delete(v.fifos, q.table)
 		}
 	}
-	if m.Place.Position < v.dropped {
+	if m.Place.Position < q.keptBefore() {
 		v.over = append(v.over, m.Place.Position)
 	}
 	v.waiting--

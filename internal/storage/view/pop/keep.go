@@ -3,6 +3,7 @@ package pop
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/kv"
@@ -41,47 +42,68 @@ func (v *View) foldDrop(c entry.Raw) error {
 	return nil
 }
 
+// keptBefore bounds the queue's records that may be kept. Retention copies what the last checkpoint needs, also if it was finished since.
+func (q *queue) keptBefore() message.Position { return max(q.view.dropped, q.storedEnd) }
+
+// noteStored is called when the queue is written to a checkpoint or read from one.
+func (q *queue) noteStored() {
+	q.storedEnd = 0
+	q.eachOut(func(all, left uint64, places []byte) {
+		each(all, left, places, func(p entry.Place) { q.storedEnd = max(q.storedEnd, p.Position+1) })
+	})
+}
+
 // gone notes that a group has some messages no more; of interest are those whose records may be kept.
-func (v *View) gone(all, b uint64, places []byte) {
-	if first, rest := (entry.Place{}).Next(places); rest == nil || first.Position >= v.dropped {
+func (q *queue) gone(all, b uint64, places []byte) {
+	before := q.keptBefore()
+	if first, rest := (entry.Place{}).Next(places); rest == nil || first.Position >= before {
 		return
 	}
 	each(all, b, places, func(p entry.Place) {
-		if p.Position < v.dropped {
-			v.over = append(v.over, p.Position)
+		if p.Position < before {
+			q.view.over = append(q.view.over, p.Position)
 		}
 	})
 }
 
 // eachOut calls f with everything that is out.
 func (v *View) eachOut(f func(all, left uint64, places []byte)) {
-	for _, some := range []leases{v.due, v.ended} {
-		for _, l := range some {
-			f(l.all, l.left, l.places)
-		}
-	}
 	for _, topics := range v.groups {
 		for _, t := range topics {
 			for _, q := range t.queues {
-				q.fifo.eachWaiting(f)
-				if q.order != nil {
-					f(q.order.all, q.order.left, q.order.places)
-				}
+				q.eachOut(f)
 			}
 		}
 	}
 }
 
-// unneeded gives the records that were gone since the last time and that nobody else has.
+func (q *queue) eachOut(f func(all, left uint64, places []byte)) {
+	for _, l := range q.runs {
+		f(l.all, l.left, l.places)
+	}
+	for _, l := range q.singles {
+		f(l.all, l.left, l.places)
+	}
+	q.fifo.eachWaiting(f)
+	if q.order != nil {
+		f(q.order.all, q.order.left, q.order.places)
+	}
+}
+
+// unneeded gives the finished records that retention has reached and that nobody else has.
+// The others are checked once more, because retention may reach them before this checkpoint is written.
 func (v *View) unneeded() map[message.Position]struct{} {
-	if len(v.over) == 0 {
+	over := map[message.Position]struct{}{}
+	reached := func(pos message.Position) bool { return pos < v.dropped }
+	for _, pos := range slices.Concat(v.recheck, v.over) {
+		if reached(pos) {
+			over[pos] = struct{}{}
+		}
+	}
+	v.recheck, v.over = slices.DeleteFunc(v.over, reached), nil
+	if len(over) == 0 {
 		return nil
 	}
-	over := make(map[message.Position]struct{}, len(v.over))
-	for _, pos := range v.over {
-		over[pos] = struct{}{}
-	}
-	v.over = nil
 	v.eachOut(func(all, left uint64, places []byte) {
 		if first, _ := (entry.Place{}).Next(places); first.Position < v.dropped {
 			each(all, left, places, func(p entry.Place) { delete(over, p.Position) })

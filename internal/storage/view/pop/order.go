@@ -59,7 +59,7 @@ func (v *View) popInOrder(q *queue, r *entry.RawPop, p *entry.Popped) bool {
 		n.first = o.first
 	}
 	if o != nil {
-		v.gone(o.all, o.all, o.places) // and is out again
+		q.gone(o.all, o.all, o.places) // and is out again
 	} else {
 		v.take(r.Topic, p.Places)
 	}
@@ -85,7 +85,7 @@ func (v *View) ackInOrder(q *queue, a *entry.Acked) (stay uint64) {
 	o.left &^= out
 	q.mark()
 	if o.left == 0 {
-		v.gone(o.all, o.all, o.places)
+		q.gone(o.all, o.all, o.places)
 		v.offsets.Advance([]byte(q.table.group), []byte(q.table.topic), q.id, o.base, o.next)
 		q.order = nil
 	}

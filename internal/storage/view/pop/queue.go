@@ -29,6 +29,8 @@ type queue struct {
 	fifo    *FIFO // nil: no message group has messages
 	out     int   // messages, but for those popped in order
 	dirty   bool
+	// storedEnd is behind the positions of the records that the last checkpoint needs for this queue.
+	storedEnd message.Position
 }
 
 // find gives the lease of the message at an offset; nil when it is not out.
@@ -84,7 +86,7 @@ func (q *queue) take(l *lease, taken uint64) {
 		return
 	}
 	l.left &^= taken
-	q.view.gone(l.all, taken, l.places)
+	q.gone(l.all, taken, l.places)
 	n := bits.OnesCount64(taken)
 	q.out -= n
 	q.view.out -= n
@@ -182,16 +184,16 @@ func (q *queue) clear() {
 	q.fifo.removeIf(func(*Queued) bool { return true })
 	for _, l := range q.runs {
 		if l.left != 0 {
-			q.view.gone(l.all, l.left, l.places)
+			q.gone(l.all, l.left, l.places)
 			l.leaveHeap()
 		}
 	}
 	for _, l := range q.singles {
-		q.view.gone(l.all, l.left, l.places)
+		q.gone(l.all, l.left, l.places)
 		l.leaveHeap()
 	}
 	if o := q.order; o != nil {
-		q.view.gone(o.all, o.all, o.places)
+		q.gone(o.all, o.all, o.places)
 	}
 	if q.out > 0 || q.order != nil {
 		q.mark()

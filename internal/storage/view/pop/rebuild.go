@@ -35,6 +35,8 @@ func (v *View) Truncate(end message.Position) {
 			}
 		}
 	}
+	lost := func(pos message.Position) bool { return pos >= end } // other records will take these positions
+	v.over, v.recheck = slices.DeleteFunc(v.over, lost), slices.DeleteFunc(v.recheck, lost)
 }
 
 // behind gives the bits of the messages that lie at a position or behind it.

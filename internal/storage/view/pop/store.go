@@ -165,6 +165,7 @@ func (q *queue) load(b []byte) error {
 		return errStored
 	}
 	q.view.out += q.out
+	q.noteStored()
 	return nil
 }
 
@@ -218,6 +219,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	changes := make([]change, 0, len(v.dirty)+len(v.changed))
 	for _, q := range v.dirty { // of two with one name, the later one counts
 		q.dirty = false
+		q.noteStored()
 		changes = append(changes, change{q.key(), q.value()})
 	}
 	clear(v.dirty)

@@ -31,9 +31,10 @@ type View struct {
 	unblocked []*table       // see Unblocked
 
 	dropped message.Position   // retention gave up what is before
-	over    []message.Position // records before it that a group had, since the last checkpoint
+	over    []message.Position // records that a group has finished since the last checkpoint, and that may be kept
 	taken   message.Position   // the first record that was popped since then
 	writing message.Position   // the first one that was popped before that, and is not known to be in the store
+	recheck []message.Position // finished records that retention had not reached at the last checkpoint
 
 	returned returned
 	refused  []Refusal // of the entry at index

@@ -356,6 +356,17 @@ func TestRecordsAreKeptWhileTheyAreOut(t *testing.T) {
 	require.Empty(t, kept())
 }
 
+func TestARecordIsReleasedWhenRetentionComesDuringACheckpoint(t *testing.T) {
+	r, pos := newRig(t), place(0, 0).Position
+	r.fold(&entry.Pop{Group: "G", Topic: "T", Time: 5, Invisible: 50, Items: []entry.Popped{popped(0, -1, 0, 1, 1)}})
+	r.reload()
+	r.fold(&entry.AckPops{Group: "G", Topic: "T", Items: []entry.Acked{{Time: 5, Bits: 1}}})
+	require.Empty(t, r.view.unneeded())
+	r.fold(&entry.DropLog{Before: pos + 1})
+	require.Contains(t, r.view.unneeded(), pos)
+	require.Empty(t, r.view.unneeded())
+}
+
 func TestModes(t *testing.T) {
 	r := newRig(t)
 	for _, topic := range []string{"A", "B", "C"} {
