@@ -81,6 +81,7 @@ func (r *rig) dropLog(c *client) {
 	end := r.b.Shard().Applied()
 	c.fill("Other", 0, 3*archivedSegment/4000, strings.Repeat("x", 4000))
 	eventually(r.t, func() bool { r.b.Shard().CheckpointNow(); return r.b.Shard().Log().Start() >= end }, "the segments are deleted")
+	r.admin().TrimQueues() // retention may trim the queues only in its next period
 }
 
 // requireArchived reads queue 0 of T from an offset on, and expects the even messages of some ranges of numbers.
