@@ -192,16 +192,22 @@ func intoLite(code int32) *way {
 		}}
 }
 
+// isInLite pulls at both offsets that the message may have, because a pull of a lite topic ends at the last checkpoint.
 func isInLite(c *cell) bool {
-	c.answer, _ = c.pullAs(root, message.LightPrefix+"auditor", c.lite()) // the lite topic may not exist
-	return isShown(c)
+	for offset := range int64(2) {
+		c.answer, _ = c.pullAs(root, message.LightPrefix+"auditor", c.lite(), offset) // the lite topic may not exist
+		if isShown(c) {
+			return true
+		}
+	}
+	return false
 }
 
 // pullAs is a pull of a group other than the cell's.
-func (c *cell) pullAs(as credential, group, topic string) (string, error) {
+func (c *cell) pullAs(as credential, group, topic string, offset int64) (string, error) {
 	other := *c
 	other.name = group
-	return other.pull(as, protocol.ReqPullMessage, topic, 0, 0, nil)
+	return other.pull(as, protocol.ReqPullMessage, topic, 0, offset, nil)
 }
 
 // classicPull reads the cell's message where it is stored.
@@ -262,7 +268,7 @@ func classicReads() []*way {
 		{entry: classicEntry(protocol.ReqPopMessage), traits: delivers | namesGroup | waits, needs: subscribe, prepare: plain,
 			act: func(c *cell) (string, error) { return bodyOf(c.pop(c.as)) }},
 		{entry: classicEntry(protocol.ReqPullMessage), variant: "as the group of tools", traits: shows, needs: subscribe, prepare: plain,
-			act: func(c *cell) (string, error) { return c.pullAs(c.as, "TOOLS_CONSUMER", c.name) }},
+			act: func(c *cell) (string, error) { return c.pullAs(c.as, "TOOLS_CONSUMER", c.name, 0) }},
 		classic(protocol.ReqPeekMessage, delivers|namesGroup|peeks, subscribe, plain, func(c *cell) header {
 			return &protocol.PeekMessageRequest{Topic: []byte(c.name), ConsumerGroup: []byte(c.name), QueueId: -1, MaxMsgNums: 1}
 		}),
