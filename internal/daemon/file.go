@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/metaqio/metaq/internal/base/bounded"
+	"github.com/metaqio/metaq/internal/base/spelling"
 )
 
 // Limits of a configuration file. All settings of a RocketMQ broker are fewer than 1,000.
@@ -97,7 +98,7 @@ func isNamesrv(path string, pairs []pair) bool {
 	}) {
 		return false
 	}
-	return strings.Contains(plain(name), "nameserver") || slices.ContainsFunc(pairs, func(p pair) bool {
+	return strings.Contains(spelling.Plain(name), "nameserver") || slices.ContainsFunc(pairs, func(p pair) bool {
 		return slices.ContainsFunc(namesrvConf, func(f foreign) bool { return f.key == p.key })
 	})
 }

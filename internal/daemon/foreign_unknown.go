@@ -3,6 +3,8 @@ package daemon
 import (
 	"regexp"
 	"slices"
+
+	"github.com/metaqio/metaq/internal/base/spelling"
 )
 
 var (
@@ -20,6 +22,6 @@ func isIgnorable(p pair) bool {
 	}
 	near := Nearest(p.key)
 	return near == "" || foreignKeys[near].verdict == unneeded || slices.ContainsFunc(internalKeys, func(known string) bool {
-		return distance(plain(p.key), plain(known)) < distance(plain(p.key), plain(near))
+		return spelling.Distance(p.key, known) < spelling.Distance(p.key, near)
 	})
 }

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/base/spelling"
 )
 
 func TestDefaultsAreValidAndReadable(t *testing.T) {
@@ -39,7 +41,7 @@ func TestEverySettingWritesWhatItReads(t *testing.T) {
 		require.NoError(t, row.set(&s, row.Value(Defaults())), row.Name)
 		s.derive()
 		require.Equal(t, Defaults(), s, row.Name)
-		require.Equal(t, plain(row.Default), plain(row.Value(s)), "default of %s is written in another way than values are", row.Name)
+		require.Equal(t, spelling.Plain(row.Default), spelling.Plain(row.Value(s)), "default of %s is written in another way than values are", row.Name)
 	}
 }
 

@@ -48,6 +48,8 @@ var floors = []room{
 	{path: "internal/base/period", floor: 0},
 	{path: "internal/base/tokenbucket", floor: 0},
 	{path: "internal/base/gbk", floor: 0},
+	{path: "internal/base/names", floor: 0},
+	{path: "internal/base/spelling", floor: 0},
 	{path: "internal/base/weaksecret", floor: 0},
 	{path: "internal/base/disk", floor: 0},
 	{path: "internal/base/pagecache", floor: 0},

@@ -1,0 +1,41 @@
+package names
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/metaqio/metaq/message"
+)
+
+func TestNamesConvertBothWays(t *testing.T) {
+	for shown, stored := range map[string]string{
+		"orders": "orders", "shop.orders": "shop|orders", "prod%orders": "prod%orders", "shop.*": "shop|*",
+		"%DLQ%my.app 1": "%DLQ%my|app%201", "%RETRY%my.app+shop.orders": "%RETRY%my|app+shop|orders",
+	} {
+		assert.Equal(t, stored, StoredTopic(shown))
+		assert.Equal(t, stored, StoredTopic(stored))
+		assert.Equal(t, shown, ShownTopic(stored))
+	}
+	for shown, stored := range map[string]string{
+		"my.app": "my|app", "my.app 1": "my|app%201", "订单": "%E8%AE%A2%E5%8D%95", "my.*": "my|*",
+		"prod%billing": "prod%billing", "prod%beta": "prod%beta", "prod%41": "prod%41", "a%0Ab": "a%0Ab", "a%20": "a%20", "a%7Cb": "a%7Cb",
+	} {
+		assert.Equal(t, stored, StoredGroup(shown))
+		assert.Equal(t, stored, StoredGroup(stored))
+		assert.Equal(t, shown, ShownGroup(stored))
+	}
+	assert.Equal(t, "a%7Cb%25|c%2A", KafkaGroup("a|b%.c*"))
+}
+
+func FuzzAShownNameLeadsBackToItsGroup(f *testing.F) {
+	f.Add("my.app 1")
+	f.Add("a%20|b")
+	f.Fuzz(func(t *testing.T, name string) {
+		for _, stored := range []string{name, KafkaGroup(name)} {
+			if message.ValidGroup(stored) == nil {
+				assert.Equal(t, stored, StoredGroup(ShownGroup(stored)))
+			}
+		}
+	})
+}

@@ -1,0 +1,45 @@
+package spelling
+
+import "strings"
+
+// Nearest returns the first of the known names that are most like a wrong one, or "" when none is like it.
+func Nearest(wrong string, known []string) string {
+	best, bestDistance := "", max(1, len(Plain(wrong))/3)+1
+	for _, name := range known {
+		if d := Distance(wrong, name); d < bestDistance {
+			best, bestDistance = name, d
+		}
+	}
+	return best
+}
+
+// Plain removes what people write in different ways: case, blanks, dashes, dots, bars and underscores.
+func Plain(name string) string {
+	return strings.Map(func(r rune) rune {
+		if strings.ContainsRune("-_.| ", r) {
+			return -1
+		}
+		return r
+	}, strings.ToLower(name))
+}
+
+// Distance counts the letters to add, remove or change to get from the plain form of a to that of b.
+func Distance(a, b string) int {
+	a, b = Plain(a), Plain(b)
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := 1; i <= len(a); i++ {
+		diagonal := row[0]
+		row[0] = i
+		for j := 1; j <= len(b); j++ {
+			cost := diagonal
+			if a[i-1] != b[j-1] {
+				cost = 1 + min(diagonal, row[j], row[j-1])
+			}
+			diagonal, row[j] = row[j], cost
+		}
+	}
+	return row[len(b)]
+}
