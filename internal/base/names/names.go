@@ -15,6 +15,9 @@ var groupTopicPrefixes = []string{message.RetryPrefix, message.DLQPrefix}
 
 // StoredTopic returns the stored name of a topic: shop|orders for shop.orders.
 func StoredTopic(name string) string {
+	if message.IsLight(name) {
+		return name
+	}
 	for _, prefix := range groupTopicPrefixes {
 		if group, ok := strings.CutPrefix(name, prefix); ok {
 			return prefix + StoredGroup(group)
@@ -24,7 +27,12 @@ func StoredTopic(name string) string {
 }
 
 // StoredGroup returns the stored name of a group: my|app%201 for "my.app 1". It keeps the wildcard of rules and the separator of retry topics.
-func StoredGroup(name string) string { return escape(name, "%|*+") }
+func StoredGroup(name string) string {
+	if message.IsLight(name) {
+		return name
+	}
+	return escape(name, "%|*+")
+}
 
 // KafkaGroup returns the stored name of the group that a Kafka client names. Unlike [StoredGroup], it also escapes % and |.
 func KafkaGroup(name string) string { return escape(name, "") }
@@ -51,6 +59,9 @@ func Unescaped(c byte) bool {
 
 // ShownTopic returns the name under which people know a stored topic. [StoredTopic] converts the result back.
 func ShownTopic(stored string) string {
+	if message.IsLight(stored) {
+		return stored
+	}
 	for _, prefix := range groupTopicPrefixes {
 		if group, ok := strings.CutPrefix(stored, prefix); ok {
 			return prefix + ShownGroup(group)
@@ -62,6 +73,9 @@ func ShownTopic(stored string) string {
 // ShownGroup returns the name under which people know a stored group. [StoredGroup] converts the result back.
 // Escapes stay where the text would not be printable or would convert to another name, as with the % of a RocketMQ namespace.
 func ShownGroup(stored string) string {
+	if message.IsLight(stored) {
+		return stored
+	}
 	dotted := strings.ReplaceAll(stored, "|", ".")
 	text, err := url.PathUnescape(dotted)
 	if err != nil || text == dotted || !printable(text) || StoredGroup(text) != stored {

@@ -10,7 +10,7 @@ import (
 
 func TestNamesConvertBothWays(t *testing.T) {
 	for shown, stored := range map[string]string{
-		"orders": "orders", "shop.orders": "shop|orders", "prod%orders": "prod%orders", "shop.*": "shop|*",
+		"orders": "orders", "shop.orders": "shop|orders", "prod%orders": "prod%orders", "shop.*": "shop|*", "%LMQ%a.b|c": "%LMQ%a.b|c",
 		"%DLQ%my.app 1": "%DLQ%my|app%201", "%RETRY%my.app+shop.orders": "%RETRY%my|app+shop|orders",
 	} {
 		assert.Equal(t, stored, StoredTopic(shown))
@@ -18,7 +18,7 @@ func TestNamesConvertBothWays(t *testing.T) {
 		assert.Equal(t, shown, ShownTopic(stored))
 	}
 	for shown, stored := range map[string]string{
-		"my.app": "my|app", "my.app 1": "my|app%201", "订单": "%E8%AE%A2%E5%8D%95", "my.*": "my|*",
+		"my.app": "my|app", "my.app 1": "my|app%201", "订单": "%E8%AE%A2%E5%8D%95", "my.*": "my|*", "%LMQ%a.b|c:d": "%LMQ%a.b|c:d",
 		"prod%billing": "prod%billing", "prod%beta": "prod%beta", "prod%41": "prod%41", "a%0Ab": "a%0Ab", "a%20": "a%20", "a%7Cb": "a%7Cb",
 	} {
 		assert.Equal(t, stored, StoredGroup(shown))
