@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// XA_PREPARE to XA_FORGET (30005 to 30009): see docs/guides/transactions.md.
+// XA_PREPARE to XA_FORGET (30005 to 30009): see docs/reference/xa.md.
 func xa(w *worker, conn *conn, c *protocol.Command) error {
 	request, by := c.Clone(), conn.who
 	w.loop.GoBranch(conn.reply(c, 0), func(ctx context.Context, to broker.Reply) error {

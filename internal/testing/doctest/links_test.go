@@ -67,6 +67,16 @@ func TestTheContentsListEveryPage(t *testing.T) {
 	}
 }
 
+// The site takes its Chinese navigation from that page too.
+func TestTheChineseREADMEListsEveryTranslation(t *testing.T) {
+	contents := section(t, "README.zh-CN.md", "文档")
+	for _, page := range Pages(t) {
+		if path.Dir(page.Path) == "docs/zh-CN" {
+			require.Contains(t, contents, "]("+page.Path+")")
+		}
+	}
+}
+
 func TestPathsAndMakeTargetsExist(t *testing.T) {
 	makefile := read(t, "Makefile")
 	for _, page := range Pages(t) {

@@ -28,12 +28,14 @@ func sources(t *testing.T) string {
 // Operators search the page for the message that they see.
 func TestQuotedMessagesExist(t *testing.T) {
 	code := sources(t)
-	quotes := regexp.MustCompile(`"([^"]+)"`).FindAllStringSubmatch(read(t, "docs/operations/failures.md"), -1)
-	require.NotEmpty(t, quotes)
-	for _, m := range quotes {
-		for part := range strings.SplitSeq(m[1], " … ") {
-			if !strings.Contains(code, part) {
-				t.Errorf("docs/operations/failures.md quotes %q, which the server does not say", part)
+	for _, page := range []string{"docs/operations/failures.md", "docs/zh-CN/failures.md", "docs/reference/recovery.md"} {
+		quotes := regexp.MustCompile(`["“]([^"”]+)["”]`).FindAllStringSubmatch(read(t, page), -1)
+		require.NotEmpty(t, quotes, page)
+		for _, m := range quotes {
+			for part := range strings.SplitSeq(m[1], " … ") {
+				if !strings.Contains(code, part) {
+					t.Errorf("%s quotes %q, which the server does not say", page, part)
+				}
 			}
 		}
 	}

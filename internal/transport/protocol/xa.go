@@ -23,7 +23,7 @@ func (h OnePhaseHeader) Encode(e *Ext) {
 	e.Set(FieldProducer, h.Producer)
 }
 
-// XAWork is the body of XA_PREPARE and of a one-phase XA_COMMIT: see docs/guides/transactions.md.
+// XAWork is the body of XA_PREPARE and of a one-phase XA_COMMIT: see docs/reference/xa.md.
 type XAWork struct {
 	Messages []XAMessage
 	Receipts []XAReceipt
