@@ -75,8 +75,9 @@ func (v *view) finish(a *action, p *ui.Page) (*ui.Page, error) {
 // confirmByName makes the reader type the name of what cannot be brought back.
 func (v *view) confirmByName(a *action) *action {
 	a.danger = true
+	kind := sectionKinds[v.section()]
 	a.fields = append(a.fields, ui.Field{Label: v.T("Type the name to confirm"), Name: "confirm", Required: true})
-	if v.r.Method == http.MethodPost && v.Param("confirm") != a.subject {
+	if v.r.Method == http.MethodPost && storedSubject(kind, v.Param("confirm")) != storedSubject(kind, a.subject) {
 		v.Reject("The name that you typed is not %s.", a.subject)
 	}
 	return a

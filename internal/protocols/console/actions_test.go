@@ -83,9 +83,9 @@ func TestEmptyPagesOfferACommand(t *testing.T) {
 	b.act("topics-new", "name", "a|b")
 	b.act("groups-new", "name", "c|d")
 	for address, commands := range map[string]string{
-		"topics/a|b":       `metaq offset reset --group 'trial' --topic 'a\|b'`,
-		"groups/c|d":       `metaq offset reset --group 'c\|d'.*metaq group members 'c\|d'`,
-		"dead-letters/c|d": `metaq group update 'c\|d'`,
+		"topics/a|b":       `metaq offset reset --group 'trial' --topic 'a\.b'`,
+		"groups/c|d":       `metaq offset reset --group 'c\.d'.*metaq group members 'c\.d'`,
+		"dead-letters/c|d": `metaq group update 'c\.d'`,
 	} {
 		require.Regexp(t, commands, b.get(address).text())
 	}

@@ -22,11 +22,13 @@ func applicationAt(kind approval.Kind, name string) string {
 	return at("applications", string(kind), name)
 }
 
+func applicationName(a *approval.Application) string { return shownSubject(string(a.Kind), a.Name) }
+
 func (v *view) adoptButton(kind approval.Kind, name string) ui.Cell {
 	if !v.Approval.MayAdopt(v.caller, kind, name) {
 		return kit.Text("")
 	}
-	return kit.Buttons(v.Link("Adopt", kit.With(at("applications", "adopt"), "kind", string(kind), "name", name)))
+	return kit.Buttons(v.Link("Adopt", kit.With(at("applications", "adopt"), "kind", string(kind), "name", shownSubject(string(kind), name))))
 }
 
 // owner leads to the application for a topic or group, or offers to adopt it.
@@ -54,7 +56,7 @@ func (v *view) applicationsPage() *ui.Page {
 }
 
 func (v *view) applicationQuery() approval.Query {
-	return approval.Query{Kind: approval.Kind(v.Param("kind")), State: approval.State(v.Param("state")), Owner: v.Param("owner"), Cursor: v.Param("cursor"), Limit: kit.PageRows}
+	return approval.Query{Kind: approval.Kind(v.Param("kind")), State: approval.State(v.Param("state")), Owner: v.Param("owner"), Cursor: v.Param("cursor"), Limit: v.Rows(kit.PageRows)}
 }
 
 func (v *view) resourceFilter(more ...string) ui.Field {
@@ -70,7 +72,7 @@ func (v *view) applications() (*ui.Page, error) {
 	t.Empty = v.Empty("Nobody has applied for anything yet.", "metaq apply topic orders --owner team-shop --purpose 'Orders of the shop' --rate 200", "kind", "state", "owner")
 	for i := range list {
 		a := &list[i]
-		t.Add(kit.Text(a.Name).To(applicationAt(a.Kind, a.Name)).Noting(v.Named(resourceKinds, string(a.Kind))), v.applicationState(a), kit.Text(a.Owner),
+		t.Add(kit.Text(applicationName(a)).To(applicationAt(a.Kind, a.Name)).Noting(v.Named(resourceKinds, string(a.Kind))), v.applicationState(a), kit.Text(a.Owner),
 			kit.Text(ui.Clip(previewBytes, a.Purpose)), v.When(a.Expires))
 	}
 	form := v.Filters(v.AnyOf("State", "state", applicationStates, "pending", "approved", "rejected", "ended"), v.resourceFilter("subscription"), v.Field("Owner", "owner", ""))
@@ -85,7 +87,7 @@ func (v *view) unowned() (*ui.Page, error) {
 	t := v.Table("Name", "Kind", "Ends", "Actions")
 	t.Empty = v.Empty("Everything has an owner. What is created by use appears here.", "", "kind")
 	for _, r := range list {
-		t.Add(kit.Text(r.Name).To(subjectAt(string(r.Kind), r.Name)), kit.Text(v.Named(resourceKinds, string(r.Kind))), v.When(r.Expires), v.adoptButton(r.Kind, r.Name))
+		t.Add(kit.Text(shownSubject(string(r.Kind), r.Name)).To(subjectAt(string(r.Kind), r.Name)), kit.Text(v.Named(resourceKinds, string(r.Kind))), v.When(r.Expires), v.adoptButton(r.Kind, r.Name))
 	}
 	return v.applicationsPage().Add(kit.Panel(v.Filters(v.resourceFilter()), v.Continued(t, next, 0))), nil
 }
@@ -100,7 +102,7 @@ func (v *view) application() (*ui.Page, error) {
 		return nil, err
 	}
 	address := applicationAt(a.Kind, a.Name)
-	p := &ui.Page{Title: a.Name, Lead: v.Named(resourceKinds, string(a.Kind)), Parent: v.Link("Applications", at("applications"))}
+	p := &ui.Page{Title: applicationName(&a), Lead: v.Named(resourceKinds, string(a.Kind)), Parent: v.Link("Applications", at("applications"))}
 	p.Actions = v.applicationActions(&a)
 	if a.AwaitsRights() {
 		p.Add(ui.Notice{
@@ -129,7 +131,7 @@ func (v *view) applicationActions(a *approval.Application) (links []ui.Link) {
 		if v.Approval.NeedsAdoption(a) {
 			form = at("applications", "adopt")
 		}
-		links = append(links, v.button(admission.Apply, "", "Apply again", kit.With(form, "kind", string(a.Kind), "name", a.Name)))
+		links = append(links, v.button(admission.Apply, "", "Apply again", kit.With(form, "kind", string(a.Kind), "name", applicationName(a))))
 	}
 	end := v.button(admission.Apply, ui.Bad, "End application", address+"/end")
 	switch {

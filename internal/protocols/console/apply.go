@@ -20,7 +20,8 @@ func (v *view) adopt() (*action, error) {
 
 func (v *view) request(title, effect kit.Phrase, submit func(context.Context, *broker.Caller, approval.Request) (approval.Application, error)) *action {
 	r := approval.Request{
-		Kind: approval.Kind(v.Param("kind")), Name: v.Param("name"), Owner: v.Param("owner"), Purpose: v.Param("purpose"), Rate: v.Whole("rate"),
+		Kind: approval.Kind(v.Param("kind")), Name: storedSubject(v.Param("kind"), v.Param("name")),
+		Owner: v.Param("owner"), Purpose: v.Param("purpose"), Rate: v.Whole("rate"),
 		MessageBytes: v.Whole("bytes"), Members: v.Whole("members"), Queues: v.Whole("queues"), RetentionHours: v.Whole("retention"), Broadcast: v.On("broadcast"),
 	}
 	old, _ := v.Approval.Get(v.caller, r.Kind, r.Name) // if there is none, the form has its defaults
@@ -43,7 +44,7 @@ func (v *view) request(title, effect kit.Phrase, submit func(context.Context, *b
 func (v *view) decide(title, effect, undo kit.Phrase, do func(approval.Kind, string) error, fields ...ui.Field) (*action, error) {
 	a, err := v.chosenApplication()
 	return &action{
-		title: v.T(title), subject: a.Name, back: applicationAt(a.Kind, a.Name), effect: v.T(effect), undo: v.T(undo), fields: fields,
+		title: v.T(title), subject: applicationName(&a), back: applicationAt(a.Kind, a.Name), effect: v.T(effect), undo: v.T(undo), fields: fields,
 		do: func() error { return do(a.Kind, a.Name) },
 	}, err
 }

@@ -77,7 +77,7 @@ func (v *view) breaker(group string) (notice, card ui.Block) {
 
 func (v *view) openBreaker() (*action, error) {
 	return &action{
-		title: v.T("Hold delivery"), subject: v.name(), back: at("groups", v.name()), danger: true,
+		title: v.T("Hold delivery"), subject: v.shownName(), back: at("groups", v.name()), danger: true,
 		effect: v.T("Opens the breaker: the group gets no messages until you resume delivery. Messages wait in their queues, and keep their attempts."),
 		undo:   v.T("Resume delivery"),
 		do:     func() error { return v.Limits.OperateBreaker(v.ctx, v.caller, v.name(), true) },
@@ -86,7 +86,7 @@ func (v *view) openBreaker() (*action, error) {
 
 func (v *view) closeBreaker() (*action, error) {
 	return &action{
-		title: v.T("Resume delivery"), subject: v.name(), back: at("groups", v.name()),
+		title: v.T("Resume delivery"), subject: v.shownName(), back: at("groups", v.name()),
 		effect: v.T("Closes the breaker in all shards. It trips again if most first deliveries still fail."),
 		undo:   v.T("Hold delivery"),
 		do:     func() error { return v.Limits.OperateBreaker(v.ctx, v.caller, v.name(), false) },

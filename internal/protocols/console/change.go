@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -100,7 +101,7 @@ func (v *view) changedFields(e *audit.Event) ui.Block {
 	t := v.Table("Field", "Before", "After")
 	t.Empty = v.Empty("No value differs.", "")
 	for _, path := range kit.Paged(v.Kit, t, "page", kit.PageRows, differingPaths(was, is)) {
-		t.Add(kit.Mono(path), kit.Mono(was[path]), kit.Mono(is[path]))
+		t.Add(kit.Mono(v.withShownNames(path)), kit.Mono(v.withShownNames(was[path])), kit.Mono(v.withShownNames(is[path])))
 	}
 	return v.Card("Before and after", t)
 }
@@ -124,17 +125,16 @@ func resetCommands(e *audit.Event) (commands []string) {
 	if e.Action != "reset offsets" && e.Action != "delete offsets" || json.Unmarshal([]byte(e.Before), &before) != nil {
 		return nil
 	}
-	quote := func(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 	for _, key := range slices.Sorted(maps.Keys(before)) {
 		topic, _, _ := strings.Cut(key, "@")
 		group, member, _ := strings.Cut(e.Name+key[len(topic):], "@")
-		whose := "--group " + quote(group)
+		whose := "--group " + quoted(names.ShownGroup(group))
 		if member != "" {
-			whose += " --member " + quote(member)
+			whose += " --member " + quoted(member)
 		}
 		for _, queue := range slices.Sorted(maps.Keys(before[key])) {
 			commands = append(commands, fmt.Sprintf("metaq offset reset %s --topic %s --broker %s --queue %d --to %d --yes",
-				whose, quote(topic), quote(e.Shard), queue, before[key][queue]))
+				whose, quoted(names.ShownTopic(topic)), quoted(e.Shard), queue, before[key][queue]))
 		}
 	}
 	return commands

@@ -35,7 +35,9 @@ var (
 )
 
 func (v *view) changes() (*ui.Page, error) {
-	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{Kind: v.Param("kind"), Name: v.Param("name"), User: v.Param("user"), Cursor: v.Param("cursor"), Limit: kit.PageRows})
+	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{
+		Kind: v.Param("kind"), Name: v.subjectParam(v.Param("kind"), "name"), User: v.Param("user"), Cursor: v.Param("cursor"), Limit: v.Rows(kit.PageRows),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -43,14 +45,14 @@ func (v *view) changes() (*ui.Page, error) {
 	t.Empty = v.Empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
 	for _, e := range list.Items {
 		t.Add(v.When(e.Time), kit.Text(e.User).Noting(e.Address), kit.Text(v.Named(changeActions, e.Action)).To(at("changes", e.ID)),
-			kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.Named(changeKinds, e.Kind)), kit.Mono(difference(e.Before, e.After)).Noting(shardOf(&e)))
+			kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.Named(changeKinds, e.Kind)), kit.Mono(v.withShownNames(difference(e.Before, e.After))).Noting(shardOf(&e)))
 	}
 	form := v.Filters(v.AnyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.Field("Name", "name", ""), v.Field("User", "user", ""))
 	return v.LivePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), kit.Panel(form, v.Continued(t, list.Next, 0))), nil
 }
 
 // subjectOf names what was changed. The key of an alarm rule for all subjects ends with a slash.
-func subjectOf(e *audit.Event) string { return strings.TrimSuffix(e.Name, "/") }
+func subjectOf(e *audit.Event) string { return strings.TrimSuffix(shownSubject(e.Kind, e.Name), "/") }
 
 // shardOf names the shard of a change that concerns only one.
 func shardOf(e *audit.Event) string {
@@ -75,11 +77,11 @@ func (v *view) recentChanges(title kit.Phrase, kind, name string) *ui.Card {
 		if kind == "" {
 			step.Title += " · " + v.Named(changeKinds, e.Kind) + " " + subjectOf(&e)
 		} else if e.Before != "" {
-			step.Text = strings.TrimSpace(shardOf(&e) + " " + difference(e.Before, e.After))
+			step.Text = strings.TrimSpace(shardOf(&e) + " " + v.withShownNames(difference(e.Before, e.After)))
 		}
 		steps = append(steps, step)
 	}
-	return v.Card(title, v.missing(list.Missing), steps).With(v.Link("All changes", kit.With(at("changes"), "kind", kind, "name", name)))
+	return v.Card(title, v.missing(list.Missing), steps).With(v.Link("All changes", kit.With(at("changes"), "kind", kind, "name", shownSubject(kind, name))))
 }
 
 // difference lists the values in which two JSON documents differ, as "path: old → new". If one is empty, it lists what the other sets.

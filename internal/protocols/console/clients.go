@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -38,14 +39,14 @@ func (v *view) addClients(t *ui.Table, list []manage.Client) {
 		if c.Group == clients.InnerProducer { // each Java consumer has one for its retries
 			continue
 		}
-		id, group := kit.Mono(c.ID).Noting(v.Named(clientKinds, c.Kind)), kit.Text(c.Group)
+		id, group := kit.Mono(c.ID).Noting(v.Named(clientKinds, c.Kind)), groupName(c.Group)
 		if c.Kind == "consumer" {
 			id.URL, group.URL = v.clientAt(c.Group, c.ID), at("groups", c.Group)
 		}
 		var wishes []string
 		for _, s := range c.Subscriptions {
 			if !message.IsRetryTopic(s.Topic) {
-				wishes = append(wishes, s.Topic+" ("+cmp.Or(s.Expression, "*")+")")
+				wishes = append(wishes, names.ShownTopic(s.Topic)+" ("+cmp.Or(s.Expression, "*")+")")
 			}
 		}
 		address := kit.Mono(c.Address)
@@ -64,7 +65,7 @@ func (v *view) consumer() (*ui.Page, error) {
 		return nil, err
 	}
 	p := &ui.Page{
-		Title: cmp.Or(id, v.T("Consumer")), Parent: ui.Link{Text: g.Name, URL: at("groups", g.Name)},
+		Title: cmp.Or(id, v.T("Consumer")), Parent: ui.Link{Text: names.ShownGroup(g.Name), URL: at("groups", g.Name)},
 		Tabs: []ui.Link{v.Variant("State", "threads", ""), v.Variant("Threads", "threads", "true")},
 	}
 	p.Add(v.missing(g.Missing), v.hanging(&g, id))

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -42,7 +43,7 @@ func (v *view) selectedLetters() (list []manage.Ref) {
 // existed when the confirmation was shown.
 func (v *view) changeLetters(a *action, counted kit.Phrase, dryRun func(manage.DeadLetterSelection) (int64, error), change func(manage.DeadLetterSelection) error) (*action, error) {
 	sel := manage.DeadLetterSelection{DeadLetterFilter: v.deadLetterFilter(), Letters: v.selectedLetters()}
-	a.subject, a.back = v.name(), kit.With(at("dead-letters", v.name()), "state", sel.State)
+	a.subject, a.back = v.shownName(), kit.With(at("dead-letters", v.name()), "state", sel.State)
 	counts, err := v.Manage.DeadLetterReasons(v.ctx, v.caller, v.name())
 	if err != nil || v.BadInput != nil {
 		return a, err
@@ -120,7 +121,7 @@ func (v *view) dismissDeadLetters() (*action, error) {
 
 // resendLetter describes the resend of one dead letter, from its own page. It counts only in the state that the confirmation has shown.
 func (v *view) resendLetter(a *action, group string, m *manage.Message) {
-	a.effect = v.T("Gives this message to group %s again, with all its retries. No other group gets it, and the dead letter stays.", group)
+	a.effect = v.T("Gives this message to group %s again, with all its retries. No other group gets it, and the dead letter stays.", names.ShownGroup(group))
 	if m.State == "" { // the queue does not list the letter any more
 		a.do = func() error { return v.Manage.ResendDeadLetter(v.ctx, v.caller, group, m.Ref) }
 		return
@@ -136,7 +137,7 @@ func (v *view) resendLetter(a *action, group string, m *manage.Message) {
 
 func (v *view) stopResend() (*action, error) {
 	return &action{
-		title: v.T("Stop sending"), subject: v.name(), back: at("dead-letters", v.name()),
+		title: v.T("Stop sending"), subject: v.shownName(), back: at("dead-letters", v.name()),
 		effect: v.T("Sends no further dead letters of this run."), undo: v.T("Start again. What was sent is left out."),
 		do: func() error { return v.Manage.CancelResend(v.ctx, v.caller, v.Param("id")) },
 	}, nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -41,7 +42,7 @@ func inState(r *manage.Reasons, state string) int64 {
 
 func (v *view) deadLetterGroups() (*ui.Page, error) {
 	list, err := v.Manage.DeadLetterGroups(v.ctx, v.caller, manage.DeadLetterGroupQuery{
-		NameQuery: manage.NameQuery{Paging: v.paging(), Search: v.Param("q")}, State: v.Param("state"),
+		NameQuery: manage.NameQuery{Paging: v.paging(), Search: names.StoredGroup(v.Param("q"))}, State: v.Param("state"),
 	})
 	if err != nil {
 		return nil, err
@@ -49,7 +50,7 @@ func (v *view) deadLetterGroups() (*ui.Page, error) {
 	t := v.Table("Group", "Owner", "Last new one", "New", "Sent again", "Dismissed")
 	t.Empty = v.Empty("There are no new dead letters. A message becomes one when a group has used up its retries.", "metaq group create billing --retry-max 5", "q")
 	for _, g := range list.Items {
-		t.Add(kit.Text(g.Group).To(at("dead-letters", g.Group)), kit.Text(v.Approval.Owner(approval.Group, g.Group)), v.When(g.Newest),
+		t.Add(groupName(g.Group).To(at("dead-letters", g.Group)), kit.Text(v.Approval.Owner(approval.Group, g.Group)), v.When(g.Newest),
 			v.trend(history.GroupDeadLetters, g.Group, float64(g.Count), kit.Amount), kit.Number(g.Resent), kit.Number(g.Dismissed))
 	}
 	p := v.LivePage("Dead letters", "Messages that a group could not consume.")
@@ -75,12 +76,12 @@ func (v *view) deadLetters() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &ui.Page{Title: v.T("Dead letters of %s", group), Parent: v.Link("Dead letters", at("dead-letters"))}
+	p := &ui.Page{Title: v.T("Dead letters of %s", v.shownName()), Parent: v.Link("Dead letters", at("dead-letters"))}
 	if v.Manage.HasGroup(group) {
 		p.Actions = []ui.Link{v.Link("Open group", at("groups", group))}
 	}
 	t := v.Table("Reason", "Kind of error", "Topic", "Dead letters")
-	t.Empty = v.Empty("There are no dead letters. A message becomes one when a group has used up its retries.", "metaq group update "+quoted(group)+" --retry-max 5")
+	t.Empty = v.Empty("There are no dead letters. A message becomes one when a group has used up its retries.", "metaq group update "+quoted(v.shownName())+" --retry-max 5")
 	if p.Add(v.missing(counts.Missing, t)); inState(&counts, manage.AllStates) == 0 {
 		return p.Add(kit.Panel(t)), nil
 	}
@@ -91,7 +92,7 @@ func (v *view) deadLetters() (*ui.Page, error) {
 	if counts.Total > 0 && v.letterState() == string(letters.New) {
 		for _, r := range kit.Paged(v.Kit, t, "reasons", kit.FewRows, counts.Reasons) {
 			these := kit.With(at("dead-letters", group), "reason", r.Reason, "topic", r.Topic, "error_kind", r.ErrorKind)
-			t.Add(kit.Text(v.Named(reasons, r.Reason)).To(these), kit.Text(r.ErrorKind), kit.Text(r.Topic).To(v.existingAt("topic", r.Topic)), kit.Number(r.Count))
+			t.Add(kit.Text(v.Named(reasons, r.Reason)).To(these), kit.Text(r.ErrorKind), topicName(r.Topic).To(v.existingAt("topic", r.Topic)), kit.Number(r.Count))
 		}
 		if counts.Examined < counts.Total {
 			t.Summary += " " + v.T("Counted in %s of %s dead letters.", kit.Count(counts.Examined), kit.Count(counts.Total))
@@ -117,7 +118,7 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 	t.Selection = ui.Selection{Name: "letter", All: v.T("Select all on this page"), Fields: []ui.Field{v.Hidden("state"), {Name: "selected", Value: "1"}}}
 	for i := range list.Items {
 		d := &list.Items[i]
-		t.Add(v.messageLink(&d.Message), v.letterBadge(d.State), kit.Text(d.OriginTopic), kit.Text(v.Named(reasons, d.Reason)).Noting(ui.Clip(previewBytes, d.Client)),
+		t.Add(v.messageLink(&d.Message), v.letterBadge(d.State), topicName(d.OriginTopic), kit.Text(v.Named(reasons, d.Reason)).Noting(ui.Clip(previewBytes, d.Client)),
 			kit.Text(ui.Clip(2*previewBytes, d.Error)), keysOf(&d.Message), v.preview(&d.Message))
 		t.Selection.Rows = append(t.Selection.Rows, ui.Option{Value: letterName(d.Ref), Text: v.T("Select %s", ui.Clip(previewBytes, cmp.Or(d.ID, d.OffsetID)))})
 	}
@@ -175,7 +176,7 @@ func (v *view) resending(group string) bool {
 
 func (v *view) exportDeadLetters() (*ui.Page, error) {
 	format := cmp.Or(v.Param("format"), "csv")
-	file := v.download("dead-letters-" + v.name() + "." + format)
+	file := v.download("dead-letters-" + dotted("group", v.name()) + "." + format)
 	err := v.Manage.ExportDeadLetters(v.r.Context(), v.caller, v.name(), v.deadLetterFilter(), format, file)
 	if err == nil {
 		_, err = file.Write(nil) // an empty export is a file too

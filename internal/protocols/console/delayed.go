@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -39,7 +40,8 @@ func (v *view) recall() (*action, error) {
 	m, err := v.Manage.Timer(v.ctx, v.caller, ref)
 	return &action{
 		title: v.T("Recall"), subject: m.ID, back: at("delayed"), danger: true,
-		effect: v.T("This message, due at %s, will never reach %s.", kit.Stamp(m.Due), m.Topic), undo: v.T("This cannot be undone. Its producer has to send it again."),
-		do: func() error { return v.Manage.RecallTimer(v.ctx, v.caller, ref) },
+		effect: v.T("This message, due at %s, will never reach %s.", kit.Stamp(m.Due), names.ShownTopic(m.Topic)),
+		undo:   v.T("This cannot be undone. Its producer has to send it again."),
+		do:     func() error { return v.Manage.RecallTimer(v.ctx, v.caller, ref) },
 	}, err
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -42,7 +43,7 @@ func (v *view) obstacle(g *manage.Group) ui.Block {
 	case g.Members == 0 && g.Lag > 0 && s.OutRate == 0 && !held && !hasInFlight(g): // a consumer over HTTP is no member
 		return ui.Notice{Tone: ui.Warn, Title: v.T("No consumer of this group is connected."), Text: v.T("Start one. It goes on where the group has stopped.")}
 	case len(s.Conflicts) > 0:
-		return ui.Notice{Tone: ui.Warn, Title: v.T("The members of this group conflict with each other or with a topic."), Text: strings.Join(s.Conflicts, "; ")}
+		return ui.Notice{Tone: ui.Warn, Title: v.T("The members of this group conflict with each other or with a topic."), Text: v.withShownNames(strings.Join(s.Conflicts, "; "))}
 	}
 	if patience := v.patience(g); held || g.LagMillis < patience.Milliseconds() || len(stuckQueues(g.Queues, patience)) > 0 {
 		return nil
@@ -66,7 +67,7 @@ func (v *view) slowness(g *manage.Group, s *sample.Group) ui.Block {
 	case hot >= 0 && len(g.Queues) > 2 && g.Lag >= int64(len(g.Queues)):
 		q := &g.Queues[hot]
 		return ui.Notice{
-			Tone: ui.Warn, Title: v.T("One queue has most of the lag: %s of %s.", queueName(q.Shard, q.Queue), q.Topic),
+			Tone: ui.Warn, Title: v.T("One queue has most of the lag: %s of %s.", queueName(q.Shard, q.Queue), names.ShownTopic(q.Topic)),
 			Text: v.T("More members do not help. Look for an order key with very many messages, or at the member that has the queue."),
 		}
 	}
@@ -119,7 +120,7 @@ func (v *view) hanging(g *manage.Group, client string) ui.Block {
 				kit.With(at("groups", g.Name, "skip"), "topic", q.Topic, "shard", q.Shard, "queue", kit.Digits(q.Queue), "offset", kit.Digits(q.Oldest),
 					"member", broadcaster(g, q.Client)))
 		}
-		what := kit.Text(v.T("%s, offset %s", q.Topic, kit.Count(q.Oldest))).To(queueAt(q.Topic, q.Shard, q.Queue, kit.Digits(q.Oldest)))
+		what := kit.Text(v.T("%s, offset %s", names.ShownTopic(q.Topic), kit.Count(q.Oldest))).To(queueAt(q.Topic, q.Shard, q.Queue, kit.Digits(q.Oldest)))
 		t.Add(what.Noting(queueName(q.Shard, q.Queue)), kit.Mono(q.Client), v.Age(q.LagMillis), kit.Number(q.Lag), kit.Buttons(threads, skip))
 	}
 	return v.Card("Messages that hang",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -60,9 +61,9 @@ func (v *view) oldestWaiting(g *sample.Group) ui.Cell {
 
 // chosenGroups are the groups that exist now and pass the filters, with their last measurements.
 func (v *view) chosenGroups() (list []*sample.Group, err error) {
-	names, err := v.Manage.Names(v.ctx, v.caller)
+	all, err := v.Manage.Names(v.ctx, v.caller)
 	show := v.Param("show")
-	for _, name := range kit.Containing(names.Groups, v.Param("q")) {
+	for _, name := range kit.Containing(all.Groups, names.StoredGroup(v.Param("q"))) {
 		g := v.sample.Group(name)
 		if g == nil {
 			g = &sample.Group{Name: name}
@@ -80,9 +81,8 @@ func (v *view) group() (*ui.Page, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &ui.Page{Title: g.Name, Parent: v.Link("Groups", at("groups")), Refresh: kit.Refresh, Actions: []ui.Link{
-		v.button(admission.ChangeOffsets, "", "Reset offsets", at("groups", g.Name, "reset")),
-	}}
+	p := v.titled(&ui.Page{Parent: v.Link("Groups", at("groups")), Refresh: kit.Refresh}, "group", g.Name)
+	p.Actions = []ui.Link{v.button(admission.ChangeOffsets, "", "Reset offsets", at("groups", g.Name, "reset"))}
 	config := append(ui.Facts{
 		v.Fact("Owner", v.owner(approval.Group, g.Name)), v.Fact("May consume", v.YesNo(g.Config.Consume)),
 		v.Fact("May broadcast", v.YesNo(g.Config.Broadcast)), v.Fact("Ordered", v.YesNo(g.Config.Orderly)), v.Fact("Retry limit", kit.Number(g.Config.RetryMax)),
@@ -94,7 +94,7 @@ func (v *view) group() (*ui.Page, error) {
 
 func (v *view) members(g *manage.Group) *ui.Table {
 	t := v.clientTable()
-	t.Empty = v.Empty("No consumer of this group is connected.", "metaq group members "+quoted(g.Name))
+	t.Empty = v.Empty("No consumer of this group is connected.", "metaq group members "+quoted(names.ShownGroup(g.Name)))
 	v.addClients(t, kit.Paged(v.Kit, t, "members", kit.CardRows, g.Clients))
 	if len(g.Clients) == manage.MaxLimit && g.Members > len(g.Clients) {
 		t.Summary += " " + v.LeftOut(g.Members-len(g.Clients))
@@ -146,7 +146,7 @@ func (v *view) orderedField(preset bool) ui.Field {
 }
 
 func (v *view) createGroup() (*action, error) {
-	name, change := v.Param("name"), manage.GroupChange{Orderly: v.Flag("ordered"), RetryMax: v.Optional("retries")}
+	name, change := names.StoredGroup(v.Param("name")), manage.GroupChange{Orderly: v.Flag("ordered"), RetryMax: v.Optional("retries")}
 	return &action{
 		title: v.T("Create group"), back: at("groups"), then: at("groups", name),
 		effect: v.T("Creates a consumer group. Its consumers choose their topics when they connect."), undo: v.T("Delete the group."),
@@ -162,7 +162,7 @@ func (v *view) editGroup() (*action, error) {
 		RetryMax: v.Optional("retries"), Attributes: v.Pairs("attributes", g.Config.Attributes),
 	}
 	return &action{
-		title: v.T("Change group"), subject: g.Name, back: at("groups", g.Name),
+		title: v.T("Change group"), subject: v.shownName(), back: at("groups", g.Name),
 		effect: v.T("Changes the group at once. While it may not consume, its messages wait."), undo: v.T("Enter the old values again. The history shows them."),
 		fields: []ui.Field{
 			v.Toggle("May consume", "consume", g.Config.Consume), v.Toggle("May broadcast", "broadcast", g.Config.Broadcast),
@@ -175,7 +175,7 @@ func (v *view) editGroup() (*action, error) {
 func (v *view) deleteGroup() (*action, error) {
 	g, err := v.Manage.Group(v.ctx, v.caller, v.name())
 	return v.confirmByName(&action{
-		title: v.T("Delete group"), subject: g.Name, back: at("groups", g.Name), then: at("groups"), preview: []ui.Block{v.missing(g.Missing)},
+		title: v.T("Delete group"), subject: v.shownName(), back: at("groups", g.Name), then: at("groups"), preview: []ui.Block{v.missing(g.Missing)},
 		effect: v.T("Deletes the group and its offsets. Messages and dead letters stay. Connected members: %s.", kit.Count(g.Members)),
 		undo:   v.T("Create the group again, and reset its offsets to the time at which it had stopped."),
 		do:     func() error { return v.Manage.DeleteGroup(v.ctx, v.caller, g.Name, manage.GroupDeletion{}) },

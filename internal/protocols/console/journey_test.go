@@ -26,10 +26,11 @@ func TestJourneyThroughRetryAndDeath(t *testing.T) {
 	b.consume(c, "caches", "orders", "", b.hang, client.Broadcast(), client.ProgressFile(progress))
 	page := b.act("messages/send", "topic", "orders", "body", "x").address
 
-	b.await(page, "Sent by the producer.*Stored in its queue.*billing.*Attempt 1 failed.*Waits for its retry.*caches.*Broadcast.*stuck.*not acknowledged yet.*pod-7")
+	b.await(page, "Sent by the producer.*Stored in its queue.*billing.*Attempt 1 failed.*asked for a retry first Waits for its retry.*caches.*Broadcast.*stuck.*not acknowledged yet.*pod-7")
 	b.server.Advance(time.Minute)
-	b.await(page, "Queued for attempt 2.*Became a dead letter.*All retries failed.*pod-7.*caches")
+	b.await(page, "Queued for attempt 2.*Became a dead letter.*All retries failed.*pod-7\\S* second .*caches")
 	letter := b.get("dead-letters/billing").links("messages/broker-a")[0]
+	require.Regexp(t, "Journey.*Became a dead letter.*second.*Details", b.get(letter).text())
 	b.act(letter + "/resend")
 	b.await(page, "Acknowledged or skipped")
 

@@ -42,7 +42,7 @@ func (v *view) limits() (*ui.Page, error) {
 }
 
 func (v *view) limited(kind, name string) ui.Cell {
-	return kit.Text(name).To(v.existingAt(kind, name)).Noting(v.Named(changeKinds, kind))
+	return kit.Text(shownSubject(kind, name)).To(v.existingAt(kind, name)).Noting(v.Named(changeKinds, kind))
 }
 
 func (v *view) slowedTable(list []limiting.Slowed) *ui.Table {
@@ -112,9 +112,9 @@ func (v *view) degradation() ui.Block {
 
 // setLimits first asks whose limits, and then shows those that the kind can have.
 func (v *view) setLimits() (*action, error) {
-	kind, name := v.Param("kind"), v.Param("subject")
+	kind, name := v.Param("kind"), storedSubject(v.Param("kind"), v.Param("subject"))
 	a := &action{
-		title: v.T("Set limits"), subject: name, back: at("limits"), undo: v.T("Set the limits again."),
+		title: v.T("Set limits"), subject: shownSubject(kind, name), back: at("limits"), undo: v.T("Set the limits again."),
 		effect: v.T("Slows the sends to a topic, the reads of a group, or both of a user. Rates are for the whole cluster. An empty field is no limit."),
 	}
 	if name == "" || limiting.Attributes[kind] == nil {

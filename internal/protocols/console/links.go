@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"net/url"
 	"strconv"
 	"strings"
@@ -15,9 +16,20 @@ import (
 func at(segments ...string) string {
 	escaped := make([]string, len(segments))
 	for i, s := range segments {
+		if i == 1 && sectionKinds[segments[0]] != "" && strings.Trim(s, "|") != "" { // browsers resolve a segment of dots
+			s = dotted(sectionKinds[segments[0]], s)
+		}
 		escaped[i] = url.PathEscape(s)
 	}
 	return root + strings.Join(escaped, "/")
+}
+
+// dotted is the shown name for an address, unless that has a slash, which proxies may decode.
+func dotted(kind, stored string) string {
+	if shown := shownSubject(kind, stored); !strings.Contains(shown, "/") {
+		return shown
+	}
+	return stored
 }
 
 func messageAt(ref manage.Ref) string { return at("messages", ref.Shard, kit.Digits(ref.Position)) }
@@ -48,12 +60,23 @@ func subjectAt(kind, name string) string {
 	return ""
 }
 
-func topicLink(name string) ui.Cell { return kit.Text(name).To(at("topics", name)) }
+func topicLink(name string) ui.Cell { return topicName(name).To(at("topics", name)) }
 
-func groupLink(name string) ui.Cell { return kit.Text(name).To(at("groups", name)) }
+func groupLink(name string) ui.Cell { return groupName(name).To(at("groups", name)) }
 
-// name is that of the thing in the page's path.
-func (v *view) name() string { return v.r.PathValue("name") }
+// section is the first segment of the page's path.
+func (v *view) section() string {
+	section, _, _ := strings.Cut(strings.TrimPrefix(v.r.URL.Path, root), "/")
+	return section
+}
+
+// name is the stored name of the thing in the page's path.
+func (v *view) name() string {
+	return storedSubject(cmp.Or(sectionKinds[v.section()], v.r.PathValue("kind")), v.r.PathValue("name"))
+}
+
+// shownName is name as people know it.
+func (v *view) shownName() string { return shownSubject(sectionKinds[v.section()], v.name()) }
 
 // ref is the message in the page's path.
 func (v *view) ref() (manage.Ref, error) {

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/metaqio/metaq/internal/base/gbk"
 	"github.com/metaqio/metaq/internal/base/jsonout"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -46,7 +48,7 @@ func (v *view) message() (*ui.Page, error) {
 		return nil, err
 	}
 	address := messageAt(m.Ref)
-	p := &ui.Page{Title: v.T("Message"), Lead: ui.Clip(200, m.ID), Parent: ui.Link{Text: m.Topic, URL: kit.With(at("messages"), "topic", m.Topic)}}
+	p := &ui.Page{Title: v.T("Message"), Lead: ui.Clip(200, m.ID), Parent: ui.Link{Text: names.ShownTopic(m.Topic), URL: kit.With(at("messages"), "topic", m.Topic)}}
 	group, dead := strings.CutPrefix(m.Topic, message.DLQPrefix)
 	if !message.IsSystemTopic(m.Topic) && !message.IsRetryTopic(m.Topic) {
 		again := m.Compression == "" && !m.Hidden && v.maySend(m.Topic)
@@ -59,22 +61,39 @@ func (v *view) message() (*ui.Page, error) {
 		p.Actions = append(p.Actions, v.button(admission.Redeliver, "", "Dismiss", kit.With(at("dead-letters", group, "dismiss"), "letter", letterName(m.Ref))))
 	}
 	details := ui.Facts{
-		v.Fact("Topic", kit.Text(m.Topic).To(v.existingAt("topic", m.Topic))), v.Fact("Queue", kit.Text(queueName(m.Shard, m.Queue))), v.Fact("Offset", kit.Number(m.Offset)),
+		v.Fact("Topic", topicName(m.Topic).To(v.existingAt("topic", m.Topic))), v.Fact("Queue", kit.Text(queueName(m.Shard, m.Queue))), v.Fact("Offset", kit.Number(m.Offset)),
 		v.Fact("Tag", kit.Text(m.Tag)), v.Fact("Keys", keysOf(&m)), v.Fact("Stored at", kit.Text(kit.Stamp(m.Stored))),
 		v.Fact("Size", kit.Text(kit.Size(float64(m.Size)))), v.Fact("Offset ID", kit.Mono(m.OffsetID)),
+	}
+	if partition := v.partition(&m); partition != nil {
+		details = slices.Insert(details, 2, v.Fact("Kafka partition", kit.Text(kit.Digits(*partition))))
 	}
 	if m.State != "" {
 		details = append(details, v.Fact("Dead letter", v.letterBadge(m.State).To(kit.With(at("dead-letters", group), "state", string(m.State)))))
 	}
 	body, properties := v.contents(&m)
-	return p.Add(body, v.journey(m.Ref), ui.Columns{v.Card("Details", details), properties}), nil
+	return p.Add(body, v.journey(&m), ui.Columns{v.Card("Details", details), properties}), nil
+}
+
+// partition is the number under which Kafka's clients know the queue of a message; nil if it has none.
+func (v *view) partition(m *manage.Message) *int32 {
+	if v.Manage.SystemTopics()(m.Topic) {
+		return nil
+	}
+	t, _ := v.Manage.Topic(v.ctx, v.caller, m.Topic) // a deleted topic has no partitions
+	for _, q := range t.Queues {
+		if q.Shard == m.Shard && q.Queue == m.Queue {
+			return q.Partition
+		}
+	}
+	return nil
 }
 
 // contents returns the cards with the body and the properties of a message.
 func (v *view) contents(m *manage.Message) (body, properties ui.Block) {
 	if m.Hidden {
 		return v.Card("Body", v.Note("The body is hidden. It needs the right to subscribe to the topic, or ownership of it (setting restrict-bodies).")),
-			v.Card("Properties", v.Properties(m.Properties), v.Note("User properties are hidden."))
+			v.Card("Properties", v.messageProperties(m.Properties), v.Note("User properties are hidden."))
 	}
 	address := messageAt(m.Ref)
 	viewers := ui.Links{
@@ -83,7 +102,7 @@ func (v *view) contents(m *manage.Message) (body, properties ui.Block) {
 	content, charset := v.decoded(m)
 	code, remark := v.body(content, v.Param("as"))
 	return v.Card("Body", viewers, code, charset, remark).With(v.Link("Download", address+"/body")),
-		v.Card("Properties", v.Properties(m.Properties), v.Note("Long values are cut. The download has the whole message.")).With(v.Link("Download JSON", address+"/json"))
+		v.Card("Properties", v.messageProperties(m.Properties), v.Note("Long values are cut. The download has the whole message.")).With(v.Link("Download JSON", address+"/json"))
 }
 
 // decoded returns a body as the chosen viewer wants it: converted from GBK if the reader asks for that, or if it looks like GBK. The remark may be nil.
@@ -163,7 +182,7 @@ func (v *view) resend() (*action, error) {
 		v.resendLetter(a, group, &m)
 		return a, err
 	}
-	a.effect = v.T("Stores a copy with a new ID in %s. Every group that subscribes to the topic gets it.", m.Topic)
+	a.effect = v.T("Stores a copy with a new ID in %s. Every group that subscribes to the topic gets it.", names.ShownTopic(m.Topic))
 	a.do = func() error {
 		sent, err := v.Messaging.SendCopy(v.ctx, v.caller, m.Ref)
 		a.then = sentTo(sent)

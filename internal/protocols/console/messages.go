@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -73,8 +74,8 @@ func (v *view) inAllTopics(p *ui.Page, q manage.MessageQuery) (*ui.Page, error) 
 	t := v.Table("Stored at", "Topic", "Tag", "Keys", "Body", "Size")
 	t.Empty = v.Empty("No topic has such a message. Its topic may have deleted it already.", "")
 	for _, m := range slices.Backward(found.Items) {
-		t.Add(v.messageLink(&m), topicLink(m.Topic).Noting(m.Properties[message.PropertyRealTopic]), kit.Text(ui.Clip(previewBytes, m.Tag)), keysOf(&m), v.preview(&m),
-			kit.Figure(kit.Size(float64(m.Size))))
+		topic := topicLink(m.Topic).Noting(names.ShownTopic(m.Properties[message.PropertyRealTopic]))
+		t.Add(v.messageLink(&m), topic, kit.Text(ui.Clip(previewBytes, m.Tag)), keysOf(&m), v.preview(&m), kit.Figure(kit.Size(float64(m.Size))))
 	}
 	if len(t.Rows) == kit.PageRows {
 		t.Summary = v.T("Only the newest %s are shown.", kit.Count(kit.PageRows))

@@ -81,7 +81,8 @@ func (v *view) mayConsumeDirectly() bool {
 
 // scopedButton leads to a rule or silence for a kind and a subject, if the caller may set it.
 func (v *view) scopedButton(tone ui.Tone, title kit.Phrase, address string, kind alarm.Kind, subject string) ui.Link {
-	return v.buttonIf(v.Alarms.MayHandle(v.caller, kind, subject), tone, title, kit.With(address, "kind", string(kind), "subject", subject))
+	address = kit.With(address, "kind", string(kind), "subject", shownSubject(subjectKind(string(kind)), subject))
+	return v.buttonIf(v.Alarms.MayHandle(v.caller, kind, subject), tone, title, address)
 }
 
 // ownScope is the subject for which the caller can set rules and silences: empty if for all, and otherwise the first group that the caller owns.

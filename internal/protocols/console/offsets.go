@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -30,7 +31,7 @@ func (v *view) resetOffsets() (*action, error) {
 	}
 	choose.Submit.Text = v.T("Dry run")
 	a := &action{
-		title: v.T("Reset offsets"), subject: g.Name, back: at("groups", g.Name), danger: true,
+		title: v.T("Reset offsets"), subject: v.shownName(), back: at("groups", g.Name), danger: true,
 		effect:  v.T("Moves the group in a topic. Going back delivers messages again, and going forward skips them. Connected members follow at once."),
 		undo:    v.T("Reset each queue to its old offset. No message is deleted."),
 		preview: []ui.Block{v.missing(g.Missing), kit.Panel(choose, ui.Note(v.PlaceHint()))},
@@ -52,9 +53,9 @@ func (v *view) skipMessage() (*action, error) {
 		return nil, errorOf(v.notFound())
 	}
 	a := &action{
-		title: v.T("Skip message"), subject: v.name(), back: at("groups", v.name()), danger: true,
+		title: v.T("Skip message"), subject: v.shownName(), back: at("groups", v.name()), danger: true,
 		effect: v.T("Moves the group past offset %s of %s. Later messages of that queue may be delivered again. A thread that is stuck stays so until its consumer restarts.",
-			kit.Count(offset), reset.Topic),
+			kit.Count(offset), names.ShownTopic(reset.Topic)),
 		undo: v.T("Reset the queue to offset %s, or send the message again. It is not deleted.", kit.Digits(offset)),
 	}
 	moves, err := v.tryReset(a, reset)
@@ -90,7 +91,7 @@ func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
 		repeated = kit.Number(moves.Repeated).Noting(v.T("Summed over the members below."))
 	}
 	sums := ui.Facts{
-		v.Fact("Topic", kit.Text(reset.Topic)), v.Fact("New time or offset", kit.Text(reset.To)), v.Fact("Skipped", kit.Number(moves.Skipped)), v.Fact("Delivered again", repeated),
+		v.Fact("Topic", topicName(reset.Topic)), v.Fact("New time or offset", kit.Text(reset.To)), v.Fact("Skipped", kit.Number(moves.Skipped)), v.Fact("Delivered again", repeated),
 	}
 	a.preview = append(a.preview, v.Card("Dry run: nothing has changed yet", sums, v.memberMoves(moves.Members), t))
 	a.do = func() error { return errorOf(v.Manage.ResetOffsets(v.ctx, v.caller, v.name(), reset)) }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -14,8 +15,8 @@ const suggestedTopics = 30
 // topicField is the input "topic", with a list to pick from.
 func (v *view) topicField() ui.Field {
 	f := v.Field("Topic", "topic", "")
-	names, _ := v.Manage.SuggestTopics(v.caller, "", suggestedTopics) // a name can still be typed
-	for _, name := range names {
+	stored, _ := v.Manage.SuggestTopics(v.caller, "", suggestedTopics) // a name can still be typed
+	for _, name := range shownTopics(stored) {
 		f.Suggestions = append(f.Suggestions, ui.Option{Value: name})
 	}
 	f.SuggestURL = at("suggestions", "topics")
@@ -24,10 +25,10 @@ func (v *view) topicField() ui.Field {
 
 // suggestTopics answers the script of a topic picker.
 func (v *view) suggestTopics() (*ui.Page, error) {
-	names, err := v.Manage.SuggestTopics(v.caller, v.Param("q"), suggestedTopics)
+	stored, err := v.Manage.SuggestTopics(v.caller, names.StoredTopic(v.Param("q")), suggestedTopics)
 	if err == nil {
 		v.w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(v.w).Encode(names) // the browser notices
+		_ = json.NewEncoder(v.w).Encode(shownTopics(stored)) // the browser notices
 	}
 	return nil, err
 }

@@ -44,7 +44,7 @@ func (v *view) resizeTopic() (*action, error) {
 		r.KeepOrder = *keep
 	}
 	return &action{
-		title: v.T("Resize topic"), subject: t.Name, back: at("topics", t.Name),
+		title: v.T("Resize topic"), subject: v.shownName(), back: at("topics", t.Name),
 		effect: v.T("Changes where the topic is written, while its producers go on. Queues that are no longer written are still read."),
 		undo:   v.T("Resize it again with the old numbers."),
 		fields: []ui.Field{

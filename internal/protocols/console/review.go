@@ -106,7 +106,7 @@ func (v *view) review(title, effect, undo kit.Phrase, comment ui.Field, decide f
 		return nil, err
 	}
 	return &action{
-		title: v.T(title), subject: a.Name, back: applicationAt(a.Kind, a.Name), effect: v.T(effect), undo: v.T(undo),
+		title: v.T(title), subject: applicationName(&a), back: applicationAt(a.Kind, a.Name), effect: v.T(effect), undo: v.T(undo),
 		preview: slices.Concat(v.reviewBlocks(&a), []ui.Block{v.requestCard(&a)}),
 		fields:  []ui.Field{{Name: "version", Value: a.Version, Type: "hidden"}, comment},
 		do: func() error {

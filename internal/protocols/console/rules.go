@@ -35,7 +35,7 @@ func (v *view) rules() (*ui.Page, error) {
 		if !r.Default {
 			reset = v.scopedButton("", "Reset rule", at("alarms", "rules", "reset"), r.Kind, r.Subject)
 		}
-		t.Add(kit.Text(v.Named(alarmKinds, string(r.Kind))), kit.Text(cmp.Or(r.Subject, v.T("All"))), severity, kit.Figure(v.quantity(r.Threshold, unitOf(r.Kind))),
+		t.Add(kit.Text(v.Named(alarmKinds, string(r.Kind))), v.scope(r.Kind, r.Subject), severity, kit.Figure(v.quantity(r.Threshold, unitOf(r.Kind))),
 			kit.Figure(v.Duration(float64(r.ForSeconds))), kit.Buttons(reset, v.scopedButton("", "Edit", at("alarms", "rules", "edit"), r.Kind, cmp.Or(r.Subject, own))))
 	}
 	return v.alarmsPage().Add(kit.Panel(t)), nil
@@ -44,7 +44,7 @@ func (v *view) rules() (*ui.Page, error) {
 func (v *view) editRule() (*action, error) {
 	list, err := v.Alarms.Rules(v.caller)
 	r := alarm.Rule{
-		Kind: alarm.Kind(v.Param("kind")), Subject: v.Param("subject"), Threshold: v.Decimal("threshold"), ForSeconds: int(v.Whole("for")),
+		Kind: alarm.Kind(v.Param("kind")), Subject: v.alarmSubject(), Threshold: v.Decimal("threshold"), ForSeconds: int(v.Whole("for")),
 		Severity: v.Param("severity"), Disabled: v.On("disabled"),
 	}
 	var old alarm.Rule
@@ -70,9 +70,9 @@ func (v *view) editRule() (*action, error) {
 }
 
 func (v *view) resetRule() (*action, error) {
-	kind, subject := v.Param("kind"), v.Param("subject")
+	kind, subject := v.Param("kind"), v.alarmSubject()
 	return &action{
-		title: v.T("Reset rule"), subject: v.Named(alarmKinds, kind) + " " + subject, back: at("alarms", "rules"),
+		title: v.T("Reset rule"), subject: v.Named(alarmKinds, kind) + " " + shownSubject(subjectKind(kind), subject), back: at("alarms", "rules"),
 		effect: v.T("Removes this rule. A more general one, or the default, counts again."), undo: v.T("Enter the old values again. The history shows them."),
 		do: func() error { return v.Alarms.ResetRule(v.ctx, v.caller, alarm.Kind(kind), subject) },
 	}, nil

@@ -17,7 +17,7 @@ func (v *view) silences() (*ui.Page, error) {
 	t := v.Table("Kind", "Subject", "Ends", "Reason", "Actions")
 	t.Empty = v.Empty("Nothing is silenced. A silence holds back notifications, for example during maintenance.", "metaq alarm silence create --kind node-down --for 2h")
 	for _, s := range kit.Paged(v.Kit, t, "page", kit.PageRows, list) {
-		t.Add(kit.Text(cmp.Or(v.Named(alarmKinds, string(s.Kind)), v.T("All"))), kit.Text(cmp.Or(s.Subject, v.T("All"))), v.When(s.Until), kit.Text(s.Reason).Noting(s.By),
+		t.Add(kit.Text(cmp.Or(v.Named(alarmKinds, string(s.Kind)), v.T("All"))), v.scope(s.Kind, s.Subject), v.When(s.Until), kit.Text(s.Reason).Noting(s.By),
 			kit.Buttons(v.buttonIf(v.Alarms.MayHandle(v.caller, s.Kind, s.Subject), "", "End silence", kit.With(at("alarms", "silences", "end"), "id", s.ID))))
 	}
 	p, kind, own := v.alarmsPage(), alarm.Kind(""), v.ownScope()
@@ -28,13 +28,18 @@ func (v *view) silences() (*ui.Page, error) {
 	return p.Add(kit.Panel(t)), nil
 }
 
+// scope is the subject of a rule or a silence. Without a kind it may be any name, and only those of groups change when they are shown.
+func (v *view) scope(kind alarm.Kind, subject string) ui.Cell {
+	return kit.Text(cmp.Or(shownSubject(cmp.Or(subjectKind(string(kind)), "group"), subject), v.T("All")))
+}
+
 func (v *view) subjectField() ui.Field {
 	return v.Field("Subject", "subject", "").Hinting(v.T("A name, or a prefix that ends with *. Leave it empty for all."))
 }
 
 func (v *view) silence() (*action, error) {
 	s := alarm.Silence{
-		Kind: alarm.Kind(v.Param("kind")), Subject: v.Param("subject"), Reason: v.Param("reason"), Until: time.Unix(time.Now().Unix()+3600*v.Whole("hours"), 0),
+		Kind: alarm.Kind(v.Param("kind")), Subject: v.alarmSubject(), Reason: v.Param("reason"), Until: time.Unix(time.Now().Unix()+3600*v.Whole("hours"), 0),
 	}
 	return &action{
 		title: v.T("Silence"), back: at("alarms", "silences"),

@@ -61,7 +61,7 @@ func (v *view) topicSpace(list []manage.TopicSpace) *ui.Table {
 		if !s.Oldest.IsZero() {
 			oldest = v.When(s.Oldest)
 		}
-		t.Add(kit.Text(s.Topic).To(v.existingAt("topic", s.Topic)), kit.Text(s.Owner), v.keptFor(s.Compacted, entry.RetentionTime(map[string]string{entry.AttributeRetentionTime: s.Retention})), bytesOf(s.DiskBytes), optional(s.ArchiveBytes, kit.Size), oldest)
+		t.Add(topicName(s.Topic).To(v.existingAt("topic", s.Topic)), kit.Text(s.Owner), v.keptFor(s.Compacted, entry.RetentionTime(map[string]string{entry.AttributeRetentionTime: s.Retention})), bytesOf(s.DiskBytes), optional(s.ArchiveBytes, kit.Size), oldest)
 	}
 	return t
 }
@@ -80,7 +80,7 @@ func (v *view) giveUpUnarchived() (*action, error) {
 	t := v.Table("Topic", "Messages")
 	t.Empty = v.Empty("No segment stays for the archive.", "metaq archive status")
 	for _, topic := range slices.Sorted(maps.Keys(lost.Messages)) {
-		t.Add(kit.Text(topic), kit.Number(lost.Messages[topic]))
+		t.Add(topicName(topic), kit.Number(lost.Messages[topic]))
 	}
 	return &action{
 		title: v.T("Give up these messages"), back: at("storage"), danger: true, preview: []ui.Block{t}, undo: v.T("This cannot be undone."),

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/sample"
@@ -19,12 +20,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// sendCommand sends a message from a shell. The topic is quoted, since a valid name may contain "|".
+// sendCommand sends a message from a shell. The topic is quoted, since a valid name may contain "%".
 func sendCommand(topic string) string {
 	if message.ValidTopic(topic) != nil {
 		topic = "Greetings"
 	}
-	return "metaq message send --topic " + quoted(topic) + " --body hello"
+	return "metaq message send --topic " + quoted(names.ShownTopic(topic)) + " --body hello"
 }
 
 // quoted makes a name one word of a shell.
@@ -32,7 +33,7 @@ func quoted(name string) string { return "'" + strings.ReplaceAll(name, "'", `'\
 
 // subscribeCommand gives a group offsets in a topic. It asks before it changes anything.
 func subscribeCommand(group, topic string) string {
-	return "metaq offset reset --group " + quoted(group) + " --topic " + quoted(topic) + " --to earliest --create-group"
+	return "metaq offset reset --group " + quoted(names.ShownGroup(group)) + " --topic " + quoted(names.ShownTopic(topic)) + " --to earliest --create-group"
 }
 
 func (v *view) topics() (*ui.Page, error) {
@@ -69,16 +70,16 @@ func (v *view) topics() (*ui.Page, error) {
 // chosenTopics are the topics that exist now and pass the filters, with their last measurements.
 func (v *view) chosenTopics() (list []*sample.Topic, err error) {
 	all, err := v.Manage.Names(v.ctx, v.caller)
-	names, show := all.Topics, v.Param("show")
+	stored, show := all.Topics, v.Param("show")
 	if show == "system" {
-		names = nil
+		stored = nil
 		for _, s := range v.sample.Topics {
 			if _, ordinary := slices.BinarySearch(all.Topics, s.Name); !ordinary && v.Manage.HasTopic(s.Name) { // the sample may be older than a deletion
-				names = append(names, s.Name)
+				stored = append(stored, s.Name)
 			}
 		}
 	}
-	for _, name := range kit.Containing(names, v.Param("q")) {
+	for _, name := range kit.Containing(stored, names.StoredTopic(v.Param("q"))) {
 		s := v.sample.Topic(name)
 		if s == nil {
 			s = &sample.Topic{Name: name}
@@ -98,11 +99,12 @@ func (v *view) topic() (*ui.Page, error) {
 		return nil, err
 	}
 	s := cmp.Or(v.sample.Topic(t.Name), &sample.Topic{})
-	p := &ui.Page{Title: t.Name, Parent: v.Link("Topics", at("topics")), Refresh: kit.Refresh, Actions: []ui.Link{
+	p := v.titled(&ui.Page{Parent: v.Link("Topics", at("topics")), Refresh: kit.Refresh}, "topic", t.Name)
+	p.Actions = []ui.Link{
 		v.Link("Browse messages", kit.With(at("messages"), "topic", t.Name)),
 		v.Link("Live tail", kit.With(at("messages", "tail"), "topic", t.Name)),
 		v.sendButton(t.Name),
-	}}
+	}
 	config := append(ui.Facts{
 		v.Fact("Owner", v.owner(approval.Topic, t.Name)),
 		v.Fact("Shards", kit.Text(kit.Digits(len(t.Shards))+": "+strings.Join(t.Shards, ", "))),
@@ -197,8 +199,8 @@ func (v *view) senders(topic *manage.Topic) *ui.Table {
 	groups := map[string][]string{}
 	for _, c := range producers.Items {
 		host, _, _ := net.SplitHostPort(c.Address)
-		if c.Group != clients.InnerProducer && !slices.Contains(groups[host], c.Group) {
-			groups[host] = append(groups[host], c.Group)
+		if c.Group != clients.InnerProducer && !slices.Contains(groups[host], names.ShownGroup(c.Group)) {
+			groups[host] = append(groups[host], names.ShownGroup(c.Group))
 		}
 	}
 	t.Empty = v.Empty("This topic has no messages.", sendCommand(topic.Name))
@@ -240,7 +242,8 @@ func (v *view) topicQueues(topic *manage.Topic) *ui.Table {
 }
 
 func (v *view) createTopic() (*action, error) {
-	name, change := v.Param("name"), manage.TopicChange{Queues: v.Optional("queues"), Attributes: v.enteredAttributes(nil), Shard: v.Param("shard")}
+	name := names.StoredTopic(v.Param("name"))
+	change := manage.TopicChange{Queues: v.Optional("queues"), Attributes: v.enteredAttributes(nil), Shard: v.Param("shard")}
 	if kind := v.Param("type"); kind != "" {
 		attributes := map[string]string{sending.AttributeMessageType: kind}
 		maps.Copy(attributes, change.Attributes)
@@ -271,7 +274,7 @@ func (v *view) editTopic() (*action, error) {
 		Attributes: v.enteredAttributes(t.Config.Attributes), Shard: shard,
 	}
 	return &action{
-		title: v.T("Change topic"), subject: t.Name, back: at("topics", t.Name),
+		title: v.T("Change topic"), subject: v.shownName(), back: at("topics", t.Name),
 		effect: v.T("Changes the topic at once. With another number of queues, order keys move to other queues. A shorter retention deletes messages for good."),
 		undo:   v.T("Enter the old values again. The history shows them."),
 		fields: append([]ui.Field{
@@ -286,7 +289,7 @@ func (v *view) editTopic() (*action, error) {
 func (v *view) deleteTopic() (*action, error) {
 	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
 	a := &action{
-		title: v.T("Delete topic"), subject: t.Name, back: at("topics", t.Name), then: at("topics"), preview: []ui.Block{v.missing(t.Missing)},
+		title: v.T("Delete topic"), subject: v.shownName(), back: at("topics", t.Name), then: at("topics"), preview: []ui.Block{v.missing(t.Missing)},
 		effect: v.T("Deletes the topic with its messages (%s) and the offsets of its groups (%s).", kit.Count(t.Messages), kit.Count(len(t.Groups))),
 		undo:   v.T("This cannot be undone. To only stop producers, edit the topic and make it not writable."),
 		do:     func() error { return v.Manage.DeleteTopicOn(v.ctx, v.caller, t.Name, v.Param("shard")) },

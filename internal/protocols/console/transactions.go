@@ -1,6 +1,7 @@
 package console
 
 import (
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -21,7 +22,7 @@ func (v *view) transactions() (*ui.Page, error) {
 	t.Empty = v.Empty("No transaction is open. One appears here from its half message until its producer decides.", "metaq txn list", "group")
 	for _, m := range list.Items {
 		address := at("transactions", m.Shard, kit.Digits(m.Position))
-		t.Add(heldMessage(m.Ref, m.ID, m.Keys), topicLink(m.Topic), kit.Text(m.Group).Noting(v.T("%s connected", kit.Count(m.Online))), v.When(m.Stored), kit.Number(m.Checks),
+		t.Add(heldMessage(m.Ref, m.ID, m.Keys), topicLink(m.Topic), groupName(m.Group).Noting(v.T("%s connected", kit.Count(m.Online))), v.When(m.Stored), kit.Number(m.Checks),
 			kit.Buttons(v.button(admission.Intervene, "", "Commit", address+"/commit"), v.button(admission.Intervene, ui.Bad, "Roll back", address+"/rollback")))
 	}
 	return v.LivePage("Transactions", "Half messages whose producers have not decided yet.").Add(v.missing(list.Missing, t),
@@ -44,7 +45,7 @@ func (v *view) endTransaction(commit bool, title, effect kit.Phrase) (*action, e
 	}
 	m, err := v.Manage.Transaction(v.ctx, v.caller, ref)
 	return &action{
-		title: v.T(title), subject: m.ID, back: at("transactions"), danger: true, effect: v.T(effect, m.Topic), undo: v.T("This cannot be undone."),
+		title: v.T(title), subject: m.ID, back: at("transactions"), danger: true, effect: v.T(effect, names.ShownTopic(m.Topic)), undo: v.T("This cannot be undone."),
 		do: func() error { return v.Manage.EndTransaction(v.ctx, v.caller, ref, commit) },
 	}, err
 }

@@ -20,7 +20,7 @@ func (v *view) fail(err error) ui.Block {
 func (v *view) trouble(err error) ui.Block {
 	p := problem.Of(err)
 	title, next := v.advice(p.Status)
-	n := ui.Notice{Tone: ui.Bad, Title: title, Text: p.Cause}
+	n := ui.Notice{Tone: ui.Bad, Title: title, Text: v.withShownNames(p.Cause), Actions: []ui.Link{v.suggestion(err)}}
 	if p.Limit != "" {
 		n.Facts = append(n.Facts, v.Fact("Limit", kit.Text(p.Limit)))
 	}

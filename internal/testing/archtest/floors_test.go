@@ -197,7 +197,7 @@ var floors = []room{
 	{path: "internal/usecases/monitoring", floor: 6},
 	{path: "internal/protocols/grpcapi", floor: 6, step: 14},
 	{path: "internal/protocols/kafka/code", floor: 6, step: 1},
-	{path: "internal/protocols/kafka/batch", floor: 6, step: 1, onlyBy: "internal/protocols/kafka"},
+	{path: "internal/protocols/kafka/batch", floor: 6, step: 1, onlyBy: "internal/protocols/kafka internal/protocols/console"},
 	{path: "internal/protocols/kafka/coordinator", floor: 6, step: 11, onlyBy: "internal/protocols/kafka"},
 	{path: "internal/protocols/kafka", floor: 6, step: 14},
 	{path: "internal/testing/conformance", floor: 6, onlyBy: "nobody"}, // tests only

@@ -8,11 +8,32 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// Param is a field of the form or a parameter of the address.
-func (k *Kit) Param(name string) string { return strings.TrimSpace(k.r.Form.Get(name)) }
+// Param is a field of the form or a parameter of the address. The parameters topic and group are converted to stored names.
+func (k *Kit) Param(name string) string {
+	value := strings.TrimSpace(k.r.Form.Get(name))
+	switch name {
+	case "topic":
+		return names.StoredTopic(value)
+	case "group":
+		return names.StoredGroup(value)
+	}
+	return value
+}
+
+// shownParam is the reverse of the conversion in Param.
+func shownParam(name, value string) string {
+	switch name {
+	case "topic":
+		return names.ShownTopic(value)
+	case "group":
+		return names.ShownGroup(value)
+	}
+	return value
+}
 
 func (k *Kit) Reject(format Phrase, args ...any) {
 	if k.BadInput == nil {
@@ -104,7 +125,7 @@ func (k *Kit) Field(label Phrase, name, preset string) ui.Field {
 	if k.r.Form.Has(name) {
 		preset = k.r.Form.Get(name)
 	}
-	return ui.Field{Label: k.T(label), Name: name, Value: preset}
+	return ui.Field{Label: k.T(label), Name: name, Value: shownParam(name, preset)}
 }
 
 func (k *Kit) NumberField(label Phrase, name string, preset int64) ui.Field {
@@ -139,16 +160,16 @@ func (k *Kit) Option(title Phrase, value string) ui.Option {
 }
 
 // NamedOptions offers values under their translated names.
-func (k *Kit) NamedOptions(names map[string]Phrase, values ...string) (list []ui.Option) {
+func (k *Kit) NamedOptions(titles map[string]Phrase, values ...string) (list []ui.Option) {
 	for _, value := range values {
-		list = append(list, ui.Option{Value: value, Text: k.Named(names, value)})
+		list = append(list, ui.Option{Value: value, Text: k.Named(titles, value)})
 	}
 	return list
 }
 
 // AnyOf is a filter by one of some values.
-func (k *Kit) AnyOf(label Phrase, name string, names map[string]Phrase, values ...string) ui.Field {
-	return k.Choice(label, name, "", append([]ui.Option{k.Option("All", "")}, k.NamedOptions(names, values...)...)...)
+func (k *Kit) AnyOf(label Phrase, name string, titles map[string]Phrase, values ...string) ui.Field {
+	return k.Choice(label, name, "", append([]ui.Option{k.Option("All", "")}, k.NamedOptions(titles, values...)...)...)
 }
 
 func (k *Kit) Toggle(label Phrase, name string, preset bool) ui.Field {

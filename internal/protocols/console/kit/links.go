@@ -13,7 +13,7 @@ func With(address string, pairs ...string) string {
 	values, _ := url.ParseQuery(query) // what cannot be read is dropped
 	for i := 0; i < len(pairs); i += 2 {
 		if values.Del(pairs[i]); pairs[i+1] != "" {
-			values.Set(pairs[i], pairs[i+1])
+			values.Set(pairs[i], shownParam(pairs[i], pairs[i+1]))
 		}
 	}
 	return strings.TrimSuffix(path+"?"+values.Encode(), "?")

@@ -29,14 +29,18 @@ func (k *Kit) Note(format Phrase, args ...any) ui.Note { return ui.Note(k.T(form
 
 // Properties shows the first entries of a map by name, and says how many it leaves out.
 func (k *Kit) Properties(of map[string]string) (facts ui.Facts) {
-	names := slices.Sorted(maps.Keys(of))
-	for _, name := range Head(names, PageRows) {
+	for _, name := range slices.Sorted(maps.Keys(of)) {
 		facts = append(facts, ui.Fact{Label: name, Value: Mono(of[name])})
 	}
-	if len(names) > len(facts) {
-		facts = append(facts, ui.Fact{Label: "…", Value: Text(k.LeftOut(len(names) - len(facts)))})
+	return k.FirstFacts(facts)
+}
+
+// FirstFacts keeps as many facts as fit a page, and says how many it leaves out.
+func (k *Kit) FirstFacts(all ui.Facts) ui.Facts {
+	if len(all) <= PageRows {
+		return all
 	}
-	return facts
+	return append(all[:PageRows:PageRows], ui.Fact{Label: "…", Value: Text(k.LeftOut(len(all) - PageRows))})
 }
 
 func Text(s string) ui.Cell { return ui.Cell{Text: s} }

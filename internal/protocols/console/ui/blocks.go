@@ -74,6 +74,7 @@ type Steps []Step
 type Step struct {
 	Tone                   Tone
 	Title, Text, Time, URL string
+	Code                   string // what a program has said, such as an error
 }
 
 // Table has rows of cells. Without rows it shows Empty.

@@ -19,7 +19,7 @@ func TestNoTextBecomesMarkup(t *testing.T) {
 	field := Field{Label: x, Name: x, Value: x, Hint: x}
 	for _, block := range []Block{
 		table, &Card{Title: x, Actions: links}, Columns{Note(x), nil}, Notice{Title: x, Text: x}, Empty{x, x}, Code(x), Links(links),
-		Tiles{{x, x, script, chart, x, x}}, Facts{{x, Cell{Text: x + "`" + x, Prose: true}}}, Steps{{x, x, x, x, script}},
+		Tiles{{x, x, script, chart, x, x}}, Facts{{x, Cell{Text: x + "`" + x, Prose: true}}}, Steps{{x, x, x, x, script, x}},
 		Form{URL: script, Fields: []Field{field, field.As("textarea"), field.As("hidden"), {Options: []Option{{x, x}}}}, Submit: link, Cancel: link},
 	} {
 		var html strings.Builder
