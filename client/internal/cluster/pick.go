@@ -14,7 +14,8 @@ type Picker struct {
 // NewPicker makes a picker. With fastest, it prefers the broker with the lowest latency.
 func NewPicker(fastest bool) *Picker {
 	p := &Picker{fastest: fastest}
-	p.turn.Store(uint32(time.Now().UnixNano())) // not all producers begin with the same queue
+	// Not all producers begin with the same queue. The time is mixed, because its low bits are zero where the clock counts microseconds.
+	p.turn.Store(uint32(uint64(time.Now().UnixNano()) * 0x9E3779B97F4A7C15 >> 32))
 	return p
 }
 
