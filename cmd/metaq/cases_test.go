@@ -72,6 +72,6 @@ func TestC179SettingsThatNeedAStartAreRefused(t *testing.T) {
 		require.Equal(t, before, l.ok("cluster config"))
 	}
 	l.ok("cluster config maxMessageSize=1000000")
-	require.Regexp(t, `maxMessageSize +1000000 +set over the network by 127.0.0.1:\d+ on \S+; overrides default`, l.ok("cluster config"))
+	require.Regexp(t, `max-message-bytes +1000000 +set over the network by 127.0.0.1:\d+ on \S+; overrides default`, l.ok("cluster config"))
 	l.ok("cluster config namesrvAddr=") // it is so already
 }

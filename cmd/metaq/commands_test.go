@@ -60,7 +60,7 @@ func TestGolden(t *testing.T) {
 func TestWrongUsage(t *testing.T) {
 	dir := t.TempDir()
 	for args, want := range map[string]string{
-		"topic": "", "topic lst": "did you mean list", "topic show": "accepts 1 arg", "topic create a/b": "has a character other than",
+		"topic": "", "topic lst": "did you mean `metaq topic list`?", "topic show": "accepts 1 arg", "topic create a/b": "has a character other than",
 		"topic create a --queues 0": "at least one queue", "topic create a --perm x": "it is rw, r, w or -",
 		"topic create a --attribute x": "NAME=VALUE", "topic delete a": "add --yes", "topic list --output xml": "table or json",
 		"group create a/b": "has a character other than", "group update a --consume-timeout 0": "--consume-timeout", "group delete a": "add --yes",

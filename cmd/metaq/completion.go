@@ -9,7 +9,6 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 )
@@ -57,17 +56,16 @@ func addCompletion(cmd *cobra.Command) {
 	}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if placeholder, _ := pflag.UnquoteUsage(f); f.NoOptDefVal == "" && !isPath(placeholder) {
-			_ = cmd.RegisterFlagCompletionFunc(f.Name, flagValues(f.Name, placeholder).Complete) // it fails if the command has its own
+			_ = cmd.RegisterFlagCompletionFunc(f.Name, flagValues(cmd, f.Name, placeholder).Complete) // it fails if the command has its own
 		}
 	})
 }
 
 func completeArgument(cmd *cobra.Command, args []string, typed string) ([]cobra.Completion, cobra.ShellCompDirective) {
-	placeholders := strings.Fields(strings.NewReplacer("[", "", "]", "").Replace(cmd.Use))[1:]
-	if len(args) >= len(placeholders) {
-		return nil, cobra.ShellCompDirectiveNoFileComp
+	placeholder := argumentPlaceholder(cmd, args)
+	if words := keywordsOf(cmd, "", placeholder); words != nil {
+		return cli.Keywords(words...).Complete(cmd, args, typed)
 	}
-	placeholder := placeholders[len(args)]
 	switch {
 	case isPath(placeholder):
 		return nil, cobra.ShellCompDirectiveDefault
@@ -77,15 +75,18 @@ func completeArgument(cmd *cobra.Command, args []string, typed string) ([]cobra.
 		}
 	case placeholder == "NAME" && cmd.Parent().Name() == "context":
 		placeholder = "CONTEXT"
-	case placeholder == "NAME" && slices.Index(placeholders, "KIND") == len(args)-1 && len(args) > 0:
-		placeholder = strings.ToUpper(args[len(args)-1]) // "topic" or "group"
 	}
 	return placeholderValues(placeholder).Complete(cmd, args, typed)
 }
 
-func isPath(placeholder string) bool { return placeholder == "FILE" || placeholder == "DIR" }
+func isPath(placeholder string) bool {
+	return placeholder == "FILE" || placeholder == "DIR" || placeholder == "LOCATION"
+}
 
-func flagValues(name, placeholder string) cli.Lister {
+func flagValues(cmd *cobra.Command, name, placeholder string) cli.Lister {
+	if words := keywordsOf(cmd, name, placeholder); words != nil {
+		return cli.Keywords(words...)
+	}
 	switch name {
 	case "output":
 		return cli.Keywords(string(cli.FormatTable), string(cli.FormatJSON))
@@ -97,19 +98,15 @@ func flagValues(name, placeholder string) cli.Lister {
 		return cli.Keywords("rw", "r", "w")
 	case "type":
 		return cli.Keywords(sending.TopicTypes...)
-	case "severity":
-		return cli.Keywords("warning", "critical")
-	case "kind":
-		return listKinds
 	}
 	return placeholderValues(placeholder)
 }
 
 func placeholderValues(placeholder string) cli.Lister {
 	switch placeholder {
-	case "TOPIC":
+	case "TOPIC", "TOPICS":
 		return cli.ListTopics
-	case "GROUP":
+	case "GROUP", "GROUPS":
 		return cli.ListGroups
 	case "BROKER":
 		return cli.ListBrokers
@@ -129,18 +126,10 @@ func placeholderValues(placeholder string) cli.Lister {
 	return cli.Keywords()
 }
 
-// listKinds lists the kinds of alarms for `metaq alarm`, those of `metaq limit` and `metaq audit`, and otherwise those of applications.
-func listKinds(cmd *cobra.Command, _ string) (kinds []string) {
-	switch strings.Fields(cmd.CommandPath())[1] {
-	case "alarm":
-		for _, k := range alarm.Kinds() {
-			kinds = append(kinds, string(k.Kind))
-		}
-		return kinds
-	case "limit":
+// listKinds lists the kinds of `metaq limit`, and otherwise those of applications.
+func listKinds(cmd *cobra.Command, _ string) []string {
+	if topCommand(cmd) == "limit" {
 		return slices.Clone(limiting.Kinds)
-	case "audit":
-		return strings.Fields("topic group setting user key rule token application environment node")
 	}
-	return []string{string(approval.Topic), string(approval.Group), string(approval.Producer), string(approval.Subscription)}
+	return slices.Clone(applicationKinds)
 }

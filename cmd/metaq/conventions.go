@@ -9,8 +9,11 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
-// withoutResult are the commands that have no --output: they run until they are stopped, or print a script.
-var withoutResult = []string{"metaq server", "metaq demo", "metaq bench echo", "metaq completion", "metaq kubernetes control"}
+// servers are the commands that run until they are stopped.
+var servers = []string{"metaq server", "metaq demo", "metaq bench echo", "metaq kubernetes control"}
+
+// withoutResult are the commands that have no --output.
+var withoutResult = append([]string{"metaq completion"}, servers...)
 
 // shorthands are the letters of the flags that many commands have.
 var shorthands = map[string]string{"topic": "t", "group": "g", "queue": "q", "file": "f"}
@@ -20,7 +23,7 @@ func applyConventions(cmd *cobra.Command) {
 	for _, child := range cmd.Commands() {
 		applyConventions(child)
 	}
-	if cmd.HasSubCommands() {
+	if cli.IsParent(cmd) {
 		return
 	}
 	addShorthands(cmd)

@@ -138,7 +138,7 @@ func checkEscapes(t *testing.T, l *live) {
 	server := " --server " + l.server
 	for _, line := range []string{
 		"message get -t orders" + server, "message get " + sent[0].ID + server, "message tail -t orders --from earliest -c 1" + server, "timer list" + server,
-		"group progress " + hostile + server, "log show " + l.data,
+		"topic show " + hostile + server, "log show " + l.data,
 	} {
 		for _, format := range []string{"table", "json"} {
 			_, stdout, stderr := metaq(strings.Fields(line + " --output " + format)...)

@@ -133,7 +133,7 @@ func TestWrongExportsAreExplained(t *testing.T) {
 	for flags, why := range map[string]string{
 		"--from 1h --until 2h": "--until has to be after --from", "--from 2999-01-01": "in the future", "--filter a>": "--filter", "--filter=": "is empty",
 		"--interval 5s": "needs --follow", "--compression lzo": "snappy, zstd, none", "--file-size 1KiB": "64KiB to 4GiB", "--to ftp://x/y": "s3://BUCKET",
-		"--topic nowhere": "TOPIC_NOT_EXIST", "--bodies " + filepath.Join(dir, "none"): "--bodies", "--to " + l.data: "export to an empty folder",
+		"--topic nowhere": `there is no topic "nowhere"`, "--bodies " + filepath.Join(dir, "none"): "--bodies", "--to " + l.data: "export to an empty folder",
 	} {
 		fails(t, why, "", "export parquet -t orders --to "+dir+" -s "+l.server+" "+flags)
 	}

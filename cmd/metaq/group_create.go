@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,8 +12,9 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/fallback"
+	brokeradmin "github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/budget"
 	"github.com/metaqio/metaq/internal/usecases/manage"
-	"github.com/metaqio/metaq/message"
 )
 
 // groupFlags are the flags by which a group is configured.
@@ -53,8 +56,29 @@ func (f *groupFlags) change() (manage.GroupChange, error) {
 	}, err
 }
 
+// checkAttributes refuses a misspelt attribute. The server stores any other one, which people use for notes of their own.
+func (f *groupFlags) checkAttributes() error {
+	known := []string{budget.Attribute}
+	for _, a := range brokeradmin.GroupAttributes() {
+		known = append(known, a.Name)
+	}
+	for _, a := range f.attributes {
+		switch name, value, _ := strings.Cut(a, "="); {
+		case value == "" || slices.Contains(known, name):
+		case nearHint(name, known) != "":
+			return cli.Usagef("a group has no attribute %.100q%s; `metaq help attributes` lists them", name, nearHint(name, known))
+		default:
+			cli.Done(f.cmd, "warning: the attribute %.100q has no effect; `metaq help attributes` lists those that have one", name)
+		}
+	}
+	return nil
+}
+
 // storeGroup has the server create or change a group.
 func (f *groupFlags) storeGroup(ctx context.Context, api *cli.UseCases, method, path string, body any) error {
+	if err := f.checkAttributes(); err != nil {
+		return err
+	}
 	err := api.Do(ctx, method, path, body, nil)
 	if err == nil && f.broker != "" && len(api.Shards) > 1 {
 		cli.Done(f.cmd, "note: the configuration of a group applies to all shards; its offsets belong to each shard")
@@ -72,9 +96,6 @@ func newGroupCreate() *cobra.Command {
 	server, flags := cli.AdminFlags(cmd), addGroupFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
-		if err := message.ValidGroup(name); err != nil {
-			return cli.Usagef("%w", err)
-		}
 		change, err := flags.change()
 		if err != nil {
 			return err
@@ -89,6 +110,7 @@ func newGroupCreate() *cobra.Command {
 				return err
 			}
 			cli.Done(cmd, "group %s created", name)
+			noteStoredName(cmd, cli.KindGroup, name)
 			return nil
 		})
 	}

@@ -29,6 +29,9 @@ func newGroupMembers() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			m, err := c.Members(ctx, args[0])
+			if err == nil && len(m.Members) == 0 {
+				err = cli.ClassicDirectory(c).Require(ctx)
+			}
 			if err != nil {
 				return err
 			}

@@ -27,6 +27,9 @@ func newGroupProducers() *cobra.Command {
 			}
 			if len(args) == 1 {
 				list = slices.DeleteFunc(list, func(p admin.Producer) bool { return p.Group != args[0] })
+				if len(list) == 0 {
+					cli.Done(cmd, "nobody%s is connected; `metaq group producers` lists all", ofProducerGroup(args[0]))
+				}
 			}
 			g := cli.Grid{Header: []any{"GROUP", "CLIENT", "ADDRESS", "LANGUAGE", "VERSION", "BROKERS", "SEEN"}}
 			for _, p := range list {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api 
 	}
 	members, _ := readBroadcasters(ctx, api, group, "") // older releases refuse it; --members reports errors
 	if len(progress)+len(members) == 0 {
-		return fmt.Errorf("group %s has consumed nothing yet, or %w", group, admin.ErrNotThere)
+		return cmp.Or(cli.ClassicDirectory(c).Require(ctx), fmt.Errorf("group %s has consumed nothing yet", group))
 	}
 	queues := make([]queueProgress, len(progress))
 	for i, q := range progress {

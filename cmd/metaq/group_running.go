@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,7 @@ func newGroupRunning() *cobra.Command {
 				}
 			}
 			if len(ids) == 0 {
-				return fmt.Errorf("nobody of group %s is connected", args[0])
+				return cmp.Or(cli.ClassicDirectory(c).Require(ctx), fmt.Errorf("nobody of group %s is connected", args[0]))
 			}
 			list, failed := []admin.Running{}, error(nil)
 			g := cli.Grid{Header: []any{"CLIENT", "TOPIC", "BROKER", "QUEUE", "COMMITTED", "CACHED", "LAST PULLED", "LAST CONSUMED"}}

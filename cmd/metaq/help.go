@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/cmd/metaq/internal/guess"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/daemon"
 )
@@ -92,13 +94,29 @@ func explain(help *cobra.Command, args []string) error {
 			}
 		}
 	}
-	switch near := daemon.Nearest(topic); {
-	case explained:
+	if explained {
 		return nil
-	case near != "":
-		return cli.Usagef("there is no command, setting or attribute %q; did you mean %s?", topic, near)
 	}
-	return cli.Usagef("there is no command, setting or attribute %q; see `metaq --help`, `metaq help settings` and `metaq help attributes`", topic)
+	return cli.Usagef("there is no command, setting or attribute %q; %s", topic, relatedHelp(help.Root(), args))
+}
+
+// relatedHelp names the help that a word may stand for.
+func relatedHelp(root *cobra.Command, args []string) string {
+	topic := strings.Join(args, " ")
+	related := cli.RelatedSettings(topic)
+	for _, a := range slices.Concat(admin.TopicAttributes(), admin.GroupAttributes()) {
+		if cli.HasWords(a.Name, topic) && !slices.Contains(related, a.Name) {
+			related = append(related, a.Name)
+		}
+	}
+	commands, advice := guess.Commands(root, args)
+	if len(cli.Words(topic)) == 1 { // several words are rather those of a setting
+		related, commands = commands, related
+	}
+	if related = slices.Concat(related, commands); len(related) > 0 {
+		return "did you mean " + strings.Join(related, " or ") + "?\nsee `metaq help " + related[0] + "`"
+	}
+	return cmp.Or(advice, "see `metaq --help`, `metaq help settings` and `metaq help attributes`")
 }
 
 func explainSetting(out io.Writer, s daemon.Setting) {

@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/jsonout"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/tools/doctor"
 	"github.com/metaqio/metaq/message"
@@ -25,6 +26,10 @@ type showFlags struct {
 	from    int64
 	limit   int
 	admin   bool
+
+	cmd   *cobra.Command
+	zone  cli.ZoneNote
+	found bool // a frame has passed the filter
 }
 
 func newLogShow() *cobra.Command {
@@ -37,7 +42,7 @@ func newLogShow() *cobra.Command {
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
 	output := cli.OutputFlag(cmd)
-	f := &showFlags{}
+	f := &showFlags{cmd: cmd}
 	cmd.Flags().StringVarP(&f.topic, "topic", "t", "", "only what concerns that `TOPIC`")
 	cmd.Flags().Int64Var(&f.from, "from", 0, "`POSITION` to begin with")
 	cmd.Flags().BoolVar(&f.admin, "admin", false, "only what administrators changed: when, who and from where; with --limit, the last ones")
@@ -65,6 +70,9 @@ func newLogShow() *cobra.Command {
 				return errors.Join(w.Flush(), err)
 			}
 		}
+		if f.topic != "" && !f.found {
+			return fmt.Errorf("what was read of the log has nothing of topic %s", f.topic)
+		}
 		return w.Flush()
 	}
 	return cmd
@@ -88,7 +96,10 @@ func (f *showFlags) show(w io.Writer, output cli.Format, dir string, left *int) 
 		if f.topic != "" && len(s.Items) == 0 {
 			return nil
 		}
-		s.Shard = f.shard(dir)
+		s.Shard, f.found = f.shard(dir), true
+		if output == cli.FormatTable {
+			f.zone.Say(f.cmd, time.UnixMilli(s.Time))
+		}
 		if err := s.print(w, output); err != nil {
 			return err
 		}
@@ -186,7 +197,7 @@ func (i *shownItem) print(w io.Writer) error {
 	if m.Tag != "" {
 		tag = " tag " + m.Tag
 	}
-	line := fmt.Sprintf("  record %d %s/%d@%d%s %d bytes: %s", m.Position, m.Topic, m.Queue.ID, m.Offset, tag, len(m.Body), bodyText(m, 60))
+	line := fmt.Sprintf("  record %d %s/%d@%d%s %d bytes: %s", m.Position, names.ShownTopic(m.Topic), m.Queue.ID, m.Offset, tag, len(m.Body), bodyText(m, 60))
 	_, err := fmt.Fprintln(w, cli.Escape(line))
 	return err
 }

@@ -6,8 +6,10 @@ import (
 	"io"
 	"os"
 	"strings"
+	_ "time/tzdata" // the container image and some systems have no zone files
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/cmd/metaq/internal/guess"
 )
 
 // Exit codes. Scripts rely on them.
@@ -26,12 +28,15 @@ func main() {
 func run(args []string, stdout, stderr io.Writer) int {
 	root := newRoot(stdout, stderr)
 	root.SetArgs(args)
-	err := root.Execute()
+	cmd, err := root.ExecuteC()
 	if err == nil {
 		return exitDone
 	}
+	if _, misformed := errors.AsType[*cli.FormError](err); misformed {
+		err = guess.Explain(root, args, err)
+	}
 	if _, quiet := errors.AsType[*cli.ReportedError](err); !quiet {
-		for line := range strings.SplitSeq(err.Error(), "\n") {
+		for line := range strings.SplitSeq(cli.ShowNames(cmd, err.Error()), "\n") {
 			fmt.Fprintf(stderr, "metaq: %s\n", cli.EscapeLines(line))
 		}
 	}

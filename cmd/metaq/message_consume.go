@@ -21,6 +21,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/largebody"
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/popping"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
@@ -41,8 +42,7 @@ type consumer struct {
 	tag              string
 	count            int
 	idle, retryAfter time.Duration
-	raw              bool
-	terminator       string
+	lines            tail
 	program          []string
 }
 
@@ -57,21 +57,21 @@ func newMessageConsume() *cobra.Command {
 		Example: "  metaq message consume --topic orders --group billing\n  metaq message consume --topic orders --group mailer -- ./send-mail.sh",
 		Args: cli.Args(func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 && cmd.ArgsLenAtDash() != 0 {
-				return errors.New("write -- before the program")
+				return errors.New("the topic and the group are flags: write -- before the program")
 			}
 			return nil
 		}),
 	}
 	server, flags := cli.APIFlags(cmd), cmd.Flags()
-	c := &consumer{cmd: cmd, output: cli.OutputFlag(cmd)}
+	c := &consumer{cmd: cmd, lines: tail{cmd: cmd}, output: cli.OutputFlag(cmd)}
 	flags.StringVarP(&c.topic, "topic", "t", "", "`TOPIC`")
 	flags.StringVarP(&c.group, "group", "g", "", "consumer `GROUP`")
 	flags.StringVar(&c.tag, "tag", "", "only with a tag; several are joined by ||. The group passes over other messages")
 	flags.IntVarP(&c.count, "count", "c", 0, "end after so many deliveries; 0: never")
 	cli.DurationVar(flags, &c.idle, "idle", 0, "end when no message has come for so long; 0: never")
 	cli.DurationVar(flags, &c.retryAfter, "retry-after", 10*time.Second, "when a message comes again after the program has failed")
-	flags.BoolVar(&c.raw, "raw", false, "print only bodies, byte for byte as their producers gave them")
-	flags.StringVar(&c.terminator, "terminator", "\n", "with --raw, `TEXT` to print after each body")
+	flags.BoolVar(&c.lines.raw, "raw", false, "print only bodies, byte for byte as their producers gave them")
+	flags.StringVar(&c.lines.terminator, "terminator", "\n", "with --raw, `TEXT` to print after each body")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch c.program = args; {
 		case c.topic == "" || c.group == "":
@@ -168,11 +168,15 @@ func (c *consumer) handle(ctx context.Context, d *messaging.Delivery) error {
 }
 
 func (c *consumer) print(d *messaging.Delivery) error {
-	if *c.output == cli.FormatJSON && !c.raw {
+	if *c.output == cli.FormatJSON && !c.lines.raw {
 		return cli.WriteJSONLine(c.cmd.OutOrStdout(), d.Message)
 	}
 	m := admin.Message{Queue: admin.Queue{Broker: d.Shard, ID: d.Queue}, Offset: d.Offset, Stored: d.Stored.UnixMilli(), Tag: d.Tag, Body: d.Bytes()}
-	return (&tail{cmd: c.cmd, raw: c.raw, terminator: c.terminator}).line(&m)
+	place := placeOf(&m)
+	if receipt, err := popping.ParseReceipt(c.group, c.topic, d.Receipt); err == nil && receipt.Kind != popping.PopTopic {
+		place = fmt.Sprintf("%s/retry-%d", d.Shard, d.Attempts) // its queue and offset are those of the retry topic
+	}
+	return c.lines.line(&m, place)
 }
 
 func invisibleFor(d time.Duration) url.Values {

@@ -37,7 +37,7 @@ func (f finder) byID(ctx context.Context, topic, id string) (admin.Message, erro
 	case searchErr != nil:
 		return m, fmt.Errorf("%w; in all topics: %w", err, searchErr)
 	case len(found) == 0:
-		return m, fmt.Errorf("no message has the id %s, in any topic that you may read", id)
+		return m, fmt.Errorf("no message has the id %s, in any topic that you may read; for the messages of a topic, give --topic", id)
 	}
 	original := manage.Original(found)
 	return f.client.ByID(ctx, original.Topic, original.OffsetID)
@@ -86,9 +86,13 @@ func (f finder) inBodies(ctx context.Context, cmd *cobra.Command, flags *getFlag
 	if err != nil {
 		return nil, fmt.Errorf("search in bodies: %w", err)
 	}
-	query, err := flags.searchQuery()
+	query, err := f.topicQuery(ctx, flags, cmp.Or(flags.from, "earliest"))
 	if err != nil {
 		return nil, err
+	}
+	query.Set("text", flags.contains)
+	if flags.field != "" {
+		query.Set("field", flags.field)
 	}
 	status := cli.NewStatusLine(cmd)
 	defer status.Clear()
@@ -117,14 +121,54 @@ func (f finder) inBodies(ctx context.Context, cmd *cobra.Command, flags *getFlag
 	return f.whole(ctx, found)
 }
 
-func (f *getFlags) searchQuery() (url.Values, error) {
-	from, err := cli.PlaceText(cmp.Or(f.from, "earliest"), time.Now())
-	query := url.Values{"text": {f.contains}, "from": {from}, "tag": {f.tag}, "key": {f.key}, "shard": {f.only.Broker}, "body_limit": {"1"}}
-	if f.field != "" {
-		query.Set("field", f.field)
+// examinedWithoutPlace is how many of its newest messages a shard examines for a condition.
+const examinedWithoutPlace = 4096
+
+// inTopic has the server find the newest messages that pass the filters, or those from --from on.
+func (f finder) inTopic(ctx context.Context, cmd *cobra.Command, flags *getFlags) ([]admin.Message, error) {
+	query, err := f.topicQuery(ctx, flags, flags.from)
+	if err != nil {
+		return nil, err
 	}
-	if f.only.ID >= 0 {
-		query.Set("queue", fmt.Sprint(f.only.ID))
+	query.Set("limit", strconv.Itoa(min(flags.count, manage.MaxLimit)))
+	var found []manage.Message
+	api, err := f.server.AnyBroker(ctx, f.client)
+	if err == nil {
+		overHTTP := api.Client // the classic protocol does not carry this route
+		overHTTP.Classic = false
+		found, err = apiclient.All[manage.Message](ctx, &overHTTP, cli.Path("topics", flags.topic, "messages")+"?"+query.Encode(), flags.count)
+	}
+	switch {
+	case cli.Unserved(err):
+		return nil, fmt.Errorf("--sql and a key with a space need a MetaQ server, and the right to view the topic: %w", err)
+	case err != nil:
+		return nil, err
+	case flags.from+flags.key == "" && len(found) < flags.count:
+		cli.Done(cmd, "note: at most the newest %d messages of each shard were examined; --from earliest examines all", examinedWithoutPlace)
+	}
+	return f.whole(ctx, found)
+}
+
+// topicQuery has the filters as the API takes them. from may be empty.
+func (f finder) topicQuery(ctx context.Context, flags *getFlags, from string) (query url.Values, err error) {
+	query = url.Values{"tag": {flags.tag}, "key": {flags.key}, "shard": {flags.only.Broker}, "body_limit": {"1"}}
+	if flags.sql != "" {
+		query.Del("tag")
+		query.Set("sql", flags.sql)
+	}
+	if from != "" {
+		if from, err = cli.PlaceText(from, time.Now()); err != nil {
+			return nil, err
+		}
+		query.Set("from", from)
+	}
+	if flags.only.ID < 0 {
+		return query, nil
+	}
+	query.Set("queue", fmt.Sprint(flags.only.ID))
+	route, err := f.client.Route(ctx, flags.topic) // the server would find nothing in a queue that does not exist
+	if err == nil {
+		_, err = flags.only.Select(flags.topic, route.ReadQueues(), "read")
 	}
 	return query, err
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/largebody"
-	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -24,7 +24,7 @@ import (
 type getFlags struct {
 	topic, tag, key, from string
 	only                  *cli.Queues
-	contains, field       string
+	contains, field, sql  string
 	maxSearch             int64
 	count                 int
 	raw                   bool
@@ -34,7 +34,7 @@ type getFlags struct {
 func newMessageGet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get [ID]",
-		Short: "Get messages by ID, key, offset, time or text",
+		Short: "Get messages by ID, key, offset, time, text or condition",
 		Long: "Without an id, gets messages of a topic: the newest ones, or those from a place on.\n" +
 			"An id is an offset id or a unique key. MetaQ finds an id or a key in all topics; other servers need --topic. Nothing is committed.",
 		Example: "  metaq message get --topic orders\n  metaq message get --key order-17\n  metaq message get --topic orders --contains timeout --from 2h\n" +
@@ -49,6 +49,7 @@ func newMessageGet() *cobra.Command {
 	flags.StringVar(&f.from, "from", "", "the first ones from a `PLACE` on: earliest, an offset, a date, or how long ago; otherwise the newest")
 	flags.IntVarP(&f.count, "count", "c", 10, "how many")
 	flags.StringVar(&f.tag, "tag", "*", "only with a tag; several are joined by ||")
+	flags.StringVar(&f.sql, "sql", "", "only with properties that meet an SQL92 `CONDITION`, such as \"amount > 100\"; needs MetaQ")
 	flags.StringVarP(&f.key, "key", "k", "", "only with that key")
 	flags.StringVar(&f.contains, "contains", "", "only with a `TEXT` in the body, the oldest first; needs MetaQ")
 	flags.StringVar(&f.field, "field", "", "with --contains, the JSON field at a `PATH` such as customer.id must equal that text")
@@ -76,6 +77,8 @@ func newMessageGet() *cobra.Command {
 				found, err = finder.inBodies(ctx, cmd, f)
 			case f.topic == "":
 				found, err = finder.byKey(ctx, f)
+			case f.sql != "" || strings.Contains(f.key, " "): // the classic protocol finds only the single words of a Kafka key
+				found, err = finder.inTopic(ctx, cmd, f)
 			default:
 				found, err = f.find(ctx, cmd, c, place)
 			}
@@ -94,6 +97,10 @@ func (f *getFlags) check(cmd *cobra.Command, args []string) error {
 		return cli.Usagef("an id, --key or --topic is needed")
 	case contains && (f.contains == "" || f.topic == "" || len(args) > 0):
 		return cli.Usagef("--contains needs a text and --topic, and no id")
+	case cmd.Flags().Changed("sql") && (f.sql == "" || f.topic == "" || len(args) > 0):
+		return cli.Usagef("--sql needs a condition and --topic, and no id")
+	case f.sql != "" && cmd.Flags().Changed("tag"):
+		return cli.Usagef("--sql and --tag exclude each other: in a condition the tag is TAGS")
 	case f.field != "" && !contains:
 		return cli.Usagef("--field needs its value in --contains")
 	case f.count < 1 || f.count > 100_000:
@@ -102,9 +109,6 @@ func (f *getFlags) check(cmd *cobra.Command, args []string) error {
 		return cli.Usagef("--max-search must be at least 1")
 	case f.topic == "" && len(args) == 0 && (f.count > manage.MaxLimit || f.tag != "*" || f.namesQueues()):
 		return cli.Usagef("--tag, --broker, --queue, and a --count above %d, need --topic", manage.MaxLimit)
-	}
-	if err := search.CheckKeys(f.key); err != nil {
-		return cli.Usagef("--key: %w", err)
 	}
 	return nil
 }
@@ -115,7 +119,7 @@ func (f *getFlags) namesQueues() bool { return f.only.Broker != "" || f.only.ID 
 func (f *getFlags) find(ctx context.Context, cmd *cobra.Command, c *admin.Client, place admin.Place) ([]admin.Message, error) {
 	r, err := c.Route(ctx, f.topic)
 	if group, dead := strings.CutPrefix(f.topic, message.DLQPrefix); dead && errors.Is(err, admin.ErrNotThere) {
-		return nil, fmt.Errorf("group %s has no dead letters: there is no topic %s", group, f.topic)
+		return nil, fmt.Errorf("group %s has no dead letters: there is no topic %s", names.ShownGroup(group), f.topic)
 	}
 	if err != nil {
 		return nil, err
@@ -300,15 +304,15 @@ func (f *getFlags) printRaw(cmd *cobra.Command, found []admin.Message) error {
 // messageDetails has a row for everything that is known of a message.
 func messageDetails(m *admin.Message) cli.Grid {
 	g := cli.Grid{Header: []any{"FIELD", "VALUE"}}
-	g.Add("topic", m.Topic)
+	g.Add("topic", names.ShownTopic(m.Topic))
 	g.Add("broker", m.Broker)
 	g.Add("queue", m.Queue.ID)
 	g.Add("offset", m.Offset)
 	g.Add("id", m.ID)
 	g.Add("offset id", m.OffsetID)
 	g.Add("position", m.Position)
-	g.Add("born", cli.Moment(m.Born)+" at "+m.BornHost)
-	g.Add("stored", cli.Moment(m.Stored)+" at "+m.StoreHost)
+	g.Add("born", cli.Moment(m.Born).String()+" at "+m.BornHost)
+	g.Add("stored", cli.Moment(m.Stored).String()+" at "+m.StoreHost)
 	if m.Reconsumed > 0 {
 		g.Add("retries", m.Reconsumed)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strconv"
@@ -34,6 +35,7 @@ type sendFlags struct {
 	only                 *cli.Queues
 	quiet                bool
 	bodyGiven            bool
+	newTopic             bool // the first message creates it
 }
 
 func newMessageSend() *cobra.Command {
@@ -41,7 +43,7 @@ func newMessageSend() *cobra.Command {
 		Use:   "send",
 		Short: "Send messages",
 		Long: "Sends messages: one with the body given by --body or --file, or one for each line of --lines or standard input that is not empty.\n" +
-			"They go to the queues of the topic in turn, or all to the queue of their --order-key; in a compacted topic, of their --key.\n" +
+			"They go to the queues of the topic in turn, from a random one on, or all to the queue of their --order-key; in a compacted topic, of their --key.\n" +
 			"Each queue stores its lines in their order. After a failure, the error says which lines were sent.\n" +
 			"--from-parquet replays the files of `metaq export parquet`, with their IDs, tags, keys and properties, and in the order of each queue.\n" +
 			"A topic that does not exist is made by the first message, if the server does so.",
@@ -64,7 +66,7 @@ func newMessageSend() *cobra.Command {
 	flags.StringVarP(&f.body, "body", "b", "", "`TEXT` of the body")
 	flags.StringVarP(&f.file, "file", "f", "", "`FILE` that is the body, byte for byte; - is standard input")
 	flags.StringVar(&f.lines, "lines", "", "text `FILE` with a body in each line; - is standard input")
-	flags.StringVar(&f.parquet, "from-parquet", "", "`PLACE` with a message in each row: a Parquet file, a folder, or a prefix of a bucket")
+	flags.StringVar(&f.parquet, "from-parquet", "", "`LOCATION` with a message in each row: a Parquet file, a folder, or a prefix of a bucket")
 	flags.IntVar(&f.skip, "skip", 0, "with --from-parquet, leave out so many rows at the start")
 	flags.IntVar(&f.rate, "rate", 0, fmt.Sprintf("messages a second; 0: no limit. With --from-parquet, %d by default", replayRate))
 	flags.IntVarP(&f.count, "count", "c", 1, "how often each message is sent")
@@ -184,8 +186,17 @@ func (f *sendFlags) message() admin.Outgoing {
 func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Client, source *feed.Source, queues []admin.Queue, output cli.Format) error {
 	o := feed.Options{Queues: queues, Message: f.message(), Batch: f.batch, InFlight: f.inFlight, Rate: f.rate}
 	var sent []admin.Sent
+	g := cli.Grid{Header: []any{"BROKER", "QUEUE", "OFFSET", "ID", "STATUS"}}
+	if f.delay > 0 {
+		g.Header[2] = "DUE" // a delayed message gets its offset then
+	}
 	if !f.quiet {
-		o.Stored = func(s []admin.Sent) { sent = append(sent, s...) }
+		o.Stored = func(list []admin.Sent) {
+			sent = append(sent, list...)
+			for i := range list {
+				g.Add(f.row(&list[i])...)
+			}
+		}
 	}
 	status, began := cli.NewStatusLine(cmd), time.Now()
 	if typed := f.linesFromStdin() && cli.IsTerminal(cmd.InOrStdin()); !typed {
@@ -199,22 +210,44 @@ func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Clien
 	}
 	n, err := feed.Send(ctx, c, source, o)
 	status.Clear()
+	if n > 0 && f.newTopic {
+		noteNewTopic(ctx, cmd, c, f.topic)
+	}
 	switch {
 	case n == 0 && err == nil && !f.linesFromStdin() && f.parquet == "":
 		return cli.Usagef("--lines: %s has only empty lines or none, so nothing was sent", f.lines)
 	case n == 0 && err == nil && !f.quiet:
 		cli.Done(cmd, "0 messages sent")
+	case f.quiet && f.delay > 0 && n > 0:
+		cli.Done(cmd, "%d messages sent; the last is due at %s", n, f.due())
+		return err
 	case f.quiet:
 		cli.Done(cmd, "%d messages sent", n)
 		return err
 	case n == 0 && err != nil:
 		return err
 	}
-	g := cli.Grid{Header: []any{"BROKER", "QUEUE", "OFFSET", "ID", "STATUS"}}
-	for _, s := range sent {
-		g.Add(s.Broker, s.Queue.ID, s.Offset, s.ID, s.Status)
-	}
 	return errors.Join(cli.Print(cmd, output, sent, g), err)
+}
+
+// due is the time of a delayed message that has just been stored.
+func (f *sendFlags) due() cli.Time { return cli.Second(time.Now().Add(f.delay)) }
+
+func (f *sendFlags) row(s *admin.Sent) []any {
+	if f.delay > 0 {
+		return []any{s.Broker, s.Queue.ID, f.due(), s.ID, s.Status}
+	}
+	return []any{s.Broker, s.Queue.ID, s.Offset, s.ID, s.Status}
+}
+
+// noteNewTopic says that a send has created its topic, which may come from a typing error.
+func noteNewTopic(ctx context.Context, cmd *cobra.Command, c *admin.Client, topic string) {
+	hint := ""
+	if near := cli.ClassicDirectory(c).Nearest(ctx, cli.Name{Kind: cli.KindTopic, Stored: topic}); near != "" {
+		hint = fmt.Sprintf("; did you mean %q?", near)
+	}
+	cli.Done(cmd, "note: topic %s did not exist, and this send has created it%s", topic, hint)
+	noteStoredName(cmd, cli.KindTopic, topic)
 }
 
 // writeQueues gives the queues that the flags allow, and says whether keys have to choose among them, because the topic is compacted.
@@ -223,6 +256,7 @@ func (f *sendFlags) writeQueues(ctx context.Context, c *admin.Client, withKeys b
 	if err != nil {
 		return nil, false, err
 	}
+	f.newTopic = fresh
 	if queues, err = f.only.Select(f.topic, r.WriteQueues(), "written"); err != nil || !withKeys || len(queues) == 1 || fresh {
 		return queues, false, err
 	}
@@ -234,6 +268,9 @@ func (f *sendFlags) writeQueues(ctx context.Context, c *admin.Client, withKeys b
 	return queues, slices.ContainsFunc(t.Brokers, func(b admin.TopicConfig) bool { return b.Attributes[entry.AttributeCleanup] == entry.Compaction }), nil
 }
 
+// firstQueue chooses where a command begins, so that successive commands do not fill one queue. Tests replace it.
+var firstQueue = rand.IntN
+
 // queues gives the queues to send to.
 func (f *sendFlags) queues(ctx context.Context, c *admin.Client) ([]admin.Queue, error) {
 	orderKey, keys := f.orderKey, strings.Join(f.keys, " ")
@@ -241,8 +278,12 @@ func (f *sendFlags) queues(ctx context.Context, c *admin.Client) ([]admin.Queue,
 	if byKeys {
 		orderKey = keys
 	}
-	if err != nil || orderKey == "" {
-		return queues, err
+	if err != nil {
+		return nil, err
+	}
+	if orderKey == "" {
+		first := firstQueue(len(queues))
+		return slices.Concat(queues[first:], queues[:first]), nil
 	}
 	return queues[orderkey.Queue([]byte(orderKey), len(queues)):][:1], nil
 }

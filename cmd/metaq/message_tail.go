@@ -45,6 +45,9 @@ func newMessageTail() *cobra.Command {
 		if *topic == "" {
 			return cli.Usagef("--topic is needed")
 		}
+		if *count < 0 {
+			return cli.Usagef("--count cannot be negative")
+		}
 		place, err := cli.ParsePlace(*from, time.Now())
 		if err != nil {
 			return err
@@ -74,6 +77,7 @@ type tail struct {
 
 	raw        bool
 	terminator string
+	zone       cli.ZoneNote
 
 	mu      sync.Mutex
 	left    int // messages still to be printed
@@ -141,7 +145,7 @@ func (t *tail) print(messages []admin.Message) {
 		if !t.endless && t.left == 0 {
 			return
 		}
-		if err := t.line(&messages[i]); err != nil {
+		if err := t.line(&messages[i], placeOf(&messages[i])); err != nil {
 			t.err = cmp.Or(t.err, err)
 			t.stop()
 			return
@@ -152,7 +156,9 @@ func (t *tail) print(messages []admin.Message) {
 	}
 }
 
-func (t *tail) line(m *admin.Message) error {
+func placeOf(m *admin.Message) string { return fmt.Sprintf("%s/%d@%d", m.Broker, m.Queue.ID, m.Offset) }
+
+func (t *tail) line(m *admin.Message, place string) error {
 	w := t.cmd.OutOrStdout()
 	switch {
 	case t.raw:
@@ -165,7 +171,8 @@ func (t *tail) line(m *admin.Message) error {
 	if m.Tag != "" {
 		tag = " " + string(cli.Colour(w, text.FgCyan, m.Tag))
 	}
-	_, err := fmt.Fprintf(w, "%s %s/%d@%d%s %s\n",
-		cli.Colour(w, text.Faint, time.UnixMilli(m.Stored).Format("15:04:05.000")), cli.Escape(m.Broker), m.Queue.ID, m.Offset, tag, cli.Escape(bodyText(m, 4000)))
+	stored := time.UnixMilli(m.Stored)
+	t.zone.Say(t.cmd, stored)
+	_, err := fmt.Fprintf(w, "%s %s%s %s\n", cli.Colour(w, text.Faint, stored.Format("15:04:05.000")), cli.Escape(place), tag, cli.Escape(bodyText(m, 4000)))
 	return err
 }

@@ -53,6 +53,11 @@ func newMessageTrace() *cobra.Command {
 			} else if p, ok := errors.AsType[*problem.Problem](err); !cli.Forbidden(err) && (!ok || p.Status != http.StatusNotFound) {
 				cli.Done(cmd, "the server's own record is left out: %v", err)
 			}
+			if len(events) == 0 {
+				if err := cli.ClassicDirectory(c).Require(ctx); err != nil {
+					return err
+				}
+			}
 			if len(events) == 0 && *output == cli.FormatTable {
 				cli.Done(cmd, "no client has told of message %s", args[0])
 				return printGroups(ctx, cmd, finder{server, c}, *topic, args[0])

@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -34,7 +35,7 @@ func newMessageTrack() *cobra.Command {
 				return err
 			}
 			if len(tracks) == 0 && *output == cli.FormatTable {
-				cli.Done(cmd, "no group consumes topic %s", m.Topic)
+				cli.Done(cmd, "no group consumes topic %s", names.ShownTopic(m.Topic))
 				return nil
 			}
 			return cli.Print(cmd, *output, tracks, trackGrid(tracks))

@@ -98,7 +98,7 @@ func (ch *change) request(ctx context.Context, api *cli.UseCases, r manage.Reset
 
 // missingGroup adds the next step to the error about a group that does not exist.
 func (ch *change) missingGroup(err error) error {
-	return fmt.Errorf("%w\nnothing was changed: check the name with `metaq group list`, or add --create-group to create group %s", err, ch.of.group)
+	return fmt.Errorf("%w\nnothing was changed: check the name, or add --create-group to create group %s", err, ch.of.group)
 }
 
 // planByClient checks the group first, because a broker creates a missing one when its offsets are set.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -38,7 +39,7 @@ func newOffsetDelete() *cobra.Command {
 				err = c.DeleteOffsets(ctx, of.whose(), of.topic)
 			}
 			if err != nil {
-				return err
+				return cmp.Or(cli.ClassicDirectory(c).Require(ctx), err)
 			}
 			cli.Done(cmd, "%s deleted", what)
 			return nil

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -28,12 +29,18 @@ func newOffsetShow() *cobra.Command {
 		return server.RunOn(cmd, "", func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
 			if *members {
 				ids, err := broadcasterIDs(ctx, c, api, of)
+				if err == nil && len(ids) == 0 {
+					err = cli.ClassicDirectory(c).Require(ctx)
+				}
 				if err != nil {
 					return err
 				}
 				return showMembers(ctx, cmd, c, api, *output, of, only, ids)
 			}
 			offsets, err := selectedOffsets(ctx, c, api, *of, only)
+			if err == nil && !slices.ContainsFunc(offsets, func(o queueOffset) bool { return o.Committed != admin.NoOffset }) {
+				err = explainNoOffsets(ctx, cmd, c, api, of)
+			}
 			if err != nil {
 				return err
 			}
@@ -45,6 +52,17 @@ func newOffsetShow() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// explainNoOffsets fails for a group that does not exist. A member without offsets may only be offline, so that gets a note.
+func explainNoOffsets(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, of *offsetFlags) error {
+	if err := cli.ClassicDirectory(c).Require(ctx); err != nil || of.member == "" {
+		return err
+	}
+	if ids, err := broadcasterIDs(ctx, c, api, of); err == nil && !slices.Contains(ids, of.member) {
+		cli.Done(cmd, "note: group %s has no broadcast member %q%s; --members lists them", of.group, of.member, nearHint(of.member, ids))
+	}
+	return nil
 }
 
 // broadcasterIDs lists the broadcast members of a topic. Without the use case, only those with stored progress are known.

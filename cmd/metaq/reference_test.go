@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/testing/doctest"
@@ -79,7 +80,7 @@ func requireParses(t *testing.T, where string, args []string) *cobra.Command {
 	cmd, rest, err := root.Find(args)
 	require.NoError(t, err, "%s: %q", where, args)
 	require.NoError(t, cmd.ParseFlags(rest), "%s: %q", where, args)
-	require.False(t, cmd.HasSubCommands() && cmd.Flags().NArg() > 0, "%s: %q is no command", where, args)
+	require.False(t, cli.IsParent(cmd) && cmd.Flags().NArg() > 0, "%s: %q is no command", where, args)
 	if set, err := cmd.Flags().GetStringArray("set"); err == nil {
 		_, _, err := daemon.Load(daemon.Sources{Assignments: set})
 		require.NoError(t, err, "%s: %q", where, args)

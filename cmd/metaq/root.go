@@ -1,11 +1,9 @@
 package main
 
 import (
-	"errors"
 	"io"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/accesscmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/alarmcmd"
@@ -22,24 +20,23 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/kubernetescmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/lettercmd"
 	"github.com/metaqio/metaq/cmd/metaq/internal/limitcmd"
-	"github.com/metaqio/metaq/internal/daemon"
 )
 
 func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	root := cli.Parent(&cobra.Command{
 		Use:   "metaq",
-		Short: "A message broker that speaks Apache RocketMQ's protocol",
-		Long: "metaq is a message broker for existing RocketMQ clients: name server and broker in one program.\n\n" +
-			"Start one with `metaq server`, and point a client at 127.0.0.1:9876.",
-		Example:       "  metaq demo\n  metaq message send --topic orders --body hello\n  metaq message consume --topic orders --group billing\n  metaq help retention-time",
-		SilenceErrors: true, // main prints them
-		SilenceUsage:  true,
+		Short: "A message broker that speaks the protocols of Apache RocketMQ and Apache Kafka",
+		Long: "metaq is a message broker for existing RocketMQ and Kafka clients: name server and broker in one program.\n\n" +
+			"Start one with `metaq server`, and point RocketMQ's clients at 127.0.0.1:9876.\n" +
+			"For Kafka's clients add `--kafka-port 9092`, and point them at 127.0.0.1:9092.",
+		Example:           "  metaq demo\n  metaq message send --topic orders --body hello\n  metaq message consume --topic orders --group billing\n  metaq help retention-time",
+		PersistentPreRunE: prepareInputs,
+		SilenceErrors:     true, // main prints them
+		SilenceUsage:      true,
 	})
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return cli.Usagef("%w%s; see %s --help", err, flagHint(cmd, err), cmd.CommandPath())
-	})
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Misformed(err) })
 	addVersionFlag(root)
 	root.AddCommand(
 		accesscmd.New(),
@@ -82,20 +79,4 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	applyConventions(root)
 	arrangeHelp(root)
 	return root
-}
-
-// flagHint names what an unknown flag may have been meant to be.
-func flagHint(cmd *cobra.Command, err error) string {
-	unknown, ok := errors.AsType[*pflag.NotExistError](err)
-	if !ok || cmd.Flags().Lookup("set") == nil {
-		return ""
-	}
-	switch near := daemon.Nearest(unknown.GetSpecifiedName()); {
-	case near == "":
-		return ""
-	case cmd.Flags().Lookup(near) != nil:
-		return ", did you mean --" + near + "?"
-	default:
-		return ", did you mean --set " + near + "=…?"
-	}
 }

@@ -29,7 +29,7 @@ func TestATopicIsResized(t *testing.T) {
 		{"orders --queues 12", 0, "to 12 queues on broker-a already"},
 		{"orders --queues 6", 0, "Keys move to other queues at once"},
 		{"orders --shards 2", exitFailed, "can be on 1 shards at most"},
-		{"other --queues 2", exitFailed, "not exist"},
+		{"other --queues 2", exitFailed, `there is no topic "other"`},
 		{"orders", exitUsage, "give a positive number"},
 	} {
 		code, said := run(c.flags)

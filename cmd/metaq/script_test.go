@@ -20,8 +20,8 @@ import (
 
 var update = flag.Bool("update", false, "write testdata/golden as the commands print it")
 
-// Times in golden files are in UTC.
-func init() { time.Local = time.UTC }
+// Times in golden files are in UTC, and sends begin with the first queue.
+func init() { time.Local, firstQueue = time.UTC, func(int) int { return 0 } }
 
 // script is a server that answers as it is told, and remembers what it was asked.
 type script struct {

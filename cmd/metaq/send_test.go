@@ -87,7 +87,7 @@ func TestSendSources(t *testing.T) {
 
 	out, err := runLine("1\n\n2\n"+strings.Repeat("x", 5000)+"\n"+numberedLines(100), "message send -t long -q 0 --quiet")
 	require.Regexp(t, `^line 4 was not sent: MESSAGE_ILLEGAL.*\nsent before line 4: 2 lines\nnothing else was sent$`, err)
-	require.Equal(t, "2 messages sent\n", out)
+	require.Equal(t, "note: topic long did not exist, and this send has created it\n2 messages sent\n", out)
 	require.Equal(t, "1|2|", bodies("long"))
 
 	l.ok("topic create stock --queues 4 --attribute cleanup.policy=COMPACTION")

@@ -34,6 +34,9 @@ func newTimerList() *cobra.Command {
 				return err
 			}
 			list, pending, err := c.Timers(ctx, *topic, *limit)
+			if err == nil && len(list) == 0 {
+				err = cli.ClassicDirectory(c).Require(ctx)
+			}
 			if err != nil {
 				return err
 			}

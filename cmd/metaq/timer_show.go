@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 )
 
 func newTimerShow() *cobra.Command {
@@ -50,7 +51,7 @@ func timerDetails(t *admin.Timer, m *admin.Message, now time.Time) cli.Grid {
 	g.Add("due", cli.Moment(t.Due))
 	g.Add("in", until(t.Due, now))
 	g.Add("delay level", levelText(t.Level))
-	g.Add("for topic", t.Topic)
+	g.Add("for topic", names.ShownTopic(t.Topic))
 	g.Add("for queue", t.Queue)
 	g.Add("recall handle", t.RecallHandle)
 	g.Rows = append(g.Rows, messageDetails(m).Rows[4:]...) // without where the message waits

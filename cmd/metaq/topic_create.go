@@ -17,7 +17,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/problem"
-	"github.com/metaqio/metaq/message"
 )
 
 // topicFlags are the flags by which a topic is configured.
@@ -151,9 +150,6 @@ func newTopicCreate() *cobra.Command {
 	server, flags := cli.AdminFlags(cmd), addTopicFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		name := args[0]
-		if err := message.ValidTopic(name); err != nil {
-			return cli.Usagef("%w", err)
-		}
 		change, err := flags.change()
 		if err != nil {
 			return err
@@ -167,7 +163,11 @@ func newTopicCreate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return reportTopic(ctx, cmd, c, name, flags.broker, "created")
+			if err := reportTopic(ctx, cmd, c, name, flags.broker, "created"); err != nil {
+				return err
+			}
+			noteStoredName(cmd, cli.KindTopic, name)
+			return nil
 		})
 	}
 	return cmd

@@ -37,7 +37,7 @@ func newTxnList() *cobra.Command {
 			}
 			list = slices.DeleteFunc(list, func(t admin.Transaction) bool { return *broker != "" && t.Broker != *broker })
 			if len(list) == 0 && *output == cli.FormatTable {
-				cli.Done(cmd, "no open transactions")
+				cli.Done(cmd, "no open transactions%s", ofProducerGroup(*group))
 				return nil
 			}
 			if len(list) < open && *group == "" && *broker == "" {
@@ -47,6 +47,14 @@ func newTxnList() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// ofProducerGroup repeats a filter that has left nothing. A server keeps no list of producer groups by which the name could be checked.
+func ofProducerGroup(group string) string {
+	if group == "" {
+		return ""
+	}
+	return " of producer group " + group
 }
 
 // txnGrid has a row for each transaction.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 )
 
 func newTxnShow() *cobra.Command {
@@ -47,7 +48,7 @@ func txnDetails(t *admin.Transaction, m *admin.Message, now time.Time) cli.Grid 
 	g := cli.Grid{Header: []any{"FIELD", "VALUE"}}
 	g.Add("broker", t.Broker)
 	g.Add("position", t.Position)
-	g.Add("group", t.Group)
+	g.Add("group", names.ShownGroup(t.Group))
 	g.Add("producers online", t.Online)
 	g.Add("age", age(t.Stored, now))
 	g.Add("checks", t.Checks)
@@ -55,7 +56,7 @@ func txnDetails(t *admin.Transaction, m *admin.Message, now time.Time) cli.Grid 
 	if t.Immunity != nil {
 		g.Add("immunity", time.Duration(*t.Immunity)*time.Millisecond)
 	}
-	g.Add("for topic", t.Topic)
+	g.Add("for topic", names.ShownTopic(t.Topic))
 	g.Add("for queue", t.Queue)
 	rest := messageDetails(m)
 	g.Rows = append(g.Rows, rest.Rows[4:]...) // without where the half message lies

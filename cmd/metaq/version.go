@@ -56,7 +56,7 @@ func printVersion(cmd *cobra.Command) error {
 
 // addVersionFlag makes `metaq --version` the same as `metaq version`.
 func addVersionFlag(root *cobra.Command) {
-	wanted, run := root.Flags().Bool("version", false, "print the version"), root.RunE
+	wanted, run := root.Flags().BoolP("version", "v", false, "print the version"), root.RunE
 	root.RunE = func(cmd *cobra.Command, args []string) error {
 		if *wanted && len(args) == 0 {
 			return printVersion(cmd)

@@ -15,16 +15,23 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/audit"
 )
 
-// NewAudit makes `metaq audit`.
+// NewAudit makes `metaq audit`, which alone does the same as `metaq audit list`.
 func NewAudit() *cobra.Command {
+	cmd := newAuditList("audit", "audit")
+	cmd.AddCommand(newAuditList("list", "audit list"))
+	return cmd
+}
+
+func newAuditList(name, path string) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "audit [KIND [NAME]]", Short: "List who changed what, newest first",
+		Use: name + " [KIND [NAME]]", Short: "List who changed what, newest first",
 		Long: "Lists changes. KIND is topic, group, setting, user, key, rule, token, application, environment and so on.\n" +
 			"--id shows one change with its whole state before and after, which is what undoing it needs.",
-		Example: "  metaq audit topic orders\n  metaq audit --user team-shop --output json",
+		Example: fmt.Sprintf("  metaq %[1]s topic orders\n  metaq %[1]s --user team-shop --output json", path),
 	}
 	user, limit := cmd.Flags().String("user", "", "only changes by this `USER`"), cmd.Flags().Int("limit", 50, "how many at most; 0: all")
 	id := cmd.Flags().String("id", "", "show only the change with this `ID`, in full")
@@ -32,10 +39,13 @@ func NewAudit() *cobra.Command {
 		if *id != "" {
 			return showChange(ctx, c, *id)
 		}
+		if *limit < 0 {
+			return cli.Usagef("--limit must not be negative")
+		}
 		args := append(c.Args, "", "")
 		q := url.Values{"kind": args[:1], "name": args[1:2], "user": {*user}}
 		return cli.PrintList(ctx, c, "/audit?"+q.Encode(), *limit, []any{"TIME", "USER", "FROM", "ACTION", "KIND", "NAME", "CHANGE", "ID"}, func(e audit.Event) []any {
-			return []any{cli.Moment(e.Time.UnixMilli()), cli.OrDash(e.User), cli.OrDash(e.Address), e.Action, e.Kind, cell(e.Name), cell(difference(e.Before, e.After)), e.ID}
+			return []any{cli.Moment(e.Time.UnixMilli()), cli.OrDash(e.User), cli.OrDash(e.Address), e.Action, e.Kind, cell(shownName(&e)), cell(difference(e.Before, e.After)), e.ID}
 		})
 	})
 }
@@ -53,7 +63,7 @@ func showChange(ctx context.Context, c cli.Call, id string) error {
 		return cli.Print(c.Cmd, c.Format, e, cli.Grid{})
 	}
 	for _, line := range [][2]string{
-		{"time", cli.Moment(e.Time.UnixMilli())}, {"user", e.User}, {"from", e.Address}, {"shard", e.Shard}, {"change", e.Action + " " + e.Kind + " " + e.Name},
+		{"time", cli.Moment(e.Time.UnixMilli()).String()}, {"user", e.User}, {"from", e.Address}, {"shard", e.Shard}, {"change", e.Action + " " + e.Kind + " " + shownName(&e)},
 		{"before", e.Before}, {"masked", e.Personal}, {"after", e.After},
 	} {
 		if line[1] != "" {
@@ -72,10 +82,10 @@ func difference(before, after string) string {
 	if json.Unmarshal([]byte(before), &old) != nil || json.Unmarshal([]byte(after), &now) != nil {
 		return before + " → " + after
 	}
-	names := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(now))
-	slices.Sort(names)
+	fields := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(now))
+	slices.Sort(fields)
 	var parts []string
-	for _, name := range slices.Compact(names) {
+	for _, name := range slices.Compact(fields) {
 		if a, b := string(old[name]), string(now[name]); a != b {
 			parts = append(parts, fmt.Sprintf("%s: %s → %s", name, cli.OrDash(a), cli.OrDash(b)))
 		}
@@ -88,3 +98,11 @@ func cell(s string) string { return text.Snip(oneLine(s), 100, "…") }
 
 // oneLine replaces control characters by spaces.
 func oneLine(s string) string { return strings.Join(strings.FieldsFunc(s, unicode.IsControl), " ") }
+
+// shownName is the name of what was changed. An application is named KIND/NAME.
+func shownName(e *audit.Event) string {
+	if e.Kind == "application" {
+		return names.ShownKey(e.Name)
+	}
+	return names.Shown(e.Kind, e.Name)
+}

@@ -176,7 +176,7 @@ func NewLogout() *cobra.Command {
 			return err
 		}
 		if err := endSession(cmd, api, c); err != nil {
-			return fmt.Errorf("the session is forgotten, but stays valid until %s: %w", c.SessionExpires.Local().Format(time.DateTime), err)
+			return fmt.Errorf("the session is forgotten, but stays valid until %s: %w", cli.Second(c.SessionExpires), err)
 		}
 		cli.Done(cmd, "%s is signed out of %s", old.User, name)
 		return nil

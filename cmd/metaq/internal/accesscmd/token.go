@@ -23,7 +23,7 @@ func newTokenCreate() *cobra.Command {
 	scope, days := cmd.Flags().String("scope", "viewer", "its highest "+roleUsage), cmd.Flags().Uint16("days", 90, "how many `DAYS` it is valid")
 	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		end := time.Now().AddDate(0, 0, int(*days))
-		return postForSecret(ctx, c, "/tokens", map[string]any{"name": c.Args[0], "scope": *scope, "expires": end}, "secret", "token valid until "+end.Format(time.DateOnly))
+		return postForSecret(ctx, c, "/tokens", map[string]any{"name": c.Args[0], "scope": *scope, "expires": end}, "secret", "token valid until "+cli.Day(end).String())
 	})
 }
 

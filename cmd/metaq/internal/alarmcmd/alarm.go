@@ -4,7 +4,6 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,13 +25,6 @@ func New() *cobra.Command {
 
 const exampleID = "lag-5b1d3c0a7e9f2d44"
 
-func moment(t time.Time) string {
-	if t.IsZero() {
-		return "-"
-	}
-	return t.Local().Format(time.DateTime)
-}
-
 func newList() *cobra.Command {
 	cmd := leaf("list", "List alarms, firing ones first", "list --state firing", 0)
 	filters := map[string]*string{
@@ -47,7 +39,7 @@ func newList() *cobra.Command {
 		if !a.SilencedUntil.IsZero() {
 			a.State += ", silenced"
 		}
-		return []any{a.ID, a.State, a.Severity, moment(a.Since), cli.OrDash(a.TakenBy), a.Summary}
+		return []any{a.ID, a.State, a.Severity, cli.Second(a.Since), cli.OrDash(a.TakenBy), a.Summary}
 	})
 }
 
@@ -61,7 +53,7 @@ func newShow() *cobra.Command {
 		}
 		return cli.Print(cmd, *format, a, cli.Grid{Header: []any{"ALARM", a.ID}, Rows: [][]any{
 			{"summary", a.Summary}, {"meaning", a.Meaning}, {"next", a.Next}, {"state", a.State}, {"severity", a.Severity}, {"owner", cli.OrDash(a.Owner)},
-			{"since", moment(a.Since)}, {"fired", moment(a.FiredAt)}, {"resolved", moment(a.ResolvedAt)}, {"silenced until", moment(a.SilencedUntil)},
+			{"since", cli.Second(a.Since)}, {"fired", cli.Second(a.FiredAt)}, {"resolved", cli.Second(a.ResolvedAt)}, {"silenced until", cli.Second(a.SilencedUntil)},
 			{"taken by", cli.OrDash(a.TakenBy)}, {"console", a.Link},
 		}})
 	})

@@ -8,7 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/usecases/alarm"
 )
 
 // parent has the examples of its first two children.
@@ -24,6 +26,16 @@ func leaf(use, short, example string, args int) *cobra.Command {
 
 func subjectFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().String("subject", "", "only for the group, shard or node of this `NAME`; * at its end stands for any rest")
+}
+
+// subjectCell shows the subject of a rule or silence as people know it. Without a kind, it may be that of any alarm.
+func subjectCell(kind alarm.Kind, subject string) string {
+	for _, k := range alarm.Kinds() {
+		if k.Kind == kind && k.SubjectKind == cli.KindGroup {
+			return cli.OrDash(names.ShownGroup(subject))
+		}
+	}
+	return cli.OrDash(names.ShownKey(subject))
 }
 
 // remote makes a command talk to a server.
@@ -57,8 +69,14 @@ func list[T any](cmd *cobra.Command, path string, filters map[string]*string, he
 			}
 		}
 		items, err := apiclient.All[T](ctx, c, (&url.URL{Path: path, RawQuery: query.Encode()}).String(), 0)
+		if err == nil && len(items) == 0 {
+			err = cli.APIDirectory(c).Require(ctx)
+		}
 		if err != nil {
 			return err
+		}
+		if subject := query.Get("subject"); subject != "" && len(items) == 0 {
+			cli.Done(cmd, "no such alarm has the subject %q; `metaq alarm list` shows all", subject)
 		}
 		grid := cli.Grid{Header: header}
 		for _, item := range items {

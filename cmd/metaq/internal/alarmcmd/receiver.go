@@ -71,6 +71,6 @@ func newOutbox() *cobra.Command {
 	return list(leaf("outbox", "Show which notifications wait, and why", "outbox", 0), "/alarm-outbox", nil,
 		[]any{"RECEIVER", "WAITING", "FAILURES", "ERROR", "NEXT ATTEMPT"},
 		func(b alarm.Backlog) []any {
-			return []any{b.Receiver, b.Waiting, b.Failures, cli.OrDash(b.Error), moment(b.NextAttempt)}
+			return []any{b.Receiver, b.Waiting, b.Failures, cli.OrDash(b.Error), cli.Second(b.NextAttempt)}
 		})
 }

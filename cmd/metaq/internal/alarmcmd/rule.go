@@ -19,7 +19,7 @@ func newRule() *cobra.Command {
 	header := []any{"KIND", "SUBJECT", "ABOVE", "FOR", "SEVERITY", "DISABLED", "DEFAULT"}
 	return parent("rule", "Decide when alarms fire",
 		list(leaf("list", "List the rules in force", "rule list", 0), "/alarm-rules", nil, header, func(r alarm.Rule) []any {
-			return []any{r.Kind, cli.OrDash(r.Subject), threshold(r), time.Duration(r.ForSeconds) * time.Second, r.Severity, r.Disabled, r.Default}
+			return []any{r.Kind, subjectCell(r.Kind, r.Subject), threshold(r), time.Duration(r.ForSeconds) * time.Second, r.Severity, r.Disabled, r.Default}
 		}), newRuleSet(), newRuleReset())
 }
 
@@ -52,7 +52,7 @@ func newRuleSet() *cobra.Command {
 		}
 		r := alarm.Rule{Kind: alarm.Kind(args[0])}
 		for _, old := range rules { // the one for all subjects comes first
-			if old.Kind == r.Kind && (old.Subject == "" || old.Subject == *subject) {
+			if old.Kind == r.Kind && (old.Subject == "" || subjectCell(r.Kind, old.Subject) == subjectCell(r.Kind, *subject)) {
 				r = old
 			}
 		}

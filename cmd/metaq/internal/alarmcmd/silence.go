@@ -15,7 +15,7 @@ import (
 var silenceHeader = []any{"ID", "KIND", "SUBJECT", "UNTIL", "BY", "REASON"}
 
 func silenceRow(q alarm.Silence) []any {
-	return []any{q.ID, cli.OrDash(string(q.Kind)), cli.OrDash(q.Subject), moment(q.Until), q.By, cli.OrDash(q.Reason)}
+	return []any{q.ID, cli.OrDash(string(q.Kind)), subjectCell(q.Kind, q.Subject), cli.Second(q.Until), q.By, cli.OrDash(q.Reason)}
 }
 
 func newSilence() *cobra.Command {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 )
 
@@ -90,11 +91,11 @@ func row(a approval.Application) []any {
 	}
 }
 
-func date(t time.Time) string {
+func date(t time.Time) any {
 	if t.IsZero() {
 		return "never"
 	}
-	return t.Local().Format(time.DateOnly)
+	return cli.Day(t)
 }
 
 func list(ctx context.Context, c cli.Call, q url.Values) error {
@@ -114,7 +115,7 @@ func show(ctx context.Context, c cli.Call, method, path string, in any) error {
 	for _, u := range a.Usage {
 		cli.Done(c.Cmd, "%s: %d approved, %.0f measured", u.Field, u.Declared, u.Measured)
 	}
-	approve := fmt.Sprintf("metaq approve %s '%s'", a.Kind, a.Name)
+	approve := fmt.Sprintf("metaq approve %s %s", a.Kind, cli.ShellWord(names.Shown(string(a.Kind), a.Name)))
 	if a.Version != "" { // an older server has none
 		approve += " --if-version " + a.Version
 	}

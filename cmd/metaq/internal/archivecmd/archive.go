@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -69,10 +70,7 @@ func newTopics() *cobra.Command {
 	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		header := []any{"TOPIC", "OWNER", "RETENTION", "ON DISK", "ARCHIVE", "OBJECTS", "INHERITED", "OLDEST"}
 		return cli.PrintList(ctx, c, "/archive/topics", 0, header, func(t manage.TopicSpace) []any {
-			oldest := "-"
-			if !t.Oldest.IsZero() {
-				oldest = cli.Moment(t.Oldest.UnixMilli())
-			}
+			oldest := cli.Moment(t.Oldest.UnixMilli())
 			return []any{t.Topic, cli.OrDash(t.Owner), cli.OrDash(t.Retention), cli.Size(t.DiskBytes), cli.Size(t.ArchiveBytes), t.Objects, t.Inherited, oldest}
 		})
 	})
@@ -113,7 +111,7 @@ func newGiveUp() *cobra.Command {
 func describe(lost manage.GivenUp) string {
 	var parts []string
 	for _, topic := range slices.Sorted(maps.Keys(lost.Messages)) {
-		parts = append(parts, cli.Counted(lost.Messages[topic], "message")+" of "+topic)
+		parts = append(parts, cli.Counted(lost.Messages[topic], "message")+" of "+names.ShownTopic(topic))
 	}
 	return strings.Join(parts, ", ")
 }

@@ -25,9 +25,9 @@ import (
 
 func newRead() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "read PLACE", Short: "Print the messages of objects as lines of JSON, without a server",
+		Use: "read LOCATION", Short: "Print the messages of objects as lines of JSON, without a server",
 		Long: "Print the messages of objects as lines of JSON, without a server.\n" +
-			"PLACE is the archive's address, a folder in it, or a file. A bucket's keys are in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.\n" +
+			"LOCATION is the archive's address, a folder in it, or a file. A bucket's keys are in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.\n" +
 			"Each queue comes in order. Objects of deleted topics are printed too, as long as they exist.",
 		Example: "  metaq archive read /mnt/archive --topic orders\n  metaq archive read s3://archive/metaq > messages.jsonl",
 		Args:    cli.Args(cobra.ExactArgs(1)),

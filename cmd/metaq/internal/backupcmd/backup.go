@@ -29,7 +29,7 @@ func New() *cobra.Command {
 
 // placeFlag adds the flag that names a place. The result opens the place, and calls run with a context that a signal ends.
 func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
-	address := cmd.Flags().String(name, "", "the `PLACE` of the backups: a folder, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX")
+	address := cmd.Flags().String(name, "", "the `LOCATION` of the backups: a folder, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX")
 	cmd.Args = cli.Args(cobra.NoArgs)
 	return func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
 		p, err := place.Open(*address, place.Private, os.Getenv)
@@ -55,7 +55,7 @@ func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Con
 	}
 }
 
-func moment(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05.000") }
+func moment(t time.Time) cli.Time { return cli.Moment(t.UnixMilli()) }
 
 // summary is a backup as the commands print it.
 type summary struct {

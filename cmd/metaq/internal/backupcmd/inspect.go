@@ -32,7 +32,7 @@ func newList() *cobra.Command {
 				} else if err != nil {
 					return err
 				}
-				s, since := summarize(m), "the beginning"
+				s, since := summarize(m), any("the beginning")
 				if list = append(list, s); !s.Since.IsZero() {
 					since = moment(s.Since)
 				}

@@ -47,7 +47,8 @@ func (a *API) RunIn(cmd *cobra.Command, in Context, fn func(ctx context.Context,
 // RunResolved is Run after [Remote.Resolve].
 func (a *API) RunResolved(cmd *cobra.Command, fn func(ctx context.Context, c *apiclient.Client) error) error {
 	return Interruptible(cmd, func(ctx context.Context) error {
-		err := fn(ctx, new(a.client(strings.Join(a.addresses.texts(Address.URL), ";"), false)))
+		c := new(a.client(strings.Join(a.addresses.texts(Address.URL), ";"), false))
+		err := APIDirectory(c).Explain(ctx, fn(ctx, c))
 		if _, ok := errors.AsType[*url.Error](err); ok && ctx.Err() == nil && ProblemCode(err) == "" {
 			return a.trust.explainConnection(err, "a MetaQ server")
 		}

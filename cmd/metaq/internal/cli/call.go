@@ -35,9 +35,12 @@ func (c Call) Change(ctx context.Context, method, path string, in any, done stri
 	return nil
 }
 
-// PrintList prints up to limit items (0: all) of a list of the HTTP API.
+// PrintList prints up to limit items (0: all) of a list of the HTTP API. An empty list for a name that does not exist is an error.
 func PrintList[T any](ctx context.Context, c Call, path string, limit int, header []any, row func(T) []any) error {
 	items, err := apiclient.All[T](ctx, c.Client, path, limit)
+	if err == nil && len(items) == 0 {
+		err = APIDirectory(c.Client).Require(ctx)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,7 @@
 package cli
 
 import (
-	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -14,22 +14,32 @@ func Parent(cmd *cobra.Command) *cobra.Command {
 		if len(args) == 0 {
 			return cmd.Help()
 		}
-		hint := ""
-		cmd.SuggestionsMinimumDistance = 2
-		if near := cmd.SuggestionsFor(args[0]); len(near) > 0 {
-			hint = "; did you mean " + strings.Join(near, " or ") + "?"
-		}
-		return Usagef("there is no command %q%s See %s --help", args[0], cmp.Or(hint, "."), cmd.CommandPath())
+		return NoCommand(args[0])
 	}
 	return cmd
 }
 
+// NoCommand is the error for a word that names no command.
+func NoCommand(word string) error { return Misformed(fmt.Errorf("there is no command %q", word)) }
+
+// IsParent reports whether a command does nothing but lead to its sub-commands.
+func IsParent(cmd *cobra.Command) bool { return cmd.HasSubCommands() && len(Placeholders(cmd)) == 0 }
+
 // Args makes a wrong number of arguments a wrong usage.
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
-		if err := check(cmd, args); err != nil {
-			return Usagef("%w; see %s --help", err, cmd.CommandPath())
+		switch err := check(cmd, args); {
+		case err == nil:
+			return nil
+		case len(Placeholders(cmd)) == 0: // cobra would call the argument a command
+			return Misformed(fmt.Errorf("%s takes no arguments", cmd.CommandPath()))
+		default:
+			return Misformed(err)
 		}
-		return nil
 	}
+}
+
+// Placeholders are the words for the arguments in a command's usage, such as TOPIC.
+func Placeholders(cmd *cobra.Command) []string {
+	return strings.Fields(strings.NewReplacer("[", "", "]", "", "...", "").Replace(cmd.Use))[1:]
 }

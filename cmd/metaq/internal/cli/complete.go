@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/base/names"
 )
 
 // completionTime bounds how long a shell waits for names from a server.
@@ -31,13 +32,15 @@ func Keywords(words ...string) Lister {
 // ListTopics is a [Lister]. The topics of the server and of groups are listed only once their beginning is typed.
 func ListTopics(cmd *cobra.Command, typed string) []string {
 	return listRemote(cmd, (*admin.Client).Topics, func(t admin.Topic) (string, bool) {
-		return t.Name, typed != "" || !t.System && !strings.HasPrefix(t.Name, "%")
+		return names.ShownTopic(t.Name), typed != "" || !t.System && !strings.HasPrefix(t.Name, "%")
 	})
 }
 
 // ListGroups is a [Lister]. The server's own groups are listed only once their beginning is typed.
 func ListGroups(cmd *cobra.Command, typed string) []string {
-	return listRemote(cmd, (*admin.Client).Groups, func(g admin.Group) (string, bool) { return g.Name, typed != "" || !g.System })
+	return listRemote(cmd, (*admin.Client).Groups, func(g admin.Group) (string, bool) {
+		return names.ShownGroup(g.Name), typed != "" || !g.System
+	})
 }
 
 // ListBrokers is a [Lister].
@@ -55,7 +58,7 @@ func ListContexts(*cobra.Command, string) []string {
 }
 
 // listRemote asks the server that the command would use, with the command's credential.
-func listRemote[T any](cmd *cobra.Command, fetch func(*admin.Client, context.Context) ([]T, error), name func(T) (string, bool)) (names []string) {
+func listRemote[T any](cmd *cobra.Command, fetch func(*admin.Client, context.Context) ([]T, error), name func(T) (string, bool)) (list []string) {
 	flag := cmd.Flags().Lookup("server")
 	if flag == nil {
 		return nil
@@ -71,10 +74,10 @@ func listRemote[T any](cmd *cobra.Command, fetch func(*admin.Client, context.Con
 		items, err := fetch(c, ctx)
 		for _, item := range items {
 			if text, shown := name(item); shown {
-				names = append(names, text)
+				list = append(list, text)
 			}
 		}
 		return err
 	})
-	return names
+	return list
 }

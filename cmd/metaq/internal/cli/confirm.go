@@ -19,7 +19,7 @@ func Confirm(cmd *cobra.Command, yes bool, what string) error {
 		return err
 	}
 	in := cmd.InOrStdin()
-	fmt.Fprintf(cmd.ErrOrStderr(), "%s? [y/N] ", Escape(what))
+	fmt.Fprintf(cmd.ErrOrStderr(), "%s? [y/N] ", Escape(ShowNames(cmd, what)))
 	typed := make(chan string, 1)
 	go func() { // a read cannot be interrupted; it ends with the process
 		answer, _ := bufio.NewReader(in).ReadString('\n') // an end without an answer is a no

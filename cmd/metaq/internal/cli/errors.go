@@ -15,3 +15,11 @@ func Usagef(format string, args ...any) error { return &UsageError{fmt.Errorf(fo
 type ReportedError struct{ What string }
 
 func (e *ReportedError) Error() string { return e.What }
+
+// A FormError says that a command line has an unknown command or flag, or the wrong arguments. The right form is printed with it.
+type FormError struct{ error }
+
+func (e *FormError) Unwrap() error { return e.error }
+
+// Misformed returns a UsageError with a FormError.
+func Misformed(err error) error { return &UsageError{&FormError{err}} }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
@@ -54,6 +55,33 @@ type Grid struct {
 // Add appends a row.
 func (g *Grid) Add(cells ...any) { g.Rows = append(g.Rows, cells) }
 
+// shown returns a copy for people: with the names that they know, and with the zone of times in the heading of their column.
+func (g Grid) shown() Grid {
+	out := Grid{Header: slices.Clone(g.Header)}
+	for _, row := range g.Rows {
+		cells := make([]any, len(row))
+		for i := range row {
+			cells[i] = shownCell(g.Header, row, i)
+		}
+		out.Add(cells...)
+	}
+	for i, heading := range g.Header {
+		zone := commonZone(g.Rows, i)
+		if zone == "" {
+			continue
+		}
+		out.Header[i] = fmt.Sprintf("%s (%s)", heading, zone)
+		for _, row := range out.Rows {
+			if i < len(row) {
+				if t, ok := row[i].(Time); ok {
+					row[i] = t.withoutZone()
+				}
+			}
+		}
+	}
+	return out
+}
+
 // Print writes a command's result to stdout: value as indented JSON, or the grid as a table. Control characters are escaped in both.
 func Print(cmd *cobra.Command, f Format, value any, g Grid) error {
 	w := cmd.OutOrStdout()
@@ -72,6 +100,7 @@ func Print(cmd *cobra.Command, f Format, value any, g Grid) error {
 	style.Box.PaddingRight = "  "
 	t.SetStyle(style)
 	t.SuppressTrailingSpaces()
+	g = g.shown()
 	t.AppendHeader(g.Header)
 	for _, row := range g.Rows {
 		t.AppendRow(escapeCells(row))

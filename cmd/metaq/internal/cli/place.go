@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"errors"
 	"strconv"
 	"time"
 
@@ -13,6 +14,9 @@ func PlaceText(text string, now time.Time) (string, error) {
 		return text, nil
 	}
 	ms, err := ParseMoment(text, now)
+	if errors.Is(err, errLocalTime) {
+		return "", err
+	}
 	if err != nil {
 		return "", Usagef("place %q: it is earliest, latest, an offset, a date like 2026-11-30T12:00, or how long ago like 90m", text)
 	}

@@ -185,7 +185,7 @@ func (r *Remote) run(ctx context.Context, cmd *cobra.Command, fn func(ctx contex
 		return cmp.Or(r.starting(ctx, err), r.trust.explainConnection(err, "a server"))
 	}
 	if err = r.checkTokenSupport(ctx, cmd, c); err == nil {
-		err = r.explainRefusal(fn(ctx, c))
+		err = r.explainRefusal(ClassicDirectory(c).Explain(ctx, fn(ctx, c)))
 	}
 	if starting := r.starting(ctx, err); starting != nil {
 		err = errors.Join(err, starting)

@@ -64,10 +64,10 @@ func withReport(format *Format, run func(*cobra.Command, []string) error) func(*
 func Done(cmd *cobra.Command, format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
 	reportOf(cmd).add(message)
-	fmt.Fprintln(cmd.ErrOrStderr(), Escape(message))
+	fmt.Fprintln(cmd.ErrOrStderr(), Escape(ShowNames(cmd, message)))
 }
 
-// DoneLines is [Done] for a text of several lines.
+// DoneLines is [Done] for a text of several lines. Names stay as they are.
 func DoneLines(cmd *cobra.Command, text string) {
 	reportOf(cmd).add(text)
 	fmt.Fprintln(cmd.ErrOrStderr(), EscapeLines(text))

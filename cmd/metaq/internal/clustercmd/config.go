@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -12,14 +11,13 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/daemon"
 )
 
 func newConfig() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config [NAME=VALUE…]",
 		Short: "Show the settings of brokers, or change some while they run",
-		Long: "Shows the settings of brokers, by RocketMQ's names where they have one, and where each value comes from; or changes those that are given.\n" +
+		Long: "Shows the settings of brokers, and where each value comes from; or changes those that are given. JSON has RocketMQ's names.\n" +
 			"A change lasts over restarts, until NAME=unset takes it back or a file, variable or flag gives the setting a new value.\n" +
 			"What cannot be changed while a broker runs is refused.",
 		Example: "  metaq cluster config --broker broker-a\n  metaq cluster config retention-time=48h\n  metaq cluster config retention-time=unset",
@@ -32,7 +30,7 @@ func newConfig() *cobra.Command {
 		for _, a := range args {
 			k, v, ok := strings.Cut(a, "=")
 			if !ok || k == "" {
-				return cli.Usagef("setting %q: it is NAME=VALUE", a)
+				return cli.Usagef("setting %q: `metaq cluster config NAME=VALUE` changes one, and `metaq cluster config` shows all%s", a, settingHint(a))
 			}
 			changes[k] = v
 		}
@@ -56,7 +54,7 @@ func newConfig() *cobra.Command {
 				err = fmt.Errorf("broker %s: %w", *name, err)
 			}
 			if err != nil {
-				return err
+				return explainUnknown(err, changes)
 			}
 			for _, b := range brokers {
 				cli.Done(cmd, "settings of %s changed", b.Name)
@@ -68,7 +66,7 @@ func newConfig() *cobra.Command {
 }
 
 func showConfig(ctx context.Context, cmd *cobra.Command, c *admin.Client, brokers []admin.Broker, output cli.Format, sources bool) error {
-	g := cli.Grid{Header: []any{"BROKER", "SETTING", "VALUE", "SOURCE", "NAME IN METAQ"}}
+	g := cli.Grid{Header: []any{"BROKER", "SETTING", "VALUE", "SOURCE", "ALSO KNOWN AS"}}
 	all := map[string]any{}
 	for _, b := range brokers {
 		list, err := c.Settings(ctx, b.Addr)
@@ -78,7 +76,9 @@ func showConfig(ctx context.Context, cmd *cobra.Command, c *admin.Client, broker
 		values := map[string]string{}
 		for _, s := range list {
 			values[s.Name] = s.Value
-			g.Add(b.Name, s.Name, cmp.Or(s.Value, "-"), s.Source, cmp.Or(daemon.NameOf(s.Name), "-"))
+		}
+		for _, r := range settingRows(list) {
+			g.Add(b.Name, r.name, cli.OrDash(r.value), r.source, cli.OrDash(r.otherName))
 		}
 		if all[b.Name] = values; sources {
 			all[b.Name] = list
@@ -96,4 +96,22 @@ func setOnAll(ctx context.Context, server *cli.Admin, c *admin.Client, changes m
 		return c.SetConfigOfAll(ctx, changes)
 	}
 	return api.Do(ctx, http.MethodPatch, "/settings", changes, nil)
+}
+
+// explainUnknown names the settings that an unknown one may stand for. Only the server knows whether it has a setting.
+func explainUnknown(err error, changes map[string]string) error {
+	for name := range changes {
+		if hint := settingHint(name); hint != "" && strings.Contains(err.Error(), fmt.Sprintf("there is no setting %q", name)) {
+			return fmt.Errorf("there is no setting %q%s", name, hint)
+		}
+	}
+	return err
+}
+
+func settingHint(word string) string {
+	related := cli.RelatedSettings(word)
+	if len(related) == 0 || related[0] == word {
+		return ""
+	}
+	return fmt.Sprintf("; did you mean %s? `metaq help %s` explains it", strings.Join(related, " or "), related[0])
 }

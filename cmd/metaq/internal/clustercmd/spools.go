@@ -25,18 +25,18 @@ func newSpools() *cobra.Command {
 		g := cli.Grid{Header: []any{"BEGAN", "ENDED", "NODES", "KEPT", "DELIVERED", "REFUSED", "LOST", "WAITING"}}
 		var notes []string
 		for _, p := range r.Partitions {
-			began, ended := cli.Moment(p.Began.UnixMilli()), "-"
+			began, ended := cli.Moment(p.Began.UnixMilli()), cli.Time{}
 			if !p.Ended.IsZero() {
 				ended = cli.Moment(p.Ended.UnixMilli())
 			}
 			g.Add(began, ended, strings.Join(p.Nodes, ","), p.Kept, p.Delivered, p.Refused, p.Lost, p.Waiting)
 			if p.Refused > 0 {
-				notes = append(notes, "refused after "+began+", and now in the topic "+spooled.RefusedTopic+": "+strings.Join(p.Refusals(), "; ")+
+				notes = append(notes, "refused after "+began.String()+", and now in the topic "+spooled.RefusedTopic+": "+strings.Join(p.Refusals(), "; ")+
 					". Remove the cause, and run `metaq dead-letter resend --group "+letters.SpoolGroup+" --from earliest`")
 			}
 		}
 		for _, d := range r.Discarded {
-			notes = append(notes, d.Node+" was removed with its spool on "+cli.Moment(d.Time.UnixMilli())+": messages may be lost, unless `metaq cluster salvage` has read its data folder")
+			notes = append(notes, d.Node+" was removed with its spool on "+cli.Moment(d.Time.UnixMilli()).String()+": messages may be lost, unless `metaq cluster salvage` has read its data folder")
 		}
 		if len(r.Unreported) > 0 {
 			notes = append(notes, "these nodes have not reported, and may have more messages: "+strings.Join(r.Unreported, ", "))

@@ -51,7 +51,7 @@ func newParquet() *cobra.Command {
 	}
 	server, format, f, flags := cli.RemoteFlags(cmd), cli.OutputFlag(cmd), new(parquetFlags), cmd.Flags()
 	flags.StringVarP(&f.Topic, "topic", "t", "", "`TOPIC`")
-	flags.StringVar(&f.to, "to", "", "the `PLACE` of this topic's files: a folder, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX")
+	flags.StringVar(&f.to, "to", "", "the `LOCATION` of this topic's files: a folder, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX")
 	flags.StringVar(&f.from, "from", "", "the first run begins at this `TIME`: a date, or how long ago; default: with the oldest message")
 	flags.StringVar(&f.until, "until", "", "end before this `TIME`")
 	flags.StringVar(&f.Filter, "filter", "", "`EXPRESSION`: tags that are joined by ||, or a SQL92 condition")
@@ -61,7 +61,7 @@ func newParquet() *cobra.Command {
 	cli.DurationVar(flags, &f.Grace, "grace", time.Minute, "how long after its end an hour without later messages is complete; more than the clocks differ")
 	cli.SizeVar(flags, &f.FileBytes, "file-size", 256<<20, "a file ends at about this size before compression")
 	flags.StringVar(&f.Compression, "compression", table.Compressions[0], "`CODEC`: "+strings.Join(table.Compressions, ", "))
-	flags.StringVar(&f.bodies, "bodies", "", "the `PLACE` in which producers keep large bodies, if they use a store of their own")
+	flags.StringVar(&f.bodies, "bodies", "", "the `LOCATION` in which producers keep large bodies, if they use a store of their own")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		target, err := f.resolve(cmd)
 		if err != nil {

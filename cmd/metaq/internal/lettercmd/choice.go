@@ -90,7 +90,11 @@ func (c *choice) list(ctx context.Context, api *cli.UseCases, f manage.DeadLette
 // find gets the chosen letters. A message that has died several times has one ID: with onlyNewest, only its last letter is taken.
 func (c *choice) find(ctx context.Context, api *cli.UseCases, onlyNewest bool) (found []manage.DeadLetter, _ error) {
 	if len(c.ids) == 0 {
-		return c.list(ctx, api, c.DeadLetterFilter, 1, 0)
+		found, err := c.list(ctx, api, c.DeadLetterFilter, 1, 0)
+		if err == nil && len(found) == 0 {
+			err = cli.APIDirectory(api).Require(ctx, cli.KindTopic)
+		}
+		return found, err
 	}
 	for _, id := range c.ids {
 		f := c.DeadLetterFilter

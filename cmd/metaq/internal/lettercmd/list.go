@@ -81,6 +81,9 @@ func (c *choice) listLetters(ctx context.Context, cmd *cobra.Command, api *cli.U
 		bodyLimit = 0
 	}
 	list, err := c.list(ctx, api, c.DeadLetterFilter, bodyLimit, oneMore(limit))
+	if err == nil && len(list) == 0 {
+		err = cli.APIDirectory(api).Require(ctx, cli.KindTopic)
+	}
 	if err != nil {
 		return err
 	}

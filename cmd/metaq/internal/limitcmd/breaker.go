@@ -37,7 +37,7 @@ func breakerRow(b sample.Breaker) []any {
 	if b.State == sample.BreakerOpen && b.Since.IsZero() {
 		b.State = "kept open"
 	}
-	return []any{b.Group, cli.OrDash(b.Shard), b.State, moment(b.Since), share(b.Failed, b.Delivered), b.Probes, moment(b.NextProbe)}
+	return []any{b.Group, cli.OrDash(b.Shard), b.State, cli.Second(b.Since), share(b.Failed, b.Delivered), b.Probes, cli.Second(b.NextProbe)}
 }
 
 func share(failed, delivered int64) string {
@@ -58,7 +58,7 @@ func breakerStates(b *limiting.GroupBreaker) cli.Grid {
 func breakerHistory(b *limiting.GroupBreaker) cli.Grid {
 	g := cli.Grid{Header: []any{"TIME", "SHARD", "EVENT", "USER", "FAILED"}}
 	for _, e := range b.History {
-		g.Add(moment(e.At), e.Shard, e.What, cli.OrDash(e.User), share(e.Failed, e.Delivered))
+		g.Add(cli.Second(e.At), e.Shard, e.What, cli.OrDash(e.User), share(e.Failed, e.Delivered))
 	}
 	return g
 }

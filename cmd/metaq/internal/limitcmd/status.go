@@ -15,13 +15,6 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 )
 
-func moment(t time.Time) string {
-	if t.IsZero() {
-		return "-"
-	}
-	return t.Local().Format(time.DateTime)
-}
-
 func newSlowed() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "slowed [KIND [NAME]]", Short: "List who was slowed within the last 10 minutes, by which limit, and for how long", Example: "  metaq limit slowed",
@@ -29,7 +22,7 @@ func newSlowed() *cobra.Command {
 	header := []any{"KIND", "NAME", "SLOWS", "LIMIT", "SHARD", "SHARE/S", "SINCE", "UNTIL", "DELAYED", "WAITED", "REFUSED", "DROPPED"}
 	return cli.Calling(cmd, checkKind(cobra.MaximumNArgs(2)), func(ctx context.Context, c cli.Call) error {
 		return cli.PrintList(ctx, c, filtered("/limits/slowed", c.Args), 0, header, func(s limiting.Slowed) []any {
-			requests, allowed, until := "sends", size(s.Share), moment(s.Last)
+			requests, allowed, until := "sends", size(s.Share), any(cli.Second(s.Last))
 			if s.Reads {
 				requests = "reads"
 			}
@@ -41,7 +34,7 @@ func newSlowed() *cobra.Command {
 			if s.Ongoing {
 				until = "now"
 			}
-			return []any{s.Kind, s.Name, requests, s.Limit, s.Shard, allowed, moment(s.Since), until, s.Delayed, time.Duration(s.WaitedMillis) * time.Millisecond, s.Refused, s.Dropped}
+			return []any{s.Kind, s.Name, requests, s.Limit, s.Shard, allowed, cli.Second(s.Since), until, s.Delayed, time.Duration(s.WaitedMillis) * time.Millisecond, s.Refused, s.Dropped}
 		})
 	})
 }
@@ -55,7 +48,7 @@ func newDegradation() *cobra.Command {
 		}
 		g := cli.Grid{Header: []any{"NODE", "STEP", "PINNED", "SINCE", "SENDS WAIT", "HELD", "EFFECT"}}
 		for _, n := range d.Nodes {
-			g.Add(n.Node, n.Step, n.Pinned, moment(n.Since), fmt.Sprintf("%.1fms", n.WaitMillis), size(n.HeldBytes), n.Effect)
+			g.Add(n.Node, n.Step, n.Pinned, cli.Second(n.Since), fmt.Sprintf("%.1fms", n.WaitMillis), size(n.HeldBytes), n.Effect)
 		}
 		for _, node := range d.Down {
 			g.Add(node, "-", "-", "-", "-", "-", "the node did not answer")
