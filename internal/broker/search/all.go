@@ -44,7 +44,7 @@ func (s *Service) findInAll(ctx context.Context, turn *budget.Turn, q *Query, to
 	defer func() { err = errors.Join(err, index.Close()) }()
 	hashes := make([]key.Hash, len(topics))
 	for i, topic := range topics {
-		hashes[i] = key.Topic([]byte(topic)).Of([]byte(q.Key))
+		hashes[i] = key.Topic([]byte(topic)).Of(q.indexed())
 	}
 	index.Narrow(hashes)
 	for i := range topics {

@@ -33,7 +33,8 @@ const (
 	AnyKey    KeyKind = iota // a unique key or a word of KEYS
 	UniqueKey                // an id, see findID
 	WordOfKeys
-	Tag // property TAGS
+	Tag     // property TAGS
+	AllKeys // the whole of KEYS, which is one key with spaces for Kafka's clients
 )
 
 // Query asks for messages of a topic.
@@ -116,7 +117,7 @@ const queryBytes = 8 << 20
 // ctx ends before all that may have it were looked at: what is found then is not all.
 func (s *Service) findKey(ctx context.Context, turn *budget.Turn, q *Query, in string, index *key.Search) (found []message.Position, err error) {
 	var ended error
-	err = index.Each(key.Topic([]byte(in)).Of([]byte(q.Key)), q.Begin, q.End, func(pos message.Position) bool {
+	err = index.Each(key.Topic([]byte(in)).Of(q.indexed()), q.Begin, q.End, func(pos message.Position) bool {
 		if slices.Contains(found, pos) { // two words of a message may have one hash
 			return true
 		}
@@ -153,6 +154,8 @@ func (q *Query) matches(r *message.Record) bool {
 		return has(message.PropertyUniqueKey, whole)
 	case WordOfKeys:
 		return has(message.PropertyKeys, word)
+	case AllKeys:
+		return has(message.PropertyKeys, whole)
 	case Tag:
 		return has(message.PropertyTags, whole)
 	}
