@@ -199,3 +199,24 @@ alarm_rules: [{kind: lag, subject: G*, threshold: 50, for_seconds: 1, severity: 
 		require.Empty(t, l.imports(after, root))
 	})
 }
+
+func TestDefinitionsTakeNamesWithDots(t *testing.T) {
+	l := startLive(t)
+	root := l.asAdministrator()
+	const dotted = `
+topics: [{name: shop.orders}]
+groups: [{name: my.app, forbidden: [shop.orders], pop: {shop.orders: 0}}]
+access: [{service: shop, rules: [{resource: 'Topic:shop.*', actions: [Pub]}]}]
+applications: [{kind: subscription, name: shop.orders@my.app, owner: ada, purpose: x, rate: 1}]
+alarm_rules: [{kind: lag, subject: 'my.*', threshold: 5}]`
+	planned := l.ok("definitions import --dry-run " + l.saved(dotted) + root)
+	require.Contains(t, planned, "subscription shop.orders@my.app")
+	require.NotContains(t, planned, "|")
+	require.Equal(t, []string{
+		"create topic shop|orders", "create group my|app", "create service shop", "create application subscription shop|orders@my|app", "create alarm-rule lag my|*",
+	}, l.imports(dotted, root))
+	for _, text := range []string{dotted, strings.ReplaceAll(dotted, ".", "|"), l.ok("definitions export" + root)} {
+		require.Empty(t, l.imports(text, root))
+	}
+	l.says(exitFailed, "topic a.b: it is defined twice", "definitions import "+l.saved("topics: [{name: a.b}, {name: a|b}]")+root)
+}

@@ -53,7 +53,7 @@ func (n *Server) openAlarms() error {
 	}
 	n.counts = make(chan chan<- map[string]*sample.Reading)
 	n.alarms = alarm.New(alarm.Options{
-		Broker: n.broker, Sender: sender, Interval: s.SampleInterval, URL: n.externalURL, Log: n.log,
+		Broker: n.broker, Sender: sender, Interval: s.SampleInterval, URL: n.externalURL, Log: n.log, Clustered: n.cluster != nil,
 		Owner: func(kind, name string) string { return n.approval.Owner(approval.Kind(kind), name) }, Email: n.emailOf, Expiring: n.expiring,
 		Translate:     console.Translation(s.AlarmLanguage),
 		Subscriptions: n.newSubscriptions,

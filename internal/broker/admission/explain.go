@@ -74,7 +74,7 @@ func (a *authorizer) addStep(verb verbs, kind Kind, name []byte, step Step) {
 		step.Reason = "the rule " + step.Rule.String()
 	case step.Application != "":
 		owner, application, _ := strings.Cut(step.Application, "/")
-		step.Reason = "the approved application " + application + " of " + owner
+		step.Reason = "the approved application " + strings.ReplaceAll(application, "|", ".") + " of " + owner
 	default:
 		step.Reason = "no rule and no approved application allows it"
 	}

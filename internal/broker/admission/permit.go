@@ -26,7 +26,7 @@ type Policy struct {
 	URL         string `json:"url,omitempty"`         // at which people reach the server
 }
 
-// Audited says whether the audit trail is stored.
+// Audited says whether a single server stores the audit trail.
 func (p *Policy) Audited() bool { return p.Secured || p.Environment != "" }
 
 // needsPermit reports whether a controlled environment restricts an action. The server itself, which has no address, may define any name.

@@ -14,7 +14,7 @@ func allowCommand(user string, m missing) string {
 		least = get
 	}
 	name := cmp.Or(string(m.name), "*")
-	if _, err := NormalizeResource("Topic:" + name); err != nil || strings.ContainsAny(name, "'`\x7f") { // people copy the command
+	if _, err := NormalizeResource("Topic:" + name); err != nil || strings.ContainsAny(name, " '`\x7f") { // people copy the command
 		name = "NAME"
 	}
 	actions := strings.ToLower(strings.ReplaceAll((least | m.kept).String(), " or ", ","))

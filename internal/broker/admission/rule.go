@@ -5,7 +5,9 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"unicode"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/message"
 )
@@ -93,13 +95,16 @@ func NormalizePolicy(policy string) (string, error) {
 	return oneOf("policy", cmp.Or(policy, Custom), Custom, Default)
 }
 
-// NormalizeResource returns the canonical spelling of a rule's resource.
+// NormalizeResource returns the canonical spelling of a rule's resource, which has the stored name of a topic or group.
 func NormalizeResource(resource string) (string, error) {
 	if resource = strings.TrimSpace(resource); resource == "*" {
 		return resource, nil
 	}
 	kind, name, _ := strings.Cut(resource, ":")
 	kind, err := oneOf("type", kind, resourceTypes...)
+	if name == strings.TrimSpace(name) && !strings.ContainsFunc(name, unicode.IsControl) {
+		name = storedName(kind, name)
+	}
 	prefix := strings.TrimSuffix(name, "*")
 	if err != nil || name == "" || len(name) > message.MaxLongTopic || strings.ContainsFunc(prefix, func(r rune) bool { return r == '*' || r <= ' ' }) {
 		return "", refusal.New(refusal.InvalidParameter, "%.300q is no resource: use *, or Topic:, Group:, Namespace: or Cluster: with a name, a prefix such as orders*, or *", resource)
@@ -109,6 +114,29 @@ func NormalizeResource(resource string) (string, error) {
 	}
 	return kind + ":" + name, nil
 }
+
+func storedName(resourceType, name string) string {
+	switch resourceType {
+	case resourceTypes[Topic], namespaceType:
+		return names.StoredTopic(name)
+	case resourceTypes[Group]:
+		return names.StoredGroup(name)
+	}
+	return name
+}
+
+// StoredResource returns the resource with the stored name of its topic or group.
+func (r Rule) StoredResource() string {
+	resourceType, name, named := strings.Cut(r.Resource, ":")
+	if !named {
+		return r.Resource
+	}
+	return resourceType + ":" + storedName(resourceType, name)
+}
+
+// Dormant reports whether the rule allows a name that was stored unconverted, such as shop.orders. Such a rule gave no right to shop|orders
+// when it was set, so it gives none until it is set again.
+func (r Rule) Dormant() bool { return r.Decision == Allow && r.Resource != r.StoredResource() }
 
 // Normalize checks a rule, and returns it with defaults and in canonical spelling.
 func (r Rule) Normalize() (Rule, error) {
@@ -155,9 +183,12 @@ func networkOf(source string) netip.Prefix {
 
 // String is the rule in one line.
 func (r Rule) String() string {
-	text := r.Policy + ": " + r.Decision + " " + strings.Join(r.Actions, ",") + " on " + r.Resource
+	text := r.Policy + ": " + r.Decision + " " + strings.Join(r.Actions, ",") + " on " + names.ShownInText(r.Resource)
 	if len(r.Sources) > 0 {
 		text += " from " + strings.Join(r.Sources, ",")
+	}
+	if r.Dormant() {
+		text += " (dormant until it is set again)"
 	}
 	return text
 }

@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/metaqio/metaq/internal/base/names"
 )
 
 // indexedRule is a rule with its parsed parts.
@@ -14,6 +16,26 @@ type indexedRule struct {
 	sources []netip.Prefix
 	denies  bool
 	spells  int // bytes of the names that it matches; the more, the more specific the rule is
+
+	next *indexedRule // a rule for another spelling of the same name; those that deny come first
+}
+
+// deciding returns the first rule of a chain that is about an action from an address, or nil.
+func (r *indexedRule) deciding(verb verbs, from netip.Addr) *indexedRule {
+	for r != nil && !r.applies(verb, from) {
+		r = r.next
+	}
+	return r
+}
+
+// chain adds a rule to a chain, which may be nil, and returns the first rule.
+func (r *indexedRule) chain(added *indexedRule) *indexedRule {
+	if r == nil || !r.denies {
+		added.next = r
+		return added
+	}
+	r.next = r.next.chain(added)
+	return r
 }
 
 // applies reports whether the rule, which may be nil, is about an action from an address.
@@ -47,7 +69,21 @@ type kindIndex struct {
 	denied   verbs                   // by some rule for a name or a prefix
 }
 
+// add indexes a rule by the stored name. Topics that are named after the cluster or a shard keep their dots, so that spelling is indexed too.
 func (x *ruleIndex) add(rule *Rule) {
+	spellings := []string{rule.StoredResource(), rule.Resource}
+	if rule.Dormant() {
+		spellings = spellings[1:]
+	}
+	if topic, ok := strings.CutPrefix(rule.Resource, "Topic:"); ok {
+		spellings = append(spellings, "Topic:"+names.ShownTopic(topic))
+	}
+	for _, resource := range slices.Compact(spellings) {
+		x.addAs(resource, rule)
+	}
+}
+
+func (x *ruleIndex) addAs(resource string, rule *Rule) {
 	r := &indexedRule{Rule: rule, denies: rule.Decision != Allow}
 	for _, action := range rule.Actions {
 		r.verbs |= verbOf(action)
@@ -55,10 +91,10 @@ func (x *ruleIndex) add(rule *Rule) {
 	for _, source := range rule.Sources {
 		r.sources = append(r.sources, networkOf(source))
 	}
-	kind, name, _ := strings.Cut(rule.Resource, ":")
+	kind, name, _ := strings.Cut(resource, ":")
 	r.spells = len(strings.TrimSuffix(name, "*"))
 	switch i := slices.Index(resourceTypes, kind); {
-	case rule.Resource == "*":
+	case resource == "*":
 		x.everything = r
 		x.kinds[Topic].note(r, true)
 		x.kinds[Group].note(r, true)
@@ -89,10 +125,10 @@ func (k *kindIndex) add(pattern string, r *indexedRule) {
 	k.note(r, pattern == "*")
 	prefix, ok := strings.CutSuffix(pattern, "*")
 	if !ok {
-		k.names[pattern] = r
+		k.names[pattern] = k.names[pattern].chain(r)
 		return
 	}
-	k.prefixes[prefix] = r
+	k.prefixes[prefix] = k.prefixes[prefix].chain(r)
 	if at, found := slices.BinarySearch(k.lengths, len(prefix)); !found {
 		k.lengths = slices.Insert(k.lengths, at, len(prefix))
 	}
@@ -115,12 +151,12 @@ func (x *ruleIndex) find(verb verbs, kind Kind, name []byte, from netip.Addr) *i
 }
 
 func (k *kindIndex) find(verb verbs, name []byte, from netip.Addr) *indexedRule {
-	if r := k.names[string(name)]; r.applies(verb, from) {
+	if r := k.names[string(name)].deciding(verb, from); r != nil {
 		return r
 	}
 	for _, n := range slices.Backward(k.lengths) {
 		if n <= len(name) {
-			if r := k.prefixes[string(name[:n])]; r.applies(verb, from) {
+			if r := k.prefixes[string(name[:n])].deciding(verb, from); r != nil {
 				return r
 			}
 		}

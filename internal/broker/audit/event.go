@@ -3,8 +3,13 @@ package audit
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/base/spelling"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 )
 
 // Bounds of an event, in bytes.
@@ -42,6 +47,23 @@ type Event struct {
 	Personal string    `json:"personal,omitempty" doc:"JSON: what before masks. Only in a single event, for those who manage users."`
 }
 
+// ShownName returns the name with the dots of the topic or group in it.
+func (e *Event) ShownName() string {
+	switch e.Kind {
+	case "application":
+		return names.ShownKey(e.Name)
+	case "alarm-rule":
+		return strings.ReplaceAll(e.Name, "|", ".")
+	}
+	return names.Shown(e.Kind, e.Name)
+}
+
+// Kinds lists the kinds of what can be changed.
+var Kinds = []string{
+	"alarm", "alarm-rule", "application", "branch", "cluster", "environment", "group", "key", "kv", "node", "producer", "receiver", "route", "rule",
+	"setting", "shard", "silence", "timer", "token", "topic", "transaction", "user",
+}
+
 // Query selects events; an empty field matches all.
 type Query struct {
 	Kind   string `query:"kind"`
@@ -51,8 +73,21 @@ type Query struct {
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }
 
+// Check refuses a kind that no event has.
+func (q *Query) Check() error {
+	if q.Kind == "" || slices.Contains(Kinds, q.Kind) {
+		return nil
+	}
+	why := &refusal.Error{Reason: refusal.InvalidParameter, Text: fmt.Sprintf("%.60q is no kind of change: use %s", q.Kind, strings.Join(Kinds, ", "))}
+	if nearest := spelling.Nearest(clip(q.Kind, maxName), Kinds); nearest != "" {
+		why.Next = fmt.Sprintf("did you mean %q?", nearest)
+	}
+	return why
+}
+
 func (q *Query) matches(e *Event) bool {
-	return (q.Kind == "" || q.Kind == e.Kind) && (q.Name == "" || q.Name == e.Name) && (q.User == "" || q.User == e.User) && (q.Cursor == "" || e.ID < q.Cursor)
+	return (q.Kind == "" || q.Kind == e.Kind) && (q.Name == "" || q.Name == e.Name || q.Name == e.ShownName()) &&
+		(q.User == "" || q.User == e.User) && (q.Cursor == "" || e.ID < q.Cursor)
 }
 
 // encode gives a state as JSON. One that is too long becomes a string with its beginning, and is also returned whole.

@@ -102,9 +102,12 @@ func (t *Trail) Watch(ctx context.Context, c *clients.Caller, kind, name string,
 	}
 }
 
+// stored reports whether events go into the log. In a cluster they always do, because the memory of a leader is lost with its lead.
+func (t *Trail) stored() bool { return t.store.Replicated() || t.store.Policy().Audited() }
+
 // Outlast gives a context that ends a while after ctx, if the trail is stored.
 func (t *Trail) Outlast(ctx context.Context) (context.Context, context.CancelFunc) {
-	if !t.store.Policy().Audited() {
+	if !t.stored() {
 		return ctx, func() {}
 	}
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -135,7 +138,7 @@ func (t *Trail) entry(c *clients.Caller, change Change) entry {
 
 // flush stores the events that are only in memory. To store one twice does no harm.
 func (t *Trail) flush(ctx context.Context) {
-	if !t.store.Policy().Audited() {
+	if !t.stored() {
 		return
 	}
 	var changes []records.Change

@@ -44,7 +44,7 @@ func TestMessagesAreFoundWithoutTheirTopic(t *testing.T) {
 	original := ask[manage.Message](r, "GET /messages/"+sent.ID, "")
 	require.Equal(t, sent.Ref, original.Ref, "not its dead letter")
 	require.Equal(t, []manage.Message{original}, items[manage.Message](r, "GET /messages?id="+original.OffsetID))
-	for _, query := range []string{"", "key=k&from=7", "key=a+b"} {
+	for _, query := range []string{"", "key=k&from=7", "key=++"} {
 		r.refused("422 invalid-parameter", "GET /messages?"+query, "")
 	}
 }

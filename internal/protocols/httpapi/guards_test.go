@@ -139,7 +139,7 @@ func TestBadRequestsAreToldWhy(t *testing.T) {
 		"404 group-not-found":    {"GET /groups/H", "GET /dead-letters/H", "GET /dead-letters/H/export", `POST /groups/G/reset|{"topic":"T","like_group":"H"}`},
 		"409 conflict":           {`POST /topics|{"name":"T"}`, `POST /groups|{"name":"G"}`, "POST /cluster/move-leader|{}"},
 		"409 not-online":         {"GET /groups/G/members/x"},
-		"422 invalid-name":       {"POST /topics/a%0Ab/messages", "POST /topics/T/receive?group=a+b"},
+		"422 invalid-name":       {"POST /topics/a%0Ab/messages", "POST /topics/T/receive?group=a*b"},
 		"422 invalid-queue":      {"POST /topics/T/messages?queue=8", `POST /groups/G/reset|{"topic":"T","to":"0","queue":8}`},
 		"422 message-illegal":    {"POST /topics/T/messages?tag=a%02DELAY%013", "POST /topics/T/messages?property==x", "POST /topics/T/messages?delay=9999h"},
 		"422 bad-expression":     {"GET /topics/T/messages?sql=a+%3D", "GET /topics/T/events?sql=(", "POST /topics/T/receive?group=G&sql=("},

@@ -77,7 +77,8 @@ func (a *API) explain(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	p, x := problem.Of(err), exchangeOf(ctx)
+	x := exchangeOf(ctx)
+	p := problem.Of(a.opts.Manage.Suggest(x.caller, err))
 	p.SetHeaders(x.w.Header())
 	if p.Status == http.StatusInternalServerError {
 		a.opts.Log.Error("a request of the HTTP API has failed", "route", x.r.Pattern, "error", err)
@@ -98,6 +99,7 @@ func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
 	d.HandleFunc(op.Method+" "+Prefix+op.Path, func(w http.ResponseWriter, r *http.Request) {
 		c, err := d.a.admitCaller(r, op)
 		if err == nil {
+			d.a.storeNames(r, rule)
 			err = cmp.Or(d.a.admitRoute(c, rule, r), checkText(r.URL))
 		}
 		if err != nil {

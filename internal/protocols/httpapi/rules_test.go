@@ -79,8 +79,8 @@ func requestLine(route string) string {
 	return pathParameter.ReplaceAllString(strings.NewReplacer("{kind}", "topic", "{metric}", "lag").Replace(route), "1") + validQueries[route]
 }
 
-func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
-	r := start(t, byRole)
+// withAllRoutes gives the API the services that it can do without.
+func (r *rig) withAllRoutes() *rig {
 	o := &r.api.opts // the routes are built at the first request
 	o.Access = access.New(r.b, access.Options{})
 	o.Approval, o.Alarms = approval.New(approval.Options{Broker: r.b, Access: o.Access}), alarm.New(alarm.Options{Broker: r.b})
@@ -89,6 +89,11 @@ func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
 		Format: func() int { return 1 }, Names: func() map[string]map[string]string { return nil }, Identity: func() (string, map[string]int) { return "", nil },
 	})
 	o.Spool = spooling.New(spooling.Options{Router: o.Router})
+	return r
+}
+
+func TestEveryRouteIsAdmittedByItsRule(t *testing.T) {
+	r := start(t, byRole).withAllRoutes()
 	served := []string{"GET " + descriptionPath}
 	for path, methods := range ask[struct{ Paths map[string]map[string]any }](r, served[0], "").Paths {
 		for method := range methods {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -81,10 +82,12 @@ func (a *account) mergeRules(rules []Rule) (replaced, stored []Rule, err error) 
 		if r, err = r.Normalize(); err != nil {
 			return nil, nil, err
 		}
+		dropped := a.dropUnconverted(r)
+		replaced = append(replaced, dropped...)
 		switch i, found := slices.BinarySearchFunc(a.rules, r, compareRules); {
 		case !found:
 			a.rules = slices.Insert(a.rules, i, r)
-		case r.Decision == a.rules[i].Decision && slices.Equal(r.Actions, a.rules[i].Actions) && slices.Equal(r.Sources, a.rules[i].Sources):
+		case len(dropped) == 0 && r.Decision == a.rules[i].Decision && slices.Equal(r.Actions, a.rules[i].Actions) && slices.Equal(r.Sources, a.rules[i].Sources):
 			continue
 		default:
 			replaced, a.rules[i] = append(replaced, a.rules[i]), r
@@ -95,6 +98,21 @@ func (a *account) mergeRules(rules []Rule) (replaced, stored []Rule, err error) 
 		return nil, nil, errTooManyRules(a.Name)
 	}
 	return replaced, stored, nil
+}
+
+// dropUnconverted removes and returns the rules that have another spelling of a normalized rule's resource.
+func (a *account) dropUnconverted(r Rule) (dropped []Rule) {
+	if !strings.ContainsAny(r.Resource, "|%") { // every converted name has one of these
+		return nil
+	}
+	a.rules = slices.DeleteFunc(a.rules, func(old Rule) bool {
+		same := old.Policy == r.Policy && old.Resource != r.Resource && old.StoredResource() == r.Resource
+		if same {
+			dropped = append(dropped, old)
+		}
+		return same
+	})
+	return dropped
 }
 
 func errTooManyRules(user string) error {
@@ -109,9 +127,13 @@ func (s *Service) DeleteRules(ctx context.Context, c *broker.Caller, user, polic
 		if err != nil {
 			return nil, err
 		}
+		inPolicy := func(r Rule) bool { return policy == "" || r.Policy == pattern.Policy }
+		if slices.ContainsFunc(a.rules, func(r Rule) bool { return inPolicy(r) && r.Resource == resource }) {
+			pattern.Resource = resource // a rule that was stored unconverted goes alone
+		}
 		var kept, deleted []Rule
 		for _, r := range a.rules {
-			if (policy == "" || r.Policy == pattern.Policy) && (resource == "" || r.Resource == pattern.Resource) {
+			if inPolicy(r) && (resource == "" || r.Resource == pattern.Resource) {
 				deleted = append(deleted, r)
 			} else {
 				kept = append(kept, r)

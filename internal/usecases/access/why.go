@@ -3,6 +3,7 @@ package access
 import (
 	"net/netip"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 )
@@ -36,6 +37,7 @@ func (s *Service) Why(c *broker.Caller, q Question) (e Explanation, err error) {
 	if err != nil && q.From != "" {
 		return e, invalid("%.100q is not an IP address like 192.0.2.7", q.From)
 	}
+	q.Topic, q.Group = names.StoredTopic(q.Topic), names.StoredGroup(q.Group)
 	if e.Verdict, err = s.broker.Explain(admission.Question{User: u.Name, Action: q.Action, Topic: q.Topic, Group: q.Group, From: from.WithZone("")}); err != nil {
 		return e, err
 	}
@@ -52,6 +54,11 @@ func (s *Service) Why(c *broker.Caller, q Question) (e Explanation, err error) {
 		if len(r.Sources) > 0 && q.From == "" {
 			e.Notes = append(e.Notes, "rules with sources did not count, because the question names no address")
 			break
+		}
+	}
+	for _, r := range principal.Rules {
+		if r.Dormant() {
+			e.Notes = append(e.Notes, "the rule for "+r.Resource+" was set when such a name meant no topic or group: set it again to put it into force")
 		}
 	}
 	if !s.broker.RequiresAuthentication() {

@@ -51,6 +51,9 @@ type Alarm struct {
 	TakenBy       string    `json:"taken_by,omitempty"`
 }
 
+// ShownSubject returns the subject as people know it.
+func (a *Alarm) ShownSubject() string { return notify.ShownSubject(a.SubjectKind, a.Subject) }
+
 // key names an alarm.
 type key struct {
 	kind    Kind

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 )
@@ -26,11 +27,13 @@ func (s *Service) examineApplications(fs *findings, latest *sample.Sample) {
 		for _, u := range a.Measure(latest) {
 			if f := fs.check(DeclarationExceeded, subject, 100*u.Measured/float64(max(u.Declared, 1))); f != nil {
 				f.owner = fs.owner(string(a.Kind), a.Name)
-				f.say(usageFindings[u.Field], applicationKind(string(a.Kind)), a.Name, u.Measured, u.Declared)
+				f.say(usageFindings[u.Field], applicationKind(string(a.Kind)), shownName(a), u.Measured, u.Declared)
 			}
 		}
 	}
 }
+
+func shownName(a *approval.Application) string { return names.Shown(string(a.Kind), a.Name) }
 
 var usageFindings = map[string]phrase{
 	"rate":          "The rate of %s %s is %.1f messages a second; approved: %d",
@@ -42,11 +45,11 @@ func (f *finding) sayPending(a *approval.Application) {
 	kind := applicationKind(string(a.Kind))
 	if a.Previous != nil {
 		f.say("A change of %s %s for %s waits for a reviewer: %.0f deliveries a second, until now %.0f (version %s). Purpose: %s",
-			kind, a.Name, a.Owner, a.Cost.Deliveries, a.Previous.Cost().Deliveries, a.Version, a.Purpose)
+			kind, shownName(a), a.Owner, a.Cost.Deliveries, a.Previous.Cost().Deliveries, a.Version, a.Purpose)
 		return
 	}
 	f.say("The application of %s for %s %s waits for a reviewer: %.0f deliveries a second (version %s). Purpose: %s",
-		a.Owner, kind, a.Name, a.Cost.Deliveries, a.Version, a.Purpose)
+		a.Owner, kind, shownName(a), a.Cost.Deliveries, a.Version, a.Purpose)
 }
 
 func (f *finding) sayDecided(a *approval.Application) {
@@ -59,11 +62,11 @@ func (f *finding) sayDecided(a *approval.Application) {
 	}
 	switch kind := applicationKind(string(a.Kind)); {
 	case a.Decision == approval.Approved:
-		f.say("%s has approved the application for %s %s.%s", reviewer, kind, a.Name, comment)
+		f.say("%s has approved the application for %s %s.%s", reviewer, kind, shownName(a), comment)
 	case a.State == approval.Approved:
-		f.say("%s has rejected the change of %s %s; the earlier approval stays.%s", reviewer, kind, a.Name, comment)
+		f.say("%s has rejected the change of %s %s; the earlier approval stays.%s", reviewer, kind, shownName(a), comment)
 	default:
-		f.say("%s has rejected the application for %s %s.%s", reviewer, kind, a.Name, comment)
+		f.say("%s has rejected the application for %s %s.%s", reviewer, kind, shownName(a), comment)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/backups"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/broker/sample"
@@ -132,38 +133,40 @@ func (fs *findings) group(g *sample.Group, breakers []sample.Breaker) {
 		}
 		return f
 	}
+	name := names.ShownGroup(g.Name)
 	fullest := worst(g, func(s *sample.Subscription) int64 { return s.Lag })
 	if f := check(Lag, fullest, float64(g.Lag)); f != nil {
-		f.say("Group %s has a lag of %d, most of it in topic %s, and gets %.1f messages a second", g.Name, g.Lag, f.topic, g.OutRate)
+		f.say("Group %s has a lag of %d, most of it in topic %s, and gets %.1f messages a second", name, g.Lag, names.ShownTopic(f.topic), g.OutRate)
 	}
 	if f := check(LagAge, worst(g, func(s *sample.Subscription) int64 { return int64(s.LagAge) }), g.LagAge.Seconds()); f != nil {
-		f.say("A message in topic %s has waited %v for group %s (lag %d, members %d)", f.topic, g.LagAge.Round(time.Second), g.Name, g.Lag, g.Members)
+		f.say("A message in topic %s has waited %v for group %s (lag %d, members %d)",
+			names.ShownTopic(f.topic), g.LagAge.Round(time.Second), name, g.Lag, g.Members)
 	}
 	active := g.Members > 0 || g.OutRate > 0 || slices.ContainsFunc(g.Topics, func(s sample.Subscription) bool { return s.Popped > 0 })
 	if f := check(NoConsumer, fullest, oneIf(!active)*float64(g.Lag)); f != nil { // who pops need not be a member
-		f.say("Group %s has no consumer and a lag of %d, most of it in topic %s", g.Name, g.Lag, f.topic)
+		f.say("Group %s has no consumer and a lag of %d, most of it in topic %s", name, g.Lag, names.ShownTopic(f.topic))
 	}
 	if f := check(RetryRate, "", g.RetryRate); f != nil {
-		f.say("Group %s retries %.1f messages a second, of %.1f that it gets", g.Name, g.RetryRate, g.OutRate)
+		f.say("Group %s retries %.1f messages a second, of %.1f that it gets", name, g.RetryRate, g.OutRate)
 	}
 	for _, b := range breakers {
 		if f := check(Breaker, "", 1); b.State == sample.BreakerFailing {
-			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery goes on", b.Delivered, g.Name, b.Shard, b.Failed)
+			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery goes on", b.Delivered, name, b.Shard, b.Failed)
 		} else {
-			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery is held (%d failed probes)", b.Delivered, g.Name, b.Shard, b.Failed, b.Probes)
+			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery is held (%d failed probes)", b.Delivered, name, b.Shard, b.Failed, b.Probes)
 		}
 	}
 	if len(g.Conflicts) > 0 {
-		check(UnequalSubscriptions, "", 1).say("In group %s, %s", g.Name, strings.Join(g.Conflicts, "; "))
+		check(UnequalSubscriptions, "", 1).say("In group %s, %s", name, names.ShownInText(strings.Join(g.Conflicts, "; ")))
 	}
 	if j := g.Jump; j != nil {
-		check(OffsetJump, j.Topic, float64(j.Messages)).say("The offset of group %s in topic %s jumped by %d: %s", g.Name, j.Topic, j.Messages, Text{Format: j.Cause})
+		check(OffsetJump, j.Topic, float64(j.Messages)).say("The offset of group %s in topic %s jumped by %d: %s", name, names.ShownTopic(j.Topic), j.Messages, Text{Format: j.Cause})
 	}
 	if d := g.LastDead; d != nil && d.Age < keepResolved {
 		if f := check(DeadLetters, d.Topic, float64(d.Burst)); f != nil {
 			f.event, f.old = d.Stored, d.Age > sample.Recent
-			f.say("Group %s has dead letters (%d recent, %d new in all). The last one: reason %s, topic %s, attempts %s, consumer %s", g.Name, d.Burst,
-				g.DeadLetters, orUnknown(d.Reason), orUnknown(d.Topic), orUnknown(d.Attempts), orUnknown(d.Client))
+			f.say("Group %s has dead letters (%d recent, %d new in all). The last one: reason %s, topic %s, attempts %s, consumer %s", name, d.Burst,
+				g.DeadLetters, orUnknown(d.Reason), orUnknown(names.ShownTopic(d.Topic)), orUnknown(d.Attempts), orUnknown(d.Client))
 		}
 	}
 }
@@ -176,17 +179,20 @@ func (fs *findings) slowed(x *sample.Slowing) {
 	lasts := x.Last.Sub(x.Since)
 	if f := fs.check(Slowed, x.Kind+"/"+x.Name, lasts.Seconds()); f != nil {
 		f.owner = fs.owner(x.Kind, x.Name)
-		f.say("%s has slowed %s/%s on shard %s for %v, and refuses %.1f sends a second", x.Limit, x.Kind, x.Name, x.Shard, lasts.Round(time.Second), x.RefusedRate)
+		f.say("%s has slowed %s/%s on shard %s for %v, and refuses %.1f sends a second",
+			x.Limit, x.Kind, names.Shown(x.Kind, x.Name), x.Shard, lasts.Round(time.Second), x.RefusedRate)
 	}
 }
 
 func (fs *findings) shard(r *sample.Replica) {
 	fs.check(LateTimers, r.Shard, r.TimerOverdue.Seconds()).
 		say("Shard %s delivers delayed messages %v late (%d pending)", r.Shard, r.TimerOverdue.Round(time.Second), r.Timers)
-	fs.check(RefusedSends, r.Shard, r.RefusedRate).say("Shard %s refuses %.1f sends a second. The last one: %s", r.Shard, r.RefusedRate, r.Refusal)
-	fs.check(AccessDenied, r.Shard, oneIf(r.Denial != "")).say("Shard %s refuses %s", r.Shard, r.Denial)
+	fs.check(RefusedSends, r.Shard, r.RefusedRate).
+		say("Shard %s refuses %.1f sends a second. The last one: %s", r.Shard, r.RefusedRate, names.ShownInText(r.Refusal))
+	fs.check(AccessDenied, r.Shard, oneIf(r.Denial != "")).say("Shard %s refuses %s", r.Shard, names.ShownInText(r.Denial))
 	fs.check(RemovalStalled, r.Shard, r.Removing.Seconds()).say("Shard %s has been in removal for %v", r.Shard, r.Removing.Round(time.Second))
-	fs.check(ResizeStalled, r.Shard, r.Resizing.Seconds()).say("Topic %s has been in a resize for %v", r.ResizedTopic, r.Resizing.Round(time.Second))
+	fs.check(ResizeStalled, r.Shard, r.Resizing.Seconds()).
+		say("Topic %s has been in a resize for %v", names.ShownTopic(r.ResizedTopic), r.Resizing.Round(time.Second))
 	fs.check(ArchiveBehind, r.Shard, r.Archive.Waiting.Seconds()).say("Messages of shard %s have waited %v for the archive", r.Shard, r.Archive.Waiting.Round(time.Second))
 	fs.check(ArchiveFailing, r.Shard, oneIf(r.Archive.Problem != "")).say("The archive of shard %s fails: %s", r.Shard, r.Archive.Problem)
 	fs.check(OldBranches, r.Shard, r.BranchAge.Seconds()).say("An XA branch has been unfinished for %v on shard %s (%d unfinished)", r.BranchAge.Round(time.Second), r.Shard, r.Branches)
@@ -246,10 +252,10 @@ func (fs *findings) expiring(e Expiring) {
 	switch when := e.Expires.UTC().Format(time.RFC3339); {
 	case f == nil:
 	case e.Owner == "":
-		f.say("Nobody has adopted %s %s, which expires at %s", applicationKind(e.Kind), e.Name, when)
+		f.say("Nobody has adopted %s %s, which expires at %s", applicationKind(e.Kind), names.Shown(e.Kind, e.Name), when)
 	default:
 		f.owner = e.Owner
-		f.say("The application of %s for %s %s ends at %s", e.Owner, applicationKind(e.Kind), e.Name, when)
+		f.say("The application of %s for %s %s ends at %s", e.Owner, applicationKind(e.Kind), names.Shown(e.Kind, e.Name), when)
 	}
 }
 
@@ -269,5 +275,5 @@ func (fs *findings) subscription(s Subscription) {
 		state = newText("has applied")
 	}
 	f.topic, f.owner = s.Topic, fs.owner("topic", s.Topic)
-	f.say("%s %s to consume topic %s as group %s. Purpose: %s", s.Owner, state, s.Topic, s.Group, s.Purpose)
+	f.say("%s %s to consume topic %s as group %s. Purpose: %s", s.Owner, state, names.ShownTopic(s.Topic), names.ShownGroup(s.Group), s.Purpose)
 }

@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
 )
 
 const (
@@ -39,6 +41,22 @@ func matches(pattern, name string) bool {
 	return pattern == "" || pattern == name || wild && strings.HasPrefix(name, prefix)
 }
 
+// covers is matches for either spelling of an alarm's subject.
+func covers(pattern string, a *Alarm) bool {
+	return matches(pattern, a.Subject) || strings.ContainsAny(a.Subject, "|%") && matches(pattern, a.ShownSubject())
+}
+
+// StoredSubject returns a subject of this kind of alarm, or a prefix of one, with the stored name of its topic or group.
+func (k Kind) StoredSubject(subject string) string {
+	switch k.info().SubjectKind {
+	case ofGroup:
+		return names.StoredGroup(subject)
+	case ofApplication, ofLimit:
+		return names.StoredKey(subject)
+	}
+	return subject
+}
+
 func checkPattern(pattern string) error {
 	if strings.Contains(strings.TrimSuffix(pattern, "*"), "*") {
 		return refusal.New(refusal.InvalidParameter, "a subject may have * only at its end")
@@ -59,7 +77,13 @@ func (s *Service) ruleSet() ruleSet {
 	}
 	for row := range rules.Ascend(s.records, "") {
 		r := row.Value
-		if set.exact[key{r.Kind, r.Subject}] = r; strings.HasSuffix(r.Subject, "*") {
+		r.Subject = r.Kind.StoredSubject(r.Subject) // it may have been stored unconverted
+		if _, converted := rules.Get(s.records, r.key()); r.key() == row.Key || !converted {
+			set.exact[key{r.Kind, r.Subject}] = r
+		}
+	}
+	for _, r := range set.exact {
+		if strings.HasSuffix(r.Subject, "*") {
 			set.prefixes[r.Kind] = append(set.prefixes[r.Kind], r)
 		}
 	}
@@ -102,6 +126,7 @@ func DefaultRule(kind Kind) Rule {
 // Checked returns the rule as it would be stored, or why it cannot be.
 func (r Rule) Checked() (Rule, error) {
 	err := cmp.Or(r.Kind.check(), checkPattern(r.Subject))
+	r.Subject = r.Kind.StoredSubject(r.Subject)
 	r.Severity, r.Default = cmp.Or(r.Severity, r.Kind.info().severity), false
 	switch {
 	case err != nil:
@@ -132,12 +157,19 @@ func (s *Service) SetRule(ctx context.Context, c *broker.Caller, r Rule) error {
 
 // ResetRule removes what SetRule has set.
 func (s *Service) ResetRule(ctx context.Context, c *broker.Caller, kind Kind, subject string) error {
+	subject = kind.StoredSubject(subject)
 	if err := cmp.Or(s.admitScope(c, kind, subject), kind.check()); err != nil {
 		return err
 	}
-	row, ok := rules.Get(s.records, (&Rule{Kind: kind, Subject: subject}).key())
-	if !ok {
-		return refusal.New(refusal.NotFound, "nobody has set a rule of kind %s for the subject %.300q", kind, subject)
+	var deletions []records.Change
+	for row := range rules.Ascend(s.records, "") {
+		if row.Value.Kind == kind && kind.StoredSubject(row.Value.Subject) == subject {
+			deletions = append(deletions, rules.Delete(row.Key))
+		}
 	}
-	return s.opts.Broker.Audit.Record(ctx, c, audit.Change{Action: "reset", Kind: "alarm-rule", Name: row.Key, Before: row.Value}, rules.Delete(row.Key))
+	if len(deletions) == 0 {
+		return refusal.New(refusal.NotFound, "nobody has set a rule of kind %s for the subject %.300q", kind, notify.ShownSubject(kind.info().SubjectKind, subject))
+	}
+	old := s.ruleSet().exact[key{kind, subject}]
+	return s.opts.Broker.Audit.Record(ctx, c, audit.Change{Action: "reset", Kind: "alarm-rule", Name: old.key(), Before: old}, deletions...)
 }

@@ -26,7 +26,7 @@ func (s *Service) load() *watch {
 		n := row.Value
 		w.queue(n.Receiver).notices[row.Key], w.revision = &n, max(w.revision, n.Revision)
 	}
-	w.attempted, w.stored = w.revision, w.revision > 0
+	w.attempted, w.stored = w.revision, w.revision > 0 || s.opts.Clustered
 	return w
 }
 

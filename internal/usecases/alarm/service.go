@@ -26,6 +26,8 @@ type Options struct {
 	Broker   *broker.Broker // of the control shard
 	Sender   *notify.Sender
 	Interval time.Duration // between samples
+	// Clustered has all alarms stored that fire, so that the next leader knows them. A single server stores them once somebody gets or takes one.
+	Clustered bool
 
 	URL      func() string                  // at which people reach the server, without a slash at the end
 	Owner    func(kind, name string) string // of a "topic", "group" or "producer"; "" if it has none
@@ -95,7 +97,7 @@ type Filter struct {
 
 func (f *Filter) matches(a *Alarm, quiet []Silence) bool {
 	is := func(want, have string) bool { return want == "" || want == have }
-	return is(f.State, string(a.State)) && is(f.Kind, string(a.Kind)) && is(f.Owner, a.Owner) && matches(f.Subject, a.Subject) &&
+	return is(f.State, string(a.State)) && is(f.Kind, string(a.Kind)) && is(f.Owner, a.Owner) && covers(f.Subject, a) &&
 		(f.Silenced == "" || f.Silenced == strconv.FormatBool(!silencedUntil(quiet, a).IsZero()))
 }
 
@@ -219,6 +221,7 @@ func (s *Service) admitScope(c *broker.Caller, kind Kind, subject string) error 
 	if kind.info().SubjectKind != ofGroup {
 		return s.admit(c, admission.HandleAlarm, admission.Alarm.Any())
 	}
+	subject = kind.StoredSubject(subject)
 	return s.admit(c, admission.HandleAlarm, admission.Group.Named(subject).OwnedBy(s.opts.Owner("group", subject)))
 }
 

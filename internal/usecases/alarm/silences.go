@@ -43,7 +43,7 @@ func (s *Service) activeSilences() (list []Silence) {
 // silencedUntil is zero for an alarm that no silence covers.
 func silencedUntil(list []Silence, a *Alarm) (until time.Time) {
 	for i := range list {
-		if q := &list[i]; (q.Kind == "" || q.Kind == a.Kind) && matches(q.Subject, a.Subject) && q.Until.After(until) {
+		if q := &list[i]; (q.Kind == "" || q.Kind == a.Kind) && covers(q.Subject, a) && q.Until.After(until) {
 			until = q.Until
 		}
 	}
@@ -65,6 +65,7 @@ func (s *Service) MayHandle(c *broker.Caller, kind Kind, subject string) bool {
 
 // Silence adds a silence, and returns it with ID and By.
 func (s *Service) Silence(ctx context.Context, c *broker.Caller, q Silence) (Silence, error) {
+	q.Subject = q.Kind.StoredSubject(q.Subject)
 	if err := cmp.Or(s.admitScope(c, q.Kind, q.Subject), checkPattern(q.Subject), checkText("reason", q.Reason)); err != nil {
 		return q, err
 	}

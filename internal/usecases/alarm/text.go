@@ -5,7 +5,9 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
 )
 
@@ -56,10 +58,14 @@ func NextStep(text, subjectKind, subject string) string {
 	if subjectKind != ofGroup {
 		return text
 	}
-	if strings.Contains(subject, "|") {
-		subject = "'" + subject + "'"
+	if subject = names.ShownGroup(subject); strings.ContainsFunc(subject, needsQuotes) {
+		subject = "'" + strings.ReplaceAll(subject, "'", `'\''`) + "'"
 	}
 	return strings.ReplaceAll(text, "GROUP", subject)
+}
+
+func needsQuotes(r rune) bool {
+	return r >= utf8.RuneSelf || r != '.' && r != '%' && !names.Unescaped(byte(r))
 }
 
 // nextVerb returns the first verb of a format with its flags, and the text after it.

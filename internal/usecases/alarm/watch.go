@@ -36,7 +36,7 @@ type watch struct {
 	revision  uint64            // counts changes, across leaderships
 	attempted uint64            // the revision that the saver has stored, or failed to
 	attempt   chan struct{}     // closed when that changes
-	stored    bool              // changes are stored: somebody gets or has taken an alarm
+	stored    bool              // changes are stored: this is a cluster, or somebody gets or has taken an alarm
 	refreshed time.Time         // Alertmanager
 	logged    int               // lines for this sample
 }

@@ -125,6 +125,7 @@ func notFound(kind Kind, name string) error {
 
 // Get finds an application.
 func (s *Service) Get(c *broker.Caller, kind Kind, name string) (Application, error) {
+	name = kind.stored(name)
 	if err := s.b.Admit(c, admission.View, admission.Application.Named(kind.key(name))); err != nil {
 		return Application{}, err
 	}

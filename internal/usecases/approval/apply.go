@@ -33,6 +33,7 @@ func (s *Service) Adopt(ctx context.Context, c *broker.Caller, r Request) (Appli
 }
 
 func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action string) (Application, error) {
+	r.Name = r.Kind.stored(r.Name)
 	r.Owner = cmp.Or(r.Owner, s.Owner(r.Kind, r.Name), c.User)
 	if err := cmp.Or(s.b.Admit(c, admission.Apply, admission.Application.Named(r.Kind.key(r.Name))), s.check(&r)); err != nil {
 		return Application{}, err
@@ -114,8 +115,9 @@ func (s *Service) noteRefusal(ctx context.Context, c *broker.Caller, a *Applicat
 // DefaultMessageBytes is the size that a request without one declares.
 const DefaultMessageBytes = 1024
 
-// Check fills in the defaults of a request, and refuses what no server could grant.
+// Check fills in the defaults and the stored name of a request, and refuses what no server could grant.
 func (r *Request) Check() error {
+	r.Name = r.Kind.stored(r.Name)
 	validName := message.ValidGroup
 	switch r.Kind {
 	case Topic:

@@ -147,7 +147,7 @@ func TestASubscriptionNeedsAReviewerAndCoversOneGroup(t *testing.T) {
 	r.addTeams()
 	q := request(Subscription, "T@G", 1)
 	r.refused("no topic T")(r.Apply(ctx, bob, q))
-	for name, want := range map[string]string{"T": "TOPIC@GROUP", "T@a/b": "character", "@G": "topic", "%DLQ%G@G": "belongs to the server"} {
+	for name, want := range map[string]string{"T": "TOPIC@GROUP", "T@a*b": "character", "@G": "topic", "%DLQ%G@G": "belongs to the server"} {
 		r.refused(want)(r.Apply(ctx, bob, request(Subscription, name, 1)))
 	}
 	r.is(Approved)(r.Apply(ctx, ada, request(Topic, "T", 1)))

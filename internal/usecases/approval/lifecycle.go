@@ -101,6 +101,7 @@ type Verdict struct {
 
 // Approve grants a pending application, whatever the rules have found, or the withheld rights of an approved one.
 func (s *Service) Approve(ctx context.Context, c *broker.Caller, kind Kind, name string, v Verdict) (Application, error) {
+	name = kind.stored(name)
 	return s.review(ctx, c, "approve", kind, name, v, func(a *Application) error {
 		if a.Decision = Approved; a.AwaitsRights() {
 			a.Rights = Granted
@@ -112,6 +113,7 @@ func (s *Service) Approve(ctx context.Context, c *broker.Caller, kind Kind, name
 
 // Reject turns a pending application down. If it is a change, what was approved before stays.
 func (s *Service) Reject(ctx context.Context, c *broker.Caller, kind Kind, name string, v Verdict) (Application, error) {
+	name = kind.stored(name)
 	return s.review(ctx, c, "reject", kind, name, v, func(a *Application) error {
 		if a.State, a.Decision = Rejected, Rejected; a.Previous != nil {
 			a.Request, a.State, a.Previous, a.Findings = *a.Previous, Approved, nil, nil
@@ -138,6 +140,7 @@ func (s *Service) review(ctx context.Context, c *broker.Caller, action string, k
 
 // Renew begins a new term. An application that has ended is judged by the rules again.
 func (s *Service) Renew(ctx context.Context, c *broker.Caller, kind Kind, name string) (Application, error) {
+	name = kind.stored(name)
 	return s.step(ctx, c, "renew", kind, name, []State{Approved, Pending, Ended}, func(a *Application) error {
 		if a.InForce() != nil {
 			s.beginTerm(a)
@@ -151,6 +154,7 @@ func (s *Service) Renew(ctx context.Context, c *broker.Caller, kind Kind, name s
 
 // End ends or withdraws an application. Nothing is deleted, but a controlled environment refuses sends to the topic, or the group's requests.
 func (s *Service) End(ctx context.Context, c *broker.Caller, kind Kind, name string) (Application, error) {
+	name = kind.stored(name)
 	return s.step(ctx, c, "end", kind, name, []State{Approved, Pending}, func(a *Application) error {
 		a.Revoked = a.Revoked || c.User != "" && !a.belongsTo(c)
 		a.end()
@@ -166,6 +170,7 @@ func (a *Application) end() {
 
 // Transfer hands an approved application over. The rules about owners apply; what they would leave to a reviewer needs an operator.
 func (s *Service) Transfer(ctx context.Context, c *broker.Caller, kind Kind, name, owner string) (Application, error) {
+	name = kind.stored(name)
 	return s.step(ctx, c, "transfer", kind, name, []State{Approved}, func(a *Application) error {
 		if err := s.checkOwnerName(&owner); err != nil {
 			return err

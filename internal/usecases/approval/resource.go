@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
@@ -39,6 +40,11 @@ var permitTables = map[Kind]records.Table[bool]{Topic: admission.TopicPermits, G
 func (k Kind) permits() records.Table[bool] { return permitTables[k] }
 
 func (k Kind) key(name string) string { return string(k) + "/" + name }
+
+// stored returns the stored form of a name of this kind.
+func (k Kind) stored(name string) string { return names.Stored(string(k), name) }
+
+func (k Kind) shown(name string) string { return names.Shown(string(k), name) }
 
 func (k Kind) check() error {
 	if k.permits() == "" && k != Subscription {
@@ -139,6 +145,7 @@ func (s *Service) Unowned(c *broker.Caller, q Query) (list []Resource, next stri
 
 // MayAdopt reports whether a caller may apply for an existing topic or group: it is not reserved, and no application of another user claims it.
 func (s *Service) MayAdopt(c *broker.Caller, kind Kind, name string) bool {
+	name = kind.stored(name)
 	a, _ := applications.Get(s.records, kind.key(name))
 	return s.b.Permits(c, admission.Apply, admission.Application.Named(kind.key(name))) && !s.reserved(kind, name) &&
 		(!a.Value.live() || s.requireOwner(c, &a.Value) == nil)

@@ -116,6 +116,11 @@ func (r *Rule) check() error {
 	return cmp.Or(checkText("name", &r.Name, 1, maxName), checkText("hint", &r.Hint, 0, maxRuleText))
 }
 
+func (r *Rule) matches(name string) bool {
+	ok, _ := regexp.MatchString("^(?:"+r.Pattern+")$", name) // a pattern that is none lets nothing pass
+	return ok
+}
+
 // judge says what is wrong with an application and what would pass; nothing if it passes.
 func (r *Rule) judge(f *facts) (problem, passes string) {
 	switch m, measured := measures[r.Check]; {
@@ -125,8 +130,8 @@ func (r *Rule) judge(f *facts) (problem, passes string) {
 			return fmt.Sprintf("%d %s", n, m.unit), fmt.Sprintf("at most %d", r.Max)
 		}
 	case r.Check == checkName:
-		if ok, _ := regexp.MatchString("^(?:"+r.Pattern+")$", f.Name); !ok { // a pattern that is none lets nothing pass
-			return "the name is " + f.Name, "a name that matches " + r.Pattern
+		if shown := f.Kind.shown(f.Name); !r.matches(f.Name) && !r.matches(shown) {
+			return "the name is " + shown, "a name that matches " + r.Pattern
 		}
 	case r.Check == checkOwner:
 		if !f.ownerExists {

@@ -1,6 +1,11 @@
 package history
 
-import "github.com/metaqio/metaq/internal/broker/sample"
+import (
+	"strings"
+
+	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/broker/sample"
+)
 
 // Metric names what is measured. Rates are per second.
 type Metric string
@@ -47,6 +52,15 @@ func Replica(node, shard string) string { return node + "/" + shard }
 
 // Subscription is the subject for a group in one topic.
 func Subscription(group, topic string) string { return group + "/" + topic }
+
+// stored returns a subject of the metric with the stored names of its topic and group.
+func (m Metric) stored(subject string) string {
+	kind, _, _ := strings.Cut(string(m), "-")
+	if slash := strings.LastIndexByte(subject, '/'); kind == "subscription" && slash >= 0 {
+		return Subscription(names.StoredGroup(subject[:slash]), names.StoredTopic(subject[slash+1:]))
+	}
+	return names.Stored(kind, subject)
+}
 
 // measure reports the values of a sample, those first that matter most when not all can be kept.
 func measure(s *sample.Sample, put func(m Metric, subject string, value float64)) {

@@ -36,7 +36,7 @@ func (h *History) Series(q Query) (Series, error) {
 	if q.Range < 0 || q.Range > Retention {
 		return Series{}, refusal.New(refusal.InvalidParameter, "the range is %v, and the history reaches back 24h", q.Range)
 	}
-	s := h.read(key{q.Metric, q.Subject}, cmp.Or(q.Range, time.Hour))
+	s := h.read(key{q.Metric, q.Metric.stored(q.Subject)}, cmp.Or(q.Range, time.Hour))
 	s.Unit = q.Metric.Unit()
 	s.reduce(cmp.Or(q.Points, maxPoints))
 	return s, nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/budget"
@@ -84,7 +85,7 @@ type Query struct {
 }
 
 func (q *Query) matches(kind, name string) bool {
-	return cmp.Or(q.Kind, kind) == kind && (cmp.Or(q.Name, name) == name || kind == User && strings.EqualFold(q.Name, name))
+	return cmp.Or(q.Kind, kind) == kind && (q.Name == "" || names.Stored(kind, q.Name) == name || kind == User && strings.EqualFold(q.Name, name))
 }
 
 // List lists the topics, groups and users that have a limit or an importance, by kind and name.
@@ -172,6 +173,7 @@ func storedValue(attribute, text string) (string, error) {
 
 // Set changes limits of a topic on all its shards, of a group or of a user. Limits that the change does not name stay.
 func (s *Service) Set(ctx context.Context, c *broker.Caller, kind, name string, change Change) (Limits, error) {
+	name = names.Stored(kind, name)
 	change, err := change.Checked(kind)
 	if on, ok := resources[kind]; ok {
 		err = cmp.Or(s.Manage.Admit(c, admission.Change, on.Named(name)), err)

@@ -13,7 +13,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/archiving"
-	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
@@ -217,8 +216,9 @@ func (m *Service) VerifyArchive(ctx context.Context, c *broker.Caller, r VerifyR
 	if _, err := fmt.Sscanf(r.Cursor, "%d.%d.%s", &from.Series, &from.Number, &shard); r.Cursor != "" && (err != nil || !slices.Contains(shards, shard)) {
 		return step, invalid("the cursor is not from this cluster")
 	}
+	r.Topic = m.StoredTopic(r.Topic)
 	if _, ok := m.catalog.CatalogTopic(r.Topic); r.Topic != "" && !ok {
-		return step, refusal.New(refusal.TopicNotFound, "there is no topic %.255q", r.Topic)
+		return step, noTopic(r.Topic)
 	}
 	v, err := verifyOp.On(ctx, m, c, shard, named[archiving.Cursor]{r.Topic, from})
 	step = VerifyStep{v.Objects, v.Messages, v.Bytes, append([]archiving.Broken{}, v.Broken...), ""}

@@ -1,10 +1,12 @@
 package manage
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/audit"
@@ -18,9 +20,10 @@ var changesOp = DefineRead("changes", func(_ context.Context, s Shard, q audit.Q
 
 // Changes lists the audit trails of all shards as one, newest first.
 func (m *Service) Changes(ctx context.Context, c *broker.Caller, q audit.Query) (Page[audit.Event], error) {
-	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+	if err := cmp.Or(m.Admit(c, admission.View, admission.Cluster.Any()), q.Check()); err != nil {
 		return Page[audit.Event]{}, err
 	}
+	q.Name = names.Stored(q.Kind, q.Name)
 	parts, missing, err := changesOp.All(ctx, m, c, q)
 	page, more := Page[audit.Event]{Missing: missing}, false
 	for _, p := range parts {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
@@ -79,10 +80,15 @@ func (q *ClientQuery) matchesCredentials(c Client) bool {
 	return (q.User == "" || strings.EqualFold(q.User, c.User)) && cmp.Or(q.Key, c.Key) == c.Key
 }
 
+func (q *ClientQuery) matchesSearch(c Client) bool {
+	part := strings.ToLower(q.Search)
+	return containsPart(c.Group, part) || strings.Contains(strings.ToLower(c.Group+" "+c.ID+" "+c.Address), part)
+}
+
 var clientsOp = DefineRead("clients", func(_ context.Context, s Shard, q ClientQuery) (Page[Client], error) {
 	var all []Client
 	for _, group := range s.Clients.ConsumerGroups() {
-		if q.Kind != "producer" && cmp.Or(q.Group, group) == group {
+		if q.Kind != "producer" && cmp.Or(names.StoredGroup(q.Group), group) == group {
 			all = append(all, s.members(group)...)
 		}
 	}
@@ -94,7 +100,7 @@ var clientsOp = DefineRead("clients", func(_ context.Context, s Shard, q ClientQ
 		}
 	}
 	return pageOfClients(slices.DeleteFunc(all, func(c Client) bool {
-		return !q.matchesCredentials(c) || q.Search != "" && !strings.Contains(strings.ToLower(c.Group+" "+c.ID+" "+c.Address), strings.ToLower(q.Search))
+		return !q.matchesCredentials(c) || q.Search != "" && !q.matchesSearch(c)
 	}), q.Paging), nil
 })
 

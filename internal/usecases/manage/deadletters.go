@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/letters"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -251,14 +252,22 @@ func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*
 	s, err := m.parseScan(message.DLQTopic(group), MessageQuery{
 		Paging: q.Paging, ID: q.ID, Key: q.Key, Tag: q.Tag, From: cmp.Or(q.From, earliest), Until: q.Until, BodyLimit: q.BodyLimit,
 	})
-	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: q.Topic, message.PropertyErrorKind: q.ErrorKind}
+	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: m.StoredTopic(q.Topic), message.PropertyErrorKind: q.ErrorKind}
 	var errs [2]error
 	if s.State, errs[0] = stateOrNew(q.State); q.AsOf != "" {
 		if s.Before, errs[1] = parseCursor(q.AsOf); errs[1] != nil {
 			errs[1] = invalid("as_of %.40q is not the field as_of of an earlier answer", q.AsOf)
 		}
 	}
-	return s, cmp.Or(m.admitScan(c, s), err, errs[0], errs[1])
+	return s, cmp.Or(m.admitScan(c, s), err, errs[0], errs[1], checkReason(q.Reason))
+}
+
+func checkReason(reason string) error {
+	known := []string{sending.MaxAttempts, sending.GivenUp, sending.NoRoom}
+	if reason != "" && !slices.Contains(known, reason) {
+		return invalid("%.60q is no reason of dead letters: use %s", reason, strings.Join(known, ", "))
+	}
+	return nil
 }
 
 // DeadLetters lists a group's dead letters, the oldest first.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -72,6 +73,7 @@ func (m *Service) Define(ctx context.Context, c *broker.Caller, r definitions.Re
 	if err := m.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
 		return nil, err
 	}
+	r.Set = r.Stored()
 	// Without an address the caller needs no application. A controlled environment still refuses the use of what is not approved.
 	by := &broker.Caller{Identity: broker.Identity{Protocol: c.Protocol, User: cmp.Or(c.User, c.Addr.String()), Role: c.Role}}
 	d := definer{Service: m, admin: m.catalog.Admin(by), request: &r, topics: map[string][]entry.Topic{}, named: map[string]bool{}}
@@ -114,7 +116,7 @@ type definer struct {
 func (d *definer) note(c definitions.Change, before, after any, err error) bool {
 	switch {
 	case err != nil:
-		c.Action, c.Details = definitions.Refuse, []string{err.Error()}
+		c.Action, c.Details = definitions.Refuse, []string{names.ShownInText(err.Error())}
 	case before == nil:
 		c.Action = definitions.Create
 	default:

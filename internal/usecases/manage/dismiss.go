@@ -43,6 +43,7 @@ var dismissOp = Define("dismiss", func(ctx context.Context, s Shard, in named[*s
 
 // DismissDeadLetters takes new dead letters out of lists, counts and the alarm. They stay stored, and can still be sent again.
 func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, group string, r DismissRequest) (done Dismissal, _ error) {
+	r.Topic = m.StoredTopic(r.Topic)
 	if err := m.Admit(c, admission.Redeliver, admission.Group.Named(group)); err != nil && !r.DryRun {
 		return done, err
 	}

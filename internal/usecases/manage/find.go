@@ -26,8 +26,10 @@ type FindQuery struct {
 
 // findOp asks the index of keys for the newest messages in all topics.
 var findOp = DefineRead("find", func(ctx context.Context, s Shard, q *scan) ([]Message, error) {
-	query := search.Query{Key: cmp.Or(q.ID, q.Key), Kind: search.WordOfKeys, Begin: q.Begin.At, Max: q.limit()}
+	query := search.Query{Key: cmp.Or(q.ID, q.Key), Kind: search.KindOfKey(q.Key), Begin: q.Begin.At, Max: q.limit()}
 	switch {
+	case q.OrKey && search.KindOfKey(q.ID) == search.AllKeys:
+		query.Kind = search.AllKeys
 	case q.OrKey:
 		query.Kind = search.AnyKey
 	case q.ID != "":
@@ -64,7 +66,7 @@ func (m *Service) findInAll(ctx context.Context, c *broker.Caller, q FindQuery, 
 	}
 	s := &scan{MessageQuery: MessageQuery{Paging: Paging{Limit: q.Limit}, ID: q.ID, Key: q.Key, BodyLimit: q.BodyLimit}, OrKey: orKey}
 	var errs [3]error
-	errs[2] = search.CheckKeys(q.Key)
+	errs[2] = checkKey(q.Key)
 	s.Begin, errs[0] = m.parsePlace("from", q.From)
 	s.End, errs[1] = m.parsePlace("until", q.Until)
 	switch err := cmp.Or(errs[:]...); {
@@ -157,9 +159,10 @@ func (m *Service) SuggestTopics(c *broker.Caller, part string, limit int) ([]str
 	}
 	system := m.SystemTopics()
 	var first, others []string
-	part = strings.ToLower(part)
+	dotted := strings.NewReplacer("|", ".")
+	part = dotted.Replace(strings.ToLower(part))
 	for _, name := range m.catalog.Admin(c).TopicNames() {
-		switch at := strings.Index(strings.ToLower(name), part); {
+		switch at := strings.Index(dotted.Replace(strings.ToLower(name)), part); {
 		case at < 0, system(name) && (at > 0 || part == ""):
 		case at == 0:
 			first = append(first, name)

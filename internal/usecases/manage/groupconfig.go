@@ -5,10 +5,12 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -90,6 +92,7 @@ var createGroupOp = defineChange("create-group", func(ctx context.Context, s Sha
 
 // CreateGroup creates a consumer group. The reason Conflict says that it exists.
 func (m *Service) CreateGroup(ctx context.Context, c *broker.Caller, name string, ch GroupChange) (GroupConfig, error) {
+	name, ch.Attributes = names.StoredGroup(name), definitions.StoredAttributes(ch.Attributes)
 	return createGroupOp.admitted(ctx, m, c, admission.Create, admission.Group.Named(name), m.Control(), named[GroupChange]{name, ch})
 }
 
@@ -103,6 +106,7 @@ var updateGroupOp = defineChange("update-group", func(ctx context.Context, s Sha
 
 // UpdateGroup changes a consumer group.
 func (m *Service) UpdateGroup(ctx context.Context, c *broker.Caller, name string, ch GroupChange) (GroupConfig, error) {
+	ch.Attributes = definitions.StoredAttributes(ch.Attributes)
 	return updateGroupOp.admitted(ctx, m, c, admission.Change, admission.Group.Named(name), m.Control(), named[GroupChange]{name, ch})
 }
 

@@ -66,7 +66,7 @@ func (m *Service) admitScan(c *broker.Caller, s *scan) error {
 func (m *Service) parseScan(topic string, q MessageQuery) (*scan, error) {
 	s := &scan{MessageQuery: q, Topic: topic}
 	var errs [4]error
-	errs[3] = search.CheckKeys(q.Key)
+	errs[3] = checkKey(q.Key)
 	s.Begin, errs[0] = m.parsePlace("from", q.From)
 	s.End, errs[1] = m.parsePlace("until", q.Until)
 	s.At, errs[2] = parseCursor(q.Cursor)
@@ -124,8 +124,20 @@ func (q *scan) wants(s Shard, r *message.Record) bool {
 			return false
 		}
 	}
-	return (q.Key == "" || slices.Contains(strings.Split(property(r, message.PropertyKeys), " "), q.Key)) &&
+	return (q.Key == "" || hasKey(property(r, message.PropertyKeys), q.Key)) &&
 		(q.ID == "" || q.ID == property(r, message.PropertyUniqueKey) || search.SameOffsetID(q.ID, r.StoreHost, r.Position, s.m.router.Clustered()))
+}
+
+// hasKey reports whether a key is one word of a message's keys or, as Kafka's keys with spaces are, all of them.
+func hasKey(keys, key string) bool {
+	return keys == key || slices.Contains(strings.Split(keys, " "), key)
+}
+
+func checkKey(key string) error {
+	if key != "" && strings.Trim(key, " ") == "" {
+		return invalid("a key of only spaces cannot be searched for")
+	}
+	return nil
 }
 
 func property(r *message.Record, name string) string {
@@ -163,7 +175,7 @@ func (q *scan) lookUp(ctx context.Context, s Shard, d *reader) (p part[Message],
 	if err != nil {
 		return p, err
 	}
-	query := search.Query{Topic: q.Topic, Key: cmp.Or(q.ID, q.Key), Kind: search.WordOfKeys, Begin: a.FromTime, Max: q.limit()}
+	query := search.Query{Topic: q.Topic, Key: cmp.Or(q.ID, q.Key), Kind: search.KindOfKey(q.Key), Begin: a.FromTime, Max: q.limit()}
 	if q.ID != "" {
 		query.Kind = search.UniqueKey
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -20,13 +21,13 @@ type NameQuery struct {
 }
 
 // page chooses among names, which it may reorder.
-func (q NameQuery) page(names []string, system func(string) bool) Page[string] {
+func (q NameQuery) page(all []string, system func(string) bool) Page[string] {
 	part := strings.ToLower(q.Search)
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return !q.System && system(name) || part != "" && !strings.Contains(strings.ToLower(name), part)
+	all = slices.DeleteFunc(all, func(name string) bool {
+		return !q.System && system(name) || part != "" && !containsPart(name, part)
 	})
-	slices.Sort(names)
-	return PageOf(names, q.Paging, func(name string) string { return name })
+	slices.Sort(all)
+	return PageOf(all, q.Paging, func(name string) string { return name })
 }
 
 // SystemTopics gives the test for the topics that the server has made for itself.
@@ -75,12 +76,21 @@ func (m *Service) Names(ctx context.Context, c *broker.Caller) (Names, error) {
 	}, err
 }
 
-func noTopic(name string) error {
-	return refusal.New(refusal.TopicNotFound, "there is no topic %.255q", name)
+// StoredTopic is [names.StoredTopic], except for the server's own topics that have the dots of the cluster's or a shard's name.
+func (m *Service) StoredTopic(name string) string {
+	stored := names.StoredTopic(name)
+	if stored != name && m.HasTopic(name) {
+		return name
+	}
+	return stored
 }
 
-func noGroup(name string) error {
-	return refusal.New(refusal.GroupNotFound, "there is no group %.255q", name)
+// containsPart reports whether a stored name contains a part in any case, as it is stored or as people know it. part is in lower case.
+func containsPart(stored, part string) bool {
+	if strings.Contains(strings.ToLower(stored), part) {
+		return true
+	}
+	return strings.ContainsAny(stored, "|%") && strings.Contains(strings.ToLower(names.ShownGroup(stored)), part)
 }
 
 // checkName turns the error of a rule for names into a refusal.

@@ -113,6 +113,7 @@ func (m *Service) CanResend(c *broker.Caller, group string) bool {
 
 // StartResend begins to give a group its dead letters again; [Service.RunResends] does the work. It is audited once, not for each message.
 func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group string, r ResendRequest) (Resend, error) {
+	r.Topic = m.StoredTopic(r.Topic)
 	if err := cmp.Or(m.Admit(c, admission.Redeliver, admission.Group.Named(group)), m.catalog.Admin(c).AdmitResend(group)); err != nil && !r.DryRun {
 		return Resend{}, err
 	}

@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -44,6 +46,8 @@ type Moves struct {
 	Repeated int64        `json:"repeated" doc:"Messages that are consumed again; in a broadcast group, the sum over its members."`
 	Skipped  int64        `json:"skipped" doc:"Messages that are never consumed; in a broadcast group, the sum over its members."`
 	Members  []MemberMove `json:"members,omitempty" doc:"The broadcast members that are reset."`
+	Future   bool         `json:"future,omitempty" cbor:"-" doc:"The time to reset to has not come yet."`
+	Note     string       `json:"note,omitempty" cbor:"-" doc:"What a time in the future means, for people."`
 }
 
 // MemberMove is what a reset does to a broadcast member.
@@ -273,6 +277,9 @@ func (r *reset) run(ctx context.Context, m *Service, c *broker.Caller) (Moves, e
 			Next: "Start the members first, or name a member to set where it starts.",
 		}
 	}
+	if moves.Future = r.Place.Kind == atTime && r.Place.At > m.catalog.Admin(nil).Now(); moves.Future {
+		moves.Note = moment(r.Place.At).Format(time.RFC3339) + " is in the future: the group skips all stored messages, and gets new ones at once"
+	}
 	return moves, nil
 }
 
@@ -282,6 +289,7 @@ func (m *Service) ResetOffsets(ctx context.Context, c *broker.Caller, group stri
 	if r.DryRun {
 		action = admission.View
 	}
+	r.Topic, r.LikeGroup = m.StoredTopic(r.Topic), names.StoredGroup(r.LikeGroup)
 	to, err := m.parsePlace("to", r.To)
 	if err = cmp.Or(m.admitReset(c, action, group, &r), err, r.validate(group)); err != nil {
 		return Moves{}, err

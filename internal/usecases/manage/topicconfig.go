@@ -115,6 +115,7 @@ var createTopicOp = defineChange("create-topic", func(ctx context.Context, s Sha
 
 // CreateTopic creates a topic in all shards, or in the one that is named. The reason Conflict says that it exists.
 func (m *Service) CreateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (TopicConfig, error) {
+	name = m.StoredTopic(name)
 	return createTopicOp.admitted(ctx, m, c, admission.Create, admission.Topic.Named(name), m.Control(), named[TopicChange]{name, ch})
 }
 

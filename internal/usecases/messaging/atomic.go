@@ -53,7 +53,7 @@ func (s *Service) AckAndSend(ctx context.Context, c *broker.Caller, group, topic
 		case m.Shard != "" && m.Shard != shard:
 			return invalid("messages[%d] is for shard %s, the receipts are of %s, and a transaction has one shard", i, m.Shard, shard)
 		}
-		work.Messages = append(work.Messages, SendRequest(m.Topic, e.to.ID, false, e.properties, e.body))
+		work.Messages = append(work.Messages, SendRequest(s.manage.StoredTopic(m.Topic), e.to.ID, false, e.properties, e.body))
 	}
 	return session.CommitOnePhase(ctx, shard, &work)
 }

@@ -93,6 +93,18 @@ func (s *state) exportAccess() (accounts []account) {
 	return accounts
 }
 
+// dormantRules names the rules that an import would put into force.
+func (s *state) dormantRules() (list []string) {
+	for _, user := range slices.Sorted(maps.Keys(s.rules)) {
+		for _, r := range s.rules[user] {
+			if r.Dormant() {
+				list = append(list, r.Resource+" of "+user)
+			}
+		}
+	}
+	return list
+}
+
 // omit returns the zero value in place of the default.
 func omit[T comparable](usual, value T) (zero T) {
 	if value == usual {
@@ -189,10 +201,12 @@ func normalized(rules []access.Rule) (list []access.Rule, err error) {
 }
 
 // sameSubject says whether one rule replaces the other.
-func sameSubject(a, b access.Rule) bool { return a.Policy == b.Policy && a.Resource == b.Resource }
+func sameSubject(a, b access.Rule) bool {
+	return a.Policy == b.Policy && a.StoredResource() == b.StoredResource()
+}
 
 func sameRule(a, b access.Rule) bool {
-	return sameSubject(a, b) && a.Decision == b.Decision && slices.Equal(a.Actions, b.Actions) && slices.Equal(a.Sources, b.Sources)
+	return sameSubject(a, b) && a.Dormant() == b.Dormant() && a.Decision == b.Decision && slices.Equal(a.Actions, b.Actions) && slices.Equal(a.Sources, b.Sources)
 }
 
 // without returns the rules that match none of the others.

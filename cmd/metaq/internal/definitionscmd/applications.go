@@ -88,8 +88,9 @@ func (p *plan) planApplications(f *file, environment *approval.Environment) {
 		stored[title(a.Kind, a.Name)] = &p.applications[i]
 	}
 	for _, a := range f.Applications {
-		r, name := a.request(), title(a.Kind, a.Name)
+		r := a.request()
 		err := r.Check()
+		name := title(r.Kind, r.Name)
 		old := stored[name]
 		exists := old != nil && old.InForce() != nil
 		var differences []string

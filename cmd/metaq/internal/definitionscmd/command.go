@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 )
@@ -38,6 +39,9 @@ func newExport() *cobra.Command {
 		var withheld []string
 		if f.Applications, withheld = s.exportApplications(); len(withheld) > 0 {
 			cli.Done(cmd, "left out, because an import would grant their withheld rights: the applications for %s", strings.Join(withheld, ", "))
+		}
+		if dormant := s.dormantRules(); len(dormant) > 0 {
+			cli.Done(cmd, "these rules are dormant, and an import puts them into force: %s", strings.Join(dormant, ", "))
 		}
 		if c.Format == cli.FormatJSON {
 			return cli.Print(cmd, c.Format, f, cli.Grid{})
@@ -83,7 +87,7 @@ func newImport() *cobra.Command {
 		switch created, updated := p.count(definitions.Create), p.count(definitions.Update); {
 		case refused >= 0:
 			first := p.changes[refused]
-			err := fmt.Errorf("nothing was changed: %s refused, first %s %s: %s", cli.Counted(p.count(definitions.Refuse), "definition"), first.Kind, first.Name, first.Details[0])
+			err := fmt.Errorf("nothing was changed: %s refused, first %s %s: %s", cli.Counted(p.count(definitions.Refuse), "definition"), first.Kind, shownName(first), first.Details[0])
 			return explainShards(ctx, c, &f, err)
 		case len(p.changes) == 0:
 			cli.Done(cmd, "nothing differs")
@@ -106,6 +110,7 @@ func printChanges(c cli.Call, changes []definitions.Change) error {
 	}
 	g := cli.Grid{Header: []any{"ACTION", "KIND", "NAME", "DETAILS"}}
 	for _, change := range changes {
+		change.Name = shownName(change)
 		if change.Shard != "" {
 			change.Name += " on " + change.Shard
 		}
@@ -118,4 +123,16 @@ func printChanges(c cli.Call, changes []definitions.Change) error {
 		}
 	}
 	return cli.Print(c.Cmd, c.Format, changes, g)
+}
+
+// shownName returns the name of what a change is about, as people know it.
+func shownName(c definitions.Change) string {
+	switch c.Kind {
+	case "application":
+		kind, name, _ := strings.Cut(c.Name, " ")
+		return kind + " " + names.Shown(kind, name)
+	case "alarm-rule":
+		return strings.ReplaceAll(c.Name, "|", ".")
+	}
+	return names.Shown(c.Kind, c.Name)
 }

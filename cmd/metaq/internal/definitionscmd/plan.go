@@ -65,6 +65,7 @@ type step struct {
 
 // makePlan changes nothing. Its steps are in an order in which each finds what it refers to.
 func makePlan(ctx context.Context, api apiclient.Doer, f *file) (*plan, error) {
+	f.Set = f.Stored()
 	var checked manage.Page[definitions.Change]
 	if err := api.Do(ctx, http.MethodPost, "/definitions", apiclient.Query{Body: definitions.Request{Set: f.Set, DryRun: true}}, &checked); err != nil {
 		return nil, err

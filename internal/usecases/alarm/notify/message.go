@@ -82,7 +82,7 @@ func Line(text string, limit int) string {
 }
 
 func (m *Message) title() string {
-	words, about := m.words(), m.Alarms[0].Subject
+	words, about := m.words(), ShownSubject(m.Alarms[0].SubjectKind, m.Alarms[0].Subject)
 	if m.Words == nil {
 		about = m.Alarms[0].SubjectKind + " " + about
 	}

@@ -1,0 +1,57 @@
+package manage
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/base/spelling"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/usecases/problem"
+)
+
+func noTopic(name string) error {
+	return refusal.New(refusal.TopicNotFound, "there is no topic %.255q", name)
+}
+
+func noGroup(name string) error {
+	return refusal.New(refusal.GroupNotFound, "there is no group %.255q", name)
+}
+
+// Suggest adds the nearest name that the caller may see to the refusal of a missing topic or group. It returns other errors as they are.
+// The API and the console call it for the errors that they show, because use cases pass over many such refusals.
+func (m *Service) Suggest(c *broker.Caller, err error) error {
+	if !is(err, refusal.TopicNotFound, refusal.GroupNotFound) {
+		return err
+	}
+	why := *refusal.Of(err)
+	kind, wrong := problem.Missing(&why)
+	if wrong == "" || why.Next != "" {
+		return err
+	}
+	nearest := m.nearest(c, kind, wrong)
+	if nearest == "" {
+		return err
+	}
+	why.Next = fmt.Sprintf("did you mean %q?", names.Shown(kind, nearest))
+	return &why
+}
+
+// nearest returns the stored name of the topic or group that is most like a wrong one, or "".
+func (m *Service) nearest(c *broker.Caller, kind, wrong string) string {
+	list, resource, system := m.catalog.Admin(c).GroupNames, admission.Group, systemGroup
+	if kind == "topic" {
+		list, resource, system = m.catalog.Admin(c).TopicNames, admission.Topic, m.SystemTopics()
+	}
+	known := list()
+	if system(wrong) || slices.Contains(known, wrong) { // only one shard lacks it
+		return ""
+	}
+	known = slices.DeleteFunc(known, func(name string) bool {
+		return system(name) || spelling.Nearest(wrong, []string{name}) == "" || !m.Permits(c, admission.View, resource.Named(name))
+	})
+	slices.Sort(known)
+	return spelling.Nearest(wrong, known)
+}
