@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -32,7 +33,10 @@ func (g *Gateway) Layout(topic string) (parts []Part, err error) {
 	case message.IsDLQTopic(topic) || message.IsRetryTopic(topic):
 		return nil, refusal.New(refusal.TopicNotFound, "topic %s does not exist: it is created with the group's first such message", topic)
 	case !conf.AutoCreateTopics:
-		return nil, refusal.New(refusal.TopicNotFound, "topic %s does not exist, and auto-create-topics is off: create it with `metaq topic create`", topic)
+		return nil, &refusal.Error{
+			Reason: refusal.TopicNotFound, Name: topic,
+			Text: fmt.Sprintf("topic %s does not exist, and auto-create-topics is off: create it with `metaq topic create`", topic),
+		}
 	default:
 		t = entry.Topic{Name: topic, ReadQueues: conf.DefaultQueues, WriteQueues: conf.DefaultQueues, Perm: config.PermRead | config.PermWrite}
 		if shards := g.Catalog().Registry.TemplateShards(); shards != nil {

@@ -19,7 +19,7 @@ const maxForbidden = 10_000
 // ForbidTopic says whether a group may read a topic. That holds for pulls that wait already, too.
 func (a *Admin) ForbidTopic(ctx context.Context, group, topic string, forbidden bool) error {
 	if _, ok := a.f.Store.CatalogTopic(topic); !ok {
-		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist", topic)
+		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", topic)
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
@@ -27,7 +27,7 @@ func (a *Admin) ForbidTopic(ctx context.Context, group, topic string, forbidden 
 	defer done()
 	g, ok := a.f.Store.Group(group)
 	if !ok {
-		return refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", group)
+		return refusal.Missing(refusal.GroupNotFound, "subscription group [%s] not exist", group)
 	}
 	at, is := slices.BinarySearch(g.Forbidden, topic)
 	switch {

@@ -152,7 +152,7 @@ func (a *Admin) SetGroupAttribute(ctx context.Context, attribute string, byGroup
 		case !exists && value == "":
 			continue
 		case !exists:
-			return refusal.New(refusal.GroupNotFound, "subscription group [%.255s] not exist", name)
+			return refusal.Missing(refusal.GroupNotFound, "subscription group [%.255s] not exist", name)
 		case value == "":
 			g.Attributes = map[string]string{"-" + attribute: ""}
 		default:

@@ -62,13 +62,13 @@ func (a *Admin) CloneOffsets(ctx context.Context, r *CloneRequest) (queues int, 
 		return 0, refusal.New(refusal.InvalidParameter, "group %s cannot be cloned to itself", r.From)
 	}
 	if _, ok := a.f.Store.Group(r.From); !ok {
-		return 0, refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", r.From)
+		return 0, refusal.Missing(refusal.GroupNotFound, "subscription group [%s] not exist", r.From)
 	}
 	topics := []string{r.Topic}
 	if r.Topic == "" {
 		topics = a.f.Store.TopicsOf(r.From)
 	} else if _, ok := a.f.Store.Topic(r.Topic); !ok {
-		return 0, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", r.Topic)
+		return 0, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", r.Topic)
 	}
 	if err := a.f.Registry.EnsureGroups(ctx, []string{r.To}); err != nil {
 		return 0, err
@@ -101,7 +101,7 @@ const NoCorrection message.QueueOffset = math.MaxInt64
 // left out lose their offsets.)
 func (a *Admin) Corrections(topic, group string, without []string) (map[int32]message.QueueOffset, error) {
 	if _, ok := a.f.Store.Topic(topic); !ok {
-		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", topic)
+		return nil, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", topic)
 	}
 	skip := map[string]bool{}
 	for _, g := range without {
@@ -144,7 +144,7 @@ func (a *Admin) CheckReset(name string) error {
 	}
 	g, ok := a.f.Store.Group(group)
 	if !ok {
-		return refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", name)
+		return refusal.Missing(refusal.GroupNotFound, "subscription group [%s] not exist", name)
 	}
 	if !member || clients.KeepsProgress(&g) {
 		return nil
@@ -208,7 +208,7 @@ type ResetRequest struct {
 func (a *Admin) ResetGroup(ctx context.Context, r *ResetRequest) ([]entry.QueueAt, error) {
 	t, ok := a.f.Store.Topic(r.Topic)
 	if !ok {
-		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", r.Topic)
+		return nil, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", r.Topic)
 	}
 	if err := a.CheckReset(r.Group); err != nil {
 		return nil, err

@@ -22,7 +22,7 @@ type QueueStats struct {
 func (a *Admin) TopicStats(_ context.Context, topic string) ([]QueueStats, error) {
 	t, ok := a.f.Store.Topic(topic)
 	if !ok {
-		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", topic)
+		return nil, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", topic)
 	}
 	var out []QueueStats
 	for id := range max(t.ReadQueues, t.WriteQueues) {

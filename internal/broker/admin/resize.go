@@ -54,7 +54,7 @@ func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (
 	defer a.f.Registry.Changing.Unlock()
 	t := a.topicRow(name)
 	if t == nil {
-		return nil, false, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", name)
+		return nil, false, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", name)
 	}
 	from := a.RouteOf(t)
 	to, err := a.targetRoute(t, from, r)

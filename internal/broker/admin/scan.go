@@ -168,7 +168,7 @@ func (k *nearest) trim() []queue.Entry {
 func (a *Admin) scanEntries(ctx context.Context, s *Scan) ([]queue.Entry, error) {
 	bounds := a.Bounds(s.Topic) // of one moment, or a position would not tell what was seen
 	if len(bounds) == 0 {
-		return nil, refusal.New(refusal.TopicNotFound, "there is no topic %.255q", s.Topic)
+		return nil, refusal.Missing(refusal.TopicNotFound, "there is no topic %.255q", s.Topic)
 	}
 	found := nearest{n: s.Max + 1, backward: s.Backward}
 	for _, b := range bounds {

@@ -24,7 +24,7 @@ type QueueSpan struct {
 func (a *Admin) TimeSpans(_ context.Context, group, topic string) ([]QueueSpan, error) {
 	t, ok := a.f.Store.Topic(topic)
 	if !ok {
-		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist", topic)
+		return nil, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", topic)
 	}
 	var out []QueueSpan
 	for id := range t.WriteQueues {

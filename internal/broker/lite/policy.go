@@ -11,7 +11,7 @@ import (
 
 // The attributes of a group, with RocketMQ's names.
 const (
-	AttributeParent             = "lite.bind.topic"
+	AttributeParent             = entry.AttributeLiteParent
 	AttributeModel              = "lite.sub.model"
 	AttributeQuota              = "lite.sub.client.quota"
 	AttributeResetOnTakeover    = "lite.sub.reset.offset.exclusive"

@@ -84,13 +84,13 @@ func (s *Service) admitSync(ctx context.Context, c *clients.Caller, r *Request) 
 	}
 	t, ok := s.store.Topic(r.Topic)
 	if !ok {
-		return g, refusal.New(refusal.TopicNotFound, "topic %.255s does not exist", r.Topic)
+		return g, refusal.Missing(refusal.TopicNotFound, "topic %.255s does not exist", r.Topic)
 	}
 	if err := s.src.Registry.EnsureGroups(ctx, []string{r.Group}); err != nil {
 		return g, err
 	}
 	if g, ok = s.store.Group(r.Group); !ok {
-		return g, refusal.New(refusal.GroupNotFound, "consumer group %.255s does not exist", r.Group)
+		return g, refusal.Missing(refusal.GroupNotFound, "consumer group %.255s does not exist", r.Group)
 	}
 	return g, checkBinding(&g, &t)
 }

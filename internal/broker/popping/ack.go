@@ -85,7 +85,7 @@ func (p *Pass) receipts(r *Receipt) (d *store.Topic, name string, err error) {
 	if d = p.tx.Find(topic); d == nil && r.Lite != "" {
 		return nil, "", refusal.New(refusal.BadReceipt, "the receipt is for lite topic %.64s of %s, which has expired or was deleted", r.Lite, r.Topic)
 	} else if d == nil {
-		return nil, "", refusal.New(refusal.TopicNotFound, "the topic %s not exist, apply first please!", topic)
+		return nil, "", refusal.Missing(refusal.TopicNotFound, "the topic %s not exist, apply first please!", topic)
 	}
 	if queue < 0 || int(queue) >= len(d.Queues.Queues) {
 		return nil, "", refusal.New(refusal.MessageIllegal, "queueId[%d] is illegal, topic:[%s] topicConfig.readQueueNums:[%d]", queue, topic, d.Config.ReadQueues)

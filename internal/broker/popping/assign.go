@@ -88,7 +88,7 @@ func (s *Service) SetPopMode(ctx context.Context, m *entry.PopMode) error {
 		return refusal.New(refusal.NoPermission, "retry topic is not allowed to set mode")
 	}
 	if _, ok := s.store.CatalogTopic(m.Topic); !ok {
-		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist", m.Topic)
+		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", m.Topic)
 	}
 	if err := s.maySetMode(m.Group, m.Topic); err != nil {
 		return err

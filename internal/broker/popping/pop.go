@@ -99,7 +99,7 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 		return q, refusal.New(refusal.InvalidParameter, "invisibleTime is %d ms, 0 to %d (a month) are possible", r.Invisible, int64(maxInvisible))
 	}
 	if q.dest = p.tx.Find(r.Topic); q.dest == nil {
-		return q, refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
+		return q, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
 	}
 	if q.dest.Queues.Light() && r.Subscriber == "" {
 		return q, refusal.New(refusal.Unsupported, "%s is a light queue: those are pulled, not popped", r.Topic)
@@ -120,7 +120,7 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 		if p.tx.Config.MayCreateGroup(string(r.Group)) {
 			return q, store.ErrNewGroup
 		}
-		return q, refusal.New(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
+		return q, refusal.Missing(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
 	}
 	if r.Exclusive && r.Subscriber == "" && (q.group.Orderly || clients.OrdersTopic(&q.group.Group, &q.dest.Config.Topic)) {
 		r.ByMessageGroup, q.headsOnly = true, r.Renew && !q.group.Orderly // a node that has just started may not know the group yet

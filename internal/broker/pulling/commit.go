@@ -49,11 +49,11 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 		if p.tx.Config.MayCreateGroup(string(r.Group)) {
 			return CommitKnown, store.ErrCold
 		}
-		return CommitKnown, refusal.New(refusal.GroupNotFound, "Group %s not exist!", r.Group)
+		return CommitKnown, refusal.Missing(refusal.GroupNotFound, "Group %s not exist!", r.Group)
 	}
 	d := p.tx.Find(r.Topic)
 	if d == nil {
-		return CommitKnown, refusal.New(refusal.TopicNotFound, "Topic %s not exist!", r.Topic)
+		return CommitKnown, refusal.Missing(refusal.TopicNotFound, "Topic %s not exist!", r.Topic)
 	}
 	if r.QueueID < 0 || int(r.QueueID) >= len(d.Queues.Queues) {
 		return CommitKnown, refusal.New(refusal.InvalidParameter, "queueId %d is illegal, topic %s has %d queues", r.QueueID, r.Topic, len(d.Queues.Queues))
@@ -263,7 +263,7 @@ func (s *Service) Commit(ctx context.Context, r *CommitRequest) (Committed, erro
 	p := s.begin()
 	outcome, err := p.Commit(r)
 	if errors.Is(err, store.ErrCold) {
-		err = refusal.New(refusal.GroupNotFound, "Group %s not exist!", r.Group)
+		err = refusal.Missing(refusal.GroupNotFound, "Group %s not exist!", r.Group)
 	}
 	return outcome, cmp.Or(err, p.tx.Commit(ctx))
 }

@@ -88,7 +88,7 @@ func (p *Pass) resolve(q *pull, r *Request) error {
 		return err
 	} else if q.group = p.store.GroupOf(r.Group); q.group == nil {
 		if !p.tx.Config.MayCreateGroup(string(r.Group)) {
-			return refusal.New(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
+			return refusal.Missing(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
 		}
 		if !p.store.Shard.ReadOnly() {
 			return store.ErrNewGroup
@@ -102,7 +102,7 @@ func (p *Pass) resolve(q *pull, r *Request) error {
 		return store.ErrNewGroup // it is made for whoever waits for its first message
 	}
 	if q.dest == nil {
-		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
+		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
 	}
 	if !q.dest.Config.Readable() {
 		return refusal.New(refusal.NoPermission, "the topic[%s] pulling message is forbidden", r.Topic)
@@ -128,7 +128,7 @@ func (p *Pass) recheck(q *pull) error {
 		return nil
 	}
 	if q.dest.Queues.Gone() {
-		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, it was deleted", q.dest.Name)
+		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, it was deleted", q.dest.Name)
 	}
 	now := *q
 	if err := p.resolve(&now, &Request{Group: []byte(q.group.Name), Topic: q.dest.Name, QueueID: q.Queue.ID(), Groupless: q.group == noGroup}); err != nil {

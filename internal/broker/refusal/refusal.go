@@ -76,6 +76,7 @@ type Error struct {
 	Limit, Setting, Next string
 	Detail               Detail
 	RetryAfter           time.Duration // when a limit will let the request pass; 0: not known
+	Name                 string        `cbor:",omitempty"` // of the topic or group that does not exist, if that is known
 }
 
 // A Detail tells refusals of one Reason apart, for clients that repeat requests. Most refusals have none.
@@ -95,6 +96,7 @@ const (
 	OutOfSequence                   // a batch does not follow its producer's last one
 	Fenced                          // the producer has a newer epoch
 	WasReset                        // a commit is from before a reset of the offset
+	Absent                          // the text says no more than that Name does not exist, often in RocketMQ's words
 )
 
 // NotExecuted says whether an error is a refusal after which the request may be repeated, because no leader has carried it out.
@@ -111,6 +113,11 @@ func (e *Error) Error() string { return e.Text }
 
 func New(r Reason, format string, args ...any) error {
 	return &Error{Reason: r, Text: fmt.Sprintf(format, args...)}
+}
+
+// Missing is New for TopicNotFound and GroupNotFound, with a format whose only argument is the name. Doors for people use words of their own.
+func Missing[S string | []byte](r Reason, format string, name S) error {
+	return &Error{Reason: r, Detail: Absent, Name: string(name), Text: fmt.Sprintf(format, string(name))}
 }
 
 // AtLimit refuses to make something because the limit of a setting is reached. The classic protocol has no better reason for it than Internal.

@@ -50,7 +50,7 @@ func (reg *Registry) mayMakeGroup(name string, more int) error {
 		return err
 	}
 	if !reg.store.Config().MayCreateGroup(name) {
-		return refusal.New(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", name)
+		return refusal.Missing(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", name)
 	}
 	if message.IsSystemGroup(name) {
 		return nil

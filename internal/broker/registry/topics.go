@@ -67,7 +67,7 @@ func (reg *Registry) EnsureRetry(ctx context.Context, group, name string) (entry
 	}
 	g, ok := reg.store.Group(group)
 	if !ok {
-		return g, refusal.New(refusal.GroupNotFound, "subscription group not exist, %s: it was deleted meanwhile", group)
+		return g, refusal.Missing(refusal.GroupNotFound, "subscription group not exist, %s: it was deleted meanwhile", group)
 	}
 	queues := max(g.RetryQueues, 1)
 	return g, reg.ensureTopic(ctx, entry.Topic{Name: name, ReadQueues: queues, WriteQueues: queues, Perm: config.PermReadWrite})
@@ -95,7 +95,7 @@ func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted
 	}
 	inherits := template.Perm&1 != 0 || template.Name == message.TopicAutoCreate
 	if !ok || !inherits || !reg.store.Config().AutoCreateTopics {
-		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", name)
+		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", name)
 	}
 	queues := max(template.WriteQueues, 1)
 	if wanted > 0 {

@@ -47,7 +47,7 @@ func (s *Service) beginResend(ctx context.Context, group string) (*letters.Updat
 		return nil, why
 	}
 	if _, ok := s.store.Group(group); !ok && group != letters.SpoolGroup {
-		return nil, refusal.New(refusal.GroupNotFound, "subscription group [%s] not exist", group)
+		return nil, refusal.Missing(refusal.GroupNotFound, "subscription group [%s] not exist", group)
 	}
 	return s.letters.Begin(ctx, group)
 }

@@ -80,7 +80,7 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	}
 	g, ok := s.store.Group(r.Group)
 	if !ok {
-		return refusal.New(refusal.GroupNotFound, "subscription group not exist, %s", r.Group)
+		return refusal.Missing(refusal.GroupNotFound, "subscription group not exist, %s", r.Group)
 	}
 	if conf.Permission&config.PermWrite == 0 && !conf.Hold.Removes() { // consumers must be able to finish a shard that is removed
 		return refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", conf.Name)

@@ -212,7 +212,7 @@ func (p *Pass) retryDestination(r *Request, d *destination, name string) (*desti
 		if p.tx.Config.MayCreateGroup(name) {
 			return nil, store.ErrCold
 		}
-		return nil, refusal.New(refusal.GroupNotFound, "subscription group not exist, %s", name)
+		return nil, refusal.Missing(refusal.GroupNotFound, "subscription group not exist, %s", name)
 	}
 	if why := p.isDead(r, &g.Group); why != "" {
 		dead := p.find([]byte(message.DLQTopic(name)))

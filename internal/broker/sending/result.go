@@ -63,7 +63,7 @@ func (s *Service) Result(sent *Sent, batch *shard.Batch, t *Ticket) error {
 	}
 	first := &batch.Msgs[t.first]
 	if first.Gone {
-		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, it was deleted meanwhile", t.to.name)
+		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, it was deleted meanwhile", t.to.name)
 	}
 	sent.Queue, sent.Offset, sent.Time, sent.Key = t.queue, first.Offset, batch.Time, t.Key(batch)
 	sent.Positions, sent.Handle, sent.Mergeable = sent.Positions[:0], sent.Handle[:0], t.to.mergeable

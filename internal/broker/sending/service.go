@@ -119,7 +119,7 @@ func (s *Service) Stage(ctx context.Context, admitted admission.AdmittedSend, r 
 		return Staged{}, err
 	}
 	if staged, err = s.stage(admitted, r); errors.Is(err, store.ErrCold) {
-		err = refusal.New(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
+		err = refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, apply first please!", r.Topic)
 	}
 	return staged, err
 }

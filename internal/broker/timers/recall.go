@@ -145,7 +145,7 @@ type RecallRequest struct {
 func (s *Service) Recall(ctx context.Context, r *RecallRequest, actor string) (string, error) {
 	conf := s.store.Config()
 	if _, ok := s.store.Topic(r.Topic); !ok {
-		return "", refusal.New(refusal.TopicNotFound, "recall failed, the topic[%s] not exist", r.Topic)
+		return "", refusal.Missing(refusal.TopicNotFound, "recall failed, the topic[%s] not exist", r.Topic)
 	}
 	h, err := message.ParseRecallHandle(r.Handle)
 	switch {

@@ -92,7 +92,7 @@ func (s *Service) decide(ctx context.Context, half message.Position, how func() 
 		return err
 	}
 	if msgs := tx.Batch.Msgs; len(msgs) > 0 && msgs[0].Gone {
-		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, it was deleted meanwhile", e.message.Topic)
+		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, it was deleted meanwhile", e.message.Topic)
 	}
 	return nil
 }

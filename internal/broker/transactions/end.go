@@ -196,7 +196,7 @@ func withChecks(props []byte, checks int32) []byte {
 // notMade turns the ErrCold of a message whose topic would have to be made into what a client is told.
 func notMade(err error, topic []byte) error {
 	if errors.Is(err, store.ErrCold) {
-		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist, it was deleted since the half message was sent", topic)
+		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, it was deleted since the half message was sent", topic)
 	}
 	return err
 }

@@ -7,6 +7,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
+// AttributeLiteParent is the attribute of a group that names the topic whose lite topics it consumes.
+const AttributeLiteParent = "lite.bind.topic"
+
 // Group is the configuration of a consumer group (RocketMQ's SubscriptionGroupConfig).
 type Group struct {
 	Name string

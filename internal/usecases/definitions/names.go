@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/broker/lite"
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // Stored returns a copy of the set with the stored names of all topics and groups.
@@ -37,9 +37,9 @@ func (g *Group) storeNames() {
 
 // StoredAttributes returns the attributes of a group with the stored name of the topic that they name.
 func StoredAttributes(attributes map[string]string) map[string]string {
-	if parent := attributes[lite.AttributeParent]; parent != "" {
+	if parent := attributes[entry.AttributeLiteParent]; parent != "" {
 		attributes = maps.Clone(attributes)
-		attributes[lite.AttributeParent] = names.StoredTopic(parent)
+		attributes[entry.AttributeLiteParent] = names.StoredTopic(parent)
 	}
 	return attributes
 }

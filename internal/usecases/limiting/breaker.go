@@ -57,7 +57,7 @@ func (s *Service) group(c *broker.Caller, action admission.Action, name string) 
 	g, ok := s.Catalog.Group(name)
 	err := s.Manage.Admit(c, action, admission.Group.Named(name))
 	if err == nil && !ok {
-		err = refusal.New(refusal.GroupNotFound, "there is no group %.255q", name)
+		err = refusal.Missing(refusal.GroupNotFound, "there is no group %.255q", name)
 	}
 	return g, err
 }

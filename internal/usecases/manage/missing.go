@@ -9,15 +9,14 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
 func noTopic(name string) error {
-	return refusal.New(refusal.TopicNotFound, "there is no topic %.255q", name)
+	return refusal.Missing(refusal.TopicNotFound, "there is no topic %.255q", name)
 }
 
 func noGroup(name string) error {
-	return refusal.New(refusal.GroupNotFound, "there is no group %.255q", name)
+	return refusal.Missing(refusal.GroupNotFound, "there is no group %.255q", name)
 }
 
 // Suggest adds the nearest name that the caller may see to the refusal of a missing topic or group. It returns other errors as they are.
@@ -26,12 +25,11 @@ func (m *Service) Suggest(c *broker.Caller, err error) error {
 	if !is(err, refusal.TopicNotFound, refusal.GroupNotFound) {
 		return err
 	}
-	why := *refusal.Of(err)
-	kind, wrong := problem.Missing(&why)
-	if wrong == "" || why.Next != "" {
-		return err
+	why, kind := *refusal.Of(err), "topic"
+	if why.Reason == refusal.GroupNotFound {
+		kind = "group"
 	}
-	nearest := m.nearest(c, kind, wrong)
+	nearest := m.nearest(c, kind, why.Name)
 	if nearest == "" {
 		return err
 	}
@@ -46,7 +44,7 @@ func (m *Service) nearest(c *broker.Caller, kind, wrong string) string {
 		list, resource, system = m.catalog.Admin(c).TopicNames, admission.Topic, m.SystemTopics()
 	}
 	known := list()
-	if system(wrong) || slices.Contains(known, wrong) { // only one shard lacks it
+	if wrong == "" || system(wrong) || slices.Contains(known, wrong) { // a known one is missing only on a shard
 		return ""
 	}
 	known = slices.DeleteFunc(known, func(name string) bool {

@@ -53,13 +53,12 @@ func Of(err error) *Problem {
 		return New(http.StatusServiceUnavailable, "timeout", "the request did not end in time: "+err.Error(), "check whether it has taken effect, then try again")
 	}
 	why := refusal.Of(err)
-	cause := names.ShownInText(ownWords(why))
 	kind, code := kinds[why.Reason], why.Reason.String()
 	limit, setting := cmp.Or(why.Limit, find(namedLimit, why.Text)), cmp.Or(why.Setting, find(namedSetting, why.Text))
 	if why.Reason == refusal.Internal && why.Setting != "" { // see refusal.AtLimit
 		kind.status, kind.next, code = http.StatusConflict, "delete what is not needed, or raise "+setting, "limit-reached"
 	}
-	p := New(cmp.Or(kind.status, http.StatusUnprocessableEntity), code, cause, cmp.Or(names.ShownInText(why.Next), kind.next, "correct the request"))
+	p := New(cmp.Or(kind.status, http.StatusUnprocessableEntity), code, causeOf(why), cmp.Or(names.ShownInText(why.Next), kind.next, "correct the request"))
 	p.Limit, p.Setting, p.RetryAfterMillis = limit, setting, (why.RetryAfter + time.Millisecond - 1).Milliseconds()
 	return p
 }
