@@ -102,7 +102,7 @@ func yamlPairs(root *yaml.Node) (pairs []pair, err error) {
 		case len(value.Content) < 2:
 		case value.Kind == yaml.MappingNode && value.Style == yaml.FlowStyle && value.Content[1].Tag == "!!null":
 			p.flaw = errors.New("has a placeholder in braces that nobody filled in: write the value itself")
-		case value.Kind == yaml.MappingNode && !known && Nearest(key) != "advertise" && byName[key] == nil:
+		case value.Kind == yaml.MappingNode && !known && misspelt(key) != "advertise" && byName[key] == nil:
 			return nil, fmt.Errorf("line %d: %s: is no setting, and settings are flat: write each by its full name, without a level above it", p.line, key)
 		case p.isPath():
 			p.flaw = errors.New("is a list or a map; expected is one path")

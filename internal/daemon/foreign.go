@@ -20,6 +20,7 @@ const (
 	unneeded                    // it is read and reported as not needed, with the reason
 	guarded                     // it is refused, unless its value promises nothing that we would break
 	passed                      // it is a switch of the name server, and goes into Settings.Extra
+	warned                      // it is ignored although it moves or bounds data, so a value other than the default gets a warning
 )
 
 // A foreign is a key of RocketMQ's configuration files.
@@ -28,9 +29,12 @@ type foreign struct {
 	verdict verdict
 	to      string                       // mapped: the setting
 	convert func(string) (string, error) // mapped: its value; "" leaves the setting alone
-	reason  string                       // unneeded, guarded: completes "… is not needed, because" or "… is refused, because"
-	accept  harmless                     // guarded: values that are harmless
+	reason  string                       // unneeded, guarded: completes "… is not needed, because" or "… is refused, because"; warned: the advice
+	accept  harmless                     // guarded, warned: values that are harmless
 }
+
+// ignored reports whether the key never has an effect.
+func (f foreign) ignored() bool { return f.verdict == unneeded || f.verdict == warned }
 
 // to maps a key onto a setting with the same values.
 func to(key, setting string) foreign {
@@ -129,7 +133,7 @@ func brokerIP(v string) (string, error) {
 }
 
 // foreignTables are the keys of all of RocketMQ's files.
-var foreignTables = slices.Concat(brokerConf, tlsProperties, proxyConf, namesrvConf)
+var foreignTables = slices.Concat(brokerConf, tlsProperties, proxyConf, namesrvConf, dataKeys)
 
 // foreignKeys indexes the tables; keys of namesrv.conf that the broker's file has too are in namesrvOnly.
 var foreignKeys = func() map[string]foreign {

@@ -83,18 +83,16 @@ var brokerConf = slices.Concat(
 
 	// Access control and encryption.
 	not("metaq access import takes over plain_acl.yml", "migrateAuthFromV1Enabled"),
-	not("users and rules are in the log", "authConfigPath", "authenticationProvider", "authenticationMetadataProvider", "authenticationStrategy",
+	not("users and rules are in the log", "authenticationProvider", "authenticationMetadataProvider", "authenticationStrategy",
 		"authorizationProvider", "authorizationMetadataProvider", "authorizationStrategy"),
 	not("only routes are open to clients without a key", "authenticationWhitelist", "authorizationWhitelist"),
 
 	// Where messages go and how long they stay.
 	unless(isEmpty, "there are no plug-ins, so messages would be gone after retention-time; use the setting archive", "messageStorePlugIn"),
 	not("light queues are always enabled", "enableLmq", "enableMultiDispatch"),
-	not("Apache's data files are not read", "readOnlyCommitLogStorePaths"),
-	not(becauseAnyHour, deleteWhen, "diskMaxUsedSpaceRatio", "deleteFileBatchMax",
+	not(becauseAnyHour, deleteWhen, "deleteFileBatchMax",
 		"deleteCommitLogFilesInterval", "destroyMapedFileIntervalForcibly", "destroyMapedFileInterval", "redeleteHangedFileInterval", "cleanResourceInterval"),
-	not("all files are in the data folder", "storePathCommitLog", "storePathConsumeQueue", "storePathIndex", "storeCheckpoint", "abortFile",
-		"storePathEpochFile", "brokerConfigPath", "rocketmqHome", "storeType"),
+	not("all files are in the data folder", "brokerConfigPath", "rocketmqHome", "storeType"),
 	not("one log holds everything; offsets are entries of it and are durable at once", "flushConsumerOffsetInterval", "flushConsumerOffsetHistoryInterval"),
 	not(becauseOneLog, "mappedFileSizeConsumeQueue", "mappedFileSizeConsumeQueueExt", "flushCommitLogLeastPages", "flushCommitLogThoroughInterval",
 		"flushCommitLogTimed", "commitIntervalCommitLog", "commitCommitLogLeastPages", "commitCommitLogThoroughInterval",
@@ -123,8 +121,7 @@ var brokerConf = slices.Concat(
 	not("max-waiters limits long-polling pops", "popPollingSize", "maxPopPollingSize"),
 	not("server-side assignment is always on, and setConsumeMode selects pop", "serverLoadBalancerEnable", "defaultMessageRequestMode"),
 	not("max-popped is always on", "enablePopMessageThreshold"),
-	not("a topic is compacted when its attribute cleanup.policy says so", "enableCompaction"),
-	not("these topics always exist", "traceTopicEnable", "autoTraceBrokerEnable", "msgTraceTopicName", "clusterTopicEnable", "brokerTopicEnable"),
+	not("these topics always exist", "traceTopicEnable", "autoTraceBrokerEnable", "clusterTopicEnable", "brokerTopicEnable"),
 	not("queries give 64 messages at most, those by unique key 32", "maxMsgsNumBatch", "defaultQueryMaxNum"),
 
 	// Inside the process.

@@ -20,8 +20,8 @@ func isIgnorable(p pair) bool {
 	if !p.inProperties || !javaName.MatchString(p.key) || aboutSecurity.MatchString(p.key) {
 		return false
 	}
-	near := Nearest(p.key)
-	return near == "" || foreignKeys[near].verdict == unneeded || slices.ContainsFunc(internalKeys, func(known string) bool {
+	near := misspelt(p.key)
+	return near == "" || foreignKeys[near].ignored() || slices.ContainsFunc(internalKeys, func(known string) bool {
 		return spelling.Distance(p.key, known) < spelling.Distance(p.key, near)
 	})
 }

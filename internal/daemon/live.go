@@ -93,9 +93,9 @@ func (l *loader) live(p pair, now Settings) (name, value string, ok bool) {
 	case p.key == "cleanFileForciblyEnable" && on && now.DiskMaxUse == 100: // in a file it leaves the default alone
 		return name, byName[name].Default, true
 	}
-	notes := len(l.notes)
+	notes, warnings := len(l.notes), len(l.warnings)
 	if name, value, ok = l.resolve(p, nil); !ok {
-		l.problems = append(l.problems, l.notes[notes:]...) // what is not needed would have no effect
+		l.problems = slices.Concat(l.problems, l.notes[notes:], l.warnings[warnings:]) // what is ignored would have no effect
 		return "", "", false
 	}
 	wanted := now

@@ -192,14 +192,14 @@ func (l *loader) resolve(p pair, rows map[string]foreign) (setting, converted st
 	case !known && isIgnorable(p):
 		l.warnings = append(l.warnings, p.place()+": is ignored, because it is no setting of MetaQ or Apache RocketMQ; docs/reference/configuration.md lists the keys")
 	case !known:
-		advice := "docs/reference/settings.md lists them all"
-		if near := Nearest(p.key); near != "" {
-			advice = fmt.Sprintf("did you mean %q?", near)
-		}
-		l.problem(p.place(), "there is no setting %q%s; %s", p.key, lookalike(p.key), advice)
+		l.problem(p.place(), "there is no setting %q%s; %s", p.key, lookalike(p.key), adviceFor(p.key))
 	case f.verdict == unneeded:
 		l.notes = append(l.notes, fmt.Sprintf("%s: not needed, because %s", p.place(), f.reason))
 		return deleteWhen, p.value, p.key == deleteWhen && hoursOfDay.MatchString(p.value)
+	case f.verdict == warned && (f.accept.has(p.value) || p.value == ""):
+		l.notes = append(l.notes, fmt.Sprintf("%s: is ignored; %s", p.place(), f.reason))
+	case f.verdict == warned:
+		l.warnings = append(l.warnings, fmt.Sprintf("%s: is ignored; %s", p.place(), f.reason))
 	case f.verdict == passed:
 		on, err := parseBool(cmp.Or(p.value, "false"))
 		if err != nil {

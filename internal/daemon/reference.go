@@ -54,7 +54,7 @@ type foreignRow struct {
 
 // foreignRows joins keys with the same verdict and reason, refused ones first.
 func foreignRows() (rows []foreignRow) {
-	for _, v := range []verdict{guarded, passed, unneeded} {
+	for _, v := range []verdict{guarded, warned, passed, unneeded} {
 		for _, f := range foreignTables {
 			if f.verdict != v {
 				continue
@@ -63,6 +63,8 @@ func foreignRows() (rows []foreignRow) {
 			switch v {
 			case guarded:
 				text = "Rejected unless harmless: " + f.reason
+			case warned:
+				text = "Ignored, with a warning unless it has RocketMQ's default: " + f.reason
 			case passed:
 				text = "Applied to the name server, as in RocketMQ"
 			}

@@ -52,7 +52,7 @@ func TestEveryMappedKeyNamesASettingThatNamesIt(t *testing.T) {
 			row, ok := Lookup(f.to)
 			require.True(t, ok, "%s -> %s", key, f.to)
 			require.Contains(t, row.RocketMQ, key)
-		case guarded:
+		case guarded, warned:
 			require.NotNil(t, f.accept, key)
 			require.NotEmpty(t, f.reason, key)
 		case unneeded:

@@ -40,7 +40,7 @@ func (l *loader) environment(environ []string) {
 			continue
 		}
 		name := envSetting(variable)
-		if _, ours := byName[name]; !ours && Nearest(name) == "" {
+		if _, ours := byName[name]; !ours && misspelt(name) == "" {
 			l.notes = append(l.notes, variable+": is no setting, and was left alone")
 			continue
 		}

@@ -44,7 +44,7 @@ var tlsSettings = []Setting{
 		binding: optionalText(func(s *Settings) *string { return &s.TLSClientCAFile }),
 	}, {
 		Name: "cluster-tls-mode", Group: "TLS", Default: "permissive", Unit: "`disabled`, `permissive` or `enforcing`",
-		Help:    "[TLS between nodes](security.md#between-nodes): `permissive` uses it except on loopback and with commands of older releases; `enforcing` refuses plain text.",
+		Help:    "[TLS between nodes](security.md#between-nodes): `permissive` uses it except on loopback and with commands that offer no TLS; `enforcing` refuses plain text.",
 		binding: choice(func(s *Settings) *TLSMode { return &s.ClusterTLSMode }, TLSDisabled, TLSPermissive, TLSEnforcing),
 	},
 }
