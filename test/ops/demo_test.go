@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"io"
+	"net/http"
 	"os"
 	"regexp"
 	"strings"
@@ -52,11 +53,16 @@ func TestTheDemo(t *testing.T) {
 	}
 	shows("message send --topic notes --body still-here", "broker-")
 	shows("message get --topic payments", "order-")
-	press("2")
-	await("Node 2 is killed")
+	await(`^ +1 +127\.0\.0\.1:\d+ +zone-a$`)
+	press("1") // it has served the address so far
+	await("Node 1 is killed. Look at http://" + server + "/console/nodes$")
 	shows("cluster status", "down")
 	shows("message get --topic notes", "still-here")
-	press("2")
+	page, err := http.Get("http://" + server + "/console/nodes")
+	require.NoError(t, err)
+	require.NoError(t, page.Body.Close())
+	require.Equal(t, http.StatusOK, page.StatusCode)
+	press("1")
 	shows("cluster status", "survives the failure of 1")
 	press("q")
 	require.NoError(t, demo.Wait())

@@ -33,6 +33,7 @@ const Groups = `  shipping    healthy: it gets the events of each order in order
 type Shop struct {
 	client   *client.Client
 	producer *client.Producer
+	ordered  chan struct{} // signals each order to analytics
 }
 
 // Open creates topics, groups and alarm rules, and starts the consumers.
@@ -40,7 +41,7 @@ func Open(ctx context.Context, servers []string) (_ *Shop, err error) {
 	if err := define(ctx, &apiclient.Client{Address: strings.Join(servers, ";"), Timeout: time.Minute}); err != nil {
 		return nil, err
 	}
-	s := new(Shop)
+	s := &Shop{ordered: make(chan struct{}, 1)}
 	if s.client, err = client.New(strings.Join(servers, ","), client.WithName("shop"), client.WithLogger(slog.New(slog.DiscardHandler))); err != nil {
 		return nil, err
 	}
@@ -83,15 +84,19 @@ func (s *Shop) consume() error {
 	}
 	start("shipping", "orders", "*", succeed, client.Ordered())
 	start("reminders", "reminders", "*", succeed)
-	start("analytics", "orders", "*", analyse, client.Workers(1))
+	start("analytics", "orders", "*", s.analyse, client.Workers(1))
 	start("billing", "payments", "*", waitForPaymentGateway)
 	start("mailer", "orders", "placed", mail, client.MaxAttempts(2))
 	return errors.Join(errs...)
 }
 
-func analyse(ctx context.Context, _ *client.Delivery) error {
-	period.Sleep(ctx, 3*orderInterval/2) // an order has two events
-	return nil
+// analyse handles one event for each order, which has two. So it falls behind however slow the machine is.
+func (s *Shop) analyse(ctx context.Context, _ *client.Delivery) error {
+	select {
+	case <-s.ordered:
+	case <-ctx.Done():
+	}
+	return ctx.Err()
 }
 
 func waitForPaymentGateway(ctx context.Context, d *client.Delivery) error {
@@ -114,6 +119,10 @@ func orderKey(number int) string { return fmt.Sprint("order-", number) }
 func (s *Shop) Run(ctx context.Context) {
 	for number := 1; period.Sleep(ctx, orderInterval/2+rand.N(orderInterval)); number++ {
 		_ = s.order(ctx, number) // an order is lost while too many nodes are down
+		select {
+		case s.ordered <- struct{}{}:
+		default:
+		}
 	}
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()

@@ -29,66 +29,33 @@ func New() *cobra.Command {
 			"You can kill nodes and start them again. The data are in a temporary folder, which is deleted at the end.",
 		Example: "  metaq demo", Args: cli.Args(cobra.NoArgs),
 	}
-	port := cmd.Flags().Uint16("port", 9876, "`PORT` of the first node on 127.0.0.1; 0: any free one")
+	port := cmd.Flags().Uint16("port", 9876, "`PORT` on 127.0.0.1 for the console, clients and commands; 0: any free one")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", *port))
 		if err != nil {
 			return fmt.Errorf("%w\nstop the server that has this port, or give another --port", err)
 		}
-		if err := listener.Close(); err != nil {
-			return err
-		}
+		defer listener.Close()
 		return cli.Interruptible(cmd, func(ctx context.Context) (err error) {
 			folder, err := os.MkdirTemp("", "metaq-demo-")
 			if err != nil {
 				return err
 			}
 			defer func() { err = errors.Join(err, os.RemoveAll(folder)) }()
-			return run(ctx, cmd, folder, listener.Addr().String())
+			return run(ctx, cmd, folder, listener)
 		})
 	}
 	return cmd
 }
 
-// newCluster gives the first node a name server at an address.
-func newCluster(folder, address string) (localcluster.Cluster, error) {
-	program, err := os.Executable()
+// run serves clients and the console at a listener, which passes each connection on to a node that lives.
+func run(ctx context.Context, cmd *cobra.Command, folder string, front net.Listener) error {
+	address := front.Addr().String()
+	kafka, err := listenForKafka(address)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	nodes, err := localcluster.New(3, localcluster.Node{Program: []string{program}, Dir: folder, Args: []string{
-		"--set=segment-bytes=16MiB", "--set=retention-bytes=128MiB", "--set=disk-max-use=100", "--set=disk-stop-use=99", "--set=sample-interval=2s",
-		"--set=external-url=http://" + address, "--kafka-port=0",
-	}})
-	if err != nil {
-		return nil, err
-	}
-	// Each node has a loopback address of its own, where the system has several. The first one needs the usual one.
-	first, port, _ := net.SplitHostPort(address)
-	listener, err := net.Listen("tcp", first+":0")
-	if err != nil {
-		return nil, err
-	}
-	nodes[0].Address = listener.Addr().String()
-	join := []string{nodes[0].Address, nodes[1].Address, nodes[2].Address}
-	for i, n := range nodes {
-		n.Args = append(n.Args, "--join="+strings.Join(join, ","), fmt.Sprintf("--zone=zone-%c", 'a'+i))
-	}
-	nodes[0].Args = append(nodes[0].Args, "--nameserver-port="+port)
-	if port == usualPort && isFree(net.JoinHostPort(first, usualKafkaPort)) {
-		nodes[0].Args = append(nodes[0].Args, "--kafka-port="+usualKafkaPort)
-	}
-	return nodes, listener.Close()
-}
-
-const usualPort, usualKafkaPort = "9876", "9092"
-
-func isFree(address string) bool {
-	listener, err := net.Listen("tcp", address)
-	return err == nil && listener.Close() == nil
-}
-
-func run(ctx context.Context, cmd *cobra.Command, folder, address string) error {
+	defer kafka.Close()
 	nodes, err := newCluster(folder, address)
 	if err != nil {
 		return err
@@ -109,19 +76,22 @@ func run(ctx context.Context, cmd *cobra.Command, folder, address string) error 
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	traffic.Go(func() { shop.Run(ctx) })
+	traffic.Go(func() { nodes.Relay(ctx, front, "nameserver") })
+	traffic.Go(func() { nodes.Relay(ctx, kafka, "kafka") })
 
 	out := cmd.OutOrStdout()
-	fmt.Fprintf(out, "\nThe console is at http://%s/console/, and clients and commands use %[1]s. Kafka's clients use %s.\n\n", address, nodes[0].Ready.Addresses["kafka"])
-	fmt.Fprintf(out, "The shop has these consumer groups:\n%s\n\n", demo.Groups)
+	fmt.Fprintf(out, "\nThe console is at http://%s/console/, and clients and commands use %[1]s. Kafka's clients use %s.\n", address, kafka.Addr())
+	fmt.Fprintf(out, "These addresses work whichever node is down.\n\nThe shop has these consumer groups:\n%s\n\n", demo.Groups)
+	fmt.Fprintf(out, "  NODE  %-16s ZONE\n", "ADDRESS")
 	for i, n := range nodes {
-		fmt.Fprintf(out, "Node %d is %s, with its console at http://%[2]s/console/.\n", i+1, n.Address)
+		fmt.Fprintf(out, "  %-5d %-16s %s\n", i+1, n.Address, zone(i))
 	}
 	fmt.Fprintln(out, "\nType 1, 2 or 3 and Enter to kill that node, or to start it again. Type q or press Ctrl-C to end.")
-	return obey(ctx, cmd, nodes)
+	return obey(ctx, cmd, nodes, "http://"+address+"/console/nodes")
 }
 
 // obey kills and starts nodes until the user ends the demo. The end of the input does not end it, so it can run in the background.
-func obey(ctx context.Context, cmd *cobra.Command, nodes localcluster.Cluster) error {
+func obey(ctx context.Context, cmd *cobra.Command, nodes localcluster.Cluster, nodesPage string) error {
 	lines, out := make(chan string), cmd.OutOrStdout()
 	go func() { // a read cannot be interrupted; it ends with the process
 		for input := bufio.NewScanner(cmd.InOrStdin()); input.Scan(); {
@@ -142,12 +112,29 @@ func obey(ctx context.Context, cmd *cobra.Command, nodes localcluster.Cluster) e
 			fmt.Fprintln(out, "Type 1, 2, 3 or q.")
 		case nodes[number-1].CheckRunning() == nil:
 			nodes[number-1].Kill()
-			fmt.Fprintf(out, "Node %d is killed. Look at the console's page Nodes.\n", number)
+			if err := os.RemoveAll(nodes[number-1].ReadyFile()); err != nil { // another program may take the ports that the file names
+				return err
+			}
+			fmt.Fprintf(out, "Node %d is killed. %s\n", number, afterKill(nodes, nodesPage))
 		default:
 			if err := nodes[number-1].Start(); err != nil {
 				return err
 			}
-			fmt.Fprintf(out, "Node %d is starting, and catches up.\n", number)
+			fmt.Fprintf(out, "Node %d is starting, and catches up. Look at %s\n", number, nodesPage)
 		}
 	}
+}
+
+// afterKill says what to do next.
+func afterKill(nodes localcluster.Cluster, nodesPage string) string {
+	running := 0
+	for _, n := range nodes {
+		if n.CheckRunning() == nil {
+			running++
+		}
+	}
+	if running <= len(nodes)/2 {
+		return "The cluster serves only while two nodes run: type the number of a dead node to start it."
+	}
+	return "Look at " + nodesPage
 }
