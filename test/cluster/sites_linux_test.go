@@ -43,7 +43,7 @@ func TestEachZoneIsCutInTurn(t *testing.T) {
 	for i := 0; i < len(g); i += 2 {
 		zone, rest := g[i:i+2], slices.Concat(g[:i], g[i+2:])
 		g.awaitBalance()
-		rest[0].awaitAnswer("zone z0 may fail\nzone z1 may fail\nzone z2 may fail", "cluster", "status")
+		rest[0].awaitAnswer("the loss of zone z0 is survived\nthe loss of zone z1 is survived\nthe loss of zone z2 is survived", "cluster", "status")
 		for _, n := range zone {
 			n.isolate("drop", rest)
 		}

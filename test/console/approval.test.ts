@@ -19,7 +19,7 @@ story("approval", "together", () => {
 
   async function applyForCaches(rate: string, members: string): Promise<void> {
     await dana.open("applications/new");
-    await dana.submit("Apply", { Kind: "Consumer group", Name: "menu-caches", Purpose: "Menus in every till", "Messages per second": rate, Members: members, Broadcast: "Yes" });
+    await dana.submit("Request approval", { Kind: "Consumer group", Name: "menu-caches", Purpose: "Menus in every till", "Messages per second": rate, Members: members, Broadcast: "Yes" });
   }
 
   before(async () => {
@@ -71,7 +71,7 @@ story("approval", "together", () => {
   test("the owner is notified of more than was declared", async () => {
     await world.post("alarms/rules/edit", { kind: "declaration-exceeded", subject: "topic/menus", threshold: "100", for: "0" });
     await dana.open("applications/new");
-    await dana.submit("Apply", { Name: "menus", Purpose: "Menus", "Messages per second": "1000", "Bytes per message": "100" });
+    await dana.submit("Request approval", { Name: "menus", Purpose: "Menus", "Messages per second": "1000", "Bytes per message": "100" });
     let sending = true;
     const load = (async () => {
       while (sending) await world.api("POST", "/topics/menus/messages", { menu: "soup ".repeat(2000) });

@@ -59,7 +59,7 @@ async function freeAddresses(): Promise<string[]> {
   return ports.map((port) => `127.0.0.1:${port}`);
 }
 
-/** Three nodes on loopback. A node is named by its address. */
+/** Three nodes on loopback, each in a zone of its own. A node is named by its address. */
 export class Cluster {
   private settings: string[] = [];
   private readonly running = new Map<string, ChildProcess>();
@@ -87,7 +87,7 @@ export class Cluster {
     this.settings = settings;
     for (const [i, node] of this.nodes.entries()) {
       if (this.running.has(node)) continue;
-      const own = [`data=${this.dataFolder(node)}`, `broker-port=${node.split(":")[1]}`];
+      const own = [`data=${this.dataFolder(node)}`, `broker-port=${node.split(":")[1]}`, `zone=zone-${"abc"[i]}`];
       const flags = [...own, ...settings].map((setting) => `--set=${setting}`);
       this.running.set(node, run(`metaq-${i + 1}`, metaq, "server", "--join", this.nodes.join(), ...flags));
     }

@@ -107,13 +107,15 @@ story("the console", "first", () => {
 
   test("nodes: log, disk and settings", async () => {
     await admin.open("nodes");
+    await admin.awaits(/Leader Healthy [\d.,]+ .iB/);
+    await admin.click(admin.page.getByRole("navigation").getByRole("link", { name: "Settings" }));
     await admin.submit("Search", { Name: "sample" });
-    await admin.awaits(/Leader Healthy [\d.,]+ .iB.*sample-interval 1s/);
+    await admin.sees(/sample-interval 1s/);
   });
 
   test("applications: apply, review, adopt", async () => {
     await admin.open("applications");
-    await admin.act("Apply", { Name: "prices", Purpose: "Price changes", "Messages per second": "5000" });
+    await admin.act("Request approval", { Name: "prices", Purpose: "Price changes", "Messages per second": "5000" });
     await admin.sees(/asks for a review.*at most 1000/);
     await admin.act("Approve", { Comment: "There is room" });
     await admin.sees(/Approved.*There is room/);
@@ -223,7 +225,7 @@ story("the console", "first", () => {
 
   test("with scripts: every page in each language, size and theme is accessible", async () => {
     const alarm = await alarmLink();
-    const lists = ["topics", "groups", "dead-letters", "delayed", "transactions", "clients", "nodes", "alarms", "applications", "people", "changes", "account"];
+    const lists = ["topics", "groups", "dead-letters", "delayed", "transactions", "clients", "nodes", "settings", "alarms", "applications", "people", "changes", "account"];
     const faults = await gallery(world, {
       overview: "", ...Object.fromEntries(lists.map((name) => [name, name])),
       topic: "topics/orders", group: "groups/billing", reset: "groups/ledger/reset?topic=payments&to=10m", messages: "messages?topic=notifications",
@@ -286,7 +288,7 @@ story("authentication", "last", () => {
     await snapshot(visitor.page, "sign-on-refused");
 
     const mei = await signOn("mei");
-    await mei.act("Apply", { Name: "coupons", Purpose: "Coupons of the web shop", "Messages per second": "5000" });
+    await mei.act("Request approval", { Name: "coupons", Purpose: "Coupons of the web shop", "Messages per second": "5000" });
     await mei.sees(/asks for a review/);
     await mei.open("keys");
     await mei.act("Add service", { Name: "coupon-printer" });

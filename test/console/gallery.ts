@@ -7,7 +7,8 @@ import { large, type World } from "./world.js";
 
 const folder = process.env.SCREENSHOTS ?? "out/screenshots";
 const locales = ["en", "zh"];
-const sizes = { large, small: { width: 390, height: 844 } };
+export const phone = { width: 390, height: 844 };
+const sizes = { large, small: phone };
 const themes = ["light", "dark"] as const;
 /** Between them, these have each language, size and theme. */
 const audited = ["en-large-light", "zh-small-dark"];
@@ -21,6 +22,11 @@ async function violations(page: Page): Promise<string[]> {
   return results.violations.map((v) => `${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`);
 }
 
+/** Whether a page in the window of a phone is longer than five screens. */
+export async function tooLong(page: Page): Promise<boolean> {
+  return (await page.evaluate(() => document.documentElement.scrollHeight)) > 5 * phone.height;
+}
+
 async function inLanguage(world: World, locale: string, pages: Record<string, string>): Promise<string[]> {
   const page = await world.window({ locale });
   await page.addInitScript("Object.defineProperty(document, 'hidden', { value: true })"); // pages do not reload themselves
@@ -32,6 +38,7 @@ async function inLanguage(world: World, locale: string, pages: Record<string, st
       await page.setViewportSize(viewport);
       const overflows = await page.locator("html, .card").evaluateAll((all) => all.some((e) => e.scrollWidth > e.clientWidth));
       if (overflows) faults.push(`${name}-${locale}-${size}: scrolls sideways`);
+      if (viewport === phone && (await tooLong(page))) faults.push(`${name}-${locale}-${size}: is longer than five screens`);
       for (const colorScheme of themes) {
         const variant = `${locale}-${size}-${colorScheme}`;
         if (!photographed.includes(variant)) continue;

@@ -2,7 +2,7 @@
 import { World } from "./world.js";
 
 export { eventually, metaq, run } from "./cluster.js";
-export { gallery, snapshot, snapshots } from "./gallery.js";
+export { gallery, phone, snapshot, snapshots, tooLong } from "./gallery.js";
 export { Visitor } from "./visitor.js";
 export { listen } from "./world.js";
 

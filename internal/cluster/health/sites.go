@@ -15,6 +15,7 @@ type ZoneStatus struct {
 	Name    string   `json:"name"` // empty for the nodes that have none
 	Nodes   []string `json:"nodes"`
 	MayFail bool     `json:"mayFail"`
+	Down    bool     `json:"down,omitempty"`  // none of its nodes answers; MayFail then says that the cluster serves without it
 	Stops   []string `json:"stops,omitempty"` // the shards that would have no majority without it
 	Planned bool     `json:"planned"`         // there are zones enough to survive its loss
 }
@@ -25,8 +26,10 @@ func (z ZoneStatus) String() string {
 	switch {
 	case z.Name == "":
 		return strings.Join(z.Nodes, ", ") + ": no zone is set, so it is not known what fails together"
+	case z.Down:
+		return name + " is down"
 	case z.MayFail:
-		return name + " may fail"
+		return "the loss of " + name + " is survived"
 	case z.Planned:
 		return fmt.Sprintf("%s must not fail now: %s would stop", name, stops)
 	}
@@ -58,17 +61,18 @@ func (s *Status) JudgeSites(l placement.Layout, lags []StandbyLag) {
 
 // zones is empty if no node that may vote has one.
 func (s *Status) zones(l placement.Layout) (list []ZoneStatus) {
-	nodes := map[string][]string{}
+	nodes, up := map[string][]string{}, map[string]bool{}
 	for _, node := range s.Nodes {
 		if !node.Standby && !node.Learner {
 			nodes[node.Zone] = append(nodes[node.Zone], node.Address)
+			up[node.Zone] = up[node.Zone] || node.Up
 		}
 	}
 	if len(nodes) == 1 && nodes[""] != nil {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(nodes)) {
-		z := ZoneStatus{Name: name, Nodes: nodes[name], Planned: l.MayFail(name)}
+		z := ZoneStatus{Name: name, Nodes: nodes[name], Down: !up[name], Planned: l.MayFail(name)}
 		for _, shard := range s.Shards {
 			left, _ := countVoters(slices.DeleteFunc(slices.Clone(shard.Nodes), func(node NodeStatus) bool { return node.Zone == name }))
 			if _, all := countVoters(shard.Nodes); 2*left <= all {

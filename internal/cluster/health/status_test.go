@@ -1,9 +1,13 @@
 package health
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
 func TestToleranceCountsOnlyVotesThatCount(t *testing.T) {
@@ -16,4 +20,22 @@ func TestToleranceCountsOnlyVotesThatCount(t *testing.T) {
 		spare, _ := Tolerance(nodes)
 		require.Equal(t, want, spare, states)
 	}
+}
+
+func TestAZoneWithoutANodeThatAnswersIsDown(t *testing.T) {
+	lines := func(up ...bool) (list []string) {
+		var s Status
+		for i, zone := range []string{"a", "b", "c"} {
+			s.Nodes = append(s.Nodes, NodeStatus{Member: noderecord.Member{Zone: zone}, Up: up[i]})
+		}
+		s.Shards = []ShardStatus{{Name: "broker-a", Nodes: s.Nodes}}
+		s.JudgeSites(placement.Layout{}, nil)
+		for _, z := range s.Zones {
+			line, _, _ := strings.Cut(z.String(), ":")
+			list = append(list, strings.TrimSuffix(line, " now"))
+		}
+		return list
+	}
+	require.Equal(t, "the loss of zone a is survived", lines(true, true, true)[0])
+	require.Equal(t, []string{"zone a is down", "zone b must not fail", "zone c must not fail"}, lines(false, true, true))
 }

@@ -1,8 +1,10 @@
 package console
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -28,7 +30,7 @@ func (v *view) accessRules() (*ui.Page, error) {
 	var rows []ruleRow
 	for _, u := range list {
 		for _, r := range u.Rules {
-			if strings.Contains(strings.ToLower(u.User+" "+r.Resource+" "+shownSubject("resource", r.Resource)), strings.ToLower(v.Param("q"))) {
+			if strings.Contains(strings.ToLower(u.User+" "+r.Resource+" "+names.ShownInText(r.Resource)), strings.ToLower(v.Param("q"))) {
 				rows = append(rows, ruleRow{u.User, r})
 			}
 		}
@@ -40,7 +42,10 @@ func (v *view) accessRules() (*ui.Page, error) {
 		if r.Decision == admission.Deny {
 			decision.Tone = ui.Bad
 		}
-		t.Add(kit.Text(r.user), kit.Mono(shownSubject("resource", r.Resource)).Noting(v.Named(policies, r.Policy)), decision, kit.Text(strings.Join(r.Actions, ", ")), kit.Mono(strings.Join(r.Sources, ", ")),
+		if r.Dormant() {
+			decision.Tone, decision.Note = ui.Warn, v.T("Not in force until it is set again")
+		}
+		t.Add(kit.Text(r.user), kit.Mono(names.ShownInText(r.Resource)).Noting(v.Named(policies, r.Policy)), decision, kit.Text(strings.Join(r.Actions, ", ")), kit.Mono(strings.Join(r.Sources, ", ")),
 			kit.Buttons(v.button(admission.ManageServices, "", "Edit", r.address("set")), v.button(admission.ManageServices, ui.Bad, "Delete", r.address("delete"))))
 	}
 	p := v.accessPage("Custom rules count first, then approved applications, then default rules. Among rules, the most specific resource decides.")
@@ -53,7 +58,11 @@ func (v *view) accessRules() (*ui.Page, error) {
 
 // address is that of an action on the rule.
 func (r ruleRow) address(action string) string {
-	return kit.With(at("keys", "rules", action), "user", r.user, "policy", r.Policy, "resource", shownSubject("resource", r.Resource))
+	resource := r.Resource // two rules may look alike, and a deletion must name one
+	if action == "set" {
+		resource = names.ShownInText(resource)
+	}
+	return kit.With(at("keys", "rules", action), "user", r.user, "policy", r.Policy, "resource", resource)
 }
 
 // why is a form that asks for the deciding rule, with the answer to the last question.
@@ -77,15 +86,12 @@ func (v *view) why() ui.Block {
 		if s.Allowed {
 			result = v.Badge(ui.Good, "Allowed")
 		}
-		t.Add(kit.Mono(shownSubject("resource", s.Resource)), kit.Text(s.Action), result, kit.Text(v.withShownNames(s.Reason)))
+		t.Add(kit.Mono(names.ShownInText(s.Resource)), kit.Text(s.Action), result, kit.Text(v.withShownNames(s.Reason)))
 	}
 	t.Summary = strings.ReplaceAll(strings.Join(e.Notes, "; "), "`", "")
 	card.Blocks = append(card.Blocks, t)
 	return card
 }
-
-// resource reads that of a rule.
-func (v *view) resource() string { return storedSubject("resource", v.Param("resource")) }
 
 // words reads a field with commas or spaces between its values.
 func (v *view) words(name string) []string {
@@ -97,7 +103,7 @@ func (v *view) storedRule() access.Rule {
 	list, _ := v.Access.Rules(v.caller, v.Param("user")) // an unknown user is reported by the change
 	for _, u := range list {
 		for _, r := range u.Rules {
-			if u.User == v.Param("user") && r.Policy == v.Param("policy") && r.Resource == v.resource() {
+			if u.User == v.Param("user") && r.Policy == v.Param("policy") && slices.Contains([]string{r.Resource, names.ShownInText(r.Resource)}, v.Param("resource")) {
 				return r
 			}
 		}
@@ -107,7 +113,7 @@ func (v *view) storedRule() access.Rule {
 
 func (v *view) setAccessRule() (*action, error) {
 	old := v.storedRule()
-	rule := access.Rule{Policy: v.Param("policy"), Resource: v.resource(), Actions: v.words("actions"), Sources: v.words("sources"), Decision: v.Param("decision")}
+	rule := access.Rule{Policy: v.Param("policy"), Resource: v.Param("resource"), Actions: v.words("actions"), Sources: v.words("sources"), Decision: v.Param("decision")}
 	return &action{
 		title: v.T("Set rule"), back: at("keys", "rules"), undo: v.T("Delete the rule, or enter the old values again. The history shows them."),
 		effect: v.T("Replaces the user's rule with the same policy and resource. It counts at once, also on open connections."),
@@ -125,12 +131,12 @@ func (v *view) setAccessRule() (*action, error) {
 }
 
 func (v *view) deleteAccessRule() (*action, error) {
-	user, resource := v.Param("user"), v.resource()
+	user, resource := v.Param("user"), v.Param("resource")
 	if resource == "" { // which would select all rules
 		return nil, errorOf(v.notFound())
 	}
 	return &action{
-		title: v.T("Delete rule"), subject: user + " · " + shownSubject("resource", resource), back: at("keys", "rules"), danger: true,
+		title: v.T("Delete rule"), subject: user + " · " + names.ShownInText(resource), back: at("keys", "rules"), danger: true,
 		effect: v.T("The user's other rules and approved applications decide from now on."), undo: v.T("Set the rule again. The history shows it."),
 		do: func() error { return v.Access.DeleteRules(v.ctx, v.caller, user, v.Param("policy"), resource) },
 	}, nil

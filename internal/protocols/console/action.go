@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
@@ -77,7 +78,7 @@ func (v *view) confirmByName(a *action) *action {
 	a.danger = true
 	kind := sectionKinds[v.section()]
 	a.fields = append(a.fields, ui.Field{Label: v.T("Type the name to confirm"), Name: "confirm", Required: true})
-	if v.r.Method == http.MethodPost && storedSubject(kind, v.Param("confirm")) != storedSubject(kind, a.subject) {
+	if v.r.Method == http.MethodPost && names.Stored(kind, v.Param("confirm")) != names.Stored(kind, a.subject) {
 		v.Reject("The name that you typed is not %s.", a.subject)
 	}
 	return a

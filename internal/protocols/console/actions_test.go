@@ -2,6 +2,8 @@ package console_test
 
 import (
 	"net/http"
+	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -101,4 +103,29 @@ func TestTheOverviewLeavesOutWhatWasDeletedSinceTheSample(t *testing.T) {
 	require.Empty(t, b.get("").links("groups/billing"))
 	b.act("topics/orders/delete", "confirm", "orders")
 	require.Empty(t, b.get("topics?show=system").links("topics/orders"))
+}
+
+func TestAResetSaysItsZoneAndWarnsOfTheFuture(t *testing.T) {
+	b := start(t)
+	b.act("messages/send", "topic", "orders", "body", "x")
+	b.act("groups-new", "name", "billing")
+	dryRun := func(when time.Time) string {
+		return b.get("groups/billing/reset?topic=orders&to=" + url.QueryEscape(when.Format(time.DateTime))).text()
+	}
+	require.Regexp(t, `read in the server's zone, UTC.*This time is in the future.*skips all waiting messages.*in 8 h`, dryRun(time.Now().Add(8*time.Hour)))
+	require.NotContains(t, dryRun(time.Now().Add(-time.Minute)), "future")
+}
+
+func TestStorageListsTheServersTopicsLast(t *testing.T) {
+	b := start(t)
+	b.act("messages/send", "topic", "orders", "body", "x")
+	b.act("messages/send", "topic", "orders", "body", strings.Repeat("large", 10_000), "delay", "3600")
+	b.await("storage", "Oldest archived message orders .* System topic")
+}
+
+func TestSettingsHaveAPage(t *testing.T) {
+	b := start(t)
+	require.Contains(t, b.get("").links("settings"), "settings")
+	require.Equal(t, "settings?q=max-delay", b.act("settings/max-delay/edit", "value", "48h").address)
+	require.Regexp(t, `max-delay .*Changed by.*1–25 of`, b.get("settings").text())
 }

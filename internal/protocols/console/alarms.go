@@ -32,7 +32,7 @@ var (
 )
 
 func (v *view) alarmTitle(a *alarm.Alarm) string {
-	return v.Named(alarmKinds, string(a.Kind)) + " · " + shownSubject(a.SubjectKind, a.Subject)
+	return v.Named(alarmKinds, string(a.Kind)) + " · " + a.ShownSubject()
 }
 
 func alarmTone(a *alarm.Alarm) ui.Tone {
@@ -120,7 +120,7 @@ func (v *view) alarmKindField() ui.Field {
 
 func (v *view) alarms() (*ui.Page, error) {
 	list, next, total, err := v.Alarms.List(v.caller, alarm.Filter{
-		State: v.Param("state"), Kind: v.Param("kind"), Subject: v.alarmSubject(), Owner: v.Param("owner"), Silenced: v.Param("silenced"),
+		State: v.Param("state"), Kind: v.Param("kind"), Subject: v.Param("subject"), Owner: v.Param("owner"), Silenced: v.Param("silenced"),
 		After: v.Param("cursor"), Limit: v.Rows(kit.PageRows),
 	})
 	if err != nil {
@@ -181,7 +181,7 @@ func (v *view) alarm() (*ui.Page, error) {
 	p := &ui.Page{Title: v.alarmTitle(&a), Parent: v.Link("Alarms", at("alarms")), Refresh: kit.Refresh, Actions: []ui.Link{
 		v.scopedButton("", "Change rule", at("alarms", "rules", "edit"), a.Kind, a.Subject), v.scopedButton("", "Silence", at("alarms", "silences", "new"), a.Kind, a.Subject),
 	}}
-	notice := ui.Notice{Tone: alarmTone(&a), Title: v.meaning(&a), Facts: ui.Facts{v.Fact("Next step", kit.Prose(v.withShownNames(v.remedy(&a))))}, Actions: []ui.Link{v.evidence(&a)}}
+	notice := ui.Notice{Tone: alarmTone(&a), Title: v.meaning(&a), Facts: ui.Facts{v.Fact("Next step", kit.Prose(v.remedy(&a)))}, Actions: []ui.Link{v.evidence(&a)}}
 	switch {
 	case a.State == alarm.Resolved:
 		notice.Title, notice.Facts = v.T("Resolved %s.", v.Relative(a.ResolvedAt)), nil

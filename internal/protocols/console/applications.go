@@ -1,6 +1,7 @@
 package console
 
 import (
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -22,13 +23,13 @@ func applicationAt(kind approval.Kind, name string) string {
 	return at("applications", string(kind), name)
 }
 
-func applicationName(a *approval.Application) string { return shownSubject(string(a.Kind), a.Name) }
+func applicationName(a *approval.Application) string { return names.Shown(string(a.Kind), a.Name) }
 
 func (v *view) adoptButton(kind approval.Kind, name string) ui.Cell {
 	if !v.Approval.MayAdopt(v.caller, kind, name) {
 		return kit.Text("")
 	}
-	return kit.Buttons(v.Link("Adopt", kit.With(at("applications", "adopt"), "kind", string(kind), "name", shownSubject(string(kind), name))))
+	return kit.Buttons(v.Link("Adopt", kit.With(at("applications", "adopt"), "kind", string(kind), "name", names.Shown(string(kind), name))))
 }
 
 // owner leads to the application for a topic or group, or offers to adopt it.
@@ -49,9 +50,9 @@ func (v *view) applicationState(a *approval.Application) ui.Cell {
 
 func (v *view) applicationsPage() *ui.Page {
 	return &ui.Page{
-		Title: v.T("Applications"), Lead: v.Named(environments, string(v.Approval.Environment().Mode)),
-		Tabs:    []ui.Link{v.Tab("Applications", at("applications")), v.Tab("Without an owner", at("applications", "unowned"))},
-		Actions: []ui.Link{v.button(admission.Apply, ui.Accent, "Apply", at("applications", "new"))},
+		Title: v.T("Approvals"), Lead: v.Named(environments, string(v.Approval.Environment().Mode)),
+		Tabs:    []ui.Link{v.Tab("Requested approvals", at("applications")), v.Tab("Without an owner", at("applications", "unowned"))},
+		Actions: []ui.Link{v.button(admission.Apply, ui.Accent, "Request approval", at("applications", "new"))},
 	}
 }
 
@@ -87,7 +88,7 @@ func (v *view) unowned() (*ui.Page, error) {
 	t := v.Table("Name", "Kind", "Ends", "Actions")
 	t.Empty = v.Empty("Everything has an owner. What is created by use appears here.", "", "kind")
 	for _, r := range list {
-		t.Add(kit.Text(shownSubject(string(r.Kind), r.Name)).To(subjectAt(string(r.Kind), r.Name)), kit.Text(v.Named(resourceKinds, string(r.Kind))), v.When(r.Expires), v.adoptButton(r.Kind, r.Name))
+		t.Add(kit.Text(names.Shown(string(r.Kind), r.Name)).To(subjectAt(string(r.Kind), r.Name)), kit.Text(v.Named(resourceKinds, string(r.Kind))), v.When(r.Expires), v.adoptButton(r.Kind, r.Name))
 	}
 	return v.applicationsPage().Add(kit.Panel(v.Filters(v.resourceFilter()), v.Continued(t, next, 0))), nil
 }
@@ -102,7 +103,7 @@ func (v *view) application() (*ui.Page, error) {
 		return nil, err
 	}
 	address := applicationAt(a.Kind, a.Name)
-	p := &ui.Page{Title: applicationName(&a), Lead: v.Named(resourceKinds, string(a.Kind)), Parent: v.Link("Applications", at("applications"))}
+	p := &ui.Page{Title: applicationName(&a), Lead: v.Named(resourceKinds, string(a.Kind)), Parent: v.Link("Approvals", at("applications"))}
 	p.Actions = v.applicationActions(&a)
 	if a.AwaitsRights() {
 		p.Add(ui.Notice{
@@ -131,7 +132,7 @@ func (v *view) applicationActions(a *approval.Application) (links []ui.Link) {
 		if v.Approval.NeedsAdoption(a) {
 			form = at("applications", "adopt")
 		}
-		links = append(links, v.button(admission.Apply, "", "Apply again", kit.With(form, "kind", string(a.Kind), "name", applicationName(a))))
+		links = append(links, v.button(admission.Apply, "", "Request approval again", kit.With(form, "kind", string(a.Kind), "name", applicationName(a))))
 	}
 	end := v.button(admission.Apply, ui.Bad, "End application", address+"/end")
 	switch {

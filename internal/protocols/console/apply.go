@@ -11,7 +11,7 @@ import (
 )
 
 func (v *view) apply() (*action, error) {
-	return v.request("Apply", "The rules approve the application at once, refuse it, or hand it to a reviewer. Once approved, the topic or group is created.", v.Approval.Apply), nil
+	return v.request("Request approval", "The rules approve the application at once, refuse it, or hand it to a reviewer. Once approved, the topic or group is created.", v.Approval.Apply), nil
 }
 
 func (v *view) adopt() (*action, error) {
@@ -20,8 +20,7 @@ func (v *view) adopt() (*action, error) {
 
 func (v *view) request(title, effect kit.Phrase, submit func(context.Context, *broker.Caller, approval.Request) (approval.Application, error)) *action {
 	r := approval.Request{
-		Kind: approval.Kind(v.Param("kind")), Name: storedSubject(v.Param("kind"), v.Param("name")),
-		Owner: v.Param("owner"), Purpose: v.Param("purpose"), Rate: v.Whole("rate"),
+		Kind: approval.Kind(v.Param("kind")), Name: v.Param("name"), Owner: v.Param("owner"), Purpose: v.Param("purpose"), Rate: v.Whole("rate"),
 		MessageBytes: v.Whole("bytes"), Members: v.Whole("members"), Queues: v.Whole("queues"), RetentionHours: v.Whole("retention"), Broadcast: v.On("broadcast"),
 	}
 	old, _ := v.Approval.Get(v.caller, r.Kind, r.Name) // if there is none, the form has its defaults
@@ -63,7 +62,7 @@ func (v *view) transfer() (*action, error) {
 
 func (v *view) endApplication() (*action, error) {
 	a, err := v.decide("End application",
-		"Nothing is deleted, but the owner loses the rights, and a controlled environment refuses sends to the topic, or the requests of the group.", "Apply again.",
+		"Nothing is deleted, but the owner loses the rights, and a controlled environment refuses sends to the topic, or the requests of the group.", "Request approval again.",
 		func(kind approval.Kind, name string) error {
 			return errorOf(v.Approval.End(v.ctx, v.caller, kind, name))
 		})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -15,7 +16,7 @@ import (
 // The words of the audit trail. Others are shown as they are.
 var (
 	changeActions = map[string]kit.Phrase{
-		"create": "Create", "update": "Edit", "delete": "Delete", "set": "Edit", "apply": "Apply", "adopt": "Adopt", "approve": "Approve", "reject": "Reject",
+		"create": "Create", "update": "Edit", "delete": "Delete", "set": "Edit", "apply": "Request approval", "adopt": "Adopt", "approve": "Approve", "reject": "Reject",
 		"renew": "Renew", "transfer": "Transfer", "take": "Take", "release": "Release", "end": "End application", "refuse": "Refused",
 		"commit": "Commit", "roll back": "Roll back", "recall": "Recall", "resend": "Send again", "reset offsets": "Reset offsets", "revoke": "Revoke",
 		"set password": "New password", "sign out everywhere": "Sign out everywhere", "resend dead letter": "Send again", "consume directly": "Consume directly",
@@ -36,7 +37,7 @@ var (
 
 func (v *view) changes() (*ui.Page, error) {
 	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{
-		Kind: v.Param("kind"), Name: v.subjectParam(v.Param("kind"), "name"), User: v.Param("user"), Cursor: v.Param("cursor"), Limit: v.Rows(kit.PageRows),
+		Kind: v.Param("kind"), Name: v.Param("name"), User: v.Param("user"), Cursor: v.Param("cursor"), Limit: v.Rows(kit.PageRows),
 	})
 	if err != nil {
 		return nil, err
@@ -52,7 +53,7 @@ func (v *view) changes() (*ui.Page, error) {
 }
 
 // subjectOf names what was changed. The key of an alarm rule for all subjects ends with a slash.
-func subjectOf(e *audit.Event) string { return strings.TrimSuffix(shownSubject(e.Kind, e.Name), "/") }
+func subjectOf(e *audit.Event) string { return strings.TrimSuffix(e.ShownName(), "/") }
 
 // shardOf names the shard of a change that concerns only one.
 func shardOf(e *audit.Event) string {
@@ -81,7 +82,7 @@ func (v *view) recentChanges(title kit.Phrase, kind, name string) *ui.Card {
 		}
 		steps = append(steps, step)
 	}
-	return v.Card(title, v.missing(list.Missing), steps).With(v.Link("All changes", kit.With(at("changes"), "kind", kind, "name", shownSubject(kind, name))))
+	return v.Card(title, v.missing(list.Missing), steps).With(v.Link("All changes", kit.With(at("changes"), "kind", kind, "name", names.Shown(kind, name))))
 }
 
 // difference lists the values in which two JSON documents differ, as "path: old → new". If one is empty, it lists what the other sets.

@@ -85,13 +85,16 @@ func (v *view) trend(m history.Metric, subject string, value float64, format fun
 
 // curve returns a series in the chosen range with its highest value; nothing if it has fewer than two points.
 func (v *view) curve(q history.Query, current float64) (c ui.Curve, peak float64) {
-	v.charted, q.Range = true, v.chosenRange().reach
+	v.charted, q.Range, q.Even = true, v.chosenRange().reach, true
 	s, err := v.History.Series(q)
 	if err != nil || len(s.Times) < 2 {
 		return c, 0
 	}
-	now := s.Times[len(s.Times)-1] // the current value may be newer than the last sample
-	c = ui.Curve{Starts: append(s.Starts, now), Times: append(s.Times, now), Values: append(s.Values, float32(current))}
+	c = ui.Curve{Starts: s.Starts, Times: s.Times, Values: s.Values}
+	if s.Unit != history.MessagesPerSecond && s.Unit != history.BytesPerSecond { // a single sample of a rate would seem a drop from the maxima
+		now := s.Times[len(s.Times)-1] // the current value may be newer than the last sample
+		c = ui.Curve{Starts: append(s.Starts, now), Times: append(s.Times, now), Values: append(s.Values, float32(current))}
+	}
 	return c, float64(slices.Max(c.Values))
 }
 

@@ -17,17 +17,31 @@ import (
 var clientKinds = map[string]kit.Phrase{"producer": "Producer", "consumer": "Consumer"}
 
 func (v *view) clients() (*ui.Page, error) {
-	list, err := v.Manage.Clients(v.ctx, v.caller, manage.ClientQuery{Paging: v.paging(), Kind: v.Param("kind"), Group: v.Param("group"), User: v.Param("user"), Search: v.Param("q")})
+	q := manage.ClientQuery{Paging: v.paging(), Kind: v.Param("kind"), Group: v.Param("group"), User: v.Param("user"), Search: v.Param("q")}
+	list, err := v.Manage.Clients(v.ctx, v.caller, q)
 	if err != nil {
 		return nil, err
 	}
 	t := v.clientTable()
 	t.Empty = v.Empty("No client is connected. Producers and consumers appear with their first heartbeat.", "go run ./examples/hello", "q", "kind", "group", "user")
 	v.addClients(t, list.Items)
-	total := list.Total - (len(list.Items) - len(t.Rows))
+	if q.Cursor != "" {
+		t.Empty = v.Empty("There are no further clients.", "")
+	}
+	total := list.Total - v.innerProducers(q)
 	form := v.Filters(v.Field("Client ID or address", "q", ""), v.Field("Group", "group", ""), v.Field("User", "user", ""),
 		v.AnyOf("Kind", "kind", clientKinds, "producer", "consumer"))
 	return v.LivePage("Clients", "The producers and consumers that are connected now.").Add(v.missing(list.Missing, t), kit.Panel(form, v.Continued(t, list.Next, total))), nil
+}
+
+// innerProducers counts the clients that a query finds and that addClients leaves out.
+func (v *view) innerProducers(q manage.ClientQuery) int {
+	if q.Kind == "consumer" || q.Group != "" && q.Group != clients.InnerProducer {
+		return 0
+	}
+	q.Group, q.Paging = clients.InnerProducer, manage.Paging{Limit: 1}
+	inner, _ := v.Manage.Clients(v.ctx, v.caller, q) // the list has met the same error
+	return inner.Total
 }
 
 func (v *view) clientTable() *ui.Table {

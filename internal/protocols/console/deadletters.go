@@ -104,7 +104,7 @@ func (v *view) deadLetters() (*ui.Page, error) {
 		address := v.Here("state", strings.TrimPrefix(state, string(letters.New)), "cursor", "")
 		tabs = append(tabs, ui.Link{Text: v.Named(letterStates, state) + " · " + kit.Count(inState(&counts, state)), URL: address, Current: state == v.letterState()})
 	}
-	return p.Add(v.Card("Messages", append([]ui.Block{tabs, v.deadLetterForm()}, v.deadLetterList(p, group, running)...)...)), nil
+	return p.Add(v.Card("Messages", append([]ui.Block{tabs, v.deadLetterForm(), ui.Note(v.PlaceHint())}, v.deadLetterList(p, group, running)...)...)), nil
 }
 
 // deadLetterList shows a page of letters, and gives the page the buttons that can act on them.

@@ -28,7 +28,7 @@ func (v *view) environmentBadge() ui.Environment {
 	e := v.Approval.Environment()
 	badge := ui.Environment{Name: e.Name, Label: v.T("Environment"), Production: e.IsProduction()}
 	if e.Name == e.Mode && v.Language != kit.English { // it has no name of its own
-		badge.Name = v.Named(environmentModes, e.Mode)
+		badge.Name, badge.Label = v.Named(environmentModes, e.Mode), "" // the name has the word
 	}
 	if badge.Production {
 		badge.Label = v.T("Production")

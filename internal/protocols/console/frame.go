@@ -31,6 +31,7 @@ func (v *view) frame() *ui.Frame {
 		Words: ui.Words{
 			Skip: v.T("Skip to content"), Menu: v.T("Menu"), Search: v.T("Find a topic, group, message ID or key"), Copy: v.T("Copy"), Copied: v.T("Copied"),
 			Pause: v.T("Pause updates"), Resume: v.T("Resume updates"), Stale: v.T("The server does not answer. What you see may be out of date."),
+			Show: v.T("Show"), ShowAll: v.T("Show all rows"), Hide: v.T("Show less"),
 		},
 	}
 	if theme := kit.Cookie(v.r, themeCookie); theme == "dark" || theme == "light" {
@@ -41,7 +42,7 @@ func (v *view) frame() *ui.Frame {
 	}
 	if v.may(admission.View) {
 		f.Cluster, f.Menu = v.Cluster, v.menu()
-		f.Footer = v.T("MetaQ %s · Times are in UTC%s", v.Version, v.Now().Local().Format("-07:00"))
+		f.Footer = v.T("MetaQ %s · Times are in %s", v.Version, v.Zone())
 	}
 	if v.caller.User != "" {
 		f.Tools = append(f.Tools, ui.Link{Text: v.caller.User, Icon: "people", URL: at("account")})
@@ -57,9 +58,11 @@ func (v *view) menu() []ui.Section {
 			v.entry("Topics", "topics"), v.entry("Groups", "groups"), v.entry("Messages", "messages"), v.entry("Dead letters", "dead-letters"),
 			v.entry("Delayed messages", "delayed"), v.entry("Transactions", "transactions"),
 		}},
-		{Title: v.T("Cluster"), Links: []ui.Link{v.entry("Clients", "clients"), v.entry("Nodes", "nodes"), v.entry("Storage", "storage"), v.entry("Limits", "limits")}},
+		{Title: v.T("Cluster"), Links: []ui.Link{
+			v.entry("Clients", "clients"), v.entry("Nodes", "nodes"), v.entry("Storage", "storage"), v.entry("Limits", "limits"), v.entry("Settings", "settings"),
+		}},
 		{Title: v.T("Administration"), Links: []ui.Link{
-			v.entry("Applications", "applications"), v.entry("People and tokens", "people"), v.entry("Keys and rules", "keys"),
+			v.entry("Approvals", "applications"), v.entry("People and tokens", "people"), v.entry("Keys and rules", "keys"),
 			v.entry("Environment", "environment"), v.entry("Changes", "changes"),
 		}},
 	}

@@ -20,7 +20,8 @@ func (v *view) accessPage(lead kit.Phrase) *ui.Page {
 
 // noUsers stands in for the keys and rules of a server without users.
 func (v *view) noUsers() ui.Block {
-	return kit.Panel(v.Empty("Keys belong to users, and there are none. This command creates the first administrator and requires a key of every client.", "metaq access enable"))
+	return kit.Panel(v.Empty("Keys belong to users, and there are none. This command creates the first administrator and turns sign-in on. Clients need a key only after you change the mode.",
+		"metaq access init"))
 }
 
 // keyRow is a key, or a user who has none.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"strconv"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	sizes "github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/budget"
@@ -42,7 +43,7 @@ func (v *view) limits() (*ui.Page, error) {
 }
 
 func (v *view) limited(kind, name string) ui.Cell {
-	return kit.Text(shownSubject(kind, name)).To(v.existingAt(kind, name)).Noting(v.Named(changeKinds, kind))
+	return kit.Text(names.Shown(kind, name)).To(v.existingAt(kind, name)).Noting(v.Named(changeKinds, kind))
 }
 
 func (v *view) slowedTable(list []limiting.Slowed) *ui.Table {
@@ -105,16 +106,16 @@ func (v *view) degradation() ui.Block {
 		if n.Pinned {
 			step = step.Noting(v.T("Pinned"))
 		}
-		t.Add(kit.Text(n.Node), step, kit.Figure(kit.Milliseconds(n.WaitMillis/1000)), kit.Figure(kit.Size(float64(n.HeldBytes))))
+		t.Add(kit.Mono(n.Node), step, kit.Figure(kit.Milliseconds(n.WaitMillis/1000)), kit.Figure(kit.Size(float64(n.HeldBytes))))
 	}
 	return v.Card("Degradation", t).With(v.button(admission.Operate, "", "Pin a step", at("limits", "pin")))
 }
 
 // setLimits first asks whose limits, and then shows those that the kind can have.
 func (v *view) setLimits() (*action, error) {
-	kind, name := v.Param("kind"), storedSubject(v.Param("kind"), v.Param("subject"))
+	kind, name := v.Param("kind"), names.Stored(v.Param("kind"), v.Param("subject"))
 	a := &action{
-		title: v.T("Set limits"), subject: shownSubject(kind, name), back: at("limits"), undo: v.T("Set the limits again."),
+		title: v.T("Set limits"), subject: names.Shown(kind, name), back: at("limits"), undo: v.T("Set the limits again."),
 		effect: v.T("Slows the sends to a topic, the reads of a group, or both of a user. Rates are for the whole cluster. An empty field is no limit."),
 	}
 	if name == "" || limiting.Attributes[kind] == nil {

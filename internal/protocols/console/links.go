@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -26,7 +27,7 @@ func at(segments ...string) string {
 
 // dotted is the shown name for an address, unless that has a slash, which proxies may decode.
 func dotted(kind, stored string) string {
-	if shown := shownSubject(kind, stored); !strings.Contains(shown, "/") {
+	if shown := names.Shown(kind, stored); !strings.Contains(shown, "/") {
 		return shown
 	}
 	return stored
@@ -49,6 +50,9 @@ func subjectAt(kind, name string) string {
 		return at(kind+"s", name)
 	case "node", "shard":
 		return at("nodes")
+	case "setting":
+		name, _, _ = strings.Cut(name, "@")
+		return kit.With(at("settings"), "q", name)
 	case "limit":
 		return at("limits")
 	case "receiver":
@@ -72,11 +76,11 @@ func (v *view) section() string {
 
 // name is the stored name of the thing in the page's path.
 func (v *view) name() string {
-	return storedSubject(cmp.Or(sectionKinds[v.section()], v.r.PathValue("kind")), v.r.PathValue("name"))
+	return names.Stored(cmp.Or(sectionKinds[v.section()], v.r.PathValue("kind")), v.r.PathValue("name"))
 }
 
 // shownName is name as people know it.
-func (v *view) shownName() string { return shownSubject(sectionKinds[v.section()], v.name()) }
+func (v *view) shownName() string { return names.Shown(sectionKinds[v.section()], v.name()) }
 
 // ref is the message in the page's path.
 func (v *view) ref() (manage.Ref, error) {

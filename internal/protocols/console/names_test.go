@@ -53,6 +53,7 @@ func TestFormsTakeNamesWithDotsAndPagesShowThem(t *testing.T) {
 			require.NotRegexp(t, `shop\|clicks|my\|`, meantStored.ReplaceAllString(a.text(), ""), route)
 		}
 	}
+	require.Contains(t, b.get(b.get("keys/rules").links("rules/set?")[0]).html, `value="Pub"`, "the form has found the rule")
 	b.act("topics/shop.clicks/delete", "confirm", "shop.clicks")
 }
 
@@ -96,4 +97,5 @@ func TestARecordOfKafkaIsReadable(t *testing.T) {
 	text := b.get(b.await("messages?topic=shop.clicks", "John Smith").links("messages/broker-a")[0]).text()
 	require.Regexp(t, `Topic shop.clicks Queue broker-a / 2 Kafka partition 2 .*bin 00 ff Binary, in hex hop first hop last none \(null\)`, text)
 	require.NotContains(t, text, "METAQ_HEADER")
+	require.Regexp(t, "John Smith x .*John Smith x", b.get("search?q=John+Smith").text())
 }

@@ -27,7 +27,7 @@ func (v *view) nodes() (*ui.Page, error) {
 			v.tile("Disk used", history.DiskUse, "", all.DiskUse, kit.Percent),
 			v.tile("Connections", history.Connections, "", float64(all.Connections), kit.Amount),
 		},
-	).Add(v.sites()...).Add(v.Card("Replicas", v.replicas()), v.backups(), v.settings()), nil
+	).Add(v.sites(&status)...).Add(v.Card("Replicas", v.replicas(&status)), v.backups()), nil
 }
 
 // tolerance says what further failure the cluster survives.
@@ -44,8 +44,10 @@ func (v *view) tolerance(status *health.Status) ui.Block {
 		return ui.Notice{Tone: ui.Neutral, Title: v.T("This is a single server, so it survives no failure.")}
 	case status.Survives < 0:
 		notice.Tone, notice.Title = ui.Bad, v.T("A shard has lost its majority, and takes no messages.")
+	case len(status.Shards) > 0 && status.Shards[0].Survives == 0: // the control shard
+		notice.Tone, notice.Title = ui.Warn, v.T("If one more node fails, the cluster stops serving.")
 	case status.Survives == 0:
-		notice.Tone, notice.Title = ui.Warn, v.T("If one more node fails, a shard stops.")
+		notice.Tone, notice.Title = ui.Warn, v.T("If one more node fails, a shard may stop.")
 	default:
 		notice.Title = v.Counted(int64(status.Survives), "The cluster survives the failure of %s more node.", "The cluster survives the failure of %s more nodes.")
 	}
@@ -130,16 +132,48 @@ func (v *view) problem(text string) string {
 	return text
 }
 
-func (v *view) replicas() *ui.Table {
+// listedReplica is a replica with its state. One that is absent has no figures.
+type listedReplica struct {
+	sample.Replica
+	state  ui.Cell
+	absent bool
+}
+
+// listReplicas adds the replicas of the nodes that are down to those that were measured. Those with a problem come first.
+func (v *view) listReplicas(status *health.Status) (list []listedReplica) {
+	down := map[string]bool{}
+	for _, n := range status.Nodes {
+		_, silent := v.sample.Down[n.Address]
+		down[n.Address] = silent || !n.Up
+	}
+	for _, shard := range status.Shards {
+		for _, n := range shard.Nodes {
+			if down[n.Address] {
+				list = append(list, listedReplica{sample.Replica{Node: n.Address, Shard: shard.Name}, v.Badge(ui.Bad, "Down"), true})
+			}
+		}
+	}
+	for _, r := range v.sample.Replicas {
+		if !down[r.Node] { // the sample may be older than the failure
+			list = append(list, listedReplica{r, v.replicaState(&r), false})
+		}
+	}
+	return kit.HighestFirst(list, func(r listedReplica) float64 { return map[ui.Tone]float64{ui.Bad: 1}[r.state.Tone] })
+}
+
+func (v *view) replicas(status *health.Status) *ui.Table {
 	t := v.Table("Node", "Shard", "State", "Log size", "Behind", "Slow syncs", "Disk free", "Disk used")
 	t.Empty = v.Empty("The first measurement is under way.", "")
-	broken := func(r sample.Replica) float64 { return map[ui.Tone]float64{ui.Bad: 1}[v.replicaState(&r).Tone] }
-	for _, r := range kit.Paged(v.Kit, t, "page", kit.CardRows, kit.HighestFirst(v.sample.Replicas, broken)) {
+	for _, r := range kit.Paged(v.Kit, t, "page", kit.CardRows, v.listReplicas(status)) {
+		if none := kit.Figure(""); r.absent {
+			t.Add(kit.Mono(r.Node), kit.Text(r.Shard), r.state, none, none, none, none, none)
+			continue
+		}
 		subject, role := history.Replica(r.Node, r.Shard), v.T("Follower")
 		if r.Leads {
 			role = v.T("Leader")
 		}
-		t.Add(kit.Mono(r.Node), kit.Text(r.Shard).Noting(role), v.replicaState(&r), v.trend(history.ReplicaLogBytes, subject, float64(r.LogBytes), kit.Size),
+		t.Add(kit.Mono(r.Node), kit.Text(r.Shard).Noting(role), r.state, v.trend(history.ReplicaLogBytes, subject, float64(r.LogBytes), kit.Size),
 			v.trend(history.ReplicaBehind, subject, float64(r.Behind), kit.Size), v.trend(history.ReplicaSync, subject, r.Sync.Seconds(), kit.Milliseconds),
 			v.trend(history.ReplicaDiskFree, subject, float64(r.DiskFree), kit.Size), v.trend(history.ReplicaDiskUse, subject, r.DiskUse, kit.Percent))
 	}

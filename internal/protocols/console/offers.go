@@ -48,7 +48,7 @@ func (v *view) buttonIf(possible bool, tone ui.Tone, title kit.Phrase, address s
 // createButton creates a topic or group. In a controlled environment it leads to an application instead.
 func (v *view) createButton(kind approval.Kind, title kit.Phrase) ui.Link {
 	if v.Approval.Environment().Mode == approval.Controlled {
-		return v.button(admission.Apply, ui.Accent, "Apply", kit.With(at("applications", "new"), "kind", string(kind)))
+		return v.button(admission.Apply, ui.Accent, "Request approval", kit.With(at("applications", "new"), "kind", string(kind)))
 	}
 	return v.button(admission.Create, ui.Accent, title, at(string(kind)+"s-new"))
 }
@@ -81,7 +81,7 @@ func (v *view) mayConsumeDirectly() bool {
 
 // scopedButton leads to a rule or silence for a kind and a subject, if the caller may set it.
 func (v *view) scopedButton(tone ui.Tone, title kit.Phrase, address string, kind alarm.Kind, subject string) ui.Link {
-	address = kit.With(address, "kind", string(kind), "subject", shownSubject(subjectKind(string(kind)), subject))
+	address = kit.With(address, "kind", string(kind), "subject", shownScope(kind, subject))
 	return v.buttonIf(v.Alarms.MayHandle(v.caller, kind, subject), tone, title, address)
 }
 

@@ -3,6 +3,7 @@ package console
 import (
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -90,10 +91,25 @@ func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
 	if len(moves.Members) > 0 {
 		repeated = kit.Number(moves.Repeated).Noting(v.T("Summed over the members below."))
 	}
+	target := kit.Text(reset.To)
+	if when, err := time.Parse(time.RFC3339Nano, reset.To); err == nil {
+		target = kit.Text(kit.Stamp(when)).Noting(v.Relative(when))
+	}
+	if moves.Future {
+		a.preview = append(a.preview, v.futureNotice())
+	}
 	sums := ui.Facts{
-		v.Fact("Topic", topicName(reset.Topic)), v.Fact("New time or offset", kit.Text(reset.To)), v.Fact("Skipped", kit.Number(moves.Skipped)), v.Fact("Delivered again", repeated),
+		v.Fact("Topic", topicName(reset.Topic)), v.Fact("New time or offset", target), v.Fact("Skipped", kit.Number(moves.Skipped)), v.Fact("Delivered again", repeated),
 	}
 	a.preview = append(a.preview, v.Card("Dry run: nothing has changed yet", sums, v.memberMoves(moves.Members), t))
 	a.do = func() error { return errorOf(v.Manage.ResetOffsets(v.ctx, v.caller, v.name(), reset)) }
 	return moves, nil
+}
+
+// futureNotice warns of a reset to a time that has not come, which often is a time of another zone.
+func (v *view) futureNotice() ui.Block {
+	return ui.Notice{
+		Tone: ui.Bad, Title: v.T("This time is in the future"),
+		Text: v.T("The group moves to the end of each queue, and skips all waiting messages. The server's time is %s.", kit.Stamp(v.Now())),
+	}
 }

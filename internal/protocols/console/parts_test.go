@@ -13,6 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/history"
@@ -114,7 +115,7 @@ func TestNumbersThatMoveHaveCharts(t *testing.T) {
 		}
 		v.History.Add(v.sample)
 	}
-	cells := slices.Concat(v.replicas().Rows[0][3:], v.subscribers(&manage.Topic{Name: "orders", Groups: []string{"billing"}}).Rows[0][2:])
+	cells := slices.Concat(v.replicas(&health.Status{}).Rows[0][3:], v.subscribers(&manage.Topic{Name: "orders", Groups: []string{"billing"}}).Rows[0][2:])
 	for i, peak := range []string{"1 B", "1 B", "1 ms", "1 B", "50%", "3", "1 s"} {
 		require.NotNil(t, cells[i].Chart, i)
 		require.Equal(t, "last 1 s peak "+peak, cells[i].Chart.Label)

@@ -131,7 +131,7 @@ func (v *view) approve() (*action, error) {
 }
 
 func (v *view) rejectApplication() (*action, error) {
-	return v.review("Reject", "Refuses the application. The applicant sees your comment.", "Apply again.", v.Field("Comment", "comment", "").Needed(),
+	return v.review("Reject", "Refuses the application. The applicant sees your comment.", "Request approval again.", v.Field("Comment", "comment", "").Needed(),
 		func(kind approval.Kind, name string, verdict approval.Verdict) error {
 			return errorOf(v.Approval.Reject(v.ctx, v.caller, kind, name, verdict))
 		})

@@ -28,6 +28,7 @@ var pages = map[string]page{
 	"clients":                    (*view).clients,
 	"clients/consumer":           (*view).consumer,
 	"nodes":                      (*view).nodes,
+	"settings":                   (*view).settings,
 	"storage":                    (*view).storage,
 	"limits":                     (*view).limits,
 	"alarms":                     (*view).alarms,

@@ -43,8 +43,9 @@ func (v *view) rules() (*ui.Page, error) {
 
 func (v *view) editRule() (*action, error) {
 	list, err := v.Alarms.Rules(v.caller)
+	kind := alarm.Kind(v.Param("kind"))
 	r := alarm.Rule{
-		Kind: alarm.Kind(v.Param("kind")), Subject: v.alarmSubject(), Threshold: v.Decimal("threshold"), ForSeconds: int(v.Whole("for")),
+		Kind: kind, Subject: kind.StoredSubject(v.Param("subject")), Threshold: v.Decimal("threshold"), ForSeconds: int(v.Whole("for")),
 		Severity: v.Param("severity"), Disabled: v.On("disabled"),
 	}
 	var old alarm.Rule
@@ -70,9 +71,9 @@ func (v *view) editRule() (*action, error) {
 }
 
 func (v *view) resetRule() (*action, error) {
-	kind, subject := v.Param("kind"), v.alarmSubject()
+	kind, subject := v.Param("kind"), v.Param("subject")
 	return &action{
-		title: v.T("Reset rule"), subject: v.Named(alarmKinds, kind) + " " + shownSubject(subjectKind(kind), subject), back: at("alarms", "rules"),
+		title: v.T("Reset rule"), subject: v.Named(alarmKinds, kind) + " " + shownScope(alarm.Kind(kind), subject), back: at("alarms", "rules"),
 		effect: v.T("Removes this rule. A more general one, or the default, counts again."), undo: v.T("Enter the old values again. The history shows them."),
 		do: func() error { return v.Alarms.ResetRule(v.ctx, v.caller, alarm.Kind(kind), subject) },
 	}, nil

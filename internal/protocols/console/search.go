@@ -62,7 +62,7 @@ func (v *view) matches(list string, stored []string) *ui.Table {
 	t := v.Table("Name")
 	t.Empty = v.Empty("Nothing matches. Try a wider filter.", "")
 	for _, name := range kit.Paged(v.Kit, t, list, kit.PageRows, stored) {
-		t.Add(kit.Text(shownSubject(sectionKinds[list], name)).To(at(list, name)))
+		t.Add(kit.Text(names.Shown(sectionKinds[list], name)).To(at(list, name)))
 	}
 	return t
 }

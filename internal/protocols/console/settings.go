@@ -30,24 +30,22 @@ func (v *view) settingSource(s *Setting) string {
 	return v.Named(map[string]kit.Phrase{"default": "Default"}, s.Source)
 }
 
-// settings lists those that are not at their defaults, or those that are searched for.
-func (v *view) settings() ui.Block {
+// settings lists all of them, or those that are searched for. Those that are not at their defaults come first.
+func (v *view) settings() (*ui.Page, error) {
 	q := strings.ToLower(v.Param("q"))
 	all := slices.DeleteFunc(v.Settings(), func(s Setting) bool {
-		return q == "" && s.Source == "default" || !strings.Contains(strings.ToLower(s.Name+" "+strings.Join(s.Aliases, " ")), q)
+		return !strings.Contains(strings.ToLower(s.Name+" "+strings.Join(s.Aliases, " ")), q)
 	})
+	all = kit.HighestFirst(all, func(s Setting) float64 { return map[bool]float64{false: 1}[s.Source == "default"] })
 	t := v.Table("Setting", "Value", "Default", "Meaning", "Actions")
-	t.Empty = v.Empty("All settings are at their defaults.", "", "q")
-	for _, s := range kit.Paged(v.Kit, t, "settings", kit.CardRows, all) {
+	t.Empty = v.Empty("Nothing matches. Try a wider filter.", "")
+	for _, s := range kit.Paged(v.Kit, t, "page", kit.PageRows, all) {
 		change := v.buttonIf(s.Changeable && v.may(admission.Configure), "", "Edit", at("settings", s.Name, "edit"))
 		t.Add(kit.Mono(s.Name).Noting(strings.Join(s.Aliases, ", ")), kit.Mono(s.Value).Noting(v.settingSource(&s)), kit.Mono(s.Default),
 			kit.Prose(v.settingHelp(&s)), kit.Buttons(change))
 	}
-	if q == "" {
-		t.Summary += " " + v.T("Search to see those that are at their defaults.")
-	}
-	return v.Card("Settings", v.Note("These are the values of the node that leads the control shard. RocketMQ's names are found too."),
-		v.Filters(v.Field("Name", "q", "")), t, v.shardSettings())
+	p := &ui.Page{Title: v.T("Settings"), Lead: v.T("These are the values of the node that leads the control shard. RocketMQ's names are found too.")}
+	return p.Add(kit.Panel(v.Filters(v.Field("Name", "q", "")), t), v.shardSettings()), nil
 }
 
 // shardSettings lists the values that single shards have of their own.
@@ -65,7 +63,7 @@ func (v *view) shardSettings() ui.Block {
 	if len(t.Rows) == 0 {
 		return nil
 	}
-	return t
+	return v.Card("Values of single shards", t)
 }
 
 func (v *view) setting(name string) Setting {
@@ -87,7 +85,7 @@ func (v *view) editSetting() (*action, error) {
 	}
 	value := cmp.Or(v.Param("value"), "unset")
 	return &action{
-		title: v.T("Change setting"), subject: s.Name, back: kit.With(at("nodes"), "q", s.Name),
+		title: v.T("Change setting"), subject: s.Name, back: kit.With(at("settings"), "q", s.Name),
 		effect: v.T("Changes the setting on all nodes at once. The change outlasts restarts."), undo: v.T("Leave the value empty to return to the configured one."),
 		preview: []ui.Block{kit.Panel(ui.Facts{v.Fact("Meaning", kit.Prose(v.settingHelp(&s))), v.Fact("Default", kit.Mono(s.Default)),
 			v.Fact("Range", kit.Mono(strings.Replace(s.Range, " to ", " … ", 1)))})},

@@ -28,9 +28,9 @@ func (v *view) silences() (*ui.Page, error) {
 	return p.Add(kit.Panel(t)), nil
 }
 
-// scope is the subject of a rule or a silence. Without a kind it may be any name, and only those of groups change when they are shown.
+// scope is the subject of a rule or a silence.
 func (v *view) scope(kind alarm.Kind, subject string) ui.Cell {
-	return kit.Text(cmp.Or(shownSubject(cmp.Or(subjectKind(string(kind)), "group"), subject), v.T("All")))
+	return kit.Text(cmp.Or(shownScope(kind, subject), v.T("All")))
 }
 
 func (v *view) subjectField() ui.Field {
@@ -39,7 +39,7 @@ func (v *view) subjectField() ui.Field {
 
 func (v *view) silence() (*action, error) {
 	s := alarm.Silence{
-		Kind: alarm.Kind(v.Param("kind")), Subject: v.alarmSubject(), Reason: v.Param("reason"), Until: time.Unix(time.Now().Unix()+3600*v.Whole("hours"), 0),
+		Kind: alarm.Kind(v.Param("kind")), Subject: v.Param("subject"), Reason: v.Param("reason"), Until: time.Unix(time.Now().Unix()+3600*v.Whole("hours"), 0),
 	}
 	return &action{
 		title: v.T("Silence"), back: at("alarms", "silences"),

@@ -1,22 +1,20 @@
 package console
 
 import (
+	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// sites says which zones may fail, and how far standby regions are behind.
-func (v *view) sites() (cards []ui.Block) {
-	if zones := v.sample.Zones; len(zones) > 0 {
+// sites says whether the loss of each zone is survived, and how far standby regions are behind.
+func (v *view) sites(status *health.Status) (cards []ui.Block) {
+	if len(status.Zones) > 0 {
 		t := v.Table("Zone", "Nodes", "State")
-		for _, z := range zones {
-			state := v.Badge(ui.Good, "May fail")
-			if stops := strings.Join(z.Stops, ", "); stops != "" {
-				state = v.Badge(ui.Warn, "Must not fail").Noting(v.T("These shards would stop: %s", stops))
-			}
-			t.Add(kit.Text(z.Name), kit.Mono(strings.Join(z.Nodes, ", ")), state)
+		for _, z := range status.Zones {
+			t.Add(kit.Text(z.Name), kit.Mono(strings.Join(z.Nodes, ", ")), v.zoneState(status, z))
 		}
 		cards = append(cards, v.Card("Zones", t))
 	}
@@ -28,4 +26,22 @@ func (v *view) sites() (cards []ui.Block) {
 		cards = append(cards, v.Card("Standby regions", v.Note("The active region is %s.", v.sample.Region), t))
 	}
 	return cards
+}
+
+func (v *view) zoneState(status *health.Status, z health.ZoneStatus) ui.Cell {
+	var down []string
+	for _, n := range status.Nodes {
+		if !n.Up && slices.Contains(z.Nodes, n.Address) {
+			down = append(down, n.Address)
+		}
+	}
+	switch {
+	case z.Down:
+		return v.Badge(ui.Bad, "Down")
+	case !z.MayFail:
+		return v.Badge(ui.Warn, "Must not fail").Noting(v.T("These shards would stop: %s", strings.Join(z.Stops, ", ")))
+	case down != nil:
+		return v.Badge(ui.Warn, "Partly down").Noting(v.T("These nodes did not answer: %s", strings.Join(down, ", ")))
+	}
+	return v.Badge(ui.Good, "Loss is survived")
 }

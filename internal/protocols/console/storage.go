@@ -53,15 +53,21 @@ func (v *view) shardSpace(list []manage.ShardArchive) *ui.Table {
 	return t
 }
 
+// topicSpace lists the topics of users before those of the server.
 func (v *view) topicSpace(list []manage.TopicSpace) *ui.Table {
 	t := v.Table("Topic", "Owner", "Messages are kept for", "On each replica", "In the archive", "Oldest archived message")
 	t.Empty = v.Empty("No topic has messages.", "metaq archive topics")
-	for _, s := range list {
-		oldest := kit.Text("")
+	system := v.Manage.SystemTopics()
+	for _, s := range kit.HighestFirst(list, func(s manage.TopicSpace) float64 { return map[bool]float64{false: 1}[system(s.Topic)] }) {
+		name, oldest := topicName(s.Topic).To(v.existingAt("topic", s.Topic)), kit.Text("")
+		if system(s.Topic) {
+			name.Note = v.T("System topic")
+		}
 		if !s.Oldest.IsZero() {
 			oldest = v.When(s.Oldest)
 		}
-		t.Add(topicName(s.Topic).To(v.existingAt("topic", s.Topic)), kit.Text(s.Owner), v.keptFor(s.Compacted, entry.RetentionTime(map[string]string{entry.AttributeRetentionTime: s.Retention})), bytesOf(s.DiskBytes), optional(s.ArchiveBytes, kit.Size), oldest)
+		kept := v.keptFor(s.Compacted, entry.RetentionTime(map[string]string{entry.AttributeRetentionTime: s.Retention}))
+		t.Add(name, kit.Text(s.Owner), kept, bytesOf(s.DiskBytes), optional(s.ArchiveBytes, kit.Size), oldest)
 	}
 	return t
 }

@@ -207,6 +207,9 @@ func (v *view) senders(topic *manage.Topic) *ui.Table {
 	for _, host := range kit.Paged(v.Kit, t, "senders", kit.CardRows, topic.Senders) {
 		t.Add(kit.Mono(host).To(kit.With(at("clients"), "kind", "producer", "q", host)), kit.Text(strings.Join(groups[host], ", ")))
 	}
+	if len(groups) > 0 && len(t.Rows) > 0 {
+		t.Summary = strings.TrimSpace(t.Summary + " " + v.T("The groups are a guess: they are connected from the same host, and may send to other topics."))
+	}
 	return t
 }
 

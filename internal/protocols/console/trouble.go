@@ -18,9 +18,13 @@ func (v *view) fail(err error) ui.Block {
 
 // trouble shows an error, with its cause and a next step, in place of a part of the page.
 func (v *view) trouble(err error) ui.Block {
+	near := v.suggestion(err)
+	if near.URL == "" { // the name is not in the address, so no link can replace it
+		err = v.Manage.Suggest(v.caller, err)
+	}
 	p := problem.Of(err)
 	title, next := v.advice(p.Status)
-	n := ui.Notice{Tone: ui.Bad, Title: title, Text: v.withShownNames(p.Cause), Actions: []ui.Link{v.suggestion(err)}}
+	n := ui.Notice{Tone: ui.Bad, Title: title, Text: v.withShownNames(p.Cause), Actions: []ui.Link{near}}
 	if p.Limit != "" {
 		n.Facts = append(n.Facts, v.Fact("Limit", kit.Text(p.Limit)))
 	}

@@ -82,6 +82,29 @@ func TestPeakStaysForADayAndThenTakesNoRoom(t *testing.T) {
 	require.Zero(t, slices.Max(lags(t, &h, Retention).Values))
 }
 
+func TestAnEvenSeriesDoesNotDropAtItsEnd(t *testing.T) {
+	var h History
+	for second := int64(0); second < 3*hour; second += 10 {
+		record(&h, lagAt(second, 1+second/10%6)) // each minute has the peak 6
+		if second < hour || second%130 != 0 {
+			continue
+		}
+		for _, reach := range []time.Duration{15 * time.Minute, time.Hour, 6 * time.Hour} {
+			s, err := h.Series(Query{Metric: GroupLag, Subject: "billing", Range: reach, Even: true})
+			require.NoError(t, err)
+			lower := slices.DeleteFunc(slices.Clone(s.Values), func(x float32) bool { return x == 6 })
+			require.LessOrEqual(t, len(lower), 1, "only where samples meet points may a span be shorter: %v", s.Values)
+			require.EqualValues(t, 6, s.Values[len(s.Values)-1])
+			require.Zero(t, gaps(s))
+		}
+	}
+	record(&h, lagAt(3*hour+600, 1))
+	s, err := h.Series(Query{Metric: GroupLag, Subject: "billing", Even: true})
+	require.NoError(t, err)
+	require.Equal(t, 1, gaps(s))
+	require.Equal(t, []float32{6, 1}, s.Values[len(s.Values)-2:])
+}
+
 func TestFewerPointsKeepPeaks(t *testing.T) {
 	var h History
 	for i, lag := range []int64{1, 7, 2, 3, 0, 0} {

@@ -18,6 +18,8 @@ type Query struct {
 	Subject string
 	Range   time.Duration // back from the newest sample; 0: an hour
 	Points  int           // at most; 0: 96
+	// Even merges the newer values until they span as long as the older ones. Otherwise single samples follow maxima, and seem to drop.
+	Even bool
 }
 
 // Series is the values of a metric over time.
@@ -38,6 +40,9 @@ func (h *History) Series(q Query) (Series, error) {
 	}
 	s := h.read(key{q.Metric, q.Metric.stored(q.Subject)}, cmp.Or(q.Range, time.Hour))
 	s.Unit = q.Metric.Unit()
+	if q.Even {
+		s.even()
+	}
 	s.reduce(cmp.Or(q.Points, maxPoints))
 	return s, nil
 }
@@ -90,4 +95,23 @@ func (s *Series) reduce(n int) {
 		s.Times[kept], s.Values[kept] = s.Times[i], max(s.Values[kept], s.Values[i])
 	}
 	s.Times, s.Values, s.Starts = s.Times[:kept+1], s.Values[:kept+1], s.Starts[:kept+1]
+}
+
+// even merges neighbouring values, from the newest back, until each spans about as long as the longest one. It merges none across a gap.
+func (s *Series) even() {
+	var longest int64
+	for i := range s.Times {
+		longest = max(longest, s.Times[i]-s.Starts[i])
+	}
+	kept := max(len(s.Times)-1, 0)
+	for i := kept - 1; i >= 0; i-- {
+		short, fits := s.Times[kept]-s.Starts[kept] < longest/2, s.Times[kept]-s.Starts[i] <= longest+longest/12
+		if i > 0 && s.Starts[kept] <= s.Times[i] && (short || fits) { // the oldest value stays, so that the line keeps its length
+			s.Starts[kept], s.Values[kept] = s.Starts[i], max(s.Values[kept], s.Values[i])
+			continue
+		}
+		kept--
+		s.Times[kept], s.Starts[kept], s.Values[kept] = s.Times[i], s.Starts[i], s.Values[i]
+	}
+	s.Times, s.Values, s.Starts = s.Times[kept:], s.Values[kept:], s.Starts[kept:]
 }

@@ -22,6 +22,16 @@ func main() {
 	ctx := context.Background()
 	undecided := func(context.Context, *client.Delivery) client.Decision { return client.Undecided }
 	p := must(connect("checkout-1").Producer(client.ProducerGroup("checkout"), client.CheckTransactions(undecided)))
+	if len(os.Args) > 2 && os.Args[2] == "crowd" {
+		crowd(ctx, p)
+	} else {
+		shop(ctx, p)
+	}
+	fmt.Fprintln(os.Stdout, "ready")
+	must(io.Copy(io.Discard, os.Stdin))
+}
+
+func shop(ctx context.Context, p *client.Producer) {
 	for topic, perSecond := range map[string]float64{"orders": 24, "payments": 16, "page-views": 140, "inventory": 45, "shipments": 9} {
 		must(p.Send(ctx, order(topic, 4711)))
 		go trade(ctx, p, topic, perSecond)
@@ -43,8 +53,6 @@ func main() {
 	for group, topic := range map[string]string{"warehouse": "orders", "ledger": "payments", "analytics": "page-views", "search-index": "inventory", "tracking": "shipments"} {
 		consume(group, topic, func(context.Context, *client.Delivery) error { return nil })
 	}
-	fmt.Fprintln(os.Stdout, "ready")
-	must(io.Copy(io.Discard, os.Stdin))
 }
 
 func must[T any](value T, err error) T {
@@ -59,8 +67,12 @@ func connect(name string) *client.Client {
 }
 
 func consume(group, topic string, handle client.Handler, options ...client.ConsumerOption) {
+	consumeAs(group+"-1", group, topic, handle, options...)
+}
+
+func consumeAs(name, group, topic string, handle client.Handler, options ...client.ConsumerOption) {
 	options = append(options, client.Subscribe(topic, ""), client.FromFirst(), client.CommitEvery(500*time.Millisecond))
-	k := must(connect(group+"-1").Consumer(group, handle, options...))
+	k := must(connect(name).Consumer(group, handle, options...))
 	must(k, k.Ready(context.Background()))
 }
 

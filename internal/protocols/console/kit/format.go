@@ -79,10 +79,18 @@ func (k *Kit) Relative(t time.Time) string {
 	return k.T("%s ago", k.Duration(seconds))
 }
 
-// Stamp writes a time in the server's zone, which the footer names.
+// stampLayout has the offset, because that differs between the times on a page after a change to or from summer time.
+const stampLayout = time.DateTime + " -07:00"
+
+// Stamp writes a time in the server's zone, with its offset.
 func Stamp(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
-	return t.Local().Format(time.DateTime)
+	return strings.Replace(t.Local().Format(stampLayout), "+00:00", "UTC", 1)
+}
+
+// Zone names the server's zone by its present offset, such as UTC+08:00.
+func (k *Kit) Zone() string {
+	return "UTC" + strings.TrimPrefix(k.now().Local().Format("-07:00"), "+00:00")
 }

@@ -88,8 +88,8 @@ func (k *Kit) On(name string) bool {
 
 // Place reads a place in a queue. Beside what the use cases take, it takes times as pages show them.
 func (k *Kit) Place(name string) string {
-	for _, layout := range []string{time.DateTime, "2006-01-02 15:04", time.DateOnly} {
-		if t, err := time.ParseInLocation(layout, k.Param(name), time.Local); err == nil {
+	for _, layout := range []string{stampLayout, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+		if t, err := time.ParseInLocation(layout, strings.Replace(k.Param(name), " UTC", " +00:00", 1), time.Local); err == nil {
 			return t.Format(time.RFC3339)
 		}
 	}
@@ -97,7 +97,8 @@ func (k *Kit) Place(name string) string {
 }
 
 func (k *Kit) PlaceHint() string {
-	return k.T("Enter earliest, latest, an offset, an age such as 90m, or a time such as %s.", k.now().Local().Format("2006-01-02 15:04"))
+	return k.T("Enter earliest, latest, an offset, an age such as 90m, or a time such as %s. A time is read in the server's zone, %s.",
+		k.now().Local().Format("2006-01-02 15:04"), k.Zone())
 }
 
 // Pairs reads lines of name=value as a change of old: what is unchanged is left out, and what is gone has the value "".

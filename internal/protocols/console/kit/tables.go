@@ -58,7 +58,7 @@ func Paged[T any](k *Kit, t *ui.Table, param string, rows int, items []T) []T {
 		return items
 	}
 	n, _ := strconv.Atoi(k.Param(param)) // anything else is the first page
-	n = min(max(n, 1), pages)
+	n, t.Turned = min(max(n, 1), pages), n > 0
 	if n > 1 {
 		t.Pages = append(t.Pages, k.Link("Previous", k.Here(param, Digits(n-1))))
 	}
@@ -73,6 +73,7 @@ func Paged[T any](k *Kit, t *ui.Table, param string, rows int, items []T) []T {
 // Continued gives a filled table, whose use case pages by cursor, its links. A total of 0 is unknown.
 func (k *Kit) Continued(t *ui.Table, next string, total int) *ui.Table {
 	if k.Param("cursor") != "" {
+		t.Turned = true
 		t.Pages = append(t.Pages, k.Link("First page", k.Here("cursor", "")))
 	}
 	if next != "" {

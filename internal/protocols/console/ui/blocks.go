@@ -1,6 +1,7 @@
 package ui
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -17,6 +18,7 @@ type Card struct {
 	Title   string
 	Actions []Link
 	Blocks  []Block
+	Fold    *Words // set by Render: a small screen shows only the heading at first
 }
 
 // With adds buttons beside the heading.
@@ -85,6 +87,8 @@ type Table struct {
 	Summary   string // which rows these are, and what is left out
 	Pages     []Link
 	Selection Selection
+	Turned    bool    // the reader has chosen a page of it
+	Fold      RowFold // set by Render
 }
 
 // Selection gives each row of a table a checkbox, if it has buttons. A button opens its address with the values of the ticked rows.
@@ -125,6 +129,14 @@ type Cell struct {
 	Actions   []Link
 }
 
+// Blank reports whether the cell shows nothing, so that a small screen can leave it out.
+func (c Cell) Blank() bool {
+	return c.Text == "" && c.Note == "" && c.Chart == nil && !slices.ContainsFunc(c.Actions, func(l Link) bool { return l.URL != "" })
+}
+
+// Wide reports whether the cell needs the whole width of a small screen.
+func (c Cell) Wide() bool { return len(c.Text) > 22 || len(c.Note) > 30 }
+
 // Noting adds a second line.
 func (c Cell) Noting(note string) Cell {
 	c.Note = note
@@ -135,6 +147,29 @@ func (c Cell) Noting(note string) Cell {
 func (c Cell) Runs() [][]string {
 	parts := append(strings.Split(Clip(1000, c.Text), "`"), "")
 	return slices.Collect(slices.Chunk(parts[:len(parts)&^1], 2))
+}
+
+// addresses matches a list of HOST:PORT.
+var addresses = regexp.MustCompile(`^(?:[\w.:\[\]-]+:\d{1,5}(?:,? |$))+$`)
+
+// Addresses splits a text that has only addresses, so that no line ends within a port. Of each address, the first part may wrap and the second may not.
+func (c Cell) Addresses() [][2]string {
+	if !c.Mono {
+		return nil
+	}
+	return splitAddresses(c.Text)
+}
+
+func splitAddresses(value string) (list [][2]string) {
+	const whole = len("255.255.255.255:65535")
+	if len(value) > 400 || !addresses.MatchString(value) {
+		return nil
+	}
+	for address := range strings.FieldsSeq(value) {
+		cut := max(len(strings.TrimSuffix(address, ","))-whole, 0)
+		list = append(list, [2]string{address[:cut], address[cut:]})
+	}
+	return list
 }
 
 // To makes the cell a link.

@@ -68,4 +68,5 @@ type Section struct {
 // Words are the texts of the frame and the script.
 type Words struct {
 	Skip, Menu, Search, Copy, Copied, Pause, Resume, Stale string
+	Show, ShowAll, Hide                                    string // of what is folded on a small screen
 }

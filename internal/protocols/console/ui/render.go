@@ -46,6 +46,7 @@ var version = sync.OnceValue(func() string {
 // Render writes a page as an HTML document, in which direction marks and control characters are visible and have no effect.
 func Render(w io.Writer, f *Frame, p *Page) error {
 	var page bytes.Buffer
+	fold(p.Blocks, &f.Words)
 	err := templates().Execute(&page, struct {
 		*Frame
 		*Page

@@ -69,3 +69,21 @@ func TestHiddenCharactersAreShownAndHaveNoEffect(t *testing.T) {
 	require.Contains(t, render("", Code(ordinary)), strings.Replace(ordinary, "<mark>", "&lt;mark&gt;", 1))
 	require.Less(t, len(reveal([]byte(Clip(1000, strings.Repeat("\x01", 1000))))), 1010, "marks count towards the size of a page")
 }
+
+func TestAnAddressDoesNotWrapWithinItsPort(t *testing.T) {
+	require.Equal(t, [][2]string{{"", "127.56.4.117:43853,"}, {"metaq-0.metaq.sho", "p.cluster.local:10911"}},
+		Cell{Text: "127.56.4.117:43853, metaq-0.metaq.shop.cluster.local:10911", Mono: true}.Addresses())
+	require.Nil(t, Cell{Text: `{"order":4711}`, Mono: true}.Addresses())
+}
+
+func TestASmallScreenFoldsLaterCardsAndRows(t *testing.T) {
+	table := func() *Table { return &Table{Columns: make([]Column, 6), Rows: make([][]Cell, 16)} }
+	first, turned := table(), table()
+	turned.Turned = true
+	cards := []*Card{{Title: "a", Blocks: []Block{first}}, {Title: "b"}, {Title: "c"}, {Title: "d", Blocks: []Block{table()}}, {Title: "e", Blocks: []Block{turned}}}
+	fold([]Block{cards[0], nil, Columns{cards[1], cards[2], cards[3]}, cards[4]}, new(Words))
+	for i, c := range cards {
+		require.Equal(t, i == 3, c.Fold != nil, c.Title)
+	}
+	require.Equal(t, 4, first.Fold.Shown)
+}

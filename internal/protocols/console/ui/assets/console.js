@@ -4,7 +4,7 @@ const blocks = document.getElementById("blocks");
 const pause = document.getElementById("pause");
 const stale = document.getElementById("stale");
 const words = document.body.dataset;
-const focusable = "a, button, input, select, pre";
+const focusable = "a, button, input, select, pre, summary";
 let paused = false;
 
 function addCopyButtons() {
@@ -28,6 +28,11 @@ function busy() {
   return paused || document.hidden || !getSelection().isCollapsed || blocks.querySelector(":active, form :focus, .selection :checked");
 }
 
+// Tells a fold from the others of a page, also after cards have come or gone.
+function foldName(fold) {
+  return `${fold.parentElement.tagName} ${fold.closest(".card")?.querySelector("h2")?.textContent}`;
+}
+
 async function reload() {
   const response = await fetch(location.href, { signal: AbortSignal.timeout(30_000) });
   // The session has ended, or what the page shows is forbidden or deleted: the server has a page that says so.
@@ -41,6 +46,8 @@ async function reload() {
   for (const field of blocks.querySelectorAll("form :is(input, select)[id]")) { // keeps what was typed and not submitted
     fresh.querySelector(`#${field.id}`)?.replaceWith(field);
   }
+  const unfolded = [...blocks.querySelectorAll(".fold[open]")].map(foldName);
+  for (const fold of fresh.querySelectorAll(".fold")) fold.open = unfolded.includes(foldName(fold));
   blocks.replaceChildren(...fresh.childNodes);
   addCopyButtons();
   blocks.querySelectorAll(focusable)[focus]?.focus({ preventScroll: true });

@@ -1,0 +1,63 @@
+package ui
+
+import "slices"
+
+// What a small screen shows before the reader unfolds anything. These numbers keep a page within five screens of a phone.
+const (
+	openCards = 3  // that have a heading
+	openCells = 48 // in all tables together
+	minRows   = 3  // of one table
+	maxRows   = 8
+)
+
+// RowFold hides the later rows of a table on a small screen, if it has words for its button.
+type RowFold struct {
+	Words *Words
+	Shown int
+}
+
+// fold chooses the cards and rows that a small screen folds. The style sheet does the rest, so a large screen shows everything.
+func fold(blocks []Block, words *Words) {
+	var tables []*Table
+	cards, open := 0, 0
+	var walk func(blocks []Block, visible bool)
+	walk = func(blocks []Block, visible bool) {
+		for _, block := range blocks {
+			switch b := block.(type) {
+			case Columns:
+				walk(b, visible)
+			case *Card:
+				if b.Title != "" {
+					cards++
+				}
+				if b.Title != "" && cards > openCards && !slices.ContainsFunc(b.Blocks, staysOpen) {
+					b.Fold = words
+				}
+				walk(b.Blocks, visible && b.Fold == nil)
+			case *Table:
+				tables = append(tables, b)
+				if visible && len(b.Rows) > 0 {
+					open++
+				}
+			}
+		}
+	}
+	walk(blocks, true)
+	for _, t := range tables {
+		shown := min(max(openCells/max(open*len(t.Columns), 1), minRows), maxRows)
+		if len(t.Rows) > shown {
+			t.Fold = RowFold{words, shown}
+		}
+	}
+}
+
+// staysOpen reports whether a block keeps its card from being folded: it warns, or the reader has just used it.
+func staysOpen(block Block) bool {
+	switch b := block.(type) {
+	case Notice:
+		return true
+	case *Table:
+		return b.Turned
+	}
+	return false
+}
