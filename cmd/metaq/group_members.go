@@ -55,7 +55,7 @@ func newGroupMembers() *cobra.Command {
 				return err
 			}
 			for _, conflict := range m.Conflicts {
-				fmt.Fprintf(cmd.OutOrStdout(), "\nwarning: %s\n", cli.Escape(conflict))
+				fmt.Fprintf(cmd.OutOrStdout(), "\nwarning: %s\n", cli.Escape(cli.ShowNames(cmd, conflict)))
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s %s, new groups from %s\n", cli.Escape(m.Type), cli.Escape(m.Model), cli.Escape(m.From))
 			return err

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -70,7 +69,7 @@ func TestAGuessGetsTheRightForm(t *testing.T) {
 		require.Equal(t, []any{exitUsage, ""}, []any{code, stdout}, line)
 		forms := recommended.FindAllStringSubmatch(stderr, -1)
 		require.NotEmpty(t, forms, "%s: %s", line, stderr)
-		assert.Equal(t, want, forms[0][1], "%s: %s", line, stderr)
+		require.Equal(t, want, forms[0][1], "%s: %s", line, stderr)
 		for _, form := range forms {
 			requireParses(t, line, commandLines("metaq " + form[1])[0])
 		}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/daemon"
 )
 
 // otherInputs are the placeholders, and the flags without one, that have no entry in keywordTable and name no topic, group or user.
@@ -43,12 +43,12 @@ func TestEveryKeywordIsChecked(t *testing.T) {
 			}
 			if keywordsOf(c, flag, placeholder) == nil && (!slices.Contains(ownKeywords, input) || flag == "error-kind") {
 				known := placeholderKinds[input] != "" || slices.Contains(otherInputs, input) || flag == "error-kind"
-				assert.True(t, known, "%s: %s needs keywords, or a known placeholder", c.CommandPath(), input)
+				require.True(t, known, "%s: %s needs keywords, or a known placeholder", c.CommandPath(), input)
 				return
 			}
 			code, stdout, stderr := metaq(args...)
-			assert.Equal(t, []any{exitUsage, ""}, []any{code, stdout}, "%q: %s", args, stderr)
-			assert.Regexp(t, nonsense+"|--"+flag+`\b.`, stderr, "%q", args)
+			require.Equal(t, []any{exitUsage, ""}, []any{code, stdout}, "%q: %s", args, stderr)
+			require.Regexp(t, nonsense+"|--"+flag+`\b.`, stderr, "%q", args)
 			checked++
 		}
 		example := exampleOf(t, c, l.server)
@@ -137,6 +137,10 @@ func TestNamesWithDotsAndBlanks(t *testing.T) {
 		{"group progress 'my app'", "shop.orders"},
 		{"offset show -g 'my app' -t shop.orders --member x", `group my app has no broadcast member "x"`},
 		{"group update 'my app' --attribute team=shop", `the attribute "team" has no effect`},
+		{"message send -t shop.orders -b kafka -p 'KEYS=John Smith'", "SUCCESS"},
+		{"message get -t shop.orders -k 'John Smith'", "John Smith"},
+		{"message get -k 'John Smith'", "shop.orders"},
+		{"apply subscription 'shop.orders@my app' --purpose bills --rate 1 --adopt --owner shop", "shop.orders@my app"},
 		{"group list", "my app"},
 		{"topic list", "shop.orders"},
 		{"limit set topic shop.orders --messages 100", "shop.orders"},
@@ -163,4 +167,17 @@ func TestARecommendedCommandIsSafeForAShell(t *testing.T) {
 	cmd.SetContext(t.Context())
 	cli.SetNames(cmd, []cli.Name{{Kind: cli.KindGroup, Stored: "it%27s%20%24x"}, {Kind: cli.KindTopic, Stored: "a|b"}})
 	require.Equal(t, "it's $x in a.b: see `metaq offset show -g 'it'\\''s $x' -t a.b`", cli.ShowNames(cmd, "it%27s%20%24x in a|b: see `metaq offset show -g it%27s%20%24x -t a|b`"))
+}
+
+func TestRulesTakeAndShowNamesWithDots(t *testing.T) {
+	l := startLive(t, func(s *daemon.Settings) { s.InitialUser.Name, s.InitialUser.Secret = "root", "the-first-secret" })
+	t.Setenv("METAQ_ACCESS_KEY", "root")
+	t.Setenv("METAQ_SECRET_KEY", "the-first-secret")
+	l.ok("access user add shop --role service --pub shop.*")
+	l.ok("access rule set shop Group:my.app --actions SUB")
+	require.Regexp(t, `(?s)Topic:shop\.\* .*Group:my\.app |Group:my\.app .*Topic:shop\.\* `, l.ok("access rule list"))
+	require.Contains(t, l.ok("access rule list -o json"), "Topic:shop|*")
+	require.Regexp(t, `Topic:shop\.orders +Pub +allowed`, l.ok("access why --user shop --action pub --topic shop.orders"))
+	l.ok("access rule delete shop Group:my.app")
+	fails(t, `there is no user "shpo"; did you mean "shop"?`, "", "audit --user shpo --server "+l.server)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/audit"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
@@ -15,10 +16,6 @@ import (
 
 // keywords are the values that an argument or flag can have; nil if it has others, or if its command checks them.
 type keywords []string
-
-// auditKinds are the things whose changes the audit trail has.
-const auditKinds = "topic group setting user key rule token application environment producer subscription " +
-	"node shard cluster alarm alarm-rule receiver silence timer transaction branch route kv"
 
 // keywordTable has them by flag or placeholder. An entry that begins with a top command applies only to that.
 var keywordTable = map[string]keywords{
@@ -29,7 +26,7 @@ var keywordTable = map[string]keywords{
 	"alarm --silenced":     {"true", "false"},
 	"application --kind":   applicationKinds,
 	"application --state":  {"pending", "approved", "rejected", "ended"},
-	"audit KIND":           strings.Fields(auditKinds),
+	"audit KIND":           audit.Kinds,
 	"access --role":        {"service", "viewer", "developer", "operator", "administrator"},
 	"access --scope":       {"viewer", "developer", "operator", "administrator"},
 	"access --policy":      {"custom", "default"},

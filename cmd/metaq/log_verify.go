@@ -158,7 +158,8 @@ func printVerified(cmd *cobra.Command, output cli.Format, logs []verifiedLog) er
 				fmt.Fprintf(cmd.OutOrStdout(), "%d more problems in %s\n", more, l.Dir)
 			}
 			if l.lost != "" {
-				fmt.Fprintf(cmd.OutOrStdout(), "lost in %s: %s; everything else is there. To take the damage out: metaq log repair %s\n", l.Dir, cli.Escape(l.lost), l.Dir)
+				fmt.Fprintf(cmd.OutOrStdout(), "lost in %s: %s; everything else is there. To take the damage out: metaq log repair %s\n", l.Dir, cli.Escape(l.lost),
+					cli.ShellWord(l.Dir))
 			}
 		}
 	}

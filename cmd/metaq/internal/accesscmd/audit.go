@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/audit"
 )
 
@@ -45,7 +44,7 @@ func newAuditList(name, path string) *cobra.Command {
 		args := append(c.Args, "", "")
 		q := url.Values{"kind": args[:1], "name": args[1:2], "user": {*user}}
 		return cli.PrintList(ctx, c, "/audit?"+q.Encode(), *limit, []any{"TIME", "USER", "FROM", "ACTION", "KIND", "NAME", "CHANGE", "ID"}, func(e audit.Event) []any {
-			return []any{cli.Moment(e.Time.UnixMilli()), cli.OrDash(e.User), cli.OrDash(e.Address), e.Action, e.Kind, cell(shownName(&e)), cell(difference(e.Before, e.After)), e.ID}
+			return []any{cli.Moment(e.Time.UnixMilli()), cli.OrDash(e.User), cli.OrDash(e.Address), e.Action, e.Kind, cell(e.ShownName()), cell(difference(e.Before, e.After)), e.ID}
 		})
 	})
 }
@@ -63,7 +62,7 @@ func showChange(ctx context.Context, c cli.Call, id string) error {
 		return cli.Print(c.Cmd, c.Format, e, cli.Grid{})
 	}
 	for _, line := range [][2]string{
-		{"time", cli.Moment(e.Time.UnixMilli()).String()}, {"user", e.User}, {"from", e.Address}, {"shard", e.Shard}, {"change", e.Action + " " + e.Kind + " " + shownName(&e)},
+		{"time", cli.Moment(e.Time.UnixMilli()).String()}, {"user", e.User}, {"from", e.Address}, {"shard", e.Shard}, {"change", e.Action + " " + e.Kind + " " + e.ShownName()},
 		{"before", e.Before}, {"masked", e.Personal}, {"after", e.After},
 	} {
 		if line[1] != "" {
@@ -98,11 +97,3 @@ func cell(s string) string { return text.Snip(oneLine(s), 100, "…") }
 
 // oneLine replaces control characters by spaces.
 func oneLine(s string) string { return strings.Join(strings.FieldsFunc(s, unicode.IsControl), " ") }
-
-// shownName is the name of what was changed. An application is named KIND/NAME.
-func shownName(e *audit.Event) string {
-	if e.Kind == "application" {
-		return names.ShownKey(e.Name)
-	}
-	return names.Shown(e.Kind, e.Name)
-}

@@ -62,7 +62,11 @@ func newRuleList() *cobra.Command {
 		g := cli.Grid{Header: []any{"USER", "POLICY", "RESOURCE", "ACTIONS", "DECISION", "FROM"}}
 		for _, u := range list {
 			for _, r := range u.Rules {
-				g.Add(u.User, r.Policy, oneLine(r.Resource), strings.Join(r.Actions, ","), r.Decision, cli.OrDash(oneLine(strings.Join(r.Sources, ","))))
+				decision := r.Decision
+				if r.Dormant() {
+					decision += " (dormant until it is set again)"
+				}
+				g.Add(u.User, r.Policy, oneLine(r.Resource), strings.Join(r.Actions, ","), decision, cli.OrDash(oneLine(strings.Join(r.Sources, ","))))
 			}
 		}
 		return cli.Print(cmd, c.Format, list, g)

@@ -53,7 +53,11 @@ func ClassicDirectory(c *admin.Client) Directory {
 // APIDirectory asks the HTTP API.
 func APIDirectory(c apiclient.Doer) Directory {
 	list := func(ctx context.Context, kind string) (list []string) {
-		items, _ := apiclient.All[struct{ Name string }](ctx, c, "/"+kind+"s?system=true&limit=1000", 0)
+		path := "/" + kind + "s?limit=1000"
+		if kind != KindUser {
+			path += "&system=true"
+		}
+		items, _ := apiclient.All[struct{ Name string }](ctx, c, path, 0)
 		for _, item := range items {
 			list = append(list, item.Name)
 		}

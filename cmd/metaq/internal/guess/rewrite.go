@@ -126,13 +126,13 @@ func looksLikeID(word string) bool {
 // fits reports whether a value may be that of a flag.
 func fits(f *pflag.Flag, value string) bool {
 	_, err := strconv.Atoi(value)
-	switch {
-	case f.Name == "server":
+	switch f.Name {
+	case "server":
 		_, invalid := cli.ParseAddresses(value, cli.DefaultPort)
 		return err != nil && invalid == nil
-	case f.Name == "output":
+	case "output":
 		return value == string(cli.FormatJSON) || value == string(cli.FormatTable)
-	case f.Name == "property" || f.Name == "attribute":
+	case "property", "attribute":
 		return strings.Contains(value, "=")
 	}
 	return err == nil || !strings.HasPrefix(f.Value.Type(), "int")
@@ -249,9 +249,9 @@ func (r *rewritten) remarkOn(f flag) string {
 
 // String is the line, quoted for a shell.
 func (r rewritten) String() string {
-	text := r.cmd.CommandPath()
+	words := []string{r.cmd.CommandPath()}
 	for _, word := range slices.Concat(r.args, r.flags, r.program) {
-		text += " " + cli.ShellWord(word)
+		words = append(words, cli.ShellWord(word))
 	}
-	return "`" + text + "`"
+	return "`" + strings.Join(words, " ") + "`"
 }
