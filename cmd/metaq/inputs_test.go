@@ -103,6 +103,8 @@ func TestAMissingNameGetsOurWordsAndTheNearestName(t *testing.T) {
 		`there is no user "bob"`: {"audit --user bob", "access clients bob", "alarm list --owner bob", "application list --owner bob"},
 
 		`no attribute "breaker.mod" (did you mean breaker.mode?)`: {"group update my.app --attribute breaker.mod=hold"},
+		"--queue is -5":                   {"topic stats shop.orders -q -5"},
+		"negative":                        {"message tail -t shop.orders -c -1", "audit --limit -1"},
 		"no such queue":                   {"message get -t shop.orders --contains x -q 99"},
 		"did you mean retention-time or ": {"cluster config retention=7d"},
 	} {
@@ -115,6 +117,7 @@ func TestAMissingNameGetsOurWordsAndTheNearestName(t *testing.T) {
 			require.NotRegexp(t, `apply first|NOT_EXIST|apache\.org|\|`, stderr, line)
 		}
 	}
+	fails(t, "has nothing of topic", "", "log show "+l.data+" -t shop.ordrs")
 	_, _, stderr := metaq("message", "send", "-t", "shop.ordrs", "-b", "x", "--server", l.server)
 	require.Equal(t, "note: topic shop.ordrs did not exist, and this send has created it; did you mean \"shop.orders\"?\n"+
 		"note: RocketMQ's clients find it under the name shop|ordrs\n", stderr)

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/importing"
 	"github.com/metaqio/metaq/internal/tools/importer"
 )
@@ -70,7 +71,7 @@ func describe(s *importer.Switch) string {
 	}
 	ordered := "No topic seems to be ordered; name any that is with --ordered."
 	if len(s.Ordered) > 0 {
-		ordered = "Producers of these ordered topics get errors until their next route poll: " + strings.Join(s.Ordered, ", ") + "."
+		ordered = "Producers of these ordered topics get errors until their next route poll: " + names.ShownTopic(strings.Join(s.Ordered, ", ")) + "."
 	}
 	return fmt.Sprintf(`To switch %s at %s:
 1. Its groups are disabled, so consumers pause.
