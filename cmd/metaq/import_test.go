@@ -24,6 +24,8 @@ func TestImportChecksFollowsVerifiesAndAbandons(t *testing.T) {
 	l.says(exitUsage, "--broker is needed", "import rocketmq switch")
 	l.says(exitFailed, "import rocketmq follow", "import rocketmq verify"+from)
 
+	l.says(exitFailed, "no broker has the topic spma", "import rocketmq follow --until-caught-up --without spma"+from)
+
 	var plan importer.Plan
 	l.json("import rocketmq check --without spam"+from, &plan)
 	require.Len(t, plan.Brokers, 1)

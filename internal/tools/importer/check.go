@@ -48,7 +48,8 @@ type BrokerPlan struct {
 	settings map[string]string
 	set      definitions.Set
 	slaves   []string
-	opens    string // why the switch would let in clients that the broker refuses
+	opens    string   // why the switch would let in clients that the broker refuses
+	left     []string // the topics of Without that the broker has
 }
 
 func (p *BrokerPlan) readsSlaves() bool {
@@ -109,10 +110,22 @@ func (im *Importer) Check(ctx context.Context) (*Plan, error) {
 		plan.Brokers = append(plan.Brokers, p)
 	}
 	plan.checkNames()
+	if len(begun) == 0 { // later the source may have lost a topic that stays behind
+		plan.checkWithout(im.Without)
+	}
 	if err := im.checkDefinitions(ctx, plan); err != nil {
 		return nil, err
 	}
 	return plan, im.checkTarget(ctx, plan)
+}
+
+// checkWithout finds a misspelt topic, which would be copied although it was meant to stay behind.
+func (plan *Plan) checkWithout(topics []string) {
+	for _, name := range topics {
+		if !slices.ContainsFunc(plan.Brokers, func(b BrokerPlan) bool { return b.Address == "" || slices.Contains(b.left, name) }) {
+			plan.block("--without: no broker has the topic %s", name)
+		}
+	}
 }
 
 // checkNames finds the names that collide only when all brokers are shards of one cluster.

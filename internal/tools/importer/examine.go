@@ -54,6 +54,7 @@ func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err erro
 	}
 	for _, name := range p.Without {
 		if _, has := j.catalog.Topics.TopicConfigTable[name]; has {
+			p.left = append(p.left, name)
 			f.note("topic %s stays behind, and its clients fail from the switch on", name)
 		}
 	}
