@@ -3,7 +3,7 @@ package names
 import (
 	"testing"
 
-	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 )
 
 func TestANameConvertsByItsKind(t *testing.T) {
@@ -11,9 +11,9 @@ func TestANameConvertsByItsKind(t *testing.T) {
 		"topic/shop.orders": "topic/shop|orders", "group/my.app 1": "group/my|app%201", "subscription/a.b@c.d@e": "subscription/a|b@c|d%40e",
 		"subscription/a.*": "subscription/a|*", "user/ann.lee": "user/ann.lee", "producer/a.b": "producer/a.b", "10.0.0.1:10911": "10.0.0.1:10911",
 	} {
-		assert.Equal(t, stored, StoredKey(shown))
-		assert.Equal(t, stored, StoredKey(stored))
-		assert.Equal(t, shown, ShownKey(stored))
+		require.Equal(t, stored, StoredKey(shown))
+		require.Equal(t, stored, StoredKey(stored))
+		require.Equal(t, shown, ShownKey(stored))
 	}
 }
 
@@ -23,6 +23,6 @@ func TestOnlyTheNamesInATextGetDots(t *testing.T) {
 		"Sub on 'Topic:a|*' and subscription/a|b@c|d": "Sub on 'Topic:a.*' and subscription/a.b@c.d",
 		"topic %LMQ%a|b does not match (a|b)":         "topic %LMQ%a|b does not match (a|b)",
 	} {
-		assert.Equal(t, shown, ShownInText(stored))
+		require.Equal(t, shown, ShownInText(stored))
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -19,7 +18,7 @@ func TestEveryKindThatIsRecordedCanBeAskedFor(t *testing.T) {
 		}
 		text, err := fs.ReadFile(sources, path)
 		for _, found := range recorded.FindAllSubmatch(text, -1) {
-			assert.Contains(t, Kinds, string(found[1]), path)
+			require.Contains(t, Kinds, string(found[1]), path)
 		}
 		return err
 	}))

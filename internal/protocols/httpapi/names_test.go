@@ -11,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -118,7 +117,7 @@ func TestEveryRouteTakesNamesWithDots(t *testing.T) {
 				}
 			}
 			if found := namesIn.FindString(places); found != "" && !slices.Contains(withoutNames, route) {
-				assert.Contains(t, namedRequests, route, "it has %s", found)
+				require.Contains(t, namedRequests, route, "it has %s", found)
 			}
 			line, body := namedRequest(route, d)
 			if !strings.Contains(line+body, "<") {
@@ -128,7 +127,7 @@ func TestEveryRouteTakesNamesWithDots(t *testing.T) {
 				answer(r, "POST /topics", `{"name":"shop|orders","queues":1}`)
 				answer(r, "POST /groups", `{"name":"my|app"}`)
 			}
-			assert.Equal(t, answer(stored, line, body), answer(dotted, line, body), "%s %s", line, body)
+			require.Equal(t, answer(stored, line, body), answer(dotted, line, body), "%s %s", line, body)
 		}
 	}
 }

@@ -3,7 +3,7 @@ package problem
 import (
 	"testing"
 
-	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 )
@@ -14,6 +14,6 @@ func TestAMissingTopicOrGroupIsWordedInOneWay(t *testing.T) {
 		`there is no group "a.b 1"`:           refusal.Missing(refusal.GroupNotFound, "subscription group not exist, %s", "a|b%201"),
 		"shard s has no queue 9 of topic a.b": refusal.New(refusal.TopicNotFound, "shard s has no queue 9 of topic a|b"),
 	} {
-		assert.Equal(t, want, Of(err).Cause)
+		require.Equal(t, want, Of(err).Cause)
 	}
 }
