@@ -5,6 +5,7 @@ package kafka_test
 import (
 	"bytes"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,24 +44,26 @@ var (
 		{name: "spring", start: program(java("spring", "SpringDriver")...), idempotent: true},
 		librdkafka,
 		{name: "kcat", start: startKcat, lacks: []string{"create", "exact"}},
-		{name: "kafkajs", start: program("node", "node/driver.cjs"), lacks: []string{"snappy", "lz4", "zstd", "cooperative", "static", nullHeader}, findsEnd: true},
+		{name: "kafkajs", start: program("node", "node/driver.cjs"), lacks: []string{"snappy", "lz4", "zstd", "cooperative", "hold-cooperative", "static", nullHeader}, findsEnd: true},
 	}
 )
 
 var scenarios = map[string]func(*scene){
-	"create":      createTopic,
-	"acks-0":      func(s *scene) { roundTrip(s, "acks=0") },
-	"acks-1":      func(s *scene) { roundTrip(s, "acks=1") },
-	"acks-all":    func(s *scene) { roundTrip(s, "acks=all") },
-	"gzip":        func(s *scene) { roundTrip(s, "compression.type=gzip") },
-	"snappy":      func(s *scene) { roundTrip(s, "compression.type=snappy") },
-	"lz4":         func(s *scene) { roundTrip(s, "compression.type=lz4") },
-	"zstd":        func(s *scene) { roundTrip(s, "compression.type=zstd") },
-	"exact":       exactRecords,
-	"time":        offsetsByTime,
-	"eager":       func(s *scene) { rebalance(s, "range", 4) },
-	"cooperative": func(s *scene) { rebalance(s, "cooperative-sticky", 2) },
-	"static":      staticMembers,
+	"create":           createTopic,
+	"acks-0":           func(s *scene) { roundTrip(s, "acks=0") },
+	"acks-1":           func(s *scene) { roundTrip(s, "acks=1") },
+	"acks-all":         func(s *scene) { roundTrip(s, "acks=all") },
+	"gzip":             func(s *scene) { roundTrip(s, "compression.type=gzip") },
+	"snappy":           func(s *scene) { roundTrip(s, "compression.type=snappy") },
+	"lz4":              func(s *scene) { roundTrip(s, "compression.type=lz4") },
+	"zstd":             func(s *scene) { roundTrip(s, "compression.type=zstd") },
+	"exact":            exactRecords,
+	"time":             offsetsByTime,
+	"eager":            func(s *scene) { rebalance(s, "range", 4) },
+	"cooperative":      func(s *scene) { rebalance(s, "cooperative-sticky", 2) },
+	"static":           staticMembers,
+	"hold-eager":       func(s *scene) { hold(s, "range") },
+	"hold-cooperative": func(s *scene) { hold(s, "cooperative-sticky") },
 }
 
 func TestClients(t *testing.T) {
@@ -82,7 +85,7 @@ func runClients(t *testing.T, s *server) {
 		t.Run(k.name, func(t *testing.T) {
 			c := k.start(t, s)
 			for name, scenario := range scenarios {
-				if !slices.Contains(k.lacks, name) {
+				if !slices.Contains(k.lacks, name) && (s.nodes != nil || !strings.HasPrefix(name, "hold")) { // Apache Kafka cannot hold a group
 					t.Run(name, func(t *testing.T) {
 						t.Parallel()
 						scenario(newScene(t, s, k, c))
@@ -266,4 +269,41 @@ func staticMembers(s *scene) {
 	for _, m := range members {
 		m.close()
 	}
+}
+
+// hold has an operator hold a group and resume it. A member joins meanwhile. Each record arrives once, and none during the hold.
+func hold(s *scene, assignor string) {
+	s.prepare(2)
+	settings := []string{"group.id=" + s.topic, "partition.assignment.strategy=" + assignor}
+	first := s.consume(settings...)
+	s.awaitShares(first)
+	s.feed(first)
+
+	s.server.request(s.T, http.MethodPost, "/groups/"+s.topic+"/breaker/open", nil)
+	s.until(func() error {
+		if len(first.owned) > 0 {
+			return fmt.Errorf("the held member owns %v", first.owned)
+		}
+		return nil
+	}, first)
+	s.write(s.numbered(s.written, wave))
+	second := s.consume(settings...)
+	s.server.killLeader(s.T)
+	s.until(func() error {
+		described, err := s.server.admin.DescribeGroups(s.Context(), s.topic)
+		if g := described[s.topic]; err == nil && (g.State != "Stable" || len(g.Members) != 2) {
+			err = fmt.Errorf("the group is %s with %d members", g.State, len(g.Members))
+		}
+		return err
+	}, first, second)
+	require.Len(s, contents(untimed(append(first.sorted(), second.sorted()...))), 2*wave, "records arrive during the hold")
+
+	s.server.request(s.T, http.MethodPost, "/groups/"+s.topic+"/breaker/close", nil)
+	s.awaitShares(first, second)
+	s.awaitCommits(first, second)
+	first.close()
+	second.close()
+	all := untimed(append(first.sorted(), second.sorted()...))
+	slices.SortFunc(all, func(a, b record) int { return int(a.partition-b.partition)*s.written + int(a.offset-b.offset) })
+	s.requireSame(s.numbered(0, s.written), all, false)
 }

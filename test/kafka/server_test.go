@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/localcluster"
 )
 
@@ -117,6 +118,14 @@ func startMetaQ(t *testing.T, size int, env []string, flags ...string) *server {
 		eventually(t, func(ctx context.Context) error { return s.awaitShards(ctx, size) })
 	}
 	return s
+}
+
+// request calls the HTTP API of MetaQ while no node is down.
+func (s *server) request(t *testing.T, method, path string, in any) {
+	s.faults.RLock()
+	defer s.faults.RUnlock()
+	api := &apiclient.Client{Address: s.nodes[0].Ready.Addresses["nameserver"]}
+	require.NoError(t, api.Do(t.Context(), method, path, in, nil))
 }
 
 // awaitShards creates the probe once there is a shard for each node to lead.

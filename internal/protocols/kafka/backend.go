@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/gateway"
@@ -20,9 +23,6 @@ import (
 
 // storedMembers has the members of the last complete assignments, by GROUP/MEMBER.
 var storedMembers = records.Table[coordinator.Stored]("kafka-members")
-
-// consumerProtocol is the protocol type of groups whose metadata lists topics.
-const consumerProtocol = "consumer"
 
 // announceTime bounds how long a shard without a leader holds up a join.
 const announceTime = 5 * time.Second
@@ -87,6 +87,12 @@ func (b backend) Shards(protocolType string, metadata []byte) coordinator.TopicS
 	return byTopic
 }
 
+// Held implements [coordinator.Backend].
+func (b backend) Held(group string) bool {
+	g, exists := b.catalog.Group(group)
+	return exists && (breaker.KeptOpen(&g) || !g.ConsumeEnable)
+}
+
 // presence is a member as a client of all shards, so that they admit its subscriptions, and lag, alarms and the console show it.
 type presence struct {
 	*gateway.Session
@@ -103,23 +109,25 @@ func (p *presence) Announce(ctx context.Context, protocolType string, metadata [
 	}
 	ctx, cancel := context.WithTimeout(ctx, announceTime)
 	defer cancel()
-	return p.Heartbeat(ctx, &clients.Heartbeat{ClientID: p.id, Language: languageOf(p.client.Software), Release: p.client.Software, Consumers: []*clients.Consumer{consumer}})
+	return p.Heartbeat(ctx, &clients.Heartbeat{
+		ClientID: p.id, Language: languageOf(p.client.Software), Release: cmp.Or(p.client.Software, "unknown"), Consumers: []*clients.Consumer{consumer},
+	})
 }
 
 // subscribedTopics returns MetaQ's names of the topics in a member's metadata.
-func subscribedTopics(protocolType string, metadata []byte) (names []string) {
+func subscribedTopics(protocolType string, metadata []byte) (stored []string) {
 	var said kmsg.ConsumerMemberMetadata
-	if protocolType != consumerProtocol {
+	if protocolType != coordinator.ConsumerProtocol {
 		return nil
 	}
 	_ = said.ReadFrom(metadata) // the topics come first, and some clients omit later fields of their version
 	for _, topic := range said.Topics {
 		if legalTopic(topic) && len(topic) <= message.MaxTopic {
-			names = append(names, strings.ReplaceAll(topic, ".", "|"))
+			stored = append(stored, names.StoredTopic(topic))
 		}
 	}
-	slices.Sort(names)
-	return slices.Compact(names)
+	slices.Sort(stored)
+	return slices.Compact(stored)
 }
 
 // languageOf names the language of a client as the classic protocol spells it.

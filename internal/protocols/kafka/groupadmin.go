@@ -30,7 +30,7 @@ func (c *call) describe(groups *coordinator.Coordinator, name string) coordinato
 	case c.server.catalog.Clients.CheckProtocol(name, admission.Kafka) != nil:
 		d.State, d.ProtocolType = coordinator.Stable, rocketProtocol
 	default:
-		d.ProtocolType = consumerProtocol
+		d.ProtocolType = coordinator.ConsumerProtocol
 	}
 	return d
 }
@@ -110,7 +110,7 @@ func (c *call) offsetDelete(in *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDelete
 		switch d = c.describe(groups, name); {
 		case d.State == "":
 			err = code.GroupIDNotFound
-		case d.ProtocolType != consumerProtocol:
+		case d.ProtocolType != coordinator.ConsumerProtocol:
 			err = code.NonEmptyGroup
 		default:
 			all, err = c.committedIn(name, c.server.opts.Gateway.Shards())

@@ -155,7 +155,7 @@ func (c *call) countQueues(in *kmsg.JoinGroupRequest) (count int) {
 // keepsOldPartitions reports whether an evicted member returns with its partitions, as franz-go does. Its next commit would undo a reset.
 // Java gives its partitions up by itself, and takes the refusal as fatal.
 func (c *call) keepsOldPartitions(in *kmsg.JoinGroupRequest) bool {
-	if in.MemberID != "" || in.ProtocolType != consumerProtocol || len(in.Protocols) == 0 || c.isJava() {
+	if in.MemberID != "" || in.ProtocolType != coordinator.ConsumerProtocol || len(in.Protocols) == 0 || c.isJava() {
 		return false
 	}
 	var m kmsg.ConsumerMemberMetadata

@@ -58,8 +58,8 @@ var exemptions = []exemption{
 		columns: []*column{readOnly, sizeLimit, drained}, without: stores, guard: "A read-only topic, a size limit, a shard that is being removed",
 		requests: "All that stores no new message", why: "A commit, a due timer, a retry or a dead letter was accepted before, and is never refused a second time.",
 	}, {
-		columns: []*column{rateLimit, breaker}, any: byKafkaConsumer, guard: "The rate limits and the breaker of a group", requests: "Kafka's consumers",
-		why: "A fetch names no group.",
+		columns: []*column{rateLimit, breaker}, any: byKafkaConsumer, guard: "The rate limits and the breaker of a group", requests: "The requests of Kafka's consumers",
+		why: "A fetch names no group. An open breaker takes the partitions from the group's members instead.",
 	}, {
 		columns: []*column{rateLimit, unapproved}, without: stores | delivers | byKafkaConsumer, guard: "Rate limits, an ended approval",
 		requests: "Acknowledgements, decisions, lookups and an operator's changes", why: "They finish or inspect work that was admitted before.",

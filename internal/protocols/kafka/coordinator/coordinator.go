@@ -29,6 +29,8 @@ type Backend interface {
 	Attach(group, memberID string, c *Client, evict func()) Presence
 	// Shards returns where the topics in a member's metadata are now. It leaves out the topics that do not exist.
 	Shards(protocolType string, metadata []byte) TopicShards
+	// Held reports whether an operator has stopped the delivery to a group.
+	Held(group string) bool
 }
 
 // Presence is a member at the shards.
@@ -165,7 +167,9 @@ func (c *Coordinator) Heartbeat(r Ref) error {
 	if err != nil {
 		return err
 	}
-	if g.touch(m); g.state == PreparingRebalance {
+	g.touch(m)
+	g.followHold()
+	if g.state == PreparingRebalance {
 		return code.RebalanceInProgress
 	}
 	return nil

@@ -22,6 +22,7 @@ type rig struct {
 	*Coordinator
 	t               *testing.T
 	present, begins atomic.Int32
+	held            atomic.Bool
 
 	mu     sync.Mutex
 	stored map[string][]Stored
@@ -51,6 +52,8 @@ func (r *rig) Attach(string, string, *Client, func()) Presence {
 }
 
 func (r *rig) Shards(string, []byte) TopicShards { return r.shards }
+
+func (r *rig) Held(string) bool { return r.held.Load() }
 
 type presence struct{ r *rig }
 

@@ -114,6 +114,7 @@ type group struct {
 	members, instances             map[string]*member
 	deadline                       timer // of the rebalance
 	stored                         bool  // the backend has members of it
+	emptied                        bool  // the members have empty assignments, because the group was held
 }
 
 // timer runs a function with the group's lock, unless it was set again or stopped first.
@@ -229,12 +230,17 @@ func (g *group) snapshot() []Stored {
 	return list
 }
 
+// save stores no members of a held group. They join the next coordinator anew, so no coordinator can miss the end of the hold.
 func (g *group) save() error {
-	if len(g.members) == 0 && !g.stored {
+	var members []Stored
+	if !g.emptied {
+		members = g.snapshot()
+	}
+	if len(members) == 0 && !g.stored {
 		return nil
 	}
-	err := g.c.backend.Save(g.c.life, g.name, g.snapshot())
-	g.stored = err != nil || len(g.members) > 0
+	err := g.c.backend.Save(g.c.life, g.name, members)
+	g.stored = err != nil || len(members) > 0
 	return err
 }
 

@@ -228,7 +228,12 @@ func (g *group) endJoins() {
 
 // nextGeneration answers the members that have joined, of which there is one at least.
 func (g *group) nextGeneration() {
-	g.state, g.protocol = CompletingRebalance, g.vote()
+	protocol := g.vote()
+	if g.mustDelayJoins(protocol) {
+		g.delayJoins()
+		return
+	}
+	g.state, g.protocol = CompletingRebalance, protocol
 	g.generation++
 	for _, m := range g.members {
 		if leader := g.members[g.leader]; leader == nil || leader.joining == nil {

@@ -60,9 +60,14 @@ func (g *group) sync(r *SyncRequest) (<-chan outcome[[]byte], error) {
 
 // assign stores the leader's assignment, and hands it out.
 func (g *group) assign(assignments map[string][]byte) error {
+	g.emptied = g.mustEmpty()
 	for _, m := range g.members {
 		next := m.Member
-		if next.Assignment = bytes.Clone(assignments[m.ID]); g.c.bytes.Load()+next.size()-m.size() > maxBytes {
+		next.Assignment = emptyAssignment
+		if !g.emptied {
+			next.Assignment = bytes.Clone(assignments[m.ID])
+		}
+		if g.c.bytes.Load()+next.size()-m.size() > maxBytes {
 			return code.GroupMaxSizeReached
 		}
 		g.set(m, next)
