@@ -90,7 +90,10 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 	if m.stopped.Load() {
 		err = ErrClosed
 	}
-	if !ok || err != nil {
+	if !ok {
+		err = errors.New("a Receiver or Puller has no handler")
+	}
+	if err != nil {
 		reply.Code, reply.Remark = protocol.RespSystemError, fmt.Sprintf("it cannot be consumed here: %v", err)
 		_ = conn.Answer(opaque, reply) // who asked sees a closed connection
 		return

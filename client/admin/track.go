@@ -20,6 +20,7 @@ const (
 	TrackNotYet       TrackState = "not-yet"      // nobody has got it
 	TrackOffline      TrackState = "offline"      // the group's offset is not beyond it, and no member is connected
 	TrackBroadcasting TrackState = "broadcasting" // each member gets it, and only the members know
+	TrackUncommitted  TrackState = "uncommitted"  // a Kafka group has not committed it; only MetaQ's HTTP API gives this state
 )
 
 // Track says what became of a message in one group.

@@ -299,6 +299,7 @@ func (b *Broker) applied(commands []entry.Command) {
 			topics = append(topics, c.Name)
 		case *entry.DeleteGroup:
 			b.Breakers.Forget(c.Name)
+			b.Clients.ForgetKafkaCommits(c.Name)
 		}
 	}
 	if f := b.onTopics.Load(); f != nil && topics != nil {

@@ -25,6 +25,9 @@ func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
 	if r.Only == popping.Take {
 		l.b.Stats.Pops.Add(1)
 	}
+	if c.Protocol == admission.HTTP { // such a consumer is no member
+		l.b.Clients.ForgetKafkaCommits(string(r.Group))
+	}
 	r.Wait = min(r.Wait, maxWait)
 	if r.Only != popping.Ask && l.b.store.Budget.Owes(r.Group) {
 		l.receiveAfter(l.b.popping.AwaitTurn, c, r.Clone(), to)

@@ -47,6 +47,7 @@ func (n *Server) openAPI() {
 	n.router = leader.New(o)
 	admin.Owner = func(topic string) string { return n.approval.Owner(approval.Topic, topic) }
 	admin.RouteAge, admin.Throttled = func() time.Duration { return n.settings().ShardDrainTime }, daemon.Throttle(n.log, refusedEvery)
+	admin.Assignment = func(group string) manage.Assignment { return n.kafka.Assignment(group) }
 	n.manage = manage.New(n.router, admin)
 	if n.cluster != nil {
 		n.openRemoval()

@@ -44,6 +44,9 @@ func (t *Table) addMember(c *Client, n *Consumer) {
 	default:
 		r.remove(c, old)
 	}
+	if !c.kafka() {
+		delete(t.kafkaCommitted, n.Group)
+	}
 	link(t.groups, n.Group, c)
 	r.add(c, n)
 }

@@ -31,6 +31,8 @@ type Table struct {
 	splits    map[string]*Split               // of groups whose members differ
 	retired   map[string]struct{}             // subgroups whose offsets are still to be deleted
 
+	kafkaCommitted map[string]struct{} // groups for which a Kafka consumer has committed since another member last joined
+
 	changes changes
 
 	reporting sync.Mutex            // guards the following; taken before mu

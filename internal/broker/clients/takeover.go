@@ -35,6 +35,7 @@ func (t *Table) TakeOver() {
 	defer t.mu.Unlock()
 	clear(t.splits)
 	clear(t.retired)
+	clear(t.kafkaCommitted)
 	t.resumeGroups()
 }
 

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/stats"
@@ -35,6 +36,8 @@ type meterKey struct{ set, key string }
 // tally counts messages and their bytes. Any goroutine may use it.
 type tally struct {
 	count, bytes stats.Counter
+	committed    stats.Counter // the part of count that is known only from commits
+	dropped      atomic.Bool   // the meters have forgotten the tally, so whoever remembers it has to ask again
 	probe        Probe
 }
 
@@ -123,7 +126,8 @@ func (m *Meters) Tick() {
 	}
 	for k, t := range m.tallies {
 		topic, group, _ := strings.Cut(k.key, "@")
-		if _, there := puts[topic]; !there || !groups[group] {
+		if _, there := puts[topic]; !there || !groups[group] && group != NoGroup {
+			t.dropped.Store(true)
 			delete(m.tallies, k)
 			delete(m.meters, k)
 			continue
@@ -331,8 +335,12 @@ func (m *Meters) PutRate(topic string) float64 { return m.perMinute(StatTopicPut
 
 // GetRate is how many messages a second a group got of topics during the last minute.
 func (m *Meters) GetRate(group string, topics []string) (sum float64) {
+	counted := map[string]bool{}
 	for _, topic := range topics {
-		sum += m.perMinute(StatGroupGets, statKey(topic, group))
+		if topic = collective(topic); !counted[topic] {
+			counted[topic] = true
+			sum += m.perMinute(StatGroupGets, statKey(topic, group))
+		}
 	}
 	return sum
 }

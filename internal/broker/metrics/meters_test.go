@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/testing/storetest"
 )
@@ -65,4 +66,27 @@ func TestATickReadsNoTopicsWhileTheLogStandsStill(t *testing.T) {
 	delete(m.last, "Empty")
 	m.Tick()
 	require.NotContains(t, m.last, "Empty", "the topics were not read again")
+}
+
+func TestReadsWithoutAGroupCountAcrossTicks(t *testing.T) {
+	m := New(storetest.Open(t))
+	require.NoError(t, m.store.Do(t.Context(), storetest.Topic("T"), storetest.Group("G")))
+	counter := counterOf(m)
+	for range 3 {
+		counter.Count("T", NoGroup, 4, 400)
+		counter.CountCommitted("T", "G", 2)
+		m.Tick()
+	}
+	require.Equal(t, map[store.Pair]Delivered{
+		{Group: NoGroup, Topic: "T"}: {Count: 12, Bytes: 1200}, {Group: "G", Topic: "T"}: {Count: 6, ByCommits: 6},
+	}, m.Delivered())
+}
+
+func TestNothingIsCountedIntoADroppedTally(t *testing.T) {
+	m := New(storetest.Open(t))
+	counter := counterOf(m)
+	counter.Count("T", "G", 1, 100)
+	m.Tick() // it knows neither the topic nor the group
+	counter.Count("T", "G", 2, 200)
+	require.Equal(t, map[store.Pair]Delivered{{Group: "G", Topic: "T"}: {Count: 2, Bytes: 200}}, m.Delivered())
 }

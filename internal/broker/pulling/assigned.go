@@ -6,6 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/group"
@@ -15,8 +16,8 @@ import (
 
 // A group with a coordinator reads without naming itself, and the coordinator decides whose commits count. So rules.go does not apply.
 
-// NoGroup stands for all readers without a group, in metrics and in the budget of disk reads. No group can have this name.
-var NoGroup = []byte("(kafka)")
+// NoGroup stands for all readers without a group, in metrics and in the budget of disk reads.
+var NoGroup = []byte(metrics.NoGroup)
 
 var noGroup = &group.Group{Group: entry.DefaultGroup(string(NoGroup))}
 
@@ -52,6 +53,7 @@ func (s *Service) SetOffsets(ctx context.Context, c *clients.Caller, r *SetReque
 	if err := s.registry.EnsureGroups(ctx, []string{r.Group}); err != nil {
 		return nil, err
 	}
+	s.clients.NoteKafkaCommit(r.Group)
 	before, lowers := s.storedOffsets(r)
 	if lowers && !isCurrent() {
 		return nil, errOutdated
@@ -102,6 +104,9 @@ func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, to QueueOffset, befor
 		p.rewind(o.group, o, to.Offset, false, c.Actor())
 	case to.Offset > at:
 		p.forward(o.group, o, to.Offset)
+		if at != offset.None { // a first commit does not say where its consumer began
+			p.gets.CountCommitted(o.topic, o.group, int64(max(to.Offset-max(at, q.Min()), 0)))
+		}
 	default:
 		p.awaitAnnounced(o.group, o, at)
 	}

@@ -85,6 +85,7 @@ type Topic struct {
 type Group struct {
 	Name          string
 	Deleted       bool // only its offsets are left; a Sample has no such group
+	Kafka         bool `json:",omitempty"` // its consumers are Kafka's, so its rates are those of its commits in the last minute
 	Members       int
 	Lag, InFlight int64
 	LagAge        time.Duration
@@ -120,6 +121,7 @@ type Subscription struct {
 	LagAge, ReadyAge time.Duration // of the oldest message that is not acknowledged, and not delivered
 
 	Out, OutBytes int64 // delivered since the process began
+	OutByCommits  int64 `json:"-"` // the part of Out that Kafka's consumers have committed; their reads are in Topic.Fetched
 	OutRate       float64
 }
 
@@ -200,15 +202,20 @@ func (r *Reading) SetRates(before *Reading) {
 	pairs(r.Groups, before.Groups, func(g, was *Group) {
 		g.RetryRate = Rate(g.Retries, was.Retries, over)
 		pairs(g.Topics, was.Topics, func(s, was *Subscription) {
-			if was.Committed && !s.Dropped {
-				g.DoneRate += Rate(s.Done, was.Done, over)
+			if g.Kafka { // OutRate is set already
+				g.DoneRate += s.OutRate
+			} else {
+				s.OutRate = Rate(s.Out, was.Out, over)
+				if was.Committed && !s.Dropped {
+					g.DoneRate += Rate(s.Done, was.Done, over)
+				}
 			}
-			if s.OutRate = Rate(s.Out, was.Out, over); s.OutRate == 0 {
+			if s.OutRate == 0 {
 				return
 			}
 			g.OutRate += s.OutRate
 			if t := r.Topic(s.Topic); t != nil {
-				t.OutRate += s.OutRate
+				t.OutRate += Rate(s.Out-s.OutByCommits, was.Out-was.OutByCommits, over)
 			}
 		})
 	})

@@ -174,6 +174,7 @@ func (t *Topic) add(o *Topic) {
 func (g *Group) add(o *Group) {
 	g.Members = max(g.Members, o.Members) // a member connects to every shard
 	g.Deleted, g.LagAge = g.Deleted && o.Deleted, max(g.LagAge, o.LagAge)
+	g.Kafka = g.Kafka || o.Kafka
 	g.Lag += o.Lag
 	g.InFlight += o.InFlight
 	g.Retries += o.Retries
@@ -217,5 +218,6 @@ func (s *Subscription) Add(o *Subscription) {
 	s.Done += o.Done
 	s.Out += o.Out
 	s.OutBytes += o.OutBytes
+	s.OutByCommits += o.OutByCommits
 	s.OutRate += o.OutRate
 }

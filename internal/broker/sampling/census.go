@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/metrics"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/broker/sending"
@@ -107,7 +108,7 @@ func (c *census) listGroups(r *sample.Reading) int {
 	pairs, delivered := c.Store.Pairs(""), c.Meters.Delivered()
 	committed := pairs
 	for p, got := range delivered {
-		if t := r.Topic(p.Topic); t != nil && p.Group == string(pulling.NoGroup) {
+		if t := r.Topic(p.Topic); t != nil && p.Group == metrics.NoGroup {
 			t.Fetched = got.Count
 		}
 		if _, ok := slices.BinarySearchFunc(committed, p, order); !ok {
@@ -131,7 +132,7 @@ func (c *census) listGroups(r *sample.Reading) int {
 		first := len(all)
 		for ; len(pairs) > 0 && pairs[0].Group == g.Name; pairs = pairs[1:] {
 			got := delivered[pairs[0]]
-			all = append(all, sample.Subscription{Topic: pairs[0].Topic, Out: got.Count, OutBytes: got.Bytes})
+			all = append(all, sample.Subscription{Topic: pairs[0].Topic, Out: got.Count, OutBytes: got.Bytes, OutByCommits: got.ByCommits})
 		}
 		g.Topics = slices.Clip(all[first:])
 		r.Groups = append(r.Groups, g)
@@ -143,7 +144,7 @@ func (c *census) readGroup(g *sample.Group) {
 	members := c.Clients.Members(g.Name)
 	counted := LagTopics{c.Store, c.Pulling, c.Pops, c.Lite}.InShard(g.Name, members)
 	listed := withTopics(g.Topics, counted)
-	g.Members, g.Topics = len(members), listed[:0]
+	g.Members, g.Kafka, g.Topics = len(members), c.Clients.UsesKafka(g.Name), listed[:0]
 	for _, s := range listed {
 		_, counts := slices.BinarySearch(counted, s.Topic)
 		if !c.readLag(g.Name, &s, counts, counts && len(members) > 0) {
@@ -152,6 +153,9 @@ func (c *census) readGroup(g *sample.Group) {
 		if s.Dropped = !counts; counts {
 			s.LagAge, s.ReadyAge = c.ages.found()
 			g.Lag, g.InFlight, g.LagAge = g.Lag+s.Lag, g.InFlight+s.InFlight, max(g.LagAge, s.LagAge)
+		}
+		if g.Kafka { // commits can be further apart than readings
+			s.OutRate = c.Meters.GetRate(g.Name, []string{s.Topic})
 		}
 		g.Topics = append(g.Topics, s)
 	}
@@ -244,6 +248,11 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 		if pulled > at {
 			c.ages.lag.consider(q, at)
 			c.stalls.note(stallKey{group, s.Topic, q.ID()}, int64(at))
+		}
+		if inOrder > 0 { // an ordered pop does not move the offset
+			if first, out := c.Pops.Oldest(group, s.Topic, q.ID()); out > 0 && first >= at {
+				c.stalls.note(stallKey{group, s.Topic, q.ID()}, int64(first))
+			}
 		}
 		if pulled < q.End() {
 			c.ages.ready.consider(q, pulled)

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/pulling"
 	"github.com/metaqio/metaq/internal/broker/store"
@@ -47,7 +48,9 @@ func (l LagTopics) Of(group string, members []clients.Member) []string {
 		if c := m.Consumer; c.Model != clients.Broadcasting {
 			clustering, pulls, assigns = true, pulls || c.Type == clients.ConsumeActively, assigns || len(c.Subscriptions) == 0
 			for i := range c.Subscriptions {
-				topics[c.Subscriptions[i].Topic] = true
+				if topic := c.Subscriptions[i].Topic; m.Client.Protocol() != admission.GRPC || l.hosts(topic) {
+					topics[topic] = true
+				}
 			}
 		}
 	}
@@ -78,6 +81,12 @@ func (l LagTopics) Of(group string, members []clients.Member) []string {
 		}
 	}
 	return slices.Sorted(maps.Keys(topics))
+}
+
+// hosts reports whether this shard has a topic. Only such a shard knows whether a gRPC member subscribes to the topic or to its lite topics.
+func (l LagTopics) hosts(topic string) bool {
+	_, ok := l.Store.Topic(topic)
+	return ok
 }
 
 // InShard is Of without the topics that have neither readable queues nor offsets of the group in this shard.

@@ -36,7 +36,8 @@ const (
 	Waiting      Kind = "waiting"
 	NoConsumer   Kind = "no-consumer"
 	InFlight     Kind = "in-flight"
-	Passed       Kind = "passed" // acknowledged, or skipped by a reset
+	Uncommitted  Kind = "uncommitted" // by a Kafka group, whose deliveries are unknown
+	Passed       Kind = "passed"      // acknowledged, or skipped by a reset
 	Filtered     Kind = "filtered"
 	Broadcast    Kind = "broadcast"
 	Recalled     Kind = "recalled" // its retry was
@@ -73,7 +74,7 @@ type Path struct {
 
 // Step is an event, or the present state.
 type Step struct {
-	Kind    Kind        `json:"kind" enum:"sent,prepared,delayed,stored,sent-back,retried,dead,resent,delivered,handled,handler-failed,retry-pending,waiting,no-consumer,in-flight,passed,filtered,broadcast,recalled"`
+	Kind    Kind        `json:"kind" enum:"sent,prepared,delayed,stored,sent-back,retried,dead,resent,delivered,handled,handler-failed,retry-pending,waiting,no-consumer,in-flight,passed,filtered,broadcast,recalled,uncommitted"`
 	Time    time.Time   `json:"time,omitzero" doc:"Of retry-pending, when it is due."`
 	Attempt int32       `json:"attempt,omitempty" doc:"From 1."`
 	Client  string      `json:"client,omitempty"`

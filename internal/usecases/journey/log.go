@@ -20,7 +20,7 @@ const (
 
 var states = map[admin.TrackState]Kind{
 	admin.TrackConsumed: Passed, admin.TrackFiltered: Filtered, admin.TrackPulled: InFlight, admin.TrackNotYet: Waiting,
-	admin.TrackOffline: NoConsumer, admin.TrackBroadcasting: Broadcast,
+	admin.TrackOffline: NoConsumer, admin.TrackBroadcasting: Broadcast, admin.TrackUncommitted: Uncommitted,
 }
 
 // inquiry collects a journey at a shard's leader.

@@ -19,6 +19,7 @@ type GroupBreaker struct {
 	Group    string           `json:"group"`
 	Mode     string           `json:"mode" enum:"alarm,hold" doc:"The attribute breaker.mode: whether delivery is held when the breaker trips."`
 	KeptOpen bool             `json:"kept_open" doc:"An operator has opened it, so nothing is delivered."`
+	Caveats  manage.Caveats   `json:"caveats,omitzero"`
 	Shards   []sample.Breaker `json:"shards"`
 	History  []BreakerEvent   `json:"history" doc:"The newest first, and up to 20 of each shard."`
 	Missing  []string         `json:"missing,omitempty" doc:"Shards that did not answer."`
@@ -83,7 +84,7 @@ func (s *Service) Breaker(ctx context.Context, c *broker.Caller, group string) (
 		}
 	}
 	slices.SortStableFunc(b.History, func(x, y BreakerEvent) int { return y.At.Compare(x.At) })
-	b.Missing = missing
+	b.Missing, b.Caveats = missing, s.Manage.Caveats(ctx, c, group)
 	return b, err
 }
 

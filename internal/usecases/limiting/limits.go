@@ -52,6 +52,7 @@ type Limits struct {
 	Name  string `json:"name"`
 	Shard string `json:"shard,omitempty" doc:"Only for a topic whose limits differ between its shards."`
 	Values
+	Warning string `json:"warning,omitempty" doc:"Why the limits do not act on the present consumers of a group."`
 }
 
 // Values are the figures of limits.
@@ -105,7 +106,11 @@ func (s *Service) List(c *broker.Caller, q Query) (manage.Page[Limits], error) {
 			continue
 		}
 		if g, _ := s.Catalog.Group(name); groupValues(g.Attributes) != (Values{}) {
-			list = append(list, Limits{Kind: Group, Name: name, Values: groupValues(g.Attributes)})
+			l := Limits{Kind: Group, Name: name, Values: groupValues(g.Attributes)}
+			if sampled := s.Samples.Latest().Group(name); sampled != nil && sampled.Kafka {
+				l.Warning = manage.KafkaCaveats.Limits
+			}
+			list = append(list, l)
 		}
 	}
 	for name, rate := range s.Access.Limits() {
@@ -126,7 +131,7 @@ func (s *Service) appendTopic(list []Limits, name string) []Limits {
 	}
 	if differ {
 		for shard, config := range t.Shards {
-			list = append(list, Limits{Topic, name, shard, topicValues(config.Attributes)})
+			list = append(list, Limits{Kind: Topic, Name: name, Shard: shard, Values: topicValues(config.Attributes)})
 		}
 	} else if first != (Values{}) {
 		list = append(list, Limits{Kind: Topic, Name: name, Values: first})
@@ -189,6 +194,9 @@ func (s *Service) Set(ctx context.Context, c *broker.Caller, kind, name string, 
 		var g manage.GroupConfig
 		g, err = s.Manage.UpdateGroup(ctx, c, name, manage.GroupChange{Attributes: change})
 		l.Values = groupValues(g.Attributes)
+		if slices.Contains(g.Warnings, manage.KafkaCaveats.Limits) {
+			l.Warning = manage.KafkaCaveats.Limits
+		}
 	default:
 		var u access.User
 		u, err = s.Access.SetLimit(ctx, c, name, change.apply)

@@ -25,6 +25,7 @@ type GroupConfig struct {
 	RetryQueues    int32             `json:"retry_queues"`
 	TimeoutMinutes int32             `json:"timeout_minutes"`
 	Attributes     map[string]string `json:"attributes,omitempty"`
+	Warnings       []string          `json:"warnings,omitempty" cbor:"-" doc:"About settings that do not act on the group's present consumers."`
 }
 
 func groupConfig(g *entry.Group) GroupConfig {
@@ -107,7 +108,12 @@ var updateGroupOp = defineChange("update-group", func(ctx context.Context, s Sha
 // UpdateGroup changes a consumer group.
 func (m *Service) UpdateGroup(ctx context.Context, c *broker.Caller, name string, ch GroupChange) (GroupConfig, error) {
 	ch.Attributes = definitions.StoredAttributes(ch.Attributes)
-	return updateGroupOp.admitted(ctx, m, c, admission.Change, admission.Group.Named(name), m.Control(), named[GroupChange]{name, ch})
+	config, err := updateGroupOp.admitted(ctx, m, c, admission.Change, admission.Group.Named(name), m.Control(), named[GroupChange]{name, ch})
+	if err == nil {
+		caveats := m.Caveats(ctx, c, name)
+		config.Warnings = caveats.Of(&config)
+	}
+	return config, err
 }
 
 // GroupDeletion says what goes with a group.

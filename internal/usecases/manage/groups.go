@@ -36,6 +36,7 @@ type Progress struct {
 	Topic         string `json:"topic"`
 	Shard         string `json:"shard"`
 	Queue         int32  `json:"queue"`
+	Partition     *int32 `json:"partition,omitempty" doc:"The number by which Kafka's clients know the queue."`
 	Offset        int64  `json:"offset" doc:"That is committed; -1 if none is."`
 	Oldest        int64  `json:"oldest" doc:"The first offset that is not consumed; -1 if all are."`
 	Min           int64  `json:"min"`
@@ -43,8 +44,8 @@ type Progress struct {
 	Lag           int64  `json:"lag"`
 	LagMillis     int64  `json:"lag_ms"`
 	Lost          int64  `json:"lost,omitempty" doc:"Messages from the committed offset on that retention has deleted. They are no part of the lag."`
-	InFlight      int64  `json:"in_flight" doc:"Messages that members have."`
-	Client        string `json:"client,omitempty" doc:"The member that pulls the queue."`
+	InFlight      int64  `json:"in_flight" doc:"Messages that members have. Unknown, and so 0, for Kafka's consumers."`
+	Client        string `json:"client,omitempty" doc:"The member that pulls the queue, or to which the partition is assigned."`
 	StalledMillis int64  `json:"stalled_ms,omitempty" doc:"For how long the same delivered message has been the oldest that is not acknowledged."`
 }
 
@@ -150,7 +151,10 @@ type Group struct {
 	GroupSummary
 	ID            string      `json:"id,omitempty" doc:"Changes when the group is deleted and made again. Absent for the system's, and for those that an older release has made."`
 	Config        GroupConfig `json:"config"`
-	Rate          float64     `json:"rate" doc:"Messages a second that it got in the last minute."`
+	Rate          float64     `json:"rate" doc:"Messages a second that it got in the last minute; of a Kafka group, that it has committed."`
+	Kafka         bool        `json:"kafka,omitempty" doc:"Its consumers use Kafka's protocol."`
+	Rebalancing   bool        `json:"rebalancing,omitempty" doc:"The members of a Kafka group are dividing the partitions anew."`
+	Caveats       Caveats     `json:"caveats,omitzero"`
 	Topics        []string    `json:"topics"`
 	Queues        []Progress  `json:"queues" doc:"Of more than 1,000, the 500 with the most lag, and 500 with the oldest messages, those in flight first."`
 	QueuesOmitted int         `json:"queues_omitted,omitempty"`
@@ -174,7 +178,7 @@ func (g *Group) shorten() {
 var groupOp = DefineRead("group", func(_ context.Context, s Shard, in consumer) (Group, error) {
 	g := Group{
 		Rate: s.Meters.GetRate(in.Name, in.Topics), Queues: s.progress(in.Name, in.Topics...), Clients: s.members(in.Name),
-		Broadcasters: s.admin().Broadcasters(in.Name),
+		Broadcasters: s.admin().Broadcasters(in.Name), Kafka: s.Clients.UsesKafka(in.Name), Caveats: s.caveats(in.Name),
 	}
 	g.GroupSummary = s.summary(in.Name, g.Queues)
 	g.shorten()
@@ -201,11 +205,15 @@ func (m *Service) Group(ctx context.Context, c *broker.Caller, name string) (Gro
 	}
 	for _, p := range parts {
 		g.add(p.GroupSummary)
-		g.Rate, g.QueuesOmitted = g.Rate+p.Rate, g.QueuesOmitted+p.QueuesOmitted
+		g.Caveats.add(p.Caveats)
+		g.Rate, g.QueuesOmitted, g.Kafka = g.Rate+p.Rate, g.QueuesOmitted+p.QueuesOmitted, g.Kafka || p.Kafka
 		g.Queues, g.Clients = append(g.Queues, p.Queues...), append(g.Clients, p.Clients...)
 		g.Broadcasters = distinct(append(g.Broadcasters, p.Broadcasters...))
 	}
 	slices.SortStableFunc(g.Queues, func(a, b Progress) int { return cmp.Compare(a.Topic, b.Topic) })
 	g.shorten()
+	assigned := m.assignment(name)
+	m.addPartitions(g.Queues, assigned)
+	g.Rebalancing, g.Config.Warnings = assigned.Rebalancing, g.Caveats.Of(&g.Config)
 	return g, err
 }

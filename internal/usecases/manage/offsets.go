@@ -44,6 +44,7 @@ func (m *Service) Offsets(ctx context.Context, c *broker.Caller, group, topic, m
 	slices.SortStableFunc(all, func(a, b Progress) int { return cmp.Compare(a.Shard, b.Shard) })
 	page := PageOf(all, p, Progress.key)
 	page.Missing = missing
+	m.addPartitions(page.Items, m.assignment(group))
 	return page, err
 }
 

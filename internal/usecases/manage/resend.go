@@ -50,6 +50,7 @@ type Resend struct {
 	By       string                `json:"by"`
 	Problem  string                `json:"problem,omitempty" doc:"The last error."`
 	Waiting  string                `json:"waiting,omitempty" doc:"Why a shard cannot go on at the moment."`
+	Warning  string                `json:"warning,omitempty" doc:"In the answer to the request: why the group's consumers do not get the copies."`
 	Request  ResendRequest         `json:"request"`
 	AsOf     string                `json:"as_of" doc:"Limits a later request to the dead letters that this one has seen."`
 	Total    int64                 `json:"total" doc:"The group's dead letters in the requested state at the start, or the number of selected ones."`
@@ -125,8 +126,9 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 		return Resend{}, err
 	}
 	begun := Resend{Group: group, State: ResendDone, By: c.Actor(), Request: r, AsOf: s.Before.String(), Total: total, Started: time.Now().UTC()}
+	warning := m.Caveats(ctx, c, group).Resend // it is not stored, because the consumers may change
 	if r.DryRun {
-		begun.Examined = total
+		begun.Examined, begun.Warning = total, warning
 		begun.Sent, err = m.countDead(ctx, c, s, r.DeadLetterSelection, total)
 		return begun, err
 	}
@@ -148,6 +150,7 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 	if err != nil {
 		return Resend{}, err
 	}
+	job.Warning = warning
 	return job.shown(), nil
 }
 

@@ -48,6 +48,7 @@ type Moves struct {
 	Members  []MemberMove `json:"members,omitempty" doc:"The broadcast members that are reset."`
 	Future   bool         `json:"future,omitempty" cbor:"-" doc:"The time to reset to has not come yet."`
 	Note     string       `json:"note,omitempty" cbor:"-" doc:"What a time in the future means, for people."`
+	Warning  string       `json:"warning,omitempty" doc:"Which consumers of the group do not follow."`
 }
 
 // MemberMove is what a reset does to a broadcast member.
@@ -60,6 +61,7 @@ type MemberMove struct {
 
 // add adds what the reset does in another shard.
 func (m *Moves) add(p Moves) {
+	m.Warning = cmp.Or(m.Warning, p.Warning)
 	m.Queues, m.Repeated, m.Skipped = append(m.Queues, p.Queues...), m.Repeated+p.Repeated, m.Skipped+p.Skipped
 	for _, member := range p.Members {
 		i, found := slices.BinarySearchFunc(m.Members, member.Member, func(m MemberMove, id string) int { return cmp.Compare(m.Member, id) })
@@ -99,7 +101,7 @@ type reset struct {
 // check refuses a reset whose topic or group the shard does not have.
 func (r *reset) check(s Shard) error {
 	if _, ok := s.Group(r.Of.Group); ok || !r.CreateGroup || r.Member != "" {
-		return cmp.Or(r.Of.check(s), s.admin().CheckReset(r.Of.name()))
+		return cmp.Or(r.Of.check(s), s.admin().CheckReset(r.Of.name()), s.checkNotLite(r.Of.Group, r.Topic))
 	}
 	if _, ok := s.hosted(r.Topic); !ok {
 		return noTopic(r.Topic)
@@ -229,6 +231,7 @@ func resetShard(ctx context.Context, s Shard, r reset) (moves shardMoves, _ erro
 	before := s.admin().Backlog(r.Of.name(), r.Topic)
 	items, err := r.plan(ctx, s, before)
 	moves = r.count(s, before, items)
+	moves.Warning = s.caveats(r.Of.Group).Reset
 	if err == nil && !r.DryRun && len(items) > 0 {
 		err = r.apply(ctx, s, items)
 	}

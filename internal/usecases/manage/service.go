@@ -38,6 +38,8 @@ type Options struct {
 	Remaining   func(shard string) []string
 	// Owner is that of a topic; empty if it has none.
 	Owner func(topic string) string
+	// Assignment is that of a Kafka group.
+	Assignment func(group string) Assignment
 }
 
 // Service has the use cases. Its methods may block, and be called by any goroutine.

@@ -16,7 +16,7 @@ import (
 // Consumption is what has become of a message in a group.
 type Consumption struct {
 	Group      string `json:"group"`
-	State      string `json:"state" enum:"consumed,filtered,pulled,not-yet,offline,broadcasting"`
+	State      string `json:"state" enum:"consumed,filtered,pulled,not-yet,offline,broadcasting,uncommitted"`
 	Members    int    `json:"members" doc:"That are connected."`
 	Committed  *int64 `json:"committed,omitempty" doc:"The group's offset in the message's queue."`
 	Pulled     int64  `json:"pulled" doc:"The offset of the next message that members get there."`
@@ -44,7 +44,8 @@ func (s Shard) backlogAt(group string, r *message.Record) admin.Backlog {
 }
 
 func (s Shard) consumption(group string, r *message.Record) Consumption {
-	b := s.backlogAt(group, r)
+	own, _ := s.asConsumed(group, r)
+	b := s.backlogAt(group, own)
 	committed := int64(max(b.Offset, 0))
 	c := Consumption{Group: group, State: string(s.Track(group, r)), Members: s.Clients.Size(group), Committed: &committed, Pulled: committed}
 	if b.Client != "" {
@@ -58,6 +59,10 @@ func (s Shard) consumption(group string, r *message.Record) Consumption {
 
 // Track says what has become of a message in a group.
 func (s Shard) Track(group string, r *message.Record) clientadmin.TrackState {
+	r, subscribed := s.asConsumed(group, r)
+	if !subscribed {
+		return clientadmin.TrackFiltered
+	}
 	b := s.backlogAt(group, r)
 	members, wanted := s.Clients.Members(group), s.Clients.SubscriptionOf(group, string(r.Topic))
 	switch passed := r.QueueOffset < b.Offset && !s.admin().Waits(group, r); {
@@ -69,6 +74,8 @@ func (s Shard) Track(group string, r *message.Record) clientadmin.TrackState {
 		return clientadmin.TrackFiltered
 	case passed:
 		return clientadmin.TrackConsumed
+	case s.Clients.UsesKafka(group):
+		return clientadmin.TrackUncommitted
 	case len(members) == 0:
 		return clientadmin.TrackOffline
 	case b.Client != "" && int64(r.QueueOffset-b.Oldest) < b.Given:

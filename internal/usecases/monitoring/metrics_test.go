@@ -60,6 +60,15 @@ func consumeOne(t testing.TB, b *broker.Broker, group, topic, language string) m
 	return got[0].Position
 }
 
+// fetchOne reads the first message of a topic as Kafka's consumers do.
+func fetchOne(t testing.TB, b *broker.Broker, name string) {
+	topic, _ := b.Topic(name)
+	read := broker.QueueRead{QueueRef: broker.QueueRef{Topic: name, TopicID: topic.ID}, MaxBytes: 1}
+	fetched, err := b.Fetch(t.Context(), tester, &broker.FetchRequest{MaxBytes: 1, Reads: []broker.QueueRead{read}})
+	require.NoError(t, err)
+	require.Len(t, fetched[0].Records, 1, "%v", fetched[0].Refusal)
+}
+
 // oneCall is a gRPC server that has served one send.
 type oneCall struct{}
 
@@ -78,6 +87,7 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 			position := consumeOne(t, b, "G"+name, name, "JAVA\"\n\xff")
 			require.NoError(t, b.SendBack(t.Context(), tester, &retries.Request{Group: "G" + name, Position: position}))
 		}
+		fetchOne(t, b, "B")
 		differ(t, b, "Split")
 		fill(t, b, "News", 0)
 		require.NoError(t, b.Heartbeat(t.Context(), &broker.Caller{Peer: deaf{}}, &clients.Heartbeat{
@@ -111,6 +121,7 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 			`rocketmq_send_to_dlq_messages_total{.*group="GA".*node_id="%s".*} 1`,
 			`rocketmq_consumer_connections{.*group=".other.".*node_id="%s".*} 4`,
 			`metaq_broadcast_member_lag_messages{group="Readers",member="reader",shard="%s",topic="News"} 0`,
+			`metaq_topic_fetched_messages_total{shard="%s",topic="B"} 1`,
 			`metaq_topic_large_bodies_total{shard="%s",topic="A"} 1`,
 			`metaq_topic_ambiguous_tags_total{shard="%s",topic="A"} 1`,
 			`metaq_topic_stored_bytes{shard="%s",topic="[^"]+"} 1\d{4}`,

@@ -80,7 +80,7 @@ func rocketTrafficFamilies() []family {
 				emit(cumulative(s.sizes[:], float64(s.sizesSum), func(i int) float64 { return float64(sizeBounds[i]) }))
 			},
 		},
-		out("messages_out_total", "Messages pulled or popped.", 0),
+		out("messages_out_total", "Messages pulled or popped, or committed by a Kafka group.", 0),
 		out("throughput_out_total", "Bytes pulled or popped.", 1),
 		behind("lag_messages", "Messages not yet acknowledged, before filtering.", func(l lag) int64 { return l.Lag }),
 		behind("lag_latency", "Age of the oldest unacknowledged message in milliseconds.", func(l lag) int64 { return l.LagAge.Milliseconds() }).

@@ -10,6 +10,8 @@ func topicFamilies() []family {
 	return []family{
 		perTopic("metaq_topic_stored_bytes", gauge, "Bytes of the stored messages of a topic, for the metrics-top largest topics.",
 			func(t *sample.Topic) int64 { return t.Size.Bytes }),
+		perTopic("metaq_topic_fetched_messages_total", counter, "Messages that Kafka's consumers have read, for the metrics-top topics that have most.",
+			func(t *sample.Topic) int64 { return t.Fetched }),
 		perTopic("metaq_topic_large_bodies_total", counter, "Accepted messages with a body above 16 KiB, for the metrics-top topics that have most.",
 			func(t *sample.Topic) int64 { return t.Warnings.LargeBodies }),
 		perTopic("metaq_topic_ambiguous_tags_total", counter, "Accepted messages whose tag has a blank or could be taken for an expression, for the metrics-top topics that have most.",
