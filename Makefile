@@ -37,8 +37,8 @@ install: ## put metaq into Go's bin folder (~/go/bin unless GOBIN or GOPATH is s
 run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only
 	$(BIN) server --data ./data --kafka-port 9092
 
-# These play the scenarios of package conformance again in further set-ups, or the matrix of guards. make test leaves them to make test-slow.
-SETUPS := ^(TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor.*|TestTheMatrixOfGuards)$$
+# These play the scenarios of package conformance again in further set-ups, or the matrices of guards and controls. make test leaves them to make test-slow.
+SETUPS := ^(TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor.*|TestTheMatrixOfGuards|TestEachControlActsOrSaysThatItCannot)$$
 # So it does with these, which try every state, byte, write or button. Other tests of their packages cover the same code.
 EXHAUSTIVE := ^Test(TheRulesNeverSkip|AnyDamagedByteIsSurvived|ViewsAreFoldedAgainAsTheyWere|TheViewIsAListOfMessages|NoButtonCanOnlyRefuse|C002FramesCutAtEveryByte|.*PowerCutAtAnyPoint)$$
 EXHAUSTIVE_IN := $(addprefix ./internal/,broker broker/pulling storage/shard storage/view/pop protocols/console transport/remoting tools/restore)
@@ -46,8 +46,8 @@ EXHAUSTIVE_IN := $(addprefix ./internal/,broker broker/pulling storage/shard sto
 test: format arch ## formatting, architecture rules and the tests of every package of the main module (needs only Go)
 	@$(TEST) -skip '$(SETUPS)|$(EXHAUSTIVE)' $(call packages,./...)
 
-test-slow: generated ## generated files, further set-ups of the scenarios, the matrix of guards, exhaustive tests, and the other modules: real processes, database drivers, examples
-	@$(TEST) -run '$(SETUPS)|$(EXHAUSTIVE)' ./internal/protocols/classic ./internal/protocols/grpcapi ./internal/testing/conformance ./internal/testing/guards $(EXHAUSTIVE_IN)
+test-slow: generated ## generated files, further set-ups of the scenarios, the matrices of guards and controls, exhaustive tests, and the other modules: real processes, database drivers, examples
+	@$(TEST) -run '$(SETUPS)|$(EXHAUSTIVE)' ./internal/protocols/classic ./internal/protocols/grpcapi ./internal/testing/conformance ./internal/testing/guards ./cmd/metaq $(EXHAUSTIVE_IN)
 	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(TEST) $(call packages,./test/... ./examples/...)
 
 check: test test-slow ## both

@@ -79,7 +79,9 @@ func (f *groupFlags) storeGroup(ctx context.Context, api *cli.UseCases, method, 
 	if err := f.checkAttributes(); err != nil {
 		return err
 	}
-	err := api.Do(ctx, method, path, body, nil)
+	var stored manage.GroupConfig
+	err := api.Do(ctx, method, path, body, &stored)
+	cli.Warn(f.cmd, stored.Warnings...)
 	if err == nil && f.broker != "" && len(api.Shards) > 1 {
 		cli.Done(f.cmd, "note: the configuration of a group applies to all shards; its offsets belong to each shard")
 	}

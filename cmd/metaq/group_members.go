@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 )
 
@@ -43,7 +44,7 @@ func newGroupMembers() *cobra.Command {
 				return err
 			}
 			if len(m.Members) == 0 {
-				cli.Done(cmd, "nobody is connected")
+				cli.Done(cmd, "nobody is connected; consumers over HTTP, and Kafka's that assign partitions themselves, are never listed")
 				return nil
 			}
 			s := cli.Grid{Header: []any{"SUBSCRIPTION", "EXPRESSION", "TYPE"}}
@@ -56,6 +57,9 @@ func newGroupMembers() *cobra.Command {
 			}
 			for _, conflict := range m.Conflicts {
 				fmt.Fprintf(cmd.OutOrStdout(), "\nwarning: %s\n", cli.Escape(cli.ShowNames(cmd, conflict)))
+			}
+			if m.Members[0].Protocol == admission.Kafka { // the server does not learn where such a member begins
+				return nil
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "\n%s %s, new groups from %s\n", cli.Escape(m.Type), cli.Escape(m.Model), cli.Escape(m.From))
 			return err

@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -21,7 +23,8 @@ func newGroupProgress() *cobra.Command {
 		Use:   "progress GROUP",
 		Short: "Show the offset and lag of a group in each queue",
 		Long: "Shows the offset and lag of a consumer group in each queue, and how long the oldest message has waited.\n" +
-			"For a broadcast group the queues show the slowest connected member, and a second table shows each member.",
+			"For a broadcast group the queues show the slowest connected member, and a second table shows each member.\n" +
+			"For a Kafka group the table has the partition numbers, and the member of each partition.",
 		Example: "  metaq group progress billing\n  metaq group progress billing --output json | jq 'map(.lag) | add'\n  metaq group progress caches --members",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
@@ -52,10 +55,12 @@ func newGroupProgress() *cobra.Command {
 
 func allQueues(only *cli.Queues) bool { return only.Broker == "" && only.ID < 0 }
 
-// queueProgress is the progress in a queue with the age of its lag, if the server tells that.
+// queueProgress is the progress in a queue with what only MetaQ tells.
 type queueProgress struct {
 	admin.QueueProgress
 	LagMillis *int64 `json:"lag_ms,omitempty"`
+	Partition *int32 `json:"partition,omitempty"` // only of a Kafka group, like Member
+	Member    string `json:"member,omitempty"`
 }
 
 func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, output cli.Format, group string, only *cli.Queues) error {
@@ -74,24 +79,49 @@ func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api 
 	for i, q := range progress {
 		queues[i].QueueProgress = q
 	}
+	g := api.GroupOrNone(ctx, group)
 	if api != nil {
-		if err := readAges(ctx, api, group, queues); err != nil {
+		if err := readDetails(ctx, api, group, g.Kafka, queues); err != nil {
 			cli.Done(cmd, "warning: the age of the lag is not shown: %v", err)
 		}
 	}
-	if err := cli.Print(cmd, output, queues, progressGrid(queues, api != nil)); err != nil || len(members) == 0 || output != cli.FormatTable || !allQueues(only) {
+	noteObstacle(cmd, &g)
+	if g.Caveats.Lag != "" {
+		cli.Done(cmd, "note: %s", g.Caveats.Lag)
+	}
+	grid := progressGrid(queues, api != nil)
+	if g.Kafka {
+		grid = partitionGrid(queues)
+	}
+	if err := cli.Print(cmd, output, queues, grid); err != nil || len(members) == 0 || output != cli.FormatTable || !allQueues(only) {
 		return err
 	}
 	fmt.Fprintln(cmd.OutOrStdout())
 	return cli.Print(cmd, output, nil, broadcasterGrid(members))
 }
 
-// readAges fills in the age of the lag, with one request for each topic that has a lag.
-func readAges(ctx context.Context, api *cli.UseCases, group string, queues []queueProgress) error {
+// noteObstacle names a cause of lag that the server knows for certain.
+func noteObstacle(cmd *cobra.Command, g *manage.Group) {
+	switch {
+	case g.Name == "": // the group was not read
+	case !g.Config.Consume:
+		cli.Done(cmd, "note: consuming is switched off for this group")
+		cli.Warn(cmd, g.Caveats.Hold)
+	case g.Config.Attributes[breaker.AttributeOpen] == "true":
+		cli.Done(cmd, "note: the delivery to this group is held until `metaq breaker close`")
+		cli.Warn(cmd, g.Caveats.Hold)
+	case g.Rebalancing:
+		cli.Done(cmd, "note: the group is in a rebalance, so no partition has a member")
+	}
+}
+
+// readDetails fills in the age of the lag and the messages in flight, with one request for each topic that has a lag.
+// For a Kafka group it also fills in partitions and members.
+func readDetails(ctx context.Context, api *cli.UseCases, group string, kafka bool, queues []queueProgress) error {
 	byTopic := map[string][]manage.Progress{}
 	for i := range queues {
 		q := &queues[i]
-		if _, asked := byTopic[q.Topic]; !asked && q.Lag > 0 {
+		if _, asked := byTopic[q.Topic]; !asked && (q.Lag > 0 || kafka) {
 			list, err := apiclient.All[manage.Progress](ctx, api, cli.Path("groups", group, "offsets", q.Topic)+"?limit=1000", 0)
 			if err != nil {
 				return err
@@ -101,7 +131,10 @@ func readAges(ctx context.Context, api *cli.UseCases, group string, queues []que
 		q.LagMillis = new(int64)
 		list := byTopic[q.Topic]
 		if k := slices.IndexFunc(list, func(p manage.Progress) bool { return p.Shard == q.Broker && p.Queue == q.ID }); k >= 0 {
-			*q.LagMillis = list[k].LagMillis
+			*q.LagMillis, q.InFlight = list[k].LagMillis, list[k].InFlight // RocketMQ's answer leaves out ordered pops
+			if kafka {
+				q.Partition, q.Member = list[k].Partition, list[k].Client
+			}
 		}
 	}
 	return nil
@@ -122,6 +155,25 @@ func progressGrid(queues []queueProgress, withAge bool) cli.Grid {
 		lag, lost, inFlight = lag+q.Lag, lost+q.Lost, inFlight+q.InFlight
 	}
 	g.Add([]any{"total", "", "", "", "", lag, lost, inFlight, "", ageText(lag, oldest)}[:len(g.Header)]...)
+	return g
+}
+
+// partitionGrid is the table of a Kafka group. Its columns are those of other groups, with the messages in flight unknown, and two more.
+func partitionGrid(queues []queueProgress) cli.Grid {
+	const inFlight = 7
+	g := progressGrid(queues, true)
+	g.Header = append(g.Header, "PARTITION", "MEMBER")
+	for i := range g.Rows {
+		partition, member := "", "" // of the row with the totals
+		if i < len(queues) {
+			partition, member = "-", cli.OrDash(queues[i].Member)
+			if n := queues[i].Partition; n != nil {
+				partition = strconv.Itoa(int(*n))
+			}
+		}
+		g.Rows[i][inFlight] = "-"
+		g.Rows[i] = append(g.Rows[i], partition, member)
+	}
 	return g
 }
 

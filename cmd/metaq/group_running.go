@@ -10,7 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/clients"
 )
 
 func newGroupRunning() *cobra.Command {
@@ -46,8 +46,12 @@ func newGroupRunning() *cobra.Command {
 				if failed = errors.Join(failed, err); err != nil { // the other members are still shown
 					continue
 				}
-				if list = append(list, r); r.Properties["protocol"] == admission.GRPC {
+				list = append(list, r)
+				switch {
+				case r.Properties["PROP_CONSUME_TYPE"] == clients.ConsumePop:
 					g.Add(id, "-", "all", "all", "-", "-", "-", "-")
+				case len(r.Queues) == 0:
+					g.Add(id, "-", "none", "none", "-", "-", "-", "-")
 				}
 				for _, q := range r.Queues {
 					g.Add(id, q.Topic, q.Broker, q.ID, q.Committed, q.Cached, cli.Moment(q.LastPulled), cli.Moment(q.LastConsumed))

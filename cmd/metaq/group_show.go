@@ -36,6 +36,8 @@ func newGroupShow() *cobra.Command {
 				shown.Rows[i] = append(shown.Rows[i], attributesText(g.Brokers[i].Attributes))
 			}
 			addID(&shown, g.ID)
+			api, _ := server.UseCases(ctx, c, "") // without them there are no warnings
+			cli.Warn(cmd, api.GroupOrNone(ctx, args[0]).Config.Warnings...)
 			return cli.Print(cmd, *output, g, shown)
 		})
 	}

@@ -18,7 +18,8 @@ func newMessageTrack() *cobra.Command {
 		Short: "Show which groups have consumed a message",
 		Long: "Shows what became of a message in each group that consumes its topic: consumed, filtered (the group does not want it),\n" +
 			"pulled (a member has it and has not committed it), not-yet, offline (not consumed, and nobody is connected),\n" +
-			"broadcasting (only the members know). An id is an offset id, or a unique key, for which --topic is needed.",
+			"broadcasting (only the members know), uncommitted (by a Kafka group, which may have it).\n" +
+			"An id is an offset id, or a unique key, for which --topic is needed.",
 		Example: "  metaq message track 7F00000100002A9F0000000000003F29\n  metaq message track --topic orders C0A8006400002A9F0000018C2F3B0001 --output json",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}

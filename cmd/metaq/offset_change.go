@@ -27,6 +27,7 @@ type change struct {
 
 	plan    []admin.Reset
 	members []manage.MemberMove // of a broadcast group
+	caveat  string
 }
 
 // dryRunFlag gives a command that changes offsets --dry-run.
@@ -73,6 +74,7 @@ func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli
 		}
 	}
 	cli.Done(cmd, "%s", ch.effect())
+	cli.Warn(cmd, ch.caveat)
 	if ch.dryRun {
 		return nil
 	}
@@ -122,7 +124,7 @@ func (ch *change) planOnServer(ctx context.Context, api *cli.UseCases) error {
 	if cli.ProblemCode(err) == "group-not-found" && !r.CreateGroup && r.Member == "" {
 		return ch.missingGroup(err)
 	}
-	ch.members = moves.Members
+	ch.members, ch.caveat = moves.Members, moves.Warning
 	for _, m := range moves.Queues {
 		if m.From == admin.NoOffset {
 			m.Repeated = m.Lag

@@ -53,7 +53,10 @@ func (v *view) breaker(group string) (notice, card ui.Block) {
 	}
 	hold := v.buttonIf(v.may(admission.Change) && !b.KeptOpen, "", "Hold delivery", at("groups", group, "hold"))
 	c := v.Card("Breaker", v.Note("When most first deliveries fail, an alarm is raised. With the attribute breaker.mode=hold, delivery is also held."))
-	if b.Mode == breaker.Hold {
+	switch {
+	case b.Caveats.Breaker != "":
+		c.Blocks[0] = ui.Note(v.caveat(b.Caveats.Breaker))
+	case b.Mode == breaker.Hold:
 		c.Blocks[0] = v.Note("When most first deliveries fail, an alarm is raised, and delivery is held until a probe succeeds.")
 	}
 	tripped := slices.DeleteFunc(b.Shards, func(s sample.Breaker) bool { return s.State == sample.BreakerClosed })
@@ -61,6 +64,9 @@ func (v *view) breaker(group string) (notice, card ui.Block) {
 		n := ui.Notice{Tone: ui.Warn, Title: v.T("Most deliveries fail"), Text: v.T("Delivery goes on, so messages may become dead letters."), Actions: []ui.Link{hold}}
 		if tripped[0].State != sample.BreakerFailing {
 			n.Title, n.Text = v.T("Delivery held"), v.T("The breaker is open. Messages wait in their queues, and keep their attempts.")
+			if b.Caveats.Hold != "" {
+				n.Text = v.caveat(b.Caveats.Hold)
+			}
 			n.Actions = []ui.Link{v.button(admission.Change, "", "Resume delivery", at("groups", group, "resume"))}
 		}
 		notice, c.Blocks = n, append(c.Blocks, v.breakerTable(tripped))
@@ -76,12 +82,14 @@ func (v *view) breaker(group string) (notice, card ui.Block) {
 }
 
 func (v *view) openBreaker() (*action, error) {
+	b, err := v.Limits.Breaker(v.ctx, v.caller, v.name())
 	return &action{
 		title: v.T("Hold delivery"), subject: v.shownName(), back: at("groups", v.name()), danger: true,
-		effect: v.T("Opens the breaker: the group gets no messages until you resume delivery. Messages wait in their queues, and keep their attempts."),
-		undo:   v.T("Resume delivery"),
-		do:     func() error { return v.Limits.OperateBreaker(v.ctx, v.caller, v.name(), true) },
-	}, errorOf(v.Limits.Breaker(v.ctx, v.caller, v.name()))
+		effect:  v.T("Opens the breaker: the group gets no messages until you resume delivery. Messages wait in their queues, and keep their attempts."),
+		undo:    v.T("Resume delivery"),
+		do:      func() error { return v.Limits.OperateBreaker(v.ctx, v.caller, v.name(), true) },
+		preview: []ui.Block{v.caveatNotice(b.Caveats.Hold)},
+	}, err
 }
 
 func (v *view) closeBreaker() (*action, error) {

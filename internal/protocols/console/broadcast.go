@@ -66,6 +66,7 @@ func (v *view) broadcastCard(g *manage.Group) ui.Block {
 		t.Add(member, topicLink(b.Topic), state, kit.Number(b.Lag), v.Age(b.LagMillis), kit.Buttons(reset))
 	}
 	note := v.Note("Each member gets every message. The group's lag and alarms follow the slowest connected member of each queue.")
+	note += ui.Note(" " + v.caveat(g.Caveats.Lag))
 	if g.Config.Attributes[clients.AttributeProgress] != "server" {
 		return v.Card("Broadcast members", note, v.Note("To see and reset members that are not connected, give the group the attribute broadcast.progress=server."), t)
 	}

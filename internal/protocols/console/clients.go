@@ -83,6 +83,9 @@ func (v *view) consumer() (*ui.Page, error) {
 		Tabs: []ui.Link{v.Variant("State", "threads", ""), v.Variant("Threads", "threads", "true")},
 	}
 	p.Add(v.missing(g.Missing), v.hanging(&g, id))
+	if g.Kafka {
+		return v.kafkaMember(p, &g, id), nil
+	}
 	running, err := v.Manage.Running(v.ctx, v.caller, g.Name, id, threads)
 	switch {
 	case err != nil:
@@ -95,8 +98,11 @@ func (v *view) consumer() (*ui.Page, error) {
 	}
 	t := v.Table("Topic", "Queue", "Offset", "Buffered", "Last pull", "Last consumed")
 	t.Empty = v.Empty("This member has no queues. The group may have more members than queues.", "")
-	if running.Properties["protocol"] == admission.GRPC {
+	switch {
+	case running.Properties["protocol"] == admission.GRPC:
 		t.Empty = v.Empty("A gRPC consumer receives from all queues.", "")
+	case running.Properties["PROP_CONSUME_TYPE"] == clients.ConsumePop:
+		t.Empty = v.Empty("A consumer that pops receives from all queues.", "")
 	}
 	for _, q := range kit.Paged(v.Kit, t, "page", kit.CardRows, running.Queues) {
 		t.Add(topicLink(q.Topic), kit.Text(queueName(q.Shard, q.Queue)), kit.Number(q.Committed), kit.Number(q.Cached), kit.Figure(v.Relative(q.LastPull)), kit.Figure(v.Relative(q.LastConsume)))

@@ -71,7 +71,7 @@ func (v *view) changeLetters(a *action, counted kit.Phrase, dryRun func(manage.D
 			a.do, none = nil, v.Note("None of these dead letters is in that state. Somebody may have dealt with them already.")
 		}
 	}
-	a.preview = []ui.Block{v.missing(counts.Missing), kit.Panel(scope, none)}
+	a.preview = append(a.preview, v.missing(counts.Missing), kit.Panel(scope, none))
 	return a, err
 }
 
@@ -86,6 +86,7 @@ func (v *view) resendDeadLetters() (*action, error) {
 		a.danger, a.effect = true, v.T("This includes dead letters that were sent again before. The group gets them once more.")
 	}
 	rate := int(v.Whole("rate"))
+	a.preview = []ui.Block{v.caveatNotice(v.Manage.Caveats(v.ctx, v.caller, v.name()).Resend)}
 	return v.changeLetters(a, "To be sent", func(sel manage.DeadLetterSelection) (int64, error) {
 		dry, err := v.Manage.StartResend(v.ctx, v.caller, v.name(), manage.ResendRequest{DeadLetterSelection: sel, DryRun: true})
 		return dry.Sent, err

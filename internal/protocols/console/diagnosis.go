@@ -8,10 +8,12 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/breaker"
 	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
+	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -33,20 +35,24 @@ func (v *view) groupAlarms(group string) ui.Block {
 // obstacle names the likely cause of a group's lag, unless its breaker or a stuck message says more.
 func (v *view) obstacle(g *manage.Group) ui.Block {
 	s := cmp.Or(v.sample.Group(g.Name), &sample.Group{})
-	held := slices.ContainsFunc(v.sample.Breakers, func(b sample.Breaker) bool { return b.Group == g.Name && b.State != sample.BreakerFailing })
+	held := g.Config.Attributes[breaker.AttributeOpen] == "true" ||
+		slices.ContainsFunc(v.sample.BreakersOf(g.Name), func(b sample.Breaker) bool { return b.State != sample.BreakerFailing })
 	switch {
 	case !g.Config.Consume:
 		return ui.Notice{
-			Tone: ui.Warn, Title: v.T("Consuming is switched off for this group."),
+			Tone: ui.Warn, Title: v.T("Consuming is switched off for this group."), Text: v.caveat(g.Caveats.Hold),
 			Actions: []ui.Link{v.button(admission.Change, "", "Change group", at("groups", g.Name, "edit"))},
 		}
-	case g.Members == 0 && g.Lag > 0 && s.OutRate == 0 && !held && !hasInFlight(g): // a consumer over HTTP is no member
+	case g.Members == 0 && g.Lag > 0 && !g.Kafka && s.OutRate == 0 && !held && !hasInFlight(g): // a consumer over HTTP is no member
 		return ui.Notice{Tone: ui.Warn, Title: v.T("No consumer of this group is connected."), Text: v.T("Start one. It goes on where the group has stopped.")}
 	case len(s.Conflicts) > 0:
 		return ui.Notice{Tone: ui.Warn, Title: v.T("The members of this group conflict with each other or with a topic."), Text: v.withShownNames(strings.Join(s.Conflicts, "; "))}
 	}
 	if patience := v.patience(g); held || g.LagMillis < patience.Milliseconds() || len(stuckQueues(g.Queues, patience)) > 0 {
 		return nil
+	}
+	if g.Kafka {
+		return v.kafkaLag(g, s)
 	}
 	return v.slowness(g, s)
 }
@@ -57,11 +63,10 @@ func hasInFlight(g *manage.Group) bool {
 
 // slowness explains the lag of a group that makes progress.
 func (v *view) slowness(g *manage.Group, s *sample.Group) ui.Block {
-	limit := slices.IndexFunc(v.sample.Slowed, func(x sample.Slowing) bool { return x.Ongoing && x.Kind == "group" && x.Name == g.Name })
 	hot := slices.IndexFunc(g.Queues, func(q manage.Progress) bool { return float64(q.Lag) >= hotShare*float64(g.Lag) })
 	switch {
-	case limit >= 0:
-		return ui.Notice{Tone: ui.Warn, Title: v.T("A limit slows this group."), Actions: []ui.Link{v.Link("Limits", at("limits"))}}
+	case v.isSlowed(g):
+		return v.slowedNotice()
 	case s.DoneRate == 0 && s.OutRate == 0 && !hasInFlight(g):
 		return ui.Notice{Tone: ui.Warn, Title: v.T("The members are connected, but fetch nothing."), Text: v.T("Look at their logs and threads.")}
 	case hot >= 0 && len(g.Queues) > 2 && g.Lag >= int64(len(g.Queues)):
@@ -75,6 +80,18 @@ func (v *view) slowness(g *manage.Group, s *sample.Group) ui.Block {
 		Tone: ui.Warn, Title: v.T("This group is slow, not stuck."),
 		Text: v.T("Its offsets advance, and no message holds it up. Add members or threads, or make the handler faster."),
 	}
+}
+
+// isSlowed reports whether a limit of the group, or of a member's user, delays reads now.
+func (v *view) isSlowed(g *manage.Group) bool {
+	return slices.ContainsFunc(v.sample.Slowed, func(x sample.Slowing) bool {
+		ofMember := x.Kind == limiting.User && x.Reads && slices.ContainsFunc(g.Clients, func(c manage.Client) bool { return strings.EqualFold(c.User, x.Name) })
+		return x.Ongoing && (ofMember || x.Kind == limiting.Group && x.Name == g.Name)
+	})
+}
+
+func (v *view) slowedNotice() ui.Block {
+	return ui.Notice{Tone: ui.Warn, Title: v.T("A limit slows this group."), Actions: []ui.Link{v.Link("Limits", at("limits"))}}
 }
 
 // patience is hangAge, or the lower threshold of the group's firing alarm.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/base/names"
@@ -83,18 +84,20 @@ func (v *view) group() (*ui.Page, error) {
 	}
 	p := v.titled(&ui.Page{Parent: v.Link("Groups", at("groups")), Refresh: kit.Refresh}, "group", g.Name)
 	p.Actions = []ui.Link{v.button(admission.ChangeOffsets, "", "Reset offsets", at("groups", g.Name, "reset"))}
-	config := append(ui.Facts{
-		v.Fact("Owner", v.owner(approval.Group, g.Name)), v.Fact("May consume", v.YesNo(g.Config.Consume)),
-		v.Fact("May broadcast", v.YesNo(g.Config.Broadcast)), v.Fact("Ordered", v.YesNo(g.Config.Orderly)), v.Fact("Retry limit", kit.Number(g.Config.RetryMax)),
-	}, v.Properties(g.Config.Attributes)...)
+	config := ui.Facts{v.Fact("Owner", v.owner(approval.Group, g.Name)), v.Fact("May consume", v.YesNo(g.Config.Consume))}
+	if !g.Kafka {
+		config = append(config,
+			v.Fact("May broadcast", v.YesNo(g.Config.Broadcast)), v.Fact("Ordered", v.YesNo(g.Config.Orderly)), v.Fact("Retry limit", kit.Number(g.Config.RetryMax)))
+	}
+	config = append(config, v.Properties(g.Config.Attributes)...)
 	notice, breaker := v.breaker(g.Name)
-	return p.Add(v.missing(g.Missing), v.groupAlarms(g.Name), notice, v.obstacle(&g), v.hanging(&g, ""), v.groupTiles(&g), v.broadcastCard(&g),
-		v.Card("Queues", v.groupQueues(&g)), v.Card("Members", v.members(&g)), breaker, v.configuration("group", g.Name, config)), nil
+	return p.Add(v.missing(g.Missing), v.groupAlarms(g.Name), notice, v.obstacle(&g), v.ineffectiveSettings(&g), v.hanging(&g, ""), v.groupTiles(&g),
+		v.broadcastCard(&g), v.queuesCard(&g), v.Card("Members", v.members(&g)), breaker, v.configuration("group", g.Name, config)), nil
 }
 
 func (v *view) members(g *manage.Group) *ui.Table {
 	t := v.clientTable()
-	t.Empty = v.Empty("No consumer of this group is connected.", "metaq group members "+quoted(names.ShownGroup(g.Name)))
+	t.Empty = v.Empty("The group has no members. Consumers over HTTP, and Kafka's that assign partitions themselves, are never listed.", "metaq group members "+quoted(names.ShownGroup(g.Name)))
 	v.addClients(t, kit.Paged(v.Kit, t, "members", kit.CardRows, g.Clients))
 	if len(g.Clients) == manage.MaxLimit && g.Members > len(g.Clients) {
 		t.Summary += " " + v.LeftOut(g.Members-len(g.Clients))
@@ -105,36 +108,50 @@ func (v *view) members(g *manage.Group) *ui.Table {
 
 func (v *view) groupTiles(g *manage.Group) ui.Tiles {
 	s := cmp.Or(v.sample.Group(g.Name), &sample.Group{})
+	if g.Kafka {
+		return v.kafkaTiles(g, s)
+	}
 	dead := v.tile("Dead letters", history.GroupDeadLetters, g.Name, float64(g.DeadLetters), kit.Amount)
 	dead.URL = at("dead-letters", g.Name)
-	return ui.Tiles{
+	tiles := ui.Tiles{
 		v.tile("Lag", history.GroupLag, g.Name, float64(g.Lag), kit.Amount),
 		v.tile("Oldest waiting", history.GroupLagAge, g.Name, float64(g.LagMillis)/1000, v.Duration),
 		v.tile("Messages out", history.GroupOut, g.Name, s.OutRate, kit.Rate),
-		v.tile("Acknowledged", history.GroupDone, g.Name, s.DoneRate, kit.Rate),
+	}
+	if !slices.ContainsFunc(g.Clients, isBroadcaster) { // broadcast members acknowledge nothing for the group
+		tiles = append(tiles, v.tile("Acknowledged", history.GroupDone, g.Name, s.DoneRate, kit.Rate))
+	}
+	return append(tiles,
 		v.tile("Retries", history.GroupRetries, g.Name, s.RetryRate, kit.Rate),
 		v.tile("Members", history.GroupMembers, g.Name, float64(g.Members), kit.Amount),
 		dead,
-	}
+	)
 }
 
 func oldestFirst(queues []manage.Progress) []manage.Progress {
 	return kit.HighestFirst(queues, func(q manage.Progress) float64 { return float64(q.LagMillis) })
 }
 
-func (v *view) groupQueues(g *manage.Group) *ui.Table {
+// offsetLink leads to the message at a group's offset. It is empty without an offset.
+func offsetLink(q *manage.Progress) ui.Cell {
+	if q.Offset < 0 {
+		return kit.Figure("")
+	}
+	return kit.Number(q.Offset).To(queueAt(q.Topic, q.Shard, q.Queue, kit.Digits(q.Offset)))
+}
+
+func (v *view) queuesCard(g *manage.Group) ui.Block {
+	if g.Kafka {
+		return v.partitionsCard(g, g.Queues)
+	}
 	t := v.Table("Topic", "Queue", "Member", "Offset", "In flight", "Lag", "Oldest waiting", "Lost to retention")
 	t.Empty = v.Empty("This group has not consumed anything yet.", subscribeCommand(g.Name, "orders"))
 	for _, q := range kit.Paged(v.Kit, t, "queues", kit.CardRows, oldestFirst(g.Queues)) {
-		offset := kit.Figure("")
-		if q.Offset >= 0 {
-			offset = kit.Number(q.Offset).To(queueAt(q.Topic, q.Shard, q.Queue, kit.Digits(q.Offset)))
-		}
-		t.Add(topicLink(q.Topic), kit.Text(queueName(q.Shard, q.Queue)), kit.Mono(q.Client).To(v.clientAt(g.Name, q.Client)), offset, kit.Number(q.InFlight), kit.Number(q.Lag),
-			v.Age(q.LagMillis), kit.Number(q.Lost))
+		t.Add(topicLink(q.Topic), kit.Text(queueName(q.Shard, q.Queue)), kit.Mono(q.Client).To(v.clientAt(g.Name, q.Client)), offsetLink(&q),
+			kit.Number(q.InFlight), kit.Number(q.Lag), v.Age(q.LagMillis), kit.Number(q.Lost))
 	}
 	t.Summary = strings.TrimSpace(t.Summary + " " + v.LeftOut(g.QueuesOmitted))
-	return t
+	return v.Card("Queues", t)
 }
 
 func (v *view) retryField(preset int32) ui.Field {
@@ -164,6 +181,7 @@ func (v *view) editGroup() (*action, error) {
 	return &action{
 		title: v.T("Change group"), subject: v.shownName(), back: at("groups", g.Name),
 		effect: v.T("Changes the group at once. While it may not consume, its messages wait."), undo: v.T("Enter the old values again. The history shows them."),
+		preview: []ui.Block{v.caveatNotice(g.Caveats.Hold, g.Caveats.Retries, g.Caveats.Breaker)},
 		fields: []ui.Field{
 			v.Toggle("May consume", "consume", g.Config.Consume), v.Toggle("May broadcast", "broadcast", g.Config.Broadcast),
 			v.orderedField(g.Config.Orderly), v.retryField(g.Config.RetryMax), v.PairsField("Attributes", "attributes", g.Config.Attributes),

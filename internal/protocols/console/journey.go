@@ -115,6 +115,8 @@ func (v *view) describe(s journey.Step) ui.Step {
 		return ui.Step{Tone: ui.Warn, Title: v.T("Not acknowledged"), Text: v.T("No consumer of this group is connected.")}
 	case journey.InFlight:
 		return ui.Step{Tone: ui.Warn, Title: v.T("Delivered, and not acknowledged yet")}
+	case journey.Uncommitted:
+		return ui.Step{Title: v.T("Not committed yet"), Text: v.T("The server cannot tell whether a Kafka consumer has read it.")}
 	case journey.Passed:
 		return ui.Step{Tone: ui.Good, Title: v.T("Acknowledged or skipped"), Text: v.T("The group's offset has passed it")}
 	case journey.Filtered:

@@ -24,6 +24,7 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 func isPhrase(typeName string) bool { return strings.HasSuffix(strings.ToLower(typeName), "phrase") }
@@ -92,6 +93,9 @@ func TestEveryPhraseIsTranslated(t *testing.T) {
 	maps.Copy(needed, phrasesOfPackage(t, "../../usecases/alarm"))
 	for _, cause := range []string{metrics.JumpDeleted, metrics.JumpBeyond, metrics.JumpBack, metrics.JumpAhead} {
 		needed[cause] = true
+	}
+	for _, text := range manage.CaveatTexts() {
+		needed[text] = true
 	}
 	for _, k := range alarm.Kinds() {
 		require.Contains(t, alarmKinds, string(k.Kind))

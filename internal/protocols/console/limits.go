@@ -84,6 +84,9 @@ func (v *view) limitTable(list []limiting.Limits) *ui.Table {
 		if l.Shard != "" {
 			name.Note += " · " + l.Shard
 		}
+		if l.Warning != "" {
+			name.Note += " · " + v.caveat(l.Warning)
+		}
 		messages := optional(l.Messages, kit.Amount)
 		if l.MessagesPerHour > 0 {
 			messages = kit.Figure(l.MessagesText())
@@ -150,6 +153,9 @@ func (v *view) setLimits() (*action, error) {
 			f = f.Hinting(v.T("A size, such as 256KiB or 10MiB."))
 		}
 		a.fields, change[attribute] = append(a.fields, f), v.Param(attribute)
+	}
+	if kind == limiting.Group && err == nil {
+		a.preview = []ui.Block{v.caveatNotice(v.Manage.Caveats(v.ctx, v.caller, name).Limits)}
 	}
 	a.do = func() error { return errorOf(v.Limits.Set(v.ctx, v.caller, kind, name, change)) }
 	return a, err

@@ -35,7 +35,7 @@ func (v *view) resetOffsets() (*action, error) {
 		title: v.T("Reset offsets"), subject: v.shownName(), back: at("groups", g.Name), danger: true,
 		effect:  v.T("Moves the group in a topic. Going back delivers messages again, and going forward skips them. Connected members follow at once."),
 		undo:    v.T("Reset each queue to its old offset. No message is deleted."),
-		preview: []ui.Block{v.missing(g.Missing), kit.Panel(choose, ui.Note(v.PlaceHint()))},
+		preview: []ui.Block{v.missing(g.Missing), v.caveatNotice(g.Caveats.Reset), kit.Panel(choose, ui.Note(v.PlaceHint()))},
 	}
 	if len(members) > 0 {
 		a.effect = v.T("Moves one broadcast member, or all, in a topic. Going back delivers messages again, and going forward skips them. Absent members follow when they return.")

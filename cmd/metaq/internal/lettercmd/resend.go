@@ -92,6 +92,7 @@ func (r *resend) run(ctx context.Context, c *admin.Client, api *cli.UseCases) er
 	if err != nil {
 		return err
 	}
+	cli.Warn(r.cmd, api.GroupOrNone(ctx, r.group).Caveats.Resend)
 	if goOn, err := r.confirm(rowsOf(found, nil)); !goOn {
 		return err
 	}

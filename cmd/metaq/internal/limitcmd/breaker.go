@@ -26,8 +26,7 @@ func NewBreaker() *cobra.Command {
 		}),
 		newBreakerView("show", "Show the state of a group's breaker in each shard", breakerStates),
 		newBreakerView("history", "Show when a group's breaker has tripped, recovered, and was opened or closed", breakerHistory),
-		newBreakerOrder("open", "Hold the delivery to a group until its breaker is closed", "the delivery to group %s is held"),
-		newBreakerOrder("close", "Resume the delivery to a group", "the breaker of group %s is closed"))
+		newBreakerOpen(), newBreakerClose())
 	return cmd
 }
 
@@ -73,13 +72,35 @@ func newBreakerView(verb, short string, grid func(*limiting.GroupBreaker) cli.Gr
 		if len(b.Missing) > 0 {
 			cmd.PrintErrln("no answer from " + strings.Join(b.Missing, ", "))
 		}
+		if b.KeptOpen {
+			cli.Warn(cmd, b.Caveats.Hold)
+		}
+		cli.Warn(cmd, b.Caveats.Breaker)
 		return cli.Print(cmd, c.Format, b, grid(&b))
 	})
 }
 
-func newBreakerOrder(verb, short, done string) *cobra.Command {
-	cmd := &cobra.Command{Use: verb + " GROUP", Short: short, Example: "  metaq breaker " + verb + " billing"}
+func newBreakerOpen() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "open GROUP", Short: "Hold the delivery to a group until its breaker is closed", Example: "  metaq breaker open billing",
+		Long: "Holds the delivery to a group until its breaker is closed. The members of a Kafka group lose their partitions meanwhile.\n" +
+			"Kafka's consumers that assign partitions themselves are not held.",
+	}
 	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
-		return c.Change(ctx, http.MethodPost, cli.Path("groups", c.Args[0], "breaker", verb), nil, fmt.Sprintf(done, c.Args[0]))
+		path := cli.Path("groups", c.Args[0], "breaker")
+		if err := c.Change(ctx, http.MethodPost, path+"/open", nil, fmt.Sprintf("the delivery to group %s is held", c.Args[0])); err != nil {
+			return err
+		}
+		var b limiting.GroupBreaker
+		_ = c.Do(ctx, http.MethodGet, path, nil, &b) // a key may have the right to hold a group, and not to view it
+		cli.Warn(cmd, b.Caveats.Hold)
+		return nil
+	})
+}
+
+func newBreakerClose() *cobra.Command {
+	cmd := &cobra.Command{Use: "close GROUP", Short: "Resume the delivery to a group", Example: "  metaq breaker close billing"}
+	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+		return c.Change(ctx, http.MethodPost, cli.Path("groups", c.Args[0], "breaker", "close"), nil, fmt.Sprintf("the breaker of group %s is closed", c.Args[0]))
 	})
 }

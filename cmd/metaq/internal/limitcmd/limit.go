@@ -48,7 +48,12 @@ func filtered(path string, args []string) string {
 func newList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list [KIND [NAME]]", Short: "List the limits of topics, groups and users", Example: "  metaq limit list\n  metaq limit list topic clicks"}
 	return cli.Calling(cmd, checkKind(cobra.MaximumNArgs(2)), func(ctx context.Context, c cli.Call) error {
-		return cli.PrintList(ctx, c, filtered("/limits", c.Args), 0, header, row)
+		return cli.PrintList(ctx, c, filtered("/limits", c.Args), 0, header, func(l limiting.Limits) []any {
+			if l.Warning != "" {
+				cli.Warn(cmd, "group "+l.Name+": "+l.Warning)
+			}
+			return row(l)
+		})
 	})
 }
 
@@ -84,7 +89,8 @@ func newSet() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set KIND NAME", Short: "Set limits of a topic, group or user; what is not given stays, and none removes a limit",
 		Long: "Limits the sends to a topic, the reads of a group, or the sends and, separately, the reads of a user.\n" +
-			"A rate is for the whole cluster. What is not given stays, and the value none removes a limit.",
+			"A rate is for the whole cluster. What is not given stays, and the value none removes a limit.\n" +
+			"The limits of a group do not act on Kafka's consumers; that of their user does.",
 		Example: "  metaq limit set topic clicks --messages 5000 --size 64KiB --importance low\n  metaq limit set group reports --bytes 20MiB\n" +
 			"  metaq limit set group robot --messages 20/m\n  metaq limit set user crawler --messages none",
 	}
@@ -117,6 +123,7 @@ func newSet() *cobra.Command {
 		if err := c.Do(ctx, http.MethodPatch, cli.Path("limits", c.Args[0], c.Args[1]), request, &l); err != nil {
 			return err
 		}
+		cli.Warn(cmd, l.Warning)
 		return cli.Print(cmd, c.Format, l, cli.Grid{Header: header, Rows: [][]any{row(l)}})
 	})
 }

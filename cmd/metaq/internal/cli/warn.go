@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+// Warn prints each text that is not empty as a warning, in the way of [Done].
+func Warn(cmd *cobra.Command, texts ...string) {
+	for _, text := range texts {
+		if text != "" {
+			Done(cmd, "warning: %s", text)
+		}
+	}
+}
+
+// GroupOrNone reads a group for the sake of warnings and notes. The result is empty if u is nil, or the caller may not view the group.
+func (u *UseCases) GroupOrNone(ctx context.Context, name string) (g manage.Group) {
+	if u != nil {
+		_ = u.Do(ctx, http.MethodGet, Path("groups", name), nil, &g) // the command's own requests report a server that fails
+	}
+	return g
+}
