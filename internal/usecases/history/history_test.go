@@ -94,7 +94,7 @@ func TestAnEvenSeriesDoesNotDropAtItsEnd(t *testing.T) {
 			require.NoError(t, err)
 			lower := slices.DeleteFunc(slices.Clone(s.Values), func(x float32) bool { return x == 6 })
 			require.LessOrEqual(t, len(lower), 1, "only where samples meet points may a span be shorter: %v", s.Values)
-			require.EqualValues(t, 6, s.Values[len(s.Values)-1])
+			require.Equal(t, []float32{6}, s.Values[len(s.Values)-1:])
 			require.Zero(t, gaps(s))
 		}
 	}

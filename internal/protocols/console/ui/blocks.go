@@ -135,7 +135,7 @@ func (c Cell) Blank() bool {
 }
 
 // Wide reports whether the cell needs the whole width of a small screen.
-func (c Cell) Wide() bool { return len(c.Text) > 22 || len(c.Note) > 30 }
+func (c Cell) Wide() bool { return len(c.Text) > 18 || len(c.Note) > 30 }
 
 // Noting adds a second line.
 func (c Cell) Noting(note string) Cell {
@@ -149,8 +149,8 @@ func (c Cell) Runs() [][]string {
 	return slices.Collect(slices.Chunk(parts[:len(parts)&^1], 2))
 }
 
-// addresses matches a list of HOST:PORT.
-var addresses = regexp.MustCompile(`^(?:[\w.:\[\]-]+:\d{1,5}(?:,? |$))+$`)
+// address matches HOST:PORT, with what separates it from the next one in a list.
+var address = regexp.MustCompile(`([\w.:\[\]-]+:\d{1,5})(?:[,;] ?| |$)`)
 
 // Addresses splits a text that has only addresses, so that no line ends within a port. Of each address, the first part may wrap and the second may not.
 func (c Cell) Addresses() [][2]string {
@@ -162,12 +162,12 @@ func (c Cell) Addresses() [][2]string {
 
 func splitAddresses(value string) (list [][2]string) {
 	const whole = len("255.255.255.255:65535")
-	if len(value) > 400 || !addresses.MatchString(value) {
+	if len(value) > 400 || address.ReplaceAllString(value, "") != "" {
 		return nil
 	}
-	for address := range strings.FieldsSeq(value) {
-		cut := max(len(strings.TrimSuffix(address, ","))-whole, 0)
-		list = append(list, [2]string{address[:cut], address[cut:]})
+	for _, found := range address.FindAllStringSubmatch(value, -1) {
+		cut := max(len(found[1])-whole, 0)
+		list = append(list, [2]string{found[0][:cut], found[0][cut:]})
 	}
 	return list
 }

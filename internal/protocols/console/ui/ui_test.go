@@ -71,8 +71,9 @@ func TestHiddenCharactersAreShownAndHaveNoEffect(t *testing.T) {
 }
 
 func TestAnAddressDoesNotWrapWithinItsPort(t *testing.T) {
-	require.Equal(t, [][2]string{{"", "127.56.4.117:43853,"}, {"metaq-0.metaq.sho", "p.cluster.local:10911"}},
+	require.Equal(t, [][2]string{{"", "127.56.4.117:43853, "}, {"metaq-0.metaq.sho", "p.cluster.local:10911"}},
 		Cell{Text: "127.56.4.117:43853, metaq-0.metaq.shop.cluster.local:10911", Mono: true}.Addresses())
+	require.Equal(t, [][2]string{{"", "a:1;"}, {"", "b:2"}}, Cell{Text: "a:1;b:2", Mono: true}.Addresses())
 	require.Nil(t, Cell{Text: `{"order":4711}`, Mono: true}.Addresses())
 }
 
