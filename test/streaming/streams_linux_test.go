@@ -3,12 +3,16 @@
 package streaming
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 func TestStreamsRestoresItsCountsFromTheChangelog(t *testing.T) {
@@ -36,4 +40,37 @@ func TestStreamsRestoresItsCountsFromTheChangelog(t *testing.T) {
 	require.Equal(t, want, r.counts())
 	require.Equal(t, logged, r.printedSum(app, "restored: "))
 	require.NoError(t, r.committed("words.in", 1500))
+}
+
+// Kafka Streams fails on an empty assignment, so its members wait in their join instead.
+func TestStreamsStopsWhileItsGroupIsHeld(t *testing.T) {
+	const repartition, observation = "count-words-repartition", 10 * time.Second
+	r := newRig(t, "words.in", "words.out")
+	api, want := &apiclient.Client{Address: r.node.Ready.Addresses["nameserver"]}, map[string]int{}
+	member := func() (id string) {
+		groups, err := r.admin.DescribeGroups(r.context(), "count")
+		require.NoError(t, err)
+		for _, m := range groups["count"].Members {
+			id = m.MemberID
+		}
+		return id
+	}
+
+	r.sendWords(want, 1000)
+	app := r.java("streams", "metaq.streaming.StreamsCount", r.broker, filepath.Join(r.dir, "state"))
+	r.eventually(func() error { return r.committed(repartition, 1000) })
+	before := member()
+	require.NoError(t, api.Do(r.context(), http.MethodPost, "/groups/count/breaker/open", nil, nil))
+	r.eventually(func() error {
+		now := member()
+		return errorUnless(now != "" && now != before, "the member has not joined again")
+	})
+	r.sendWords(want, 500)
+	<-time.After(observation)
+	require.Equal(t, 1000, r.total(r.admin.ListEndOffsets, repartition))
+
+	require.NoError(t, api.Do(r.context(), http.MethodPost, "/groups/count/breaker/close", nil, nil))
+	r.eventually(func() error { return r.committed(repartition, 1500) })
+	r.end(app, syscall.SIGTERM)
+	require.Equal(t, want, r.counts())
 }
