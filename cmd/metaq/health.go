@@ -32,7 +32,10 @@ func newHealth() *cobra.Command {
 		if len(list) > 1 {
 			return cli.Usagef("%q names %d nodes; give one", args[0], len(list))
 		}
-		if err := askReadiness(cmd.Context(), list[0]); err != nil {
+		switch err := askReadiness(cmd.Context(), list[0]); {
+		case err != nil && len(args) == 0:
+			return fmt.Errorf("%s is not ready: %w; `metaq health ADDRESS` asks another node", list[0].HostPort, err)
+		case err != nil:
 			return fmt.Errorf("%s is not ready: %w", list[0].HostPort, err)
 		}
 		grid := cli.Grid{Header: []any{"NODE", "STATE"}}

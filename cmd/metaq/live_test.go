@@ -94,6 +94,8 @@ func TestCommandsAgainstAServer(t *testing.T) {
 
 	require.Contains(t, l.ok("cluster show"), "broker-a")
 	require.Contains(t, l.ok("cluster config"), "brokerName")
+	l.ok("cluster config retention-time=90m")
+	require.Regexp(t, `retention-time +1h30m`, l.ok("cluster config"))
 	l.ok("cluster config fileReservedTime=48")
 
 	l.ok("message send --topic made-by-sending --body x")

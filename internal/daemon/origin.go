@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 )
 
@@ -29,12 +30,15 @@ func (s *State) Source(name string) string {
 	return fmt.Sprintf("set over the network by %s on %s; overrides %s", o.Actor, time.UnixMilli(o.Time).UTC().Format(time.RFC3339), s.origin(name))
 }
 
-// Sources lists all settings, by RocketMQ's names where they have one, and where each value comes from.
+// finerThanRocketMQ are the settings that have values which RocketMQ's keys cannot express, such as 90m.
+var finerThanRocketMQ = []string{"retention-time", RequireAuthentication, enforceRules}
+
+// Sources lists all settings, by RocketMQ's names where they have one and also by ours where that is more exact, and where each value comes from.
 func (s *State) Sources() (values, sources map[string]string) {
 	values, sources = s.RocketMQ(), map[string]string{}
 	maps.Copy(values, s.Extra)
 	for _, t := range Table {
-		if len(t.RocketMQ) == 0 || values[t.RocketMQ[0]] == "" {
+		if len(t.RocketMQ) == 0 || values[t.RocketMQ[0]] == "" || slices.Contains(finerThanRocketMQ, t.Name) && t.Value(s.Settings) != t.Default {
 			values[t.Name] = t.Value(s.Settings)
 		}
 	}

@@ -82,7 +82,7 @@ func (c *Identity) require(role Role) error {
 	case c.Role.Includes(role):
 		return nil
 	case c.Role == "":
-		return &refusal.Error{Reason: refusal.Unauthenticated, Text: "this server has users, and the request names none", Next: "Sign in, or send an API token."}
+		return &refusal.Error{Reason: refusal.Unauthenticated, Text: "this server has users, and the request names none", Next: "Sign in, as with `metaq login`, or send an API token."}
 	}
 	who, next := cmp.Or(c.User, "a caller from another machine"), "Have an administrator run "+roleCommand(c.User, role)+"."
 	if c.Token != "" {

@@ -195,7 +195,9 @@ func (s *Service) managesUsers(c *broker.Caller) bool {
 	return s.broker.Permits(c, admission.ManageUsers, admission.User.Any())
 }
 
-var errNoUsers = refusal.New(refusal.Conflict, "this server has no users yet: make the first one with `metaq access init`")
+const makeFirstUser = "make the first one with `metaq access init`"
+
+var errNoUsers = &refusal.Error{Reason: refusal.Conflict, Text: "this server has no users yet: " + makeFirstUser, Next: makeFirstUser}
 
 func errNoSuchUser(name string) error {
 	return refusal.New(refusal.NotFound, "there is no user %.100q", name)

@@ -30,8 +30,9 @@ var argumentFlags = []string{"topic", "group", "body", "to", "queues"}
 var neededFlags = table(`
 message-send message-tail export-parquet: topic
 message-consume offset-show offset-skip offset-delete offset-reset offset-clone: topic, group
-offset-reset export-parquet: to
-dead-letter-resend dead-letter-dismiss: group
+offset-reset export-parquet backup-create: to
+dead-letter-resend dead-letter-dismiss: group, from
+backup-list backup-verify backup-restore: from
 `)
 
 // rewrite carries the arguments and flags of a line over to a command. The words of the line are only its arguments.
@@ -42,9 +43,14 @@ func rewrite(cmd *cobra.Command, l line) rewritten {
 		words = words[1:]
 	}
 	for _, f := range l.flags {
-		if len(words) == 0 && f.hasValue && standsForArgument(cmd, f.name) {
+		switch {
+		case len(words) > 0 || !f.hasValue:
+			r.addFlag(f)
+		case standsForArgument(cmd, f.name):
 			words = []string{f.value}
-		} else {
+		case slices.Contains(placeholders, "KIND") && slices.Contains([]string{cli.KindTopic, cli.KindGroup, cli.KindUser}, f.name):
+			words = []string{f.name, f.value}
+		default:
 			r.addFlag(f)
 		}
 	}
@@ -53,7 +59,8 @@ func rewrite(cmd *cobra.Command, l line) rewritten {
 		r.flags = slices.DeleteFunc(r.flags, func(word string) bool { return word == "--yes" })
 	}
 	for _, name := range alternatives(neededFlags, strings.Join(pathOf(cmd), "-")) {
-		if !r.has(name) {
+		byID := name == "from" && strings.Contains(cmd.Use, "[ID") && len(r.args) > 0
+		if !r.has(name) && !byID {
 			placeholder, _ := pflag.UnquoteUsage(cmd.Flags().Lookup(name))
 			r.flags = append(r.flags, "--"+name, placeholder)
 		}
@@ -98,6 +105,9 @@ func (r *rewritten) addArguments(words []string) {
 		if len(free) == 0 || !fits(lookup(r.cmd, free[0]), word) {
 			r.lost++ // it is not repeated, because it may be a password
 			continue
+		}
+		if free[0] == "to" {
+			word = cmp.Or(placeWords[word], word)
 		}
 		flags, free = append(flags, "--"+free[0], word), free[1:]
 	}
@@ -201,8 +211,8 @@ func (r *rewritten) try(form string, f flag) bool {
 	switch {
 	case name == "server" && strings.HasSuffix(value, ":9092"): // commands do not use Kafka's port
 		value = strings.TrimSuffix(value, "9092") + cli.DefaultPort
-	case name == "from" && value == "beginning":
-		value = "earliest"
+	case (name == "from" || name == "to") && placeWords[value] != "":
+		value = placeWords[value]
 	case name == "attribute" && strings.HasPrefix(value, "retention.ms="):
 		value = strings.Replace(value, ".ms=", ".time=", 1) + "ms"
 	case name == "property" && !strings.Contains(value, "="):

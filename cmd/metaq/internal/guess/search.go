@@ -138,7 +138,7 @@ func rate(cmd *cobra.Command, terms []term, l line) (m match) {
 	}
 	l.words = l.words[m.lastWord+1:]
 	m.rewritten = rewrite(cmd, l)
-	m.score -= 2*len(unnamed) + 3*m.lost + m.lacking
+	m.score -= 2*len(unnamed) + 4*m.lost + m.lacking
 	if m.named = !slices.Contains(unnamed, cmd.Name()); !m.named {
 		if m.score -= 6; !slices.Contains(looking, cmd.Name()) {
 			m.score -= 3

@@ -45,7 +45,8 @@ start run serve up daemon launch namesrv: server
 broker node server controller peer leader shard replica quorum overview: cluster status, cluster
 start run: create
 config conf configuration setting option property env: cluster config, update
-ping check ready alive healthcheck diagnostic: health, doctor
+ping: cluster status, health
+check ready alive healthcheck diagnostic: health, doctor
 delay delayed schedule scheduled: timer
 cancel: recall
 transaction tx: txn
@@ -116,6 +117,7 @@ to-latest: --to latest
 to-offset to-datetime timestamp time offset from: --to %
 offset since start begin o time timestamp: --from %
 max-messages max num number limit last tail count messages c: --count %, --limit %
+rate max-rate: --messages %
 max-retries retries max-retry max-deliver: --retry-max %
 timeout-ms: --idle %ms, --timeout %ms
 exit e: --idle 5s
@@ -132,8 +134,15 @@ follow f: metaq message tail follows a topic
 f: metaq definitions import FILE applies a file
 detach daemon background d: the server runs in the foreground: use a service manager
 verbose debug v: --log-level debug
-user username u password pass: % is not needed: metaq login NAME signs in
+user username u: % is not needed: metaq login NAME signs in
+password pass: % is not needed: metaq login asks for the password and metaq access user add prints a new one
 if-not-exists if-exists: metaq definitions import creates what is missing and may be repeated
+`)
+
+// placeWords maps other tools' names for the ends of a queue to ours.
+var placeWords = table(`
+beginning begin start first oldest smallest: earliest
+end now last newest largest: latest
 `)
 
 // table reads lines of "word word: meaning". The meanings of a word in several lines are joined.

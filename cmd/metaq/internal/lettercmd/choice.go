@@ -63,8 +63,12 @@ func (c *choice) parse(ids []string) (err error) {
 
 // parseForChange is parse for a command that must not take all letters by default.
 func (c *choice) parseForChange(ids []string) error {
-	if c.group == "" || (c.From == "") == (len(ids) == 0) {
-		return cli.Usagef("--group is needed, and either ids or --from; --from earliest takes all")
+	const which = "either ids or --from; --from earliest takes all"
+	switch {
+	case c.group == "":
+		return cli.Usagef("--group is needed, and " + which)
+	case (c.From == "") == (len(ids) == 0):
+		return cli.Usagef("give " + which)
 	}
 	return c.parse(ids)
 }
