@@ -362,11 +362,11 @@ func showRates(c *cell) {
 		}
 	}
 	c.untilShown("Messages out"+someRate, underLoad("topics/NAME"))
-	c.untilShown("(Messages out|Committed messages)"+someRate, underLoad("groups/NAME"))
+	c.untilShown("(Messages out|1-minute mean)"+someRate, underLoad("groups/NAME"))
 	if c.kind == broadcastKind {
 		require.NotContains(c, c.groupPage(), "Acknowledged")
 	} else {
-		c.untilShown("(Acknowledged|Committed messages)"+someRate, underLoad("groups/NAME"))
+		c.untilShown("(Acknowledged|1-minute mean)"+someRate, underLoad("groups/NAME"))
 	}
 	c.until(func() error {
 		if underLoad("groups/NAME")(); c.group().Rate == 0 {

@@ -47,11 +47,14 @@ export async function killAll(): Promise<void> {
   for (const child of [...children].reverse()) await kill(child, "SIGKILL");
 }
 
-/** Finds three free ports below the ephemeral range, so that no connection takes the port of a node that is down. */
+/** The port for Kafka's clients is so much higher than a node's own. */
+const kafkaOffset = 3;
+
+/** Finds free ports for three nodes below the ephemeral range, so that no connection takes the port of a node that is down. */
 async function freeAddresses(): Promise<string[]> {
   const first = randomInt(20_000, 30_000);
   const ports = [first, first + 1, first + 2];
-  for (const port of ports) {
+  for (const port of ports.flatMap((own) => [own, own + kafkaOffset])) {
     const probe = createServer();
     await once(probe.listen(port, "127.0.0.1"), "listening");
     await once(probe.close(), "close");
@@ -78,6 +81,11 @@ export class Cluster {
     return [...this.running.keys()];
   }
 
+  kafkaAddress(node: string): string {
+    const [host, port] = node.split(":");
+    return `${host}:${Number(port) + kafkaOffset}`;
+  }
+
   dataFolder(node: string): string {
     return `${this.folder}/data-${this.nodes.indexOf(node) + 1}`;
   }
@@ -88,6 +96,7 @@ export class Cluster {
     for (const [i, node] of this.nodes.entries()) {
       if (this.running.has(node)) continue;
       const own = [`data=${this.dataFolder(node)}`, `broker-port=${node.split(":")[1]}`, `zone=zone-${"abc"[i]}`];
+      own.push(`kafka-port=${this.kafkaAddress(node).split(":")[1]}`);
       const flags = [...own, ...settings].map((setting) => `--set=${setting}`);
       this.running.set(node, run(`metaq-${i + 1}`, metaq, "server", "--join", this.nodes.join(), ...flags));
     }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/journey"
 	"github.com/metaqio/metaq/internal/usecases/manage"
-	"github.com/metaqio/metaq/message"
 )
 
 const (
@@ -18,15 +16,15 @@ const (
 	journeySteps  = 12 // of one group, unless it is shown alone
 )
 
-func (v *view) journey(m *manage.Message) ui.Block {
-	j, err := journey.Of(v.ctx, v.Manage, v.caller, journey.Query{Ref: m.Ref, Group: v.Param("group"), Limit: journeyGroups})
+func (v *view) journey(ref manage.Ref) ui.Block {
+	j, err := journey.Of(v.ctx, v.Manage, v.caller, journey.Query{Ref: ref, Group: v.Param("group"), Limit: journeyGroups})
 	if err != nil {
 		return v.trouble(err)
 	}
-	card, reported := v.Card("Journey", v.steps(j.Steps, nil)), v.reportedErrors(m, &j)
+	card := v.Card("Journey", v.steps(j.Steps))
 	var groups ui.Columns
 	for _, g := range j.Groups {
-		steps := v.steps(g.Steps, reported)
+		steps := v.steps(g.Steps)
 		if more := len(steps) - journeySteps; more > 0 && v.Param("group") == "" {
 			steps = append(ui.Steps{{Title: v.LeftOut(more), URL: v.Here("group", g.Group)}}, steps[more:]...)
 		}
@@ -45,36 +43,14 @@ func (v *view) journey(m *manage.Message) ui.Block {
 	return card
 }
 
-// isFailure reports whether a step is the first copy that a failed attempt has left.
-func isFailure(s journey.Step) bool {
-	return s.Message != nil && (s.Kind == journey.SentBack || s.Kind == journey.Dead || s.Reason == journey.Expired)
-}
-
-// reportedErrors reads the errors that the copies of a message carry. Of a hidden message, only the kind of the error is known.
-func (v *view) reportedErrors(m *manage.Message, j *journey.Journey) map[manage.Ref]string {
-	copies := []manage.Message{*m}
-	if j.ID != "" && slices.ContainsFunc(j.Groups, func(p journey.Path) bool { return slices.ContainsFunc(p.Steps, isFailure) }) {
-		found, _ := v.Manage.FindMessages(v.ctx, v.caller, manage.FindQuery{ID: j.ID, Limit: manage.MaxLimit, BodyLimit: 1}) // each step still links to its copy
-		copies = append(copies, found.Items...)
-	}
-	reported := map[manage.Ref]string{}
-	for _, c := range copies {
-		reported[c.Ref] = cmp.Or(c.Properties[message.PropertyError], c.Properties[message.PropertyErrorKind])
-	}
-	return reported
-}
-
-func (v *view) steps(list []journey.Step, reported map[manage.Ref]string) (steps ui.Steps) {
+func (v *view) steps(list []journey.Step) (steps ui.Steps) {
 	for _, s := range list {
 		step := v.describe(s)
-		step.Time = kit.Stamp(s.Time)
+		step.Time, step.Code = kit.Stamp(s.Time), s.Error
 		details := []string{step.Text, v.Named(reasons, s.Reason), ui.Clip(previewBytes, s.Client)}
 		step.Text = strings.Join(slices.DeleteFunc(details, func(d string) bool { return d == "" }), " · ")
 		if s.Message != nil {
 			step.URL = messageAt(*s.Message)
-		}
-		if isFailure(s) {
-			step.Code = reported[*s.Message]
 		}
 		steps = append(steps, step)
 	}

@@ -18,7 +18,7 @@ func (v *view) kafkaTiles(g *manage.Group, s *sample.Group) ui.Tiles {
 	return ui.Tiles{
 		v.tile("Lag", history.GroupLag, g.Name, float64(g.Lag), kit.Amount),
 		v.tile("Oldest uncommitted", history.GroupLagAge, g.Name, float64(g.LagMillis)/1000, v.Duration),
-		v.tile("Committed messages", history.GroupOut, g.Name, s.OutRate, kit.Rate),
+		v.tile("Commit rate, 1-minute mean", history.GroupOut, g.Name, s.OutRate, kit.Rate),
 		v.tile("Members", history.GroupMembers, g.Name, float64(g.Members), kit.Amount),
 	}
 }

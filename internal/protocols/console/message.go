@@ -72,7 +72,7 @@ func (v *view) message() (*ui.Page, error) {
 		details = append(details, v.Fact("Dead letter", v.letterBadge(m.State).To(kit.With(at("dead-letters", group), "state", string(m.State)))))
 	}
 	body, properties := v.contents(&m)
-	return p.Add(body, v.journey(&m), ui.Columns{v.Card("Details", details), properties}), nil
+	return p.Add(body, v.journey(m.Ref), ui.Columns{v.Card("Details", details), properties}), nil
 }
 
 // partition is the number under which Kafka's clients know the queue of a message; nil if it has none.

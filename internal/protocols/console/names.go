@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/base/spelling"
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
@@ -65,23 +63,12 @@ func (v *view) titled(p *ui.Page, kind, stored string) *ui.Page {
 	return p
 }
 
-// nearest returns the stored name of the topic or group that is most like a text, among those that the caller may see; "" if none is like it.
+// nearest is the stored name that is most like a text that a reader has entered.
 func (v *view) nearest(kind, text string) string {
-	all, err := v.Manage.Names(v.ctx, v.caller)
-	if err != nil || text == "" || len(text) > message.MaxLongTopic {
+	if len(text) > message.MaxLongTopic {
 		return ""
 	}
-	stored, resource := all.Topics, admission.Topic
-	if kind == "group" {
-		stored, resource = all.Groups, admission.Group
-	}
-	var visible []string
-	for _, name := range stored {
-		if v.Manage.Permits(v.caller, admission.View, resource.Named(name)) {
-			visible = append(visible, names.Shown(kind, name))
-		}
-	}
-	return names.Stored(kind, spelling.Nearest(text, visible))
+	return v.Manage.Nearest(v.caller, kind, names.Stored(kind, text))
 }
 
 // suggestion leads from the error about a missing topic or group to the nearest name. It has no address if there is nothing to suggest.
@@ -94,7 +81,7 @@ func (v *view) suggestion(err error) ui.Link {
 	if inPath {
 		wanted = v.name()
 	}
-	near := v.nearest(kind, names.Shown(kind, wanted))
+	near := v.nearest(kind, wanted)
 	if near == "" || near == wanted {
 		return ui.Link{}
 	}

@@ -79,6 +79,7 @@ type Step struct {
 	Attempt int32       `json:"attempt,omitempty" doc:"From 1."`
 	Client  string      `json:"client,omitempty"`
 	Reason  string      `json:"reason,omitempty"`
+	Error   string      `json:"error,omitempty" cbor:"-" doc:"That the consumer has reported for a failed attempt; only its kind if bodies are hidden."`
 	Message *manage.Ref `json:"message,omitempty" doc:"The copy that was stored."`
 }
 
@@ -89,8 +90,12 @@ func Of(ctx context.Context, m *manage.Service, c *broker.Caller, q Query) (Jour
 	}
 	q.Limit = min(cmp.Or(max(q.Limit, 0), maxGroups), maxGroups)
 	j, err := fromLog.On(ctx, m, c, q.Shard, q)
-	if err != nil || j.ID == "" {
+	if err != nil {
 		return j, err
+	}
+	j.addErrors(ctx, m, c, q.Ref)
+	if j.ID == "" {
+		return j, nil
 	}
 	events, _ := m.Trace(ctx, c, j.ID, "") // traces are a bonus: clients drop them freely, too
 	for i := range j.Groups {

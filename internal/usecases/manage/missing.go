@@ -29,7 +29,7 @@ func (m *Service) Suggest(c *broker.Caller, err error) error {
 	if why.Reason == refusal.GroupNotFound {
 		kind = "group"
 	}
-	nearest := m.nearest(c, kind, why.Name)
+	nearest := m.Nearest(c, kind, why.Name)
 	if nearest == "" {
 		return err
 	}
@@ -37,8 +37,8 @@ func (m *Service) Suggest(c *broker.Caller, err error) error {
 	return &why
 }
 
-// nearest returns the stored name of the topic or group that is most like a wrong one, or "".
-func (m *Service) nearest(c *broker.Caller, kind, wrong string) string {
+// Nearest returns the stored name of the topic or group that is most like a wrong one, among those that the caller may see, or "".
+func (m *Service) Nearest(c *broker.Caller, kind, wrong string) string {
 	list, resource, system := m.catalog.Admin(c).GroupNames, admission.Group, systemGroup
 	if kind == "topic" {
 		list, resource, system = m.catalog.Admin(c).TopicNames, admission.Topic, m.SystemTopics()

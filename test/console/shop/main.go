@@ -22,10 +22,13 @@ func main() {
 	ctx := context.Background()
 	undecided := func(context.Context, *client.Delivery) client.Decision { return client.Undecided }
 	p := must(connect("checkout-1").Producer(client.ProducerGroup("checkout"), client.CheckTransactions(undecided)))
-	if len(os.Args) > 2 && os.Args[2] == "crowd" {
-		crowd(ctx, p)
-	} else {
+	switch {
+	case len(os.Args) == 2:
 		shop(ctx, p)
+	case os.Args[2] == "crowd":
+		crowd(ctx, p)
+	default:
+		slowKafkaGroup(ctx)
 	}
 	fmt.Fprintln(os.Stdout, "ready")
 	must(io.Copy(io.Discard, os.Stdin))

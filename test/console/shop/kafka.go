@@ -1,0 +1,31 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// slowKafkaGroup sends 40 clicks a second to web.clicks, of which the two members of web.analytics handle 4.
+func slowKafkaGroup(ctx context.Context) {
+	const topic = "web.clicks"
+	seed := kgo.SeedBrokers(os.Args[3])
+	producer := must(kgo.NewClient(seed, kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.RoundRobinPartitioner())))
+	go func() {
+		for now := range time.Tick(time.Second / 40) {
+			producer.Produce(ctx, kgo.StringRecord(fmt.Sprintf(`{"at":%d}`, now.UnixMilli())), nil)
+		}
+	}()
+	for _, name := range []string{"analytics-1", "analytics-2"} {
+		member := must(kgo.NewClient(seed, kgo.ClientID(name), kgo.ConsumerGroup("web.analytics"), kgo.ConsumeTopics(topic),
+			kgo.HeartbeatInterval(time.Second), kgo.AutoCommitInterval(time.Second)))
+		go func() {
+			for range time.Tick(time.Second / 2) {
+				member.PollRecords(ctx, 1)
+			}
+		}()
+	}
+}
