@@ -52,7 +52,7 @@ func TestADryRunSaysWhatAChangeOfOffsetsMeans(t *testing.T) {
 	_, stderr := l.both("offset reset --group billing --topic orders --to 10 --queue 1 --yes")
 	require.Contains(t, stderr, "1 offsets of group billing set")
 	_, stderr = l.both("offset clone --from billing --group copy --topic orders --yes")
-	require.Contains(t, stderr, "would read 5,990 messages and skip 6,355 messages")
+	require.Contains(t, stderr, "will read 5,990 messages and skip 6,355 messages")
 	require.Equal(t, committed("billing"), committed("copy"))
 	var plan []admin.Reset
 	out, stderr := l.both("offset skip --group copy --topic orders --dry-run --output json")

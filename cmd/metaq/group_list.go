@@ -2,7 +2,9 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"time"
 
@@ -18,14 +20,18 @@ func newGroupList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list",
 		Short:   "List consumer groups with their lag and its age",
-		Example: "  metaq group list\n  metaq group list --all --output json",
+		Example: "  metaq group list\n  metaq group list --topic orders\n  metaq group list --all --output json",
 		Args:    cli.Args(cobra.NoArgs),
 	}
 	server, output := cli.AdminFlags(cmd), cli.OutputFlag(cmd)
 	all := cmd.Flags().Bool("all", false, "also groups of servers and tools")
+	topic := cmd.Flags().StringP("topic", "t", "", "only the groups that consume this `TOPIC`; their lag is still that in all their topics")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
 			groups, err := c.Groups(ctx)
+			if err == nil && *topic != "" {
+				groups, err = consumersOf(ctx, server, c, *topic, groups)
+			}
 			if err != nil {
 				return err
 			}
@@ -43,6 +49,17 @@ func newGroupList() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// consumersOf keeps the groups that subscribe to a topic or have offsets in it.
+func consumersOf(ctx context.Context, server *cli.Admin, c *admin.Client, name string, groups []admin.Group) ([]admin.Group, error) {
+	api, err := server.UseCases(ctx, c, "")
+	if api == nil {
+		return nil, errors.Join(err, errors.New("--topic needs MetaQ on the server, and the right to view its topics"))
+	}
+	var topic manage.Topic
+	err = api.Do(ctx, http.MethodGet, cli.Path("topics", name), nil, &topic)
+	return slices.DeleteFunc(groups, func(g admin.Group) bool { return !slices.Contains(topic.Groups, g.Name) }), err
 }
 
 // listedGroup is a group with its lag, if the server tells that.

@@ -104,6 +104,8 @@ func TestCommandsAgainstAServer(t *testing.T) {
 	l.ok("group create billing --retry-max 4")
 	require.Contains(t, l.ok("group show billing"), " 4 ")
 	l.ok("offset reset --group billing --topic orders --to earliest --yes")
+	require.Contains(t, l.ok("group list --topic orders"), "billing")
+	require.NotContains(t, l.ok("group list --topic made-by-sending"), "billing")
 	var progress []struct{ Lag int64 }
 	l.json("group progress billing", &progress)
 	require.Len(t, progress, 3)

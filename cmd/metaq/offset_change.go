@@ -173,13 +173,17 @@ func (ch *change) effect() string {
 	if skip > 0 {
 		parts = append(parts, "skip "+cli.Counted(skip, "message"))
 	}
+	verb := "will "
+	if ch.dryRun {
+		verb = "would "
+	}
 	if parts == nil {
-		return "would change nothing: no message is replayed or skipped"
+		return verb + "change nothing: no message is replayed or skipped"
 	}
 	if len(ch.members) > 1 {
 		why = ", summed over " + cli.Counted(len(ch.members), "broadcast member") + why
 	}
-	return "would " + strings.Join(parts, " and ") + why
+	return verb + strings.Join(parts, " and ") + why
 }
 
 func resetGrid(plan []admin.Reset) cli.Grid {

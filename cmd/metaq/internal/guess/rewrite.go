@@ -26,6 +26,9 @@ type rewritten struct {
 // argumentFlags are the flags whose values other tools take as arguments, in their order.
 var argumentFlags = []string{"topic", "group", "body", "to", "queues"}
 
+// kinds are the values of the placeholder KIND.
+var kinds = []string{cli.KindTopic, cli.KindGroup, cli.KindUser}
+
 // neededFlags are those without which a command refuses to run.
 var neededFlags = table(`
 message-send message-tail export-parquet: topic
@@ -48,7 +51,7 @@ func rewrite(cmd *cobra.Command, l line) rewritten {
 			r.addFlag(f)
 		case standsForArgument(cmd, f.name):
 			words = []string{f.value}
-		case slices.Contains(placeholders, "KIND") && slices.Contains([]string{cli.KindTopic, cli.KindGroup, cli.KindUser}, f.name):
+		case slices.Contains(placeholders, "KIND") && slices.Contains(kinds, f.name):
 			words = []string{f.name, f.value}
 		default:
 			r.addFlag(f)
@@ -95,15 +98,19 @@ func (r *rewritten) addArguments(words []string) {
 	r.args = slices.Clone(words[:min(room, len(words))])
 	free := slices.DeleteFunc(slices.Clone(argumentFlags), func(name string) bool {
 		f := lookup(r.cmd, name)
-		return f == nil || r.has(name) || f.Value.Type() == "stringSlice"
+		return f == nil || r.has(name) || f.Value.Type() == "stringSlice" || pathOf(r.cmd)[0] == "group" // a name after "group" is no topic
 	})
 	if top := pathOf(r.cmd)[0]; (top == "offset" || top == "dead-letter") && slices.Contains(free, "group") {
 		free = append([]string{"group"}, slices.DeleteFunc(free, func(name string) bool { return name == "group" })...)
 	}
 	var flags []string
 	for _, word := range words[len(r.args):] {
+		if strings.Contains(word, "=") && r.try("--attribute %", flag{value: word, hasValue: true}) {
+			continue
+		}
 		if len(free) == 0 || !fits(lookup(r.cmd, free[0]), word) {
-			r.lost++ // it is not repeated, because it may be a password
+			r.lost++
+			r.remarks = append(r.remarks, "an argument is left out") // it is not repeated, because it may be a password
 			continue
 		}
 		if free[0] == "to" {
@@ -111,7 +118,7 @@ func (r *rewritten) addArguments(words []string) {
 		}
 		flags, free = append(flags, "--"+free[0], word), free[1:]
 	}
-	r.flags = append(flags, r.flags...)
+	r.flags, r.remarks = append(flags, r.flags...), slices.Compact(r.remarks)
 	required, _, _ := strings.Cut(r.cmd.Use, "[")
 	for _, placeholder := range strings.Fields(required)[min(1+len(r.args), len(strings.Fields(required))):] {
 		r.args, r.lacking = append(r.args, strings.TrimRight(placeholder, ".…")), r.lacking+1
@@ -139,7 +146,7 @@ func fits(f *pflag.Flag, value string) bool {
 	switch f.Name {
 	case "server":
 		_, invalid := cli.ParseAddresses(value, cli.DefaultPort)
-		return err != nil && invalid == nil
+		return err != nil && invalid == nil && placeWords[value] == "" // mqadmin has -s for a time
 	case "output":
 		return value == string(cli.FormatJSON) || value == string(cli.FormatTable)
 	case "property", "attribute":

@@ -51,6 +51,9 @@ func termsOf(root *cobra.Command, words []string) (terms []term) {
 		ours = append(ours, pathOf(cmd)...)
 	}
 	for i, word := range words[:min(len(words), maxCommandWords)] {
+		if i > 0 && strings.Contains(word, "/") { // a path
+			break
+		}
 		parts := []string{strings.ToLower(word)}
 		if meaningsOf(ours, parts[0]) == nil {
 			parts = cli.Words(word)
@@ -136,7 +139,15 @@ func rate(cmd *cobra.Command, terms []term, l line) (m match) {
 	if m.terms == 0 {
 		return m
 	}
-	l.words = l.words[m.lastWord+1:]
+	arguments := l.words[m.lastWord+1:]
+	if m.lastWord > 0 && slices.Contains(kinds, l.words[0]) && slices.Contains(cli.Placeholders(cmd), "KIND") { // as in "topic limit orders"
+		arguments, m.terms, m.score = slices.Concat(l.words[:1], arguments), m.terms+1, m.score+terms[0].weight()
+	}
+	isVerb := func(t term) bool { return t.word == 1 && !slices.Contains(kinds, l.words[1]) }
+	if m.lastWord == 0 && slices.ContainsFunc(terms, isVerb) { // a second word such as "resume" is hardly a name
+		m.score -= 8
+	}
+	l.words = arguments
 	m.rewritten = rewrite(cmd, l)
 	m.score -= 2*len(unnamed) + 4*m.lost + m.lacking
 	if m.named = !slices.Contains(unnamed, cmd.Name()); !m.named {

@@ -7,7 +7,7 @@ var commandWords = table(`
 publish pub produce producer put post push write emit enqueue: message send, producers
 subscribe sub receive recv pull pop poll fetch next: consume, tail
 consumer: group, message consume
-read cat peek browse view dump print query search find lookup look grep: message get, show, list
+read cat peek browse view dump print query search find lookup look: message get, show, list
 follow watch listen monitor stream: tail, topic
 msg record event: message
 queue subject channel route: topic
@@ -84,6 +84,8 @@ var advice = table("" +
 	"message-delete message-remove message-rm: a single message cannot be deleted: `metaq offset skip` passes over a backlog, " +
 	"`metaq timer recall` cancels a delayed message, and `metaq dead-letter dismiss` hides a dead letter\n" +
 	"retention ttl: `metaq topic update TOPIC --attribute retention.time=2d` sets it for a topic, and `metaq cluster config retention-time=7d` for the server\n" +
+	"grep: `metaq message get --topic TOPIC --contains TEXT` searches the bodies of a topic's messages\n" +
+	"client: `metaq group members GROUP` lists the consumers of a group, and `metaq group producers` the producers\n" +
 	"rename: a topic or group keeps its name: make a new one with `metaq topic create TOPIC` or `metaq offset clone`\n" +
 	"metaq-init metaq-setup metaq-install: `metaq server` needs no preparation, `metaq demo` runs an example, and `metaq access init` makes the first user\n" +
 	"metaq-connect: `metaq login` saves a server with a credential; without users, give --server or set METAQ_SERVER")
@@ -114,7 +116,7 @@ from-beginning: metaq offset reset --to earliest rewinds a group and metaq messa
 from-latest from-end latest: --from latest, --to latest
 to-earliest earliest: --to earliest
 to-latest: --to latest
-to-offset to-datetime timestamp time offset from: --to %
+to-offset to-datetime timestamp time offset from s: --to %
 offset since start begin o time timestamp: --from %
 max-messages max num number limit last tail count messages c: --count %, --limit %
 rate max-rate: --messages %
