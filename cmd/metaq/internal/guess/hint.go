@@ -53,6 +53,9 @@ func hintAtCommands(parent *cobra.Command, matches []match, known int) string {
 	text := ""
 	if len(matches) > 0 {
 		text = "; did you mean " + matches[0].String() + "?" + lines(matches[0].remarks)
+		if matches[0].lost > 0 {
+			text += "\nsee " + matches[0].cmd.CommandPath() + " --help"
+		}
 		var others []string
 		for _, m := range runnersUp(matches) {
 			others = append(others, m.String())

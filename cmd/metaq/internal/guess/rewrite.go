@@ -26,8 +26,13 @@ type rewritten struct {
 // argumentFlags are the flags whose values other tools take as arguments, in their order.
 var argumentFlags = []string{"topic", "group", "body", "to", "queues"}
 
-// kinds are the values of the placeholder KIND.
+// kinds are what can have a limit.
 var kinds = []string{cli.KindTopic, cli.KindGroup, cli.KindUser}
+
+// takesKind reports whether the arguments of a command are one of kinds and a name.
+func takesKind(cmd *cobra.Command) bool {
+	return slices.Equal(cli.Placeholders(cmd), []string{"KIND", "NAME"})
+}
 
 // neededFlags are those without which a command refuses to run.
 var neededFlags = table(`
@@ -51,7 +56,7 @@ func rewrite(cmd *cobra.Command, l line) rewritten {
 			r.addFlag(f)
 		case standsForArgument(cmd, f.name):
 			words = []string{f.value}
-		case slices.Contains(placeholders, "KIND") && slices.Contains(kinds, f.name):
+		case takesKind(cmd) && slices.Contains(kinds, f.name):
 			words = []string{f.name, f.value}
 		default:
 			r.addFlag(f)
@@ -146,7 +151,7 @@ func fits(f *pflag.Flag, value string) bool {
 	switch f.Name {
 	case "server":
 		_, invalid := cli.ParseAddresses(value, cli.DefaultPort)
-		return err != nil && invalid == nil && placeWords[value] == "" // mqadmin has -s for a time
+		return err != nil && invalid == nil && placeWords[value] == "" && !strings.Contains(value, "=") // other tools have -s for a time, and -H for a header
 	case "output":
 		return value == string(cli.FormatJSON) || value == string(cli.FormatTable)
 	case "property", "attribute":

@@ -30,10 +30,14 @@ type term struct {
 
 // weight is lower for a verb that many commands have.
 func (t term) weight() int {
-	if verb := t.meanings[0][0]; slices.Contains(looking, verb) || slices.Contains(changing, verb) {
+	if t.isCommonVerb() {
 		return 12
 	}
 	return 20
+}
+
+func (t term) isCommonVerb() bool {
+	return slices.Contains(looking, t.meanings[0][0]) || slices.Contains(changing, t.meanings[0][0])
 }
 
 // A match is a command that a line may stand for.
@@ -140,15 +144,13 @@ func rate(cmd *cobra.Command, terms []term, l line) (m match) {
 		return m
 	}
 	arguments := l.words[m.lastWord+1:]
-	if m.lastWord > 0 && slices.Contains(kinds, l.words[0]) && slices.Contains(cli.Placeholders(cmd), "KIND") { // as in "topic limit orders"
+	if m.lastWord > 0 && slices.Contains(kinds, l.words[0]) && takesKind(cmd) { // as in "topic limit orders"
 		arguments, m.terms, m.score = slices.Concat(l.words[:1], arguments), m.terms+1, m.score+terms[0].weight()
 	}
-	isVerb := func(t term) bool { return t.word == 1 && !slices.Contains(kinds, l.words[1]) }
-	if m.lastWord == 0 && slices.ContainsFunc(terms, isVerb) { // a second word such as "resume" is hardly a name
+	m.rewritten = rewrite(cmd, line{arguments, l.flags, l.program})
+	if m.misreads(terms, l.words) {
 		m.score -= 8
 	}
-	l.words = arguments
-	m.rewritten = rewrite(cmd, l)
 	m.score -= 2*len(unnamed) + 4*m.lost + m.lacking
 	if m.named = !slices.Contains(unnamed, cmd.Name()); !m.named {
 		if m.score -= 6; !slices.Contains(looking, cmd.Name()) {
@@ -161,6 +163,18 @@ func rate(cmd *cobra.Command, terms []term, l line) (m match) {
 		m.score -= 4
 	}
 	return m
+}
+
+// misreads reports whether a match goes against what the first two words of a line say.
+func (m *match) misreads(terms []term, words []string) bool {
+	switch {
+	case m.lastWord == 0: // a second word such as "resume" is hardly a name
+		return slices.ContainsFunc(terms, func(t term) bool { return t.word == 1 && !slices.Contains(kinds, words[1]) })
+	case words[0] == cli.KindTopic && len(words) > m.lastWord+1: // the name after it is no group's
+		i := slices.Index(m.flags, "--group")
+		return i >= 0 && m.flags[i+1] == words[m.lastWord+1] || len(m.args) > 0 && slices.Contains(cli.Placeholders(m.cmd), "GROUP")
+	}
+	return m.terms == 1 && len(terms) > 1 && terms[1].word == m.lastWord && terms[1].isCommonVerb() // only the "get" of "config get" fits
 }
 
 // adviceFor answers a line with a word that no command stands for. known is the number of words that cobra has found as commands.

@@ -13,7 +13,7 @@ msg record event: message
 queue subject channel route: topic
 partition: stats, topic
 cg subscription subgroup consumergroup: group
-describe desc inspect info detail display exists: show, status, progress
+describe desc inspect info detail display exists: show, status, progress, list
 get: show, list, status
 show: list, status, get
 ls ps all: list, get, status, show
@@ -28,9 +28,9 @@ set commit move: reset
 ack acknowledge: take
 purge clear: dismiss
 join: cluster add
-scale expand grow: resize, rebalance
+scale expand grow add-partition: resize, rebalance
 count size depth length len stat statistic usage report: stats, progress, list
-offset: group progress
+offset: group progress, topic stats
 status state: status, progress, stats, show
 lag backlog pending behind: progress, group list
 progress: group progress
@@ -52,7 +52,8 @@ cancel: recall
 transaction tx: txn
 alert: alarm
 quota throttle rate ratelimit: limit
-acl permission policy grant right role: access rule
+acl permission policy right role: access rule
+grant allow: access rule set
 auth security: access
 account: user
 passwd: password
@@ -110,6 +111,9 @@ header headers properties prop H: --property %
 message msg data payload value text content m d p: --body %
 keys: --key %
 tags: --tag %
+in after delay-time delay-level: --delay %
+threshold lag: --above %
+group: --subject %
 message-group sharding-key partition-key: --order-key %
 from-beginning beginning earliest from-start from-earliest oldest all: --from earliest, a new group begins with the oldest message
 from-beginning: metaq offset reset --to earliest rewinds a group and metaq message tail --from earliest needs none
@@ -120,6 +124,7 @@ to-offset to-datetime timestamp time offset from s: --to %
 offset since start begin o time timestamp: --from %
 max-messages max num number limit last tail count messages c: --count %, --limit %
 rate max-rate: --messages %
+c: --tag %
 max-retries retries max-retry max-deliver: --retry-max %
 timeout-ms: --idle %ms, --timeout %ms
 exit e: --idle 5s
