@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/klauspost/compress/zstd"
 )
 
 // The check that a node whose /readyz answers 200 has caught up. The evidence is the node's disk, not the cluster's own status.
@@ -88,16 +90,27 @@ func (m *machine) lacks(shard string, p probe) bool {
 	slices.Sort(names)
 	deleted := false // by retention
 	for _, name := range slices.Backward(names) {
-		start, err := strconv.ParseInt(strings.TrimSuffix(name, ".log"), 10, 64)
+		start, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSuffix(name, ".zst"), ".log"), 10, 64)
 		if err != nil {
 			continue
 		}
 		if deleted = start > p.position; !deleted {
-			record, f := make([]byte, 256), must(m.files.Open(path.Join(dir, name)))
-			defer f.Close()
-			f.ReadAt(record, p.position-start)
-			return !bytes.Contains(record, p.body)
+			return !bytes.Contains(m.readSegment(path.Join(dir, name), p.position-start), p.body)
 		}
 	}
 	return !deleted
+}
+
+// readSegment returns 256 bytes of a segment, plain or compressed. If both forms exist, the plain one counts.
+func (m *machine) readSegment(name string, offset int64) []byte {
+	record := make([]byte, 256)
+	if f, err := m.files.Open(strings.TrimSuffix(name, ".zst")); err == nil {
+		defer f.Close()
+		f.ReadAt(record, offset)
+		return record
+	}
+	decoder := must(zstd.NewReader(nil, zstd.WithDecoderConcurrency(1)))
+	defer decoder.Close()
+	bytes.NewReader(must(decoder.DecodeAll(content(m.files, name), nil))).ReadAt(record, offset)
+	return record
 }
