@@ -113,6 +113,8 @@ type Options struct {
 	Raise func(format int) error
 	// CheckFormat fails while a node of the cluster does not read a format, and changes nothing. It may be nil.
 	CheckFormat func(format int) error
+	// ClusterFormat is the format that the cluster's data need already. Nil: there is no cluster.
+	ClusterFormat func() int
 	// MayPass asks other shards whether a group has finished its queues. Nil: there are none.
 	MayPass barrier.Check
 	Log     *slog.Logger
@@ -238,7 +240,7 @@ func (b *Broker) assemble(o *Options) {
 	reg, m, find := registry.New(st), metrics.New(st), search.New(st, b.keys)
 	b.Registry, b.Meters, b.Stats = reg, m, &m.Stats
 	b.Records = records.New(st)
-	b.Audit = audit.New(st, b.Records)
+	b.Audit = audit.New(st, b.Records, o.ClusterFormat)
 	b.Clients = clients.Open(st, clients.OpenLocks(st, b.owners, b.pool, now))
 	b.senders = clients.NewSenders(st, b.Clients)
 	b.Breakers = breaker.New(st, b.Records)

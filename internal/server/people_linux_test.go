@@ -136,12 +136,14 @@ func TestCommandsWithTheClusterSecretAreAudited(t *testing.T) {
 	all := startThree(t)
 	defer stopAll(all)
 	leader := func() *member { return memberAt(all, awaitPlaces(t, all).Leader) }
-	// Without users the trail is in the memory of whoever led.
+	// A stored event is on several nodes; one that is not stored is in the memory of whoever led.
 	noted := func(action string) (events []string) {
+		seen := map[string]bool{}
 		for _, m := range all {
 			list, _ := m.broker.Audit.List(audit.Query{Kind: "node"})
 			for _, e := range list {
-				if e.Action == action {
+				if e.Action == action && !seen[e.ID] {
+					seen[e.ID] = true
 					require.Regexp(t, `^cluster 127.0.0.1:\d+$`, e.Protocol+" "+e.Address)
 					events = append(events, e.Name+" "+e.After)
 				}

@@ -313,7 +313,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 		Config: n.config(s), Budget: n.budget, ArchiveCache: n.archive.cache, Node: n.throttle, YoungBytes: young, Now: n.opts.Now, Raise: n.raise, Log: n.log,
 	}
 	if n.cluster != nil {
-		o.CheckFormat = n.cluster.CheckFormat
+		o.ClusterFormat, o.CheckFormat = n.cluster.DataFormat, n.cluster.CheckFormat
 		o.MayPass = func(ctx context.Context, q barrier.Question, awaits map[string]barrier.Offsets) bool {
 			return n.manage.MayPass(ctx, q, awaits)
 		}

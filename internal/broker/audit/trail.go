@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/store"
+	logentry "github.com/metaqio/metaq/internal/storage/entry"
 )
 
 const events = records.Table[Event]("audit")
@@ -27,8 +28,9 @@ const (
 
 // Trail is the events of a shard.
 type Trail struct {
-	store   *store.Store
-	records *records.Store
+	store         *store.Store
+	records       *records.Store
+	clusterFormat func() int
 
 	mu       sync.Mutex           // guards the following
 	last     int64                // the number in the newest ID
@@ -36,8 +38,10 @@ type Trail struct {
 	lookers  map[looker]time.Time // when each was last audited
 }
 
-// New gives the trail of a store.
-func New(st *store.Store, r *records.Store) *Trail { return &Trail{store: st, records: r} }
+// New gives the trail of a store. clusterFormat is nil outside a cluster.
+func New(st *store.Store, r *records.Store, clusterFormat func() int) *Trail {
+	return &Trail{store: st, records: r, clusterFormat: clusterFormat}
+}
 
 // Record notes a change. If that consists of records, they are written with the event, and an error means that nothing was changed. Otherwise it has
 // happened already, and this is [Trail.Note].
@@ -102,8 +106,10 @@ func (t *Trail) Watch(ctx context.Context, c *clients.Caller, kind, name string,
 	}
 }
 
-// stored reports whether events go into the log. In a cluster they always do, because the memory of a leader is lost with its lead.
-func (t *Trail) stored() bool { return t.store.Replicated() || t.store.Policy().Audited() }
+// stored reports whether events go into the log. A leader's memory is lost with its lead, so in a cluster they do unless that would raise the format.
+func (t *Trail) stored() bool {
+	return t.store.Policy().Audited() || t.clusterFormat != nil && t.clusterFormat() >= logentry.KindPutRecord.Format()
+}
 
 // Outlast gives a context that ends a while after ctx, if the trail is stored.
 func (t *Trail) Outlast(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -20,7 +20,7 @@ func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
 	conf := *st.Config()
 	conf.MaxAuditEvents = 5
 	st.Configure(conf)
-	trail := New(st, records.New(st))
+	trail := New(st, records.New(st), nil)
 	names := func(trail *Trail) (all string) {
 		for q := (Query{Limit: 2}); ; {
 			list, next := trail.List(q)
@@ -43,13 +43,13 @@ func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
 	hungUp, cancel := context.WithCancel(ctx)
 	cancel()
 	require.NoError(t, trail.Do(hungUp, ada, &Change{Name: "c"}, context.Cause))
-	require.Equal(t, "cba", names(New(st, trail.records)))
+	require.Equal(t, "cba", names(New(st, trail.records, nil)))
 
 	huge := strings.Repeat(`"<ä`, 100_000)
 	for i := range 4 {
 		trail.Note(ctx, ada, Change{Name: fmt.Sprint(i), Before: huge, After: huge})
 	}
-	require.Equal(t, "3210c", names(New(st, trail.records)))
+	require.Equal(t, "3210c", names(New(st, trail.records, nil)))
 	list, _ := trail.List(Query{Name: "2"})
 	require.Len(t, list, 1)
 	require.True(t, json.Valid([]byte(list[0].After)))
@@ -61,7 +61,7 @@ func TestASingleEventHasItsWholeStates(t *testing.T) {
 	conf := *st.Config()
 	conf.MaxAuditEvents = 3
 	st.Configure(conf)
-	trail, large := New(st, records.New(st)), strings.Repeat(`"<ä`, 20_000)
+	trail, large := New(st, records.New(st), nil), strings.Repeat(`"<ä`, 20_000)
 	change := Change{Name: "large", Before: large, After: 0, Personal: "ada@example.com"}
 	check := func(trail *Trail) {
 		t.Helper()
@@ -81,7 +81,7 @@ func TestASingleEventHasItsWholeStates(t *testing.T) {
 	trail.Note(ctx, ada, change)
 	check(trail)
 	require.NoError(t, trail.Record(ctx, ada, change, records.Table[admission.Policy](admission.Policies).Put("access", admission.Policy{Secured: true})))
-	check(New(st, trail.records))
+	check(New(st, trail.records, nil))
 
 	list, _ := trail.List(Query{})
 	for r := range parts.Ascend(trail.records, "") {
@@ -96,4 +96,17 @@ func TestASingleEventHasItsWholeStates(t *testing.T) {
 	require.Zero(t, parts.Len(trail.records), "details go with their events")
 	_, found := trail.Get(list[0].ID, true)
 	require.False(t, found)
+}
+
+func TestAClusterStoresTheTrailUnlessThatRaisesItsFormat(t *testing.T) {
+	st, ada, format := storetest.Open(t), &clients.Caller{Identity: clients.Identity{User: "ada"}}, 4
+	conf := *st.Config()
+	conf.MaxAuditEvents = 5
+	st.Configure(conf)
+	trail := New(st, records.New(st), func() int { return format })
+	trail.Note(t.Context(), ada, Change{Name: "a"})
+	require.Zero(t, events.Len(trail.records))
+	format = 5
+	trail.Note(t.Context(), ada, Change{Name: "b"})
+	require.Equal(t, 2, events.Len(trail.records))
 }
