@@ -177,6 +177,10 @@ func (r *release) checkStop(p *pod) {
 // startLoad sends numbers and watches the majorities. The function that it returns ends that, and verifies that each acknowledged number is delivered.
 func (r *release) startLoad() (verify func()) {
 	r.guarded.Store(true)
+	r.await("the service's first endpoint", func() bool { // a new cluster is current before its pods are reported ready
+		conn, err := dial(r.ctx, "tcp", set+domain+":9876")
+		return err == nil && conn.Close() == nil
+	})
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(r.secret(set + "-tls")["ca.crt"])
 	c, err := client.New(set+domain+":9876", client.WithDialer(dial), client.WithTLS(&tls.Config{RootCAs: roots, ServerName: set + domain}),
