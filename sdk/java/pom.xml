@@ -21,6 +21,13 @@
     <!-- The class files of dependencies name annotations and jars that are not needed here. -->
     <lint>all,-options,-classfile,-path,-processing</lint>
   </properties>
+  <dependencies>
+    <dependency>
+      <groupId>org.jspecify</groupId>
+      <artifactId>jspecify</artifactId>
+      <version>1.0.0</version>
+    </dependency>
+  </dependencies>
   <build>
     <plugins>
       <plugin>
