@@ -69,6 +69,19 @@ final class OutboxTable {
         table.separately(connection -> insert(connection, message));
     }
 
+    /** Deletes the newest row with the message's lane and ID, in the caller's transaction. */
+    void remove(Connection connection, OutgoingMessage message) {
+        try {
+            for (long seq : table.query(connection, row -> row.getLong(1),
+                "SELECT seq FROM {t} WHERE lane = ? AND refused = 0 AND id = ? ORDER BY seq DESC LIMIT 1",
+                EntryFormat.lane(message), ascii(message.id(), 255))) {
+                table.update(connection, "DELETE FROM {t} WHERE seq = ?", seq);
+            }
+        } catch (SQLException e) {
+            throw table.explain(e);
+        }
+    }
+
     private int insert(Connection connection, OutgoingMessage message) throws SQLException {
         long lane = EntryFormat.lane(message);
         boolean mayExceedPacket = table.dialect(connection) == Dialect.MYSQL && message.body().length > 1 << 20;
