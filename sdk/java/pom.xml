@@ -41,6 +41,25 @@
           <parameters>true</parameters>
           <compilerArgs><arg>-Xlint:${lint}</arg><arg>-Xdoclint:all,-missing</arg><arg>-Werror</arg></compilerArgs>
         </configuration>
+        <executions>
+          <!-- For Java 8, javac warns that @NullMarked also applies to modules, and no option of -Xlint covers that warning. -->
+          <execution>
+            <id>packages</id>
+            <phase>process-resources</phase>
+            <goals><goal>compile</goal></goals>
+            <configuration>
+              <includes><include>**/package-info.java</include></includes>
+              <proc>none</proc>
+              <compilerArgs combine.self="override"><arg>-nowarn</arg></compilerArgs>
+            </configuration>
+          </execution>
+          <execution>
+            <id>default-compile</id>
+            <configuration>
+              <excludes><exclude>**/package-info.java</exclude></excludes>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
