@@ -14,6 +14,7 @@
     <lint>all,-options,-classfile,-path,-processing,-deprecation</lint>
     <classic.version>5.5.0</classic.version>
     <grpc.version>5.2.0</grpc.version>
+    <h2.version>2.1.214</h2.version>
   </properties>
   <dependencyManagement>
     <dependencies>
@@ -86,6 +87,12 @@
       <groupId>org.xerial</groupId>
       <artifactId>sqlite-jdbc</artifactId>
       <version>3.50.3.0</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.h2database</groupId>
+      <artifactId>h2</artifactId>
+      <version>${h2.version}</version>
       <scope>test</scope>
     </dependency>
     <dependency>

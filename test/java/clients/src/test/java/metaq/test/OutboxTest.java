@@ -13,6 +13,7 @@ import io.metaq.classic.Classic;
 import io.metaq.grpc.Grpc;
 import io.metaq.jdbc.Database;
 import io.metaq.jdbc.Dialect;
+import io.metaq.jdbc.Offsets;
 import io.metaq.jdbc.Outbox;
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -42,7 +43,7 @@ class OutboxTest extends Rig {
     }
 
     @ParameterizedTest
-    @CsvSource({"POSTGRES,classic", "MYSQL,grpc", "SQLITE,classic"})
+    @CsvSource({"POSTGRES,classic", "MYSQL,grpc", "SQLITE,classic", "H2,classic"})
     void committedMessagesLeaveOnceAndInOrder(Dialect dialect, String kind) throws Exception {
         Database database = Database.of(pool(dialect));
         Sender sender = client(kind, 0).sender();
@@ -136,6 +137,22 @@ class OutboxTest extends Rig {
             assertContains(assertThrows(IllegalStateException.class, () -> outbox.send(connection, message)).getMessage(), "begin a transaction");
         }
         assertContains(assertThrows(InvalidMessageException.class, () -> message("x").tag("a b").build()).getMessage(), "the tag is \"a b\"");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", ";MODE=PostgreSQL;DATABASE_TO_LOWER=TRUE", ";MODE=MySQL"})
+    void eachModeOfH2HoldsAnOutboxAndOffsets(String mode) throws Exception {
+        Database database = Database.of(closing(Sql.pool("jdbc:h2:mem:" + name + mode)));
+        Outbox outbox = outbox(database, client("classic", 0).sender()).createTables().start();
+        Offsets offsets = new Offsets(database, name).createTables().createTables();
+        database.transaction(c -> {
+            assertEquals(0, offsets.advance(c, name, "shard", 1, 5));
+            assertEquals(5, offsets.advance(c, name, "shard", 1, 7));
+            outbox.send(OutgoingMessage.builder(name, new byte[2 << 20]).build());
+        });
+        await(() -> outbox.stats().waiting() == 0);
+        assertEquals(1, outbox.sent());
+        assertEquals(7, offsets.next(name, "shard", 1));
     }
 
     @Test

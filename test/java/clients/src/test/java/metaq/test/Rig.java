@@ -62,6 +62,9 @@ abstract class Rig {
     }
 
     HikariDataSource pool(Dialect dialect) throws SQLException {
+        if (dialect == Dialect.H2) {
+            return closing(Sql.pool("jdbc:h2:mem:" + name));
+        }
         if (dialect == Dialect.SQLITE) {
             return closing(Sql.pool("jdbc:sqlite:" + folder.resolve("db") + "?transaction_mode=immediate&busy_timeout=60000&journal_mode=wal"));
         }

@@ -16,11 +16,17 @@ public final class Offsets {
     private final Table table;
     private final String group;
 
-    /** With the table metaq_offsets. */
+    /** Keeps the offsets of a consumer group in the table metaq_offsets. */
     public Offsets(Database database, String group) {
         this(database, group, "metaq_offsets");
     }
 
+    /**
+     * Keeps the offsets of a consumer group in a table of your choice.
+     *
+     * @param table NAME or SCHEMA.NAME, of letters, digits and _, with at most 51 characters in NAME
+     * @throws IllegalArgumentException if the table's name has another form
+     */
     public Offsets(Database database, String group, String table) {
         this.database = database;
         this.table = new Table(database, table);
@@ -40,6 +46,7 @@ public final class Offsets {
         return this;
     }
 
+    /** The database that holds the offsets. */
     public Database database() {
         return database;
     }
@@ -53,15 +60,17 @@ public final class Offsets {
     /**
      * Raises the offset of a queue in a transaction, after waiting for other transactions that have done so.
      *
+     * @param next the offset of the last processed message, plus 1
      * @return the offset before: messages below it were processed already
+     * @throws IllegalStateException if the connection is in auto-commit mode
+     * @throws io.metaq.MetaQException if the database fails; roll the transaction back then
      */
     public long advance(Connection connection, String topic, String broker, int queue, long next) {
         try {
             Table.requireTransaction(connection);
             Dialect dialect = table.dialect(connection);
             Object[] key = key(connection, topic, broker, queue);
-            table.update(connection, "INSERT INTO {t} (consumers, topic, broker, queue, following) VALUES (?, ?, ?, ?, 0) "
-                + (dialect == Dialect.MYSQL ? "ON DUPLICATE KEY UPDATE queue = queue" : "ON CONFLICT DO NOTHING"), key);
+            insertIfMissing(connection, dialect, key);
             String lock = dialect == Dialect.SQLITE ? "" : " FOR UPDATE";
             long before = table.query(connection, row -> row.getLong(1), "SELECT following FROM {t}" + WHERE + lock, key).get(0);
             if (before < next) {
@@ -73,7 +82,18 @@ public final class Offsets {
         }
     }
 
-    /** Call it when a topic was deleted and created again: its offsets begin at 0, and would count as processed. */
+    private void insertIfMissing(Connection connection, Dialect dialect, Object[] key) throws SQLException {
+        String ifPresent = dialect == Dialect.MYSQL ? " ON DUPLICATE KEY UPDATE queue = queue" : dialect == Dialect.H2 ? "" : " ON CONFLICT DO NOTHING";
+        try {
+            table.update(connection, "INSERT INTO {t} (consumers, topic, broker, queue, following) VALUES (?, ?, ?, ?, 0)" + ifPresent, key);
+        } catch (SQLException e) {
+            if (dialect != Dialect.H2 || !SqlErrors.DUPLICATE_KEY.is(e)) { // H2 has no such clause in all modes, but its transaction survives the error
+                throw e;
+            }
+        }
+    }
+
+    /** Deletes the group's offsets of a topic. Call it when the topic was created again: its offsets begin at 0, and would count as processed. */
     public void forget(String topic) {
         table.separately(c -> table.update(c, "DELETE FROM {t} WHERE consumers = ? AND topic = ?", fit(c, group), fit(c, topic)));
     }

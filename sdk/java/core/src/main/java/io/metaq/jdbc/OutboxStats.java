@@ -14,16 +14,17 @@ public final class OutboxStats {
         this.age = age;
     }
 
+    /** The number of messages that are still to be sent, including those that wait for another attempt. */
     public long waiting() {
         return waiting;
     }
 
-    /** Messages that were set aside. The column problem says why. */
+    /** The number of messages that were set aside. The column problem says why. */
     public long refused() {
         return refused;
     }
 
-    /** Of the oldest waiting message, or zero. */
+    /** The age of the oldest waiting message by the database's clock, or zero if none waits. */
     public Duration age() {
         return age;
     }

@@ -8,18 +8,18 @@ import java.util.Arrays;
 
 /** Kinds of errors, as each database reports them. */
 enum SqlErrors {
-    MISSING_TABLE("42P01", "1146", "no such table"),
-    EXISTS("42P07 42710", "1050 1061", "already exists"),
+    MISSING_TABLE("42P01", "1146 42102 42103 42104", "no such table"),
+    EXISTS("42P07 42710", "1050 1061 42101 42111", "already exists"),
     DUPLICATE_KEY("23505", "1062", "UNIQUE constraint failed"),
-    CONFLICT("40001 40P01", "1213 1020", "database is locked");
+    CONFLICT("40001 40P01", "1213 1020 50200 90131", "database is locked");
 
-    private final String postgres;
-    private final String mysql;
+    private final String states; // of PostgreSQL; H2 shares the standard ones
+    private final String codes; // of MySQL with four digits, and of H2 with five
     private final String sqlite;
 
-    SqlErrors(String postgres, String mysql, String sqlite) {
-        this.postgres = postgres;
-        this.mysql = mysql;
+    SqlErrors(String states, String codes, String sqlite) {
+        this.states = states;
+        this.codes = codes;
         this.sqlite = sqlite;
     }
 
@@ -27,7 +27,7 @@ enum SqlErrors {
         if (e.getSQLState() == null) {
             return String.valueOf(e.getMessage()).contains(sqlite);
         }
-        return Arrays.asList(postgres.split(" ")).contains(e.getSQLState()) || Arrays.asList(mysql.split(" ")).contains(Integer.toString(e.getErrorCode()));
+        return Arrays.asList(states.split(" ")).contains(e.getSQLState()) || Arrays.asList(codes.split(" ")).contains(Integer.toString(e.getErrorCode()));
     }
 
     static MetaQException explain(SQLException e, String table) {

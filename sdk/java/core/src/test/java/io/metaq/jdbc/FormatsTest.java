@@ -78,7 +78,7 @@ class FormatsTest {
 
     @Test
     void schemasAndKeys() throws IOException {
-        for (Dialect dialect : Dialect.values()) {
+        for (Dialect dialect : new Dialect[] {Dialect.POSTGRES, Dialect.MYSQL, Dialect.SQLITE}) {
             JsonObject schemas = vectors("schemas").getAsJsonObject().getAsJsonObject(dialect.name());
             assertEquals(strings(schemas.get("outbox")), Outbox.schema(dialect, "app.t"));
             assertEquals(strings(schemas.get("dedup")), JdbcOnce.schema(dialect, "app.t"));
