@@ -1,15 +1,22 @@
 package io.metaq;
 
-/** Why an attempt has failed, and when the next one is wanted. */
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/** Why an attempt has failed, and when the next one is wanted. It is for the adapters of the clients. */
 public final class Failure {
     private static final int MAX_ERROR = 512;
     private static final int MAX_CAUSES = 16; // a chain may be a cycle
 
-    private final Throwable cause;
+    private final List<Integer> indexes;
+    private final @Nullable Throwable cause;
     private final long retryMillis;
 
     /** The exception is null if the listener has returned a failure. */
-    Failure(Throwable thrown) {
+    Failure(@Nullable Throwable thrown, List<Integer> indexes) {
+        this.indexes = Collections.unmodifiableList(new ArrayList<>(indexes));
         Retry retry = null;
         Throwable next = thrown;
         for (int i = 0; i < MAX_CAUSES && next != null && retry == null; i++) {
@@ -21,7 +28,7 @@ public final class Failure {
     }
 
     /** Skips wrappers that add no text, as in new RuntimeException(e). */
-    private static Throwable unwrap(Throwable thrown) {
+    private static @Nullable Throwable unwrap(@Nullable Throwable thrown) {
         Throwable t = thrown;
         for (int i = 0; i < MAX_CAUSES && t != null && t.getCause() != null && t.getCause().toString().equals(t.getMessage()); i++) {
             t = t.getCause();
@@ -29,21 +36,26 @@ public final class Failure {
         return t;
     }
 
-    Throwable cause() {
+    /** The places of the failed messages in their batch, in order; never empty. The messages before the first may be acknowledged. */
+    public List<Integer> indexes() {
+        return indexes;
+    }
+
+    @Nullable Throwable cause() {
         return cause;
     }
 
     /** The class of the exception, or null. */
-    public String kind() {
+    public @Nullable String kind() {
         return cause == null ? null : cause.getClass().getName();
     }
 
     /** Class and text of the exception on one line, or null. */
-    public String error() {
+    public @Nullable String error() {
         if (cause == null) {
             return null;
         }
-        String text = cause.getMessage() == null ? kind() : kind() + ": " + cause.getMessage();
+        String text = cause.getClass().getName() + (cause.getMessage() == null ? "" : ": " + cause.getMessage());
         return text.substring(0, Math.min(text.length(), MAX_ERROR)).replaceAll("\\p{Cntrl}", " ");
     }
 

@@ -1,28 +1,28 @@
 package io.metaq.classic;
 
-import io.metaq.DelayLevels;
-import io.metaq.Delivery;
-import io.metaq.Failure;
 import io.metaq.OutgoingMessage;
 import io.metaq.Processor;
 import io.metaq.Sender;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Arrays;
-import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyContext;
-import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
-import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyContext;
-import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
 import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
 import org.apache.rocketmq.client.producer.DefaultMQProducer;
 import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageExt;
+import org.jspecify.annotations.Nullable;
 
 /** Adapters for org.apache.rocketmq:rocketmq-client, 4.9.8 or newer. */
 public final class Classic {
-    /** The levels of a consumer that pops begin with the third of the server, and count from 0. */
-    private static final int POP_LEVEL_OFFSET = 3;
+    /** The properties that describe one delivery of a message, and are wrong on a copy. */
+    private static final List<String> OF_DELIVERY = Arrays.asList("UNIQ_KEY", "RETRY_TOPIC", "ORIGIN_MESSAGE_ID", "ORIGIN_GROUP", "RECONSUME_TIME",
+        "MAX_RECONSUME_TIMES", "LAST_ATTEMPT", "METAQ_ERROR", "METAQ_ERROR_KIND", "POP_CK", "1ST_POP_TIME", "CONSUME_START_TIME", "MIN_OFFSET", "MAX_OFFSET",
+        "REAL_TOPIC", "REAL_QID", "TRAN_MSG", "PGROUP");
 
     private Classic() {
     }
@@ -33,12 +33,33 @@ public final class Classic {
         return new ClassicSender(producer);
     }
 
-    /** Converts a message of the client, for an outbox. */
+    /** For {@link Processor.Builder#reportWith}: sends with the connections and the access key of a consumer, once the consumer has started. */
+    public static Sender reporter(DefaultMQPushConsumer consumer) {
+        return new Sender() {
+            @Override
+            public CompletableFuture<Void> send(OutgoingMessage message) {
+                return inner().send(message);
+            }
+
+            @Override
+            public CompletableFuture<Void> report(String retryTopic, @Nullable String shard, Map<String, String> properties) {
+                return inner().report(retryTopic, shard, properties);
+            }
+
+            @SuppressWarnings("deprecation") // the only way to the producer with which the consumer sends messages back
+            private Sender inner() {
+                return new ClassicSender(consumer.getDefaultMQPushConsumerImpl().getmQClientFactory().getDefaultMQProducer());
+            }
+        };
+    }
+
+    /** Converts a message of the client, for an outbox. The copy of a received message gets a new ID, so that it is no duplicate of the original. */
     public static OutgoingMessage.Builder outgoing(Message message) {
         OutgoingMessage.Builder outgoing = OutgoingMessage.builder(message.getTopic(), message.getBody()).flag(message.getFlag());
         if (message.getProperties() != null) {
             message.getProperties().forEach((name, value) -> {
-                if (value != null && !value.isEmpty()) { // the client sends no empty values
+                boolean ofDelivery = message instanceof MessageExt && OF_DELIVERY.contains(name);
+                if (value != null && !value.isEmpty() && !ofDelivery) { // the client sends no empty values
                     copy(name, value, outgoing);
                 }
             });
@@ -81,64 +102,26 @@ public final class Classic {
 
     /** Wraps a listener, which then gets one message at a time. After a failure the rest of a batch comes again too. */
     public static MessageListenerConcurrently listener(Processor processor, MessageListenerConcurrently listener) {
-        ClientVersion.check();
-        return (messages, batch) -> {
-            for (int i = 0; i < messages.size(); i++) {
-                ConsumeConcurrentlyContext own = new ConsumeConcurrentlyContext(batch.getMessageQueue());
-                ClassicDelivery delivery = new ClassicDelivery(messages.get(i), batch.getMessageQueue(),
-                    one -> listener.consumeMessage(one, own) == ConsumeConcurrentlyStatus.CONSUME_SUCCESS && own.getAckIndex() >= 0);
-                Failure failure = processor.process(delivery);
-                if (failure == null) {
-                    continue;
-                }
-                delivery.annotate(failure);
-                processor.report(delivery, failure);
-                int level = failure.retryMillis() == 0 ? own.getDelayLevelWhenNextConsume() : levelOf(failure, delivery);
-                // The level counts for the rest of the batch too, which must not become dead letters.
-                batch.setDelayLevelWhenNextConsume(i == messages.size() - 1 ? level : Math.max(level, 0));
-                batch.setAckIndex(i - 1);
-                return i == 0 ? ConsumeConcurrentlyStatus.RECONSUME_LATER : ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
-            }
-            return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
-        };
+        return new ConcurrentListener(processor, listener, false);
     }
 
-    /** The level that applies if the server has no report. */
-    private static int levelOf(Failure failure, Delivery delivery) {
-        boolean popped = delivery.property("POP_CK") != null;
-        if (failure.retryMillis() < 0) {
-            return popped ? 0 : -1;
-        }
-        int level = DelayLevels.atLeast(failure.retryMillis());
-        return popped ? Math.max(level - POP_LEVEL_OFFSET, 1) : level;
+    /** Wraps a listener, which then gets its batches less the duplicates. After {@code Retry.never}, it gets the messages of that batch one by one. */
+    public static MessageListenerConcurrently batchListener(Processor processor, MessageListenerConcurrently listener) {
+        return new ConcurrentListener(processor, listener, true);
     }
 
-    /** Wraps the listener of ordered queues, which then gets one message at a time. The client suspends a queue for 30 seconds at most. */
+    /** Like the form with the consumer, but the dead letter of {@code Retry.never} does not have the number of attempts. */
     public static MessageListenerOrderly orderlyListener(Processor processor, MessageListenerOrderly listener) {
-        ClientVersion.check();
-        return (messages, context) -> {
-            for (MessageExt message : messages) {
-                ClassicDelivery delivery = new ClassicDelivery(message, context.getMessageQueue(),
-                    one -> isSuccess(listener.consumeMessage(one, context), context));
-                Failure failure = processor.process(delivery);
-                if (failure == null) {
-                    continue;
-                }
-                delivery.annotate(failure);
-                if (failure.retryMillis() > 0) {
-                    context.setSuspendCurrentQueueTimeMillis(failure.retryMillis());
-                }
-                return ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT;
-            }
-            return ConsumeOrderlyStatus.SUCCESS;
-        };
+        return new OrderlyListener(processor, null, listener, false);
     }
 
-    private static boolean isSuccess(ConsumeOrderlyStatus status, ConsumeOrderlyContext context) {
-        if (!context.isAutoCommit()) {
-            context.setAutoCommit(true);
-            throw new IllegalStateException("a wrapped listener cannot commit by hand: leave setAutoCommit on");
-        }
-        return status != null && status != ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT;
+    /** Wraps a consumer's listener of ordered queues, which then gets one message at a time. */
+    public static MessageListenerOrderly orderlyListener(Processor processor, DefaultMQPushConsumer consumer, MessageListenerOrderly listener) {
+        return new OrderlyListener(processor, consumer, listener, false);
+    }
+
+    /** Wraps a consumer's listener of ordered queues, which then gets batches as with {@link #batchListener}. */
+    public static MessageListenerOrderly orderlyBatchListener(Processor processor, DefaultMQPushConsumer consumer, MessageListenerOrderly listener) {
+        return new OrderlyListener(processor, consumer, listener, true);
     }
 }

@@ -3,39 +3,38 @@ package io.metaq.jdbc;
 import io.metaq.Hashes;
 import io.metaq.MetaQException;
 import io.metaq.Once;
+import io.metaq.OnceKey;
 import java.nio.charset.StandardCharsets;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicLong;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Records done work in the transaction of the work itself, so that no crash repeats an effect on this database. It costs one statement for each
- * message. The table is that of the Go package dedupsql.
+ * Records done work in the transaction of the work itself, so that no crash repeats an effect on this database. A message costs one statement for
+ * each record, and one that checks the transaction before the commit. The table is that of the Go package dedupsql.
  */
 public final class JdbcOnce implements Once {
-    private static final Logger LOG = LoggerFactory.getLogger(JdbcOnce.class);
     private static final int MAX_KEY_BYTES = 255;
-    private static final int CLEAN_ROWS = 500;
-    private static final long CLEAN_NANOS = TimeUnit.SECONDS.toNanos(10);
     private static final String VALUES = " (work, holder, until) VALUES (?, 'done', {now} + ?)";
 
     private final Database database;
     private final Table table;
     private final long keepMillis;
-    private final AtomicLong nextCleaning = new AtomicLong(System.nanoTime());
+    private final ExpiringTable expiry;
+    private final JdbcReplies replies;
 
     /** With the table metaq_dedup, and records for a week. */
     public JdbcOnce(Database database) {
         this(database, "metaq_dedup", Duration.ofDays(7));
     }
 
+    /** With the name of the table, which may have a schema, and the time for which records are kept. */
     public JdbcOnce(Database database, String table, Duration keep) {
         if (keep.toMillis() < 1) {
             throw new IllegalArgumentException("keep is " + keep + ": it is at least 1 ms");
@@ -43,6 +42,23 @@ public final class JdbcOnce implements Once {
         this.database = database;
         this.table = new Table(database, table);
         this.keepMillis = keep.toMillis();
+        this.expiry = new ExpiringTable(this.table, "");
+        this.replies = new JdbcReplies(this.table, keepMillis);
+    }
+
+    /** The database of the records. */
+    public Database database() {
+        return database;
+    }
+
+    /** A store with the same settings in another database. */
+    public JdbcOnce withDatabase(Database other) {
+        return new JdbcOnce(other, table.name(), Duration.ofMillis(keepMillis));
+    }
+
+    /** The store of replies that goes with the records. */
+    public JdbcReplies replies() {
+        return replies;
     }
 
     /** The statements of {@link #createTables}, for Flyway or Liquibase. */
@@ -58,22 +74,69 @@ public final class JdbcOnce implements Once {
         return this;
     }
 
+    /** Asks the database whether the table exists. */
+    public boolean hasTables() {
+        return table.exists("");
+    }
+
     /** The work runs in a transaction, whose connection is {@link Database#connection}. */
     @Override
     public boolean run(String name, String key, Runnable work) {
-        clean();
-        AtomicBoolean first = new AtomicBoolean();
+        return runBatch(Collections.singletonList(OnceKey.of(name, Objects.toString(key, ""))), fresh -> {
+            work.run();
+            return 1;
+        }) > 0;
+    }
+
+    /** The work runs in one transaction, whose connection is {@link Database#connection}. */
+    @Override
+    public int runBatch(List<OnceKey> keys, BatchWork work) {
+        deleteExpired();
+        AtomicInteger succeeded = new AtomicInteger();
         try {
             database.transaction(connection -> {
-                first.set(record(connection, name, key));
-                if (first.get()) {
-                    work.run();
-                }
+                Claim claim = claim(connection, keys);
+                succeeded.set(claim.fresh().isEmpty() ? 0 : work.run(claim.fresh()));
+                claim.keepFirst(succeeded.get());
+                claim.verify();
             });
         } catch (SQLException e) {
             throw table.explain(e);
         }
-        return first.get();
+        return succeeded.get();
+    }
+
+    /** Records messages in a transaction of the caller, who then does the work and calls {@link Claim#verify} just before the commit. */
+    public Claim claim(Connection connection, List<OnceKey> keys) {
+        Claim claim = new Claim(connection);
+        try {
+            for (int i = 0; i < keys.size(); i++) {
+                claim.add(i, keys.get(i));
+            }
+        } catch (SQLException e) {
+            throw table.explain(e);
+        }
+        return claim;
+    }
+
+    /** Whether a committed record says that a message was processed. It uses a connection of its own. */
+    public boolean isRecorded(OnceKey key) {
+        return table.separately(c -> isDone(c, key.own()) || key.isScoped() && isDone(c, key) && !isDone(c, key.marker()));
+    }
+
+    private boolean isDone(Connection connection, OnceKey key) throws SQLException {
+        return isDone(connection, key, "");
+    }
+
+    private boolean isDone(Connection connection, OnceKey key, String condition) throws SQLException {
+        Dialect dialect = table.dialect(connection);
+        return !table.query(connection, row -> true, "SELECT 1 FROM {t} WHERE work = ? AND holder = 'done'" + condition + readLock(dialect),
+            rowKey(dialect, key.toString())).isEmpty();
+    }
+
+    /** Without a lock, MySQL reads from the transaction's snapshot. */
+    private static String readLock(Dialect dialect) {
+        return dialect == Dialect.MYSQL ? " LOCK IN SHARE MODE" : "";
     }
 
     /**
@@ -82,15 +145,12 @@ public final class JdbcOnce implements Once {
      * @return false if the work was done already
      */
     public boolean record(Connection connection, String name, String key) {
-        if (key == null || key.isEmpty()) {
-            throw new IllegalArgumentException("the key is empty, so all messages without one would count as the same");
-        }
         try {
             Table.requireTransaction(connection);
             Dialect dialect = table.dialect(connection);
-            String work = rowKey(dialect, name + "/" + key);
-            if (dialect == Dialect.MYSQL) {
-                return recordInMySql(connection, work);
+            String work = rowKey(dialect, OnceKey.of(name, Objects.toString(key, "")).toString());
+            if (dialect == Dialect.MYSQL || dialect == Dialect.H2) {
+                return recordByInsert(connection, work);
             }
             return table.update(connection, "INSERT INTO {t} AS was" + VALUES + " ON CONFLICT (work) DO UPDATE SET holder = excluded.holder,"
                 + " until = excluded.until WHERE was.holder <> excluded.holder", work, keepMillis) > 0;
@@ -99,8 +159,8 @@ public final class JdbcOnce implements Once {
         }
     }
 
-    /** What an upsert of MySQL counts depends on the connection's settings. A failed insert does not end the transaction there. */
-    private boolean recordInMySql(Connection connection, String work) throws SQLException {
+    /** What an upsert of MySQL counts depends on the connection's settings, and H2 has none. A failed insert does not end the transaction there. */
+    private boolean recordByInsert(Connection connection, String work) throws SQLException {
         try {
             return table.update(connection, "INSERT INTO {t}" + VALUES, work, keepMillis) > 0;
         } catch (SQLException e) {
@@ -109,7 +169,7 @@ public final class JdbcOnce implements Once {
             }
         }
         String[] found = table.query(connection, row -> new String[] {row.getString(1), row.getString(2)},
-            "SELECT work, holder FROM {t} WHERE work = ? LOCK IN SHARE MODE", work).get(0); // the insert has locked the row
+            "SELECT work, holder FROM {t} WHERE work = ?" + readLock(table.dialect(connection)), work).get(0); // the insert has locked the row
         if (!found[0].equals(work)) {
             throw new MetaQException("table " + table.name() + " takes the key \"" + work + "\" for \"" + found[0] + "\": it needs the collation utf8mb4_bin");
         }
@@ -123,26 +183,91 @@ public final class JdbcOnce implements Once {
         return fits && !(dialect == Dialect.MYSQL && work.endsWith(" ")) ? work : "sha256:" + Hashes.sha256(work);
     }
 
-    /** Deletes expired rows now and then, and with each message while many are left. */
-    private void clean() {
-        long due = nextCleaning.get();
-        long now = System.nanoTime();
-        if (now - due < 0 || !nextCleaning.compareAndSet(due, now + CLEAN_NANOS)) {
-            return;
-        }
-        try {
-            if (table.separately(this::deleteExpired) == CLEAN_ROWS) {
-                nextCleaning.set(now);
-            }
-        } catch (MetaQException e) {
-            LOG.warn("expired rows are not deleted yet: {}", e.getMessage());
-        }
+    /**
+     * Deletes up to 500 expired records. It does nothing within 10 seconds after a call that has left none. Each run calls it; call it from a timer
+     * if there may be no runs for long.
+     *
+     * @return whether more expired records are left
+     */
+    public boolean deleteExpired() {
+        return expiry.deleteIfDue();
     }
 
-    /** The rows are found without locks first, because MySQL would lock their neighbours too. */
-    private int deleteExpired(Connection connection) throws SQLException {
-        List<String> old = table.query(connection, row -> row.getString(1), "SELECT work FROM {t} WHERE until <= {now} ORDER BY until LIMIT ?", CLEAN_ROWS);
-        return old.isEmpty() ? 0
-            : table.update(connection, table.dialect(connection).deleteByKey(table.name(), "work", old.size()) + " AND until <= {now}", old.toArray());
+    /** The records that an open transaction has written for a batch. */
+    public final class Claim {
+        private final Connection connection;
+        private final List<Integer> fresh = new ArrayList<>();
+        private final List<List<OnceKey>> records = new ArrayList<>(); // for each fresh message
+
+        private Claim(Connection connection) {
+            this.connection = connection;
+        }
+
+        /** A new message is only inserted: under SERIALIZABLE, reads would make unrelated transactions conflict. */
+        private void add(int index, OnceKey key) throws SQLException {
+            List<OnceKey> written = new ArrayList<>();
+            boolean first = insert(key, written);
+            if (key.isScoped()) {
+                if (first && !insert(key.marker(), written)) { // the marker must not expire first
+                    update("UPDATE {t} SET until = {now} + " + keepMillis, key.marker());
+                }
+                first = (first || isDone(connection, key.marker()) || !isDone(connection, key, " AND until > {now}")) && insert(key.own(), written);
+            }
+            if (first) {
+                fresh.add(index);
+                records.add(written);
+            }
+        }
+
+        private boolean insert(OnceKey key, List<OnceKey> written) {
+            return record(connection, key.name(), key.key()) && written.add(key);
+        }
+
+        private void update(String statement, OnceKey key) throws SQLException {
+            table.update(connection, statement + " WHERE work = ?", rowKey(table.dialect(connection), key.toString()));
+        }
+
+        /** The indexes of the keys that had no record. */
+        public List<Integer> fresh() {
+            return Collections.unmodifiableList(fresh);
+        }
+
+        /** Deletes the records of all fresh messages but the first ones, so that those messages are processed when they come again. */
+        public void keepFirst(int count) {
+            try {
+                while (records.size() > count) {
+                    for (OnceKey key : records.get(records.size() - 1)) {
+                        update("DELETE FROM {t}", key);
+                    }
+                    records.remove(records.size() - 1);
+                }
+            } catch (SQLException e) {
+                throw table.explain(e);
+            }
+        }
+
+        /**
+         * Checks that a commit would keep the records. After a failed statement, PostgreSQL turns the commit into a rollback without an error.
+         * After a deadlock, MySQL has rolled back and begun a new transaction.
+         *
+         * @throws MetaQException if the database has given the transaction up
+         */
+        public void verify() {
+            if (records.isEmpty()) {
+                return;
+            }
+            String problem = "the database has rolled back the listener's transaction after an error that the listener has caught; let the error"
+                + " through, or run that statement in a savepoint or another transaction";
+            try {
+                if (table.dialect(connection) == Dialect.POSTGRES) {
+                    table.query(connection, row -> true, "SELECT 1");
+                } else if (!isDone(connection, records.get(0).get(0))) {
+                    throw new MetaQException(problem);
+                }
+            } catch (SQLException e) {
+                throw "25P02".equals(e.getSQLState()) ? new MetaQException(problem + ": " + (e.getCause() != null ? e.getCause() : e).getMessage(), e)
+                    : table.explain(e);
+            }
+        }
     }
 }

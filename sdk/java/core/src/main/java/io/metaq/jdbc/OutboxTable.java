@@ -64,11 +64,6 @@ final class OutboxTable {
         }
     }
 
-    /** Adds a row and commits it. */
-    void add(OutgoingMessage message) {
-        table.separately(connection -> insert(connection, message));
-    }
-
     /** Deletes the newest row with the message's lane and ID, in the caller's transaction. */
     void remove(Connection connection, OutgoingMessage message) {
         try {

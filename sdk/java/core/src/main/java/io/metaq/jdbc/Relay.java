@@ -96,12 +96,11 @@ final class Relay {
     }
 
     /** See {@link Outbox#sendOrKeep}. */
-    boolean sendOrKeep(OutgoingMessage message) {
+    boolean sendOrKeep(OutgoingMessage message, Runnable keep) {
         if (!outage && (message.orderKey() == null || !table.isWaiting(message)) && sendDirectly(message)) {
             return true;
         }
-        table.add(message);
-        wake();
+        keep.run();
         return false;
     }
 

@@ -121,6 +121,11 @@ final class Table {
         });
     }
 
+    /** Whether the table exists whose name is this one with a suffix. */
+    boolean exists(String suffix) {
+        return separately(connection -> finds(connection, "SELECT COUNT(*) FROM {t}" + suffix + " WHERE 0 = 1"));
+    }
+
     private boolean finds(Connection connection, String probe) throws SQLException {
         try {
             return !query(connection, row -> true, probe).isEmpty();

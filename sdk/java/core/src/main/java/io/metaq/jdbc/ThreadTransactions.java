@@ -6,6 +6,7 @@ import java.sql.SQLException;
 import java.util.ArrayList;
 import java.util.List;
 import javax.sql.DataSource;
+import org.jspecify.annotations.Nullable;
 
 /** Transactions of plain JDBC, bound to their threads. */
 final class ThreadTransactions implements Transactions {
@@ -42,7 +43,7 @@ final class ThreadTransactions implements Transactions {
         try {
             work.run(connection);
             connection.commit();
-        } catch (SQLException | RuntimeException | Error e) {
+        } catch (Throwable e) { // also the checked exceptions of Kotlin and Lombok
             try {
                 connection.rollback();
                 connection.setAutoCommit(autoCommit);
@@ -55,7 +56,7 @@ final class ThreadTransactions implements Transactions {
     }
 
     @Override
-    public Connection current() {
+    public @Nullable Connection current() {
         return open.get() == null ? null : open.get().connection;
     }
 

@@ -51,6 +51,7 @@ public final class RedisOnce implements Once {
         this(redis, "metaq:dedup:", Duration.ofDays(7), Duration.ofSeconds(30));
     }
 
+    /** With a prefix of the keys, the time for which records are kept, and the time for which the work of a dead consumer stays claimed. */
     public RedisOnce(RedisScripts redis, String prefix, Duration keep, Duration lease) {
         if (keep.toMillis() < 1 || lease.toMillis() < 10) {
             throw new IllegalArgumentException("keep is " + keep + " and lease is " + lease + ": they are at least 1 ms and 10 ms");

@@ -4,94 +4,132 @@ import io.metaq.Once;
 import io.metaq.Processor;
 import io.metaq.Sender;
 import io.metaq.bodies.BodyStore;
-import io.metaq.classic.Classic;
+import java.lang.reflect.Method;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
 import java.util.HashMap;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.BiConsumer;
-import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
-import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
-import org.apache.rocketmq.client.consumer.listener.MessageListener;
-import org.apache.rocketmq.client.consumer.listener.MessageListenerConcurrently;
-import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
-import org.apache.rocketmq.client.exception.MQClientException;
-import org.apache.rocketmq.common.message.MessageExt;
-import org.apache.rocketmq.remoting.exception.RemotingException;
-import org.apache.rocketmq.spring.support.DefaultRocketMQListenerContainer;
-import org.springframework.aop.support.AopUtils;
-import org.springframework.beans.factory.BeanFactory;
-import org.springframework.beans.factory.config.BeanPostProcessor;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.framework.AopProxyUtils;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.context.annotation.Bean;
+import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.AnnotationUtils;
+import org.springframework.core.env.Environment;
+import org.springframework.util.ClassUtils;
+import org.springframework.util.ReflectionUtils;
 
-/** Puts a {@link Processor} around each listener of rocketmq-spring, before its consumer starts. */
-final class Listeners implements BeanPostProcessor {
-    private final BeanFactory beans; // asked late, so that a post-processor does not create the application's beans early
+/** The application's listeners, of any client. It stops the start if a {@link ProcessOnce} would be ignored. */
+final class Listeners implements SmartInitializingSingleton {
+    private final ConfigurableListableBeanFactory beans;
     private final Map<String, List<Processor>> groups = new HashMap<>();
+    private final Map<String, Set<String>> topics = new ConcurrentHashMap<>(); // by the name of the records
     private final List<BiConsumer<String, List<Processor>>> observers = new ArrayList<>();
+    private final Map<Object, String> beanNames = Collections.synchronizedMap(new IdentityHashMap<>());
+    private final Set<String> bound = ConcurrentHashMap.newKeySet();
 
-    Listeners(BeanFactory beans) {
+    Listeners(ConfigurableListableBeanFactory beans) {
         this.beans = beans;
     }
 
-    @Override
-    public Object postProcessAfterInitialization(Object bean, String name) {
-        if (bean instanceof DefaultRocketMQListenerContainer) {
-            wrap((DefaultRocketMQListenerContainer) bean);
-        }
-        return bean;
+    /** Notes the name of a listener that may be bound while it is still being created. */
+    void name(Object bean, String name) {
+        beanNames.put(Reflection.target(bean), name);
     }
 
-    private void wrap(DefaultRocketMQListenerContainer container) {
-        Processor processor = processor(container);
-        MessageListener current = container.getConsumer().getMessageListener();
-        // The container's own listener swallows exceptions, so its handleMessage is called directly.
-        boolean custom = current.getClass().getEnclosingClass() != DefaultRocketMQListenerContainer.class;
-        if (current instanceof MessageListenerOrderly) {
-            container.getConsumer().registerMessageListener(Classic.orderlyListener(processor, custom ? (MessageListenerOrderly) current : (one, context) -> {
-                context.setSuspendCurrentQueueTimeMillis(container.getSuspendCurrentQueueTimeMillis());
-                handle(container, one.get(0));
-                return ConsumeOrderlyStatus.SUCCESS;
-            }));
-        } else {
-            container.getConsumer().registerMessageListener(Classic.listener(processor, custom ? (MessageListenerConcurrently) current : (one, context) -> {
-                context.setDelayLevelWhenNextConsume(container.getDelayLevelWhenNextConsume());
-                handle(container, one.get(0));
-                return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
-            }));
-        }
-        add(processor);
-    }
-
-    private static void handle(DefaultRocketMQListenerContainer container, MessageExt message) {
-        try {
-            container.handleMessage(message);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new IllegalStateException(e);
-        } catch (MQClientException | RemotingException e) {
-            throw new IllegalStateException(e);
-        }
-    }
-
-    private Processor processor(DefaultRocketMQListenerContainer container) {
-        Processor.Builder processor = Processor.builder(container.getConsumerGroup()).bodies(beans.getBeanProvider(BodyStore.class).getIfAvailable());
+    /**
+     * Prepares what goes around a listener.
+     *
+     * @param method of the listener's interface, or null if the client calls other code
+     * @param reports tells the server of failures; null stands for the bean Sender
+     * @param settings changes the processor
+     */
+    ListenerBinding bind(Object bean, @Nullable Method method, String group, String topic, @Nullable Sender reports, Consumer<Processor.Builder> settings) {
+        Processor.Builder processor = Processor.builder(group).bodies(beans.getBeanProvider(BodyStore.class).getIfAvailable());
         if (beans.getBean(MetaQProperties.class).isReportFailures()) {
-            processor.reportWith(beans.getBeanProvider(Sender.class).getIfUnique());
+            processor.reportWith(reports != null ? reports : beans.getBeanProvider(Sender.class).getIfUnique());
         }
-        Object listener = container.getRocketMQListener() != null ? container.getRocketMQListener() : container.getRocketMQReplyListener();
-        Class<?> type = AopUtils.getTargetClass(listener);
-        ProcessOnce annotation = AnnotationUtils.findAnnotation(type, ProcessOnce.class);
+        String beanName = beanNames.get(Reflection.target(bean));
+        Class<?> type = AopProxyUtils.ultimateTargetClass(bean);
+        ProcessOnce annotation = beanName == null ? null : beans.findAnnotationOnBean(beanName, ProcessOnce.class);
+        annotation = annotation != null ? annotation : AnnotationUtils.findAnnotation(type, ProcessOnce.class);
+        Recorder recorder = null;
         if (annotation != null) {
-            Once once = beans.getBeanProvider(Once.class).getIfAvailable();
-            if (once == null) {
-                throw new IllegalStateException(type.getName() + " has @ProcessOnce, which needs a store: add spring-boot-starter-jdbc and one data source,"
-                    + " or spring-boot-starter-data-redis and metaq.once.store=redis");
+            recorder = recorder(annotation, bean, method, group);
+            String name = resolve(annotation.name());
+            if (!name.isEmpty()) {
+                processor.onceName(name);
             }
-            processor.once(once).keyProperty(annotation.key().isEmpty() ? null : annotation.key());
+            Set<String> read = topics.computeIfAbsent(name.isEmpty() ? group : name, key -> ConcurrentHashMap.newKeySet());
+            read.addAll(Arrays.asList(topic.split(",")));
+            String key = resolve(annotation.key());
+            processor.keyProperty(key.isEmpty() ? null : key).scopeIdsByTopic(() -> read.size() > 1);
+            bound.add(beanName != null ? beanName : type.getName());
         }
-        return processor.build();
+        settings.accept(processor);
+        ListenerBinding binding = new ListenerBinding(processor, recorder, bean, method);
+        add(binding.processor());
+        return binding;
+    }
+
+    private String resolve(String text) {
+        return beans.getBean(Environment.class).resolveRequiredPlaceholders(text);
+    }
+
+    private Recorder recorder(ProcessOnce annotation, Object bean, @Nullable Method method, String group) {
+        String listener = AopProxyUtils.ultimateTargetClass(bean).getName();
+        Once once = beans.getBeanProvider(Once.class).getIfAvailable();
+        if (once == null) {
+            throw new IllegalStateException(listener + " has @ProcessOnce, which needs a store: add spring-boot-starter-jdbc and one data source (or name"
+                + " several in metaq.data-sources), or spring-boot-starter-data-redis and metaq.once.store=redis");
+        }
+        Recorder.Factory factory = beans.getBeanProvider(Recorder.Factory.class).getIfAvailable();
+        Recorder recorder = factory == null ? null : factory.create(once, annotation, bean, method, group);
+        if (recorder == null && !annotation.transactionManager().isEmpty()) {
+            throw new IllegalStateException(listener + " names a transaction manager in @ProcessOnce, which needs metaq.once.store=jdbc");
+        }
+        return recorder != null ? recorder : new PlainRecorder(once, beans.getBeanProvider(PlainRecorder.Replies.class).getIfAvailable());
+    }
+
+    @Override
+    public void afterSingletonsInstantiated() {
+        for (String name : beans.getBeanNamesForAnnotation(ProcessOnce.class)) {
+            Class<?> type = beans.getType(name, false);
+            if (!bound.contains(name) && (type == null || !bound.contains(ClassUtils.getUserClass(type).getName()))
+                && beans.getBeanProvider(Stack.class).stream().noneMatch(stack -> stack.wraps(name))) {
+                throw new IllegalStateException("the bean " + name + " has @ProcessOnce, but the starter does not wrap it, so it would process duplicates:"
+                    + " put the annotation on a class with @RocketMQMessageListener, or on a function of Spring Cloud Stream's RocketMQ binder");
+            }
+        }
+        for (String name : beans.getBeanNamesForType(Object.class, true, false)) {
+            Class<?> type = beans.getType(name, false);
+            if (type != null && !type.getName().startsWith("org.springframework.")) {
+                refuseOnMethods(ClassUtils.getUserClass(type));
+            }
+        }
+    }
+
+    private static void refuseOnMethods(Class<?> type) {
+        Method[] methods;
+        try {
+            methods = ReflectionUtils.getAllDeclaredMethods(type);
+        } catch (IllegalStateException e) { // a signature names an optional class that is missing
+            return;
+        }
+        for (Method method : methods) {
+            if (method.isAnnotationPresent(ProcessOnce.class) && !AnnotatedElementUtils.hasAnnotation(method, Bean.class)) {
+                throw new IllegalStateException(method + " has @ProcessOnce, which would be ignored there: put it on the listener's class or @Bean method");
+            }
+        }
     }
 
     private synchronized void add(Processor processor) {
@@ -106,5 +144,11 @@ final class Listeners implements BeanPostProcessor {
     synchronized void forEachGroup(BiConsumer<String, List<Processor>> observer) {
         observers.add(observer);
         groups.forEach(observer);
+    }
+
+    /** A framework whose listeners the starter wraps. */
+    interface Stack {
+        /** Whether a bean is wrapped whenever it gets a consumer. Its consumer may come later, or be switched off. */
+        boolean wraps(String beanName);
     }
 }

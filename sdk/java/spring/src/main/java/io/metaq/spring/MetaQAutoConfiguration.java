@@ -6,7 +6,6 @@ import io.metaq.bodies.BodyStore;
 import io.metaq.bodies.FolderStore;
 import io.metaq.bodies.LargeBodies;
 import io.metaq.bodies.S3Store;
-import io.metaq.classic.Classic;
 import io.metaq.jdbc.Database;
 import io.metaq.jdbc.JdbcOnce;
 import io.metaq.jdbc.Outbox;
@@ -14,15 +13,20 @@ import io.metaq.redis.RedisOnce;
 import io.micrometer.core.instrument.binder.MeterBinder;
 import java.nio.file.Paths;
 import java.util.Collections;
+import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import javax.sql.DataSource;
-import org.apache.rocketmq.spring.autoconfigure.RocketMQAutoConfiguration;
 import org.apache.rocketmq.spring.core.RocketMQTemplate;
+import org.springframework.aop.Advisor;
 import org.springframework.beans.factory.BeanFactory;
+import org.springframework.beans.factory.ListableBeanFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.annotation.Qualifier;
+import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.AnyNestedCondition;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnBean;
@@ -35,21 +39,25 @@ import org.springframework.boot.sql.init.dependency.DependsOnDatabaseInitializat
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Conditional;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.context.annotation.Role;
 import org.springframework.data.redis.core.StringRedisTemplate;
 import org.springframework.data.redis.core.script.RedisScript;
-import org.springframework.transaction.PlatformTransactionManager;
+import org.springframework.transaction.interceptor.TransactionAttributeSource;
 import software.amazon.awssdk.services.s3.S3Client;
 
-/** Configures the libraries beside rocketmq-spring-boot-starter. A bean of the application replaces the one of its type. */
-@AutoConfiguration(after = RocketMQAutoConfiguration.class, afterName = {
+/** Configures the libraries beside RocketMQ's own starter. A bean of the application replaces the one of its type. */
+@AutoConfiguration(afterName = {"org.apache.rocketmq.spring.autoconfigure.RocketMQAutoConfiguration",
     "org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration", "org.springframework.boot.jdbc.autoconfigure.DataSourceAutoConfiguration"})
 @EnableConfigurationProperties(MetaQProperties.class)
+@Import(RocketMQSpringConfiguration.class)
 public class MetaQAutoConfiguration {
     private static final String TEMPLATE = "rocketMQTemplate";
 
     @Bean
-    static Listeners metaqListeners(BeanFactory beans) {
+    @Lazy(false)
+    static Listeners metaqListeners(ConfigurableListableBeanFactory beans) {
         return new Listeners(beans);
     }
 
@@ -57,15 +65,10 @@ public class MetaQAutoConfiguration {
     @ConditionalOnMissingBean
     @ConditionalOnProperty("metaq.bodies.folder")
     BodyStore metaqFolderStore(MetaQProperties properties) {
-        return new FolderStore(Paths.get(properties.getBodies().getFolder()));
+        return new FolderStore(Paths.get(Objects.requireNonNull(properties.getBodies().getFolder())));
     }
 
-    /** The template starts its producer, which exists if rocketmq.producer.group is set. */
-    @Bean
-    @ConditionalOnMissingBean
-    @ConditionalOnBean(name = "defaultMQProducer")
-    Sender metaqSender(@Qualifier(TEMPLATE) RocketMQTemplate template, ObjectProvider<BodyStore> stores, MetaQProperties properties) {
-        Sender sender = Classic.sender(template.getProducer());
+    static Sender withLargeBodies(Sender sender, ObjectProvider<BodyStore> stores, MetaQProperties properties) {
         BodyStore store = stores.getIfAvailable();
         MetaQProperties.BodySettings bodies = properties.getBodies();
         if (bodies.getBucket() != null && (store == null || bodies.getFolder() != null)) {
@@ -80,22 +83,36 @@ public class MetaQAutoConfiguration {
     @ConditionalOnBean(Sender.class)
     @ConditionalOnProperty(name = "metaq.outbox.enabled", matchIfMissing = true)
     @Conditional(HasOutboxStore.class)
-    Outbox metaqOutbox(ObjectProvider<Database> databases, Sender sender, MetaQProperties properties) {
+    Outbox metaqOutbox(ObjectProvider<Database> main, ObjectProvider<Databases> others, Sender sender, MetaQProperties properties) {
         MetaQProperties.OutboxSettings settings = properties.getOutbox();
-        Database database = settings.getFile() != null ? Database.file(Paths.get(settings.getFile())) : databases.getObject();
-        Outbox outbox = Outbox.builder(database, sender).table(settings.getTable()).threads(settings.getThreads()).lease(settings.getLease())
+        List<Database> databases = settings.getFile() != null ? Collections.singletonList(Database.file(Paths.get(settings.getFile())))
+            : all(main.getObject(), others);
+        Outbox outbox = Outbox.builder(databases.get(0), sender).table(settings.getTable()).threads(settings.getThreads()).lease(settings.getLease())
             .pollInterval(settings.getPollInterval()).build();
+        databases.stream().skip(1).forEach(outbox::addDatabase);
         if (properties.isCreateTables() || settings.getFile() != null) {
             outbox.createTables();
         }
-        return outbox.start();
+        return outbox;
+    }
+
+    private static List<Database> all(Database main, ObjectProvider<Databases> others) {
+        Databases databases = others.getIfAvailable();
+        return databases == null ? Collections.singletonList(main) : databases.all(main);
+    }
+
+    /** An application that defines its own outbox also decides whether the relay runs. */
+    @Bean
+    @ConditionalOnBean(name = "metaqOutbox")
+    RelayLifecycle metaqRelay(@Qualifier("metaqOutbox") Outbox outbox) {
+        return new RelayLifecycle(outbox);
     }
 
     @Bean
     @ConditionalOnMissingBean
     @ConditionalOnBean(value = Outbox.class, name = TEMPLATE)
-    OutboxTemplate metaqOutboxTemplate(Outbox outbox, @Qualifier(TEMPLATE) RocketMQTemplate template) {
-        return new OutboxTemplate(outbox, template);
+    OutboxTemplate metaqOutboxTemplate(Outbox outbox, BeanFactory beans) {
+        return new OutboxTemplate(outbox, beans.getBean(TEMPLATE, RocketMQTemplate.class));
     }
 
     /** It is lazy, so that only an application with {@link ProcessOnce} gets the table. */
@@ -104,9 +121,12 @@ public class MetaQAutoConfiguration {
     @ConditionalOnMissingBean
     @ConditionalOnBean(Database.class)
     @ConditionalOnProperty(name = "metaq.once.store", havingValue = "jdbc", matchIfMissing = true)
-    Once metaqJdbcOnce(Database database, MetaQProperties properties) {
+    Once metaqJdbcOnce(Database database, ObjectProvider<Databases> others, MetaQProperties properties) {
         JdbcOnce once = new JdbcOnce(database, properties.getOnce().getTable(), properties.getOnce().getKeep());
-        return properties.isCreateTables() ? once.createTables() : once;
+        if (properties.isCreateTables()) {
+            all(database, others).forEach(each -> once.withDatabase(each).createTables());
+        }
+        return once;
     }
 
     private static Supplier<OutboxHealth> health(ObjectProvider<Outbox> outboxes, MetaQProperties properties) {
@@ -127,17 +147,52 @@ public class MetaQAutoConfiguration {
         }
     }
 
-    // The beans of nested classes are registered first, so the conditions above see them.
+    static class HasMainDataSource extends AnyNestedCondition {
+        HasMainDataSource() {
+            super(ConfigurationPhase.REGISTER_BEAN);
+        }
+
+        @ConditionalOnSingleCandidate(DataSource.class)
+        static class Primary {
+        }
+
+        @ConditionalOnProperty("metaq.data-sources")
+        static class Named {
+        }
+
+        @ConditionalOnProperty("metaq.data-sources[0]")
+        static class Listed {
+        }
+    }
+
+    // The beans of nested and imported classes are registered first, so the conditions above see them.
 
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass(name = "org.springframework.jdbc.datasource.DataSourceUtils")
-    @ConditionalOnSingleCandidate(DataSource.class)
     static class Jdbc {
         @Bean
+        Databases metaqDatabases(ListableBeanFactory beans, MetaQProperties properties) {
+            return new Databases(beans, properties);
+        }
+
+        @Bean
         @ConditionalOnMissingBean
+        @Conditional(HasMainDataSource.class)
         @DependsOnDatabaseInitialization
-        Database metaqDatabase(DataSource source, PlatformTransactionManager manager) {
-            return Database.of(source, new SpringTransactions(source, manager));
+        Database metaqDatabase(Databases databases) {
+            return databases.main();
+        }
+
+        @Bean
+        JdbcRecorders metaqRecorders(BeanFactory beans, Databases databases, MetaQProperties properties) {
+            return new JdbcRecorders(beans, databases, properties);
+        }
+
+        @Bean
+        @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+        static Advisor metaqJoinAdvisor(BeanFactory beans) {
+            String name = "transactionAttributeSource"; // of @EnableTransactionManagement
+            return new ListenerTransactions.JoinAdvisor(beans.containsBean(name) ? beans.getBean(name, TransactionAttributeSource.class) : null);
         }
     }
 
@@ -145,6 +200,11 @@ public class MetaQAutoConfiguration {
     @ConditionalOnClass(StringRedisTemplate.class)
     @ConditionalOnProperty(name = "metaq.once.store", havingValue = "redis")
     static class Redis {
+        @Bean
+        RedisReplies metaqRedisReplies(StringRedisTemplate redis, MetaQProperties properties) {
+            return new RedisReplies(redis, properties.getOnce());
+        }
+
         @Bean
         @ConditionalOnMissingBean
         Once metaqRedisOnce(StringRedisTemplate redis, MetaQProperties properties) {
@@ -162,7 +222,7 @@ public class MetaQAutoConfiguration {
         @Bean
         @ConditionalOnMissingBean
         BodyStore metaqS3Store(S3Client client, MetaQProperties properties) {
-            return new S3Store(client, properties.getBodies().getBucket());
+            return new S3Store(client, Objects.requireNonNull(properties.getBodies().getBucket()));
         }
     }
 

@@ -12,17 +12,18 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import java.util.function.ToLongFunction;
+import org.jspecify.annotations.Nullable;
 
 /** Micrometer's meters of the outbox and the listeners. */
 final class Metrics implements MeterBinder {
     private static final long STATS_NANOS = TimeUnit.SECONDS.toNanos(1);
 
-    private final Supplier<Outbox> outboxes;
+    private final Supplier<@Nullable Outbox> outboxes;
     private final Listeners listeners;
-    private OutboxStats stats;
+    private @Nullable OutboxStats stats;
     private long statsExpiry = System.nanoTime();
 
-    Metrics(Supplier<Outbox> outboxes, Listeners listeners) {
+    Metrics(Supplier<@Nullable Outbox> outboxes, Listeners listeners) {
         this.outboxes = outboxes;
         this.listeners = listeners;
     }

@@ -6,13 +6,14 @@ import io.metaq.jdbc.OutboxStats;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import org.jspecify.annotations.Nullable;
 
 /** The state of an outbox at one moment. It is down if the table cannot be read, or a message waits too long. */
 final class OutboxHealth {
     private final Map<String, Object> details = new LinkedHashMap<>();
 
     /** The outbox is null if the application has none. */
-    OutboxHealth(Outbox outbox, Duration maxAge) {
+    OutboxHealth(@Nullable Outbox outbox, Duration maxAge) {
         if (outbox == null) {
             return;
         }
