@@ -23,6 +23,7 @@ var (
 	readOnly     = failure{sqlite: []string{"readonly database"}}
 	exists       = failure{[]string{"42P07", "42701", "42710"}, []string{"1050", "1060", "1061"}, []string{"already exists", "duplicate column name"}}
 	duplicateKey = failure{[]string{"23505"}, []string{"1062"}, []string{"UNIQUE constraint failed"}}
+	noSavepoint  = failure{mySQL: []string{"1305"}}
 	standsAlone  = failure{postgres: []string{"25001"}} // the statement cannot run in a transaction
 )
 

@@ -44,6 +44,26 @@ func ExampleRetry() {
 	// Prints: <nil>
 }
 
+// A deposit that reads the balance before it writes needs a higher isolation level than most databases have by default.
+func ExampleDialect_WithinAt() {
+	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
+	check(err)
+	defer db.Close()
+	ctx, d := context.Background(), sqldb.SQLite
+	_, err = db.Exec("CREATE TABLE account (cents INTEGER); INSERT INTO account VALUES (0)")
+	check(err)
+	deposit := func(tx *sql.Tx) error {
+		var cents int
+		if err := tx.QueryRowContext(ctx, "SELECT cents FROM account").Scan(&cents); err != nil {
+			return err
+		}
+		_, err := d.Exec(ctx, tx, "UPDATE account SET cents = ?", cents+100)
+		return err
+	}
+	fmt.Println(sqldb.Retry(ctx, func() error { return d.WithinAt(ctx, db, sql.LevelSerializable, deposit) }))
+	// Prints: <nil>
+}
+
 func ExampleDialect_SQL() {
 	fmt.Println(sqldb.Postgres.SQL("{insert new} t (a, b) VALUES (?, ?) {or leave}"))
 	fmt.Println(sqldb.MySQL.SQL("{insert new} t (a, b) VALUES (?, ?) {or leave}"))

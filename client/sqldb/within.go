@@ -8,27 +8,42 @@ import (
 	"strings"
 )
 
-// Within is [Dialect.Within] for those who have no dialect at hand. It knows SQLite by the name of the driver's package, and so not behind a driver
+// Within is [Dialect.Within] for those who have no dialect at hand. It knows SQLite and MySQL by the name of the driver's package, and so not behind a driver
 // that wraps another.
 func Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
 	driver := reflect.TypeOf(db.Driver())
 	if driver != nil && driver.Kind() == reflect.Pointer {
 		driver = driver.Elem()
 	}
-	if driver != nil && strings.Contains(driver.PkgPath(), "sqlite") {
-		return withinSQLite(ctx, db, do)
+	d := Postgres
+	switch {
+	case driver == nil:
+	case strings.Contains(driver.PkgPath(), "sqlite"):
+		d = SQLite
+	case strings.Contains(driver.PkgPath(), "mysql"):
+		d = MySQL
 	}
-	return within(ctx, db, nil, do)
+	return d.Within(ctx, db, do)
 }
 
 // Within calls do once, in a transaction, which it commits, or rolls back after an error or a panic. See [Retry] for deadlocks and serialization failures.
+// If do ignores an error with which the database has aborted the transaction, Within fails: on MySQL with [ErrRolledBack], elsewhere with the driver's error.
 //
 // With SQLite it first waits for the write lock, a minute at most: a transaction that asks for it after it has read fails at once when another writes.
 func (d Dialect) Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
-	if d == SQLite {
+	return d.WithinAt(ctx, db, sql.LevelDefault, do)
+}
+
+// WithinAt is [Dialect.Within] at an isolation level. A level that the driver lacks is an error. SQLite's transactions are always serializable.
+func (d Dialect) WithinAt(ctx context.Context, db *sql.DB, level sql.IsolationLevel, do func(tx *sql.Tx) error) error {
+	switch d {
+	case SQLite:
 		return withinSQLite(ctx, db, do)
+	case MySQL:
+		return withinMySQL(ctx, db, &sql.TxOptions{Isolation: level}, do)
+	default:
+		return within(ctx, db, &sql.TxOptions{Isolation: level}, do)
 	}
-	return within(ctx, db, nil, do)
 }
 
 func within(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sql.Tx) error) error {

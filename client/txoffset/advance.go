@@ -17,7 +17,7 @@ import (
 // have to be in order. It waits for other transactions that have advanced the same queues.
 //
 // Errors: [ErrOvertaken], client.ErrInvalid; on any, the transaction has to be rolled back. After a rollback the same messages have to be given again,
-// before later ones: these count all before them as handled.
+// before later ones: these count all before them as handled. Run the transaction with [sqldb.Dialect.Within], which notices an ignored deadlock of MySQL.
 func (p *Progress) Advance(ctx context.Context, tx *sql.Tx, ms []*client.Delivery) ([]*client.Delivery, error) {
 	at, last := map[client.Queue]int64{}, map[client.Queue]int64{}
 	for _, m := range ms {

@@ -36,7 +36,7 @@ func Example() {
 		check(err)
 	}
 
-	progress, err := txoffset.New(db, sqldb.SQLite, "ledger")
+	progress, err := txoffset.New(db, sqldb.SQLite, "ledger", txoffset.Isolation(sql.LevelSerializable))
 	check(err)
 	check(progress.Migrate(ctx))
 	puller, err := c.Puller("ledger", client.Subscribe("payments", ""), client.FromFirst(), client.FromOwn(progress.Offset))

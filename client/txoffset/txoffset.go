@@ -22,6 +22,7 @@ type Progress struct {
 	d     sqldb.Dialect
 	group string
 	table string
+	level sql.IsolationLevel
 }
 
 // Option is a setting of a [Progress].
@@ -29,6 +30,9 @@ type Option func(*Progress)
 
 // Table names the table, with or without a schema: default metaq_offsets.
 func Table(name string) Option { return func(p *Progress) { p.table = name } }
+
+// Isolation is the isolation level of the transactions of [Progress.Each]. Default: that of the connection.
+func Isolation(level sql.IsolationLevel) Option { return func(p *Progress) { p.level = level } }
 
 // New makes the progress of a group, in the table that [Progress.Migrate] has made.
 func New(db *sql.DB, d sqldb.Dialect, group string, opts ...Option) (*Progress, error) {
@@ -93,6 +97,7 @@ func (p *Progress) Offset(ctx context.Context, q client.Queue) (offset int64, kn
 }
 
 // Forget removes what is known of a topic: when it was deleted and made again, its offsets begin at 0 again, and would pass for handled.
+// To replay a topic, stop the readers, call Forget, and reset the group's offsets on the server.
 func (p *Progress) Forget(ctx context.Context, topic string) error {
 	if _, err := p.d.Exec(ctx, p.db, "DELETE FROM "+p.table+" WHERE consumers = ? AND topic = ?", p.fit(p.group), p.fit(topic)); err != nil {
 		return fmt.Errorf("forget offsets of %s: %w", topic, err)
@@ -121,7 +126,7 @@ func (p *Progress) Each(ctx context.Context, from *client.Puller, n int, do func
 		}
 	}()
 	err = sqldb.Retry(ctx, func() error {
-		return p.d.Within(ctx, p.db, func(tx *sql.Tx) error {
+		return p.d.WithinAt(ctx, p.db, p.level, func(tx *sql.Tx) error {
 			fresh, err := p.Advance(ctx, tx, ms)
 			if err == nil && len(fresh) > 0 {
 				err = do(ctx, tx, fresh)

@@ -100,3 +100,64 @@ func TestRetryEnds(t *testing.T) {
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 	})
 }
+
+func TestSerializableDepositsAreNotLost(t *testing.T) {
+	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
+		testdb.Exec(t, db, d, "CREATE TABLE account (n INTEGER)", "INSERT INTO account VALUES (0)")
+		require.ErrorContains(t, d.WithinAt(t.Context(), db, sql.LevelLinearizable, nil), "isolation")
+		var all sync.WaitGroup
+		all.Add(3)
+		testdb.Together(t, 3, func(int) error {
+			meet := sync.OnceFunc(func() { all.Done(); all.Wait() })
+			return sqldb.Retry(t.Context(), func() error {
+				return d.WithinAt(t.Context(), db, sql.LevelSerializable, func(tx *sql.Tx) error {
+					var n int
+					err := tx.QueryRow("SELECT n FROM account").Scan(&n)
+					if meet(); err == nil {
+						_, err = d.Exec(t.Context(), tx, "UPDATE account SET n = ?", n+1)
+					}
+					return err
+				})
+			})
+		})
+		require.EqualValues(t, 3, testdb.Number(t, db, d, "SELECT n FROM account"))
+	}, sqldb.Postgres, sqldb.MySQL)
+}
+
+func TestOnlyARollbackFailsATransactionOfMySQL(t *testing.T) {
+	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
+		abort := testdb.Aborter(t, db, d)
+		require.ErrorIs(t, d.Within(t.Context(), db, func(tx *sql.Tx) error { abort(tx); return nil }), sqldb.ErrRolledBack)
+		db.SetMaxOpenConns(1)
+		for i, statements := range [][]string{
+			{"INSERT INTO contested VALUES (3, 0)", "CREATE TABLE things (n INTEGER PRIMARY KEY)", "INSERT INTO things VALUES (1)"},
+			{"INSERT INTO things VALUES (2)", "INSERT INTO things VALUES (2)"},
+			{"SAVEPOINT own", "DELETE FROM things", "ROLLBACK TO own", "RELEASE SAVEPOINT own", "INSERT INTO things VALUES (3)"},
+		} {
+			require.NoError(t, d.Within(t.Context(), db, func(tx *sql.Tx) error {
+				for _, statement := range statements {
+					_, _ = tx.Exec(statement)
+				}
+				return nil
+			}))
+			require.EqualValues(t, i+1, testdb.Number(t, db, d, "SELECT COUNT(*) FROM things"))
+		}
+	}, sqldb.MySQL)
+}
+
+func TestAutocommitIsOnAfterEachEndOfATransaction(t *testing.T) {
+	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
+		db.SetMaxOpenConns(1)
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		for _, do := range []func(*sql.Tx) error{
+			func(*sql.Tx) error { return nil },
+			func(*sql.Tx) error { return sql.ErrNoRows },
+			(*sql.Tx).Rollback,
+			func(*sql.Tx) error { cancel(); return nil },
+		} {
+			_ = d.Within(ctx, db, do)
+			require.EqualValues(t, 1, testdb.Number(t, db, d, "SELECT @@autocommit + 0"))
+		}
+	}, sqldb.MySQL)
+}

@@ -136,3 +136,57 @@ func TestTablesOfTheFirstRelease(t *testing.T) {
 		}
 	})
 }
+
+// onePayment gives a puller of a topic with one message.
+func (l *ledger) onePayment() *client.Puller {
+	srv := metaqtest.Start(l.t)
+	srv.CreateTopic("payments", 1)
+	srv.Send(metaqtest.Message{Topic: "payments"})
+	p, leave := l.puller(srv)
+	l.t.Cleanup(leave)
+	return p
+}
+
+func TestMessagesComeAgainAfterAnIgnoredAbort(t *testing.T) {
+	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
+		l, abort := newLedger(t, db, d), testdb.Aborter(t, db, d)
+		p := l.onePayment()
+		require.Error(t, l.Each(t.Context(), p, 1, func(ctx context.Context, tx *sql.Tx, ms []*client.Delivery) error {
+			abort(tx)
+			if d != sqldb.SQLite { // which commits such a statement
+				_ = l.write(ctx, tx, ms)
+			}
+			return nil
+		}))
+		require.Zero(t, l.rows())
+		require.NoError(t, l.Each(t.Context(), p, 1, l.write))
+		require.Equal(t, 1, l.rows())
+	})
+}
+
+func TestReplayWithOneConnection(t *testing.T) {
+	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
+		db.SetMaxOpenConns(1)
+		l := newLedger(t, db, d)
+		p := l.onePayment()
+		for range 2 {
+			require.NoError(t, l.Each(t.Context(), p, 1, l.write))
+			require.Equal(t, 1, l.rows())
+			testdb.Exec(t, db, d, "DELETE FROM ledger")
+			require.NoError(t, l.Forget(t.Context(), "payments"))
+			require.NoError(t, p.Seek(payments, 0))
+		}
+	})
+}
+
+func TestEachHasTheChosenIsolation(t *testing.T) {
+	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
+		progress, err := txoffset.New(db, d, "ledger", txoffset.Isolation(sql.LevelSerializable))
+		require.NoError(t, err)
+		level := ""
+		require.NoError(t, progress.Each(t.Context(), newLedger(t, db, d).onePayment(), 1, func(ctx context.Context, tx *sql.Tx, _ []*client.Delivery) error {
+			return tx.QueryRowContext(ctx, "SHOW transaction_isolation").Scan(&level)
+		}))
+		require.Equal(t, "serializable", level)
+	}, sqldb.Postgres)
+}

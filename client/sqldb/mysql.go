@@ -1,0 +1,78 @@
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"sync"
+)
+
+// ErrRolledBack says that MySQL rolled a transaction back, as a rule after a deadlock, and that the function of [Dialect.Within] ignored the error.
+// The statements after that error are rolled back too.
+var ErrRolledBack = errors.New("the database rolled the transaction back after an error that the function did not return")
+
+// withinMySQL turns autocommit off for the transaction. After a deadlock MySQL would otherwise commit each further statement by itself.
+func withinMySQL(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sql.Tx) error) error {
+	c, err := db.Conn(ctx)
+	if err != nil {
+		return fmt.Errorf("begin transaction: %w", err)
+	}
+	defer c.Close()
+	ended := false // turning autocommit on would commit a transaction that is still open
+	defer func() {
+		if !ended || run(ctx, c, "SET autocommit = 1") != nil {
+			discard(c)
+		}
+	}()
+	if err := run(ctx, c, "SET autocommit = 0"); err != nil {
+		return fmt.Errorf("begin transaction: %w", err)
+	}
+	// Given ctx, database/sql would roll back in a goroutine for which nobody can wait.
+	tx, err := c.BeginTx(context.WithoutCancel(ctx), opts)
+	if err != nil {
+		return fmt.Errorf("begin transaction: %w", err)
+	}
+	rollBack := sync.OnceValue(tx.Rollback)
+	defer func() { ended = rollBack() == nil || ended }()
+	defer context.AfterFunc(ctx, func() { _ = rollBack() })()
+	if err := detectRollback(ctx, tx, do); err != nil {
+		return err
+	}
+	if err := tx.Commit(); err != nil {
+		return fmt.Errorf("commit: %w", err)
+	}
+	ended = true
+	return nil
+}
+
+// detectRollback calls do, and fails if MySQL has rolled the transaction back meanwhile, which COMMIT does not report. A savepoint ends with
+// its transaction. The session's count of rollbacks tells that from the implicit commit of a statement such as CREATE TABLE.
+func detectRollback(ctx context.Context, tx *sql.Tx, do func(tx *sql.Tx) error) error {
+	before, err := rollbacks(ctx, tx)
+	if err == nil {
+		err = run(ctx, tx, "SAVEPOINT metaq_within")
+	}
+	if err != nil {
+		return fmt.Errorf("begin transaction: %w", err)
+	}
+	if err := do(tx); err != nil {
+		return err
+	}
+	if err = run(ctx, tx, "RELEASE SAVEPOINT metaq_within"); noSavepoint.is(err) {
+		var after string
+		if after, err = rollbacks(ctx, tx); err == nil && (after != before || after == "") {
+			err = ErrRolledBack
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("commit: %w", err)
+	}
+	return nil
+}
+
+// rollbacks is how many statements and transactions the session has rolled back, or "" if the server does not count them.
+func rollbacks(ctx context.Context, tx *sql.Tx) (count string, err error) {
+	err = MySQL.Query(ctx, tx, into(new(string), &count), "SHOW SESSION STATUS LIKE 'Handler_rollback'")
+	return count, err
+}
