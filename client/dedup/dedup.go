@@ -1,12 +1,14 @@
 package dedup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/client/dedup/internal/records"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -41,8 +43,8 @@ type Dedup struct {
 	done  *recent
 }
 
-// New makes a Dedup. All who share the work use the same name: that of the consumer group, as a rule. Work is known as NAME/KEY, so
-// no name in a store may begin with another one and a slash. Errors: client.ErrInvalid.
+// New makes a Dedup. All who share the work use the same name: that of the consumer group, as a rule. Work is known as NAME/KEY and
+// NAME@TOPIC/KEY, so no name in a store may begin with another one and / or @. Errors: client.ErrInvalid.
 func New(name string, s Store, opts ...Option) (*Dedup, error) {
 	o, err := newOptions(opts)
 	switch {
@@ -61,48 +63,43 @@ func (d *Dedup) Handler(next client.Handler) client.Handler {
 		if key == "" {
 			return next(ctx, m)
 		}
-		work := d.name + "/" + key
+		names := records.Of(d.name, m, key)
+		work := cmp.Or(names.Scoped, names.Plain)
 		if d.done.has(work) {
 			return nil
 		}
-		holder := message.NewUniqueKey()
-		state, until, err := d.claim(ctx, work, holder)
-		switch {
-		case err != nil:
-			return fmt.Errorf("ask whether message %s was handled: %w", m.ID(), err)
-		case state == Done:
+		err := d.handle(ctx, next, m, &claim{d: d, names: names, holder: message.NewUniqueKey()})
+		if err == nil {
 			d.done.add(work)
-			return nil
-		case state == Taken:
-			return client.Later(d.o.lease)
 		}
-		return d.do(ctx, next, m, work, holder, until)
+		return err
 	}
 }
 
-// noting bounds how long it takes to note what became of some work.
-const noting = 10 * time.Second
-
-// do does some work that is ours until a time.
-func (d *Dedup) do(ctx context.Context, next client.Handler, m *client.Delivery, work, holder string, until time.Time) (err error) {
-	lease := d.hold(ctx, work, holder, until)
-	finished := false
+// handle calls next if the claim succeeds. It returns nil if the message is done, now or earlier.
+func (d *Dedup) handle(ctx context.Context, next client.Handler, m *client.Delivery, c *claim) error {
+	handled := false
 	defer func() { // also when next panics
-		lease.end()
-		note, cancel := context.WithTimeout(context.WithoutCancel(ctx), noting)
-		defer cancel()
-		if !finished || err != nil {
-			if failed := d.store.Release(note, work, holder); failed != nil {
-				d.o.log.Warn("a message that was not handled is closed to others until its lease is over", "message", m.ID(), "error", failed)
+		if handled {
+			if err := c.finish(ctx); err != nil {
+				d.o.log.Warn("a message was handled, and that could not be noted: if it comes again elsewhere, it is handled again", "message", m.ID(), "error", err)
 			}
-			return
-		}
-		d.done.add(work)
-		if failed := d.store.Finish(note, work, holder); failed != nil {
-			d.o.log.Warn("a message was handled, and that could not be noted: if it comes again elsewhere, it is handled again", "message", m.ID(), "error", failed)
+		} else if err := c.release(ctx); err != nil {
+			d.o.log.Warn("a message that was not handled is closed to others until its lease is over", "message", m.ID(), "error", err)
 		}
 	}()
+	state, until, err := c.take(ctx)
+	switch {
+	case err != nil:
+		return fmt.Errorf("ask whether message %s was handled: %w", m.ID(), err)
+	case state == Done:
+		return nil
+	case state == Taken:
+		return client.Later(d.o.lease)
+	}
+	lease := d.hold(ctx, c, until)
+	defer lease.end()
 	err = next(lease.ctx, m)
-	finished = true
+	handled = err == nil
 	return err
 }

@@ -10,10 +10,15 @@
 // (a week by default). After an error or a panic the message is free again at once, after a crash when the lease is over.
 //
 // One gap is left: a process that dies after the work, and before it was noted. Who cannot bear that notes it in the transaction of the work itself, with
-// dedupsql.Store.Once, or keeps the offsets there (package txoffset).
+// dedupsql.Store.OnceFor, or keeps the offsets there (package txoffset).
 //
 // Leases go by the store's clock. When it is set back they last no longer for that. When it jumps ahead, they and what is kept end so much earlier: a
 // handler whose message another has taken then learns it with the next renewal ([ErrOvertaken]).
+//
+// # Keys and replays
+//
+// A message is known by its topic and its ID, or the key that [By] gives. After a reset of the group's offsets, handled messages are skipped.
+// To handle them again on purpose, give [New] another name.
 //
 // # How
 //

@@ -2,15 +2,14 @@ package dedup
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 )
 
 // lease keeps some work ours while a handler is at it.
 type lease struct {
-	d            *Dedup
-	work, holder string
+	d     *Dedup
+	claim *claim
 
 	ctx    context.Context // ends when the work may be another's
 	cancel context.CancelCauseFunc
@@ -23,23 +22,8 @@ type lease struct {
 	renewal *time.Timer
 }
 
-// claim asks for some work, and tells until when it is ours. A lease counts from the question, so after a slow answer it asks again.
-func (d *Dedup) claim(ctx context.Context, work, holder string) (state State, until time.Time, err error) {
-	for range 3 {
-		until = time.Now().Add(d.o.lease)
-		state, err = d.store.Claim(ctx, work, holder, d.o.lease)
-		if err != nil || state != Mine || time.Until(until) > d.o.lease/2 {
-			return state, until, err
-		}
-	}
-	if time.Now().Before(until) {
-		return Mine, until, nil
-	}
-	return Taken, until, fmt.Errorf("the store takes more than %v (option Lease) to answer", d.o.lease)
-}
-
-func (d *Dedup) hold(ctx context.Context, work, holder string, until time.Time) *lease {
-	l := &lease{d: d, work: work, holder: holder}
+func (d *Dedup) hold(ctx context.Context, c *claim, until time.Time) *lease {
+	l := &lease{d: d, claim: c}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	l.held, l.release = context.WithCancel(context.WithoutCancel(ctx))
 	l.expiry = time.AfterFunc(time.Until(until), func() { l.cancel(ErrOvertaken) })
@@ -61,8 +45,8 @@ func (l *lease) renew() {
 	until := time.Now().Add(l.d.o.lease)
 	ctx, cancel := context.WithDeadline(l.held, until)
 	defer cancel()
-	if state, err := l.d.store.Claim(ctx, l.work, l.holder, l.d.o.lease); err == nil {
-		if state != Mine {
+	if ours, err := l.claim.renew(ctx); err == nil {
+		if !ours {
 			l.cancel(ErrOvertaken)
 			return
 		}

@@ -23,7 +23,10 @@ type options struct {
 // WithLogger has it log there. Default: slog.Default().
 func WithLogger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
 
-// By tells messages apart by something else than their ID, say by the number of an order. A message without it ("") is not looked after.
+// By tells the messages of a topic apart by something else than their ID, say by the number of a payment. A message without it ("") is not looked after.
+//
+// The key has to name one event. If the events "created" and "paid" share the number of their order, the second one is dropped as a duplicate:
+// add the tag to such a key. A delayed copy that a handler sends to its own topic is dropped too, so return [client.Later] instead.
 func By(key func(m *client.Delivery) string) Option { return func(o *options) { o.key = key } }
 
 // Lease is how long a message is closed to others after the process that worked on it has died: default 30 s. It is renewed while the handler works.

@@ -174,7 +174,7 @@ func runLedger(args []string) error {
 		}
 		enter := once.Handler(func(ctx context.Context, d *metaq.Delivery) error {
 			return sqldb.Within(ctx, db, func(tx *sql.Tx) error {
-				first, err := store.Once(ctx, tx, ledger, d.ID())
+				first, err := store.OnceFor(ctx, tx, ledger, d, d.ID())
 				if err != nil || !first {
 					return err
 				}

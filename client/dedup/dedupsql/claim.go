@@ -49,7 +49,7 @@ const races = 10
 
 // Claim implements dedup.Store.
 func (s *Store) Claim(ctx context.Context, work, holder string, lease time.Duration) (dedup.State, error) {
-	s.clean(ctx)
+	_ = s.clean(ctx, s.db) // the claim finds out what is wrong with the database
 	key, err := s.key(ctx, s.db, work)
 	ms := max(lease.Milliseconds(), 1)
 	for try := 0; try < races && err == nil; try++ {

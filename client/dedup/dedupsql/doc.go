@@ -2,19 +2,21 @@
 //
 // It is a store for package dedup. And it can do better: noted in the transaction of the work itself, a message has its effect once, whatever dies when.
 //
-//	tx, err := db.BeginTx(ctx, nil)
-//	first, err := store.Once(ctx, tx, "billing", m.ID())
-//	if first {
-//		// … the work, in tx …
-//	}
-//	err = tx.Commit()
+//	err := sqldb.Postgres.Within(ctx, db, func(tx *sql.Tx) error {
+//		first, err := store.OnceFor(ctx, tx, "billing", m, m.ID())
+//		if err != nil || !first {
+//			return err
+//		}
+//		return bill(ctx, tx, m)
+//	})
 //
 // Both go together, under the same name: a Dedup around such a handler spares it most messages that come again, and keeps others from trying at the same time.
 //
 // # Table
 //
-// metaq_dedup (named otherwise by [Table]) has a row for each message that is being handled, or was within the last week ([Keep]). Rows whose time is over are
-// removed by claims on the way, some at a time. [Store.Migrate] makes the table; [Schema] gives the statements to those who do so themselves.
+// metaq_dedup (named otherwise by [Table]) has a row for each message that is being handled, or was within the last week ([Keep]).
+// A business key or a chosen ID takes three rows. Expired rows are deleted while messages arrive, and by [Store.DeleteExpired].
+// [Store.Migrate] makes the table; [Schema] gives the statements to those who do so themselves.
 //
-// Goroutines: none. Files: none.
+// Goroutines: on PostgreSQL and MySQL, OnceFor and Once start one at a time that deletes expired rows, for a minute at most. Files: none.
 package dedupsql

@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"log"
 
+	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/dedup/dedupsql"
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
 // The work and the note that it is done are in one transaction: whatever dies when, a payment counts once.
-func ExampleStore_Once() {
+func ExampleStore_OnceFor() {
 	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
 	check(err)
 	defer db.Close()
@@ -22,9 +23,10 @@ func ExampleStore_Once() {
 	check(err)
 	check(store.Migrate(ctx))
 
-	for _, payment := range []string{"A1", "A2", "A1"} { // in a handler: its Delivery.ID
+	for _, topic := range []string{"card-payments", "bank-payments", "card-payments"} { // each topic has a payment 1001
+		m := &client.Delivery{Queue: client.Queue{Topic: topic}, Body: []byte("1001")} // as a handler gets it
 		check(sqldb.Within(ctx, db, func(tx *sql.Tx) error {
-			first, err := store.Once(ctx, tx, "ledger", payment)
+			first, err := store.OnceFor(ctx, tx, "ledger", m, string(m.Body))
 			if err != nil || !first {
 				return err
 			}

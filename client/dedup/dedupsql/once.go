@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/client/dedup/internal/records"
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
@@ -16,24 +17,78 @@ const done = "done"
 const upsert = "INSERT INTO {t} AS was (work, holder, until) VALUES (?, ?, {now} + ?) " +
 	"ON CONFLICT (work) DO UPDATE SET holder = excluded.holder, until = excluded.until"
 
-// Once notes in a transaction that a message was handled, and tells whether that is new: if not, the work is done already. Who comes second waits for the
-// end of the first transaction. The name is that of those who share the work, such as a consumer group; see dedup.New.
+// OnceFor notes in a transaction that a message was handled, and tells whether that is new: if not, the work is done already. Who comes second waits for the
+// end of the first transaction. The name is that of those who share the work, such as a consumer group; see dedup.New. The key is the message's ID,
+// or a business key that no other event of the topic has; see dedup.By. The record lasts for the time of [Keep].
 //
-// On an error the transaction has to be rolled back; after a [sqldb.Conflict] it may be run again. An empty key is client.ErrInvalid.
+// Run the transaction with [sqldb.Dialect.Within], which notices an ignored deadlock of MySQL. On an error the transaction has to be rolled back;
+// after a [sqldb.Conflict] it may be run again. A nil message or an empty key is client.ErrInvalid.
 //
 // A dedup.Dedup of the same name may call the handler. The transaction has to end within its lease then.
-func (s *Store) Once(ctx context.Context, tx *sql.Tx, name, key string) (first bool, err error) {
-	if key == "" {
+func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
+	switch {
+	case m == nil:
+		return false, fmt.Errorf("note message: %w: the message is nil", client.ErrInvalid)
+	case key == "":
 		return false, fmt.Errorf("note message: %w: the key is empty, so that all messages without one would count as the same", client.ErrInvalid)
 	}
-	work, err := s.key(ctx, tx, name+"/"+key)
-	if err == nil {
-		first, err = s.once(ctx, tx, work)
+	if first, err = s.record(ctx, tx, records.Of(name, m, key)); err == nil {
+		err = s.cleanBeside(ctx, tx)
 	}
 	if err != nil {
 		return false, fmt.Errorf("note message %s: %w", key, err)
 	}
 	return first, nil
+}
+
+// Once is [Store.OnceFor] with a key that counts for all topics: order 1001 and refund 1001 are the same work.
+func (s *Store) Once(ctx context.Context, tx *sql.Tx, name, key string) (first bool, err error) {
+	return s.OnceFor(ctx, tx, name, &client.Delivery{}, key)
+}
+
+// record writes the records of a message. The lock of the plain record makes all transactions with the same key take turns.
+func (s *Store) record(ctx context.Context, tx *sql.Tx, names records.Names) (first bool, err error) {
+	plain, err := s.key(ctx, tx, names.Plain)
+	if err != nil {
+		return false, err
+	}
+	if first, err = s.once(ctx, tx, plain); err != nil || names.Scoped == "" {
+		return first, err
+	}
+	marker, err := s.key(ctx, tx, names.Marker)
+	if err != nil {
+		return false, err
+	}
+	old := false
+	if first {
+		err = s.finish(ctx, tx, marker)
+	} else {
+		old, err = s.unmarked(ctx, tx, plain, marker)
+	}
+	if err != nil || old {
+		return false, err
+	}
+	scoped, err := s.key(ctx, tx, names.Scoped)
+	if err != nil {
+		return false, err
+	}
+	return s.once(ctx, tx, scoped)
+}
+
+// unmarked tells whether a plain record that is done counts for all topics. An expired one may have lost its marker, so both are written anew.
+func (s *Store) unmarked(ctx context.Context, tx *sql.Tx, plain, marker string) (bool, error) {
+	query, marked := "SELECT 1 FROM "+s.table+" WHERE work = ? AND holder = ? AND until > {now}", false
+	if s.d == sqldb.MySQL {
+		query += " FOR UPDATE" // the transaction's snapshot may be older than the marker
+	}
+	if err := s.d.Query(ctx, tx, func(func(...any) error) error { marked = true; return nil }, query, marker, done); err != nil || marked {
+		return false, err
+	}
+	n, err := s.exec(ctx, tx, "UPDATE {t} SET until = {now} + ? WHERE work = ? AND until <= {now}", s.keep.Milliseconds(), plain)
+	if err != nil || n == 0 {
+		return true, err
+	}
+	return false, s.finish(ctx, tx, marker)
 }
 
 func (s *Store) once(ctx context.Context, tx *sql.Tx, key string) (first bool, err error) {
@@ -67,10 +122,14 @@ func (s *Store) Finish(ctx context.Context, work, _ string) error {
 	if err != nil {
 		return err
 	}
+	return s.finish(ctx, s.db, key)
+}
+
+func (s *Store) finish(ctx context.Context, on sqldb.Runner, key string) error {
 	statement := upsert
 	if s.d == sqldb.MySQL {
 		statement = "INSERT INTO {t} (work, holder, until) VALUES (?, ?, {now} + ?) ON DUPLICATE KEY UPDATE holder = VALUES(holder), until = VALUES(until)"
 	}
-	_, err = s.exec(ctx, s.db, statement, key, done, s.keep.Milliseconds())
+	_, err := s.exec(ctx, on, statement, key, done, s.keep.Milliseconds())
 	return err
 }

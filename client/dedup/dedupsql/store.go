@@ -15,12 +15,14 @@ import (
 
 // Store is a dedup.Store in a database. Its methods may be called by any goroutine.
 type Store struct {
-	db      *sql.DB
-	d       sqldb.Dialect
-	table   string
-	keep    time.Duration
-	made    time.Time
-	cleanAt atomic.Int64 // when rows are removed next: ns since made, whatever the clock is set to
+	db           *sql.DB
+	d            sqldb.Dialect
+	table        string
+	keep         time.Duration
+	made         time.Time
+	cleanAt      atomic.Int64 // when rows are removed next: ns since made, whatever the clock is set to
+	backgroundAt atomic.Int64 // the same for the goroutine that transactions start
+	cleaning     atomic.Bool  // a goroutine is deleting rows
 }
 
 var _ dedup.Store = (*Store)(nil)
@@ -67,33 +69,4 @@ func (s *Store) Migrate(ctx context.Context) error {
 
 func (s *Store) exec(ctx context.Context, on sqldb.Runner, statement string, args ...any) (int64, error) {
 	return s.d.Exec(ctx, on, strings.ReplaceAll(statement, "{t}", s.table), args...)
-}
-
-// Rows whose time is over are removed so many at a time, once a second, or with each claim while there are more.
-const (
-	cleanRows  = 500
-	cleanEvery = time.Second
-)
-
-// clean leaves an error to the next time: what is wrong with the database, the claim finds out.
-func (s *Store) clean(ctx context.Context) {
-	due, now := s.cleanAt.Load(), time.Since(s.made)
-	if int64(now) < due || !s.cleanAt.CompareAndSwap(due, int64(now+cleanEvery)) {
-		return
-	}
-	var old []any // are found first, without locks: MySQL would lock the neighbours too
-	err := s.d.Query(ctx, s.db, func(scan func(...any) error) error {
-		var work string
-		err := scan(&work)
-		old = append(old, work)
-		return err
-	}, "SELECT work FROM "+s.table+" WHERE until <= {now} ORDER BY until LIMIT ?", cleanRows)
-	if err != nil || len(old) == 0 {
-		return
-	}
-	// The time is looked at again, because the row may have been claimed anew.
-	n, err := s.exec(ctx, s.db, s.d.DeleteByKey(s.table, "work", len(old))+" AND until <= {now}", old...)
-	if err == nil && n == cleanRows {
-		s.cleanAt.Store(0)
-	}
 }

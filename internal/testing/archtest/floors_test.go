@@ -132,7 +132,8 @@ var floors = []room{
 	{path: "client/oteltrace", floor: 5},
 	{path: "client/bodies", floor: 5},
 	{path: "client/outbox", floor: 5},
-	{path: "client/dedup", floor: 5},
+	{path: "client/dedup/internal/records", floor: 5, step: 1},
+	{path: "client/dedup", floor: 5, step: 2},
 	{path: "client/txoffset", floor: 5},
 	{path: "internal/protocols/nameserver", floor: 5},
 

@@ -168,11 +168,11 @@ func TestWhatWouldLoseMessagesIsRefused(t *testing.T) {
 		if d != sqldb.MySQL {
 			return
 		}
-		testdb.Exec(t, db, d, "SET NAMES utf8mb3", "SET sql_mode = ''")
-		require.Error(t, errors.Join(note("😀"), note("😁")))
 		testdb.Exec(t, db, d, "SET autocommit = 0")
 		require.ErrorContains(t, s.Migrate(t.Context()), "autocommit")
-		testdb.Exec(t, db, d, "SET autocommit = 1", "ALTER TABLE metaq_dedup ENGINE=MEMORY")
+		testdb.Exec(t, db, d, "SET autocommit = 1", "SET NAMES utf8mb3", "SET sql_mode = ''")
+		require.Error(t, errors.Join(note("😀"), note("😁")))
+		testdb.Exec(t, db, d, "ALTER TABLE metaq_dedup ENGINE=MEMORY")
 		require.ErrorContains(t, s.Migrate(t.Context()), "storage engine MEMORY")
 	})
 }
