@@ -136,7 +136,7 @@ class OutboxTest extends Rig {
         try (Connection connection = pool.getConnection()) {
             assertContains(assertThrows(IllegalStateException.class, () -> outbox.send(connection, message)).getMessage(), "begin a transaction");
         }
-        assertContains(assertThrows(InvalidMessageException.class, () -> message("x").tag("a b").build()).getMessage(), "the tag is \"a b\"");
+        assertContains(assertThrows(InvalidMessageException.class, () -> message("x").tag("a|b").build()).getMessage(), "the tag is \"a|b\"");
     }
 
     @ParameterizedTest

@@ -23,7 +23,12 @@ public final class AssignedReader {
     private final Offsets offsets;
     private List<MessageExt> uncommitted = Collections.emptyList();
 
-    /** Assigns queues to a started consumer. A queue without an offset in the database begins where the consumer's group is. */
+    /**
+     * Assigns queues to a started consumer. A queue without an offset in the database begins where the consumer's group is.
+     *
+     * @param consumer its automatic commits are turned off; the caller shuts it down
+     * @throws IllegalStateException if rocketmq-client is older than 4.9.8
+     */
     public AssignedReader(DefaultLitePullConsumer consumer, Offsets offsets, Collection<MessageQueue> queues) {
         ClientVersion.check();
         this.consumer = consumer;
@@ -44,6 +49,7 @@ public final class AssignedReader {
      * Waits for messages of one queue, and gives the new ones to the handler in a transaction. After an exception, the next call has the same ones.
      *
      * @return how many messages the handler has got
+     * @throws SQLException if the handler or the transaction fails
      */
     public int poll(Duration wait, Handler handler) throws SQLException {
         if (uncommitted.isEmpty()) {
@@ -68,6 +74,13 @@ public final class AssignedReader {
 
     /** Makes the changes for some messages. */
     public interface Handler {
+        /**
+         * Processes messages in the transaction that advances their offset. An exception rolls back both.
+         *
+         * @param connection belongs to the transaction; do not commit, roll back or close it
+         * @param messages at least one, all of one queue and in its order
+         * @throws SQLException if a statement fails
+         */
         void handle(Connection connection, List<MessageExt> messages) throws SQLException;
     }
 }

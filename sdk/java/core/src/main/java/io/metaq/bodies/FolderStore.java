@@ -14,6 +14,7 @@ import java.util.UUID;
 public final class FolderStore implements BodyStore {
     private final Path folder;
 
+    /** Uses a folder, which the first {@link #put} creates if it is missing. A relative path starts at the working directory. */
     public FolderStore(Path folder) {
         this.folder = folder.toAbsolutePath().normalize();
     }

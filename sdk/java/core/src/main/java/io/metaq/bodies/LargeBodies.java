@@ -17,6 +17,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 
 /** A sender that puts bodies above a threshold into a store, and sends references in their place. The format is that of MetaQ's Go client. */
 public final class LargeBodies implements Sender {
@@ -29,6 +30,13 @@ public final class LargeBodies implements Sender {
     private final BodyStore store;
     private final long threshold;
 
+    /**
+     * Wraps a sender. A send of more than 256 MiB to the store fails with {@link InvalidMessageException}.
+     *
+     * @param next sends the small messages and the references
+     * @param store must be the store that the consumers read
+     * @param thresholdBytes the size of the largest body that stays in its message
+     */
     public LargeBodies(Sender next, BodyStore store, long thresholdBytes) {
         this.next = Objects.requireNonNull(next, "next");
         this.store = Objects.requireNonNull(store, "store");
@@ -48,7 +56,7 @@ public final class LargeBodies implements Sender {
     }
 
     @Override
-    public CompletableFuture<Void> report(String retryTopic, String shard, Map<String, String> properties) {
+    public CompletableFuture<Void> report(String retryTopic, @Nullable String shard, Map<String, String> properties) {
         return next.report(retryTopic, shard, properties);
     }
 
@@ -74,8 +82,14 @@ public final class LargeBodies implements Sender {
         return PLAIN_NAME.matcher(name).matches() ? name : Hashes.sha256(name);
     }
 
-    /** Returns the body that a reference stands for. The store is null if the application has none. */
-    public static byte[] open(BodyStore store, byte[] reference) {
+    /**
+     * Returns the body that a reference stands for.
+     *
+     * @param store null if the application has none
+     * @param reference the body of a message that has {@link #PROPERTY}
+     * @throws MetaQException if there is no store, the reference is malformed, or the body is gone or unreadable
+     */
+    public static byte[] open(@Nullable BodyStore store, byte[] reference) {
         String name;
         int size;
         int flag;

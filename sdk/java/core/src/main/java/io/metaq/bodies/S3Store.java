@@ -16,6 +16,7 @@ public final class S3Store implements BodyStore {
     private final S3Client client;
     private final String bucket;
 
+    /** Uses a bucket. Producers need the right s3:PutObject, and consumers s3:GetObject and s3:ListBucket. The caller closes the client. */
     public S3Store(S3Client client, String bucket) {
         this.client = Objects.requireNonNull(client, "client");
         this.bucket = Objects.requireNonNull(bucket, "bucket");

@@ -7,6 +7,7 @@ import io.lettuce.core.api.sync.RedisScriptingCommands;
 public final class LettuceScripts implements RedisScripts {
     private final RedisScriptingCommands<String, String> commands;
 
+    /** Uses the commands of a connection, as from {@code connection.sync()}. The caller closes the connection. */
     public LettuceScripts(RedisScriptingCommands<String, String> commands) {
         this.commands = commands;
     }

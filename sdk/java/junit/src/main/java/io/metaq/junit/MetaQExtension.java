@@ -12,28 +12,38 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.AfterEachCallback;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
+import org.junit.jupiter.api.extension.ParameterContext;
+import org.junit.jupiter.api.extension.ParameterResolver;
 
 /**
- * Runs a real server on free loopback ports, with its data in a temporary folder. With RegisterExtension on a static field there is one for the
- * class, and on an instance field one for each test. The program is named by the system property metaq.bin or by METAQ_BIN, or found on the PATH.
+ * Runs a real server on free loopback ports, with its data in a temporary folder. The program is named by the system property metaq.bin or by METAQ_BIN,
+ * or found on the PATH.
+ *
+ * <p>With {@code @ExtendWith} on a class or {@code @RegisterExtension} on a static field, the class has one server. With {@code @ExtendWith} on a method
+ * or {@code @RegisterExtension} on an instance field, each test has its own. A parameter of this type receives the extension.
  */
-public final class MetaQExtension implements BeforeAllCallback, AfterAllCallback, BeforeEachCallback, AfterEachCallback, AutoCloseable {
+public final class MetaQExtension implements BeforeAllCallback, AfterAllCallback, BeforeEachCallback, AfterEachCallback, ParameterResolver, AutoCloseable {
     private static final long PATIENCE_SECONDS = 60;
 
     private final List<String> settings = new ArrayList<>(Arrays.asList("segment-bytes=16MiB", "disk-stop-use=100"));
     private final Thread cleanUp = new Thread(this::discard);
-    private ExtensionContext owner;
-    private Path folder;
-    private Process server;
+    private @Nullable ExtensionContext owner;
+    private @Nullable Path folder;
+    private @Nullable Process server;
     private String nameServerPort = "0";
     private String brokerPort = "0";
 
-    /** Each setting is NAME=VALUE, as for metaq server --set. */
+    /** Prepares a server with the default settings. {@code @ExtendWith} calls this constructor. */
+    public MetaQExtension() {
+    }
+
+    /** Prepares a server. Each setting is NAME=VALUE, as for metaq server --set. */
     public MetaQExtension(String... settings) {
         this.settings.addAll(Arrays.asList(settings));
     }
@@ -46,7 +56,11 @@ public final class MetaQExtension implements BeforeAllCallback, AfterAllCallback
         return "127.0.0.1:" + nameServerPort;
     }
 
-    /** Runs a command of metaq against the server, such as "topic", "create", "orders", and returns its standard output. */
+    /**
+     * Runs a command of metaq against the server, such as "topic", "create", "orders", and returns its standard output.
+     *
+     * @throws IllegalStateException if the command fails or takes more than a minute; the text has its error output
+     */
     public String run(String... arguments) {
         ProcessBuilder command = command(Arrays.asList(arguments));
         command.environment().put("NAMESRV_ADDR", address());
@@ -73,7 +87,11 @@ public final class MetaQExtension implements BeforeAllCallback, AfterAllCallback
         }
     }
 
-    /** Starts the server unless it runs. After {@link #kill} it has the same address and data. */
+    /**
+     * Starts the server unless it runs. After {@link #kill} it has the same address and data.
+     *
+     * @throws IllegalStateException if the program is missing, refuses a setting, or is not ready within a minute
+     */
     public synchronized void start() {
         if (server != null) {
             return;
@@ -89,7 +107,7 @@ public final class MetaQExtension implements BeforeAllCallback, AfterAllCallback
                 "--nameserver-port=" + nameServerPort, "--broker-port=" + brokerPort, "--grpc-port=-1", "--http-port=-1", "--vip-port=-1"));
             settings.forEach(setting -> arguments.add("--set=" + setting));
             server = launch(command(arguments).redirectErrorStream(true).redirectOutput(folder.resolve("log").toFile()));
-            awaitReady(ready);
+            awaitReady(server, ready);
         } catch (IOException e) {
             close();
             throw new UncheckedIOException(e);
@@ -99,11 +117,11 @@ public final class MetaQExtension implements BeforeAllCallback, AfterAllCallback
         }
     }
 
-    private void awaitReady(Path ready) throws IOException {
+    private void awaitReady(Process started, Path ready) throws IOException {
         long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(PATIENCE_SECONDS);
         while (!Files.exists(ready)) {
-            if (await(server, 2) || System.nanoTime() - deadline > 0) {
-                throw new IllegalStateException("metaq has not started: " + read(folder.resolve("log")));
+            if (await(started, 2) || System.nanoTime() - deadline > 0) {
+                throw new IllegalStateException("metaq has not started: " + read(ready.resolveSibling("log")));
             }
         }
         String addresses = read(ready);
@@ -162,6 +180,16 @@ public final class MetaQExtension implements BeforeAllCallback, AfterAllCallback
             nameServerPort = "0";
             brokerPort = "0";
         }
+    }
+
+    @Override
+    public boolean supportsParameter(ParameterContext parameter, ExtensionContext context) {
+        return parameter.getParameter().getType() == MetaQExtension.class;
+    }
+
+    @Override
+    public Object resolveParameter(ParameterContext parameter, ExtensionContext context) {
+        return this;
     }
 
     @Override
