@@ -54,10 +54,10 @@ func (p *postgres) openAccounts(accounts int) {
 		INSERT INTO accounts SELECT id, %d FROM generate_series(0, %d) id; ANALYZE accounts`, openingBalance, accounts-1))
 }
 
-// startXADriver starts a class of test/xa/driver, whose comment lists its commands.
+// startXADriver starts a class of test/xa/driver, whose comment lists its commands. METAQ_XA_CLIENT names another version of the client.
 func startXADriver(t testing.TB, g group, options []string, class string, args ...string) *jvm {
 	target := inCheckout(t, "test/xa/driver/target")
-	libraries, err := os.ReadFile(filepath.Join(target, "classpath"))
+	libraries, err := os.ReadFile(filepath.Join(target, "classpath"+os.Getenv("METAQ_XA_CLIENT")))
 	require.NoError(t, err)
 	j := newJVM(t, g, slices.Concat(options, []string{"-cp", target + "/classes:" + string(libraries), "metaq.xa." + class}, args)...)
 	j.restart()

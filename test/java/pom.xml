@@ -8,6 +8,7 @@
   <packaging>pom</packaging>
   <properties>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <javadoc.unchecked>true</javadoc.unchecked>
   </properties>
   <modules>
     <module>../../sdk/java</module>
@@ -40,6 +41,18 @@
           <execution>
             <phase>package</phase>
             <goals><goal>check</goal></goals>
+          </execution>
+          <execution>
+            <id>javadoc</id>
+            <phase>package</phase>
+            <goals><goal>check</goal></goals>
+            <configuration>
+              <skip>${javadoc.unchecked}</skip>
+              <configLocation>${project.basedir}/../../sdk/java/checkstyle-javadoc.xml</configLocation>
+              <cacheFile>${project.build.directory}/checkstyle-javadoc-cache</cacheFile>
+              <sourceDirectories><directory>${project.basedir}/../../sdk/java</directory></sourceDirectories>
+              <includes>*/src/main/java/**/*.java</includes>
+            </configuration>
           </execution>
         </executions>
       </plugin>

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- Builds the library with its two users, without installing it, and checks the style of all three. -->
+<!-- Builds the library with its users, without installing it, and checks the style of all. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>metaq.xa</groupId>
@@ -11,8 +11,11 @@
   </properties>
   <modules>
     <module>../../sdk/java/xa</module>
+    <module>../../sdk/java/xa/defaults</module>
+    <module>../../sdk/java/xa/default-client</module>
     <module>../../examples/java/transfers</module>
     <module>driver</module>
+    <module>starter</module>
   </modules>
   <build>
     <plugins>

@@ -11,6 +11,7 @@
   <artifactId>transfers</artifactId>
   <version>1</version>
   <dependencies>
+    <!-- Brings a default rocketmq-client. A version that the application or a starter names comes first. -->
     <dependency>
       <groupId>io.metaq</groupId>
       <artifactId>metaq-xa</artifactId>

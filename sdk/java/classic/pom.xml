@@ -7,6 +7,7 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>metaq-classic</artifactId>
+  <name>MetaQ for the classic client</name>
   <description>Adapters for RocketMQ's classic client</description>
   <properties>
     <module.name>io.metaq.classic</module.name>

@@ -7,6 +7,7 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>metaq-core</artifactId>
+  <name>MetaQ core</name>
   <description>Outbox, processing once and large bodies, without a client</description>
   <properties>
     <module.name>io.metaq</module.name>

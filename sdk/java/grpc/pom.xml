@@ -7,6 +7,7 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>metaq-grpc</artifactId>
+  <name>MetaQ for the gRPC client</name>
   <description>Adapters for RocketMQ's gRPC client</description>
   <properties>
     <module.name>io.metaq.grpc</module.name>

@@ -7,6 +7,7 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>metaq-junit</artifactId>
+  <name>MetaQ JUnit extension</name>
   <description>A JUnit 5 extension that starts a MetaQ server</description>
   <properties>
     <module.name>io.metaq.junit</module.name>

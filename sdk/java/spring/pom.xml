@@ -7,6 +7,7 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>metaq-spring-boot-starter</artifactId>
+  <name>MetaQ Spring Boot starter</name>
   <description>Outbox, processing once and large bodies beside rocketmq-spring-boot-starter</description>
   <properties>
     <module.name>io.metaq.spring</module.name>
@@ -75,7 +76,7 @@
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
         <configuration>
-          <annotationProcessorPaths>
+          <annotationProcessorPaths combine.children="append">
             <path>
               <groupId>org.springframework.boot</groupId>
               <artifactId>spring-boot-configuration-processor</artifactId>

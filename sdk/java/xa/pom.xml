@@ -7,19 +7,21 @@
     <version>0.1.0-SNAPSHOT</version>
   </parent>
   <artifactId>metaq-xa</artifactId>
+  <name>MetaQ XA</name>
   <description>Sends and receives of MetaQ within JTA transactions</description>
   <properties>
     <maven.compiler.release>11</maven.compiler.release>
     <module.name>io.metaq.xa</module.name>
     <lint>all</lint>
-    <rocketmq.version>5.5.0</rocketmq.version>
   </properties>
   <dependencies>
-    <!-- The library calls the client's internals, so another version needs a run of test/xa/run. -->
+    <!-- Maven takes the version that is nearest to the application. Two POMs put our rocketmq-client at depth 4, below that of
+         rocketmq-spring-boot-starter at depth 3. The scope provided would break applications that name no client. -->
     <dependency>
-      <groupId>org.apache.rocketmq</groupId>
-      <artifactId>rocketmq-client</artifactId>
-      <version>${rocketmq.version}</version>
+      <groupId>io.metaq</groupId>
+      <artifactId>metaq-xa-defaults</artifactId>
+      <version>${project.version}</version>
+      <type>pom</type>
     </dependency>
     <dependency>
       <groupId>jakarta.transaction</groupId>

@@ -8,7 +8,11 @@ import javax.transaction.xa.XAResource;
 public final class AtomikosResource extends XATransactionalResource {
     private final XAResource cluster;
 
-    /** The name is unique among the application's resources, and stays the same over restarts. */
+    /**
+     * Recovers through a client, which must stay open while the transaction manager runs.
+     *
+     * @param name must be unique among the application's resources, and stay the same over restarts
+     */
     public AtomikosResource(String name, MetaQXa client) {
         super(name);
         cluster = client.recoveryResource();

@@ -6,6 +6,7 @@ import java.util.function.Consumer;
 import javax.transaction.xa.XAException;
 import javax.transaction.xa.XAResource;
 import javax.transaction.xa.Xid;
+import org.jspecify.annotations.Nullable;
 
 /** The work of one transaction on one shard. The broker hears of it with the prepare or the one-phase commit. */
 final class Branch extends Resource {
@@ -27,7 +28,7 @@ final class Branch extends Resource {
     private final List<Receipt> receipts = new ArrayList<>();
     private long size;
     private State state = State.NEW;
-    private BranchId id;
+    private @Nullable BranchId id;
 
     Branch(ClusterResource recovery, String shard, String producerGroup, Consumer<Receipt> release) {
         this.shard = new ShardResource(recovery.cluster, shard);
@@ -89,18 +90,18 @@ final class Branch extends Resource {
         if (state != State.STORED) {
             throw Errors.of(state == State.DROPPED ? XAException.XAER_NOTA : XAException.XAER_PROTO, "the branch is not prepared");
         }
-        shard.commit(id, false);
+        shard.commit(xid, false);
     }
 
     @Override
     public synchronized void rollback(Xid xid) throws XAException {
         requireOwn(xid);
         if (state == State.STORED) {
-            shard.rollback(id);
+            shard.rollback(xid);
             return;
         }
         if (state == State.IN_DOUBT) {
-            revoke();
+            revoke(xid);
         }
         drop();
     }
@@ -120,12 +121,12 @@ final class Branch extends Resource {
             drop();
             return false;
         }
-        Call call = commit ? shard.call(Wire.COMMIT, id).with("onePhase", true) : shard.call(Wire.PREPARE, id);
+        Call call = commit ? shard.call(Wire.COMMIT, xid).with("onePhase", true) : shard.call(Wire.PREPARE, xid);
         state = State.IN_DOUBT;
         try {
             call.with("producerGroup", producerGroup).withBody(Wire.join(items)).run();
         } catch (XAException e) {
-            settle(e, call.wasRepeated(), commit);
+            settle(xid, e, call.wasRepeated(), commit);
         }
         state = State.STORED;
         items.clear();
@@ -134,11 +135,11 @@ final class Branch extends Resource {
     }
 
     /** Throws the failure of a prepare or one-phase commit, unless an earlier attempt turns out to have committed. */
-    private void settle(XAException failure, boolean repeated, boolean commit) throws XAException {
+    private void settle(Xid xid, XAException failure, boolean repeated, boolean commit) throws XAException {
         if (Errors.isRollback(failure)) {
             if (repeated) {
                 try {
-                    revoke();
+                    revoke(xid);
                 } catch (XAException e) {
                     if (commit && e.errorCode == XAException.XAER_PROTO) {
                         return;
@@ -156,9 +157,9 @@ final class Branch extends Resource {
     }
 
     /** Rolls back work that may or may not have arrived. The broker remembers that, and refuses it if it comes later. */
-    private void revoke() throws XAException {
+    private void revoke(Xid xid) throws XAException {
         try {
-            shard.rollback(id);
+            shard.rollback(xid);
         } catch (XAException e) {
             if (e.errorCode != XAException.XAER_NOTA) {
                 throw e;

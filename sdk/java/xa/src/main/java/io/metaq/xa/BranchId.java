@@ -4,6 +4,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import javax.transaction.xa.XAException;
 import javax.transaction.xa.Xid;
+import org.jspecify.annotations.Nullable;
 
 /** An XID that compares by value. Its text is the one of the protocol and of {@code metaq txn}. */
 final class BranchId implements Xid {
@@ -22,7 +23,7 @@ final class BranchId implements Xid {
         this.text = format + ":" + hex(global) + ":" + hex(qualifier);
     }
 
-    static BranchId of(Xid xid) throws XAException {
+    static BranchId of(@Nullable Xid xid) throws XAException {
         if (xid == null || xid.getFormatId() == NULL_FORMAT) {
             throw Errors.of(XAException.XAER_INVAL, "the XID is null");
         }
@@ -74,7 +75,7 @@ final class BranchId implements Xid {
     }
 
     @Override
-    public boolean equals(Object other) {
+    public boolean equals(@Nullable Object other) {
         return other instanceof BranchId && text.equals(((BranchId) other).text);
     }
 

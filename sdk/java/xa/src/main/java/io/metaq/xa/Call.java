@@ -7,6 +7,7 @@ import org.apache.rocketmq.client.exception.MQBrokerException;
 import org.apache.rocketmq.remoting.exception.RemotingException;
 import org.apache.rocketmq.remoting.protocol.RemotingCommand;
 import org.apache.rocketmq.remoting.protocol.ResponseCode;
+import org.jspecify.annotations.Nullable;
 
 /** An XA request to a shard. The broker answers a repeat as it answered the first, so it is repeated until there is a result. */
 final class Call {
@@ -14,7 +15,7 @@ final class Call {
     private final String shard;
     private final int code;
     private final Map<String, String> fields = new HashMap<>();
-    private byte[] body;
+    private byte @Nullable [] body;
     private int attempts;
 
     Call(Cluster cluster, String shard, int code) {
@@ -71,7 +72,7 @@ final class Call {
         return answer;
     }
 
-    private static Integer resultOf(RemotingCommand answer) {
+    private static @Nullable Integer resultOf(RemotingCommand answer) {
         String text = answer.getCode() == ResponseCode.SUCCESS || answer.getExtFields() == null ? null : answer.getExtFields().get("xaCode");
         return text != null && text.matches("-?\\d{1,3}") ? Integer.valueOf(text) : null;
     }

@@ -4,7 +4,7 @@ import org.apache.rocketmq.common.MQVersion;
 
 /** Compares the official client on the class path with the one whose internals this library calls. */
 final class ClientVersion {
-    private static final String OLDEST = "V5_2_0";
+    private static final String OLDEST = "V5_1_4";
 
     private ClientVersion() {
     }
@@ -20,7 +20,7 @@ final class ClientVersion {
             // An old client may not know the name.
         }
         throw new IllegalStateException("the class path has rocketmq-client " + dotted(found) + ", and metaq-xa needs " + dotted(OLDEST)
-            + " or newer: set the version of org.apache.rocketmq:rocketmq-client to 5.5.0");
+            + " or newer: raise the version of org.apache.rocketmq:rocketmq-client");
     }
 
     private static String dotted(String version) {

@@ -27,6 +27,7 @@ import org.apache.rocketmq.remoting.protocol.body.ClusterInfo;
 import org.apache.rocketmq.remoting.protocol.route.BrokerData;
 import org.apache.rocketmq.remoting.protocol.route.QueueData;
 import org.apache.rocketmq.remoting.protocol.route.TopicRouteData;
+import org.jspecify.annotations.Nullable;
 
 /** The official client's connections, with the routes of topics and the addresses of shards. */
 final class Cluster implements AutoCloseable {
@@ -54,7 +55,7 @@ final class Cluster implements AutoCloseable {
         }
     }
 
-    Cluster(String nameServers, RPCHook hook, boolean tls, Duration timeout, Duration retryTime, Duration routeAge) {
+    Cluster(String nameServers, @Nullable RPCHook hook, boolean tls, Duration timeout, Duration retryTime, Duration routeAge) {
         this.timeoutMillis = timeout.toMillis();
         this.retryTime = retryTime;
         this.routeAge = routeAge;

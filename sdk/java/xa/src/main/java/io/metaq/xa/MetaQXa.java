@@ -31,6 +31,7 @@ import org.apache.rocketmq.common.message.MessageQueue;
 import org.apache.rocketmq.remoting.RPCHook;
 import org.apache.rocketmq.remoting.netty.TlsSystemConfig;
 import org.apache.rocketmq.remoting.protocol.route.QueueData;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Sends and receives within the JTA transaction of the calling thread. One instance serves all threads of an application.
@@ -57,12 +58,22 @@ public final class MetaQXa implements AutoCloseable {
         recovery = new ClusterResource(cluster);
     }
 
-    /** Begins the settings of a client. The name servers are {@code host:port}, separated by semicolons. */
+    /**
+     * Begins the settings of a client. The name servers are {@code host:port}, separated by semicolons.
+     *
+     * @throws IllegalArgumentException if no name server is given
+     */
     public static Builder builder(String nameServers, TransactionManager manager) {
         return new Builder(nameServers, manager);
     }
 
-    /** Sends a message when the transaction commits, and returns its ID. It prefers a shard that the transaction uses already. */
+    /**
+     * Sends a message when the transaction commits, and returns its ID. It prefers a shard that the transaction uses already.
+     *
+     * @throws IllegalArgumentException if the name of the topic is not allowed, or the body is empty
+     * @throws IllegalStateException if the thread has no transaction, or the client is closed
+     * @throws MetaQException if the topic has no writable shard, or the transaction is no longer active
+     */
     public String send(Message message) {
         check(message);
         Work work = work();
@@ -70,7 +81,13 @@ public final class MetaQXa implements AutoCloseable {
         return send(work, message, shards.get(0), Wire.ANY_QUEUE);
     }
 
-    /** Sends a message to one of the {@link #queues} of its topic when the transaction commits, and returns its ID. */
+    /**
+     * Sends a message to one of the {@link #queues} of its topic when the transaction commits, and returns its ID.
+     *
+     * @throws IllegalArgumentException if the name of the topic is not allowed, or the body is empty
+     * @throws IllegalStateException if the thread has no transaction, or the client is closed
+     * @throws MetaQException if the queue takes no sends, or the transaction is no longer active
+     */
     public String send(Message message, MessageQueue queue) {
         check(message);
         Work work = work();
@@ -98,7 +115,11 @@ public final class MetaQXa implements AutoCloseable {
         }
     }
 
-    /** Lists the queues of a topic that take sends, by shard and number. It needs no transaction. */
+    /**
+     * Lists the queues of a topic that take sends, by shard and number. It needs no transaction.
+     *
+     * @throws MetaQException if the topic does not exist, or its route cannot be fetched
+     */
     public List<MessageQueue> queues(String topic) {
         List<MessageQueue> queues = new ArrayList<>();
         for (QueueData shard : route(topic)) {
@@ -109,12 +130,25 @@ public final class MetaQXa implements AutoCloseable {
         return queues;
     }
 
-    /** Waits for one message. The commit acknowledges it; after a rollback it comes again. */
+    /**
+     * Waits for one message. The commit acknowledges it; after a rollback it comes again.
+     *
+     * @return empty if no message has come within the wait
+     * @throws IllegalStateException if the thread has no transaction, or the client is closed
+     * @throws MetaQException if a shard refuses the receive, no shard answers, or the transaction is no longer active
+     */
     public Optional<MessageExt> receive(String group, String topic, Duration wait) {
         return receive(group, topic, MessageSelector.byTag("*"), 1, wait).stream().findFirst();
     }
 
-    /** Waits for messages that match a filter, and returns up to {@code max} (1 to 32) of one shard. */
+    /**
+     * Waits for messages that match a filter, and returns up to {@code max} (1 to 32) of one shard.
+     *
+     * @return an empty list if no message has come within the wait
+     * @throws IllegalArgumentException if the group is empty, max is out of range, or the wait is negative
+     * @throws IllegalStateException if the thread has no transaction, or the client is closed
+     * @throws MetaQException if a shard refuses the receive, no shard answers, or the transaction is no longer active
+     */
     public List<MessageExt> receive(String group, String topic, MessageSelector filter, int max, Duration wait) {
         if (group.isEmpty() || max < 1 || max > 32 || wait.isNegative()) {
             throw new IllegalArgumentException("a receive needs a group, a maximum of 1 to 32, and a wait of zero or more");
@@ -259,11 +293,14 @@ public final class MetaQXa implements AutoCloseable {
         }
     }
 
-    /** The settings of a client. */
+    /**
+     * The settings of a client. A duration must be between zero and 30 days, and the invisible time and the request timeout at least 1 ms. Other values
+     * cause an IllegalArgumentException.
+     */
     public static final class Builder {
         private final String nameServers;
         private final TransactionManager manager;
-        private RPCHook hook;
+        private @Nullable RPCHook hook;
         private boolean tls = TlsSystemConfig.tlsEnable;
         private String producerGroup = "metaq-xa";
         private Duration invisibleTime = Duration.ofMinutes(1);
@@ -281,7 +318,7 @@ public final class MetaQXa implements AutoCloseable {
         }
 
         /** Signs the requests, usually with an AclClientRPCHook. Only the user who has prepared a branch can recover it. */
-        public Builder rpcHook(RPCHook value) {
+        public Builder rpcHook(@Nullable RPCHook value) {
             hook = value;
             return this;
         }
@@ -292,7 +329,7 @@ public final class MetaQXa implements AutoCloseable {
             return this;
         }
 
-        /** The name under which operators see the branches. */
+        /** The name under which operators see the branches. The default is metaq-xa. */
         public Builder producerGroup(String value) {
             producerGroup = Objects.requireNonNull(value, "producerGroup");
             return this;

@@ -8,6 +8,7 @@ import javax.transaction.xa.XAResource;
 public final class NarayanaRecovery implements XAResourceRecoveryHelper {
     private final ClusterResource cluster;
 
+    /** Recovers through a client, which must stay open while the recovery manager runs. */
     public NarayanaRecovery(MetaQXa client) {
         cluster = client.recovery;
     }

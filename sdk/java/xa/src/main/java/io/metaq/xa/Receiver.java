@@ -26,6 +26,7 @@ import org.apache.rocketmq.remoting.protocol.header.ChangeInvisibleTimeRequestHe
 import org.apache.rocketmq.remoting.protocol.header.ExtraInfoUtil;
 import org.apache.rocketmq.remoting.protocol.header.NotificationRequestHeader;
 import org.apache.rocketmq.remoting.protocol.header.PopMessageRequestHeader;
+import org.jspecify.annotations.Nullable;
 
 /** Pops messages. It waits in all shards without taking anything, since a pop that nobody awaits any more would hide its messages. */
 final class Receiver {
@@ -46,12 +47,19 @@ final class Receiver {
     /** A shard that failed is left out for a while, so that it does not slow down the others. */
     private static final class Outage {
         final long until;
-        final Throwable cause;
+        final @Nullable Throwable cause;
 
-        Outage(long begun, Throwable cause) {
+        Outage(long begun, @Nullable Throwable cause) {
             long now = System.nanoTime();
             this.until = now + Math.max(PAUSE_NANOS, 2 * (now - begun));
             this.cause = cause;
+        }
+    }
+
+    /** Sets the shard's field directly: client 5.1.4 has only the setter that later versions deprecate. */
+    private static final class PopHeader extends PopMessageRequestHeader {
+        PopHeader(String shard) {
+            bname = shard;
         }
     }
 
@@ -109,7 +117,7 @@ final class Receiver {
         }
     }
 
-    private static boolean isRefusal(Throwable failure) {
+    private static boolean isRefusal(@Nullable Throwable failure) {
         if (!(failure instanceof MQBrokerException)) {
             return false;
         }
@@ -120,8 +128,7 @@ final class Receiver {
 
     private PopResult pop(String shard, String group, String topic, MessageSelector filter, int max)
         throws RemotingException, ExecutionException, TimeoutException, InterruptedException {
-        PopMessageRequestHeader header = new PopMessageRequestHeader();
-        header.setBrokerName(shard);
+        PopMessageRequestHeader header = new PopHeader(shard);
         header.setConsumerGroup(group);
         header.setTopic(topic);
         header.setQueueId(Wire.ANY_QUEUE);
@@ -160,7 +167,10 @@ final class Receiver {
             });
             joined.add(watch);
             if (watch == fresh) {
-                poll(shard, group, topic, filter).whenComplete((answer, failure) -> watches.remove(key).waiting.keySet().forEach(Semaphore::release));
+                poll(shard, group, topic, filter).whenComplete((answer, failure) -> {
+                    watches.remove(key);
+                    fresh.waiting.keySet().forEach(Semaphore::release);
+                });
             }
         }
         try {
