@@ -10,6 +10,17 @@
   <groupId>example</groupId>
   <artifactId>orders</artifactId>
   <version>1</version>
+  <dependencyManagement>
+    <dependencies>
+      <dependency>
+        <groupId>io.metaq</groupId>
+        <artifactId>metaq-bom</artifactId>
+        <version>0.1.0-SNAPSHOT</version>
+        <type>pom</type>
+        <scope>import</scope>
+      </dependency>
+    </dependencies>
+  </dependencyManagement>
   <dependencies>
     <dependency>
       <groupId>org.apache.rocketmq</groupId>
@@ -19,7 +30,6 @@
     <dependency>
       <groupId>io.metaq</groupId>
       <artifactId>metaq-spring-boot-starter</artifactId>
-      <version>0.1.0-SNAPSHOT</version>
     </dependency>
     <dependency>
       <groupId>org.springframework.boot</groupId>
@@ -40,7 +50,6 @@
     <dependency>
       <groupId>io.metaq</groupId>
       <artifactId>metaq-junit</artifactId>
-      <version>0.1.0-SNAPSHOT</version>
       <scope>test</scope>
     </dependency>
     <dependency>

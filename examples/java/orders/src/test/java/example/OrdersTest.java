@@ -7,6 +7,8 @@ import io.metaq.junit.MetaQExtension;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
+import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
+import org.apache.rocketmq.spring.support.DefaultRocketMQListenerContainer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.springframework.beans.factory.annotation.Autowired;
@@ -47,5 +49,12 @@ class OrdersTest {
         await().atMost(Duration.ofMinutes(2)).until(() -> jdbc.queryForObject("SELECT COUNT(*) FROM metaq_dedup", Integer.class) == 5);
         assertEquals(List.of("paid", "cancelled"), jdbc.queryForList("SELECT state FROM orders ORDER BY id", String.class));
         assertEquals(9, jdbc.queryForObject("SELECT available FROM stock", Integer.class));
+    }
+
+    @Test
+    void theStockReadsInOrder(@Autowired List<DefaultRocketMQListenerContainer> containers) {
+        assertEquals(List.of("stock"), containers.stream()
+            .filter(container -> container.getConsumer().getMessageListener() instanceof MessageListenerOrderly)
+            .map(DefaultRocketMQListenerContainer::getConsumerGroup).toList());
     }
 }
