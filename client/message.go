@@ -17,7 +17,7 @@ import (
 type Message struct {
 	Topic string
 	Body  []byte
-	// Tag is one word by which subscribers choose: "paid || cancelled".
+	// Tag is a name by which subscribers choose: "paid || cancelled".
 	Tag string
 	// Keys are what the message is found by later, such as order numbers. A key has no blank.
 	Keys []string
@@ -61,8 +61,8 @@ func (m *Message) Check() error {
 
 // checkContent is Check without the topic.
 func (m *Message) checkContent() error {
-	if m.Tag != "" && (strings.ContainsAny(m.Tag, "|\x01\x02 ") || !utf8.ValidString(m.Tag)) {
-		return invalid("Message.Tag: %q has a blank or one of the characters that separate tags", m.Tag)
+	if m.Tag != "" && (strings.ContainsAny(m.Tag, "|\x01\x02") || !utf8.ValidString(m.Tag)) {
+		return invalid("Message.Tag: %q is not UTF-8, or has one of the characters that separate tags", m.Tag)
 	}
 	for _, k := range m.Keys {
 		if k == "" || strings.ContainsAny(k, " \x01\x02") {

@@ -13,7 +13,7 @@
 //   - A message leaves the outbox when a server has it, and not before. Whatever dies in between, it is sent again, with the same id: a topic with the
 //     attribute dedup=unique-key stores it once. See package dedup for consumers that get it from a topic without.
 //   - Messages with the same topic and OrderKey are sent one after the other, in the order in which they were put there. One that fails holds up those
-//     behind it, and nobody else.
+//     behind it, and nobody else. A topic that fails or is slow holds up only itself, however many messages wait for it (see [Scanner]).
 //   - Any number of processes may share a table. None sends what another has in hand.
 //   - What a server will never take is set aside with the reason ([Entry].Refused), and does not hold up others. It stays until it is dropped or retried.
 //

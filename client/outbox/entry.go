@@ -43,7 +43,7 @@ func Prepare(m *client.Message) error {
 func Lane(m *client.Message) int64 {
 	h := fnv.New64a()
 	if m.OrderKey == "" {
-		h.Write([]byte(m.ID))
+		h.Write([]byte(m.Topic + "\x01" + m.ID))
 	} else {
 		h.Write([]byte(m.Topic + "\x00" + m.OrderKey))
 	}

@@ -31,7 +31,7 @@ func Every(d time.Duration) Option {
 // Batch is how many messages are taken out of the store at a time: default 256. After a crash so many may be sent again.
 func Batch(n int) Option { return func(o *options) { o.positive("Batch", int64(n)); o.batch = n } }
 
-// Parallel is how many of them are under way at a time: default 64. Those that have to stay in order never are.
+// Parallel is how many messages of a batch are under way at a time for each topic: default 64. Those that have to stay in order never are.
 func Parallel(n int) Option {
 	return func(o *options) { o.positive("Parallel", int64(n)); o.parallel = n }
 }

@@ -34,11 +34,41 @@ type Store interface {
 	Retry(ctx context.Context, seqs ...int64) (int, error)
 }
 
+// Scanner is a [Store] that can leave messages out, as both stores of this module can. With it, a topic that fails holds up only itself. From any
+// other store the oldest messages are taken first, so a type that wraps a store should embed Scanner.
+type Scanner interface {
+	Store
+	// Bounds gives the lowest and the highest number of a message, or zeros.
+	Bounds(ctx context.Context) (oldest, newest int64, err error)
+	// Search reads a few thousand messages at the start of the filter's range, which has to have an end. It ignores leases.
+	Search(ctx context.Context, f Filter) (Window, error)
+	// TakeFiltered is Take for the messages that pass a filter.
+	TakeFiltered(ctx context.Context, token string, n int, lease time.Duration, f Filter) ([]Entry, error)
+}
+
+// Filter leaves messages out. No filter lets a message overtake an earlier one with its topic and OrderKey.
+type Filter struct {
+	After       int64                    // the messages up to this number, and all messages of their lanes
+	UpTo        int64                    // the messages behind this number, unless it is 0
+	UntriedOnly bool                     // all lanes that have failed
+	Skip        []string                 // these topics
+	SkipRetries []string                 // the failed lanes of these topics
+	Overdue     map[string]time.Duration // the failed lanes of these topics, unless they have been due for so long
+}
+
+// Window is the result of a search.
+type Window struct {
+	End   int64  // the number up to which it has searched: more than Filter.After, and at most Filter.UpTo
+	First int64  // the number of the first message that may be sent now and passes the filter, or 0
+	Topic string // of that message
+}
+
 // Outcome is what became of an attempt to send a message.
 type Outcome struct {
 	Seq     int64
 	Sent    bool          // a server has it
 	Refused bool          // no server will ever take it
+	Pending bool          // no answer has come yet: the lane waits, and a later Settle with another token has the result. Only for a [Scanner].
 	Problem string        // why it was not sent
 	Wait    time.Duration // until its lane is tried again
 }

@@ -38,7 +38,7 @@ type blind struct {
 	until time.Time
 }
 
-var _ outbox.Store = (*Store)(nil)
+var _ outbox.Scanner = (*Store)(nil)
 
 // Option is a setting of a [Store].
 type Option func(*Store)

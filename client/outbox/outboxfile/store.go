@@ -74,16 +74,9 @@ func (s *Store) Waiting(ctx context.Context, lane int64) (there bool, err error)
 		return false, err
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		prefix := number(lane)
-		c := tx.Bucket(lanes).Cursor()
-		for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix) && !there; k, _ = c.Next() {
-			t, err := troubleOf(tx, k[len(prefix):])
-			if err != nil {
-				return err
-			}
-			there = !t.Refused
-		}
-		return nil
+		head, err := headOf(tx, lane)
+		there = head != 0
+		return err
 	})
 	return there, err
 }
@@ -182,6 +175,14 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 			value := tx.Bucket(messages).Get(key)
 			if value == nil {
 				continue // dropped meanwhile
+			}
+			if o.Pending {
+				later[laneOf(value)] = time.Now().Add(o.Wait)
+				continue
+			}
+			if _, paused := s.resume[laneOf(value)]; paused {
+				delete(s.resume, laneOf(value))
+				s.blind = blind{}
 			}
 			if o.Sent {
 				if err := remove(tx, key, value); err != nil {

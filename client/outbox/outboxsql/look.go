@@ -2,9 +2,76 @@ package outboxsql
 
 import (
 	"context"
+	"fmt"
+	"math"
 	"slices"
 	"time"
+
+	"github.com/metaqio/metaq/client/outbox"
 )
+
+// window is how many rows one Search reads.
+const window = 5000
+
+// Bounds gives the lowest and the highest number of a message, or zeros.
+func (s *Store) Bounds(ctx context.Context) (oldest, newest int64, err error) {
+	err = s.committed(ctx, func(scan func(...any) error) error { return scan(&oldest, &newest) },
+		"SELECT COALESCE((SELECT MIN(seq) FROM {t}), 0), COALESCE((SELECT MAX(seq) FROM {t}), 0)")
+	return oldest, newest, err
+}
+
+// Search finds the first message that may leave among the next 5,000.
+func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, error) {
+	w := outbox.Window{End: f.UpTo}
+	err := s.committed(ctx, func(scan func(...any) error) error { return scan(&w.End) },
+		fmt.Sprint("SELECT seq FROM {t} WHERE seq > ? ORDER BY seq LIMIT 1 OFFSET ", window-1), f.After)
+	if err != nil {
+		return w, err
+	}
+	w.End = min(w.End, f.UpTo)
+	f.UpTo = w.End
+	c, err := s.conditions(ctx, f)
+	if err != nil {
+		return w, err
+	}
+	// The inner LIMIT has the database check each lane only once.
+	lanes := fmt.Sprint("SELECT MIN(m.seq) AS seq, m.lane, m.topic FROM {t} m WHERE ", c.row, " GROUP BY m.lane, m.topic ORDER BY 1 LIMIT ", window)
+	err = s.committed(ctx, func(scan func(...any) error) error { return scan(&w.First, &w.Topic) },
+		"SELECT m.seq, m.topic FROM ("+lanes+") m WHERE "+c.lane+" ORDER BY m.seq LIMIT 1", c.args...)
+	return w, err
+}
+
+// sighting is where the oldest messages are that may leave.
+type sighting struct {
+	slots  []any
+	first  int64         // the lowest number, or math.MaxInt64
+	filter outbox.Filter // for reading them
+}
+
+// look finds the slots of the oldest n messages that may leave.
+func (s *Store) look(ctx context.Context, f outbox.Filter, n int) (sighting, error) {
+	seen := sighting{first: math.MaxInt64, filter: f}
+	c, err := s.conditions(ctx, f)
+	if err != nil {
+		return seen, err
+	}
+	var seq, slot int64
+	err = s.committed(ctx, func(scan func(...any) error) error {
+		if err := scan(&seq, &slot); err != nil {
+			return err
+		}
+		seen.first = min(seen.first, seq)
+		if len(seen.slots) < atOnce && !slices.Contains(seen.slots, any(slot)) {
+			seen.slots = append(seen.slots, slot)
+		}
+		return nil
+	}, "SELECT m.seq, m.slot FROM {t} m JOIN {t}_slots s ON s.slot = m.slot WHERE s.until <= {now} AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?",
+		append(c.args, n)...)
+	if f.After > 0 && f.UpTo == 0 { // a full batch is not worth a search through all rows that cannot leave
+		seen.filter.UpTo = seq + window
+	}
+	return seen, err
+}
 
 // blind is a front part of the table that had nothing to be sent when we looked: its lanes wait, or others have them. When it is so long that a look takes
 // time, it is not looked at again for nine times as long: the database has other work. What is in it leaves that much later.
@@ -16,42 +83,26 @@ type blind struct {
 // Looks that take less are repeated.
 const slowLook = 10 * time.Millisecond
 
-// seen is the condition for a message to be outside of the blind part. One whose lane has an earlier message in there has to wait for it.
-func (s *Store) seen() (condition string, args []any) {
+// lookPastBlind is the look for callers that keep no cursor of their own.
+func (s *Store) lookPastBlind(ctx context.Context, n int) (sighting, error) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !time.Now().Before(s.blind.until) {
-		return "", nil
-	}
-	return " AND m.seq > ? AND NOT EXISTS (SELECT 1 FROM {t} e WHERE e.lane = m.lane AND e.refused = 0 AND e.seq <= ?)", []any{s.blind.to, s.blind.to}
-}
-
-// look finds the slots of the oldest messages that may leave.
-func (s *Store) look(ctx context.Context, n int) (slots []any, err error) {
-	seen, args := s.seen()
-	first := int64(0) // if none may leave: the number that comes next
+	b := s.blind
+	s.mu.Unlock()
 	asked := time.Now()
-	err = s.committed(ctx, func(scan func(...any) error) error { return scan(&first) }, "SELECT COALESCE(MAX(seq), 0) + 1 FROM {t}")
+	if asked.Before(b.until) {
+		return s.look(ctx, outbox.Filter{After: b.to}, n)
+	}
+	_, newest, err := s.Bounds(ctx)
 	if err != nil {
-		return nil, err
+		return sighting{}, err
 	}
 	start := time.Now()
 	way := start.Sub(asked) // to the database and back: that is no reason to look less often
-	err = s.committed(ctx, func(scan func(...any) error) error {
-		var seq, slot int64
-		if err := scan(&seq, &slot); err != nil {
-			return err
-		}
-		first = min(first, seq)
-		if len(slots) < atOnce && !slices.Contains(slots, any(slot)) {
-			slots = append(slots, slot)
-		}
-		return nil
-	}, "SELECT m.seq, m.slot FROM {t} m JOIN {t}_slots s ON s.slot = m.slot WHERE s.until <= {now} AND "+free+seen+" ORDER BY m.seq LIMIT ?", append(args, n)...)
-	if err == nil && seen == "" {
-		s.looked(first-1, time.Since(start)-way)
+	seen, err := s.look(ctx, outbox.Filter{}, n)
+	if err == nil {
+		s.looked(min(newest, seen.first-1), time.Since(start)-way)
 	}
-	return slots, err
+	return seen, err
 }
 
 // looked notes that a look at the whole table found nothing up to a message, and how long it took.

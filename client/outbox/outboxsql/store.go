@@ -21,6 +21,7 @@ type Store struct {
 	table string
 	most  int
 	clock atomic.Int64 // the database's at the last Take, ms since 1970
+	terms atomic.Pointer[terms]
 
 	mu      sync.Mutex // guards the following: an estimate of how much is there
 	counted time.Time
@@ -28,7 +29,7 @@ type Store struct {
 	blind   blind
 }
 
-var _ outbox.Store = (*Store)(nil)
+var _ outbox.Scanner = (*Store)(nil)
 
 // Option is a setting of a [Store].
 type Option func(*Store)
@@ -69,12 +70,22 @@ func (s *Store) committed(ctx context.Context, row func(scan func(...any) error)
 
 // within runs a transaction, again after a conflict.
 func (s *Store) within(ctx context.Context, do func(tx *sql.Tx) error) error {
-	return sqldb.Retry(ctx, func() error { return s.d.Within(ctx, s.db, do) })
+	d := s.d
+	if d == sqldb.MySQL {
+		d = sqldb.Postgres // a plain transaction: do ignores no error, so MySQL's check for a rollback would only cost statements
+	}
+	return sqldb.Retry(ctx, func() error { return d.Within(ctx, s.db, do) })
 }
 
 // Put keeps messages within a transaction of the application: they are sent after it was committed, and never if it is not. Errors:
 // outbox.ErrFull, client.ErrInvalid, and those of the database; the transaction has to be rolled back then. After a [sqldb.Conflict] it may be run again.
+//
+// The rows go into the table of tx's database. Package database/sql does not tell which that is, so an application with several databases needs a
+// store and a running outbox for each that has the table. A transaction that has ended gives sql.ErrTxDone.
 func (s *Store) Put(ctx context.Context, tx *sql.Tx, ms ...*client.Message) error {
+	if tx == nil {
+		return fmt.Errorf("put into outbox: %w: the transaction is nil; without one, use Add", client.ErrInvalid)
+	}
 	return s.put(ctx, tx, ms)
 }
 

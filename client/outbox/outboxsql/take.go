@@ -14,28 +14,33 @@ import (
 // atOnce is how many slots one Take leases at most: others shall find some as well.
 const atOnce = 16
 
-// free is the condition for a message to leave now: nothing of its lane waits for the next attempt.
-// For "refused = 0", PostgreSQL expects few rows until it has analyzed a new backlog, and sorts all of them for each batch.
-const free = "m.refused <> 1 AND (SELECT MAX(b.resume) FROM {t} b WHERE b.lane = m.lane AND b.refused = 0) <= {now}"
-
 // Take leases the slots that the oldest messages are in, and gives messages of them.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) ([]outbox.Entry, error) {
+	return s.take(ctx, token, n, lease, func() (sighting, error) { return s.lookPastBlind(ctx, n) })
+}
+
+// TakeFiltered is [Store.Take] for the messages that pass a filter.
+func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease time.Duration, f outbox.Filter) ([]outbox.Entry, error) {
+	return s.take(ctx, token, n, lease, func() (sighting, error) { return s.look(ctx, f, min(n, 4*atOnce)) })
+}
+
+func (s *Store) take(ctx context.Context, token string, n int, lease time.Duration, look func() (sighting, error)) ([]outbox.Entry, error) {
 	if err := s.followClock(ctx, lease); err != nil {
 		return nil, fmt.Errorf("look into outbox: %w", err)
 	}
-	candidates, err := s.look(ctx, n)
+	seen, err := look()
 	if err != nil {
 		return nil, fmt.Errorf("look into outbox: %w", err)
 	}
-	if len(candidates) == 0 {
+	if len(seen.slots) == 0 {
 		return nil, nil
 	}
-	won, err := s.exec(ctx, s.db, "UPDATE {t}_slots SET holder = ?, until = {now} + ? WHERE until <= {now} AND slot IN ("+sqldb.List(len(candidates))+")",
-		append([]any{token, lease.Milliseconds()}, candidates...)...)
+	won, err := s.exec(ctx, s.db, "UPDATE {t}_slots SET holder = ?, until = {now} + ? WHERE until <= {now} AND slot IN ("+sqldb.List(len(seen.slots))+")",
+		append([]any{token, lease.Milliseconds()}, seen.slots...)...)
 	if err != nil || won == 0 {
 		return nil, err // others were faster
 	}
-	entries, err := s.readLeased(ctx, token, n)
+	entries, err := s.readLeased(ctx, token, n, seen.filter)
 	if err != nil || len(entries) == 0 {
 		return nil, s.release(context.WithoutCancel(ctx), s.db, token, err)
 	}
@@ -44,7 +49,7 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 
 // readLeased reads the messages of a lease in a new query, so that those are gone which the slots' last holder has sent. It names the slots:
 // with a subquery, PostgreSQL expects few rows and sorts the whole backlog.
-func (s *Store) readLeased(ctx context.Context, token string, n int) ([]outbox.Entry, error) {
+func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Filter) ([]outbox.Entry, error) {
 	var slots []any
 	err := s.committed(ctx, func(scan func(...any) error) error {
 		var slot int64
@@ -55,8 +60,11 @@ func (s *Store) readLeased(ctx context.Context, token string, n int) ([]outbox.E
 	if err != nil || len(slots) == 0 {
 		return nil, err
 	}
-	seen, args := s.seen()
-	return s.read(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+free+seen+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, args, []any{n})...)
+	c, err := s.conditions(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	return s.read(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, c.args, []any{n})...)
 }
 
 // release gives the slots back, whatever err was.
@@ -108,6 +116,12 @@ func (s *Store) settle(ctx context.Context, token string, outcomes []outbox.Outc
 		for _, o := range outcomes {
 			if o.Sent {
 				sent = append(sent, o.Seq)
+				continue
+			}
+			if o.Pending { // relays of all versions leave a lane alone while one of its rows waits
+				if _, err := s.exec(ctx, tx, "UPDATE {t} SET resume = {now} + ? WHERE seq = ?", o.Wait.Milliseconds(), o.Seq); err != nil {
+					return err
+				}
 				continue
 			}
 			refused := 0

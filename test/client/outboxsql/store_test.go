@@ -245,3 +245,21 @@ func TestTablesInASchema(t *testing.T) {
 		require.Zero(t, stats)
 	})
 }
+
+func TestPutNeedsAnOpenTransactionWithTheTable(t *testing.T) {
+	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
+		s := migrated(t, db, d)
+		put := func(tx *sql.Tx) error { return s.Put(t.Context(), tx, message("", "")) }
+		require.ErrorIs(t, put(nil), client.ErrInvalid)
+		for _, end := range []func(*sql.Tx) error{(*sql.Tx).Commit, (*sql.Tx).Rollback} {
+			tx, err := db.BeginTx(t.Context(), nil)
+			require.NoError(t, err)
+			require.NoError(t, end(tx))
+			require.ErrorIs(t, put(tx), sql.ErrTxDone)
+		}
+		testdb.Each(t, func(t *testing.T, other *sql.DB, _ sqldb.Dialect) {
+			require.ErrorContains(t, testdb.Plain(t.Context(), other, put), "metaq_outbox")
+		}, d)
+		require.Zero(t, testdb.Number(t, db, d, "SELECT COUNT(*) FROM metaq_outbox"))
+	})
+}

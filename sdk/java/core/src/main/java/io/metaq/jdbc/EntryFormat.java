@@ -21,8 +21,9 @@ final class EntryFormat {
 
     /** Messages of one lane leave in order. It is the 64-bit FNV-1a hash of topic and order key, or else of the ID. */
     static long lane(OutgoingMessage message) {
+        String key = message.orderKey() == null ? "\1" + message.id() : "\0" + message.orderKey();
         long hash = 0xcbf29ce484222325L;
-        for (byte b : (message.orderKey() == null ? message.id() : message.topic() + "\0" + message.orderKey()).getBytes(StandardCharsets.UTF_8)) {
+        for (byte b : (message.topic() + key).getBytes(StandardCharsets.UTF_8)) {
             hash = (hash ^ (b & 0xff)) * 0x100000001b3L;
         }
         return hash;

@@ -10,25 +10,22 @@ import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /** The tables of an outbox, and the leases by which relays share them. Both are those of the Go package outboxsql. */
 final class OutboxTable {
+    static final int BATCH = 500;
+    static final long LONGEST_PAUSE = 10_000;
     private static final int SLOTS = 64;
     private static final int SLOTS_AT_ONCE = 16; // so that other relays find some
-    private static final int BATCH = 500;
+    private static final int WINDOW = 5000; // the rows that one search reads
     private static final int BATCH_BYTES = 16 << 20;
     private static final long CLOCK_TOLERANCE = 1000;
     private static final long FIRST_PAUSE = 100;
-    private static final long LONGEST_PAUSE = 10_000;
-
-    /**
-     * Nothing in the row's lane waits for its next attempt. For "refused = 0", PostgreSQL expects few rows until it has analyzed a new backlog, and
-     * sorts all of them for each batch.
-     */
-    private static final String FREE = "m.refused <> 1 AND (SELECT MAX(b.resume) FROM {t} b WHERE b.lane = m.lane AND b.refused = 0) <= {now}";
 
     private final Table table;
     private volatile long clock; // the database's, at the last look
+    private volatile @Nullable FilterSql filterSql;
 
     OutboxTable(Database database, String name) {
         table = new Table(database, name);
@@ -104,12 +101,50 @@ final class OutboxTable {
         return !table.separately(c -> table.query(c, row -> true, "SELECT 1 FROM {t} WHERE lane = ? AND refused = 0 LIMIT 1", lane)).isEmpty();
     }
 
-    /** Leases the slots of the oldest messages that may leave, and returns their messages in order. */
-    List<Entry> take(String token, long leaseMillis) {
+    /** The lowest and the highest number of a row, or zeros. */
+    long[] bounds() {
+        return table.separately(connection -> table.query(connection, row -> new long[] {row.getLong(1), row.getLong(2)},
+            "SELECT (SELECT MIN(seq) FROM {t}), (SELECT MAX(seq) FROM {t})")).get(0);
+    }
+
+    /** The number at which a window of rows ends that begins behind another number, or the limit if that is lower. */
+    long windowEnd(long after, long limit) {
+        List<Long> end = table.separately(connection -> table.query(connection, row -> row.getLong(1),
+            "SELECT seq FROM {t} WHERE seq > ? ORDER BY seq LIMIT 1 OFFSET " + (WINDOW - 1), after));
+        return end.isEmpty() ? limit : Math.min(end.get(0), limit);
+    }
+
+    /** The first row of a window that may leave, leased or not, without its data. The inner LIMIT has the database check each lane only once. */
+    @Nullable Entry first(Filter filter) {
+        List<Entry> first = table.separately(connection -> {
+            FilterSql where = filterSql(connection);
+            List<Object> arguments = new ArrayList<>();
+            String sql = "SELECT m.seq, m.lane, m.topic FROM (SELECT MIN(m.seq) AS seq, m.lane, m.topic FROM {t} m WHERE " + where.row(filter, arguments)
+                + " GROUP BY m.lane, m.topic ORDER BY 1 LIMIT " + WINDOW + ") m WHERE " + where.lane(filter, arguments) + " ORDER BY m.seq LIMIT 1";
+            return table.query(connection, row -> new Entry(row.getLong(1), row.getLong(2), row.getString(3), 0, new byte[0]), sql, arguments.toArray());
+        });
+        return first.isEmpty() ? null : first.get(0);
+    }
+
+    /** Only for a table that exists. */
+    private FilterSql filterSql(Connection connection) throws SQLException {
+        FilterSql known = filterSql;
+        if (known == null) {
+            known = new FilterSql(table, connection);
+            filterSql = known;
+        }
+        return known;
+    }
+
+    /** Leases the slots of the oldest messages that may leave, and returns at most so many of their messages, in order. */
+    List<Entry> take(String token, long leaseMillis, Filter filter, int size) {
         return table.separately(connection -> {
             followClock(connection, leaseMillis);
-            List<long[]> oldest = table.query(connection, row -> new long[] {row.getInt(1), row.getLong(2)}, "SELECT m.slot, LENGTH(m.data) FROM {t} m"
-                + " WHERE m.slot IN (SELECT s.slot FROM {t}_slots s WHERE s.until <= {now}) AND " + FREE + " ORDER BY m.seq LIMIT ?", 2 * SLOTS_AT_ONCE);
+            List<Object> arguments = new ArrayList<>();
+            String free = filterSql(connection).row(filter, arguments) + " AND " + filterSql(connection).lane(filter, arguments);
+            List<long[]> oldest = table.query(connection, row -> new long[] {row.getInt(1), row.getLong(2), row.getLong(3)},
+                "SELECT m.slot, LENGTH(m.data), m.seq FROM {t} m WHERE m.slot IN (SELECT s.slot FROM {t}_slots s WHERE s.until <= {now}) AND " + free
+                + " ORDER BY m.seq LIMIT " + 2 * SLOTS_AT_ONCE, arguments.toArray());
             if (oldest.isEmpty()) {
                 return Collections.emptyList();
             }
@@ -121,10 +156,15 @@ final class OutboxTable {
                 return Collections.emptyList();
             }
             long largest = oldest.stream().mapToLong(row -> row[1]).max().orElse(0);
+            if (filter.after > 0 && filter.upTo == 0) { // a full batch is not worth a search through all rows that cannot leave
+                free += " AND m.seq <= ?";
+                arguments.add(oldest.get(oldest.size() - 1)[2] + WINDOW);
+            }
+            arguments.add(Math.min(1 + BATCH_BYTES / (largest + 1), size));
             // A new query, so that the rows are gone which the slots' last holder has sent.
-            List<Entry> entries = table.query(connection, row -> new Entry(row.getLong(1), row.getLong(2), row.getInt(3), row.getBytes(4)),
-                "SELECT m.seq, m.lane, m.attempts, m.data FROM {t} m WHERE m.slot IN (" + String.join(",", leased) + ") AND " + FREE
-                + " ORDER BY m.seq LIMIT ?", Math.min(1 + BATCH_BYTES / (largest + 1), BATCH));
+            List<Entry> entries = table.query(connection, row -> new Entry(row.getLong(1), row.getLong(2), row.getString(3), row.getInt(4), row.getBytes(5)),
+                "SELECT m.seq, m.lane, m.topic, m.attempts, m.data FROM {t} m WHERE m.slot IN (" + String.join(",", leased) + ") AND " + free
+                + " ORDER BY m.seq LIMIT ?", arguments.toArray());
             if (entries.isEmpty()) {
                 release(connection, token);
             }
@@ -144,8 +184,8 @@ final class OutboxTable {
         clock = times[0];
     }
 
-    /** Deletes what was sent, notes what has failed, and ends the leases. */
-    void settle(String token, List<Entry> entries) {
+    /** Deletes what was sent, notes what has failed, and ends the leases. A pending row pauses its lane instead, which all relays respect. */
+    void settle(String token, long leaseMillis, List<Entry> entries) {
         Object[] sent = entries.stream().filter(entry -> entry.sent).map(entry -> entry.seq).toArray();
         table.separately(own -> {
             ThreadTransactions.commit(own, connection -> {
@@ -153,6 +193,8 @@ final class OutboxTable {
                     if (entry.problem != null) {
                         table.update(connection, "UPDATE {t} SET attempts = attempts + 1, problem = ?, refused = ?, resume = {now} + ? WHERE seq = ?",
                             ascii(entry.problem.toString(), 1000), entry.refused() ? 1 : 0, pause(entry.attempts), entry.seq);
+                    } else if (entry.pending) {
+                        table.update(connection, "UPDATE {t} SET resume = {now} + ? WHERE seq = ?", leaseMillis, entry.seq);
                     }
                 }
                 if (sent.length > 0) {

@@ -1,0 +1,176 @@
+package outbox
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/metaqio/metaq/message"
+)
+
+// soonest is how long it waits after the first failure.
+const soonest = 100 * time.Millisecond
+
+// pause is how long it waits when nothing could be sent so many times before. It is short against the rest of a lane, so that it comes to the others.
+func (b *Outbox) pause(failures int) time.Duration {
+	return min(soonest<<min(failures, 16), b.o.rest/10)
+}
+
+// backoff is how long a lane rests after so many failures before.
+func (b *Outbox) backoff(attempts, failures int) time.Duration {
+	return min(max(soonest<<min(attempts, 16), 4*b.pause(failures)), b.o.rest)
+}
+
+// relay is one call of Run.
+type relay struct {
+	*Outbox
+	failures int // passes in a row
+	sending  sync.WaitGroup
+
+	mu   sync.Mutex
+	late []lateOutcome // of sends that were pending
+}
+
+type lateOutcome struct {
+	Outcome
+	topic string
+}
+
+// Run sends what the store has, and what comes into it, until ctx ends. Messages under way may finish then, for a second. A panic of the store or
+// of a send is logged, and counts as a failed attempt.
+func (b *Outbox) Run(ctx context.Context) error {
+	r := &relay{Outbox: b}
+	pass := r.oldestFirst
+	if store, ok := b.s.(Scanner); ok {
+		pass = (&scheduler{relay: r, store: store, oldest: math.MaxInt64}).pass
+	}
+	for ctx.Err() == nil {
+		var idle time.Duration
+		if err := b.survive(func() (err error) { idle, err = pass(ctx); return err }); err != nil {
+			if ctx.Err() == nil {
+				b.o.log.Warn("the outbox cannot use its store; it tries again", "error", err)
+			}
+			r.restAfterFailure(ctx)
+		} else if idle > 0 {
+			rest(ctx, idle, b.wake)
+		}
+	}
+	r.sending.Wait()
+	if err := b.survive(func() error { return r.settleLate(ctx) }); err != nil {
+		b.o.log.Warn("the outbox cannot use its store", "error", err)
+	}
+	return nil
+}
+
+// survive turns a panic into an error.
+func (b *Outbox) survive(do func() error) (err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			b.o.log.Error("the outbox has recovered from a panic", "panic", p, "stack", string(debug.Stack()))
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
+	return do()
+}
+
+// oldestFirst is the pass for a store that is no Scanner. It tells for how long there is no work.
+func (r *relay) oldestFirst(ctx context.Context) (idle time.Duration, err error) {
+	p, err := r.sendBatch(ctx, math.MaxInt64, func(token string) ([]Entry, error) { return r.s.Take(ctx, token, r.o.batch, r.o.lease) })
+	if err == nil && p.away && p.done == 0 {
+		r.restAfterFailure(ctx)
+	}
+	if err != nil || p.taken > 0 {
+		return 0, err
+	}
+	r.topics.endSweep(time.Now())
+	return r.o.every, nil
+}
+
+func (r *relay) restAfterFailure(ctx context.Context) {
+	rest(ctx, r.pause(r.failures), nil)
+	r.failures++
+}
+
+// rest waits, or until it is woken.
+func rest(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-wake:
+	case <-ctx.Done():
+	}
+}
+
+// passed is what came of a batch.
+type passed struct {
+	taken int  // messages
+	done  int  // of them, that will not come again
+	away  bool // the service could not be reached
+}
+
+// sendBatch takes messages out of the store, sends them for a limited time, and tells the store what became of them.
+func (r *relay) sendBatch(ctx context.Context, limit time.Duration, take func(token string) ([]Entry, error)) (p passed, err error) {
+	until := time.Now().Add(r.o.lease / 4 * 3) // behind that others may have what we took
+	token := message.NewUniqueKey()
+	entries, err := take(token)
+	if err != nil || len(entries) == 0 {
+		return p, err
+	}
+	if !time.Now().Before(until) {
+		r.o.log.Warn("the outbox sends nothing, because its store takes too long for option Lease", "lease", r.o.lease)
+	}
+	b := newBatch(r, entries)
+	b.send(ctx, until, limit)
+	for topic, t := range b.topics {
+		r.topics.update(topic, t.failedFirsts+t.failedRetries > 0, func(s *topicState) { s.record(t.tally) })
+	}
+	p.taken, p.away = len(entries), b.away
+	if p.done, err = r.settle(ctx, token, b.outcomes, time.Until(until)+r.o.lease/4); err == nil && (p.done > 0 || !p.away) {
+		r.failures = 0
+	}
+	return p, err
+}
+
+// settleLate tells the store what became of sends that were pending.
+func (r *relay) settleLate(ctx context.Context) error {
+	r.mu.Lock()
+	late := r.late
+	r.late = nil
+	r.mu.Unlock()
+	if len(late) == 0 {
+		return nil
+	}
+	outcomes := make([]Outcome, len(late))
+	for i, o := range late {
+		outcomes[i] = o.Outcome
+		r.topics.update(o.topic, false, func(s *topicState) {
+			if s.pending = max(s.pending-1, 0); o.Sent {
+				s.succeed()
+			}
+		})
+	}
+	_, err := r.settle(ctx, message.NewUniqueKey(), outcomes, 0)
+	return err
+}
+
+// settle writes outcomes, also when the lease is over: that keeps a busy store from having the same messages sent for ever.
+func (r *relay) settle(ctx context.Context, token string, outcomes []Outcome, leaseLeft time.Duration) (done int, err error) {
+	for _, o := range outcomes {
+		if o.Sent {
+			r.sent.Add(1)
+		}
+		if o.Sent || o.Refused {
+			done++
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(leaseLeft, keeping))
+	defer cancel()
+	if err := r.s.Settle(ctx, token, outcomes); err != nil {
+		return done, fmt.Errorf("note what became of %d messages, which will be sent again: %w", done, err)
+	}
+	return done, nil
+}
