@@ -1,5 +1,6 @@
 package io.metaq;
 
+import java.util.Collections;
 import java.util.List;
 
 /** Remembers which work is done. An implementation needs only {@link #run}, which must allow nested calls for other keys. */
@@ -12,19 +13,25 @@ public interface Once {
     boolean run(String name, String key, Runnable work);
 
     /**
-     * Runs the work in one call for the keys that have no record, and records those that have succeeded. After an exception none is recorded.
+     * Runs the work for the keys that have no record, and records those that have succeeded. The libraries' stores call the work once for all keys.
+     * This default calls it for each key, until one fails.
      *
      * @param keys of different messages
      * @return how many keys were recorded
      */
     default int runBatch(List<OnceKey> keys, BatchWork work) {
-        return new NestedRuns(this, keys, work).run();
+        int recorded = 0;
+        for (int i = 0; i < keys.size(); i++) {
+            List<Integer> one = Collections.singletonList(i);
+            recorded += keys.get(i).runIn(this, () -> work.run(one)) ? 1 : 0;
+        }
+        return recorded;
     }
 
     /** The work for several messages. */
     interface BatchWork {
         /**
-         * Processes messages in order.
+         * Processes messages in order. It throws if none has succeeded.
          *
          * @param fresh the indexes of the keys that have no record; never empty
          * @return how many of those have succeeded, counted from the first

@@ -1,5 +1,7 @@
 package io.metaq;
 
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -55,6 +57,29 @@ public final class OnceKey {
     /** The record that belongs to this message alone. */
     public OnceKey own() {
         return topic == null ? this : of(name + "@" + topic, canonicalKey);
+    }
+
+    /** Runs work with the records of this key, in a store that knows only single records. The result is false if the work was done already. */
+    boolean runIn(Once store, Runnable work) {
+        if (topic == null) {
+            return store.run(name, key, work);
+        }
+        AtomicBoolean first = new AtomicBoolean();
+        boolean newKey = store.run(name, key, () -> {
+            first.set(own().runIn(store, work));
+            marker().runIn(store, () -> { });
+        });
+        return newKey ? first.get() : marker().isRecordedIn(store) && own().runIn(store, work);
+    }
+
+    private boolean isRecordedIn(Once store) {
+        try {
+            return !runIn(store, () -> {
+                throw new CancellationException(); // leaves no record
+            });
+        } catch (CancellationException e) {
+            return false;
+        }
     }
 
     /** The text NAME/KEY. */

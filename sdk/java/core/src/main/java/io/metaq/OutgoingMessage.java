@@ -186,15 +186,17 @@ public final class OutgoingMessage {
             return deliverAt(Instant.now().plus(value));
         }
 
-        /** Sets the time before which consumers do not get the message, with a precision of milliseconds. */
+        /** Sets the time before which consumers do not get the message, with a precision of milliseconds. It replaces a delay level. */
         public Builder deliverAt(Instant value) {
             deliverAt = value.toEpochMilli();
+            delayLevel = 0;
             return this;
         }
 
-        /** Delays the delivery by a level: by default 1 is a second, and 18 is two hours. 0 means none. A level excludes a delivery time. */
+        /** Delays the delivery by a level: by default 1 is a second, and 18 is two hours. 0 means none. A level replaces a delivery time. */
         public Builder delayLevel(int value) {
             delayLevel = value;
+            deliverAt = value > 0 ? 0 : deliverAt;
             return this;
         }
 
@@ -224,8 +226,7 @@ public final class OutgoingMessage {
                 require(is(TEXT, name) && !RESERVED.contains(name), "a property's name", name, "use another, or the builder's method for it");
                 require(is(TEXT, value), "the property " + name, value, TEXT_RULE);
             });
-            require(delayLevel == 0 || delayLevel > 0 && deliverAt == 0, "the delay level", delayLevel,
-                "it must not be negative or be combined with a delivery time");
+            require(delayLevel >= 0, "the delay level", delayLevel, "it must not be negative");
             return new OutgoingMessage(this);
         }
 

@@ -153,6 +153,7 @@ public final class Processor {
     private final class Attempt {
         private final List<? extends Delivery> messages;
         private final BatchListener listener;
+        private final Set<Integer> delivered = new HashSet<>();
         private List<Integer> fresh = new ArrayList<>();
         private List<Integer> failed = Collections.emptyList();
         private @Nullable Throwable thrown;
@@ -169,11 +170,11 @@ public final class Processor {
                     fresh.add(i);
                 }
             }
-            int count = fresh.size();
-            if (count == 0) {
+            List<Integer> all = fresh;
+            if (all.isEmpty()) {
                 return null;
             }
-            int succeeded = 0;
+            long succeeded;
             try {
                 succeeded = once == null ? deliver(fresh) : deliverOnce(once);
             } catch (Throwable e) { // Kotlin and Lombok throw checked exceptions, and the clients retry after an Error too
@@ -181,11 +182,16 @@ public final class Processor {
                     thrown = e;
                     failed = fresh;
                 }
+                succeeded = delivered.stream().filter(this::isAcknowledged).count();
             }
             processed.add(succeeded);
-            duplicates.add(count - (failed.isEmpty() ? succeeded : fresh.size()));
+            duplicates.add(all.stream().filter(this::isAcknowledged).count() - succeeded);
             failures.add(failed.size());
             return failed.isEmpty() ? null : failure();
+        }
+
+        private boolean isAcknowledged(int place) {
+            return failed.isEmpty() || place < failed.get(0);
         }
 
         private int deliverOnce(Once store) {
@@ -205,6 +211,7 @@ public final class Processor {
         /** A body that cannot be read ends the batch before its message. */
         private int deliver(List<Integer> places) {
             fresh = places;
+            delivered.addAll(places);
             thrown = null;
             Map<Integer, byte[]> largeBodies = new HashMap<>();
             int readable = 0;

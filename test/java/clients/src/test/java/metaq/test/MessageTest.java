@@ -1,5 +1,6 @@
 package metaq.test;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.metaq.InvalidMessageException;
@@ -33,7 +34,9 @@ class MessageTest extends Rig {
         }
         assertRefused(message("x").orderKey(""), "the order key is \"\": it must not be empty");
         assertRefused(message("x").property("p", ""), "the property p is \"\": it must not be empty");
-        assertRefused(message("x").delayLevel(1).delay(Duration.ofSeconds(1)), "it must not be negative or be combined with a delivery time");
+        assertRefused(message("x").delayLevel(-1), "it must not be negative");
+        assertEquals(0, message("x").delayLevel(1).delay(Duration.ofSeconds(1)).build().delayLevel());
+        assertEquals(0, message("x").delay(Duration.ofSeconds(1)).delayLevel(1).build().deliverAt());
     }
 
     private static void assertRefused(OutgoingMessage.Builder message, String text) {

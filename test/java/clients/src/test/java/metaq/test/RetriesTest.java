@@ -11,18 +11,27 @@ import io.metaq.classic.Classic;
 import io.metaq.grpc.Grpc;
 import java.io.UncheckedIOException;
 import java.net.ConnectException;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Collections;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.rocketmq.client.apis.consumer.FilterExpression;
 import org.apache.rocketmq.client.apis.consumer.SimpleConsumer;
 import org.apache.rocketmq.client.apis.message.MessageView;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
 import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
+import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyContext;
+import org.apache.rocketmq.client.consumer.listener.ConsumeOrderlyStatus;
+import org.apache.rocketmq.client.consumer.listener.MessageListenerOrderly;
+import org.apache.rocketmq.common.message.MessageExt;
+import org.apache.rocketmq.common.message.MessageQueue;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Times and errors of retries, with each kind of consumer. */
@@ -112,6 +121,57 @@ class RetriesTest extends Rig {
         }));
         consumer.start();
         assertEquals("java.net.ConnectException: attempt 2 失败", deadLetter().get("error").getAsString());
+    }
+
+    /** The consumer has the default of endless retries. */
+    @ParameterizedTest
+    @CsvSource({"without the consumer,1", "without the consumer,3", "orderly,1", "orderly,3", "orderly batch,3", "batch,3"})
+    void onlyTheMessageThatIsGivenUpBecomesADeadLetter(String wrapper, int batch) throws Exception {
+        Client.OverClassic client = (Client.OverClassic) client("classic", 16);
+        Sender sender = client.sender();
+        for (String body : new String[] {"a", "b", "c"}) {
+            sender.send(message(body).orderKey("k").build()).get();
+        }
+        DefaultMQPushConsumer consumer = client.consumer(name, name, -1);
+        consumer.setConsumeMessageBatchMaxSize(batch);
+        Processor processor = Processor.builder(name).reportWith(Classic.reporter(consumer)).build();
+        Set<String> done = ConcurrentHashMap.newKeySet();
+        MessageListenerOrderly listener = (messages, context) -> {
+            if (messages.stream().anyMatch(message -> message.getBody()[0] == 'b')) {
+                throw Retry.never(refused(1));
+            }
+            messages.forEach(message -> done.add(new String(message.getBody(), StandardCharsets.UTF_8)));
+            return ConsumeOrderlyStatus.SUCCESS;
+        };
+        if ("batch".equals(wrapper)) {
+            consumer.registerMessageListener(Classic.batchListener(processor, (messages, context) -> {
+                listener.consumeMessage(messages, null);
+                return ConsumeConcurrentlyStatus.CONSUME_SUCCESS;
+            }));
+        } else {
+            consumer.registerMessageListener("orderly".equals(wrapper) ? Classic.orderlyListener(processor, consumer, listener)
+                : "orderly batch".equals(wrapper) ? Classic.orderlyBatchListener(processor, consumer, listener) : Classic.orderlyListener(processor, listener));
+        }
+        consumer.start();
+        await(() -> done.size() == 2);
+        assertDead("GIVEN_UP", 1);
+    }
+
+    /** The test takes the place of the client, which returns after 30 seconds at most and counts an attempt. */
+    @Test
+    void anOrderedMessageWaitsLongerThanTheClientCan() {
+        AtomicInteger calls = new AtomicInteger();
+        MessageListenerOrderly listener = Classic.orderlyListener(Processor.builder(name).build(), (one, context) -> {
+            throw Retry.after(Duration.ofHours(calls.incrementAndGet()));
+        });
+        MessageExt message = new MessageExt();
+        for (int i = 0; i < 3; i++) {
+            assertEquals(ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT,
+                listener.consumeMessage(Collections.singletonList(message), new ConsumeOrderlyContext(new MessageQueue())));
+            message.setReconsumeTimes(message.getReconsumeTimes() + 1);
+        }
+        assertEquals(1, calls.get());
+        assertEquals(1, message.getReconsumeTimes());
     }
 
     @Test

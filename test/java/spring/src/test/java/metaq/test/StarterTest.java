@@ -1,6 +1,7 @@
 package metaq.test;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -20,25 +21,46 @@ import java.sql.DriverManager;
 import java.sql.SQLException;
 import java.sql.Statement;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collections;
+import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import org.apache.rocketmq.client.producer.DefaultMQProducer;
+import org.apache.rocketmq.client.producer.RequestCallback;
+import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.spring.annotation.ConsumeMode;
 import org.apache.rocketmq.spring.annotation.RocketMQMessageListener;
 import org.apache.rocketmq.spring.core.RocketMQListener;
+import org.apache.rocketmq.spring.core.RocketMQReplyListener;
+import org.apache.rocketmq.spring.core.RocketMQTemplate;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.SmartLifecycle;
+import org.springframework.context.annotation.Import;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.messaging.support.MessageBuilder;
+import org.springframework.transaction.annotation.Isolation;
+import org.springframework.transaction.annotation.Propagation;
+import org.springframework.transaction.annotation.Transactional;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 
 /** The starter beside rocketmq-spring-boot-starter. */
@@ -130,11 +152,108 @@ class StarterTest {
 
     @Test
     void processOnceWithoutAStoreStopsTheStart() {
-        Throwable cause = assertThrows(RuntimeException.class, () -> start(Mailer.class, NO_DATABASE));
+        assertRefused("has @ProcessOnce, which needs a store", () -> start(Mailer.class, NO_DATABASE));
+    }
+
+    private static void assertRefused(String text, Runnable action) {
+        Throwable cause = assertThrows(RuntimeException.class, action::run);
         while (cause.getCause() != null) {
             cause = cause.getCause();
         }
-        assertTrue(cause.getMessage().contains("has @ProcessOnce, which needs a store"), cause.getMessage());
+        assertTrue(cause.getMessage().contains(text), cause.getMessage());
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {NoListener.class, OnMethod.class})
+    void anAnnotationThatNothingWrapsStopsTheStart(Class<?> bean) throws SQLException {
+        String database = postgres();
+        assertRefused(bean == OnMethod.class ? "would be ignored there" : "the starter does not wrap it", () -> start(bean, database));
+    }
+
+    @Test
+    void anUnknownDataSourceStopsTheStart() throws SQLException {
+        String database = postgres();
+        assertRefused("are [dataSource]", () -> start(Mailer.class, database, "metaq.data-sources=billing"));
+    }
+
+    @Test
+    void theRelayFollowsTheLifeCycle() throws Exception {
+        try (ConfigurableApplicationContext context = start(Mailer.class, postgres(), "rocketmq.consumer.listeners.mailer.orders=false")) {
+            Outbox outbox = context.getBean(Outbox.class);
+            assertTrue(outbox.isRunning());
+            SmartLifecycle relay = context.getBean("metaqRelay", SmartLifecycle.class);
+            relay.stop();
+            assertFalse(outbox.isRunning());
+            TransactionTemplate transactions = context.getBean(TransactionTemplate.class);
+            transactions.executeWithoutResult(status -> TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                @Override
+                public void afterCompletion(int outcome) {
+                    context.getBean(OutboxTemplate.class).send("orders", "late");
+                }
+            }));
+            assertEquals(1, outbox.stats().waiting());
+            context.start();
+            await(() -> outbox.sent() == 1);
+        }
+    }
+
+    @Test
+    void anOutboxInAFileSaysThatItJoinsNoTransaction() throws Exception {
+        try (ConfigurableApplicationContext context = start(Mailer.class, postgres(), "metaq.outbox.file=" + folder.resolve("outbox"))) {
+            assertRefused("cannot join that of a database: use sendOrKeep", () -> context.getBean(TransactionTemplate.class)
+                .executeWithoutResult(status -> context.getBean(OutboxTemplate.class).send("orders", "a")));
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"jdbc", "redis"})
+    void aRepeatedRequestGetsTheSameReply(String store) throws Exception {
+        String redis = System.getenv("METAQ_TEST_REDIS");
+        try (ConfigurableApplicationContext context = start(Quotes.class, postgres(), "metaq.once.store=" + store, "metaq.once.prefix=" + UUID.randomUUID(),
+            "spring.redis.url=" + redis, "spring.data.redis.url=" + redis, "replay=2")) {
+            for (int i = 0; i < 2; i++) {
+                Message request = new Message("orders", "", "quote-1", new byte[1]);
+                byte[] reply = ask(context.getBean(RocketMQTemplate.class).getProducer(), request);
+                assertEquals("{\"级别\":\"serializable\"}", new String(reply, StandardCharsets.UTF_8));
+            }
+            assertEquals(1, CALLS.size());
+            if ("jdbc".equals(store)) { // expired rows go although no message comes
+                JdbcTemplate jdbc = context.getBean(JdbcTemplate.class);
+                assertEquals(3, jdbc.update("UPDATE metaq_dedup SET until = 1 WHERE work LIKE 'quotes-2%'"));
+                assertEquals(1, jdbc.update("UPDATE metaq_dedup_reply SET until = 1"));
+                await(() -> jdbc.queryForList("SELECT work FROM metaq_dedup UNION SELECT work FROM metaq_dedup_reply").isEmpty());
+            }
+        }
+    }
+
+    /** The synchronous requests of client 5.3.2 do not wait for the reply. */
+    private static byte[] ask(DefaultMQProducer producer, Message request) throws Exception {
+        CompletableFuture<Message> reply = new CompletableFuture<>();
+        producer.request(request, (queues, message, argument) -> queues.get(0), null, new RequestCallback() {
+            @Override
+            public void onSuccess(Message message) {
+                reply.complete(message);
+            }
+
+            @Override
+            public void onException(Throwable e) {
+                reply.completeExceptionally(e);
+            }
+        }, 120_000);
+        return reply.get().getBody();
+    }
+
+    /** Each delivery takes a second connection. With 20 threads and no bound, all wait for the pool. */
+    @Test
+    void listenersLeaveRoomInThePoolAndKeepTheIsolationOfAService() throws Exception {
+        try (ConfigurableApplicationContext context = start(Audit.class, postgres())) {
+            context.getBean(RocketMQTemplate.class).getProducer()
+                .send(IntStream.range(0, 40).mapToObj(i -> new Message("orders", new byte[1])).collect(Collectors.toList()), 60_000);
+            await(() -> count(context, "processed") + count(context, "failed") >= 40);
+            assertEquals(0, count(context, "failed"));
+            assertEquals(Collections.nCopies(40, "serializable"), new ArrayList<>(CALLS));
+            assertTrue(context.getBean(Audit.class).most.get() <= 4);
+        }
     }
 
     @Test
@@ -145,6 +264,63 @@ class StarterTest {
 
     @EnableAutoConfiguration
     static class Application {
+    }
+
+    @ProcessOnce
+    static class NoListener {
+    }
+
+    static class OnMethod {
+        @ProcessOnce
+        public void book() {
+        }
+    }
+
+    @ProcessOnce(key = "KEYS", name = "quotes-${replay}")
+    @RocketMQMessageListener(topic = "orders", consumerGroup = "quotes")
+    static class Quotes implements RocketMQReplyListener<String, Map<String, String>> {
+        @Autowired
+        JdbcTemplate jdbc;
+
+        @Override
+        @Transactional(isolation = Isolation.SERIALIZABLE)
+        public Map<String, String> onMessage(String body) {
+            CALLS.add(body);
+            return Collections.singletonMap("级别", jdbc.queryForObject("SHOW transaction_isolation", String.class));
+        }
+    }
+
+    static class Ledger {
+        @Autowired
+        JdbcTemplate jdbc;
+
+        @Transactional(isolation = Isolation.SERIALIZABLE, timeout = 120)
+        public String isolation() {
+            return jdbc.queryForObject("SHOW transaction_isolation", String.class);
+        }
+
+        @Transactional(propagation = Propagation.REQUIRES_NEW)
+        public void audit() {
+            jdbc.update("INSERT INTO effects VALUES (1)");
+        }
+    }
+
+    @Import(Ledger.class)
+    @ProcessOnce
+    @RocketMQMessageListener(topic = "orders", consumerGroup = "billing")
+    static class Audit implements RocketMQListener<String> {
+        final AtomicInteger running = new AtomicInteger();
+        final AtomicInteger most = new AtomicInteger();
+        @Autowired
+        Ledger ledger;
+
+        @Override
+        public void onMessage(String body) {
+            CALLS.add(ledger.isolation());
+            most.accumulateAndGet(running.incrementAndGet(), Math::max);
+            ledger.audit();
+            running.decrementAndGet();
+        }
     }
 
     @ProcessOnce(key = "KEYS")

@@ -1,5 +1,6 @@
 package io.metaq.classic;
 
+import io.metaq.MetaQException;
 import io.metaq.jdbc.Offsets;
 import java.sql.Connection;
 import java.sql.SQLException;
@@ -65,6 +66,10 @@ public final class AssignedReader {
             uncommitted.stream().filter(message -> message.getQueueOffset() >= before).forEach(fresh::add);
             if (!fresh.isEmpty()) {
                 handler.handle(connection, Collections.unmodifiableList(fresh));
+                // After an error that the handler has caught, PostgreSQL refuses this call, and MySQL may have rolled the offset back.
+                if (offsets.advance(connection, last.getTopic(), last.getBrokerName(), last.getQueueId(), 0) <= last.getQueueOffset()) {
+                    throw new MetaQException("the database has rolled back the transaction after an error that the handler has caught: let the error through");
+                }
             }
         });
         uncommitted = Collections.emptyList();

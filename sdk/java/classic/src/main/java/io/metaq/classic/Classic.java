@@ -64,7 +64,7 @@ public final class Classic {
                 }
             });
         }
-        return outgoing;
+        return outgoing.delayLevel(Math.max(message.getDelayTimeLevel(), 0)); // a dead letter has -1
     }
 
     private static void copy(String name, String value, OutgoingMessage.Builder to) {
@@ -81,9 +81,6 @@ public final class Classic {
             case "__SHARDINGKEY":
                 to.orderKey(value);
                 break;
-            case "DELAY":
-                to.delayLevel(Integer.parseInt(value));
-                break;
             case "TIMER_DELAY_SEC":
                 to.delay(Duration.ofSeconds(Long.parseLong(value)));
                 break;
@@ -93,6 +90,7 @@ public final class Classic {
             case "TIMER_DELIVER_MS":
                 to.deliverAt(Instant.ofEpochMilli(Long.parseLong(value)));
                 break;
+            case "DELAY":
             case "WAIT":
                 break;
             default:
@@ -110,7 +108,7 @@ public final class Classic {
         return new ConcurrentListener(processor, listener, true);
     }
 
-    /** Like the form with the consumer, but the dead letter of {@code Retry.never} does not have the number of attempts. */
+    /** Like the form with the consumer, but the dead letter of {@code Retry.never} shows a wrong number of attempts. */
     public static MessageListenerOrderly orderlyListener(Processor processor, MessageListenerOrderly listener) {
         return new OrderlyListener(processor, null, listener, false);
     }

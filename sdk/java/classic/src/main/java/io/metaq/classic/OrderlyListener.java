@@ -44,7 +44,7 @@ final class OrderlyListener implements MessageListenerOrderly {
     @Override
     public ConsumeOrderlyStatus consumeMessage(List<MessageExt> messages, ConsumeOrderlyContext context) {
         List<MessageExt> open = new ArrayList<>(messages);
-        open.removeIf(deadLetters::contains);
+        open.removeIf(message -> deadLetters.contains(message) && message.getReconsumeTimes() >= 0); // see makeDeadLetter
         for (MessageExt message : open) {
             Long due = dueNanos.get(message);
             long left = due == null ? 0 : TimeUnit.NANOSECONDS.toMillis(due - System.nanoTime());
@@ -68,7 +68,7 @@ final class OrderlyListener implements MessageListenerOrderly {
             if (failure == null) {
                 continue;
             }
-            if (failure.retryMillis() < 0 && failure.indexes().size() > 1) {
+            if (failure.retryMillis() < 0 && size > 1) {
                 return consume(messages, context, 1); // to find the message that Retry.never means
             }
             MessageExt failed = messages.get(start + failure.indexes().get(0));
@@ -90,7 +90,9 @@ final class OrderlyListener implements MessageListenerOrderly {
     @SuppressWarnings("deprecation") // the client has no other public method for it
     private boolean makeDeadLetter(MessageExt message, ConsumeOrderlyContext context) {
         if (consumer == null) {
-            message.setReconsumeTimes(Integer.MAX_VALUE); // the client gives a message up that has reached its limit
+            // The client gives a message up that has reached its limit. If that fails, the client adds 1, and the count becomes negative.
+            message.setReconsumeTimes(Integer.MAX_VALUE);
+            deadLetters.add(message);
             return false;
         }
         try {

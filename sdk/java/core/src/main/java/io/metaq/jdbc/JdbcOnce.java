@@ -13,11 +13,13 @@ import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
+import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Records done work in the transaction of the work itself, so that no crash repeats an effect on this database. A message costs one statement for
- * each record, and one that checks the transaction before the commit. The table is that of the Go package dedupsql.
+ * each record, and one or two that check the transaction before the commit. The table is that of the Go package dedupsql.
  */
 public final class JdbcOnce implements Once {
     private static final int MAX_KEY_BYTES = 255;
@@ -113,6 +115,7 @@ public final class JdbcOnce implements Once {
             for (int i = 0; i < keys.size(); i++) {
                 claim.add(i, keys.get(i));
             }
+            claim.mark();
         } catch (SQLException e) {
             throw table.explain(e);
         }
@@ -198,6 +201,7 @@ public final class JdbcOnce implements Once {
         private final Connection connection;
         private final List<Integer> fresh = new ArrayList<>();
         private final List<List<OnceKey>> records = new ArrayList<>(); // for each fresh message
+        private @Nullable String token;
 
         private Claim(Connection connection) {
             this.connection = connection;
@@ -217,6 +221,20 @@ public final class JdbcOnce implements Once {
                 fresh.add(index);
                 records.add(written);
             }
+        }
+
+        /** Until {@link #verify}, one record has a token as its holder: after a rollback, a rival may have committed the same record. */
+        private void mark() throws SQLException {
+            if (!records.isEmpty() && table.dialect(connection) != Dialect.POSTGRES) {
+                token = UUID.randomUUID().toString();
+                changeHolder("done", token);
+            }
+        }
+
+        private boolean changeHolder(String from, String to) throws SQLException {
+            OnceKey own = records.get(0).get(records.get(0).size() - 1);
+            return table.update(connection, "UPDATE {t} SET holder = ? WHERE work = ? AND holder = ?", to, rowKey(table.dialect(connection), own.toString()),
+                from) > 0;
         }
 
         private boolean insert(OnceKey key, List<OnceKey> written) {
@@ -247,8 +265,8 @@ public final class JdbcOnce implements Once {
         }
 
         /**
-         * Checks that a commit would keep the records. After a failed statement, PostgreSQL turns the commit into a rollback without an error.
-         * After a deadlock, MySQL has rolled back and begun a new transaction.
+         * Completes the records, and checks that a commit would keep them; call it once. After a failed statement, PostgreSQL turns the commit into a
+         * rollback without an error. After a deadlock, MySQL has rolled back and begun a new transaction.
          *
          * @throws MetaQException if the database has given the transaction up
          */
@@ -259,9 +277,9 @@ public final class JdbcOnce implements Once {
             String problem = "the database has rolled back the listener's transaction after an error that the listener has caught; let the error"
                 + " through, or run that statement in a savepoint or another transaction";
             try {
-                if (table.dialect(connection) == Dialect.POSTGRES) {
+                if (token == null) {
                     table.query(connection, row -> true, "SELECT 1");
-                } else if (!isDone(connection, records.get(0).get(0))) {
+                } else if (!changeHolder(token, "done")) {
                     throw new MetaQException(problem);
                 }
             } catch (SQLException e) {

@@ -2,12 +2,19 @@ package io.metaq.redis;
 
 import io.metaq.MetaQException;
 import io.metaq.Once;
+import io.metaq.OnceKey;
 import io.metaq.Retry;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -33,6 +40,7 @@ public final class RedisOnce implements Once {
     private static final String RENEW = "if redis.call('GET', KEYS[1]) ~= ARGV[1] .. '@' .. ARGV[2] then return 0 end\n"
         + "return redis.call('PEXPIRE', KEYS[1], ARGV[2])";
     private static final String FINISH = "redis.call('SET', KEYS[1], 'done', 'PX', ARGV[1]) return 0";
+    private static final String IS_DONE = "return redis.call('GET', KEYS[1]) == 'done' and 1 or 0";
     private static final String RELEASE = "if redis.call('GET', KEYS[1]) ~= ARGV[1] .. '@' .. ARGV[2] then return 0 end\n"
         + "return redis.call('DEL', KEYS[1])";
 
@@ -67,43 +75,76 @@ public final class RedisOnce implements Once {
 
     @Override
     public boolean run(String name, String key, Runnable work) {
-        String redisKey = prefix + name + "/" + key;
-        String[] claim = {UUID.randomUUID().toString(), Long.toString(lease.toMillis())};
-        long state;
+        return runBatch(Collections.singletonList(OnceKey.of(name, key)), fresh -> {
+            work.run();
+            return 1;
+        }) > 0;
+    }
+
+    @Override
+    public int runBatch(List<OnceKey> keys, BatchWork work) {
+        Leases leases = new Leases();
+        long period = lease.toMillis() / 3;
+        ScheduledFuture<?> renewal = renewals.scheduleWithFixedDelay(() -> leases.updateAll(RENEW), period, period, TimeUnit.MILLISECONDS);
         try {
-            state = redis.run(CLAIM, redisKey, claim);
+            List<Integer> fresh = IntStream.range(0, keys.size()).filter(i -> leases.claim(keys.get(i))).boxed().collect(Collectors.toList());
+            int succeeded = fresh.isEmpty() ? 0 : work.run(fresh);
+            fresh.subList(0, succeeded).forEach(i -> leases.finish(keys.get(i)));
+            return succeeded;
+        } finally {
+            renewal.cancel(false);
+            leases.updateAll(RELEASE);
+        }
+    }
+
+    private long ask(String script, OnceKey key, String... arguments) {
+        try {
+            return redis.run(script, prefix + key, arguments);
         } catch (RuntimeException e) {
             throw new MetaQException("Redis cannot tell whether the message was processed; check that it runs, and its address: " + e, e);
         }
-        if (state == DONE) {
-            return false;
+    }
+
+    /** The keys in Redis that one call holds. */
+    private final class Leases {
+        private final String[] holder = {UUID.randomUUID().toString(), Long.toString(lease.toMillis())};
+        private final Set<String> held = ConcurrentHashMap.newKeySet();
+
+        /** The result is false if the message was processed. */
+        boolean claim(OnceKey key) {
+            long state = ask(CLAIM, key, holder);
+            if (state == MINE) {
+                held.add(prefix + key);
+            } else if (state != DONE) {
+                throw Retry.after(lease);
+            }
+            return key.isScoped() ? (state == MINE || ask(IS_DONE, key.marker()) == 1) && claim(key.own()) : state == MINE;
         }
-        if (state != MINE) {
-            throw Retry.after(lease);
-        }
-        long period = lease.toMillis() / 3;
-        ScheduledFuture<?> renewal = renewals.scheduleWithFixedDelay(() -> update(RENEW, redisKey, claim), period, period, TimeUnit.MILLISECONDS);
-        boolean done = false;
-        try {
-            work.run();
-            done = true;
-        } finally {
-            renewal.cancel(false);
-            if (done) {
-                update(FINISH, redisKey, Long.toString(keep.toMillis()));
-            } else {
-                update(RELEASE, redisKey, claim);
+
+        /** The marker is written before NAME/KEY, and expires after it. Without the marker, NAME/KEY would count for all topics. */
+        void finish(OnceKey key) {
+            if (key.isScoped()) {
+                finish(key.own());
+            }
+            if (held.contains(prefix + key) && (!key.isScoped() || update(FINISH, prefix + key.marker(), Long.toString(keep.plus(lease).toMillis())))) {
+                held.remove(prefix + key);
+                update(FINISH, prefix + key, Long.toString(keep.toMillis()));
             }
         }
-        return true;
+
+        void updateAll(String script) {
+            held.forEach(key -> update(script, key, holder));
+        }
     }
 
     /** A failure changes nothing about the work, so it is only logged. */
-    private void update(String script, String key, String... arguments) {
+    private boolean update(String script, String key, String... arguments) {
         try {
             redis.run(script, key, arguments);
+            return true;
         } catch (RuntimeException e) {
             LOG.warn("Redis has not updated {}: a duplicate of the message may be processed again, or wait for the lease", key, e);
+            return false;
         }
     }
 }

@@ -93,14 +93,19 @@ final class JdbcRecorder implements Recorder {
                 claim.keepFirst(0);
                 completion.claim = claim;
             } catch (MetaQException ended) {
-                completion.problem = ended;
+                e.addSuppressed(ended);
+                completion.problem = e;
             }
             throw e;
         }
         claim.keepFirst(succeeded);
         if (keepsReplies && completion.call.reply != null) {
-            claim.verify();
-            store.replies().save(connection, completion.call.keys.get(0), completion.call.reply);
+            try {
+                store.replies().save(connection, completion.call.keys.get(0), completion.call.reply);
+            } catch (MetaQException e) {
+                claim.verify(); // it names the cause if the transaction had failed before
+                throw e;
+            }
         }
         completion.claim = claim;
         completion.succeeded = succeeded;
@@ -119,6 +124,9 @@ final class JdbcRecorder implements Recorder {
 
         @Override
         public void beforeCommit(boolean readOnly) {
+            if (problem instanceof RuntimeException) {
+                throw (RuntimeException) problem;
+            }
             if (claim == null) {
                 throw new MetaQException("the transaction is rolled back, because the database has refused a change to the record of @ProcessOnce", problem);
             }

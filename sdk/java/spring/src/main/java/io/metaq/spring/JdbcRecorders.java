@@ -26,7 +26,6 @@ import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.transaction.PlatformTransactionManager;
-import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionManager;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.interceptor.TransactionAttributeSource;
@@ -78,7 +77,7 @@ final class JdbcRecorders implements Recorder.Factory, SmartLifecycle {
             LOG.warn("the listener of group {} does not share a transaction with the record of @ProcessOnce, so a crash between the two repeats its work;"
                 + " it needs a JDBC or JPA transaction in a database of metaq.data-sources", group);
         }
-        boolean joins = sameManager && !separate && (attribute == null || attribute.getPropagationBehavior() != TransactionDefinition.PROPAGATION_MANDATORY);
+        boolean joins = sameManager && !separate && (attribute == null || ListenerTransactions.begins(attribute));
         List<JdbcOnce> targets = tablesOf(store, transactions);
         ListenerTransactions begun = new ListenerTransactions(transactions, databases, group, bean, separate);
         return new JdbcRecorder(store, store != main && main.hasTables() ? main : null, begun, joins, permitsOf(transactions.source()),

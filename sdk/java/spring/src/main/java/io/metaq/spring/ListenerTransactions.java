@@ -4,8 +4,6 @@ import io.metaq.MetaQException;
 import java.lang.reflect.Method;
 import java.sql.Connection;
 import java.sql.SQLException;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -19,18 +17,14 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.aop.support.StaticMethodMatcherPointcutAdvisor;
-import org.springframework.beans.PropertyAccessorFactory;
 import org.springframework.core.Ordered;
-import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionStatus;
-import org.springframework.transaction.TransactionTimedOutException;
 import org.springframework.transaction.UnexpectedRollbackException;
 import org.springframework.transaction.interceptor.TransactionAttribute;
 import org.springframework.transaction.interceptor.TransactionAttributeSource;
 import org.springframework.transaction.interceptor.TransactionalProxy;
 import org.springframework.transaction.support.DefaultTransactionDefinition;
-import org.springframework.transaction.support.ResourceHolderSupport;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionTemplate;
 import org.springframework.util.ReflectionUtils;
@@ -71,6 +65,11 @@ final class ListenerTransactions {
     static boolean isTransactional(TransactionDefinition definition) {
         int propagation = definition.getPropagationBehavior();
         return propagation != TransactionDefinition.PROPAGATION_NOT_SUPPORTED && propagation != TransactionDefinition.PROPAGATION_NEVER;
+    }
+
+    /** Whether a method begins a transaction if the thread has none. */
+    static boolean begins(TransactionDefinition definition) {
+        return joins(definition) || definition.getPropagationBehavior() == TransactionDefinition.PROPAGATION_REQUIRES_NEW;
     }
 
     private static boolean joins(TransactionDefinition definition) {
@@ -188,23 +187,23 @@ final class ListenerTransactions {
                 return method.proceed();
             }
             requireIsolation(attribute.getIsolationLevel(), method.getMethod());
-            List<ResourceHolderSupport> limited = limitTime(attribute.getTimeout());
+            MethodTimeout timeout = new MethodTimeout(attribute.getTimeout());
             inMethod = true;
             try {
                 Object result = method.proceed();
-                if (!(transactions.manager() instanceof DataSourceTransactionManager)) { // JPA would check the time when it flushes for the commit
-                    limited.forEach(ResourceHolderSupport::getTimeToLiveInMillis);
+                try {
+                    timeout.flush();
+                } catch (RuntimeException e) {
+                    fatal = e;
+                    throw e;
                 }
                 return result;
-            } catch (TransactionTimedOutException e) {
-                fatal = limited.isEmpty() ? fatal : e;
-                throw e;
             } catch (Throwable e) {
                 committing = attribute.rollbackOn(e) ? null : e;
                 throw e;
             } finally {
                 inMethod = false;
-                limited.forEach(holder -> PropertyAccessorFactory.forDirectFieldAccess(holder).setPropertyValue("deadline", null));
+                timeout.remove();
             }
         }
 
@@ -222,17 +221,6 @@ final class ListenerTransactions {
                 }
                 throw fatal;
             }
-        }
-
-        private List<ResourceHolderSupport> limitTime(int seconds) {
-            List<ResourceHolderSupport> limited = new ArrayList<>();
-            for (Object resource : TransactionSynchronizationManager.getResourceMap().values()) {
-                if (seconds >= 0 && resource instanceof ResourceHolderSupport) {
-                    ((ResourceHolderSupport) resource).setTimeoutInSeconds(seconds);
-                    limited.add((ResourceHolderSupport) resource);
-                }
-            }
-            return limited;
         }
     }
 

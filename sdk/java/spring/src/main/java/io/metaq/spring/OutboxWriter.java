@@ -43,7 +43,7 @@ final class OutboxWriter {
         }
         // With several transactions on the thread, a bound connection may be that of an outer one, which is still open.
         Connection only = bound.size() == 1 && !BoundConnections.hasOtherResources() ? bound.get(0) : null;
-        if (phase == TransactionPhase.ENDED || !active || only != null && only.getAutoCommit()) {
+        if (phase == TransactionPhase.ENDED || !active || only != null && (only.getAutoCommit() || only.isReadOnly())) {
             writeAfterEnd(row, only);
         } else if (only != null) {
             insert(row, Collections.singletonList(only));
