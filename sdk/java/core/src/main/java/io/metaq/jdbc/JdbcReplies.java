@@ -41,9 +41,12 @@ public final class JdbcReplies {
         return table.exists("_reply");
     }
 
-    /** Stores a reply in the transaction that records its request. */
+    /** Stores a reply in the transaction that records its request. Without the table, as in the database of a tenant, it does nothing. */
     public void save(Connection connection, OnceKey key, byte[] reply) {
         try {
+            if (!reachesTable(connection)) {
+                return;
+            }
             Dialect dialect = table.dialect(connection);
             String row = " INTO {t}_reply (work, until, data) VALUES (?, {now} + ?, ?)";
             String upsert = dialect == Dialect.H2 ? "MERGE" + row : "INSERT" + row + (dialect == Dialect.MYSQL
@@ -58,12 +61,21 @@ public final class JdbcReplies {
     /** The stored reply to a request, or null. */
     public byte @Nullable [] load(Connection connection, OnceKey key) {
         try {
+            if (!reachesTable(connection)) {
+                return null;
+            }
             List<byte[]> found = table.query(connection, row -> row.getBytes(1), "SELECT data FROM {t}_reply WHERE work = ?",
                 JdbcOnce.rowKey(table.dialect(connection), key.own().toString()));
             return found.isEmpty() ? null : found.get(0);
         } catch (SQLException e) {
             throw table.explain(e);
         }
+    }
+
+    /** A statement on a missing table would end a transaction of PostgreSQL. */
+    private boolean reachesTable(Connection connection) throws SQLException {
+        return table.finds(connection, table.dialect(connection) == Dialect.POSTGRES ? "SELECT 1 WHERE to_regclass('{t}_reply') IS NOT NULL"
+            : "SELECT COUNT(*) FROM {t}_reply WHERE 0 = 1");
     }
 
     /** Does for replies what {@link JdbcOnce#deleteExpired} does for records. */

@@ -126,7 +126,8 @@ final class Table {
         return separately(connection -> finds(connection, "SELECT COUNT(*) FROM {t}" + suffix + " WHERE 0 = 1"));
     }
 
-    private boolean finds(Connection connection, String probe) throws SQLException {
+    /** Whether a query has a row. A missing table has none. */
+    boolean finds(Connection connection, String probe) throws SQLException {
         try {
             return !query(connection, row -> true, probe).isEmpty();
         } catch (SQLException e) {

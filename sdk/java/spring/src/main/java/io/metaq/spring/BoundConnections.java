@@ -1,5 +1,7 @@
 package io.metaq.spring;
 
+import java.sql.Connection;
+import java.util.Arrays;
 import java.util.IdentityHashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
@@ -34,11 +36,7 @@ final class BoundConnections {
      * The holder of a JDBC manager is both, and that of a JPA manager neither.
      */
     private static boolean belongsToManager(ConnectionHolder holder) {
-        return !holder.isSynchronizedWithTransaction() || isActive(holder);
-    }
-
-    static boolean isActive(ConnectionHolder holder) {
-        return Boolean.TRUE.equals(Reflection.call(holder, "isTransactionActive"));
+        return !holder.isSynchronizedWithTransaction() || Boolean.TRUE.equals(Reflection.call(holder, "isTransactionActive"));
     }
 
     /** Whether the thread may also have a transaction without JDBC, as of MongoDB or Kafka. */
@@ -48,18 +46,25 @@ final class BoundConnections {
             && !bound.getValue().getClass().getName().matches("org\\.(springframework\\.orm|mybatis)\\..*"));
     }
 
-    /** The holder of the innermost {@code @Transactional} method, if that method has begun a transaction within another one. */
-    static @Nullable ConnectionHolder ofInnerTransaction() {
+    /**
+     * The connection of the {@code @Transactional} method that the thread is in. It is null if a template or a callback of a commit is nearer, because
+     * Spring does not tell their transactions.
+     *
+     * @param begun whether the method must have begun its transaction
+     */
+    static @Nullable Connection ofCaller(boolean begun) {
+        String nearest = Arrays.stream(new Throwable().getStackTrace()).map(StackTraceElement::getClassName)
+            .filter(type -> type.startsWith("org.springframework.transaction.")).findFirst().orElse("");
+        if (!nearest.startsWith("org.springframework.transaction.interceptor.")) {
+            return null;
+        }
         try {
             TransactionStatus status = TransactionAspectSupport.currentTransactionStatus();
-            if (status instanceof DefaultTransactionStatus && status.isNewTransaction() && !status.isCompleted()
-                && ((DefaultTransactionStatus) status).getSuspendedResources() != null) {
-                Object transaction = ((DefaultTransactionStatus) status).getTransaction();
-                if (transaction instanceof JdbcTransactionObjectSupport && ((JdbcTransactionObjectSupport) transaction).hasConnectionHolder()) {
-                    return ((JdbcTransactionObjectSupport) transaction).getConnectionHolder();
-                }
-            }
-            return null;
+            boolean usable = status instanceof DefaultTransactionStatus && ((DefaultTransactionStatus) status).hasTransaction()
+                && (status.isNewTransaction() || !begun);
+            Object transaction = usable ? ((DefaultTransactionStatus) status).getTransaction() : null;
+            return transaction instanceof JdbcTransactionObjectSupport && ((JdbcTransactionObjectSupport) transaction).hasConnectionHolder()
+                ? ((JdbcTransactionObjectSupport) transaction).getConnectionHolder().getConnection() : null;
         } catch (NoTransactionException e) {
             return null;
         }

@@ -99,11 +99,8 @@ final class ListenerTransactions {
             return suspended(listener::getAsInt);
         }
         Open open = OPEN.get();
-        if (open == null) {
-            return listener.getAsInt();
-        }
-        int succeeded = RoutingGuard.watch(transactions.source(), listener);
-        if (open.fatal != null) {
+        int succeeded = RoutingGuard.watch(transactions, open == null, listener);
+        if (open != null && open.fatal != null) {
             throw open.fatal;
         }
         return succeeded;

@@ -14,7 +14,8 @@ final class MethodTimeout {
 
     /** With negative seconds there is no timeout. */
     MethodTimeout(int seconds) {
-        for (Object resource : TransactionSynchronizationManager.getResourceMap().values()) {
+        for (Object bound : TransactionSynchronizationManager.getResourceMap().values()) {
+            Object resource = Reflection.target(bound);
             if (seconds >= 0 && resource instanceof ResourceHolderSupport) {
                 ((ResourceHolderSupport) resource).setTimeoutInSeconds(seconds);
                 removals.add(() -> PropertyAccessorFactory.forDirectFieldAccess(resource).setPropertyValue("deadline", null));

@@ -14,7 +14,6 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import org.springframework.jdbc.datasource.ConnectionHolder;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
@@ -48,21 +47,22 @@ final class OutboxWriter {
         } else if (only != null) {
             insert(row, Collections.singletonList(only));
             TransactionSynchronizationManager.registerSynchronization(new LateCommit(row, only));
-        } else if (bound.isEmpty() || BoundConnections.ofInnerTransaction() != null) {
-            ConnectionHolder inner = BoundConnections.ofInnerTransaction();
-            writeInTransaction(row, inner == null ? bound : Collections.singletonList(inner.getConnection()));
         } else {
-            throw new IllegalStateException("the thread has transactions of several managers, and one has ended: send before the commit (BEFORE_COMMIT),"
-                + " or in a method with @Transactional(propagation = REQUIRES_NEW)");
+            Connection begun = BoundConnections.ofCaller(true);
+            if (begun == null && !bound.isEmpty()) {
+                throw new IllegalStateException("the thread has transactions of several managers, and one has ended: send before the commit"
+                    + " (BEFORE_COMMIT), or in a method with @Transactional(propagation = REQUIRES_NEW)");
+            }
+            writeInTransaction(row, begun == null ? bound : Collections.singletonList(begun));
         }
         return true;
     }
 
     private void writeInTransaction(OutboxRow row, List<Connection> bound) throws SQLException {
         Connection jta = bound.isEmpty() ? jtaConnection.get() : null;
-        ConnectionHolder inner = bound.size() > 1 ? BoundConnections.ofInnerTransaction() : null;
+        Connection caller = bound.size() > 1 ? BoundConnections.ofCaller(false) : null;
         List<Connection> candidates = jta != null ? Collections.singletonList(jta)
-            : inner != null && row.isRelayed(inner.getConnection()) ? Collections.singletonList(inner.getConnection()) : bound;
+            : caller != null && row.isRelayed(caller) ? Collections.singletonList(caller) : bound;
         Connection connection = insert(row, candidates);
         if (candidates.size() > 1) {
             warnOnce("a message was sent within transactions of several data sources, and is atomic only with the one that has the outbox;"
@@ -93,7 +93,7 @@ final class OutboxWriter {
                 + " in metaq.data-sources, or call Outbox.addDatabase");
         }
         if (relayed.size() > 1) {
-            throw new IllegalStateException("this thread has transactions in several databases of the outbox: begin the inner one with @Transactional,"
+            throw new IllegalStateException("this thread has transactions in several databases of the outbox: send in a method with @Transactional,"
                 + " or choose one with Outbox.send(connection, message)");
         }
         row.insert(relayed.get(0));
