@@ -28,7 +28,8 @@ final class Wire {
 
     static byte[] message(Message message, int queue, long born) {
         byte[] topic = message.getTopic().getBytes(UTF_8);
-        byte[] properties = MessageDecoder.messageProperties2String(message.getProperties()).getBytes(UTF_8);
+        String text = MessageDecoder.messageProperties2String(message.getProperties());
+        byte[] properties = (text.isEmpty() || text.endsWith("\2") ? text : text + "\2").getBytes(UTF_8); // client 5.1.4 omits the last separator
         byte[] body = message.getBody();
         return ByteBuffer.allocate(33 + topic.length + properties.length + body.length).put(MESSAGE)
             .putInt(topic.length).put(topic)
