@@ -17,8 +17,8 @@
 //
 // # Keys and replays
 //
-// A message is known by its topic and its ID, or the key that [By] gives. After a reset of the group's offsets, handled messages are skipped.
-// To handle them again on purpose, give [New] another name.
+// A message is known by its generated ID, or by its topic and a chosen ID or the key that [By] gives.
+// After a reset of the group's offsets, handled messages are skipped. To handle them again on purpose, give [New] another name.
 //
 // # How
 //
