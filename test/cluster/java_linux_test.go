@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -18,28 +19,40 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 )
 
-var javaClients = []string{"classic", "grpc"}
+var (
+	javaClients = []string{"classic", "grpc"}
+	jpaProfiles = []string{"jpa", "jpa-keys"}
+)
 
-// shop is three nodes, a database, and for each client an application and a relay of metaq.test.Shop. Both applications book all orders.
+// shop is three nodes, a database, and for each client an application and a relay. Both applications book all orders.
 type shop struct {
 	t            *testing.T
 	g            group
 	db           *database
+	clients      []string // each names a quota and a consumer group
 	apps, relays []*jvm
 }
 
-func startShop(t *testing.T, dialect sqldb.Dialect, role string) *shop {
-	s := &shop{t: t, g: newGroup(t).form(len(shardNames), "--set=message-delay-levels=1s 1s 1s"), db: startDatabase(t, dialect)}
+func newShop(t *testing.T, dialect sqldb.Dialect, clients []string) *shop {
+	s := &shop{t: t, g: newGroup(t).form(len(shardNames), "--set=message-delay-levels=1s 1s 1s"), db: startDatabase(t, dialect), clients: clients}
 	api := newAPIClient(t, "")
 	api.await(s.g[0], http.MethodPost, "/topics", object{"name": "orders", "queues": 2, "attributes": object{"dedup": "unique-key", "dedup.window.time": "1h"}}, nil)
 	s.db.exec("CREATE TABLE quotas (client VARCHAR(9) PRIMARY KEY, remaining INTEGER)", "CREATE TABLE customers (id INTEGER PRIMARY KEY, placed INTEGER)",
-		"CREATE TABLE orders (body VARCHAR(60) PRIMARY KEY)", "CREATE TABLE effects (client VARCHAR(9), body VARCHAR(60))")
+		"CREATE TABLE orders (body VARCHAR(60) PRIMARY KEY)", "CREATE TABLE effects (id VARCHAR(36), client VARCHAR(9), body VARCHAR(60))")
 	for customer := range 200 {
 		s.db.exec(fmt.Sprintf("INSERT INTO customers VALUES (%d, 0)", customer))
 	}
-	for _, client := range javaClients {
+	for _, client := range s.clients {
 		api.await(s.g[0], http.MethodPost, "/groups", object{"name": client, "retry_max": 1000}, nil)
 		s.db.exec("INSERT INTO quotas VALUES ('" + client + "', 0)")
+	}
+	return s
+}
+
+// startShop starts metaq.test.Shop, which uses plain JDBC.
+func startShop(t *testing.T, dialect sqldb.Dialect, role string) *shop {
+	s := newShop(t, dialect, javaClients)
+	for _, client := range s.clients {
 		s.apps = append(s.apps, startJava(t, s.g, quickJVM, "Shop", role, client, s.db.jdbc))
 		if role == "shop" {
 			s.relays = append(s.relays, startJava(t, s.g, quickJVM, "Shop", "relay", client, s.db.jdbc))
@@ -48,10 +61,33 @@ func startShop(t *testing.T, dialect sqldb.Dialect, role string) *shop {
 	return s
 }
 
+// startJPAShop starts the applications of test/java/jpa. Each contains its relay.
+func startJPAShop(t *testing.T, dialect sqldb.Dialect) *shop {
+	s := newShop(t, dialect, jpaProfiles)
+	application := func(profile string, options ...string) *jvm {
+		return newJVM(t, s.g, slices.Concat(quickJVM, options, []string{
+			"-Xlog:disable", "-cp", classPath(t, "jpa", "shop.jar"), "metaq.test.jpa.Shop", "--spring.profiles.active=" + profile, "--spring.datasource.url=" + s.db.jdbc,
+		})...)
+	}
+	// An archive of the loaded classes shortens each later start.
+	archive := filepath.Join(t.TempDir(), "shop.jsa")
+	training := application(s.clients[0], "-XX:ArchiveClassesAtExit="+archive, "-Dspring.context.exit=onRefresh")
+	training.start()
+	require.NoError(t, training.cmd.Wait())
+	for _, profile := range s.clients {
+		app, began := application(profile, "-XX:SharedArchiveFile="+archive), time.Now()
+		app.restart()
+		t.Logf("%s started in %v", profile, time.Since(began).Round(100*time.Millisecond))
+		s.apps = append(s.apps, app)
+	}
+	s.relays = []*jvm{s.apps[1], s.apps[0]} // so that the kills alternate
+	return s
+}
+
 // order has both applications place orders, and returns while they are at it.
 func (s *shop) order(n int) {
 	before := s.db.number("SELECT COUNT(*) FROM orders")
-	s.db.exec(fmt.Sprintf("UPDATE quotas SET remaining = remaining + %d", n/len(javaClients)))
+	s.db.exec(fmt.Sprintf("UPDATE quotas SET remaining = remaining + %d", n/len(s.clients)))
 	s.await("SELECT COUNT(*) FROM orders", before+n/2)
 }
 
@@ -94,26 +130,34 @@ func (s *shop) kill(round int) {
 }
 
 func TestJavaOrdersHaveOneEffectThroughKills(t *testing.T) {
+	playKills(t, func(t *testing.T, dialect sqldb.Dialect) *shop { return startShop(t, dialect, "shop") })
+}
+
+func TestJavaOrdersWithJPAHaveOneEffectThroughKills(t *testing.T) {
+	playKills(t, startJPAShop)
+}
+
+func playKills(t *testing.T, start func(*testing.T, sqldb.Dialect) *shop) {
 	orders, kills := 2000, 10
 	if os.Getenv("METAQ_JAVA_FORM") == "long" {
 		orders, kills = 20_000, 50
 	}
 	for _, dialect := range javaDialects {
 		t.Run(dialect.String(), func(t *testing.T) {
-			s, began := startShop(t, dialect, "shop"), time.Now()
+			s, began := start(t, dialect), time.Now()
 			for round := range kills {
 				s.order(orders / kills)
 				s.kill(round)
 			}
 			s.await("SELECT COUNT(*) FROM orders", orders)
 			s.await("SELECT -COUNT(*) FROM metaq_outbox", 0)
-			s.await("SELECT COUNT(*) FROM effects", len(javaClients)*orders)
-			for _, client := range javaClients {
+			s.await("SELECT COUNT(*) FROM effects", len(s.clients)*orders)
+			for _, client := range s.clients {
 				s.g[0].awaitNoLag(client) // so that every duplicate has had its chance
 			}
 			committed := slices.Sorted(slices.Values(s.db.column("SELECT body FROM orders")))
 			require.Len(t, committed, orders)
-			for _, client := range javaClients {
+			for _, client := range s.clients {
 				effects := slices.Sorted(slices.Values(s.db.column("SELECT body FROM effects WHERE client = '" + client + "'")))
 				require.True(t, slices.Equal(committed, effects), "%s has %d effects of %d orders, or other ones", client, len(effects), orders)
 			}
@@ -161,7 +205,7 @@ func TestJavaOrdersAreRepeatedOrLostWithoutTheLibraries(t *testing.T) {
 		s.kill([]int{0, 4, 2, 3}[rounds%4])
 	}
 	s.await("SELECT COUNT(*) FROM orders", 400*rounds)
-	for _, client := range javaClients {
+	for _, client := range s.clients {
 		s.g[0].awaitNoLag(client)
 	}
 	t.Logf("%d kills during %d orders: %d effects were repeated, and %d orders have none", rounds, 400*rounds, s.db.number(repeats),

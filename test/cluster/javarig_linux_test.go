@@ -101,13 +101,18 @@ func (d *database) number(query string) (n int) {
 	return n
 }
 
-// startJava starts a class of test/java/clients, whose comment lists its arguments.
-func startJava(t testing.TB, g group, options []string, class string, args ...string) *jvm {
-	target, err := filepath.Abs("../java/clients/target")
+// classPath is the code of a module of test/java, a folder or a jar, with its libraries.
+func classPath(t testing.TB, module, code string) string {
+	target, err := filepath.Abs(filepath.Join("../java", module, "target"))
 	require.NoError(t, err)
 	libraries, err := os.ReadFile(filepath.Join(target, "classpath"))
 	require.NoError(t, err, "use test/java/run")
-	j := newJVM(t, g, slices.Concat(options, []string{"-cp", target + "/classes:" + string(libraries), "metaq.test." + class}, args)...)
+	return filepath.Join(target, code) + ":" + string(libraries)
+}
+
+// startJava starts a class of test/java/clients, whose comment lists its arguments.
+func startJava(t testing.TB, g group, options []string, class string, args ...string) *jvm {
+	j := newJVM(t, g, slices.Concat(options, []string{"-cp", classPath(t, "clients", "classes"), "metaq.test." + class}, args)...)
 	j.restart()
 	return j
 }

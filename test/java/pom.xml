@@ -14,6 +14,7 @@
     <module>../../sdk/java</module>
     <module>../../examples/java/orders</module>
     <module>clients</module>
+    <module>jpa</module>
     <module>spring</module>
   </modules>
   <build>

@@ -58,7 +58,7 @@ public final class Shop {
 
     private boolean book(String order) {
         try {
-            database.transaction(c -> Sql.update(c, "INSERT INTO effects VALUES ('" + client + "', '" + order + "')"));
+            database.transaction(c -> Sql.update(c, "INSERT INTO effects (client, body) VALUES ('" + client + "', '" + order + "')"));
             return true;
         } catch (SQLException e) {
             throw Retry.after(Duration.ofSeconds(1), e);
