@@ -9,6 +9,7 @@ import java.util.Map;
 import org.apache.rocketmq.client.apis.consumer.ConsumeResult;
 import org.apache.rocketmq.client.apis.consumer.MessageListener;
 import org.apache.rocketmq.client.apis.message.MessageView;
+import org.jspecify.annotations.Nullable;
 
 /** A message of the gRPC client, with its listener. */
 final class GrpcDelivery implements Delivery {
@@ -28,12 +29,22 @@ final class GrpcDelivery implements Delivery {
     }
 
     @Override
-    public String shard() {
+    public String topic() {
+        return message.getTopic();
+    }
+
+    @Override
+    public int retries() {
+        return message.getDeliveryAttempt() - 1;
+    }
+
+    @Override
+    public @Nullable String shard() {
         return null;
     }
 
     @Override
-    public String property(String name) {
+    public @Nullable String property(String name) {
         return "KEYS".equals(name) ? String.join(" ", message.getKeys()) : properties.get(name);
     }
 
@@ -49,7 +60,7 @@ final class GrpcDelivery implements Delivery {
     }
 
     @Override
-    public boolean deliver(byte[] largeBody) {
+    public boolean deliver(byte @Nullable [] largeBody) {
         return listener.consume(largeBody == null ? message : withBody(largeBody)) == ConsumeResult.SUCCESS;
     }
 

@@ -15,6 +15,7 @@ import org.apache.rocketmq.client.apis.producer.Producer;
 import org.apache.rocketmq.client.java.exception.BadRequestException;
 import org.apache.rocketmq.client.java.exception.PayloadTooLargeException;
 import org.apache.rocketmq.client.java.exception.RequestHeaderFieldsTooLargeException;
+import org.jspecify.annotations.Nullable;
 
 /** Sends with a producer of the gRPC client. */
 final class GrpcSender implements Sender {
@@ -49,7 +50,7 @@ final class GrpcSender implements Sender {
     }
 
     @Override
-    public CompletableFuture<Void> report(String retryTopic, String shard, Map<String, String> properties) {
+    public CompletableFuture<Void> report(String retryTopic, @Nullable String shard, Map<String, String> properties) {
         return send(() -> builder(retryTopic, new byte[1], properties));
     }
 
