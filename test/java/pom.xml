@@ -13,6 +13,7 @@
   <modules>
     <module>../../sdk/java</module>
     <module>../../examples/java/orders</module>
+    <module>stacks</module>
     <module>clients</module>
     <module>jpa</module>
     <module>spring</module>

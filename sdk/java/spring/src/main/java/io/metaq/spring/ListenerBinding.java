@@ -9,6 +9,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
@@ -38,6 +39,7 @@ final class ListenerBinding {
     private boolean intercepted;
     private boolean advised;
     private @Nullable Function<Object, byte[]> replyEncoder;
+    private Predicate<@Nullable Object> isFailure = result -> false;
 
     ListenerBinding(Processor.Builder builder, @Nullable Recorder recorder, Object bean, @Nullable Method method) {
         this.recorder = recorder;
@@ -67,6 +69,24 @@ final class ListenerBinding {
         }
     }
 
+    /** Like {@link #intercept}, but the record covers all that {@link #invoke} calls, and not only the listener's method. */
+    void interceptOutside() {
+        intercepted = true;
+    }
+
+    /** Names the results by which the listener asks for a retry. They roll back the record together with the work. */
+    void failsIf(Predicate<@Nullable Object> condition) {
+        isFailure = condition;
+    }
+
+    /** Lets this thread's message be acknowledged without a record, because an error handler of the application has taken it. */
+    void settle() {
+        OnceCall call = current.get();
+        if (call != null) {
+            call.started = false;
+        }
+    }
+
     /** Has the results of the listener stored, so that {@link #invoke} returns the same bytes for a duplicate. */
     void keepReplies(Function<Object, byte[]> encoder) {
         if (recorder != null && recorder.keepReplies()) {
@@ -86,6 +106,8 @@ final class ListenerBinding {
                 call.processed();
             }
             return call != null && call.duplicate ? new Duplicate(call.reply) : result;
+        } catch (FailureResult e) {
+            return e.result;
         } catch (Throwable e) {
             processor.setFailureCause(e);
             throw e;
@@ -126,6 +148,9 @@ final class ListenerBinding {
         try {
             recorder.record(call, fresh -> {
                 Object reply = listener.get();
+                if (isFailure.test(reply)) {
+                    throw new FailureResult(reply);
+                }
                 result.set(reply);
                 call.reply = replyEncoder == null || reply == null ? null : replyEncoder.apply(reply);
                 return 1;
@@ -137,6 +162,18 @@ final class ListenerBinding {
             call.running = false;
         }
         return result.get();
+    }
+
+    /** Rolls back the transaction of a listener that has returned a failure. */
+    private static final class FailureResult extends RuntimeException {
+        private static final long serialVersionUID = 1;
+
+        private final transient @Nullable Object result;
+
+        FailureResult(@Nullable Object result) {
+            super("the listener has returned " + result, null, false, false);
+            this.result = result;
+        }
     }
 
     /** Says that the listener was not called. */

@@ -19,7 +19,6 @@ import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Supplier;
 import javax.sql.DataSource;
-import org.apache.rocketmq.spring.core.RocketMQTemplate;
 import org.springframework.aop.Advisor;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.ListableBeanFactory;
@@ -49,12 +48,11 @@ import software.amazon.awssdk.services.s3.S3Client;
 
 /** Configures the libraries beside RocketMQ's own starter. A bean of the application replaces the one of its type. */
 @AutoConfiguration(afterName = {"org.apache.rocketmq.spring.autoconfigure.RocketMQAutoConfiguration",
+    "org.apache.rocketmq.client.autoconfigure.RocketMQAutoConfiguration", "org.springframework.cloud.stream.config.BindingServiceConfiguration",
     "org.springframework.boot.autoconfigure.jdbc.DataSourceAutoConfiguration", "org.springframework.boot.jdbc.autoconfigure.DataSourceAutoConfiguration"})
 @EnableConfigurationProperties(MetaQProperties.class)
-@Import(RocketMQSpringConfiguration.class)
+@Import({RocketMQSpringConfiguration.class, GrpcStarterConfiguration.class, StreamBinderConfiguration.class})
 public class MetaQAutoConfiguration {
-    private static final String TEMPLATE = "rocketMQTemplate";
-
     @Bean
     @Lazy(false)
     static Listeners metaqListeners(ConfigurableListableBeanFactory beans) {
@@ -68,7 +66,16 @@ public class MetaQAutoConfiguration {
         return new FolderStore(Paths.get(Objects.requireNonNull(properties.getBodies().getFolder())));
     }
 
-    static Sender withLargeBodies(Sender sender, ObjectProvider<BodyStore> stores, MetaQProperties properties) {
+    @Bean
+    Producers metaqProducers() {
+        return new Producers();
+    }
+
+    @Bean
+    @ConditionalOnMissingBean
+    @ConditionalOnBean(Transport.class)
+    Sender metaqSender(List<Transport> transports, ObjectProvider<BodyStore> stores, MetaQProperties properties) {
+        Sender sender = Transport.combine(transports);
         BodyStore store = stores.getIfAvailable();
         MetaQProperties.BodySettings bodies = properties.getBodies();
         if (bodies.getBucket() != null && (store == null || bodies.getFolder() != null)) {
@@ -109,10 +116,10 @@ public class MetaQAutoConfiguration {
     }
 
     @Bean
-    @ConditionalOnMissingBean
-    @ConditionalOnBean(value = Outbox.class, name = TEMPLATE)
-    OutboxTemplate metaqOutboxTemplate(Outbox outbox, BeanFactory beans) {
-        return new OutboxTemplate(outbox, beans.getBean(TEMPLATE, RocketMQTemplate.class));
+    @ConditionalOnMissingBean(OutboxOperations.class)
+    @ConditionalOnBean({Outbox.class, Conversion.class})
+    OutboxTemplate metaqOutboxTemplate(Outbox outbox, List<Conversion> conversions) {
+        return new OutboxTemplate(conversions, outbox);
     }
 
     /** It is lazy, so that only an application with {@link ProcessOnce} gets the table. */
