@@ -17,6 +17,7 @@
     <module>clients</module>
     <module>jpa</module>
     <module>spring</module>
+    <module>matrix</module>
   </modules>
   <build>
     <plugins>
