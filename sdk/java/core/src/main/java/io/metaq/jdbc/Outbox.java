@@ -102,8 +102,8 @@ public final class Outbox implements AutoCloseable {
     }
 
     /**
-     * Sends a message that belongs to no transaction, and keeps it for the relay if that fails. During an outage, and behind a waiting message with
-     * its order key, it is kept at once. After an exception it was not kept.
+     * Sends a message that belongs to no transaction, and keeps it for the relay if that fails. During an outage of its topic, and behind a waiting
+     * message with its order key, it is kept at once. After an exception it was not kept.
      *
      * @return true if the server has it, false if the outbox has it
      */
