@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Set;
 import java.util.WeakHashMap;
 import java.util.concurrent.TimeUnit;
@@ -81,9 +82,9 @@ final class OrderlyListener implements MessageListenerOrderly {
                 dueNanos.put(failed, System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(failure.retryMillis()));
                 context.setSuspendCurrentQueueTimeMillis(failure.retryMillis());
             }
-            return isRollback(status.get(), context) ? status.get() : ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT;
+            return isRollback(status.get(), context) ? Objects.requireNonNull(status.get()) : ConsumeOrderlyStatus.SUSPEND_CURRENT_QUEUE_A_MOMENT;
         }
-        return status.get();
+        return Objects.requireNonNull(status.get());
     }
 
     /** The result says whether the server has the dead letter. */

@@ -117,7 +117,7 @@ final class Table {
             if (dialect(connection) == Dialect.MYSQL) {
                 checkEngine(connection);
             }
-            return null;
+            return true;
         });
     }
 
