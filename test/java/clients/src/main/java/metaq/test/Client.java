@@ -79,6 +79,7 @@ abstract class Client implements AutoCloseable {
             DefaultMQPushConsumer consumer = new DefaultMQPushConsumer(group);
             consumer.setNamesrvAddr(address);
             consumer.setPollNameServerInterval(1000);
+            consumer.setMqClientApiTimeout(60_000); // start() throws if a route takes longer; the default is 3 s
             consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
             consumer.setMaxReconsumeTimes(retries);
             consumer.subscribe(topic, "*");

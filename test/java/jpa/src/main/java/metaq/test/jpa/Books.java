@@ -31,6 +31,7 @@ abstract class Books implements RocketMQListener<String>, RocketMQPushConsumerLi
     public void prepareStart(DefaultMQPushConsumer consumer) {
         consumer.setConsumeFromWhere(ConsumeFromWhere.CONSUME_FROM_FIRST_OFFSET);
         consumer.setPollNameServerInterval(1000);
+        consumer.setMqClientApiTimeout(60_000); // start() throws if a route takes longer; the default is 3 s
     }
 
     @Override
