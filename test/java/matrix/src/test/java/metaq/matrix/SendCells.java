@@ -161,9 +161,9 @@ final class SendCells {
         String name = scope + " > " + phase;
         BiFunction<Trace, Trace, Outcome> expected = !phase.isAfter() ? follows(scope, scope)
             : setUp.sources() == Sources.ROUTING && !setUp.hasRelay(scope.db) ? refused(Refusal.NO_RELAY) : (without, with) -> arrives(true, with);
-        // Code that joins an ended transaction looks like a new transaction, unless Hibernate has restored auto-commit.
+        // Code that joins an ended transaction looks like a new transaction, unless it is read-only or Hibernate has restored auto-commit.
         BiFunction<Trace, Trace, Outcome> joined =
-            setUp.hasRelay(scope.db) || setUp.access() == Access.JPA && setUp.autoCommit() ? expected : refused(Refusal.NO_RELAY);
+            setUp.hasRelay(scope.db) || scope.end == End.READ_ONLY || setUp.access() == Access.JPA && setUp.autoCommit() ? expected : refused(Refusal.NO_RELAY);
         String label = phase.isAfter() ? AFTER_END : "late";
         add(name, (app, trace) -> scope.run(app, trace, () -> phase.schedule(app, () -> app.send(trace))), expected);
         add(name + " after another send and a write", (app, trace) -> scope.run(app, trace, () -> {
