@@ -37,7 +37,8 @@ type Option func(*Store)
 // Table names the table, with or without a schema: default metaq_outbox.
 func Table(name string) Option { return func(s *Store) { s.table = name } }
 
-// MaxMessages is how many messages there may be: default 1,000,000. They are counted once a second, so it may be a few more.
+// MaxMessages is how many messages there may be: default 1,000,000. They are counted once a second, or less often if that is slow,
+// so it may be a few more.
 func MaxMessages(n int) Option { return func(s *Store) { s.most = n } }
 
 // New makes a store with the tables that [Store.Migrate] has made.
@@ -131,12 +132,14 @@ func (s *Store) room(ctx context.Context, on sqldb.Runner, more int) error {
 	}
 	s.mu.Unlock()
 	if old {
+		start := time.Now()
 		there, err := s.count(ctx, on)
 		if err != nil {
 			return err
 		}
 		s.mu.Lock()
 		s.there = there
+		s.counted = start.Add(max(10*time.Since(start)-time.Second, 0)) // a large backlog is counted at most a tenth of the time
 		s.mu.Unlock()
 	}
 	s.mu.Lock()
