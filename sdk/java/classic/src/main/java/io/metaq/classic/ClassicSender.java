@@ -17,6 +17,7 @@ import org.apache.rocketmq.common.message.Message;
 import org.apache.rocketmq.common.message.MessageAccessor;
 import org.apache.rocketmq.common.message.MessageQueue;
 import org.apache.rocketmq.remoting.exception.RemotingException;
+import org.jspecify.annotations.Nullable;
 
 /** Sends with a started producer of the classic client. */
 final class ClassicSender implements Sender {
@@ -51,7 +52,7 @@ final class ClassicSender implements Sender {
     }
 
     @Override
-    public CompletableFuture<Void> report(String retryTopic, String shard, Map<String, String> properties) {
+    public CompletableFuture<Void> report(String retryTopic, @Nullable String shard, Map<String, String> properties) {
         Message message = new Message(retryTopic, new byte[1]);
         properties.forEach((name, value) -> MessageAccessor.putProperty(message, name, value));
         Answer answer = new Answer();

@@ -115,7 +115,8 @@ final class Batch {
     }
 
     private synchronized @Nullable Deque<Entry> begin(String topic) {
-        Deque<Entry> lane = !ended && running.getAsBoolean() && age() < Math.min(START_NANOS, leaseNanos) ? ready.get(topic).poll() : null;
+        Deque<Deque<Entry>> waiting = ready.get(topic); // null after the batch has ended
+        Deque<Entry> lane = waiting != null && running.getAsBoolean() && age() < Math.min(START_NANOS, leaseNanos) ? waiting.poll() : null;
         if (lane == null) {
             calling.remove(topic);
             notifyIfQuiet();

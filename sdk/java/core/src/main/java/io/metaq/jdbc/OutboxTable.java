@@ -202,7 +202,7 @@ final class OutboxTable {
                 }
                 release(connection, token);
             });
-            return null;
+            return sent.length;
         });
     }
 

@@ -166,7 +166,7 @@ final class Relay {
             } else if (entry.problem != null) {
                 failures.increment();
             }
-            if (entry.refused()) {
+            if (entry.problem != null && entry.refused()) {
                 LOG.error("row {} of the outbox will never be accepted, and is set aside: {}", entry.seq, entry.problem.getMessage());
             } else if (entry.problem != null && entry.attempts == 0 && !logged) {
                 LOG.warn("row {} of the outbox cannot be sent yet: {}", entry.seq, entry.problem.toString());
