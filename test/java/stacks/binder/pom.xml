@@ -10,12 +10,23 @@
   <artifactId>test-binder</artifactId>
   <properties>
     <test.class>BinderTest</test.class>
+    <classic.version>5.3.1</classic.version>
   </properties>
   <dependencies>
     <dependency>
       <groupId>com.alibaba.cloud</groupId>
       <artifactId>spring-cloud-starter-stream-rocketmq</artifactId>
       <version>${binder.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.rocketmq</groupId>
+      <artifactId>rocketmq-client</artifactId>
+      <version>${classic.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>org.apache.rocketmq</groupId>
+      <artifactId>rocketmq-acl</artifactId>
+      <version>${classic.version}</version>
     </dependency>
   </dependencies>
 </project>

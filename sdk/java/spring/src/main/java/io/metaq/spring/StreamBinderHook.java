@@ -2,10 +2,13 @@ package io.metaq.spring;
 
 import com.alibaba.cloud.stream.binder.rocketmq.RocketMQMessageChannelBinder;
 import com.alibaba.cloud.stream.binder.rocketmq.integration.inbound.RocketMQInboundChannelAdapter;
+import io.metaq.Processor;
+import io.metaq.classic.Classic;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.apache.rocketmq.client.consumer.DefaultMQPushConsumer;
+import org.apache.rocketmq.client.consumer.listener.ConsumeConcurrentlyStatus;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.config.BeanPostProcessor;
@@ -47,6 +50,8 @@ final class StreamBinderHook implements BeanPostProcessor, PriorityOrdered {
 
     StreamBinderHook(BeanFactory beans) {
         this.beans = beans;
+        // This call refuses a client that is too old. During a binding, Spring Cloud Stream would hide that error and consume nothing.
+        Classic.listener(Processor.builder("check").build(), (messages, context) -> ConsumeConcurrentlyStatus.RECONSUME_LATER);
     }
 
     /** The priority lets this class see the beans that other post-processors depend on. */
