@@ -186,6 +186,8 @@ func TestUnknownNamesAreRefusedWithTheNearest(t *testing.T) {
 	_, report, err := Load(Sources{Environ: []string{"METAQ_ARGS=--x", "METAQ_START=y", "METAQ=/bin/metaq"}})
 	require.NoError(t, err, "variables of tools are no settings")
 	require.Equal(t, []string{"METAQ_ARGS: is no setting, and was left alone", "METAQ_START: is no setting, and was left alone"}, report.Notes)
+	_, _, err = Load(Sources{Environ: []string{"METAQ_BIN=/bin/metaq"}})
+	require.NoError(t, err, "the manual has users of the JUnit extension set it")
 }
 
 func TestKubernetesServiceLinksAreNoSettings(t *testing.T) {

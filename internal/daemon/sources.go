@@ -40,7 +40,7 @@ func (l *loader) environment(environ []string) {
 			continue
 		}
 		name := envSetting(variable)
-		if _, ours := byName[name]; !ours && misspelt(name) == "" {
+		if _, ours := byName[name]; !ours && (misspelt(name) == "" || name == "bin") { // METAQ_BIN is for the JUnit extension
 			l.notes = append(l.notes, variable+": is no setting, and was left alone")
 			continue
 		}
