@@ -15,8 +15,8 @@
 // # Table
 //
 // metaq_dedup (named otherwise by [Table]) has a row for each message that is being handled, or was within the last week ([Keep]).
-// A business key or a chosen ID takes three rows. Expired rows are deleted while messages arrive, and by [Store.DeleteExpired].
+// A business key or a chosen ID takes three rows. Expired rows are deleted by handlers, by OnceFor, and by [Store.DeleteExpired].
 // [Store.Migrate] makes the table; [Schema] gives the statements to those who do so themselves.
 //
-// Goroutines: on PostgreSQL and MySQL, OnceFor and Once start one at a time that deletes expired rows, for a minute at most. Files: none.
+// Goroutines: on PostgreSQL and MySQL, OnceFor starts one at a time that deletes expired rows, for a minute at most. Files: none.
 package dedupsql

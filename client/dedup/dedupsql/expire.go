@@ -17,7 +17,7 @@ const (
 	cleanLimit = time.Minute // for a deletion in the background
 )
 
-// DeleteExpired deletes all rows whose time is over. The store does that by itself while messages arrive, so only an idle store needs this call.
+// DeleteExpired deletes all rows whose time is over. Handlers and [Store.OnceFor] do that by themselves while messages arrive.
 func (s *Store) DeleteExpired(ctx context.Context) error {
 	for {
 		more, err := s.deleteSome(ctx, s.db)

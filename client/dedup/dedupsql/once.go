@@ -26,24 +26,32 @@ const upsert = "INSERT INTO {t} AS was (work, holder, until) VALUES (?, ?, {now}
 //
 // A dedup.Dedup of the same name may call the handler. The transaction has to end within its lease then.
 func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
-	switch {
-	case m == nil:
+	if m == nil {
 		return false, fmt.Errorf("note message: %w: the message is nil", client.ErrInvalid)
-	case key == "":
-		return false, fmt.Errorf("note message: %w: the key is empty, so that all messages without one would count as the same", client.ErrInvalid)
 	}
-	if first, err = s.record(ctx, tx, records.Of(name, m, key)); err == nil {
-		err = s.cleanBeside(ctx, tx)
+	if first, err = s.note(ctx, tx, name, m, key); err != nil {
+		return false, err
 	}
-	if err != nil {
-		return false, fmt.Errorf("note message %s: %w", key, err)
+	if err := s.cleanBeside(ctx, tx); err != nil {
+		return false, fmt.Errorf("delete expired rows of %s: %w", s.table, err)
 	}
 	return first, nil
 }
 
-// Once is [Store.OnceFor] with a key that counts for all topics: order 1001 and refund 1001 are the same work.
+// Once is [Store.OnceFor] with a key that counts for all topics: order 1001 and refund 1001 are the same work. It deletes no expired rows;
+// see [Store.DeleteExpired].
 func (s *Store) Once(ctx context.Context, tx *sql.Tx, name, key string) (first bool, err error) {
-	return s.OnceFor(ctx, tx, name, &client.Delivery{}, key)
+	return s.note(ctx, tx, name, &client.Delivery{}, key)
+}
+
+func (s *Store) note(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
+	if key == "" {
+		return false, fmt.Errorf("note message: %w: the key is empty, so that all messages without one would count as the same", client.ErrInvalid)
+	}
+	if first, err = s.record(ctx, tx, records.Of(name, m, key)); err != nil {
+		return false, fmt.Errorf("note message %s: %w", key, err)
+	}
+	return first, nil
 }
 
 // record writes the records of a message. The lock of the plain record makes all transactions with the same key take turns.

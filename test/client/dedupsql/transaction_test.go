@@ -68,13 +68,19 @@ func insertExpired(t *testing.T, db *sql.DB, d sqldb.Dialect, n int) {
 	testdb.Exec(t, db, d, "INSERT INTO metaq_dedup VALUES "+strings.Join(rows, ", "))
 }
 
-func TestOnceAloneDeletesExpiredRows(t *testing.T) {
+func TestOnceForDeletesExpiredRows(t *testing.T) {
 	testdb.Each(t, func(t *testing.T, db *sql.DB, d sqldb.Dialect) {
 		db.SetMaxOpenConns(1)
 		s := migrated(t, db, d)
 		insertExpired(t, db, d, 700)
 		require.True(t, once(t, db, s, "a"))
-		require.True(t, once(t, db, s, "b"))
+		require.EqualValues(t, 701, testdb.Number(t, db, d, "SELECT COUNT(*) FROM metaq_dedup"), "programs that use Once alone keep their records")
+		for range 2 {
+			require.NoError(t, sqldb.Within(t.Context(), db, func(tx *sql.Tx) error {
+				_, err := s.OnceFor(t.Context(), tx, "G", &client.Delivery{}, "b")
+				return err
+			}))
+		}
 		require.Eventually(t, func() bool { return testdb.Number(t, db, d, "SELECT COUNT(*) FROM metaq_dedup") == 2 }, time.Minute, 10*time.Millisecond)
 	})
 }
