@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import com.alibaba.cloud.stream.binder.rocketmq.RocketMQMessageChannelBinder;
 import io.metaq.InvalidMessageException;
+import io.metaq.jdbc.Work;
 import io.metaq.spring.OutboxTemplate;
 import io.metaq.spring.ProcessOnce;
 import java.util.Arrays;
@@ -143,6 +144,9 @@ class BinderTest extends StackRig {
         await(() -> count("billing", "duplicate") == 1 && health().contains("waiting=0"));
         assertEquals("serializable,", stored("shop%archive"));
         assertEquals("uncommitted", effects());
+        Object ofRetry = MessageBuilder.withPayload("a").setHeader("METAQ_ERROR", "old").setHeader("LAST_ATTEMPT", "true").build();
+        assertEquals(0, context.getBean(OutboxTemplate.class).message("orders", ofRetry).build().properties().keySet().stream()
+            .filter(name -> name.matches("METAQ_ERROR|LAST_ATTEMPT")).count());
     }
 
     @Test

@@ -43,7 +43,7 @@ final class Relay {
     private final LongAdder failures = new LongAdder();
     private volatile CountDownLatch stopped = new CountDownLatch(0); // one for each start, so that a thread that outlasts stop() still ends
 
-    /** One of the threads calls {@code periodic} after each start, and then about every 10 seconds. */
+    /** One of the threads calls {@code periodic} after each start, and then about every 10 seconds. With 0 threads, one runs for that alone. */
     Relay(OutboxTable table, Sender sender, Duration lease, Duration pollInterval, int threadCount, Runnable periodic) {
         this.table = table;
         this.scheduler = new Scheduler(table, topics);
@@ -62,7 +62,7 @@ final class Relay {
         CountDownLatch stop = new CountDownLatch(1);
         stopped = stop;
         periodicDue.set(System.nanoTime());
-        for (int i = 0; i < threadCount; i++) {
+        for (int i = 0; i < Math.max(threadCount, 1); i++) {
             Thread thread = daemon(new Worker(stop), "metaq-outbox-" + i);
             threads.add(thread);
             thread.start();
@@ -223,6 +223,10 @@ final class Relay {
                     return;
                 }
                 runPeriodic();
+                if (threadCount == 0) {
+                    stop.await(PERIOD_MILLIS, TimeUnit.MILLISECONDS);
+                    return;
+                }
                 settleLate();
                 long idle = scheduler.pass(this::send);
                 if (idle > 0 && stop.getCount() > 0) {

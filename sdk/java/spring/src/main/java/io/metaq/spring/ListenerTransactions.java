@@ -135,23 +135,27 @@ final class ListenerTransactions {
     /** One transaction that this class has begun. */
     private final class Open {
         private final int isolation = isolation();
+        private final TransactionStatus status;
         private boolean inMethod;
         private boolean mustRestart;
         private @Nullable RuntimeException fatal; // counts even if the listener catches it
         private @Nullable Throwable committing; // by the rollback rules of the method that has thrown it
 
-        /** The result is false if the work has to run again. */
-        boolean run(Consumer<Connection> work) {
+        Open() {
             DefaultTransactionDefinition definition = new DefaultTransactionDefinition();
             definition.setName(name);
             definition.setIsolationLevel(isolation);
-            TransactionStatus status = transactions.manager().getTransaction(definition);
+            status = transactions.manager().getTransaction(definition);
+        }
+
+        /** Ends the transaction. The result is false if the work has to run again. */
+        boolean run(Consumer<Connection> work) {
             OPEN.set(this);
             try {
                 work.accept(transactions.require());
             } catch (Throwable e) {
                 OPEN.remove();
-                end(status, e);
+                end(e);
                 if (mustRestart) {
                     return false;
                 }
@@ -166,7 +170,7 @@ final class ListenerTransactions {
             return true;
         }
 
-        private void end(TransactionStatus status, Throwable thrown) {
+        private void end(Throwable thrown) {
             try {
                 if (fatal == null && committing != null && (committing == thrown || committing == thrown.getCause())) {
                     transactions.manager().commit(status);
@@ -174,7 +178,9 @@ final class ListenerTransactions {
                     transactions.manager().rollback(status);
                 }
             } catch (RuntimeException e) {
-                thrown.addSuppressed(e);
+                if (e != thrown) {
+                    thrown.addSuppressed(e);
+                }
             }
         }
 
@@ -189,7 +195,9 @@ final class ListenerTransactions {
             try {
                 Object result = method.proceed();
                 try {
-                    timeout.flush();
+                    if (attribute.getTimeout() >= 0 && !status.isRollbackOnly()) {
+                        status.flush(); // JPA writes within the timeout, as for the method's own commit
+                    }
                 } catch (RuntimeException e) {
                     fatal = e;
                     throw e;

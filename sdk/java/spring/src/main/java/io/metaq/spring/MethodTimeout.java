@@ -10,7 +10,6 @@ import org.springframework.util.ReflectionUtils;
 /** Applies the timeout of a method to the transaction that the method has joined. Neither Spring nor Hibernate has a method that removes a timeout. */
 final class MethodTimeout {
     private final List<Runnable> removals = new ArrayList<>();
-    private final List<Object> entityManagers = new ArrayList<>();
 
     /** With negative seconds there is no timeout. */
     MethodTimeout(int seconds) {
@@ -21,7 +20,6 @@ final class MethodTimeout {
                 removals.add(() -> PropertyAccessorFactory.forDirectFieldAccess(resource).setPropertyValue("deadline", null));
                 Object entityManager = Reflection.call(resource, "getEntityManager");
                 if (entityManager != null && Boolean.TRUE.equals(Reflection.call(resource, "isTransactionActive"))) {
-                    entityManagers.add(entityManager);
                     limitHibernate(entityManager, seconds);
                 }
             }
@@ -36,11 +34,6 @@ final class MethodTimeout {
             PropertyAccessorFactory.forBeanPropertyAccess(coordinator).setPropertyValue("transactionTimeOut", seconds);
             removals.add(() -> PropertyAccessorFactory.forDirectFieldAccess(coordinator).setPropertyValue(field, -1L));
         }
-    }
-
-    /** Writes the changes of JPA within the timeout, as the method's own commit would. */
-    void flush() {
-        entityManagers.forEach(entityManager -> Reflection.call(entityManager, "flush"));
     }
 
     void remove() {

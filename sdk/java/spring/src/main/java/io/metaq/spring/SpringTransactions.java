@@ -1,5 +1,6 @@
 package io.metaq.spring;
 
+import io.metaq.MetaQException;
 import io.metaq.jdbc.OutboxRow;
 import io.metaq.jdbc.Transactions;
 import io.metaq.jdbc.Work;
@@ -111,7 +112,13 @@ public final class SpringTransactions implements Transactions {
             return null;
         }
         Connection connection = DataSourceUtils.getConnection(source);
-        DataSourceUtils.releaseConnection(connection, source); // the transaction keeps it open
+        try {
+            connection.createStatement().close(); // Atomikos enlists a connection at its first statement
+        } catch (SQLException e) {
+            throw new MetaQException("the connection has not joined the JTA transaction: " + e.getMessage(), e);
+        } finally {
+            DataSourceUtils.releaseConnection(connection, source); // the transaction keeps it open
+        }
         return connection;
     }
 

@@ -5,6 +5,7 @@ import com.alibaba.cloud.stream.binder.rocketmq.support.RocketMQMessageConverter
 import io.metaq.InvalidMessageException;
 import io.metaq.OutgoingMessage;
 import io.metaq.classic.Classic;
+import java.util.Arrays;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicReference;
@@ -51,8 +52,10 @@ final class StreamConversion implements Conversion {
     /** Converts a message that has passed the binding's channel. */
     OutgoingMessage.Builder outgoing(String name, Message<?> serialized) {
         String topic = bindings.all().getBindingDestination(name);
-        return Classic.outgoing(Conversion.requireBody(RocketMQMessageConverterSupport.convertMessage2MQ(topic, serialized)))
-            .property(StreamTransport.BINDING, name);
+        org.apache.rocketmq.common.message.Message message = Conversion.requireBody(RocketMQMessageConverterSupport.convertMessage2MQ(topic, serialized));
+        // A function's result may have the headers of its input, but has not failed yet.
+        message.getProperties().keySet().removeAll(Arrays.asList("METAQ_ERROR", "METAQ_ERROR_KIND", "LAST_ATTEMPT"));
+        return Classic.outgoing(message).property(StreamTransport.BINDING, name);
     }
 
     /** The setting of an output binding that an outbox cannot follow, if there is one. */
