@@ -283,6 +283,9 @@ func signal(ch chan<- struct{}) {
 
 // ready waits until the queues were shared for the first time.
 func (m *member) ready(ctx context.Context) error {
+	if m.ctx.Err() != nil { // the select would choose by chance, and a closed receiver could take a message
+		return fmt.Errorf("consumer: %w", ErrClosed)
+	}
 	select {
 	case <-m.assigned:
 		return nil

@@ -89,6 +89,9 @@ func TestALoopEndsItsPullerOrReceiver(t *testing.T) {
 	require.NoError(t, p.Close())
 	_, err := p.Poll(within(t), 1)
 	require.ErrorIs(t, err, client.ErrClosed)
+	for range 20 {
+		require.ErrorIs(t, p.Ready(within(t)), client.ErrClosed)
+	}
 
 	r := must(c.Receiver("pop", client.Subscribe("T", ""), client.FromFirst(), client.Invisible(time.Hour)))
 	require.Len(t, must(r.Receive(within(t), 1)), 1)
