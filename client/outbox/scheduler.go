@@ -19,7 +19,7 @@ type scheduler struct {
 	store Scanner
 
 	oldest    int64
-	front     int64 // 0 if no message is behind the cursor
+	front     int64 // 0 if at most a few refused messages are behind the cursor
 	surveyDue time.Time
 
 	sweepDue, sweepTurn, sweepBegan time.Time

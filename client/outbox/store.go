@@ -38,7 +38,7 @@ type Store interface {
 // other store the oldest messages are taken first, so a type that wraps a store should embed Scanner.
 type Scanner interface {
 	Store
-	// Bounds gives the lowest and the highest number of a message, or zeros.
+	// Bounds gives the lowest and the highest number of a message, or zeros. It may ignore a few refused messages before the first waiting one.
 	Bounds(ctx context.Context) (oldest, newest int64, err error)
 	// Search reads a few thousand messages at the start of the filter's range, which has to have an end. It ignores leases.
 	Search(ctx context.Context, f Filter) (Window, error)

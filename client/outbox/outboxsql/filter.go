@@ -2,13 +2,14 @@ package outboxsql
 
 import (
 	"context"
+	"fmt"
 	"strings"
 
 	"github.com/metaqio/metaq/client/outbox"
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// terms are expressions about the row m. Each subquery reads one index entry, however long the lane is and whatever the table's statistics say.
+// terms are expressions about the row m. Each subquery reads one live index entry, however long the lane is and whatever the table's statistics say.
 type terms struct {
 	topic  string
 	resume string // when the lane is due, or 0 if it has not failed
@@ -59,7 +60,15 @@ type conditions struct {
 	args []any  // of both, in that order
 }
 
-func (s *Store) conditions(ctx context.Context, f outbox.Filter) (c conditions, err error) {
+// checks says for what a query evaluates conditions.lane.
+type checks int
+
+const (
+	eachRow checks = iota
+	eachLane
+)
+
+func (s *Store) conditions(ctx context.Context, f outbox.Filter, per checks) (c conditions, err error) {
 	t, err := s.loadTerms(ctx)
 	if err != nil {
 		return c, err
@@ -79,10 +88,22 @@ func (s *Store) conditions(ctx context.Context, f outbox.Filter) (c conditions, 
 		c.row += " AND m.resume <= " + c.due(t, f)
 	}
 	if f.After > 0 {
-		c.lane = "CASE WHEN " + t.head + " > " + c.bind(f.After) + " THEN " + t.resume + " END"
+		head := t.head
+		if per == eachRow && s.d == sqldb.Postgres {
+			head = c.cachedHead(t, f)
+		}
+		c.lane = "CASE WHEN " + head + " > " + c.bind(f.After) + " THEN " + t.resume + " END"
 	}
 	c.lane += " <= " + c.due(t, f)
 	return c, nil
+}
+
+// cachedHead finds the heads of the next window's long lanes only once for a query. Until a vacuum, PostgreSQL reads the index entries of all sent
+// rows of a lane to find its head.
+func (c *conditions) cachedHead(t *terms, f outbox.Filter) string {
+	long := fmt.Sprint("SELECT lane FROM (SELECT lane FROM {t} WHERE seq > ", c.bind(f.After), " ORDER BY seq LIMIT ", window,
+		") w GROUP BY lane HAVING COUNT(*) > ", longLane)
+	return "COALESCE(((SELECT jsonb_object_agg(m.lane::text, " + t.head + ") FROM (" + long + ") m) ->> m.lane::text)::bigint, " + t.head + ")"
 }
 
 func (c *conditions) due(t *terms, f outbox.Filter) string {

@@ -10,13 +10,17 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 )
 
-// window is how many rows one Search reads.
-const window = 5000
+const (
+	window     = 5000 // the rows that one Search reads
+	longLane   = 10   // a long lane has more rows in a window
+	fewRefused = 1000 // fewer refused rows are not worth a cursor
+)
 
-// Bounds gives the lowest and the highest number of a message, or zeros.
+// Bounds gives the lowest and the highest number of a message, or zeros. A few refused messages before the first waiting one do not count.
 func (s *Store) Bounds(ctx context.Context) (oldest, newest int64, err error) {
+	waiting := fmt.Sprint("(SELECT MIN(seq) FROM (SELECT seq, refused FROM {t} ORDER BY seq LIMIT ", fewRefused, ") m WHERE refused = 0)")
 	err = s.committed(ctx, func(scan func(...any) error) error { return scan(&oldest, &newest) },
-		"SELECT COALESCE((SELECT MIN(seq) FROM {t}), 0), COALESCE((SELECT MAX(seq) FROM {t}), 0)")
+		"SELECT COALESCE("+waiting+", (SELECT MIN(seq) FROM {t}), 0), COALESCE((SELECT MAX(seq) FROM {t}), 0)")
 	return oldest, newest, err
 }
 
@@ -30,7 +34,7 @@ func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, err
 	}
 	w.End = min(w.End, f.UpTo)
 	f.UpTo = w.End
-	c, err := s.conditions(ctx, f)
+	c, err := s.conditions(ctx, f, eachLane)
 	if err != nil {
 		return w, err
 	}
@@ -51,7 +55,7 @@ type sighting struct {
 // look finds the slots of the oldest n messages that may leave.
 func (s *Store) look(ctx context.Context, f outbox.Filter, n int) (sighting, error) {
 	seen := sighting{first: math.MaxInt64, filter: f}
-	c, err := s.conditions(ctx, f)
+	c, err := s.conditions(ctx, f, eachRow)
 	if err != nil {
 		return seen, err
 	}

@@ -60,7 +60,7 @@ func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Fi
 	if err != nil || len(slots) == 0 {
 		return nil, err
 	}
-	c, err := s.conditions(ctx, f)
+	c, err := s.conditions(ctx, f, eachRow)
 	if err != nil {
 		return nil, err
 	}

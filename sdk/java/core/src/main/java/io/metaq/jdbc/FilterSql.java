@@ -8,16 +8,19 @@ import java.util.List;
 import java.util.Map;
 
 /**
- * Writes a filter as conditions on the outbox's row m, and appends their arguments to a list. Except on H2, each subquery reads one index entry,
- * however long the lane is and whatever the table's statistics say.
+ * Writes a filter as conditions on the outbox's row m, and appends their arguments to a list. Except on H2, each subquery about a lane reads one live
+ * index entry, however long the lane is and whatever the table's statistics say.
  */
 final class FilterSql {
+    private static final int LONG_LANE = 10; // a long lane has more rows in a window
+
+    private final Dialect dialect;
     private final String topic;
     private final String resume; // when the lane is due, or 0 if it has not failed
     private final String head; // the number of the lane's first row
 
     FilterSql(Table table, Connection connection) throws SQLException {
-        Dialect dialect = table.dialect(connection);
+        dialect = table.dialect(connection);
         String lane = " WHERE b.lane = m.lane AND b.refused = 0";
         if (dialect == Dialect.MYSQL) { // it ignores case, and reads the whole lane for MAX or without a hint
             Map<String, String> hints = hints(table, connection);
@@ -66,11 +69,30 @@ final class FilterSql {
 
     /** The row's lane is due, and does not begin before the filter's range. */
     String lane(Filter filter, List<Object> arguments) {
+        return lane(filter, head, arguments);
+    }
+
+    private String lane(Filter filter, String laneHead, List<Object> arguments) {
         if (filter.after == 0) {
             return resume + " <= " + due(filter, arguments);
         }
         arguments.add(filter.after);
-        return "CASE WHEN " + head + " > ? THEN " + resume + " END <= " + due(filter, arguments);
+        return "CASE WHEN " + laneHead + " > ? THEN " + resume + " END <= " + due(filter, arguments);
+    }
+
+    /**
+     * Both conditions, for a query that checks each row. Until a vacuum, PostgreSQL reads the index entries of all sent rows of a lane to find its
+     * head. So the query finds the heads of the next window's long lanes only once.
+     */
+    String rowAndLane(Filter filter, List<Object> arguments) {
+        String row = row(filter, arguments) + " AND ";
+        if (filter.after == 0 || dialect != Dialect.POSTGRES) {
+            return row + lane(filter, arguments);
+        }
+        arguments.add(filter.after);
+        String heads = "(SELECT jsonb_object_agg(m.lane::text, " + head + ") FROM (SELECT lane FROM (SELECT lane FROM {t} WHERE seq > ? ORDER BY seq LIMIT "
+            + OutboxTable.WINDOW + ") w GROUP BY lane HAVING COUNT(*) > " + LONG_LANE + ") m)";
+        return row + lane(filter, "COALESCE((" + heads + " ->> m.lane::text)::bigint, " + head + ")", arguments);
     }
 
     private String due(Filter filter, List<Object> arguments) {

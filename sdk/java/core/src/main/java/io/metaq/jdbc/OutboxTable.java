@@ -15,10 +15,11 @@ import org.jspecify.annotations.Nullable;
 /** The tables of an outbox, and the leases by which relays share them. Both are those of the Go package outboxsql. */
 final class OutboxTable {
     static final int BATCH = 500;
+    static final int WINDOW = 5000; // the rows that one search reads
     static final long LONGEST_PAUSE = 10_000;
     private static final int SLOTS = 64;
     private static final int SLOTS_AT_ONCE = 16; // so that other relays find some
-    private static final int WINDOW = 5000; // the rows that one search reads
+    private static final int FEW_REFUSED = 1000; // fewer set-aside rows are not worth a cursor
     private static final int BATCH_BYTES = 16 << 20;
     private static final long CLOCK_TOLERANCE = 1000;
     private static final long FIRST_PAUSE = 100;
@@ -101,10 +102,11 @@ final class OutboxTable {
         return !table.separately(c -> table.query(c, row -> true, "SELECT 1 FROM {t} WHERE lane = ? AND refused = 0 LIMIT 1", lane)).isEmpty();
     }
 
-    /** The lowest and the highest number of a row, or zeros. */
+    /** The lowest and the highest number of a row, or zeros. A few set-aside rows before the first waiting row do not count. */
     long[] bounds() {
         return table.separately(connection -> table.query(connection, row -> new long[] {row.getLong(1), row.getLong(2)},
-            "SELECT (SELECT MIN(seq) FROM {t}), (SELECT MAX(seq) FROM {t})")).get(0);
+            "SELECT COALESCE((SELECT MIN(seq) FROM (SELECT seq, refused FROM {t} ORDER BY seq LIMIT " + FEW_REFUSED + ") m WHERE refused = 0),"
+            + " (SELECT MIN(seq) FROM {t})), (SELECT MAX(seq) FROM {t})")).get(0);
     }
 
     /** The number at which a window of rows ends that begins behind another number, or the limit if that is lower. */
@@ -141,7 +143,7 @@ final class OutboxTable {
         return table.separately(connection -> {
             followClock(connection, leaseMillis);
             List<Object> arguments = new ArrayList<>();
-            String free = filterSql(connection).row(filter, arguments) + " AND " + filterSql(connection).lane(filter, arguments);
+            String free = filterSql(connection).rowAndLane(filter, arguments);
             List<long[]> oldest = table.query(connection, row -> new long[] {row.getInt(1), row.getLong(2), row.getLong(3)},
                 "SELECT m.slot, LENGTH(m.data), m.seq FROM {t} m WHERE m.slot IN (SELECT s.slot FROM {t}_slots s WHERE s.until <= {now}) AND " + free
                 + " ORDER BY m.seq LIMIT " + 2 * SLOTS_AT_ONCE, arguments.toArray());

@@ -20,7 +20,7 @@ final class Scheduler {
     private final Topics topics;
 
     private long oldest = Long.MAX_VALUE; // guarded by this
-    private volatile long front; // 0 if no row is behind the cursor
+    private volatile long front; // 0 if at most a few set-aside rows are behind the cursor
     private volatile long surveyDue = System.nanoTime();
 
     // Written under the lock sweeping.
