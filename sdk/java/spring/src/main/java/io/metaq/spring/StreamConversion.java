@@ -7,6 +7,7 @@ import io.metaq.OutgoingMessage;
 import io.metaq.classic.Classic;
 import java.util.Arrays;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
@@ -120,7 +121,7 @@ final class StreamConversion implements Conversion {
             if (!channel.send(message)) {
                 throw new InvalidMessageException("a channel interceptor of " + name + " has dropped the message");
             }
-            return result.get();
+            return Objects.requireNonNull(result.get());
         }
 
         private String partitionKey(Message<?> message) {
