@@ -13,7 +13,6 @@ import java.util.function.BiFunction;
 import java.util.stream.Stream;
 import metaq.matrix.Cell.Outcome;
 import metaq.matrix.Cell.Refusal;
-import metaq.matrix.SetUp.Access;
 import metaq.matrix.SetUp.Db;
 import metaq.matrix.SetUp.Engine;
 import metaq.matrix.SetUp.Sources;
@@ -159,11 +158,9 @@ final class SendCells {
 
     private void phase(Scope scope, Phase phase) {
         String name = scope + " > " + phase;
-        BiFunction<Trace, Trace, Outcome> expected = !phase.isAfter() ? follows(scope, scope)
-            : setUp.sources() == Sources.ROUTING && !setUp.hasRelay(scope.db) ? refused(Refusal.NO_RELAY) : (without, with) -> arrives(true, with);
-        // Code that joins an ended transaction looks like a new transaction, unless it is read-only or Hibernate has restored auto-commit.
-        BiFunction<Trace, Trace, Outcome> joined =
-            setUp.hasRelay(scope.db) || scope.end == End.READ_ONLY || setUp.access() == Access.JPA && setUp.autoCommit() ? expected : refused(Refusal.NO_RELAY);
+        BiFunction<Trace, Trace, Outcome> expected = !phase.isAfter() ? follows(scope, scope) : (without, with) -> arrives(true, with);
+        // After the end, a template's new transaction looks like code that joins the ended one, whose send must arrive.
+        boolean deferred = phase.isAfter() && scope.template && !setUp.hasRelay(scope.db);
         String label = phase.isAfter() ? AFTER_END : "late";
         add(name, (app, trace) -> scope.run(app, trace, () -> phase.schedule(app, () -> app.send(trace))), expected);
         add(name + " after another send and a write", (app, trace) -> scope.run(app, trace, () -> {
@@ -179,7 +176,8 @@ final class SendCells {
             new Scope("inner", scope.db, Propagation.REQUIRES_NEW, End.COMMIT, scope.template),
             new Scope("inner", scope.db, Propagation.REQUIRES_NEW, End.ROLLBACK, scope.template))) {
             add(name + " > " + inner, (app, trace) -> scope.run(app, trace, () -> phase.schedule(app, () -> inner.run(app, trace, () -> app.send(trace)))),
-                inner.propagation == Propagation.REQUIRED ? joined : follows(inner, inner));
+                inner.propagation == Propagation.REQUIRED ? expected
+                    : deferred ? (without, with) -> arrives(inner.end == End.COMMIT, with) : follows(inner, inner));
         }
         Scope around = new Scope("around", Db.FIRST, Propagation.REQUIRED, End.ROLLBACK, false);
         Scope own = new Scope(scope.label, scope.db, Propagation.REQUIRES_NEW, scope.end, scope.template);

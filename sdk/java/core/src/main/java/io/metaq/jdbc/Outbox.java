@@ -108,7 +108,7 @@ public final class Outbox implements AutoCloseable {
      * @return true if the server has it, false if the outbox has it
      */
     public boolean sendOrKeep(OutgoingMessage message) {
-        return main.relay.sendOrKeep(message, () -> new Row(message).commitSeparately());
+        return main.relay.sendOrKeep(message, () -> new Row(message).commitOrThrow());
     }
 
     /** Has the relay look for messages at once. */
@@ -210,6 +210,10 @@ public final class Outbox implements AutoCloseable {
 
         @Override
         public void commitSeparately() {
+            TableLocation.withoutTenant(this::commitOrThrow);
+        }
+
+        void commitOrThrow() {
             store.location.complete(); // before this thread takes what may be the pool's only connection
             store.statements.separately(connection -> {
                 if (!isRelayed(connection)) {

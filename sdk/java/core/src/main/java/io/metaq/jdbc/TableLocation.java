@@ -1,6 +1,5 @@
 package io.metaq.jdbc;
 
-import io.metaq.MetaQException;
 import java.sql.Connection;
 import java.sql.SQLException;
 import java.util.Arrays;
@@ -34,11 +33,16 @@ final class TableLocation {
     /** Refreshes the location on a new thread, if the database or the table was missing so far. */
     void complete() {
         if (known.isEmpty() || known.get(1).isEmpty()) {
-            try {
-                CompletableFuture.runAsync(this::refresh, task -> new Thread(task, "metaq-outbox-location").start()).join();
-            } catch (CompletionException e) {
-                throw e.getCause() instanceof MetaQException ? (MetaQException) e.getCause() : e;
-            }
+            withoutTenant(this::refresh);
+        }
+    }
+
+    /** Runs work on a new thread, which the data source leads to the same database as the relay. */
+    static void withoutTenant(Runnable work) {
+        try {
+            CompletableFuture.runAsync(work, task -> new Thread(task, "metaq-outbox-default").start()).join();
+        } catch (CompletionException e) {
+            throw e.getCause() instanceof RuntimeException ? (RuntimeException) e.getCause() : e;
         }
     }
 

@@ -45,8 +45,9 @@ final class OutboxWriter {
         if (phase == TransactionPhase.ENDED || !active || only != null && (only.getAutoCommit() || only.isReadOnly())) {
             writeAfterEnd(row, only);
         } else if (only != null) {
-            insert(row, Collections.singletonList(only));
-            TransactionSynchronizationManager.registerSynchronization(new LateCommit(row, only));
+            // Without an outbox in that database, only a transaction that is known to be new is refused: Spring may just log the exception.
+            boolean inPlace = row.isRelayed(only) || BoundConnections.ofCaller(true) != null;
+            TransactionSynchronizationManager.registerSynchronization(new LateCommit(row, inPlace ? insert(row, Collections.singletonList(only)) : null));
         } else {
             Connection begun = BoundConnections.ofCaller(true);
             if (begun == null && !bound.isEmpty()) {
@@ -124,10 +125,10 @@ final class OutboxWriter {
     /** Commits for code that has joined an ended transaction, which Spring does not commit again. After a new transaction, nothing is left to commit. */
     private final class LateCommit implements TransactionSynchronization {
         private final OutboxRow row;
-        private final Connection connection;
+        private final @Nullable Connection connection; // null if the row is not written yet
         private boolean committed;
 
-        LateCommit(OutboxRow row, Connection connection) {
+        LateCommit(OutboxRow row, @Nullable Connection connection) {
             this.row = row;
             this.connection = connection;
         }
@@ -135,7 +136,9 @@ final class OutboxWriter {
         @Override
         public void afterCommit() {
             try {
-                if (!connection.getAutoCommit()) {
+                if (connection == null) {
+                    writeAfterEnd(row, null);
+                } else if (!connection.getAutoCommit()) {
                     connection.commit();
                 }
             } catch (SQLException e) {
@@ -149,8 +152,10 @@ final class OutboxWriter {
         @Override
         public void afterCompletion(int status) {
             boolean joined = committed ? status == STATUS_UNKNOWN : status == STATUS_COMMITTED;
-            if (joined) {
+            if (joined && !committed) {
                 afterCommit();
+            }
+            if (joined) {
                 warnOfLateSend();
             }
         }
