@@ -34,3 +34,11 @@ s/^\treturn maps.MemHash(p, h, s)/for ; s >= 8; p, s = add(p, 8), s-8 { h = memh
 
 # The heap gets huge pages, which saves a sixth of the time.
 /^func sysMapOS/,/^}/s/setVMAName(p, n, vmaName)/&; sysHugePageOS(v, n)/
+
+# A timer that is reset to an earlier time moves up in the heap at once. Go would rebuild the whole heap, for most reads with a deadline.
+/^func (t \*timer) modify/,/^}/{
+s/pending := t.when > 0/&; postponed := pending \&\& when >= t.when/
+s/if min := t.ts.minWhenModified/if t.isFake { if h := t.ts.heap; !postponed { i := len(h) - 1; for h[i].timer != t { i-- }; if when < h[i].when { h[i].when = when; t.ts.siftUp(i); t.ts.minWhenHeap.Store(h[0].when) } } } else &/
+}
+# That rebuild also drops stopped timers. Now they go when they are a quarter of the heap, as outside a bubble.
+s/force = \(ts == &getg().m.p.ptr().timers\)/force = (bubble != nil || \1)/

@@ -116,7 +116,7 @@ func spawn(t *testing.T, seed uint64) (wait func() result) {
 func spawnProgram(t *testing.T, program, test string, seed uint64, features string, variables ...string) (wait func() result) {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute*time.Duration(allowance(test, seed)))
 	cmd := exec.CommandContext(ctx, program, "-test.run=^"+test+"$", "-child", fmt.Sprint("-seed=", seed), "-with="+features)
-	cmd.Env = append(variables, "METAQ_SIM_RUNTIME=linked", "GOMAXPROCS=1", "GOGC=off", "TZ=UTC")
+	cmd.Env = append(variables, "METAQ_SIM_RUNTIME=linked", "GOMAXPROCS=1", "GOGC=off", "GODEBUG=gcshrinkstackoff=1", "TZ=UTC")
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // shows where it spins
 	log := must(os.CreateTemp(t.TempDir(), "log"))
 	defer log.Close()
