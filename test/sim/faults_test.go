@@ -158,6 +158,7 @@ func (w *world) stepClock(m *machine) {
 	step := w.between(-limit, limit)
 	w.logf("the clock of %s steps by %s", m.ip, step)
 	m.skew += step
+	w.shifted += step.Abs()
 	w.ledger.clockError += step.Abs()
 	w.hold()
 	m.skew -= step

@@ -62,6 +62,9 @@ func TestAllFeaturesTogether(t *testing.T) {
 	if *tortureSeeds >= torture.SeedsToReachAll && len(missed) > 0 {
 		t.Errorf("%d features, faults or pairs of a fault and an operation were never reached", len(missed))
 	}
+	if *tortureSeeds >= torture.SeedsToReachAll {
+		require.Empty(t, total.Coverage.Shortfalls())
+	}
 }
 
 // forceMissedPairs plays further seeds, because a series misses one of the rarest pairs by chance too often to fail for it.
@@ -156,7 +159,10 @@ func (c tortured) Faults() (list []torture.Fault) {
 		if c.w.async() && (f.name == majorityCut || single && f.traits&forgets != 0) {
 			f.traits |= torture.LosesData
 		}
-		list = append(list, torture.Fault{Name: f.name, Traits: f.traits, Inject: func(address string) { f.inject(c.w, c.w.node(address)) }})
+		list = append(list, torture.Fault{
+			Name: f.name, Traits: f.traits, Inject: func(address string) { f.inject(c.w, c.w.node(address)) },
+			Shifted: func() time.Duration { return c.w.shifted },
+		})
 	}
 	return list
 }
@@ -181,6 +187,7 @@ func (w *world) cutPowerOfMajority(first *machine) {
 func (w *world) driftClock(m *machine) {
 	const tick = 100 * time.Millisecond
 	step, ticks := w.between(-tick/5, tick/5), w.between(0, 40*time.Second)/tick
+	w.shifted += (step * ticks).Abs()
 	for range ticks {
 		sleep(tick)
 		m.skew += step

@@ -45,6 +45,8 @@ func newResult() result {
 
 // world is a cluster, its clients and what happens to them. Nothing here needs a lock: a goroutine runs alone until it blocks.
 type world struct {
+	shifted time.Duration // the sum of the errors that clocks were given
+
 	sites    []string // REGION/ZONE of each node; nil: none
 	idle     bool     // the story brings its own load
 	large    bool     // the seed is the number of nodes

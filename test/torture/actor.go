@@ -31,7 +31,8 @@ type actor struct {
 	feature      *feature
 	topic        *topic
 	group        *group
-	member       int // the index in the group
+	member       int      // the index in the group
+	uncommitted  []*event // handlings
 
 	load context.Context //nolint:containedctx // ends when the actor's load does
 
@@ -60,7 +61,7 @@ func stateOf[T any](a *actor) *T {
 // repeat calls step with pauses of a mean length until load ends.
 func (a *actor) repeat(load context.Context, pause time.Duration, step func(*actor)) {
 	a.load = load
-	for period.Sleep(load, a.upTo(2*pause)) {
+	for period.Sleep(load, a.upTo(2*pause)) && (a.feature.produce != nil || a.outlastCalm(load)) {
 		step(a)
 	}
 }

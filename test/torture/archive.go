@@ -2,6 +2,7 @@ package torture
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -9,8 +10,8 @@ import (
 const archiveName = "archive"
 
 func init() {
-	register(feature{name: archiveName, rare: true, recent: true, traits: Expires, setUp: setArchive, operate: tendArchive})
-	register(feature{name: "compression", recent: true, setUp: setCompression, operate: func(a *actor) { _ = a.record(a.operation(""), a.readSpace) }})
+	register(feature{name: archiveName, rare: true, traits: Expires, setUp: setArchive, operate: tendArchive})
+	register(feature{name: "compression", setUp: setCompression, operate: func(a *actor) { _ = a.record(a.operation(""), a.readSpace) }})
 }
 
 func (a *actor) set(settings map[string]string) bool {
@@ -30,18 +31,31 @@ func setArchive(a *actor) bool {
 func tendArchive(a *actor) {
 	advanceLogs(a)
 	if faults := a.options.BucketFaults; len(faults) > 0 && a.oneIn(2) {
-		a.inject(pick(a.random, faults...))
+		f := pick(a.random, faults...)
+		f.Traits |= SparesNodes
+		a.inject(f)
 	}
 	for r := (manage.VerifyRequest{}); ; {
 		var step manage.VerifyStep
 		if a.administer(http.MethodPost, "/archive/verify", r, &step) != nil {
 			return
 		}
-		if len(step.Broken) > 0 && !a.struck(0) { // a disaster may undo the deletion of a topic
-			a.fail("archive", nil, "%+v", step.Broken[0])
-		}
+		a.inspect(func(c *checker) { c.checkObjects(step) })
 		if r.Cursor = step.Next; r.Cursor == "" {
 			return
+		}
+	}
+}
+
+// checkObjects excuses only the objects of a topic whose deletion a disaster may have undone.
+func (c *checker) checkObjects(step manage.VerifyStep) {
+	c.count("archive", noExcuse, Cases{All: max(int(step.Objects)-len(step.Broken), 0)})
+	for _, object := range step.Broken {
+		undone := slices.ContainsFunc(c.disturbances, func(e *event) bool {
+			return e.note == "deletes /topics/"+object.Topic && c.disturbed(e.start, e.end, isDisaster)
+		})
+		if c.breaks("archive", true, announcedLoss.when(undone)) {
+			c.violate("archive", nil, nil, "%+v", object)
 		}
 	}
 }

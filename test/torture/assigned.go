@@ -43,7 +43,5 @@ func (a *actor) pollAndCommit(ctx context.Context, puller *client.Puller) {
 			_ = a.handle(ctx, m, false) // it does not fail
 		}
 	}
-	commit, cancel := a.call()
-	defer cancel()
-	_ = puller.Commit(commit) // the next poll repeats it
+	_ = a.commit(puller.Commit) // the next poll repeats it
 }

@@ -1,6 +1,8 @@
 package torture
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -33,7 +35,9 @@ func (a *actor) drain() bool {
 			}
 			continue
 		}
-		a.locked(func() { open = check(a.history, a.topic) })
+		var c *checker
+		a.locked(func() { c = check(a.history, a.topic) })
+		open = c.violations
 		if final := slices.DeleteFunc(slices.Clone(open), func(v violation) bool { return v.pending }); len(final) > 0 {
 			open = final
 			break
@@ -43,6 +47,10 @@ func (a *actor) drain() bool {
 		}
 		if len(open) == 0 && idle == nil {
 			a.log("topic %s is drained", a.topic)
+			c.count("drain", noExcuse, Cases{All: len(a.topic.groups)})
+			if a.topic.server == "" { // an imported topic is checked again in the cluster
+				a.locked(func() { a.coverage.add(c.Coverage) })
+			}
 			return true
 		}
 		if len(open) == 0 {
@@ -102,14 +110,30 @@ func (a *actor) audit() error {
 			return err
 		}
 	}
-	copies, starts, err := a.readTopic()
+	copies, starts, err := a.readTopic(a.ctx, "")
 	if err != nil {
 		return err
 	}
-	a.locked(func() { a.topic.starts = starts })
+	bounds, err := a.readCopyBounds()
+	if err != nil {
+		return err
+	}
+	a.recordReads(copies)
+	a.locked(func() {
+		a.topic.starts, a.topic.copyBounds = starts, bounds
+		for _, m := range a.topic.messages {
+			m.copies = copies[m.number]
+		}
+		a.topic.noteSurvivors()
+	})
+	return nil
+}
+
+// recordReads adds the places that the auditor has not seen before to the history.
+func (a *actor) recordReads(copies map[int][]place) {
 	for _, m := range a.snapshot() {
 		var known []*event
-		a.locked(func() { m.copies, known = copies[m.number], m.find(read, nil) })
+		a.locked(func() { known = m.find(read, nil) })
 		for _, at := range copies[m.number] {
 			if !slices.ContainsFunc(known, func(e *event) bool { return e.place == at }) {
 				e := a.event(read, m, "")
@@ -118,7 +142,6 @@ func (a *actor) audit() error {
 			}
 		}
 	}
-	return nil
 }
 
 func (a *actor) snapshot() (messages []*message) {
@@ -126,23 +149,27 @@ func (a *actor) snapshot() (messages []*message) {
 	return messages
 }
 
-// readTopic returns the places of all messages by number, and the first offsets above 0.
-func (a *actor) readTopic() (copies map[int][]place, starts []place, err error) {
+// readTopic returns the places of all messages by number, and the first offsets above 0. It reads one shard, or all for "".
+func (a *actor) readTopic(ctx context.Context, shard string) (copies map[int][]place, starts []place, err error) {
 	reader, err := a.connectReader()
 	if err != nil {
 		return nil, nil, err
 	}
 	defer func() { _ = reader.Close() }() // it has only read
-	route, err := reader.Route(a.ctx, a.topic.name)
+	route, err := reader.Route(ctx, a.topic.name)
 	if err != nil {
 		return nil, nil, err
 	}
+	queues := slices.DeleteFunc(route.ReadQueues(), func(q admin.Queue) bool { return shard != "" && q.Broker != shard })
+	if len(queues) == 0 {
+		return nil, nil, errors.New("the route has no queue to read")
+	}
 	copies = map[int][]place{}
-	for _, q := range route.ReadQueues() {
+	for _, q := range queues {
 		start := place{shard: q.Broker, queue: int(q.ID)}
 		for page := (admin.Pulled{Max: 1}); page.Next < page.Max; {
 			next := page.Next
-			if page, err = reader.Pull(a.ctx, q, next, 1000, "*", 0); err != nil {
+			if page, err = reader.Pull(ctx, q, next, 1000, "*", 0); err != nil {
 				return nil, nil, err
 			}
 			start.offset = page.Min
@@ -151,7 +178,7 @@ func (a *actor) readTopic() (copies map[int][]place, starts []place, err error) 
 				if stored.Offset != next+int64(i) {
 					a.fail("offsets", nil, "%s has a gap before %s", a.topic, at)
 				}
-				if m := a.identify(stored.Body); m != nil && a.belongs(m, at) {
+				if m := a.identify(stored.Body); m != nil && a.belongs(m) {
 					copies[m.number] = append(copies[m.number], at)
 				}
 			}
@@ -183,11 +210,11 @@ func (a *actor) readDeadLetters(g *group) error {
 		}
 		dead[m.number] = dead[m.number] || letter.State == "new"
 		e := a.event(deadLetter, m, fmt.Sprint(letter.Reason, " ", letter.Ref))
-		e.group = g
+		e.group, e.start, e.end, e.outcome = g, letter.Stored.Sub(a.began), a.now(), succeeded
 		var known []*event
 		a.locked(func() { known = m.find(deadLetter, g) })
 		if !slices.ContainsFunc(known, func(old *event) bool { return old.note == e.note }) {
-			a.observe(e)
+			a.add(e)
 		}
 	}
 	a.locked(func() { g.dead, g.audited = dead, began })

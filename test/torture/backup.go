@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"time"
@@ -44,38 +45,47 @@ func backUpAndRestore(a *actor) {
 		a.fail("backup", nil, "the backup cannot be restored: %v", err)
 		return
 	}
-	a.inspect(func(c *checker) {
-		for _, m := range a.messages {
-			for _, at := range c.acknowledgedPlaces(m, e.start) {
-				if !slices.Contains(restored[m.number], at) && m.topic.name != importedTopic && !c.expiredBefore(restored, m, at) {
-					c.violate("backup", nil, []*message{m}, "%s was acknowledged before the backup, and is not restored at %s", m, at)
-				}
-			}
+	a.inspect(func(c *checker) { c.checkBackup(e, restored) })
+}
+
+// restoredLogs is what a restored backup has.
+type restoredLogs struct {
+	places map[int][]place // by the number of the message
+	whole  map[string]bool // the shards whose logs have their first segment
+}
+
+// checkBackup allows for retention only at the beginning of a log: no message is restored that its shard had acknowledged earlier.
+func (c *checker) checkBackup(backup *event, logs restoredLogs) {
+	has := func(send *event) bool { return slices.Contains(logs.places[send.message.number], send.place) }
+	oldest := map[string]time.Duration{}
+	for _, e := range c.events {
+		if e.kind == sent && has(e) {
+			oldest[e.place.shard] = min(cmp.Or(oldest[e.place.shard], forever), e.end)
 		}
-	})
+	}
+	for _, m := range c.messages {
+		if m.topic.name != importedTopic {
+			c.checkCopied("backup", backup, m, has, func(send *event) bool {
+				return !logs.whole[send.place.shard] && m.events[0].start <= cmp.Or(oldest[send.place.shard], forever)
+			})
+		}
+	}
 }
 
-// expiredBefore reports whether retention may have deleted a message: then no earlier one of its queue is restored.
-func (c *checker) expiredBefore(restored map[int][]place, m *message, at place) bool {
-	return c.disturbed(0, forever, having(Expires)) && !slices.ContainsFunc(m.topic.messages, func(other *message) bool {
-		return slices.ContainsFunc(restored[other.number], func(p place) bool { return p.sameQueue(at) && p.offset < at.offset })
-	})
-}
-
-// restoreNewest returns the places of the messages in the restored logs, by number.
-func (a *actor) restoreNewest(backups *archive.Archive) (map[int][]place, error) {
+func (a *actor) restoreNewest(backups *archive.Archive) (logs restoredLogs, _ error) {
 	const folder = "/restored"
 	plan, err := backups.Plan(a.ctx, "", time.Time{})
 	if err != nil {
-		return nil, err
+		return logs, err
 	}
-	disk, places := vfs.NewMem(), map[int][]place{}
+	disk, places, whole := vfs.NewMem(), map[int][]place{}, map[string]bool{}
 	result, err := restore.Run(a.ctx, plan, restore.Options{Folder: folder, Disk: disk})
 	if err != nil {
-		return nil, err
+		return logs, err
 	}
 	for _, shard := range result.Shards {
 		err := commitlog.Walk(path.Join(folder, shard.Name, "log"), disk, 0, func(_ string, f commitlog.Frame) error {
+			whole[shard.Name] = whole[shard.Name] || int(f.Position) < a.options.SegmentBytes/2
 			for records := packed.NewReader(f.Payload); f.Count > 0; f.Count-- {
 				var r wire.Record
 				if err := records.Parse(&r); err != nil {
@@ -91,8 +101,8 @@ func (a *actor) restoreNewest(backups *archive.Archive) (map[int][]place, error)
 			return nil
 		})
 		if err != nil {
-			return nil, err
+			return logs, err
 		}
 	}
-	return places, nil
+	return restoredLogs{places, whole}, nil
 }

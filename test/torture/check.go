@@ -2,41 +2,52 @@ package torture
 
 import (
 	"fmt"
-	"slices"
 	"time"
-)
-
-// Margins of the checker.
-const (
-	timeResolution = 5 * time.Millisecond // servers and clients round to milliseconds
-	routeAge       = 40 * time.Second     // for which a client may follow an old route
-	aftermath      = 20 * time.Second     // for which a fault or a change of members may still have effects
 )
 
 // checker compares the history of a topic with the promises.
 type checker struct {
 	*history
+	Coverage
 	topic      *topic
 	violations []violation
-	losses     []*event
-	unclaimed  int // offsets that retention has deleted, and whose messages nobody knows
+
+	faults, losses, forks, powerCuts, lostDisks, clockShifts, removals, expiries timeline
+	outages                                                                      timeline // in which a shard may lack its leader, or clients their connections
+	queueChanges, limits                                                         timeline // of the topic
+
+	unclaimed int            // offsets that retention has deleted, and whose messages nobody knows
+	absences  map[int]excuse // by number, why a message that was stored is no longer there
+	groups    map[*group]*groupChecker
 }
 
 // newChecker needs the history's lock for as long as the checker is used.
 func newChecker(h *history, t *topic) *checker {
-	return &checker{history: h, topic: t, losses: slices.DeleteFunc(slices.Clone(h.disturbances), func(e *event) bool { return e.kind != loss })}
+	all := h.disturbances
+	ofTopic := all.where(func(e *event) bool { return e.topic == nil || e.topic == t })
+	c := &checker{
+		history: h, Coverage: Coverage{}, topic: t, absences: map[int]excuse{}, groups: map[*group]*groupChecker{},
+		faults: all.where(ofKind(fault)), losses: all.where(ofKind(loss)), removals: all.where(removesShard), outages: all.where(isOutage),
+		powerCuts: all.where(having(CutsPower)), lostDisks: all.where(having(LosesDisk)), clockShifts: all.where(having(ShiftsClock)),
+		expiries: all.where(having(Expires)), queueChanges: ofTopic.where(having(MovesKeys | Resizes)), limits: ofTopic.where(having(Throttles)),
+	}
+	c.forks = c.losses.where(having(Forks))
+	return c
 }
 
-// check returns the violations in the history of a topic. The caller holds the history's lock.
-func check(h *history, t *topic) []violation {
+// check applies all rules to the history of a topic. The caller holds the history's lock.
+func check(h *history, t *topic) *checker {
 	c := newChecker(h, t)
 	c.checkOffsets()
 	c.checkAllCopies()
+	for _, g := range t.groups {
+		c.groups[g] = newGroupChecker(c, g)
+	}
 	for _, m := range t.messages {
 		c.checkBatch(m)
 		c.checkKeyOrder(m)
 		for _, g := range t.groups {
-			c.checkDelivery(g, m)
+			c.groups[g].checkMessage(m)
 		}
 		for _, f := range t.features {
 			if f.check != nil {
@@ -45,10 +56,14 @@ func check(h *history, t *topic) []violation {
 		}
 	}
 	for _, g := range t.groups {
-		c.checkHandlingOrder(g)
+		c.groups[g].checkHandlingOrder()
+		c.excuseAny("delivered", expiredCopy, c.groups[g].unusedCopies())
 	}
-	return c.violations
+	return c
 }
+
+// expiresBy reports whether retention was switched on before a time.
+func (c *checker) expiresBy(t time.Duration) bool { return c.expiries.overlaps(0, t) }
 
 // violate notes a violation that nothing can repair.
 func (c *checker) violate(rule string, g *group, messages []*message, format string, args ...any) {
@@ -66,8 +81,15 @@ func (a *actor) inspect(rule func(*checker)) {
 	a.locked(func() {
 		c = newChecker(a.history, a.topic)
 		rule(c)
+		a.coverage.add(c.Coverage)
 	})
 	if c.violations != nil {
 		a.abort(c.violations...)
 	}
+}
+
+// breaks is [Coverage.breaks] for a case that an actor judges by itself.
+func (r *run) breaks(rule string, anomalous bool, why excuse) (broken bool) {
+	r.locked(func() { broken = r.coverage.breaks(rule, anomalous, why) })
+	return broken
 }

@@ -1,272 +1,123 @@
 package torture
 
 import (
+	"os"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 )
 
-// script writes a history by hand. Each event takes a second, and begins a second after the last one.
-type script struct {
-	history
-	topic *topic
-	group *group
-	clock time.Duration
-}
-
-func newScript(kind groupKind, featureName string) *script {
-	s := &script{history: history{began: time.Now(), log: func(string, ...any) {}}, topic: &topic{name: "orders"}, clock: time.Hour}
-	s.group = &group{groupKind: kind, name: "billing", topic: s.topic, feature: &feature{}}
-	s.topic.groups = []*group{s.group}
-	for _, f := range features {
-		if f.name == featureName {
-			s.topic.features, s.group.feature = []*feature{f}, f
-		}
-	}
-	return s
-}
-
-func (s *script) record(kind eventKind, m *message, o outcome) *event {
-	s.clock += 2 * time.Second
-	e := &event{kind: kind, message: m, outcome: o, start: s.clock, end: s.clock + time.Second}
-	if kind != sent && kind != read && kind != recalled && kind != fault {
-		e.group = s.group
-	}
-	return s.add(e)
-}
-
-func (s *script) send(outcomes ...outcome) *message {
-	m := &message{number: len(s.topic.messages), topic: s.topic, tag: "a", key: "k"}
-	s.topic.messages = append(s.topic.messages, m)
-	for _, o := range outcomes {
-		s.record(sent, m, o)
-	}
-	return m
-}
-
-func at(offset int64) place { return place{"broker-a", 0, offset} }
-
-func (s *script) store(m *message, places ...place) *message {
-	for _, p := range places {
-		s.record(read, m, succeeded).place = p
-	}
-	m.copies = places
-	return m
-}
-
-func (s *script) consume(messages ...*message) {
-	for _, m := range messages {
-		s.record(delivered, m, succeeded).lease = leaseTime
-		s.record(handled, m, succeeded)
-	}
-}
-
-// stored returns a message that was acknowledged and is at the next offset.
-func (s *script) stored() *message {
-	return s.store(s.send(succeeded), at(int64(len(s.topic.messages))))
-}
-
-// disturb records a fault or an operation that lasts through the whole history.
-func (s *script) disturb(kind eventKind, traits Trait) *event {
-	return s.add(&event{kind: kind, traits: traits, group: s.group, outcome: succeeded, end: 2 * time.Hour})
-}
-
-// announce records a loss that spans the whole history.
-func (s *script) announce(shard string, traits Trait) *event {
-	e := s.disturb(loss, traits)
-	e.place.shard = shard
-	return e
-}
-
-func (s *script) brokenRules() (rules []string) {
-	for _, v := range check(&s.history, s.topic) {
-		rules = append(rules, v.rule)
-	}
-	return rules
-}
-
-// An anomaly breaks one rule, unless the history also has its documented cause.
+// An anomaly breaks one rule, unless the history also has its documented cause. A near miss of that cause excuses nothing.
 type anomaly struct {
 	name, rule string
 	kind       groupKind
 	feature    string
-	play       func(*script)
-	cause      func(*script)
+	play       act
+	why        excuse // none if the cause keeps the promise
+	cause      act
+	misses     misses
 }
 
-func cause(kind eventKind, traits Trait) func(*script) {
-	return func(s *script) { s.disturb(kind, traits) }
-}
+type misses map[string]act
 
-func first(s *script) *message { return s.topic.messages[0] }
+var anomalies = slices.Concat(storageAnomalies, removalAnomalies, deliveryAnomalies, repeatAnomalies, orderAnomalies, kafkaAnomalies, toolAnomalies)
 
-var storageAnomalies = []anomaly{
-	{name: "lost write", rule: "stored", play: func(s *script) {
-		m := s.send(succeeded)
-		s.consume(m)
-	}, cause: func(s *script) { s.disturb(operation, 0).place.shard = "broker-a" }},
-	{name: "write that a power cut has taken", rule: "stored", kind: groupKind{broadcast: true}, play: func(s *script) {
-		s.send(succeeded).events[0].place = at(0)
-		s.announce("broker-b", LosesData)
-		s.announce("broker-a", LosesData).start = s.clock + time.Minute
-	}, cause: func(s *script) { s.announce("broker-a", LosesData) }},
-	{name: "write that is not salvaged", rule: "stored", kind: groupKind{broadcast: true}, play: func(s *script) {
-		s.send(succeeded).events[0].place = at(0)
-		s.announce("broker-a", LosesData|Forks)
-	}, cause: func(s *script) { s.consume(s.store(first(s), at(7))) }},
-	{name: "lost XA commit", rule: "stored", kind: groupKind{broadcast: true}, play: func(s *script) {
-		s.send(succeeded).synced = true
-		s.announce("broker-a", LosesData)
-	}},
-	{name: "more missing writes than retention explains", rule: "stored", play: func(s *script) {
-		s.disturb(operation, Expires)
-		s.send(succeeded).events[0].place = at(0)
-		s.send(succeeded)
-		s.topic.starts = []place{at(1)}
-	}, cause: func(s *script) { s.topic.starts = []place{at(2)} }},
-	{name: "deletion without retention", rule: "stored", play: func(s *script) { s.topic.starts = []place{at(1)} }, cause: cause(operation, Expires)},
-	{name: "lost retry of an archived message", rule: "delivered", play: func(s *script) {
-		s.topic.attributes = map[string]string{"retention.time": "forever"}
-		s.record(delivered, s.stored(), succeeded)
-	}, cause: func(s *script) { s.disturb(operation, Expires).end = time.Second }},
-	{name: "lost spool", rule: "stored", kind: groupKind{broadcast: true}, play: func(s *script) {
-		s.send(succeeded).events[0].spooled = true
-	}, cause: cause(fault, LosesDisk)},
-	{name: "write that was seen and is gone", rule: "stored", play: func(s *script) { s.store(s.send(unknown), at(0)).copies = nil }},
-	{name: "aborted read", rule: "never visible", play: func(s *script) { s.consume(s.send(refused)) }},
-	{name: "recalled read", rule: "never visible", play: func(s *script) {
-		m := s.stored()
-		s.record(recalled, m, succeeded)
-		s.consume(m)
-	}},
-	{name: "duplicate write", rule: "stored once", play: func(s *script) {
-		s.consume(s.store(s.send(refused, succeeded), at(0), at(1)))
-	}, cause: func(s *script) { s.record(sent, first(s), unknown) }},
-	{name: "duplicate despite deduplication", rule: "stored once", play: func(s *script) {
-		s.topic.attributes = map[string]string{"dedup": "unique-key"}
-		s.consume(s.store(s.send(unknown, succeeded), at(0), at(1)))
-	}},
-	{name: "two messages at an offset", rule: "offsets", play: func(s *script) {
-		s.consume(s.store(s.send(succeeded), at(0)), s.store(s.send(succeeded), at(0)))
-	}},
-	{name: "torn batch", rule: "all or nothing", play: func(s *script) {
-		whole, missing := s.store(s.send(unknown), at(0)), s.send(unknown)
-		missing.batch = []*message{whole, missing}
-		s.consume(whole)
-	}},
-	{name: "overtaking", rule: "key order", play: func(s *script) {
-		early, late := s.store(s.send(succeeded), at(1)), s.store(s.send(succeeded), at(0))
-		late.follows, late.repeated = early, true
-		s.consume(early, late)
-	}, cause: cause(operation, Throttles)},
-	{name: "key in two queues", rule: "key order", play: func(s *script) {
-		early, late := s.stored(), s.store(s.send(succeeded), place{"broker-b", 0, 0})
-		late.follows = early
-		s.consume(early, late)
-	}, cause: cause(operation, MovesKeys)},
-}
-
-var deliveryAnomalies = []anomaly{
-	{name: "skipped message", rule: "delivered", play: func(s *script) { s.stored() }, cause: func(s *script) { s.group.dead = map[int]bool{0: true} }},
-	{name: "early delivery", rule: "not early", play: func(s *script) {
-		s.stored().due = 2 * time.Hour
-		s.consume(first(s))
-	}, cause: cause(fault, ShiftsClock)},
-	{name: "repeat without a cause", rule: "duplicate", play: func(s *script) { s.consume(s.stored(), first(s)) }, cause: cause(membership, 0)},
-	{name: "lost lease", rule: "lease", kind: groupKind{leased: true}, play: func(s *script) { s.consume(s.stored(), first(s)) }, cause: cause(fault, CutsPower)},
-	{name: "lost acknowledgement", rule: "acknowledged", kind: groupKind{leased: true}, play: func(s *script) {
-		s.consume(s.stored())
-		s.record(acked, first(s), succeeded)
-		s.clock += leaseTime
-		s.consume(first(s))
-	}, cause: cause(operation, Replays)},
-	{name: "wrong order", rule: "handled in order", kind: groupKind{ordered: true}, play: func(s *script) {
-		early, late := s.stored(), s.stored()
-		s.consume(late, early)
-	}, cause: func(s *script) { s.record(deadLetter, first(s), succeeded) }},
-	{name: "undone reset", rule: "reset", feature: resetName, play: func(s *script) {
-		s.consume(s.stored())
-		s.record(operation, nil, succeeded).feature = resetName
-	}, cause: func(s *script) { s.record(delivered, first(s), succeeded) }},
-	{name: "lost retry after a reset into the archive", rule: "reset", feature: resetName, kind: groupKind{leased: true}, play: func(s *script) {
-		s.topic.attributes = map[string]string{"retention.time": "forever"}
-		s.consume(s.stored())
-		s.record(operation, nil, succeeded).feature = resetName
-	}, cause: cause(operation, Expires)},
-	{name: "two outputs", rule: "all or nothing", feature: transformName, kind: groupKind{wants: func(m *message) bool { return m.number == 0 }}, play: func(s *script) {
-		input := s.stored()
-		s.consume(input)
-		input.outputs = []*message{s.stored(), s.stored()}
-	}},
-	{name: "no output", rule: "all or nothing", feature: transformName, play: func(s *script) { s.consume(s.stored()) }},
-}
-
-// chain makes the first events of a kind of some messages the consecutive steps of one Kafka client.
-func chain(kind eventKind, messages ...*message) {
-	var previous *event
-	for _, m := range messages {
-		e := m.events[slices.IndexFunc(m.events, func(e *event) bool { return e.kind == kind })]
-		e.place, e.step, previous = m.copies[0], &step{m.copies[0].offset, previous}, e
+func (a anomaly) checkWith(further act) (brokenRules []string, _ Coverage) {
+	s := newScript(a.kind, a.feature)
+	both(a.play, further)(s)
+	c := s.check()
+	for _, v := range c.violations {
+		brokenRules = append(brokenRules, v.rule)
 	}
-}
-
-var kafkaAnomalies = []anomaly{
-	{name: "duplicate of an idempotent send", rule: "stored once", play: func(s *script) {
-		s.consume(s.store(s.send(succeeded), at(0), at(1)))
-		first(s).numbered = true
-		s.disturb(fault, Kills)
-		s.announce("broker-a", LosesData)
-	}, cause: func(s *script) { s.announce("broker-a", LosesData|Forks) }},
-	{name: "duplicate at a fork", rule: "stored once", play: func(s *script) {
-		s.consume(s.store(s.send(succeeded), at(0), at(1)))
-		s.disturb(fault, Kills)
-		s.announce("broker-a", LosesData|Forks)
-	}, cause: func(s *script) { s.announce("broker-a", LosesData|Forks).note = uncommitted }},
-	{name: "nonmonotonic send", rule: "send order", feature: "Kafka send", play: func(s *script) {
-		early, late := s.store(s.send(succeeded), at(1)), s.store(s.send(succeeded), at(0))
-		s.consume(late, early)
-		chain(sent, early, late)
-	}, cause: func(s *script) { s.announce("broker-a", LosesData) }},
-	{name: "send to a shard with a reused name", rule: "send order", feature: "Kafka send", play: func(s *script) {
-		early, late := s.store(s.send(succeeded), at(1)), s.store(s.send(succeeded), at(0))
-		s.consume(late, early)
-		chain(sent, early, late)
-		s.disturb(operation, 0).place.shard = "broker-b"
-	}, cause: func(s *script) { s.disturb(operation, 0).place.shard = "broker-a" }},
-	{name: "nonmonotonic poll", rule: "poll order", feature: "Kafka group", play: func(s *script) {
-		early, late := s.stored(), s.stored()
-		s.consume(late, early)
-		chain(delivered, late, early)
-	}, cause: func(s *script) { s.announce("broker-a", LosesData) }},
-	{name: "message at an offset that a member had read", rule: "delivered", feature: "Kafka group", play: func(s *script) {
-		lost := s.send(unknown)
-		s.record(delivered, lost, succeeded).step = &step{offset: 0}
-		s.store(s.send(succeeded), at(0))
-	}, cause: func(s *script) { s.announce("broker-a", LosesData) }},
-	{name: "poll skip", rule: "poll skip", feature: "Kafka group", play: func(s *script) {
-		before, after := s.stored(), s.store(s.send(succeeded), at(3))
-		s.consume(before, after)
-		chain(delivered, before, after)
-	}, cause: func(s *script) {
-		s.disturb(operation, Expires)
-		s.topic.starts = []place{at(3)}
-	}},
+	return slices.Compact(brokenRules), c.Coverage
 }
 
 func TestTheCheckerFindsEachAnomalyUnlessItHasACause(t *testing.T) {
-	for _, a := range slices.Concat(storageAnomalies, deliveryAnomalies, kafkaAnomalies) {
+	for _, a := range anomalies {
 		t.Run(a.name, func(t *testing.T) {
-			s := newScript(a.kind, a.feature)
-			a.play(s)
-			require.Equal(t, []string{a.rule}, s.brokenRules())
-			if a.cause != nil {
-				a.cause(s)
-				require.Empty(t, s.brokenRules())
+			broken, _ := a.checkWith(func(*script) {})
+			require.Equal(t, []string{a.rule}, broken)
+			for name, miss := range a.misses {
+				broken, _ := a.checkWith(miss)
+				require.Contains(t, broken, a.rule, name)
+			}
+			if a.cause == nil {
+				return
+			}
+			broken, coverage := a.checkWith(a.cause)
+			require.Empty(t, broken)
+			if a.why != noExcuse {
+				require.NotEmpty(t, a.misses)
+				require.Positive(t, coverage[a.rule][a.why].Anomalous, "%v", coverage[a.rule])
 			}
 		})
 	}
+}
+
+// sentences are the words of the manual that allow each excuse.
+var sentences = map[excuse]string{
+	announcedLoss:  "[may be lost](replicas.md#after-a-power-cut)",
+	salvagedCopy:   "A send that was under way when the standby was cut off may be stored twice",
+	retention:      "deletes old messages, whether or not they were consumed",
+	expiredCopy:    "but not its retry, its dead letter or its entry in a lite topic",
+	removedShard:   "deletes its messages once all groups have consumed them",
+	lostSpool:      "Such a message is only on that node's disk",
+	repeatedSend:   "The producer repeats that send | The message may be stored twice",
+	lateRequest:    "that has timed out may still take effect",
+	shiftedClock:   "as measured by the leader's clock",
+	powerCut:       "the server loses power just after",
+	lostDelivery:   "counts as an attempt even if its answer does not reach",
+	replay:         "repeat messages on purpose",
+	changedMembers: "The consumer crashes, the group rebalances",
+	changedLeader:  "the leader changes before the offset is committed",
+	changedQueues:  "When that number changes, keys move to other queues",
+	rateLimit:      "refuses one message and accepts a later one",
+	startingNode:   "has just started keeps its old access rules",
+}
+
+func TestEachExcuseHasASentenceAndANearMiss(t *testing.T) {
+	manual := strings.Join(strings.Fields(string(must(os.ReadFile("../../docs/operations/guarantees.md")))), " ")
+	declared := regexp.MustCompile(`excuse = "(.+)"`).FindAllSubmatch(must(os.ReadFile("excuse.go")), -1)
+	require.Len(t, declared, len(sentences))
+	for why, sentence := range sentences {
+		require.True(t, strings.Contains(manual, sentence), "the guarantees do not allow the excuse %q", why)
+		require.True(t, slices.ContainsFunc(anomalies, func(a anomaly) bool { return a.why == why }), "no anomaly tests the excuse %q", why)
+	}
+}
+
+func TestACaseIsExcusedAlsoIfItsResultIsRight(t *testing.T) {
+	s := newScript(groupKind{}, "")
+	s.consume(s.stored())
+	rebalances(10)(s)
+	s.clock += time.Minute
+	s.consume(s.stored())
+	require.Equal(t, map[excuse]Cases{changedMembers: {All: 1}, noExcuse: {All: 1}}, s.check().Coverage["duplicate"])
+}
+
+func TestASeriesFallsShortIfARuleIsExcusedTooOftenOrNeverApplies(t *testing.T) {
+	c := Coverage{}
+	for rule, limit := range maxExcused {
+		c.count(rule, noExcuse, Cases{All: 100})
+		c.excuseAny(rule, retention, limit)
+	}
+	require.Empty(t, c.Shortfalls())
+	c.excuseAny("drain", retention, 1)
+	delete(c, "lease")
+	require.Equal(t, []string{`the rule "drain" was excused for 1.0 % of 100 cases, and the limit is 0 %`, `the rule "lease" never applied`}, c.Shortfalls())
+	require.Regexp(t, `drain +100 +99 +1.0 % +retention 1 \(0\)`, c.String())
+}
+
+func TestALossReachesNoFurtherBackThanASyncBeforeItsFault(t *testing.T) {
+	s := newScript(groupKind{}, "")
+	s.add(&event{kind: disaster, traits: LosesData, start: second(0), end: forever})
+	strikes(CutsPower|LosesData, 5, 9)(s)
+	e := &event{end: second(30)}
+	s.boundLoss(e, second(-60), second(10))
+	require.Equal(t, []time.Duration{second(4), second(10) + timeResolution}, []time.Duration{e.start, e.end})
 }
 
 func TestAViolationShowsOnlyTheEventsThatMatter(t *testing.T) {
@@ -276,7 +127,7 @@ func TestAViolationShowsOnlyTheEventsThatMatter(t *testing.T) {
 	s.consume(s.stored())
 	s.record(fault, nil, succeeded).actor = "a partition"
 	s.consume(s.send(refused))
-	text := s.explain(check(&s.history, s.topic)[0])
+	text := s.explain(s.check().violations[0])
 	require.Contains(t, text, "never visible: message 1 of orders")
 	require.Contains(t, text, "delivery of 1")
 	require.Contains(t, text, "a partition")
@@ -289,18 +140,18 @@ func TestAWrongOrderIsFinalOnceAnAuditHasFoundNoDeadLetter(t *testing.T) {
 	early, late := s.stored(), s.stored()
 	s.group.audited = s.clock
 	s.consume(late, early)
-	require.True(t, check(&s.history, s.topic)[0].pending)
+	require.True(t, s.check().violations[0].pending)
 	s.group.audited = s.clock
-	require.False(t, check(&s.history, s.topic)[0].pending)
+	require.False(t, s.check().violations[0].pending)
 }
 
 func TestALossUnderRetentionNamesTheMessageThatWasNeverDelivered(t *testing.T) {
 	s := newScript(groupKind{}, "")
-	s.disturb(operation, Expires)
+	retains(s)
 	lost := s.send(succeeded)
 	s.consume(s.send(succeeded))
 	s.topic.starts = []place{at(1)}
-	violations := check(&s.history, s.topic)
+	violations := s.check().violations
 	require.Len(t, violations, 1)
 	require.Same(t, lost, violations[0].messages[0])
 }

@@ -2,133 +2,159 @@ package torture
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 )
 
-// The rules about what a group gets.
+// The rules about what a group has to get, and when.
 
-func (c *checker) checkDelivery(g *group, m *message) {
-	deliveries := m.find(delivered, g)
-	for _, d := range deliveries {
-		if d.end+timeResolution < m.due && !c.disturbed(m.events[0].start-Patience, d.end, having(ShiftsClock)) {
-			c.violate("not early", g, []*message{m}, "%s has got %s before %.3f", g, m, m.due.Seconds())
+// groupChecker applies the rules to one group.
+type groupChecker struct {
+	*checker
+	group            *group
+	changes, replays timeline // of members; resets and resends
+	hangs            timeline // slow handlings
+	reread           timeline // deliveries to a Kafka member whose offsets a loss may have given to other messages
+
+	expiredCopies map[copyQueue]int // that no missing message has claimed yet
+	claimed       map[int]bool      // by number
+}
+
+func newGroupChecker(c *checker, g *group) *groupChecker {
+	own := c.disturbances.where(func(e *event) bool { return e.group != nil && e.group.name == g.name })
+	k := &groupChecker{checker: c, group: g, replays: own.where(having(Replays)), claimed: map[int]bool{}}
+	k.changes = own.where(func(e *event) bool { return e.kind == membership && (e.group == g || !g.broadcast) })
+	for _, m := range c.topic.messages {
+		k.hangs = append(k.hangs, m.find(handled, g).where(func(e *event) bool { return e.end-e.start > syncTime/10 })...)
+		if g.feature.kafka && c.displaced(m) {
+			k.reread = append(k.reread, m.find(delivered, g)...)
 		}
 	}
-	least, most := c.bounds(m)
-	// The removal of a shard waits for groups, but not for broadcast members that are away. Retention waits for nobody.
-	owed := len(m.copies) > 0 || least > 0 && !g.broadcast && !c.disturbed(0, forever, having(Expires))
-	if owed && g.subscribes(m) && !g.dead[m.number] && m.find(handled, g, succeeded) == nil && !c.lostRetry(g, m) && !c.lostCopy(g, m, 1) && !c.passed(g, m) {
+	slices.SortStableFunc(k.hangs, func(a, b *event) int { return cmp.Compare(a.start, b.start) })
+	k.countExpiredCopies()
+	return k
+}
+
+func (c *groupChecker) checkMessage(m *message) {
+	c.checkNotEarly(m)
+	c.checkDelivered(m)
+	c.checkDeadLetter(m)
+	if c.group.leased {
+		c.checkAcknowledgements(m)
+		c.checkLeases(m)
+	} else {
+		c.checkRepeats(m)
+	}
+}
+
+// checkNotEarly allows a delay to be short by as much as a clock was wrong. No clock commits a transaction.
+func (c *groupChecker) checkNotEarly(m *message) {
+	deliveries := m.find(delivered, c.group)
+	if m.due == 0 || deliveries == nil {
+		return
+	}
+	arrival := deliveries[0].end
+	early, shift := m.due-arrival-timeResolution, c.clockShifts.shift(m.events[0].start-clockLag, min(arrival, m.due))
+	if c.breaks("not early", early > 0, shiftedClock.when(m.delay > 0 && shift > max(early, 0))) {
+		c.violate("not early", c.group, []*message{m}, "%s has got %s before %.3f", c.group, m, m.due.Seconds())
+	}
+}
+
+func (c *groupChecker) checkDelivered(m *message) {
+	g := c.group
+	if !g.subscribes(m) || len(m.copies) == 0 && c.absences[m.number] == noExcuse {
+		return
+	}
+	missing := !g.dead[m.number] && m.find(handled, g, succeeded) == nil
+	why := cmp.Or(c.goneUnread(m), announcedLoss.when(c.lostRetry(m) || c.passed(m)))
+	if why == noExcuse {
+		why = c.lostCopy(m, missing)
+	}
+	if c.breaks("delivered", missing, why) {
 		c.await("delivered", g, m, "%s has not handled %s, and has no dead letter of it", g, m)
 	}
-	switch {
-	case most != 1:
-	case g.leased:
-		c.checkLeases(g, m, deliveries)
-	default:
-		c.checkRepeats(g, m)
+}
+
+// goneUnread finds the cause for which a message may have left the topic before the group had it. Retention waits for nobody.
+// The removal of a shard waits for groups, but not for broadcast members that are away.
+func (c *groupChecker) goneUnread(m *message) excuse {
+	if len(m.copies) > 0 {
+		return noExcuse
 	}
-}
-
-// lostRetry reports whether a loss may have taken the copy that a member has sent back.
-func (c *checker) lostRetry(g *group, m *message) bool {
-	return !g.leased && slices.ContainsFunc(m.find(handled, g, refused), func(e *event) bool { return c.undone(e.end, e.end+aftermath, place{}) })
-}
-
-// lostCopy reports whether retention may have deleted the retry, the dead letter or the lite topic's entry of a message that the archive keeps.
-// Unless the group reads lite topics, it has got the message so often before. The answer that began a lease may have been lost.
-func (c *checker) lostCopy(g *group, m *message, deliveries int) bool {
-	got := len(m.find(delivered, g))
-	if g.leased {
-		got++
+	if c.absences[m.number] != removedShard {
+		return c.absences[m.number]
 	}
-	return c.topic.archived() && (g.feature.name == "lite" || got >= deliveries) && c.disturbed(0, forever, having(Expires))
-}
-
-// replayed reports whether an operator has had the group consume again before a time.
-func (c *checker) replayed(g *group, m *message, before time.Duration) bool {
-	replays := func(e *event) bool { return e.traits&Replays != 0 && e.group.name == g.name }
-	return c.disturbed(m.events[0].start, before, replays) || c.disturbed(m.events[0].start-callTime, before, func(freeze *event) bool {
-		// The request of an operator who has given up waits in the node's socket.
-		return freeze.feature == "frozen node" && c.disturbed(freeze.start, freeze.end, func(e *event) bool { return replays(e) && e.outcome == unknown })
-	})
-}
-
-// checkLeases requires that a message does not come again after its acknowledgement, or while a member has it.
-func (c *checker) checkLeases(g *group, m *message, deliveries []*event) {
-	for _, d := range deliveries {
-		if c.replayed(g, m, d.end) || c.disturbed(m.events[0].start, d.end, having(CutsPower|LosesData)) {
-			return
+	for _, s := range c.removedShards(m) {
+		from, to := s.removal.start-aftermath, s.removal.end
+		if c.expiresBy(to) {
+			return retention
 		}
-		for _, ack := range m.find(acked, g, succeeded) {
-			// The server knows a late acknowledgement from a repeated one only by its clock.
-			late := ack.end > deliveries[0].start+deliveries[0].lease && c.disturbed(deliveries[0].start-Patience, ack.end, having(ShiftsClock))
-			if ack.end < d.start && !late {
-				c.violate("acknowledged", g, []*message{m}, "%s has got %s again after acknowledging it", g, m)
-			}
-		}
-		for _, earlier := range deliveries {
-			early := earlier.end < d.start && d.end+timeResolution < earlier.start+earlier.lease
-			released := slices.ContainsFunc(m.find(released, g), func(e *event) bool { return e.start <= d.end })
-			if early && !released && !c.disturbed(earlier.start-Patience, d.end, having(ShiftsClock)) {
-				c.violate("lease", g, []*message{m}, "%s has got %s again within its invisible time", g, m)
-			}
+		if c.group.broadcast && (c.changes.overlaps(from, to) || c.faults.overlaps(from, to)) {
+			return removedShard
 		}
 	}
+	return noExcuse
 }
 
-// checkRepeats requires a cause for each message that a group which pulls handles again.
-func (c *checker) checkRepeats(g *group, m *message) {
-	handlings := m.find(handled, g, succeeded)
-	if len(handlings) < 2 {
+// lostRetry reports whether a loss may have taken the last copy that a member has sent back.
+func (c *groupChecker) lostRetry(m *message) bool {
+	failures := m.find(handled, c.group, refused)
+	if c.group.leased || failures == nil {
+		return false
+	}
+	last := failures[len(failures)-1].end
+	return c.undone(last, c.outages.afterGap(last, syncTime), m.shard())
+}
+
+// checkDeadLetter requires that a message has had its attempts before it becomes a dead letter.
+func (c *groupChecker) checkDeadLetter(m *message) {
+	letters := m.find(deadLetter, c.group)
+	if letters == nil {
 		return
 	}
-	last := handlings[len(handlings)-1].start
-	cause := func(e *event) bool {
-		return affectsNodes(e) || e.traits&(MovesKeys|Resizes) != 0 || e.kind == membership && e.group.name == g.name
-	}
-	if !c.disturbed(m.find(delivered, g)[0].start-routeAge, last, cause) && !c.replayed(g, m, last) {
-		c.violate("duplicate", g, []*message{m}, "%s has handled %s again, without a fault or a change of members", g, m)
-	}
-}
-
-// checkHandlingOrder requires that an ordered group begins a message only after it has handled the earlier ones with that key in the queue.
-func (c *checker) checkHandlingOrder(g *group) {
-	if !g.ordered {
-		return
-	}
-	type located struct {
-		*message
-		place
-	}
-	var list []located
-	for _, m := range c.topic.messages {
-		if at := c.firstPlace(m); m.sequence() != "" && at.known() && g.subscribes(m) && m.find(deadLetter, g) == nil && slices.Contains(m.copies, at) {
-			list = append(list, located{m, at})
-		}
-	}
-	slices.SortStableFunc(list, func(a, b located) int {
-		return cmp.Or(cmp.Compare(a.sequence(), b.sequence()), cmp.Compare(a.shard, b.shard), cmp.Compare(a.queue, b.queue), cmp.Compare(a.offset, b.offset))
-	})
-	for i := 1; i < len(list); i++ {
-		before, after := list[i-1], list[i]
-		begun := after.find(handled, g)
-		if before.sequence() != after.sequence() || !before.sameQueue(after.place) || begun == nil {
-			continue
-		}
-		if !slices.ContainsFunc(before.find(handled, g, succeeded), func(e *event) bool { return e.end <= begun[0].start }) &&
-			!c.passed(g, before.message) && !c.lostCopy(g, before.message, 2) {
-			c.violateOrder(g, before.message, begun[0])
-		}
+	stored := letters[0].start
+	stored += min(c.clockShifts.shift(stored-Patience, stored+Patience), Patience)
+	missing, unseen := c.attemptsLeft(m, stored+timeResolution)
+	if c.breaks("dead letter", missing > 0, lostDelivery.when(unseen >= max(missing, 1))) {
+		c.violate("dead letter", c.group, []*message{m}, "%s has a dead letter of %s, with %d attempts left", c.group, m, missing)
 	}
 }
 
-// violateOrder notes a handling that has begun before an earlier message was handled. If the handling is newer than the audit, the next audit decides:
-// the earlier message may have become a dead letter.
-func (c *checker) violateOrder(g *group, earlier *message, handling *event) {
-	c.violations = append(c.violations, violation{
-		rule: "handled in order", text: fmt.Sprintf("%s has begun %s before it had handled %s", g, handling.message, earlier),
-		group: g, messages: []*message{earlier, handling.message}, pending: handling.start >= g.audited,
-	})
+// attemptsLeft returns the attempts that the members have not used before a time, and how many may have ended without reaching a handler.
+func (c *groupChecker) attemptsLeft(m *message, before time.Duration) (left, unseen int) {
+	g, from := c.group, m.events[0].start
+	if g.endless {
+		return 1, 0
+	}
+	if !g.leased {
+		if g.feature.java { // the driver fails the deliveries of a client that stops
+			unseen = len(c.changes.during(from, before))
+		}
+		return maxRetries - len(m.find(handled, g, refused).during(0, before)), unseen
+	}
+	deliveries := m.find(delivered, g).where(func(d *event) bool { return d.end <= before })
+	return maxRetries + 1 - len(deliveries), c.lostDeliveries(m, before)
+}
+
+// lostDeliveries returns how many leases of a message may have begun before a time without reaching a handler.
+func (c *groupChecker) lostDeliveries(m *message, before time.Duration) (count int) {
+	from := m.events[0].start
+	for _, e := range slices.Concat(c.changes.during(from-pollTime, before), c.outages.on(m.shard()).during(from, before)) {
+		count += 1 + int((min(e.end, before)-max(e.start, from))/leaseTime)
+	}
+	var hanging time.Duration // a lease may end while its message waits in the client
+	for _, e := range c.hangs.during(from, before) {
+		hanging += min(e.end, before) - e.start
+	}
+	count += int(hanging.Round(leaseTime) / leaseTime)
+	if !c.group.renewed && !c.group.feature.java && !c.clockShifts.overlaps(from, before) {
+		count = min(count, int((before-from)/leaseTime)) // nobody ends such a lease early
+	}
+	return count
+}
+
+// mayBeDead reports whether a message may have had all its attempts before a time.
+func (c *groupChecker) mayBeDead(m *message, before time.Duration) bool {
+	left, unseen := c.attemptsLeft(m, before)
+	return left <= unseen
 }

@@ -1,6 +1,9 @@
 package torture
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // The anomalies that Jepsen looks for in Kafka-like systems, as far as the common rules lack them. Those find lost and unseen writes ("stored" and
 // "delivered"), duplicates ("stored once"), inconsistent offsets ("offsets") and aborted reads ("never visible").
@@ -14,7 +17,7 @@ type step struct {
 // checkSendOrder requires that the offsets of a producer's sends rise in each partition, whatever their keys.
 func checkSendOrder(c *checker, m *message) {
 	for _, e := range m.events {
-		if before := c.comparable(e, sent); before != nil && e.step.offset <= before.step.offset {
+		if before, why := c.previousStep(e, sent); before != nil && c.breaks("send order", e.step.offset <= before.step.offset, why) {
 			c.violate("send order", nil, []*message{before.message, m}, "%s has got offset %d for %s, after %d", e.actor, e.step.offset, m, before.step.offset)
 		}
 	}
@@ -23,51 +26,56 @@ func checkSendOrder(c *checker, m *message) {
 // checkPolls requires that a member gets the offsets of a partition one after the other for as long as it has that partition.
 func checkPolls(c *checker, m *message) {
 	for _, e := range m.events {
-		before := c.comparable(e, delivered)
+		before, why := c.previousStep(e, delivered)
 		if before == nil {
 			continue
 		}
-		switch from, to, both := before.step.offset, e.step.offset, []*message{before.message, m}; {
-		case to <= from:
+		from, to, both := before.step.offset, e.step.offset, []*message{before.message, m}
+		if c.breaks("poll order", to <= from, why) {
 			c.violate("poll order", e.group, both, "%s has gone back from offset %d to %d", e.actor, from, to)
-		case to > from+1 && !c.followsExpired(e):
+		}
+		if c.breaks("poll skip", to > from+1, cmp.Or(why, retention.when(c.followsExpired(e)))) {
 			c.violate("poll skip", e.group, both, "%s has skipped from offset %d to %d", e.actor, from, to)
 		}
 	}
 }
 
-// comparable returns the previous step of an event of a kind, unless a loss may have taken its offset back, or a shard was removed in between.
-func (c *checker) comparable(e *event, kind eventKind) *event {
+// previousStep returns that of an event of a kind, and the cause for which its offset may have been taken back.
+func (c *checker) previousStep(e *event, kind eventKind) (*event, excuse) {
 	if e.kind != kind || e.step == nil || e.step.previous == nil {
-		return nil
+		return nil, noExcuse
 	}
 	before := e.step.previous
-	sameQueue := before.place.known() && before.place.sameQueue(e.place)
-	if c.displaced(before.message) || c.disturbed(before.start, e.end, func(removal *event) bool {
-		return removesShard(removal) && (!sameQueue || removal.place.shard == e.place.shard) // a new shard of that name begins at offset 0
-	}) {
-		return nil
-	}
-	return before
+	lost := c.displaced(before.message) && c.losses.overlaps(before.message.events[0].start, e.end)
+	// After a removal, the partition is another queue, or a new shard of that name begins at offset 0.
+	removed := c.removals.on(cmp.Or(before.place.shard, before.message.shard())).overlaps(before.start, e.end) && !c.topic.archived()
+	renumbered := !sharesQueue(before.message, e.message) && c.removals.overlaps(before.start, e.end)
+	return before, cmp.Or(announcedLoss.when(lost), removedShard.when(removed && len(before.message.copies) == 0 || renumbered))
+}
+
+func sharesQueue(one, other *message) bool {
+	return one.shard() != "" && other.shard() != "" && one.places()[0].sameQueue(other.places()[0])
 }
 
 // followsExpired reports whether retention may have deleted the offset before that of a delivery.
 func (c *checker) followsExpired(e *event) bool {
-	if !e.place.known() || c.removed(e.message, e.place.shard) {
-		return c.disturbed(0, e.end, having(Expires))
+	if c.topic.archived() || !c.expiresBy(e.end) {
+		return false
 	}
-	return c.topic.expired(place{e.place.shard, e.place.queue, e.place.offset - 1})
+	for _, at := range e.message.copies {
+		if at.offset == e.step.offset {
+			return c.topic.expired(place{at.shard, at.queue, at.offset - 1})
+		}
+	}
+	return true // that copy is gone too
 }
 
 // passed reports whether a message has taken the offset of one that a Kafka member got before a loss. Without leader epochs the member goes on
 // behind that offset.
-func (c *checker) passed(g *group, m *message) bool {
-	if !g.feature.kafka || len(c.losses) == 0 {
-		return false
-	}
-	return slices.ContainsFunc(c.events, func(e *event) bool {
-		return e.kind == delivered && e.group == g && e.message != m && slices.ContainsFunc(m.copies, func(at place) bool {
+func (c *groupChecker) passed(m *message) bool {
+	return slices.ContainsFunc(c.reread, func(e *event) bool {
+		return e.message != m && e.step != nil && slices.ContainsFunc(m.copies, func(at place) bool {
 			return at.offset == e.step.offset && (!e.place.known() || e.place == at)
-		}) && c.displaced(e.message)
+		})
 	})
 }

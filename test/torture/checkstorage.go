@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"cmp"
 	"slices"
 	"time"
 )
@@ -10,168 +11,204 @@ import (
 // clientRetries is how often the Go client repeats a send by default.
 const clientRetries = 2
 
-// bounds returns how many copies of a message may be stored. Each attempt with an unknown outcome explains one duplicate.
-func (c *checker) bounds(m *message) (least, most int) {
-	for _, e := range m.find(sent, nil, succeeded, unknown) {
-		most++
-		if m.repeated && c.disturbed(e.start-aftermath, e.end, affectsNodes) {
-			most += clientRetries
+// storedBy returns the time after which a send puts no copy into a queue.
+func (c *checker) storedBy(send *event) time.Duration {
+	m, by := send.message, send.end
+	switch {
+	case m.due > 0 && m.delay == 0: // a transaction may wait for a check
+		by = c.outages.afterGap(send.end, routeAge)
+	case send.outcome == unknown || send.spooled || m.delay > 0:
+		due := send.end + m.delay
+		by = c.outages.afterGap(due+min(c.clockShifts.shift(send.start, due), Patience), reactionTime)
+	}
+	if i := slices.IndexFunc(m.events, ofKind(delivered)); i >= 0 && by > send.end && len(m.find(sent, nil)) == 1 && !m.repeated {
+		by = min(by, m.events[i].end)
+	}
+	return by
+}
+
+// minCopies returns how many copies of a message have to be stored, and why an acknowledged send does not count.
+func (c *checker) minCopies(m *message) (least int, why excuse) {
+	for _, e := range m.find(sent, nil, succeeded) {
+		storedBy := e.end
+		if e.spooled { // a spool has one copy, which leaves the node as soon as that reaches a leader
+			storedBy = c.storedBy(e)
 		}
-		if slices.ContainsFunc(c.losses, func(l *event) bool {
-			return l.traits&Forks != 0 && l.overlaps(e.start, e.end) && (m.numbered || l.note == uncommitted)
-		}) {
-			most++ // the client or a node has repeated the send, and the survivors and the salvage bring an attempt each
-		}
-		// A spool has one copy, which leaves the node as soon as that reaches a leader.
-		lost := e.spooled && c.disturbed(e.start, e.end+Patience, having(LosesDisk)) || !m.synced && c.undone(e.start, e.end, e.place)
-		if e.outcome == succeeded && !lost {
+		lost := cmp.Or(
+			lostSpool.when(e.spooled && c.lostDisks.overlaps(e.start, storedBy)),
+			announcedLoss.when(!m.synced && c.undone(e.start, e.end, e.place.shard)),
+		)
+		if lost == noExcuse {
 			least++
 		}
+		why = cmp.Or(why, lost)
 	}
-	if m.topic.deduplicates() {
-		if least = min(least, 1); !c.displaced(m) && !c.keyExpired(m) {
-			most = min(most, 1)
-		}
+	if m.topic.deduplicates() && least > 0 {
+		least, why = 1, noExcuse
 	}
-	for _, e := range m.find(recalled, nil, succeeded, unknown) {
-		if least = 0; e.outcome == succeeded && c.lossDuring(m.events[0].start, e.end, place{}) == nil {
-			most = 0
-		}
+	if m.find(recalled, nil, succeeded, unknown) != nil {
+		least, why = 0, noExcuse
 	}
-	return least, most
+	if least == 0 && m.wasSeen() && !c.displaced(m) {
+		return 1, noExcuse
+	}
+	return least, why
 }
 
-// keyExpired reports whether retention may have deleted the first copy of a message, and so its key. Not all clients see places.
-func (c *checker) keyExpired(m *message) bool {
-	unplaced := slices.ContainsFunc(m.find(sent, nil, succeeded, unknown), func(e *event) bool { return !e.place.known() })
-	if sends := m.find(sent, nil); m.topic.archived() && len(sends) > 1 { // the archive keeps the copy, but not its key
-		return c.disturbed(sends[0].start, sends[len(sends)-1].end, having(Expires))
-	}
-	return slices.ContainsFunc(m.places(), m.topic.expired) || unplaced && len(m.copies) < 2 && c.disturbed(0, forever, having(Expires))
-}
-
-// removed reports whether the operator may have removed a shard with a copy of the message; "" stands for any shard.
-func (c *checker) removed(m *message, shard string) bool {
-	return len(m.events) > 0 && c.disturbed(m.events[0].start, forever, func(e *event) bool {
-		return removesShard(e) && (shard == "" || e.place.shard == shard)
-	})
-}
-
-// acknowledgedPlaces returns those that the cluster has named before a time, and has not given up since.
-func (c *checker) acknowledgedPlaces(m *message, before time.Duration) (places []place) {
-	for _, send := range m.find(sent, nil, succeeded) {
-		if send.end < before && send.place.known() && !c.removed(m, send.place.shard) && !c.displaced(m) {
-			places = append(places, send.place)
+// maxCopies returns how many copies of a message may be stored, and why that is more than one, or more than none after a recall.
+func (c *checker) maxCopies(m *message) (most int, why excuse) {
+	sends := m.find(sent, nil, succeeded, unknown)
+	for _, e := range sends {
+		most++
+		if m.repeated && c.outages.overlaps(e.start, e.end) {
+			most += clientRetries
+		}
+		if slices.ContainsFunc(c.forks.on(e.place.shard).during(e.start, e.end), func(l *event) bool { return m.numbered || l.note == uncommitted }) {
+			most, why = most+1, salvagedCopy // the client or a node has repeated the send, and the survivors and the salvage bring an attempt each
 		}
 	}
-	return places
+	why = cmp.Or(why, repeatedSend.when(most > 1))
+	if m.topic.deduplicates() && most > 1 {
+		if why = cmp.Or(announcedLoss.when(c.displaced(m)), retention.when(c.keyExpired(sends))); why == noExcuse {
+			most = 1
+		}
+	}
+	for _, e := range m.find(recalled, nil, succeeded) {
+		if !c.losses.on(m.shard()).overlaps(e.start, e.end) && !c.forks.overlaps(m.events[0].start, e.end) {
+			return 0, noExcuse
+		}
+		why = announcedLoss
+	}
+	return most, why
+}
+
+// keyExpired reports whether retention may have deleted the first copy of a message from the log, and so its key, before the last one came.
+func (c *checker) keyExpired(sends timeline) bool {
+	m := sends[0].message
+	return (m.topic.archived() || len(m.copies) < 2) && slices.ContainsFunc(sends, func(e *event) bool { return c.expiries.overlaps(sends[0].start, c.storedBy(e)) })
 }
 
 // checkAllCopies assigns the unclaimed offsets to delivered messages first, because those were stored. So a violation names a message that may be lost.
 func (c *checker) checkAllCopies() {
 	for _, wasDelivered := range []bool{true, false} {
 		for _, m := range c.topic.messages {
-			if m.wasDelivered() == wasDelivered {
-				c.checkCopies(m)
+			if m.wasDelivered() == wasDelivered && len(m.events) > 0 && c.checkExcess(m) {
+				c.checkStored(m)
 			}
 		}
 	}
+	c.excuseAny("stored", retention, c.unclaimed)
 }
 
-// checkCopies requires that an acknowledged message is stored where it was seen, and that no message is stored more often than it was sent.
-func (c *checker) checkCopies(m *message) {
-	least, most := c.bounds(m)
-	places := c.placesOf(m)
-	seen := len(places) > 0 || m.wasDelivered()
-	switch {
-	case most == 0 && seen:
+// checkExcess requires that no message is stored more often than it was sent, and returns whether that holds.
+func (c *checker) checkExcess(m *message) bool {
+	most, why := c.maxCopies(m)
+	if (most == 0 || m.find(recalled, nil, succeeded) != nil) && c.breaks("never visible", m.wasSeen(), why) {
 		c.violate("never visible", nil, []*message{m}, "%s was refused, rolled back or recalled, but is visible", m)
-	case len(places) > most:
-		c.violate("stored once", nil, []*message{m}, "%s is at %v, and its sends explain only %d copies", m, places, most)
-	case len(places) >= least || c.removed(m, ""):
-	case c.unclaimed >= least-len(places):
-		c.unclaimed -= least - len(places)
-	default:
-		c.await("stored", nil, m, "%s was acknowledged %d times, and is at %v", m, least, places)
+		return false
 	}
+	if places := c.placesOf(m); most > 0 && c.breaks("stored once", len(places) > 1, why.when(max(len(places), 2) <= most)) {
+		c.violate("stored once", nil, []*message{m}, "%s is at %v, and its sends explain only %d copies", m, places, most)
+		return false
+	}
+	return true
+}
+
+// checkStored requires that an acknowledged message is stored, and that any message stays where it was seen.
+func (c *checker) checkStored(m *message) {
+	least, lost := c.minCopies(m)
+	places := c.placesOf(m)
+	if least == 0 && lost == noExcuse {
+		return
+	}
+	var absences []excuse // one for each copy that the audit lacks
 	for _, at := range places {
-		if !slices.Contains(m.copies, at) && !c.topic.expired(at) && !c.removed(m, at.shard) {
-			c.await("stored", nil, m, "%s is no longer at %s", m, at)
+		if !slices.Contains(m.copies, at) {
+			absences = append(absences, cmp.Or(retention.when(c.topic.expired(at)), c.removedFrom(m, at)))
 		}
 	}
+	for range least - len(places) {
+		absences = append(absences, c.explainUnplaced(m))
+	}
+	why := cmp.Or(append(absences, lost, removedShard.when(c.unauditedRemoval(m)))...).when(!slices.Contains(absences, noExcuse))
+	if c.breaks("stored", absences != nil || len(places) == 0, why) {
+		c.await("stored", nil, m, "%s needs %d copies, was seen at %v, and is at %v", m, least, places, m.copies)
+	} else if absences != nil {
+		c.absences[m.number] = why
+	}
+}
+
+// explainUnplaced finds the cause for a missing copy whose place nobody knows.
+func (c *checker) explainUnplaced(m *message) excuse {
+	if c.unauditedRemoval(m) || c.displaced(m) && slices.ContainsFunc(c.removedShards(m), func(s *shardAudit) bool { return s.copies[m.number] != nil }) {
+		return removedShard
+	}
+	if c.unclaimed <= 0 {
+		return noExcuse
+	}
+	c.unclaimed--
+	return retention
 }
 
 // checkOffsets requires that no offset has two messages, and counts the unclaimed ones.
 func (c *checker) checkOffsets() {
+	c.countExpired(c.topic.starts)
+	for _, s := range c.topic.shardAudits {
+		if !s.survived {
+			c.countExpired(s.starts)
+		}
+	}
 	owners := map[place]*message{}
 	for _, m := range c.topic.messages {
-		for _, at := range c.placesOf(m) {
-			if other := owners[at]; other != nil && !c.removed(other, at.shard) {
+		places := c.placesOf(m)
+		for range len(m.places()) - len(places) {
+			c.breaks("offsets", true, announcedLoss)
+		}
+		for _, at := range places {
+			other := owners[at]
+			if c.breaks("offsets", other != nil, removedShard.when(other != nil && c.removedBetween(other, m, at))) {
 				c.violate("offsets", nil, []*message{other, m}, "%s has both %s and %s", at, other, m)
 			}
 			owners[at] = m
+			if below(c.startsFor(m, at), at) {
+				c.unclaimed--
+			}
 		}
 	}
-	for _, start := range c.topic.starts {
-		if c.unclaimed += int(start.offset); !c.disturbed(0, forever, having(Expires)) {
+}
+
+// countExpired requires that only retention moves the starts of queues.
+func (c *checker) countExpired(starts []place) {
+	for _, start := range starts {
+		c.unclaimed += int(start.offset)
+		if !c.expiresBy(forever) {
 			c.violate("stored", nil, nil, "%s begins at %s without retention", c.topic, start)
 		} else if c.topic.archived() {
 			c.violate("stored", nil, nil, "%s begins at %s although it is kept for ever", c.topic, start)
 		}
 	}
-	for at, m := range owners {
-		if c.topic.expired(at) && !c.removed(m, at.shard) {
-			c.unclaimed--
-		}
-	}
 }
 
-// checkBatch requires all messages of a batch or an XA branch, if one is stored.
+// checkBatch requires all messages of a batch or an XA branch, if one is stored. They share a shard and an entry of its log.
 func (c *checker) checkBatch(m *message) {
-	if len(m.copies) == 0 && !c.removed(m, "") && slices.ContainsFunc(m.batch, func(other *message) bool { return len(other.copies) > 0 }) {
+	begun := slices.ContainsFunc(m.batch, func(other *message) bool { return other != m && len(other.copies) > 0 })
+	if begun && c.breaks("all or nothing", len(m.copies) == 0, noExcuse) {
 		c.await("all or nothing", nil, m, "%s is missing, and other messages of its batch are stored", m)
 	}
 }
 
-// firstPlace returns the lowest offset of a message whose copies are all in one queue, unless it is displaced.
-func (c *checker) firstPlace(m *message) (first place) {
-	if c.displaced(m) {
-		return place{}
-	}
-	for i, at := range m.places() {
-		if i > 0 && !at.sameQueue(first) {
-			return place{}
+// checkCopied requires that a backup or an export has each copy of a message that was acknowledged before it began.
+func (c *checker) checkCopied(rule string, copying *event, m *message, has, expired func(send *event) bool) {
+	for _, send := range m.find(sent, nil, succeeded) {
+		if send.end >= copying.start || !send.place.known() {
+			continue
 		}
-		if i == 0 || at.offset < first.offset {
-			first = at
+		why := cmp.Or(
+			announcedLoss.when(c.displaced(m)), removedShard.when(c.removals.on(send.place.shard).overlaps(send.start, copying.end) && !m.topic.archived()),
+			retention.when(!has(send) && c.expiresBy(copying.end) && expired(send)),
+		)
+		if c.breaks(rule, !has(send), why) {
+			c.violate(rule, nil, []*message{m}, "%s was acknowledged at %s before the %s, which lacks it", m, send.place, rule)
 		}
-	}
-	return first
-}
-
-// checkKeyOrder requires that an acknowledged message is stored before the next one with its key, and in the same queue.
-func (c *checker) checkKeyOrder(m *message) {
-	if m.follows == nil || m.follows.find(sent, nil, succeeded) == nil {
-		return
-	}
-	before, after := c.firstPlace(m.follows), c.firstPlace(m)
-	if !before.known() || !after.known() {
-		return
-	}
-	var end time.Duration
-	for _, e := range m.find(sent, nil) {
-		end = max(end, e.end)
-	}
-	start := m.follows.events[0].start
-	age := routeAge
-	if c.disturbed(start-routeAge, end, affectsNodes) { // a client keeps its route while no name server answers
-		age = Patience
-	}
-	switch {
-	case c.disturbed(start-age, end, having(MovesKeys)), !before.sameQueue(after) && c.disturbed(start-age, end, having(Resizes)):
-	case !before.sameQueue(after):
-		c.violate("key order", nil, []*message{m.follows, m}, "%s is in another queue than %s", m, m.follows)
-	case before.offset > after.offset && !(m.repeated && c.disturbed(start, end, having(Throttles))):
-		c.violate("key order", nil, []*message{m.follows, m}, "%s has overtaken %s", m, m.follows)
 	}
 }

@@ -3,6 +3,7 @@ package torture
 import (
 	"context"
 	"net"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -38,6 +39,8 @@ type Fault struct {
 	Name   string
 	Traits Trait
 	Inject func(address string)
+	// Shifted returns the sum of the errors that the nodes' clocks were given so far. A fault with [ShiftsClock] needs it.
+	Shifted func() time.Duration
 }
 
 // Trait is a property of a fault or an operation. Traits decide which of them may overlap, and which promises are suspended meanwhile.
@@ -62,6 +65,7 @@ const (
 	NeedsData                     // an operation that is not repeated after such a loss
 	Expires                       // retention deletes messages from then on
 	Resizes                       // order keys may get other queues, and keep their order
+	SparesNodes                   // a fault of the archive alone
 )
 
 // MayOverlap reports whether a cluster promises to survive a further fault beside those that have the given traits together.

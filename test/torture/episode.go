@@ -51,13 +51,21 @@ func (r *run) episode(change *feature, faults []Fault) {
 			})
 		}
 		acting.Wait()
+		e := r.begin(&event{kind: recovery, actor: "episode"})
 		r.awaitHealth()
+		r.finish(e, result{outcome: succeeded})
 	})
 }
 
 func (r *run) inject(f Fault) {
 	node := r.anyNode()
 	e := r.begin(&event{kind: fault, actor: f.Name, feature: f.Name, traits: f.Traits, note: node})
-	f.Inject(node)
+	if f.Traits&ShiftsClock == 0 {
+		f.Inject(node)
+	} else {
+		before := f.Shifted()
+		f.Inject(node)
+		r.locked(func() { e.shift = f.Shifted() - before })
+	}
 	r.finish(e, result{outcome: succeeded})
 }

@@ -2,7 +2,9 @@ package torture
 
 import (
 	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"math"
 	"strings"
 	"time"
@@ -20,11 +22,19 @@ func init() {
 
 // exported is the state of an export, which each call continues.
 type exported struct {
-	target folders.Place
-	began  time.Duration
-	warned bool            // of messages that it lacks
-	files  map[string]bool // that were read
-	rows   map[int]int     // by the number of the message
+	target  folders.Place
+	began   time.Duration
+	skipped map[string]int64 // by shard, the messages that had expired at the beginning
+	gaps    map[place]bool   // that have expired since
+	files   map[string]bool  // that were read
+	rows    map[int]int      // by the number of the message
+}
+
+func newExported(began time.Duration) exported {
+	return exported{
+		target: folders.Folder(vfs.NewMem(), "export"), began: began,
+		skipped: map[string]int64{}, gaps: map[place]bool{}, files: map[string]bool{}, rows: map[int]int{},
+	}
 }
 
 // exportTopic requires that the files have each message that was acknowledged before the run, and none more often than it is stored.
@@ -36,16 +46,39 @@ func exportTopic(a *actor) {
 	if err := a.readExport(x); err != nil {
 		a.fail("export", nil, "the files of %s cannot be read: %v", a.topic, err)
 	}
-	a.inspect(func(c *checker) {
-		excused := x.warned && c.disturbed(0, forever, having(Expires))
-		for _, m := range a.topic.messages {
-			if _, most := c.bounds(m); x.rows[m.number] > most {
-				c.violate("export", nil, []*message{m}, "%s has %d rows, and its sends explain only %d", m, x.rows[m.number], most)
-			} else if x.rows[m.number] == 0 && !excused && c.acknowledgedPlaces(m, e.start) != nil {
-				c.violate("export", nil, []*message{m}, "%s was acknowledged before the export, and has no row", m)
-			}
+	a.inspect(func(c *checker) { c.checkExport(e, x) })
+}
+
+// checkExport allows for retention only as far as the export has warned of it.
+func (c *checker) checkExport(pass *event, x *exported) {
+	skipped := maps.Clone(x.skipped)
+	for _, m := range c.topic.messages {
+		if most, _ := c.maxCopies(m); x.rows[m.number] > most {
+			c.violate("export", nil, []*message{m}, "%s has %d rows, and its sends explain only %d", m, x.rows[m.number], most)
 		}
-	})
+		claimed := false
+		c.checkCopied("export", pass, m, func(*event) bool { return x.rows[m.number] > 0 }, func(send *event) bool {
+			if at := send.place; !x.gaps[at] && !claimed && skipped[at.shard] > 0 && at.offset < x.skipped[at.shard] && !c.displaced(m) &&
+				!c.removals.on(at.shard).overlaps(send.start, pass.end) {
+				claimed, skipped[at.shard] = true, skipped[at.shard]-1
+			}
+			return !c.topic.archived() && (claimed || x.gaps[send.place])
+		})
+	}
+}
+
+// noteWarning reads which messages the export lacks.
+func (x *exported) noteWarning(text string) {
+	var at place
+	var last, count int64
+	if _, err := fmt.Sscanf(strings.Replace(text, ",", "", 1), "queue %d of shard %s offsets %d to %d", &at.queue, &at.shard, &at.offset, &last); err == nil {
+		for ; at.offset <= last; at.offset++ {
+			x.gaps[at] = true
+		}
+	}
+	if _, err := fmt.Sscanf(text, "shard %s begins with the oldest messages that it still has: retention has removed %d", &at.shard, &count); err == nil {
+		x.skipped[at.shard] = count
+	}
 }
 
 // exportPass begins in a new place after a loss or the removal of a shard, as the errors advise.
@@ -55,7 +88,7 @@ func (a *actor) exportPass(x *exported) error {
 		outdated = a.disturbed(x.began-aftermath, forever, func(e *event) bool { return e.kind == disaster || removesShard(e) || e.note == abandonment })
 	})
 	if x.target == nil || outdated {
-		*x = exported{target: folders.Folder(vfs.NewMem(), "export"), began: a.now(), files: map[string]bool{}, rows: map[int]int{}}
+		*x = newExported(a.now())
 	}
 	reader, err := a.connectReader()
 	if err != nil {
@@ -65,7 +98,7 @@ func (a *actor) exportPass(x *exported) error {
 	exporter, err := export.Open(a.ctx, reader, x.target, export.Options{
 		Topic: a.topic.name, Filter: "*", FileBytes: 1 << 20, Compression: "none", Grace: Patience, Now: time.Now,
 		Warn: func(text string) {
-			x.warned = true
+			a.locked(func() { x.noteWarning(text) })
 			a.log("%s is warned: %s", a.name, text)
 		},
 	})

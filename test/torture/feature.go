@@ -15,10 +15,8 @@ type feature struct {
 	rare bool
 	// java says that the feature needs [Options.Java].
 	java bool
-	// kafka says that the feature needs Kafka's port, which the previous release lacks.
+	// kafka says that the feature uses Kafka's protocol.
 	kafka bool
-	// recent says that the previous release lacks the feature for another reason.
-	recent bool
 	// setUp, if set, runs before all else, and says whether it has succeeded.
 	setUp func(*actor) bool
 

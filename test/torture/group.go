@@ -65,7 +65,7 @@ func (g *group) playMember(life context.Context, member int) {
 		a.group, a.member = g, member
 		session, leave := context.WithCancel(life)
 		leaving := time.AfterFunc(r.upTo(maxSession), func() {
-			if g.topic.load.Err() != nil {
+			if !r.outlastCalm(session) || g.topic.load.Err() != nil {
 				return
 			}
 			if a.oneIn(2) {
@@ -104,26 +104,38 @@ func (a *actor) receive(got arrival) *message {
 // delivery is receive for a caller that needs the event.
 func (a *actor) delivery(got arrival) *event {
 	m := a.identify(got.body)
-	if m == nil || !a.belongs(m, got.place) {
+	if m == nil || !a.belongs(m) {
 		return nil
 	}
 	e := a.event(delivered, m, fmt.Sprint("attempt ", got.attempt))
-	e.start, e.end, e.outcome, e.place, e.lease = got.requested, a.now(), succeeded, got.place, got.lease
+	e.start, e.end, e.outcome, e.place, e.lease, e.attempt = got.requested, a.now(), succeeded, got.place, got.lease, got.attempt
 	return a.add(e)
 }
 
-// belongs reports whether a message was sent to this incarnation of the topic. Another one's message may be in its queues only if a send has
-// arrived late.
-func (a *actor) belongs(m *message, at place) bool {
-	if m.topic == a.topic {
-		return true
+// belongs reports whether a message was sent to this incarnation of the topic.
+func (a *actor) belongs(m *message) bool {
+	if m.topic != a.topic {
+		a.inspect(func(c *checker) { c.checkStranger(m) })
 	}
-	var late bool
-	a.locked(func() { late = m.topic.name == a.topic.name && (m.repeated || m.find(sent, nil, unknown) != nil) })
-	if at.known() && !late {
-		a.fail("incarnation", m, "%s has found %s at %s of %s", a.name, m, at, a.topic)
+	return m.topic == a.topic
+}
+
+// commit records the acknowledged commit of the handlings since the last call. It is for members whose handlers do not fail.
+func (a *actor) commit(request func(context.Context) error) error {
+	ctx, cancel := a.call()
+	defer cancel()
+	handlings, start := a.uncommitted, a.now()
+	a.uncommitted = nil
+	if err := request(ctx); err != nil {
+		return err
 	}
-	return false
+	for _, h := range handlings {
+		e := a.event(committed, h.message, "")
+		e.start, e.end, e.outcome = start, a.now(), succeeded
+		a.add(e)
+		a.locked(func() { h.commit = e })
+	}
+	return nil
 }
 
 var errHandler = errors.New("the handler fails")
@@ -132,6 +144,9 @@ var errHandler = errors.New("the handler fails")
 func (a *actor) handle(ctx context.Context, m *message, mayFail bool) error {
 	const poisoned, failing, hanging = 60, 25, 80 // one in so many
 	e := a.begin(a.event(handled, m, ""))
+	if !mayFail {
+		a.uncommitted = append(a.uncommitted, e)
+	}
 	troubled := a.topic.load.Err() == nil
 	if troubled && a.oneIn(hanging) {
 		period.Sleep(ctx, a.upTo(leaseTime*3/2))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,8 +24,9 @@ const (
 	handled    eventKind = "handling"
 	acked      eventKind = "ack"
 	released   eventKind = "release"
-	read       eventKind = "read" // by the auditor
-	deadLetter eventKind = "dead letter"
+	committed  eventKind = "commit"      // of the offset behind a handling
+	read       eventKind = "read"        // by the auditor
+	deadLetter eventKind = "dead letter" // from its store time to the audit
 )
 
 // Events about the cluster or a group.
@@ -32,6 +34,8 @@ const (
 	fault      eventKind = "fault"
 	operation  eventKind = "operation"
 	membership eventKind = "membership"
+	recovery   eventKind = "recovery" // from the end of an episode's faults until the cluster is healthy
+	calm       eventKind = "calm"
 	disaster   eventKind = "disaster" // an episode that may lose data
 	loss       eventKind = "loss"     // the time for which the cluster has announced that a shard lacks entries
 )
@@ -51,6 +55,11 @@ func (p place) known() bool { return p.shard != "" }
 
 func (p place) sameQueue(other place) bool { return p.shard == other.shard && p.queue == other.queue }
 
+// below reports whether a place precedes the start of its queue.
+func below(starts []place, at place) bool {
+	return slices.ContainsFunc(starts, func(start place) bool { return at.sameQueue(start) && at.offset < start.offset })
+}
+
 func (p place) String() string { return fmt.Sprintf("%s/%d@%d", p.shard, p.queue, p.offset) }
 
 // event is something that a client or an operator has done or seen.
@@ -63,8 +72,11 @@ type event struct {
 	message    *message
 	topic      *topic // of the actor
 	group      *group
-	place      place         // of an operation, the shard that it removes; of a loss, its shard
+	place      place         // of an operation or a loss, the only shard that it concerns
 	lease      time.Duration // of a delivery; 0 if the client cannot know when it ends
+	attempt    int           // of a delivery, from 1
+	commit     *event        // of a handling, if the member knows that its offset is stored
+	shift      time.Duration // of a fault, by how much it has set a clock wrong
 	traits     Trait
 	spooled    bool  // of a send
 	step       *step // of a Kafka client
@@ -110,7 +122,7 @@ type history struct {
 
 	mu           sync.Mutex // guards the following, and the changing fields of events, messages and topics
 	events       []*event
-	disturbances []*event   // faults, operations and changes of membership
+	disturbances timeline   // faults, operations and changes of membership
 	messages     []*message // by number
 }
 
@@ -140,7 +152,7 @@ func (h *history) add(e *event) *event {
 
 // begin records an event that goes on until finish is called.
 func (h *history) begin(e *event) *event {
-	e.start, e.end, e.outcome = h.now(), forever, unknown
+	h.locked(func() { e.start, e.end, e.outcome = h.now(), forever, unknown })
 	return h.add(e)
 }
 
@@ -178,11 +190,25 @@ func having(traits Trait) func(*event) bool {
 	return func(e *event) bool { return e.traits&traits != 0 }
 }
 
+func ofKind(kind eventKind) func(*event) bool {
+	return func(e *event) bool { return e.kind == kind }
+}
+
+// mayDeposeLeader matches the faults that may do so, and the recovery from them.
+func mayDeposeLeader(e *event) bool {
+	return e.kind == fault && e.traits&(ShiftsClock|SparesNodes) == 0 || e.kind == recovery
+}
+
+// isOutage also matches the operations on the cluster.
+func isOutage(e *event) bool { return mayDeposeLeader(e) || e.kind == operation && affectsNodes(e) }
+
 // affectsNodes matches faults, and operations on the cluster.
 func affectsNodes(e *event) bool { return e.kind == fault || e.traits&(Exclusive|Survivable) != 0 }
 
 // removesShard matches the operation that may remove the shard of its place.
-func removesShard(e *event) bool { return e.kind == operation && e.place.known() }
+func removesShard(e *event) bool {
+	return e.kind == operation && e.place.known() && e.traits&MovesKeys != 0
+}
 
 func (h *history) digest() uint32 {
 	sum := crc32.NewIEEE()

@@ -105,7 +105,7 @@ func (a *actor) switchImport(im *importer.Importer) bool {
 			return err
 		}
 		report, err := im.Verify(a.ctx, imports)
-		if err == nil && len(report.Differences) > 0 {
+		if err == nil && a.breaks("import", len(report.Differences) > 0, noExcuse) {
 			a.fail("import", nil, "the copy differs: %q", report.Differences)
 		}
 		return err

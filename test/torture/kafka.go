@@ -188,7 +188,7 @@ func (k *kafkaClient) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, e2e kgo.Broke
 func (a *actor) kafkaFailure(e *event, err error, allAnswered bool) result {
 	_, coded := errors.AsType[*kerr.Error](err)
 	var disturbed bool
-	a.locked(func() { disturbed = a.disturbed(e.start-aftermath, forever, affectsNodes) })
+	a.locked(func() { disturbed = a.disturbed(e.start-reactionTime, forever, isOutage) })
 	if allAnswered && (errors.Is(err, kgo.ErrRecordTimeout) || kerr.IsRetriable(err) || coded && !disturbed) {
 		return result{outcome: refused, err: err}
 	}
@@ -226,9 +226,8 @@ func consumeKafka(ctx context.Context, a *actor) error {
 				_ = a.handle(ctx, e.message, false) // it does not fail
 			}
 		}
-		commit, cancel := a.call()
-		err := k.CommitUncommittedOffsets(commit)          // the next poll repeats it
-		if cancel(); errors.Is(err, kerr.UnknownTopicID) { // a node that was cut off has named an earlier topic, and franz-go never takes a new ID
+		err := a.commit(k.CommitUncommittedOffsets) // the next poll repeats it
+		if errors.Is(err, kerr.UnknownTopicID) {    // a node that was cut off has named an earlier topic, and franz-go never takes a new ID
 			k.AllowRebalance()
 			return err
 		}

@@ -14,7 +14,8 @@ func init() {
 func limitTemporarily(a *actor) {
 	g := pick(a.random, a.topic.groups...)
 	limit := map[string]int{"messages": 1 + a.below(5)}
-	path := pick(a.random, "/limits/topic/"+a.topic.name, "/limits/group/"+g.name, "")
+	topicLimit := "/limits/topic/" + a.topic.name
+	path := pick(a.random, topicLimit, "/limits/group/"+g.name, "")
 	set := func() error { return a.administer(http.MethodPatch, path, limit, nil) }
 	lift := func() error { return a.administer(http.MethodDelete, path, nil, nil) }
 	if path == "" {
@@ -22,7 +23,11 @@ func limitTemporarily(a *actor) {
 		set = func() error { return a.administer(http.MethodPost, path+"/open", nil, nil) }
 		lift = func() error { return a.administer(http.MethodPost, path+"/close", nil, nil) }
 	}
-	_ = a.record(a.operation(path), func() error { // until reports a failure
+	e := a.operation(path)
+	if path != topicLimit {
+		e.traits &^= Throttles
+	}
+	_ = a.record(e, func() error { // until reports a failure
 		if a.until("set "+path, set) {
 			period.Sleep(a.load, a.upTo(operationPause))
 			if a.until("lift "+path, lift) {

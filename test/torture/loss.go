@@ -24,13 +24,13 @@ func (r *run) watchLosses(traits Trait, play func()) {
 	play()
 	status, _ := r.awaitStatus()                        // it has no losses after an error
 	if d != nil && r.single() && status.Shards != nil { // its log says only that it did not stop in order
-		r.recordLoss(status.Shards[0].Name, r.began, time.Now(), "")
+		r.recordLoss(status.Shards[0].Name, r.began, r.began.Add(r.lastCut(d)), "")
 	}
 	for _, l := range status.Losses {
 		key := fmt.Sprint(l.Shard, l.Epoch, l.Elected.UnixMilli())
 		switch {
 		case r.announced[key]:
-		case d == nil:
+		case r.breaks("loss", d == nil, noExcuse):
 			r.fail("loss", nil, "no fault explains this report: %s", l)
 		case traits&Forks == 0: // a takeover records its forks
 			r.recordLoss(l.Shard, l.Written, l.Elected, "")
@@ -39,19 +39,38 @@ func (r *run) watchLosses(traits Trait, play func()) {
 	}
 }
 
+// lastCut returns when a single server was back after the fault that has made an episode a disaster.
+func (r *run) lastCut(d *event) (end time.Duration) {
+	r.locked(func() {
+		for _, e := range r.disturbances.during(d.start, forever).where(ofKind(fault)).where(having(LosesData)) {
+			end = max(end, e.end)
+		}
+	})
+	return end
+}
+
 // uncommitted is the note of the time in which a kept log has entries that the former cluster may have replaced.
 const uncommitted = "uncommitted"
 
 // recordLoss notes that a shard may lack what was acknowledged between two times of the servers' clocks, within the current disaster.
 func (r *run) recordLoss(shard string, from, to time.Time, note string) {
 	e := &event{kind: loss, actor: shard, outcome: succeeded, place: place{shard: shard}, end: r.now(), note: note}
-	r.locked(func() {
-		d := r.disturbances[slices.IndexFunc(r.disturbances, func(e *event) bool { return e.kind == disaster && e.end == forever })]
-		if e.start, e.traits = d.start, d.traits; !r.disturbed(d.start-Patience, e.end, having(ShiftsClock)) {
-			e.start, e.end = max(d.start, from.Sub(r.began)-timeResolution), to.Sub(r.began)+timeResolution
-		}
-	})
+	r.locked(func() { r.boundLoss(e, from.Sub(r.began), to.Sub(r.began)) })
 	r.add(e)
+}
+
+// boundLoss gives a loss the announced times, as far as its disaster explains them: no loss reaches further back than a sync before the first fault.
+func (h *history) boundLoss(e *event, from, to time.Duration) {
+	d := h.disturbances.where(isDisaster).during(forever, forever)[0]
+	events := h.disturbances.during(d.start, forever)
+	causes := events.where(func(e *event) bool {
+		return e.kind == fault && mayDeposeLeader(e) || e.kind == operation && e.traits&Exclusive != 0
+	})
+	margin := min(events.where(having(ShiftsClock)).shift(0, forever), Patience) + timeResolution
+	e.traits, e.start, e.end = d.traits, max(d.start, from-margin), min(e.end, to+margin)
+	if causes != nil {
+		e.start = max(e.start, causes[0].start-syncTime)
+	}
 }
 
 func isDisaster(e *event) bool { return e.kind == disaster }
@@ -82,33 +101,15 @@ func (a *actor) until(goal string, step func() error) bool {
 	}
 }
 
-// lossDuring returns an announced loss in an interval, or nil. An unknown place stands for any shard.
-func (c *checker) lossDuring(from, to time.Duration, at place) *event {
-	for _, l := range c.losses {
-		if l.overlaps(from, to) && (!at.known() || at.shard == l.place.shard) {
-			return l
-		}
-	}
-	return nil
-}
-
-// undone reports whether a loss may have taken a request for good.
-func (c *checker) undone(from, to time.Duration, at place) bool {
-	l := c.lossDuring(from, to, at)
-	return l != nil && l.traits&Forks == 0
+// undone reports whether a loss may have taken a request for good. "" stands for any shard.
+func (c *checker) undone(from, to time.Duration, shard string) bool {
+	return len(c.losses.on(shard).during(from, to)) > len(c.forks.on(shard).during(from, to))
 }
 
 // displaced reports whether a loss may have taken a copy of a message from its offset.
 func (c *checker) displaced(m *message) bool {
 	return len(c.losses) > 0 && slices.ContainsFunc(m.find(sent, nil, succeeded, unknown), func(send *event) bool {
-		stored := send.end // the copy was in its queue by then
-		if send.outcome == unknown || send.spooled || m.due > 0 {
-			stored = forever
-			if i := slices.IndexFunc(m.events, func(e *event) bool { return e.kind == delivered }); i >= 0 && len(m.find(sent, nil)) == 1 {
-				stored = m.events[i].end
-			}
-		}
-		return c.lossDuring(send.start, stored, send.place) != nil
+		return c.losses.on(send.place.shard).overlaps(send.start, c.storedBy(send))
 	})
 }
 

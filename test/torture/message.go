@@ -100,7 +100,7 @@ func (a *actor) identify(body []byte) (m *message) {
 }
 
 // find returns the message's events of a kind, of a group or of none. The caller holds the history's lock.
-func (m *message) find(kind eventKind, g *group, outcomes ...outcome) (found []*event) {
+func (m *message) find(kind eventKind, g *group, outcomes ...outcome) (found timeline) {
 	for _, e := range m.events {
 		if e.kind == kind && e.group == g && (outcomes == nil || slices.Contains(outcomes, e.outcome)) {
 			found = append(found, e)
@@ -111,6 +111,28 @@ func (m *message) find(kind eventKind, g *group, outcomes ...outcome) (found []*
 
 func (m *message) wasDelivered() bool {
 	return slices.ContainsFunc(m.events, func(e *event) bool { return e.kind == delivered })
+}
+
+func (m *message) wasSeen() bool { return m.wasDelivered() || m.places() != nil }
+
+// firstSeen returns the time by which the message was at one of its places.
+func (m *message) firstSeen(at place) time.Duration {
+	first := forever
+	for _, e := range m.events {
+		if e.place == at {
+			first = min(first, e.end)
+		}
+	}
+	return first
+}
+
+// shard returns the one that has all copies of the message, or "" if that is not certain.
+func (m *message) shard() string {
+	places := m.places()
+	if len(places) != 1 || len(m.find(sent, nil, succeeded, unknown)) != 1 {
+		return ""
+	}
+	return places[0].shard
 }
 
 // places returns all places at which any client has seen the message.

@@ -24,7 +24,9 @@ func moveLead(a *actor) {
 		return
 	}
 	shard := pick(a.random, status.Shards...).Name
-	_ = a.record(a.operation(shard), func() error { // a fault may prevent it
+	e := a.operation(shard)
+	e.place.shard = shard
+	_ = a.record(e, func() error { // a fault may prevent it
 		return a.command(func(ctx context.Context, o operator.Client) (string, error) {
 			o.Shard = shard
 			return o.MoveLeader(ctx, "", false)

@@ -79,9 +79,6 @@ func startProcesses(t *testing.T, hosts *hosts, seed uint64) *processes {
 	if seed%3 == 0 {
 		c.program = cmp.Or(os.Getenv("METAQ_PREVIOUS_BIN"), c.program)
 	}
-	if c.program != os.Getenv("METAQ_BIN") {
-		delete(c.settings, "kafka-port") // the previous release would refuse it
-	}
 	maps.Copy(c.settings, map[string]string{
 		"durability": []string{"async", "sync"}[seed%2], "shards": []string{"3", "3", "1", "2"}[seed%4],
 		"segment-bytes": fmt.Sprint(segmentBytes), "ring-bytes": "8MiB", "max-message-bytes": "64KiB", "disk-max-use": "100", "disk-stop-use": "100",

@@ -1,17 +1,18 @@
 package torture
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-const resetName = "reset offsets"
+const resetName, resendName = "reset offsets", "resend dead letters"
 
 func init() {
 	register(feature{name: resetName, traits: Replays, manage: resetOffsets, check: checkReplay})
-	register(feature{name: "resend dead letters", traits: Replays, manage: resendDeadLetters})
+	register(feature{name: resendName, traits: Replays, manage: resendDeadLetters})
 }
 
 // operateOnGroup makes one request about a random group that matches.
@@ -59,18 +60,24 @@ func (a *actor) setFirstOffsets(g *group) bool {
 func checkReplay(c *checker, m *message) {
 	for _, g := range c.topic.groups {
 		deliveries := m.find(delivered, g)
-		if len(deliveries) == 0 || len(m.copies) == 0 || g.dead[m.number] {
+		resets := c.groups[g].replays.where(func(e *event) bool {
+			return e.feature == resetName && e.outcome == succeeded && e.group.topic == c.topic && deliveries != nil && e.start > deliveries[0].end
+		})
+		if resets == nil {
 			continue
 		}
-		if g.leased && !g.ordered && c.lostCopy(g, m, 1) { // a lease whose answer was lost ends in a retry
-			continue
+		kept := resets.where(func(e *event) bool { return !c.losses.on(m.shard()).overlaps(e.start, e.end) })
+		why := cmp.Or(announcedLoss.when(kept == nil), cmp.Or(c.absences[m.number], announcedLoss).when(len(m.copies) == 0))
+		if kept != nil {
+			resets = kept
 		}
-		last := deliveries[len(deliveries)-1].end
-		if c.disturbed(last, forever, func(e *event) bool {
-			return e.feature == resetName && e.outcome == succeeded && e.start > last && e.group.name == g.name && e.group.topic == c.topic &&
-				c.lossDuring(e.start, e.end, place{}) == nil
-		}) {
-			c.await("reset", g, m, "%s has not got %s again after a reset", g, m)
+		reset := resets[len(resets)-1]
+		missing := deliveries[len(deliveries)-1].end < reset.start && !g.dead[m.number]
+		if why == noExcuse && g.leased { // a lease whose answer was lost ends in a retry
+			why = c.groups[g].lostCopy(m, missing)
+		}
+		if c.breaks("reset", missing, why) {
+			c.await("reset", g, m, "%s has not got %s again after the reset at %.3f", g, m, reset.start.Seconds())
 		}
 	}
 }

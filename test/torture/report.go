@@ -14,7 +14,8 @@ type Report struct {
 	Digest     uint32         // of the history
 	Events     map[string]int // by kind
 	// Reached counts the successes of each feature, the faults, and the overlaps of a fault and an operation.
-	Reached map[string]int
+	Reached  map[string]int
+	Coverage Coverage
 }
 
 const pairSeparator = " + "
@@ -25,10 +26,10 @@ func pair(fault, operation string) string { return fault + pairSeparator + opera
 func (r *run) report() Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	report := Report{Violations: r.violations, Digest: r.digest(), Events: map[string]int{}, Reached: map[string]int{}}
+	report := Report{Violations: r.violations, Digest: r.digest(), Events: map[string]int{}, Reached: map[string]int{}, Coverage: r.coverage}
 	for _, e := range r.events {
 		report.Events[string(e.kind)]++
-		if e.outcome == succeeded && slices.Contains([]eventKind{sent, handled, operation, fault}, e.kind) {
+		if e.outcome == succeeded && slices.Contains([]eventKind{sent, handled, operation, fault, calm}, e.kind) {
 			report.Reached[e.feature]++
 		}
 	}

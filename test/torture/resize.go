@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -14,7 +15,7 @@ import (
 )
 
 func init() {
-	register(feature{name: "widen topic", rare: true, recent: true, traits: Resizes, setUp: setRouteAge, manage: resizeTopic, check: checkOrderAcrossQueues})
+	register(feature{name: "widen topic", rare: true, traits: Resizes, setUp: setRouteAge, manage: resizeTopic, check: checkOrderAcrossQueues})
 }
 
 // setRouteAge has each step of a resize outlast the routes of the classic clients.
@@ -35,7 +36,7 @@ func resizeTopic(a *actor) {
 		return
 	}
 	*stateOf[bool](a) = true
-	if a.options.Only { // few faults hold consumers up there
+	if a.options.Only || a.demands(a.feature) { // faults alone rarely hold consumers up for long enough
 		a.setBreakers("open")
 		defer a.setBreakers("close")
 		defer a.sendKeys()()
@@ -127,21 +128,23 @@ func (r *resizeSteps) keepsOrder(key string, first, second *event, before, after
 
 // checkOrderAcrossQueues requires that an ordered group begins a message only after it has handled the one before it, which a resize has left in another queue.
 func checkOrderAcrossQueues(c *checker, m *message) {
-	if c.topic.resized == nil || m.follows == nil || c.disturbed(0, forever, having(MovesKeys|LosesData|Expires|Replays)) {
+	if c.topic.resized == nil || m.follows == nil {
 		return
 	}
-	first, second, before, after := m.follows.find(sent, nil), m.find(sent, nil), c.firstPlace(m.follows), c.firstPlace(m)
+	first, second := m.follows.find(sent, nil), m.find(sent, nil)
+	before, whyBefore := c.firstPlace(m.follows)
+	after, whyAfter := c.firstPlace(m)
 	if len(first) != 1 || len(second) != 1 || first[0].outcome != succeeded || first[0].note != second[0].note || !before.known() || !after.known() ||
 		before.sameQueue(after) || !c.topic.resized.keepsOrder(m.key, first[0], second[0], before, after) {
 		return
 	}
+	resize := c.queueChanges.where(having(Resizes))[0]
 	for _, g := range c.topic.groups {
-		begun := m.find(handled, g)
-		if !g.ordered || g.unlocked || begun == nil || !g.subscribes(m.follows) || m.follows.find(deadLetter, g) != nil {
-			continue
-		}
-		if !slices.ContainsFunc(m.follows.find(handled, g, succeeded), func(e *event) bool { return e.end <= begun[0].start }) {
-			c.violateOrder(g, m.follows, begun[0])
+		if begun := m.find(handled, g); g.ordered && !g.unlocked && begun != nil && g.subscribes(m.follows) {
+			c.groups[g].checkHandledBefore("order across queues", m.follows, m, cmp.Or(
+				whyBefore, whyAfter, announcedLoss.when(c.losses.overlaps(resize.start, begun[0].start)),
+				changedQueues.when(c.queueChanges.where(having(MovesKeys)).overlaps(min(resize.start, first[0].start)-routeAge, begun[0].start)),
+			))
 		}
 	}
 }

@@ -26,6 +26,7 @@ func advanceLogs(a *actor) {
 		!a.create("/topics", ballastTopic, manage.NewTopic{Name: ballastTopic}) {
 		return
 	}
+	e := a.begin(a.operation("fills the logs"))
 	start, filler := a.now(), client.Message{Topic: ballastTopic, Body: make([]byte, ballastBytes)}
 	producer := a.classicProducer(client.Compress(client.NoCompression, 0))
 	for range (1 + a.below(retainedSegments)) * len(status.Shards) * a.options.SegmentBytes / ballastBytes {
@@ -36,5 +37,6 @@ func advanceLogs(a *actor) {
 			break
 		}
 	}
+	a.finish(e, result{outcome: succeeded})
 	a.deleteTopic(&topic{name: ballastTopic}) // its messages would keep a shard from being removed
 }

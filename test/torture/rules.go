@@ -34,7 +34,7 @@ type way struct {
 
 var ways = []way{
 	{"a pull", true, func(a *actor) (int, error) { return a.peek(a.topic.name, 0) }},
-	{"a pull of a lite topic", true, func(a *actor) (int, error) { return a.peek("%LMQ%$"+a.topic.name+"$"+pick(a.random, liteTopics...), 0) }},
+	{"a pull of a lite topic", true, func(a *actor) (int, error) { return a.peek(a.topic.liteTopic(pick(a.random, liteTopics...)), 0) }},
 	{"a list", true, (*actor).listMessages},
 	{"a stream", true, (*actor).followMessages},
 	{"a pull of the timers", false, func(a *actor) (int, error) { return a.peek(wire.TopicTimer, 0) }},
@@ -64,28 +64,32 @@ func changeRule(a *actor) {
 	if !ok {
 		return
 	}
-	breach := func(m *message, format string, args ...any) {
-		var excused bool // a node that starts goes by its last checkpoint until it has caught up
-		if a.locked(func() { excused = a.disturbed(spread, a.now(), having(Kills|Exclusive)) }); !excused {
-			a.fail("rules", m, format, args...)
-		}
+	judge := func(breached bool, format string, args ...any) {
+		a.inspect(func(c *checker) { c.checkAccess(spread, a.now(), breached, fmt.Sprintf(format, args...)) })
 	}
 	for range 3 {
-		if m := a.newMessage(nil); a.send(a.protocol(), m).outcome == succeeded && decision == "Deny" {
-			breach(m, "%s has sent %s against its rule", guest, m)
+		m := a.newMessage(nil)
+		if answer := a.send(a.protocol(), m); decision == "Deny" {
+			judge(answer.outcome == succeeded, "%s has sent %s against its rule", guest, m)
 		}
 	}
 	for _, w := range sample(a.random, ways, 4) {
-		if messages, err := w.read(a); messages > 0 && decision == "Deny" {
-			breach(nil, "%s has read %d messages by %s against its rule", guest, messages, w.name)
-		} else if w.granted && decision == "Allow" && isDenial(err) {
-			breach(nil, "%s is denied %s despite its rule: %v", guest, w.name, err)
+		if messages, err := w.read(a); decision == "Deny" {
+			judge(messages > 0, "%s has read %d messages by %s against its rule", guest, messages, w.name)
+		} else if w.granted {
+			judge(isDenial(err), "%s is denied %s despite its rule: %v", guest, w.name, err)
 		}
 	}
 	former := a.newActor(a.name, a.feature, a.topic)
 	former.user, former.secret = guest, oldSecret
-	if _, err := former.listMessages(); err == nil || hasStatus(err, http.StatusForbidden) {
-		breach(nil, "%s is let in with its former secret", guest)
+	_, err := former.listMessages()
+	judge(err == nil || hasStatus(err, http.StatusForbidden), "%s is let in with its former secret", guest)
+}
+
+// checkAccess excuses a request if a node may have started since the rules had spread. That node goes by its last checkpoint until it has caught up.
+func (c *checker) checkAccess(spread, answered time.Duration, breached bool, text string) {
+	if c.breaks("rules", breached, startingNode.when(c.disturbed(spread, answered, having(Kills|Exclusive)))) {
+		c.violate("rules", nil, nil, "%s", text)
 	}
 }
 

@@ -28,7 +28,7 @@ type Options struct {
 	Cluster  Cluster       // whose nodes run with [Settings]
 	Secret   string        // of the cluster
 	Async    bool          // the cluster's durability
-	Duration time.Duration // for which faults begin
+	Duration time.Duration // for which faults begin, without the calm stretches
 	// SegmentBytes is the size of the segments of the nodes' logs.
 	SegmentBytes int
 	// With switches on the features and faults whose names begin with one of these texts, and has each episode prefer them.
@@ -59,9 +59,14 @@ type run struct {
 	java      *javaDriver
 	announced map[string]bool // the losses that the cluster has reported; only episodes use it
 
-	ctx        context.Context //nolint:containedctx // ends with the first violation, or when the cluster has had its time to drain
-	cancel     context.CancelFunc
-	violations []string // guarded by the history's lock
+	ctx    context.Context //nolint:containedctx // ends with the first violation, or when the cluster has had its time to drain
+	cancel context.CancelFunc
+
+	// The following are guarded by the history's lock.
+	violations []string
+	coverage   Coverage
+	calmUntil  time.Duration
+	removal    *event // of a shard, from its preparation until it is done or called off
 }
 
 // Run plays a seed, and returns when everything is drained and checked, or at the first violation.
@@ -70,7 +75,7 @@ func Run(ctx context.Context, o Options) Report {
 		o.Log = func(string, ...any) {}
 	}
 	r := &run{history: &history{began: time.Now(), log: o.Log}, random: &random{source: rand.New(rand.NewPCG(o.Seed, 1))}, options: o, cluster: o.Cluster}
-	r.announced, r.java = map[string]bool{}, newJavaDriver(o.Java)
+	r.announced, r.coverage, r.java = map[string]bool{}, Coverage{}, newJavaDriver(o.Java)
 	r.ctx, r.cancel = context.WithCancel(ctx)
 	defer r.cancel()
 	faults := r.choose()
@@ -88,8 +93,7 @@ func (r *run) choose() []Fault {
 	}
 	for len(r.usable(func(f *feature) bool { return f.produce != nil })) == 0 || len(r.usable(func(f *feature) bool { return f.consume != nil })) == 0 {
 		r.enabled = slices.DeleteFunc(slices.Clone(features), func(f *feature) bool {
-			possible := (f.protocols == nil || r.protocolsOf(f) != nil) && (!f.java || r.java != nil) && !(r.single() && f.needsCluster()) &&
-				!((f.kafka || f.recent) && r.options.Upgrade)
+			possible := (f.protocols == nil || r.protocolsOf(f) != nil) && (!f.java || r.java != nil) && !(r.single() && f.needsCluster())
 			chosen := r.oneIn(2) && !(f.rare && r.oneIn(3)) && !r.options.Only
 			return !possible || !chosen && !r.demands(f)
 		})
@@ -145,11 +149,15 @@ func (r *run) play(faults []Fault) {
 		a := r.newActor(f.name, f, nil)
 		actors.Go(func() { a.repeat(load, operationPause, f.operate) })
 	}
-	end := r.now() + r.options.Duration
+	end, nextCalm := r.now()+r.options.Duration, r.now()+r.firstCalm()
 	if r.options.Upgrade {
 		r.episode(featureNamed(restartName), faults)
 	}
 	for r.now() < end && period.Sleep(r.ctx, r.upTo(8*time.Second)) {
+		if r.now() >= nextCalm {
+			r.playCalm()
+			end, nextCalm = end+calmTime, r.now()+calmEvery
+		}
 		r.episode(r.chooseChange(), faults)
 	}
 	stop()

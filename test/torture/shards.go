@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -13,39 +14,54 @@ import (
 const maxShards, maxQueues = 4, 4
 
 func init() {
-	register(feature{name: "add or remove shard", traits: Exclusive | MovesShards | MovesKeys, change: resizeShards})
+	register(feature{name: "add or remove shard", traits: Exclusive | MovesShards | MovesKeys, prepare: planShards, change: resizeShards})
 	register(feature{name: "add queue", traits: MovesKeys, manage: addQueue})
+}
+
+// shardPlan is the state of resizeShards.
+type shardPlan struct {
+	shards  []health.ShardStatus
+	removal *event // nil: a shard is added
+}
+
+// planShards gives the topics time to audit a shard before its removal.
+func planShards(a *actor) bool {
+	status, known := a.awaitStatus()
+	plan := stateOf[shardPlan](a)
+	plan.shards = status.Shards
+	if shards := len(plan.shards); !known || shards == 1 || shards < maxShards && a.oneIn(2) {
+		return known
+	}
+	victim := pick(a.random, plan.shards[1:]...).Name
+	plan.removal = a.operation("removes " + victim)
+	plan.removal.place.shard = victim
+	a.locked(func() { a.removal = plan.removal })
+	return period.Sleep(a.ctx, reactionTime+shardAuditPause)
 }
 
 // resizeShards adds or removes a shard, so names are used again. A removal that the consumers do not allow in time is called off.
 func resizeShards(a *actor) {
-	status, known := a.awaitStatus()
-	if !known {
-		return
-	}
 	rebalance := func(shards int) error {
 		return a.command(func(ctx context.Context, o operator.Client) (string, error) {
 			o.Discard = true // gives up only consumed messages
 			return o.Rebalance(ctx, shards, false)
 		})
 	}
-	shards := len(status.Shards)
-	if shards == 1 || shards < maxShards && a.oneIn(2) {
+	plan := stateOf[shardPlan](a)
+	shards, e := len(plan.shards), plan.removal
+	if e == nil {
 		a.complete(a.operation(fmt.Sprint("grows to ", shards+1)), func() error { return rebalance(shards + 1) })
 		return
 	}
-	victim := pick(a.random, status.Shards[1:]...).Name
-	if a.options.Upgrade { // the previous release removes only the last one
-		victim = status.Shards[shards-1].Name
-	}
-	e := a.operation("removes " + victim)
-	e.place.shard = victim
+	victim, endAudits := e.place.shard, func() { a.removal = nil }
+	defer a.locked(endAudits)
 	end := a.now() + commandTime
 	a.complete(e, func() error {
 		switch {
 		case a.now() >= end:
+			a.locked(endAudits)
 			return rebalance(shards)
-		case victim == status.Shards[shards-1].Name:
+		case victim == plan.shards[shards-1].Name:
 			return rebalance(shards - 1)
 		}
 		return a.command(func(ctx context.Context, o operator.Client) (string, error) {

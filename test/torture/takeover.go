@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,7 +25,7 @@ func prepareTakeover(a *actor) bool {
 	if !addStandby(a) {
 		return false
 	}
-	if statement, err := a.operatorAt(stateOf[standby](a).nodes[0]).Takeover(a.ctx, "", true); err == nil {
+	if statement, err := a.operatorAt(stateOf[standby](a).nodes[0]).Takeover(a.ctx, "", true); a.breaks("takeover", err == nil, noExcuse) {
 		a.fail("takeover", nil, "it is not refused while all voters are in reach: %s", statement)
 	}
 	return true
@@ -80,15 +81,16 @@ func (d *drill) checkLag(cut time.Duration) {
 		return
 	}
 	copied := d.now() - time.Duration(status.Standby[0].LagSeconds*float64(time.Second)) - margin
-	var missing *message
-	d.locked(func() {
-		i := slices.IndexFunc(d.events, func(e *event) bool { return e.kind == sent && e.place.known() && e.start > cut && e.end < copied })
-		if i >= 0 && !d.disturbed(cut, forever, func(e *event) bool { return e.kind == fault && (e.note == d.asked || e.traits&ShiftsClock != 0) }) {
-			missing = d.events[i].message
-		}
-	})
-	if missing != nil {
-		d.fail("loss", missing, "the standby lacks %s, and says: %s", missing, status.Standby[0])
+	d.inspect(func(c *checker) { c.checkCopiedUntil(d.asked, cut, copied) })
+}
+
+// checkCopiedUntil judges the claim of a standby node that it has all sends up to a time, although it was cut off at another.
+func (c *checker) checkCopiedUntil(node string, cut, copied time.Duration) {
+	missing := timeline(c.events).where(func(e *event) bool { return e.kind == sent && e.place.known() && e.start > cut && e.end < copied })
+	delayed := c.faults.during(cut, forever).where(func(e *event) bool { return e.note == node && mayDeposeLeader(e) })
+	why := cmp.Or(shiftedClock.when(c.clockShifts.shift(cut, forever) > max(copied-cut, 0)), lateRequest.when(delayed != nil))
+	if c.breaks("loss", missing != nil, why) {
+		c.violate("loss", nil, []*message{missing[0].message}, "the standby lacks %s, and reports that it has all up to %.3f", missing[0].message, copied.Seconds())
 	}
 }
 
@@ -168,7 +170,7 @@ func (d *drill) salvage() bool {
 			if err != nil || i < len(d.former()) && plan.CheckGaps() != nil {
 				return err
 			}
-			if done[node] && plan.Messages() > 0 {
+			if done[node] && d.breaks("takeover", plan.Messages() > 0, noExcuse) {
 				d.fail("takeover", nil, "a salvage of %s has left %d messages for a second one", node, plan.Messages())
 			}
 			d.log("%s salvages %d messages and a spool of %d from %s", d.name, plan.Messages(), plan.Spooled, node)

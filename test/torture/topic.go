@@ -19,21 +19,23 @@ const maxProducers, maxGroups, membersOfGroup, initialQueues = 4, 3, 2, 2
 type topic struct {
 	run        *run
 	name       string
-	created    string // tells incarnations apart
+	born       time.Duration // tells incarnations apart
 	attributes map[string]string
 	features   []*feature
 	groups     []*group
 	server     string // the single server that has the topic; empty for the cluster
 
 	// The following are guarded by the history's lock.
-	messages []*message
-	starts   []place // the first offsets of the queues that retention has shortened, by the latest audit
-	resized  *resizeSteps
+	messages    []*message
+	starts      []place // the first offsets of the queues that retention has shortened, by the latest audit
+	resized     *resizeSteps
+	copyBounds  map[copyQueue]queueBounds // by the latest audit
+	shardAudits []*shardAudit
 
 	load context.Context //nolint:containedctx // while it lasts, producers send and consumers fail
 }
 
-func (t *topic) String() string { return t.name + t.created }
+func (t *topic) String() string { return fmt.Sprintf("%s@%.0f", t.name, t.born.Seconds()) }
 
 func (t *topic) deduplicates() bool { return t.attributes["dedup"] != "" }
 
@@ -41,9 +43,7 @@ func (t *topic) archived() bool { return t.attributes["retention.time"] != "" }
 
 func (t *topic) path() string { return "/topics/" + t.name }
 
-func (t *topic) expired(at place) bool {
-	return slices.ContainsFunc(t.starts, func(start place) bool { return at.sameQueue(start) && at.offset < start.offset })
-}
+func (t *topic) expired(at place) bool { return below(t.starts, at) }
 
 // newTopic chooses the attributes and the features of a topic.
 func (r *run) newTopic(name string) *topic {
@@ -86,6 +86,7 @@ func (t *topic) play(load context.Context) bool {
 	var members, senders sync.WaitGroup
 	defer members.Wait()
 	defer end()
+	members.Go(func() { auditor.auditRemovals(life) })
 	for _, g := range t.groups {
 		for _, member := range g.members {
 			members.Go(func() { g.playMember(life, member) })
@@ -122,7 +123,7 @@ func (a *actor) creation() *event {
 
 func (a *actor) createTopic() error {
 	t := a.topic
-	t.created = fmt.Sprintf("@%.0f", a.now().Seconds())
+	a.locked(func() { t.born = a.now() })
 	a.log("topic %s has %v", t, slices.Sorted(maps.Values(t.attributes)))
 	created := a.create("/topics", t.name, manage.NewTopic{Name: t.name, TopicChange: manage.TopicChange{Queues: new(int32(initialQueues)), Attributes: t.attributes}})
 	for _, g := range t.groups {

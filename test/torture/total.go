@@ -8,22 +8,28 @@ import (
 	"time"
 )
 
-// SeedsToReachAll is the number of simulated seeds from which on a test fails if a feature, a fault or a pair was never reached.
+// SeedsToReachAll is the number of simulated seeds from which on a test fails if a feature, a fault or a pair was never reached,
+// and for [Coverage.Shortfalls].
 const SeedsToReachAll = 600
 
 // Total sums the reports of several seeds.
 type Total struct {
+	Coverage Coverage
+
 	seeds           int
 	played          time.Duration
 	events, reached map[string]int
 }
 
 // NewTotal returns an empty sum.
-func NewTotal() *Total { return &Total{events: map[string]int{}, reached: map[string]int{}} }
+func NewTotal() *Total {
+	return &Total{Coverage: Coverage{}, events: map[string]int{}, reached: map[string]int{}}
+}
 
 // Add counts a run that has lasted so long.
 func (t *Total) Add(r Report, played time.Duration) {
 	t.seeds, t.played = t.seeds+1, t.played+played
+	t.Coverage.add(r.Coverage)
 	for kind, count := range r.Events {
 		t.events[kind] += count
 	}
@@ -34,7 +40,7 @@ func (t *Total) Add(r Report, played time.Duration) {
 
 // Missed lists the features, the faults, and the pairs of a fault and an operation that no simulated run has reached.
 func (t *Total) Missed(faults []Fault) []string {
-	var names []string
+	names := []string{calmName}
 	for _, f := range features {
 		if !f.java {
 			names = append(names, f.name)
@@ -65,8 +71,8 @@ func (t *Total) MissedPairs(faults []Fault) (pairs [][]string) {
 func (t *Total) String() string {
 	single := maps.Clone(t.reached)
 	maps.DeleteFunc(single, func(name string, _ int) bool { return strings.Contains(name, pairSeparator) })
-	return fmt.Sprintf("%d seeds, %s\nevents: %s\nreached: %s, and %d pairs of a fault and an operation",
-		t.seeds, t.played, listCounts(t.events), listCounts(single), len(t.reached)-len(single))
+	return fmt.Sprintf("%d seeds, %s\nevents: %s\nreached: %s, and %d pairs of a fault and an operation\n%s",
+		t.seeds, t.played, listCounts(t.events), listCounts(single), len(t.reached)-len(single), t.Coverage)
 }
 
 func listCounts(counts map[string]int) string {

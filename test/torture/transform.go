@@ -30,14 +30,18 @@ func checkOutputs(c *checker, input *message) {
 		return
 	}
 	stored := slices.DeleteFunc(slices.Clone(input.outputs), func(m *message) bool { return len(m.places()) == 0 })
-	if _, most := c.bounds(input); len(stored) > most && !c.salvaged(input, stored[len(stored)-1]) {
+	most, _ := c.maxCopies(input)
+	salvaged := len(slices.DeleteFunc(slices.Clone(input.outputs), func(output *message) bool { return !c.salvaged(input, output) }))
+	if len(stored) > 0 && c.breaks("all or nothing", len(stored) > most, salvagedCopy.when(salvaged >= max(len(stored)-most, 1))) {
 		c.violate("all or nothing", g, append(stored, input), "%s has %d outputs", input, len(stored))
-	} else if len(stored) < len(input.copies) && !g.dead[input.number] && !c.lostCopy(g, input, 1) {
+	}
+	missing := len(stored) < len(input.copies) && !g.dead[input.number]
+	if len(input.copies) > 0 && c.breaks("all or nothing", missing, c.groups[g].lostCopy(input, missing)) {
 		c.await("all or nothing", g, input, "%s has %d copies and %d outputs", input, len(input.copies), len(stored))
 	}
 }
 
-// salvaged reports whether a takeover lies between an input and an output. A salvage brings back outputs and retries, but no acknowledgements.
+// salvaged reports whether a fork lies between an input and an output. A salvage brings back outputs and retries, but no acknowledgements.
 func (c *checker) salvaged(input, output *message) bool {
-	return c.disturbed(input.events[0].start, output.events[0].end, having(Forks))
+	return len(output.events) > 0 && c.forks.on(input.shard()).overlaps(input.events[0].start, output.events[0].end)
 }

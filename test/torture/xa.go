@@ -102,7 +102,7 @@ func (b branch) commitAtOnce(work []byte) result {
 func (b branch) end(request int32, allowed ...branches.Code) {
 	b.until("end the branch "+b.xid, func() error {
 		code, err := b.ask(request, nil)
-		if err == nil && !slices.Contains(allowed, code) && !b.forked() {
+		if err == nil && b.breaks("XA", !slices.Contains(allowed, code), salvagedCopy.when(b.forked())) {
 			b.fail("XA", b.batch[0], "%s answers %s of %s with the code %d", b.shard, classic.ReqName(request), b.xid, code)
 		}
 		return b.unlessRemoved(err)

@@ -1,0 +1,101 @@
+package torture
+
+var ordered = groupKind{ordered: true}
+
+// overtaking sends two messages at second 2.
+func overtaking(s *script) {
+	early := s.send(succeeded)
+	s.clock = second(0)
+	late := s.send(succeeded)
+	late.follows, late.repeated = early, true
+	s.consume(s.store(early, at(1)), s.store(late, at(0)))
+}
+
+var orderAnomalies = []anomaly{
+	{
+		name: "overtaking", rule: "key order", play: overtaking, why: rateLimit, cause: operates(Throttles, 0, 9),
+		misses: misses{
+			"earlier": operates(Throttles, 0, 1), "another topic": happens(event{kind: operation, traits: Throttles, topic: &topic{}}, 0, 9),
+			"a synchronous send": both(operates(Throttles|MovesKeys, 0, 9), func(s *script) { s.messages[1].repeated = false }),
+		},
+	},
+	{name: "salvaged out of order", rule: "key order", play: overtaking, why: announcedLoss, cause: forks(shardA, 2, 3), misses: misses{"later": forks(shardA, 4, 9)}},
+	{
+		name: "key in two queues", rule: "key order", play: func(s *script) {
+			early, late := s.stored(), s.store(s.send(succeeded), place{shardB, 0, 0})
+			late.follows = early
+			s.consume(early, late)
+		},
+		why: changedQueues, cause: operates(MovesKeys, -31, -30),
+		misses: misses{
+			"all routes are new": both(operates(MovesKeys, -61, -60), strikes(Kills, -5, 0)), "later": operates(MovesKeys, 8, 9),
+			"another topic": happens(event{kind: operation, traits: MovesKeys, topic: &topic{}}, 0, 9),
+		},
+	},
+	{
+		name: "wrong order", rule: "handled in order", kind: ordered, play: func(s *script) {
+			early, late := s.stored(), s.stored()
+			s.consume(late, early)
+		},
+		misses: misses{"a later dead letter": func(s *script) { s.fail(s.first(), maxRetries); s.bury(s.first()) }},
+	},
+	{
+		name: "order behind an expired dead letter", rule: "handled in order", kind: ordered, play: func(s *script) {
+			s.archive()
+			s.fail(s.stored(), maxRetries)
+			s.consume(s.stored(), s.first())
+		},
+		why: expiredCopy, cause: expiresCopies(deadLetters, shardA, 1, 1), misses: misses{"another shard": expiresCopies(deadLetters, shardB, 1, 1)},
+	},
+}
+
+func nonmonotonicSends(s *script) {
+	early, late := s.store(s.send(succeeded), at(1)), s.store(s.send(succeeded), at(0))
+	s.consume(late, early)
+	chain(sent, early, late)
+}
+
+var kafkaAnomalies = []anomaly{
+	{
+		name: "duplicate of an idempotent send", rule: "stored once", play: both(storedTwice(succeeded), func(s *script) { s.first().numbered = true }),
+		why: salvagedCopy, cause: forks(shardA, 2, 3), misses: misses{"a crash": strikes(Kills, 0, 9), "a power cut": loses(shardA, 2, 3), "later": forks(shardA, 4, 9)},
+	},
+	{
+		name: "nonmonotonic send", rule: "send order", feature: "Kafka send", play: nonmonotonicSends, why: announcedLoss, cause: loses(shardA, 3, 5),
+		misses: misses{"later": loses(shardA, 4, 5), "another shard": loses(shardB, 3, 5)},
+	},
+	{
+		name: "send to a shard with a reused name", rule: "send order", feature: "Kafka send", play: nonmonotonicSends, why: removedShard,
+		cause:  both(removes(shardA, 4, 5, 0), func(s *script) { s.first().copies = nil }),
+		misses: misses{"later": removes(shardA, 8, 9), "called off": removes(shardA, 4, 5, 0), "another shard": removes(shardB, 4, 5)},
+	},
+	{
+		name: "nonmonotonic poll", rule: "poll order", feature: "Kafka group", play: func(s *script) {
+			early, late := s.stored(), s.stored()
+			s.consume(late, early)
+			chain(delivered, late, early)
+		},
+		why: announcedLoss, cause: loses(shardA, 6, 13), misses: misses{"behind both messages": loses(shardA, 8, 13)},
+	},
+	{
+		name: "message at an offset that a member had read", rule: "delivered", feature: "Kafka group", play: func(s *script) {
+			s.record(delivered, s.send(unknown), succeeded).step = &step{offset: 7}
+			loses(shardA, 2, 5)(s)
+			s.stored()
+		},
+		why: announcedLoss, cause: func(s *script) { s.first().events[1].step.offset = s.messages[1].copies[0].offset },
+		misses: misses{"another partition": func(s *script) {
+			e := s.first().events[1]
+			e.step.offset = s.messages[1].copies[0].offset
+			e.place = place{shardA, 1, e.step.offset}
+		}},
+	},
+	{
+		name: "poll skip", rule: "poll skip", feature: "Kafka group", play: func(s *script) {
+			before, after := s.stored(), s.store(s.send(succeeded), at(3))
+			s.consume(before, after)
+			chain(delivered, before, after)
+		},
+		why: retention, cause: expires(at(3)), misses: misses{"one offset short": expires(at(2)), "another queue": expires(place{shardA, 1, 3})},
+	},
+}

@@ -1,0 +1,212 @@
+package torture
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// The rules about what a group may get again. Each repeat uses up a cause of its own.
+
+// commitPause is how often push consumers commit.
+const commitPause = 5 * time.Second
+
+// A repeatCause explains one repeat of a message after a time.
+type repeatCause struct {
+	why  excuse
+	from time.Duration
+}
+
+// repeatCauses are those of one message in one group.
+type repeatCauses struct {
+	unused []repeatCause
+	known  timeline
+	copies int // each event may repeat each of them
+}
+
+// add adds the events that are not known yet.
+func (r *repeatCauses) add(why excuse, events timeline) {
+	for _, e := range events {
+		if !slices.Contains(r.known, e) {
+			r.known, r.unused = append(r.known, e), append(r.unused, slices.Repeat([]repeatCause{{why, e.start}}, r.copies)...)
+		}
+	}
+}
+
+// use spends a cause that has begun before a time.
+func (r *repeatCauses) use(before time.Duration) excuse {
+	for i, cause := range r.unused {
+		if cause.from <= before {
+			r.unused = slices.Delete(r.unused, i, i+1)
+			return cause.why
+		}
+	}
+	return noExcuse
+}
+
+// commonCauses returns those that hold for each kind of group: further copies, and replays since a time.
+func (c *groupChecker) commonCauses(m *message, since time.Duration) *repeatCauses {
+	most, why := c.maxCopies(m)
+	if len(m.copies) > 0 && !c.displaced(m) && len(c.topic.starts) == 0 && c.removedShards(m) == nil {
+		most = len(m.copies) // the audit has found them all
+	}
+	causes := &repeatCauses{copies: max(most, 1)}
+	for range most - 1 {
+		causes.unused = append(causes.unused, repeatCause{why: why})
+	}
+	causes.add(replay, c.replaysSince(m, since))
+	return causes
+}
+
+func (c *groupChecker) replaysSince(m *message, since time.Duration) timeline {
+	return c.replays.where(func(e *event) bool {
+		end := e.end
+		if e.outcome == unknown { // the request of an operator who has given up may wait in a node
+			end = c.outages.afterGap(e.end, syncTime)
+		}
+		return end >= since && (e.feature != resendName || c.mayHaveLetter(m) && c.mayBeDead(m, min(end, c.group.audited)))
+	})
+}
+
+// addLosses adds the causes that may have undone a write of the group. A salvage also brings back the message and its retries.
+func (c *groupChecker) addLosses(causes *repeatCauses, m *message, from, to time.Duration) {
+	causes.add(announcedLoss, c.losses.on(m.shard()).during(from, to))
+	for _, fork := range c.forks.on(m.shard()).during(m.events[0].start, to) {
+		causes.add(salvagedCopy, timeline{fork})
+		causes.add(salvagedCopy, m.find(delivered, c.group).during(fork.start-leaseTime-aftermath, fork.end))
+	}
+}
+
+// addPowerCuts adds those before a write was synced. Another fault may delay the sync.
+func (c *groupChecker) addPowerCuts(causes *repeatCauses, from, to time.Duration) {
+	if len(c.powerCuts) > 0 {
+		causes.add(powerCut, c.powerCuts.during(from, c.faults.afterGap(to, syncTime)))
+	}
+}
+
+// checkAcknowledgements requires that a message does not come again after its acknowledgement.
+func (c *groupChecker) checkAcknowledgements(m *message) {
+	acks, deliveries := m.find(acked, c.group, succeeded), m.find(delivered, c.group)
+	if acks == nil {
+		return
+	}
+	causes := c.commonCauses(m, m.events[0].start)
+	for _, ack := range acks {
+		c.addUndoneAck(causes, ack)
+		again := forever
+		if i := slices.IndexFunc(deliveries, func(d *event) bool { return d.start > ack.end }); i >= 0 {
+			again = deliveries[i].end
+		}
+		if c.breaks("acknowledged", again < forever, causes.use(again)) {
+			c.violate("acknowledged", c.group, []*message{m}, "%s has got %s again after acknowledging it at %.3f", c.group, m, ack.end.Seconds())
+			return
+		}
+	}
+}
+
+// addUndoneAck adds the causes for which an acknowledgement may have no lasting effect.
+func (c *groupChecker) addUndoneAck(causes *repeatCauses, ack *event) {
+	own := ack.message.find(delivered, c.group).where(func(d *event) bool { return d.actor == ack.actor && d.end <= ack.start })
+	d := own[len(own)-1]
+	leased := max(d.start, ack.message.events[0].start)
+	c.addLosses(causes, ack.message, leased, ack.end)
+	c.addPowerCuts(causes, ack.start, ack.end)
+	if shifts := c.clockShifts.during(leased-clockLag, ack.end); ack.end+shifts.shift(0, forever) > leased+leaseTime {
+		causes.add(shiftedClock, shifts) // the server knows a late acknowledgement from a repeated one only by its clock
+	}
+}
+
+// checkLeases requires that a message does not come again while a member has it.
+func (c *groupChecker) checkLeases(m *message) {
+	deliveries := m.find(delivered, c.group)
+	for i, first := range deliveries {
+		if first.lease == 0 {
+			continue
+		}
+		end := first.start + first.lease - timeResolution
+		for _, release := range m.find(released, c.group) {
+			if release.start >= first.end {
+				end = min(end, release.start)
+			}
+		}
+		early := deliveries[i+1:].where(func(d *event) bool { // otherwise d may have had the earlier lease, and its answer was slow
+			return d.end < end && first.end < d.start+max(d.lease-timeResolution, 0)
+		})
+		again := end
+		if early != nil {
+			again = early[0].end
+		}
+		causes := c.commonCauses(m, m.events[0].start)
+		for _, ack := range m.find(acked, c.group, succeeded) {
+			if ack.end < first.start {
+				c.addUndoneAck(causes, ack)
+				causes.use(first.end)
+			}
+		}
+		c.addLosses(causes, m, first.start, first.end)
+		c.addPowerCuts(causes, first.start, first.end)
+		shifted := c.clockShifts.shift(first.start-clockLag, again) > first.start+first.lease-again-2*timeResolution
+		if c.breaks("lease", early != nil, cmp.Or(causes.use(again), shiftedClock.when(shifted && c.clockShifts.overlaps(first.start-clockLag, again)))) {
+			c.violate("lease", c.group, []*message{m}, "%s has got %s again within its invisible time from %.3f", c.group, m, first.end.Seconds())
+			return
+		}
+	}
+}
+
+// checkRepeats requires a cause for each time that a group which pulls handles a message again.
+func (c *groupChecker) checkRepeats(m *message) {
+	handlings := m.find(handled, c.group)
+	if handlings == nil {
+		return
+	}
+	causes := c.commonCauses(m, handlings[0].start)
+	for i, h := range handlings {
+		c.addUncommitted(causes, h)
+		if h.outcome != succeeded {
+			continue
+		}
+		again := forever
+		if i+1 < len(handlings) {
+			again = handlings[i+1].start
+			if next := handlings[i+1]; next.actor != h.actor && next.commit == nil { // that member may not know yet that it has lost the queue
+				c.addUncommitted(causes, next)
+			}
+		}
+		if c.breaks("duplicate", again < forever, causes.use(again)) {
+			c.violate("duplicate", c.group, []*message{m}, "%s has handled %s again at %.3f, without a cause before the commit", c.group, m, again.Seconds())
+			return
+		}
+	}
+}
+
+// addUncommitted adds the causes that may have kept the offset behind a handling from being committed.
+func (c *groupChecker) addUncommitted(causes *repeatCauses, h *event) {
+	m := h.message
+	if h.commit != nil {
+		c.addLosses(causes, m, h.start, h.commit.end)
+		return
+	}
+	// A hanging handler has held the delivery up, and holds the commit up.
+	fetched, done := h.start, c.hangs.afterGap(h.end, timeResolution)
+	for _, hang := range slices.Backward(c.hangs) {
+		if hang.overlaps(fetched-syncTime, fetched) {
+			fetched = hang.start
+		}
+	}
+	notice, pause := reactionTime, commitPause+syncTime
+	if c.group.feature.java { // its first commit and its rebalancing wait for timers
+		notice, pause = routeAge, aftermath
+	}
+	outages := c.outages.on(m.shard())
+	if outages.overlaps(fetched-aftermath, fetched) { // a member may have missed the notification
+		notice = max(notice, aftermath)
+	}
+	committed := outages.afterGap(done, pause)
+	c.addLosses(causes, m, fetched, committed)
+	causes.add(replay, c.replaysSince(m, fetched-notice))
+	causes.add(changedMembers, c.changes.during(fetched-notice, committed))
+	causes.add(changedLeader, outages.during(fetched-notice, committed))
+	if !c.group.broadcast {
+		causes.add(changedQueues, c.queueChanges.during(fetched-routeAge, committed))
+	}
+}
