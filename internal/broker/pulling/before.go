@@ -1,6 +1,7 @@
 package pulling
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -244,6 +245,8 @@ func (p *Pass) sendBack(r *Request, q *pull, at message.QueueOffset) (res Result
 	}
 	if c := q.role.Consumer; c != nil && c.Model == clients.Broadcasting && q.member == "" {
 		at = offset.None // the group's offset is another member's progress
+	} else if at == offset.None {
+		at = p.firsts.find(committed{cmp.Or(q.member, q.role.Name), q.dest.Config.Name, r.QueueID})
 	}
 	end := k.end(q.Queue, at)
 	if q.reader == nil {

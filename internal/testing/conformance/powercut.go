@@ -253,6 +253,18 @@ func (s suite) TestMembersMissNothingAfterASecondRestart(t *testing.T) {
 	requirePulled(t, all.pullBroadcast("All", "T", 10), pulling.NoMatchedMessage, 4, 0, 19)
 }
 
+// The first commit of a group decides where its members are sent, also before the replicas have stored it.
+func (s suite) TestAMemberIsSentBackToAFirstCommitInFlight(t *testing.T) {
+	r := s.cut(t, 15, nil)
+	r.makeGroup("G", nil)
+	tool, member := r.client(), r.client()
+	member.join("c1", "G", "T")
+	defer r.pauseReplication()()
+	tool.pull("G", "T", 0, 3, committing(2))
+	tool.requireCommitted("G", "T", 0, 2)
+	requirePulled(t, member.pull("G", "T", 0, 10, asMember(1)), pulling.OffsetReset, 2, 0, 19)
+}
+
 // Consumers that know their own offset come anew, to the first leader and to the next one. Nothing was lost.
 func (s suite) TestConsumersGoOnWhereTheyAsk(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
