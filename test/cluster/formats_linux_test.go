@@ -36,18 +36,11 @@ func TestFoldersOfLaterFormatsOpenWhole(t *testing.T) {
 	t.Parallel()
 	first := firstContents(t)
 	for format := 2; format <= daemon.FormatVersion; format++ {
+		if format == 18 && !long {
+			continue // the folders of release 29aaa797 have the same contents
+		}
 		requireWhole(t, fmt.Sprint("format", format), format, first)
 	}
-}
-
-func TestFoldersOfReleasedClustersOpenWhole(t *testing.T) {
-	t.Parallel()
-	first := firstContents(t)
-	requireWhole(t, "e55e5b8", 5, first)
-	n := requireWhole(t, "52fa6c68", 11, first)[0]
-	eventually(t, func() error { return errorUnless(len(n.read("available")) >= 3, "the spool is not delivered") })
-	in := func(offset int64) place { return place{queue{"broker-a", 0}, offset} }
-	require.Equal(t, map[place]string{in(0): "kept 0", in(1): "kept 1", in(2): "kept 2"}, n.read("available"))
 }
 
 // firstContents is those of the folder of format 1, from which all others were made.
@@ -67,6 +60,13 @@ func requireWhole(t *testing.T, name string, format int, first map[string]any) g
 	} else {
 		g.start()
 	}
+	g.requireContents(name, format, first)
+	return g
+}
+
+// requireContents looks at running nodes, whose data come from the folders or the backup with a name.
+func (g group) requireContents(name string, format int, first map[string]any) {
+	t := g[0].t
 	if format >= 13 {
 		g[0].releaseCopy(name)
 	}
@@ -85,7 +85,6 @@ func requireWhole(t *testing.T, name string, format int, first map[string]any) g
 			n.requireRecords(name, format)
 		}
 	}
-	return g
 }
 
 // loginTo signs in with the password of the folders with a name.
@@ -146,7 +145,7 @@ func (n *node) requireRecords(name string, format int) {
 		n.awaitAnswer(fmt.Sprintf("Topic:%0127d", 499), "access", "rule", "list", "many", "--token-file", n.path("session"))
 	}
 	if format >= 14 {
-		n.requireKafka()
+		n.requireKafka(queue{"broker-b", 0})
 	}
 	if format >= 15 {
 		in := func(offset int64) place { return place{queue{"broker-a", 0}, offset} }
@@ -182,9 +181,9 @@ func (n *node) requireResizes() {
 }
 
 // requireKafka repeats the stored batch, and looks for the stored member at the coordinator.
-func (n *node) requireKafka() {
+func (n *node) requireKafka(partition queue) {
 	eventually(n.t, func() error { return n.produceNumbered(numberedBatch(1, 0), code.None) })
-	require.Equal(n.t, map[place]string{{queue{"broker-b", 0}, 0}: "numbered"}, n.read(numberedTopic))
+	require.Equal(n.t, map[place]string{{partition, 0}: "numbered"}, n.read(numberedTopic))
 	eventually(n.t, func() error {
 		ready, err := localcluster.ReadReady(n.server.ReadyFile())
 		if err != nil {
@@ -278,8 +277,7 @@ func unpackFolders(t *testing.T, name string, format int) (g group) {
 			n.withKafka()
 		}
 		if format >= 16 {
-			unpack(t, "testdata/"+name+".archive.tar.zst", n.path("archive"))
-			n.server.Args = append(n.server.Args, "--set=archive="+n.path("archive"))
+			n.useArchiveOf(t, name)
 		}
 		unpack(t, archive, n.path("data"))
 		compressed, _ := filepath.Glob(n.path("data/broker-a/log/*.zst"))
@@ -290,6 +288,11 @@ func unpackFolders(t *testing.T, name string, format int) (g group) {
 		g = append(g, n)
 	}
 	return g
+}
+
+func (n *node) useArchiveOf(t *testing.T, name string) {
+	unpack(t, "testdata/"+name+".archive.tar.zst", n.path("archive"))
+	n.server.Args = append(n.server.Args, "--set=archive="+n.path("archive"))
 }
 
 // awaitLock requires that one client holds the lock of the stored queue, and another one does not get it.

@@ -21,6 +21,7 @@ PORT = 21911
 KAFKA_PORT = 21912
 SOURCE_HOST = "127.251.9.9"
 SOURCE_TIME = 1_700_000_000_000  # ms
+EXPORTED_UNTIL = "2026-01-05T10:10:00Z"  # between two messages of pops
 FLAGS = ["--nameserver-port=-1", "--vip-port=-1", "--grpc-port=-1", "--http-port=-1", "--set=retention-time=3650d", "--set=segment-bytes=9MiB"]
 
 
@@ -156,14 +157,24 @@ def add_scale(run: Callable[[str], str], host: str) -> None:
     time.sleep(2)  # until its first step has begun
 
 
-def add_records(program: str, hosts: list[str], number: int, name: str, spools: bool, folder: Path) -> str:
-    """Adds what came with formats 5 to 12 and 14 to 18, keeps the administrator's password, and returns the session."""
-    host = hosts[0]
+def runner(program: str, host: str) -> Callable[..., str]:
+    """Returns a function that runs a command against a server."""
 
     def run(command: str, stdin: str = "", token: str = "") -> str:
         line = [program, *command.split(), "--server", f"{host}:{PORT}", "--timeout=2m"]
         return subprocess.check_output(line, input=stdin, text=True, env=os.environ | {"METAQ_TOKEN": token})
 
+    return run
+
+
+def pack(folder: Path, name: str) -> None:
+    subprocess.run(["tar", "--owner=0", "--group=0", "-caf", HERE / f"{name}.tar.zst", "-C", folder, "."], check=True)
+
+
+def add_records(program: str, hosts: list[str], number: int, name: str, spools: bool, folder: Path) -> str:
+    """Adds what came with formats 5 to 12 and 14 to 18, keeps the administrator's password, and returns the session."""
+    host = hosts[0]
+    run = runner(program, host)
     run("cluster rebalance --shards 3 --yes")
     run("topic create spread --queues 1")
     run("message send --topic spread --body spread --count 6")
@@ -250,6 +261,7 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
     """Raises the folder of format 1, and packs what each node leaves."""
     name, network = (commit, 100 + number) if commit else (f"format{number}", number)
     spools = bool(commit) and number >= 10
+    complete = bool(commit) and number >= 18  # also backups, exports and a single server
     hosts = [f"127.251.{network}.{i + 1}" for i in range(3 if number >= 4 else 1)]
     join = ["--join", ",".join(f"{host}:{PORT}" for host in hosts)] if number >= 4 else []
     sites = {host: ["--region=east", f"--zone={zone}"] if number >= 10 else [] for host, zone in zip(hosts, "abc")}
@@ -269,6 +281,8 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
                 subprocess.run([program, "--server", f"{hosts[0]}:{PORT}", *command.split()], check=True)
         if number >= 5:
             session = add_records(program, hosts, number, name, spools, folder)
+        if complete:
+            runner(program, hosts[0])(f"export parquet --topic pops --to {folder / 'export'} --until {EXPORTED_UNTIL}", token=session)
         if number >= 13:
             restore(program, hosts[0], session, servers, folder)
             servers = [subprocess.Popen(line) for line in lines]
@@ -280,9 +294,44 @@ def write(program: str, number: int, commit: str, folder: Path) -> None:
             (server.kill if i == 1 else server.terminate)()
             server.wait()
     for host in hosts:
-        subprocess.run(["tar", "--owner=0", "--group=0", "-caf", HERE / f"{name}-{host}.tar.zst", "-C", folder / host, "."], check=True)
+        pack(folder / host, f"{name}-{host}")
     if archive:
-        subprocess.run(["tar", "--owner=0", "--group=0", "-caf", HERE / f"{name}.archive.tar.zst", "-C", folder / "archive", "."], check=True)
+        pack(folder / "archive", f"{name}.archive")
+    if complete:
+        for part in ("backups", "export"):
+            pack(folder / part, f"{name}.{part}")
+        write_single(program, f"{name}.single", f"127.251.{network}.4", folder / "single")
+
+
+def write_single(program: str, name: str, host: str, folder: Path) -> None:
+    """Has a release found a single server, kills it, and packs its folder, archive, backups and export."""
+    run = runner(program, host)
+    (folder / "archive").mkdir(parents=True)
+    flags = [f"--broker-port={PORT}", f"--kafka-port={KAFKA_PORT}", *FLAGS, f"--set=archive={folder / 'archive'}", "--set=checkpoint-interval=1s"]
+    server = subprocess.Popen([program, "server", "--data", folder / "data", "--bind", host, *flags])
+    try:
+        time.sleep(5)  # until it serves
+        for topic in ("archived --queues 1 --attribute retention.time=forever", "numbered --queues 2", "packed --queues 1", "filler --queues 1"):
+            run(f"topic create {topic}")
+        run("message send --topic archived --count 800 --body " + "a" * 50_000)
+        run("cluster config retention-bytes=18MiB")
+        time.sleep(75)  # until only the archive has the first messages
+        run("cluster config retention-bytes=0 compress-after=1s shard-drain-time=1s")
+        run(f"backup create --to {folder / 'backups'}")
+        use_kafka([host])
+        send_batch(host)
+        run("message send --topic filler --count 200 --body " + "f" * 50_000)
+        run("topic resize filler --queues 2 --keep-order")
+        time.sleep(30)  # until the segment with both batches is compressed
+        run("message send --topic packed --body last")
+        run(f"export parquet --topic packed --to {folder / 'export'}")
+        run(f"backup create --to {folder / 'backups'}")
+    finally:
+        server.kill()
+        server.wait()
+    pack(folder / "data", f"{name}-{host}")
+    for part in ("archive", "backups", "export"):
+        pack(folder / part, f"{name}.{part}")
 
 
 with tempfile.TemporaryDirectory() as temporary:
