@@ -18,15 +18,17 @@ MODULE   := github.com/metaqio/metaq
 packages  = $(filter-out $(addprefix $(MODULE)/,internal/testing/archtest $(WITHOUT)),$(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -e $1))
 # What make race looks at; "work" is every package of the modules in go.work.
 PACKAGES ?= work
+# A pattern of tests that test-whole, test-slow and race leave out.
+SKIP     :=
 # Many tests wait for elections and timers, so one package more runs than there are processors.
 TEST      = $(GO) test -vet=off -timeout 30m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test test-slow portable check format vet arch generated race interop torture bench compare fuzz lint site tidy dist clean always
+.PHONY: help build install run test test-whole test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare fuzz lint site tidy dist clean always
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 build: ## build bin/metaq
 	$(BUILD) -o $(BIN) ./cmd/metaq
@@ -37,20 +39,26 @@ install: ## put metaq into Go's bin folder (~/go/bin unless GOBIN or GOPATH is s
 run: build ## build, then start the server with its data in ./data, on the usual ports, loopback only
 	$(BIN) server --data ./data --kafka-port 9092
 
-# These play the scenarios of package conformance again in further set-ups, or the matrices of guards and controls. make test leaves them to make test-slow.
-SETUPS := ^(TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor.*|TestTheMatrixOfGuards|TestEachControlActsOrSaysThatItCannot)$$
-# So it does with these, which try every state, byte, write or button. Other tests of their packages cover the same code.
+# Histories that are played thousands of times, from a seed or with a power cut at each write. Other tests of their packages cover the same code.
+HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews
+# These play the scenarios of package conformance again in further set-ups.
+SETUPS := ^TestScenarios$$/^goroutines$$|^Test(ScenariosOnAReplicatedShard|ScenariosThroughAFollower|ToyDoor.*)$$
+# These try each guard, control, route, command or reader.
+MATRICES := ^Test(TheMatrixOfGuards|EachControlActsOrSaysThatItCannot|EveryRouteIsGuarded|NothingShowsASecret|AGuessGetsTheRightForm|EveryKeywordIsChecked|EveryReaderGetsThePacked.*)$$
+# These try every state, byte, write or button.
 EXHAUSTIVE := ^Test(TheRulesNeverSkip|AnyDamagedByteIsSurvived|ViewsAreFoldedAgainAsTheyWere|TheViewIsAListOfMessages|NoButtonCanOnlyRefuse|C002FramesCutAtEveryByte|.*PowerCutAtAnyPoint)$$
-EXHAUSTIVE_IN := $(addprefix ./internal/,broker broker/pulling storage/shard storage/view/pop protocols/console transport/remoting tools/restore)
 
-test: format arch ## formatting, architecture rules and the tests of every package of the main module (needs only Go)
-	@$(TEST) -skip '$(SETUPS)|$(EXHAUSTIVE)' $(call packages,./...)
+test: format arch ## formatting, architecture rules and the quick tests of every package of the main module (needs only Go)
+	@$(TEST) -short -skip '$(HISTORIES)|$(SETUPS)|$(MATRICES)|$(EXHAUSTIVE)' $(call packages,./...)
 
-test-slow: generated ## generated files, further set-ups of the scenarios, the matrices of guards and controls, exhaustive tests, and the other modules: real processes, database drivers, examples
-	@$(TEST) -run '$(SETUPS)|$(EXHAUSTIVE)' ./internal/protocols/classic ./internal/protocols/grpcapi ./internal/testing/conformance ./internal/testing/guards ./cmd/metaq $(EXHAUSTIVE_IN)
-	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(TEST) $(call packages,./test/... ./examples/...)
+test-whole: format arch ## make test, and also histories, further set-ups of the scenarios, matrices, exhaustive tests and the server's clusters
+	@$(TEST) -skip '$(SKIP)' $(call packages,./...)
 
-check: test test-slow ## both
+# The two longest packages start first.
+test-slow: generated ## generated files and the other modules: real processes, database drivers, examples
+	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(TEST) -skip '$(SKIP)' $(call packages,./test/ops ./test/cluster ./test/... ./examples/...)
+
+check: test-whole test-slow ## both
 
 # The packages that have code of their own for other systems, and two that run a whole server.
 PORTABLE = . ./metaqtest $(shell grep -rl --include='*.go' '^//go:build.*portable' internal | sed 's,\(.*\)/.*,./\1,' | sort -u)
@@ -70,21 +78,23 @@ arch: # first and alone, since its messages explain what other tests would only 
 generated:
 	@scripts/generated-check
 
-# Histories that are played thousands of times, from a seed or with a power cut at each write: the race detector would make them seven times as slow
-# and more, and other tests of their packages have it look at the same code. `make race HISTORIES=none` runs them with it.
-HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews
-
-# RACE_SKIP is a pattern for further tests to leave out.
+# The detector makes the histories seven times as slow and more; `make race HISTORIES=none` runs them too.
 # The detector needs C; by the tag Pebble does without, as in the program.
 race: ## the Go tests with the race detector (needs a C compiler)
-	@GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(TEST) -race -tags pebblegozstd -skip '$(HISTORIES)$(RACE_SKIP:%=|%)' $(call packages,$(PACKAGES))
+	@GORACE=atexit_sleep_ms=0 CGO_ENABLED=1 $(TEST) -race -tags pebblegozstd -skip '$(HISTORIES)$(SKIP:%=|%)' $(call packages,$(PACKAGES))
 
 interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python and Node.js)
 	test/interop/run
 
-torture: build ## all features together under faults: 600 simulated seeds, and 30 minutes on real processes (needs Linux, iproute2, nftables, a JDK and Maven)
-	test/sim/run -v -run AllFeatures -torture 600 -repeat 5
-	METAQ_BIN=$(CURDIR)/$(BIN) test/torture/run -seed 102 -time 30m -with Java,retention
+# The real processes mostly wait, and the simulation gets the processor time that they leave.
+torture: ## all features together under faults: the next two targets side by side
+	@$(MAKE) --keep-going --jobs=2 torture-processes torture-simulated
+
+torture-simulated: ## 600 simulated seeds
+	nice -n 19 test/sim/run -v -run AllFeatures -torture 600 -repeat 5
+
+torture-processes: build ## 30 minutes on real processes, which begin with the last release (needs Linux, iproute2, nftables, a JDK, Maven and the git history)
+	previous=$$(scripts/released) && METAQ_PREVIOUS_BIN=$$previous METAQ_BIN=$(CURDIR)/$(BIN) test/torture/run -seed 102 -time 30m -with Java,retention
 
 bench: build ## run the loads of metaq bench suite, and measure the footprint of docs/reference/costs.md
 	@scripts/figures $(BENCH_ARGS)

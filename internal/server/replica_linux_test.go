@@ -44,6 +44,9 @@ func startMembers(t *testing.T, all ...*member) {
 	for _, m := range slices.Concat(all, all[0].join) {
 		join = append(join, m.node)
 	}
+	if len(join) > 1 && testing.Short() {
+		t.Skip("elections take real time: make test-whole runs this test")
+	}
 	for _, m := range all {
 		values := map[string]string{"data": m.data, "segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB"}
 		m.node.Start(t.Context(), testcluster.Config{Settings: values, Join: join, Configure: func(o *server.Options) {
