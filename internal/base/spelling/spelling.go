@@ -4,8 +4,12 @@ import "strings"
 
 // Nearest returns the first of the known names that are most like a wrong one, or "" when none is like it.
 func Nearest(wrong string, known []string) string {
-	best, bestDistance := "", max(1, len(Plain(wrong))/3)+1
+	wrong = Plain(wrong)
+	best, bestDistance := "", max(1, len(wrong)/3)+1
 	for _, name := range known {
+		if len(wrong)-len(Plain(name)) >= bestDistance { // the distance is at least that, and would take seconds for a long text
+			continue
+		}
 		if d := Distance(wrong, name); d < bestDistance {
 			best, bestDistance = name, d
 		}
