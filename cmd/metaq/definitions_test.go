@@ -1,14 +1,24 @@
 package main
 
 import (
+	"errors"
+	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/cmd/metaq/internal/accesscmd"
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/cmd/metaq/internal/definitionscmd"
+	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/testing/doctest"
 	"github.com/metaqio/metaq/internal/testing/fuzzinput"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/metaqtest"
 )
@@ -178,26 +188,75 @@ func FuzzDefinitions(f *testing.F) {
 	for _, name := range []string{"topics.json", "subscriptionGroup.json"} {
 		content, err := os.ReadFile("testdata/definitions/" + name)
 		require.NoError(f, err)
-		f.Add(string(content))
+		f.Add(content)
 	}
-	f.Add(`topics: [{name: T, read_queues: 2, write_queues: 1, attributes: {retention.time: 24h}}, {name: U, shards: {broker-a: {queues: 1}}}]
-groups: [{name: G, retry_max: 3, retry_queues: 1, timeout_minutes: 9, attributes: {team: shop}, forbidden: [U], pop: {T: 2}}]`)
-	f.Add(`access: [{service: shop, owner: ada, rules: [{resource: "Topic:T*", actions: [Pub, Sub], sources: [192.0.2.0/24]}]}]
+	f.Add([]byte(`topics: [{name: T, read_queues: 2, write_queues: 1, attributes: {retention.time: 24h}}, {name: U, shards: {broker-a: {queues: 1}}}]
+groups: [{name: G, retry_max: 3, retry_queues: 1, timeout_minutes: 9, attributes: {team: shop}, forbidden: [U], pop: {T: 2}}]`))
+	f.Add([]byte(`access: [{service: shop, owner: ada, rules: [{resource: "Topic:T*", actions: [Pub, Sub], sources: [192.0.2.0/24]}]}]
 applications: [{kind: topic, name: T, owner: ada, purpose: Orders, rate: 10, message_bytes: 512}]
-alarm_rules: [{kind: lag, subject: G*, threshold: 50, for_seconds: 1, severity: critical}]`)
-	f.Fuzz(func(t *testing.T, text string) {
-		l := &live{t: t, server: metaqtest.Start(t, metaqtest.Logger(fuzzinput.Logger(t))).Addr()}
-		root := l.asAdministrator()
-		before := l.ok("definitions export" + root)
-		code, _, stderr := metaq(strings.Fields("definitions import " + l.saved(text) + root + " --server " + l.server)...)
-		after := l.ok("definitions export" + root)
-		if code != exitDone {
-			require.Equal(t, before, after, stderr)
+alarm_rules: [{kind: lag, subject: G*, threshold: 50, for_seconds: 1, severity: critical}]`))
+	fuzzinput.Series{Inputs: 1024, Start: startImports}.Fuzz(f)
+}
+
+func startImports(t testing.TB) (play func([]byte), check func()) {
+	node := testcluster.NewNode(t)
+	node.Start(t.Context(), testcluster.Config{
+		Settings:  map[string]string{"data": "/data", "durability": "async", "segment-bytes": "16MiB"},
+		Configure: func(o *server.Options) { o.Disk, o.Log = vfs.NewMem(), fuzzinput.Logger(t) },
+	})
+	shard := node.WaitOpen().Broker().Shard()
+	flags := administratorFlags(t, node.Addr())
+	ok := func(line, input string) string {
+		out, err := runAlone(definitionscmd.New(), line+flags, input)
+		require.NoError(t, err, input)
+		return out
+	}
+	exported := ok("export", "")
+	play = func(text []byte) {
+		before, position := exported, shard.Applied()
+		_, err := runAlone(definitionscmd.New(), "import -"+flags, string(text))
+		if shard.Applied() != position { // all definitions are in the log
+			exported = ok("export", "")
+		}
+		if err != nil {
+			require.Equal(t, before, exported, err.Error())
 			return
 		}
-		require.Empty(t, l.imports(text, root))
-		require.Empty(t, l.imports(after, root))
-	})
+		require.JSONEq(t, "[]", ok("import - -o json", string(text)))
+		if exported != before {
+			require.JSONEq(t, "[]", ok("import - -o json", exported))
+		}
+	}
+	return play, func() { require.Equal(t, exported, ok("export", "")) }
+}
+
+// administratorFlags adds the users admin and ada, and returns the flags with which a command runs as admin.
+func administratorFlags(t testing.TB, address string) string {
+	flags, path := " --timeout 1m --server "+address, filepath.Join(t.TempDir(), "token")
+	password, err := runAlone(accesscmd.New(), "init"+flags, "")
+	require.NoError(t, err)
+	token, err := runAlone(accesscmd.New(), "login admin"+flags, password)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(path, []byte(token), 0o600))
+	flags += " --token-file " + path
+	_, err = runAlone(accesscmd.New(), "user add ada --role developer"+flags, "")
+	require.NoError(t, err)
+	return flags
+}
+
+// runAlone runs a command without the others: building them all takes longer than refusing a file.
+func runAlone(cmd *cobra.Command, line, input string) (string, error) {
+	var out strings.Builder
+	cmd.PersistentPreRunE, cmd.SilenceErrors, cmd.SilenceUsage = prepareInputs, true, true
+	cmd.SetIn(strings.NewReader(input))
+	cmd.SetOut(&out)
+	cmd.SetErr(io.Discard)
+	cmd.SetArgs(strings.Fields(line))
+	ran, err := cmd.ExecuteC()
+	if err != nil {
+		err = errors.New(cli.EscapeLines(cli.ShowNames(ran, err.Error())))
+	}
+	return out.String(), err
 }
 
 func TestDefinitionsTakeNamesWithDots(t *testing.T) {

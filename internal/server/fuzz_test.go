@@ -30,10 +30,9 @@ const operationTime = 20 * time.Millisecond
 
 // No series of operations from another node makes a server panic, or stores anything with which it cannot start again.
 func FuzzOperationsBetweenNodes(f *testing.F) {
-	fuzzinput.AddSeeds(f, 4, 8<<10)
 	inputs := readOperationInputs(f)
 	names := slices.Sorted(maps.Keys(inputs))
-	f.Fuzz(func(t *testing.T, input []byte) {
+	fuzzinput.Series{Inputs: 256, MaxBytes: 64, Start: func(t testing.TB) (func([]byte), func()) {
 		node, disk := testcluster.NewNode(t), vfs.NewMem()
 		settings := map[string]string{"data": "/data", "segment-bytes": "1MiB", "max-message-bytes": "256KiB"}
 		config := testcluster.Config{Settings: settings, Configure: func(o *server.Options) {
@@ -43,23 +42,23 @@ func FuzzOperationsBetweenNodes(f *testing.F) {
 			}
 		}}
 		node.Start(t.Context(), config)
-		peer, in := peerOf(t, node.WaitOpen()), fuzzinput.New(input)
+		peer, in := peerOf(t, node.WaitOpen()), fuzzinput.New()
 		for field, texts := range validTexts {
 			in.Learn(field, texts...)
 		}
 		require.NoError(t, peer.call("create-topic", time.Minute, map[string]any{"Name": "T"}))
-		for in.More() {
-			name := fuzzinput.Pick(in, names...)
-			request := inputs[name].value(in, "", "")
-			if err := peer.call(name, operationTime, request); err != nil && !t.Failed() {
-				require.NotContains(t, err.Error(), "read the input of", "the fuzzer has to follow operations.txt")
+		play := func(input []byte) {
+			for in.Use(input); in.More(); {
+				name := fuzzinput.Pick(in, names...)
+				peer.callFuzzed(name, inputs[name].value(in, "", ""))
 			}
-			require.False(t, t.Failed(), "%s %.2000s", name, strings.ReplaceAll(fmt.Sprintf("%q", request), strings.Repeat("a", 100), ""))
 		}
-		node.Stop()
-		node.Start(t.Context(), config)
-		node.WaitOpen()
-	})
+		return play, func() {
+			node.Stop()
+			node.Start(t.Context(), config)
+			node.WaitOpen()
+		}
+	}}.FuzzRandom(f)
 }
 
 var validTexts = map[string][]string{
@@ -70,11 +69,11 @@ var validTexts = map[string][]string{
 
 // peer is another node, which has a stream to the router of a server.
 type peer struct {
-	t      *testing.T
+	t      testing.TB
 	router *leader.Router
 }
 
-func peerOf(t *testing.T, s *server.Server) peer {
+func peerOf(t testing.TB, s *server.Server) peer {
 	served := s.Parts().Router
 	router := leader.New(leader.Options{Control: served.Catalog(), Cluster: &leader.Cluster{Dial: func(context.Context, uint64) (net.Conn, error) {
 		near, far := net.Pipe()
@@ -93,8 +92,21 @@ func (p peer) call(name string, limit time.Duration, input any) error {
 	return err
 }
 
-// operationInput has the kind of each value in the input of an operation, by its path: "", ".Queues", ".Queues[]".
-type operationInput map[string]string
+func (p peer) callFuzzed(name string, input any) {
+	err := p.call(name, operationTime, input)
+	if p.t.Failed() {
+		p.t.Fatalf("%s %.2000s", name, strings.ReplaceAll(fmt.Sprintf("%q", input), strings.Repeat("a", 100), ""))
+	}
+	if err != nil {
+		require.NotContains(p.t, err.Error(), "read the input of", "the fuzzer has to follow operations.txt")
+	}
+}
+
+// operationInput describes each value in the input of an operation, by its path: "", ".Queues", ".Queues[]".
+type operationInput struct {
+	kinds map[string]string
+	names map[string][]string // of the fields of a struct
+}
 
 // readOperationInputs reads the pinned encodings, so that a new operation is fuzzed without a change here.
 func readOperationInputs(t testing.TB) map[string]operationInput {
@@ -102,10 +114,15 @@ func readOperationInputs(t testing.TB) map[string]operationInput {
 	require.NoError(t, err)
 	inputs := map[string]operationInput{}
 	for _, line := range regexp.MustCompile(`(?m)^(\S+) in(\S*) (\S+)$`).FindAllStringSubmatch(string(text), -1) {
-		if inputs[line[1]] == nil {
-			inputs[line[1]] = operationInput{}
+		name, path, kind := line[1], line[2], line[3]
+		if inputs[name].kinds == nil {
+			inputs[name] = operationInput{map[string]string{}, map[string][]string{}}
 		}
-		inputs[line[1]][line[2]] = line[3]
+		o, dot := inputs[name], strings.LastIndex(path, ".")
+		o.kinds[path] = kind
+		if dot >= 0 && !strings.ContainsAny(path[dot:], "[{") {
+			o.names[path[:dot]] = append(o.names[path[:dot]], path[dot+1:])
+		}
 	}
 	require.NotEmpty(t, inputs)
 	return inputs
@@ -113,7 +130,7 @@ func readOperationInputs(t testing.TB) map[string]operationInput {
 
 // value makes what is at a path. field is the name of the nearest field.
 func (o operationInput) value(in *fuzzinput.Source, path, field string) any {
-	kind := o[path]
+	kind := o.kinds[path]
 	switch kind {
 	case "struct":
 		return o.fields(in, path)
@@ -158,9 +175,9 @@ func (o operationInput) value(in *fuzzinput.Source, path, field string) any {
 // fields leaves out a few, as a node of an older release does.
 func (o operationInput) fields(in *fuzzinput.Source, path string) map[string]any {
 	fields := map[string]any{}
-	for _, at := range slices.Sorted(maps.Keys(o)) {
-		if name, ok := strings.CutPrefix(at, path+"."); ok && !strings.ContainsAny(name, ".[{") && !in.Unusual() {
-			fields[name] = o.value(in, at, strings.ToLower(name))
+	for _, name := range o.names[path] {
+		if !in.Unusual() {
+			fields[name] = o.value(in, path+"."+name, strings.ToLower(name))
 		}
 	}
 	return fields

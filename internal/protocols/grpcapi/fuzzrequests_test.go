@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/types/dynamicpb"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/metaqio/metaq/internal/testing/fuzzinput"
@@ -25,15 +25,14 @@ import (
 
 // No series of requests is answered with an internal error, or harms another client. The server then starts again with what it has stored.
 func FuzzRequests(f *testing.F) {
-	fuzzinput.AddSeeds(f, 4, 8<<10)
 	methods := v2.File_apache_rocketmq_v2_service_proto.Services().ByName("MessagingService").Methods()
-	f.Fuzz(func(t *testing.T, input []byte) {
+	fuzzinput.Series{Inputs: 512, MaxBytes: 128, Start: func(t testing.TB) (func([]byte), func()) {
 		srv := metaqtest.Start(t, metaqtest.Logger(fuzzinput.Logger(t)))
 		srv.CreateTopic("T", 2)
 		srv.CreateTopic("fifo", 1, "message.type=FIFO")
 		srv.CreateTopic("chat", 1, "message.type=LITE")
 		srv.CreateTopic("other", 1)
-		c, in := dial(t, srv.Addr()), fuzzinput.New(input)
+		c, in := dial(t, srv.Addr()), fuzzinput.New()
 		in.Learn("topic", "T", "fifo", "chat")
 		in.Learn("group", "G", "H")
 		in.Learn("body", "body")
@@ -43,20 +42,24 @@ func FuzzRequests(f *testing.F) {
 			in.Learn(field, "a", "room")
 		}
 		c.sendEachKind(in)
-		for in.More() {
-			c.callWithFuzzedRequest(in, methods.Get(in.Below(methods.Len())))
-			if in.OneIn(64) {
-				srv.Advance(time.Minute)
+		play := func(input []byte) {
+			for in.Use(input); in.More(); {
+				c.callWithFuzzedRequest(in, methods.Get(in.Below(methods.Len())))
+				if in.OneIn(64) {
+					srv.Advance(time.Minute)
+				}
 			}
 		}
-		c.conn.Close()
-		srv.Restart()
-		other := dial(t, srv.Addr())
-		other.telemetry(consumerSettings("others", "other"))
-		other.requireEmpty("others", "other")
-		other.send(newMessage("other", "afterwards"))
-		require.Equal(t, []string{"afterwards"}, bodiesOf(other.receive(receiving("others", "other"), 1)))
-	})
+		return play, func() {
+			c.conn.Close()
+			srv.Restart()
+			other := dial(t, srv.Addr())
+			other.telemetry(consumerSettings("others", "other"))
+			other.requireEmpty("others", "other")
+			other.send(newMessage("other", "afterwards"))
+			require.Equal(t, []string{"afterwards"}, bodiesOf(other.receive(receiving("others", "other"), 1)))
+		}
+	}}.FuzzRandom(f)
 }
 
 // sendEachKind gives the fuzzer messages to receive, and valid handles.
@@ -81,8 +84,8 @@ func (c *rawClient) callWithFuzzedRequest(in *fuzzinput.Source, method protorefl
 	if method.IsStreamingServer() {
 		defer time.AfterFunc(longPollTime, cancel).Stop()
 	}
-	request := dynamicpb.NewMessage(method.Input())
-	fill(in, request, "")
+	request := c.emptyMessage(method.Input())
+	fill(in, request.ProtoReflect(), "")
 	about := shortened{request}
 	stream, err := c.conn.NewStream(ctx, &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, fmt.Sprintf("/%s/%s", method.Parent().FullName(), method.Name()))
 	if err == nil {
@@ -90,19 +93,25 @@ func (c *rawClient) callWithFuzzedRequest(in *fuzzinput.Source, method protorefl
 			err = nil
 		}
 	}
-	if err == nil && !method.IsStreamingClient() {
+	if err == nil && (!method.IsStreamingClient() || !in.Unusual()) { // an open stream waits for longPollTime
 		err = stream.CloseSend()
 	}
 	for err == nil {
-		answer := dynamicpb.NewMessage(method.Output())
+		answer := c.emptyMessage(method.Output())
 		if err = stream.RecvMsg(answer); err == nil {
-			learn(in, answer)
+			learn(in, answer.ProtoReflect())
 			require.NotContains(c.t, fmt.Sprint(answer), "INTERNAL_", "%s", about)
 		}
 	}
 	if !errors.Is(err, io.EOF) {
 		require.NotContains(c.t, []codes.Code{codes.Internal, codes.Unknown, codes.Unavailable, codes.DeadlineExceeded}, status.Code(err), "%v: %s", err, about)
 	}
+}
+
+func (c *rawClient) emptyMessage(of protoreflect.MessageDescriptor) proto.Message {
+	generated, err := protoregistry.GlobalTypes.FindMessageByName(of.FullName())
+	require.NoError(c.t, err)
+	return generated.New().Interface()
 }
 
 // shortened prints a request only if a test fails.

@@ -4,21 +4,10 @@ import (
 	"bytes"
 	"log/slog"
 	"math"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 )
-
-// AddSeeds adds inputs of random bytes, which are the same in each run.
-func AddSeeds(f *testing.F, count, size int) {
-	random := rand.NewChaCha8([32]byte{})
-	for range count {
-		input := make([]byte, size)
-		_, _ = random.Read(input) // never fails
-		f.Add(input)
-	}
-}
 
 // Source makes choices by the bytes of an input. After the last byte it always makes the first, usual choice.
 type Source struct {
@@ -26,8 +15,11 @@ type Source struct {
 	texts map[string][]string // the valid values, by the name of a field
 }
 
-// New returns a source that knows no valid value yet.
-func New(input []byte) *Source { return &Source{input: input, texts: map[string][]string{}} }
+// New returns a source that has no input, and knows no valid value yet.
+func New() *Source { return &Source{texts: map[string][]string{}} }
+
+// Use replaces the input. The valid values stay.
+func (s *Source) Use(input []byte) { s.input = input }
 
 // More reports whether bytes are left.
 func (s *Source) More() bool { return len(s.input) > 0 }
@@ -76,6 +68,8 @@ func (s *Source) Learn(field string, texts ...string) {
 	}
 }
 
+var longText = strings.Repeat("a", 70_000)
+
 // Text is a valid value of a field, or an unusual text. It is empty for a field without valid values.
 func (s *Source) Text(field string) string {
 	valid := ""
@@ -89,7 +83,7 @@ func (s *Source) Text(field string) string {
 		return string(s.take(s.Below(16)))
 	}
 	return Pick(s, "", "x", " ", "\x00", "a\x01b\x02", "订单", "../x", "-1", "%RETRY%"+valid, "%DLQ%"+valid, "%LMQ%"+valid, "SCHEDULE_TOPIC_XXXX",
-		valid+"0", valid[:len(valid)/2], strings.ReplaceAll(valid, "1", "-1"), strings.ReplaceAll(valid, "0", "99999999999"), strings.Repeat("a", 70_000))
+		valid+"0", valid[:len(valid)/2], strings.ReplaceAll(valid, "1", "-1"), strings.ReplaceAll(valid, "0", "99999999999"), longText)
 }
 
 // Logger fails the test when a server logs that it has recovered from a panic.
