@@ -106,6 +106,15 @@ func handledAgain(times int) act {
 	}
 }
 
+func committedAndHandledAgain(s *script) {
+	handledAgain(1)(s)
+	s.first().find(handled, s.group)[0].commit = &event{start: second(9), end: second(10)}
+}
+
+func imports(at int) act {
+	return happens(event{kind: operation, feature: importName, traits: MovesKeys}, at, at)
+}
+
 // acknowledgedTwice has its first acknowledgement at second 606.
 func acknowledgedTwice(s *script) {
 	s.stored()
@@ -145,11 +154,16 @@ var repeatAnomalies = []anomaly{
 		misses: misses{"one reset": resets(30), "one before the send": both(resets(0), resets(30)), "one afterwards": both(resets(30), resets(80))},
 	},
 	{
-		name: "repeat after a commit", rule: "duplicate", play: func(s *script) {
-			handledAgain(1)(s)
-			s.first().find(handled, s.group)[0].commit = &event{start: second(9), end: second(10)}
-		},
+		name: "repeat after a commit", rule: "duplicate", play: committedAndHandledAgain,
 		why: announcedLoss, cause: loses(shardA, 10, 20), misses: misses{"a rebalance": rebalances(11), "a crash": strikes(Kills, 11, 20), "a later loss": loses(shardA, 11, 20)},
+	},
+	{
+		name: "member that a new leader moves back", rule: "duplicate", play: committedAndHandledAgain, why: announcedLoss, cause: both(loses(shardA, -70, -60), movesLead(shardA, 8)),
+		misses: misses{"no loss": movesLead(shardA, 8), "the same leader": loses(shardA, -70, -60), "an old loss": both(loses(shardA, -1010, -1000), movesLead(shardA, 8))},
+	},
+	{
+		name: "broadcast after an import", rule: "duplicate", kind: groupKind{broadcast: true}, play: both(handledAgain(1), func(s *script) { s.topic.name = importedTopic }),
+		why: replay, cause: imports(40), misses: misses{"earlier": imports(0), "no broadcast": both(imports(40), func(s *script) { s.group.broadcast = false })},
 	},
 	{
 		name: "repeat of a second copy", rule: "duplicate", play: both(handledAgain(1), func(s *script) { s.record(sent, s.first(), unknown) }),

@@ -4,12 +4,17 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // The rules about what a group may get again. Each repeat uses up a cause of its own.
 
-// commitPause is how often push consumers commit.
-const commitPause = 5 * time.Second
+const (
+	commitPause = 5 * time.Second // of push consumers
+	// For guardTime after a loss, each new leader moves members back to the committed offset. Their next commit does not cover what they had fetched.
+	guardTime = (entry.LossMinutes+1)*time.Minute + Patience
+)
 
 // A repeatCause explains one repeat of a message after a time.
 type repeatCause struct {
@@ -160,9 +165,15 @@ func (c *groupChecker) checkRepeats(m *message) {
 		return
 	}
 	causes := c.commonCauses(m, handlings[0].start)
+	if c.group.broadcast && c.topic.name == importedTopic {
+		causes.add(replay, c.queueChanges.during(handlings[0].start, forever).where(func(e *event) bool { return e.feature == importName && e.note == "" }))
+	}
 	for i, h := range handlings {
 		c.addUncommitted(causes, h)
 		if h.outcome != succeeded {
+			if !c.group.ordered {
+				causes.known = nil // the retry is a further copy, which the same events may repeat
+			}
 			continue
 		}
 		again := forever
@@ -182,10 +193,6 @@ func (c *groupChecker) checkRepeats(m *message) {
 // addUncommitted adds the causes that may have kept the offset behind a handling from being committed.
 func (c *groupChecker) addUncommitted(causes *repeatCauses, h *event) {
 	m := h.message
-	if h.commit != nil {
-		c.addLosses(causes, m, h.start, h.commit.end)
-		return
-	}
 	// A hanging handler has held the delivery up, and holds the commit up.
 	fetched, done := h.start, c.hangs.afterGap(h.end, timeResolution)
 	for _, hang := range slices.Backward(c.hangs) {
@@ -193,11 +200,19 @@ func (c *groupChecker) addUncommitted(causes *repeatCauses, h *event) {
 			fetched = hang.start
 		}
 	}
+	outages := c.outages.on(m.shard())
+	if h.commit != nil {
+		fetched = max(fetched-aftermath, m.events[0].start)
+		c.addLosses(causes, m, fetched, h.commit.end)
+		if c.losses.on(m.shard()).overlaps(fetched-guardTime, h.commit.end) {
+			causes.add(announcedLoss, outages.during(fetched-reactionTime, h.commit.end))
+		}
+		return
+	}
 	notice, pause := reactionTime, commitPause+syncTime
 	if c.group.feature.java { // its first commit and its rebalancing wait for timers
 		notice, pause = routeAge, aftermath
 	}
-	outages := c.outages.on(m.shard())
 	if outages.overlaps(fetched-aftermath, fetched) { // a member may have missed the notification
 		notice = max(notice, aftermath)
 	}

@@ -18,7 +18,7 @@ import (
 
 // The source of an import is a single MetaQ server. It lacks the settings by which a switch fences Apache's brokers, so its clients stop first.
 
-const importedTopic, importedShard = "imported", "legacy"
+const importName, importedTopic, importedShard = "import", "imported", "legacy"
 
 // abandonment is the note of the operation that gives an import up.
 const abandonment = "is abandoned"
@@ -28,7 +28,7 @@ const importLoad = 8 * time.Second
 
 func init() {
 	register(feature{
-		name: "import", rare: true, traits: Exclusive | MovesShards | MovesKeys | NeedsData, prepare: loadSource, change: importServer, conclude: loadImported,
+		name: importName, rare: true, traits: Exclusive | MovesShards | MovesKeys | NeedsData, prepare: loadSource, change: importServer, conclude: loadImported,
 	})
 }
 
