@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/errgroup"
@@ -57,18 +58,27 @@ func (r apiRound) run(ctx context.Context) error {
 	if html, err := r.request(ctx, r.nodes[2], http.MethodGet, "/console/topics/"+r.topic, nil); err != nil || !strings.Contains(string(html), shardNames[2]) {
 		return errors.Join(err, fmt.Errorf("the console does not show the queues of %s: %s", r.topic, html))
 	}
-	events, err := r.open(ctx, r.nodes[2], http.MethodGet, "/api/v1/topics/"+r.topic+"/events?from=earliest", nil)
+	// The stream outlasts dozens of requests, so a request's timeout applies to each wait for the stream, and not to its whole life.
+	streaming := *r.apiClient
+	streaming.client.Timeout = 0
+	streamCtx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	timeout := time.AfterFunc(r.client.Timeout, cancel)
+	defer timeout.Stop()
+	events, err := streaming.open(streamCtx, r.nodes[2], http.MethodGet, "/api/v1/topics/"+r.topic+"/events?from=earliest", nil)
 	if err != nil {
 		return err
 	}
 	defer events.Close()
 	lines := bufio.NewScanner(events)
 	for _, shard := range shardNames {
+		timeout.Stop()
 		for _, step := range []func(context.Context, string) error{r.receiveWaiting, r.extendBatch, r.recall} {
 			if err := step(ctx, shard); err != nil {
 				return fmt.Errorf("shard %s: %w", shard, err)
 			}
 		}
+		timeout.Reset(r.client.Timeout)
 		for !strings.Contains(lines.Text(), `"body":"single"`) || !strings.Contains(lines.Text(), `"shard":"`+shard) {
 			if !lines.Scan() {
 				return errors.Join(lines.Err(), fmt.Errorf("the event stream has ended without the message of shard %s", shard))
