@@ -14,8 +14,10 @@ const lettersPerShard = 5
 type letterCounts struct{ Count, Resent, Dismissed int }
 
 func TestDeadLettersKeepTheirStatesInAMixedCluster(t *testing.T) {
-	release := released(t, previousVariable)
-	t.Parallel()
+	withMixableReleases(t, resendInMixedCluster)
+}
+
+func resendInMixedCluster(t *testing.T, release string) {
 	g, api, total := newGroup(t).running(release).form(len(shardNames)), newAPIClient(t, ""), lettersPerShard*len(shardNames)
 	upgrade := func(n *node) {
 		n.kill()

@@ -224,10 +224,10 @@ func TestTheStatusSaysWhatAPowerCutMayHaveTaken(t *testing.T) {
 }
 
 func TestARollingUpgradeCopiesSnapshotsAndHasAWayBack(t *testing.T) {
-	old := released(t, previousVariable)
-	t.Parallel()
-	t.Run("leaders are stopped", func(t *testing.T) { upgradeInTurn(t, old, false) })
-	t.Run("leads are moved first", func(t *testing.T) { upgradeInTurn(t, old, true) })
+	withMixableReleases(t, func(t *testing.T, old string) {
+		t.Run("leaders are stopped", func(t *testing.T) { upgradeInTurn(t, old, false) })
+		t.Run("leads are moved first", func(t *testing.T) { upgradeInTurn(t, old, true) })
+	})
 }
 
 // upgradeInTurn has the Java client too if leads are moved: with one shard, its retries all go to the leader in its route.
@@ -265,9 +265,13 @@ func upgradeInTurn(t *testing.T, old string, moveLeads bool) {
 	require.Empty(t, l.errorsOf(javaPlain))
 	g[0].awaitAnswer("2 shards are spread", "cluster", "rebalance", "--shards=2", "--yes")
 	g[0].awaitAnswer("survives the failure of 1", "cluster", "status")
+	format := 17 // in which the last release founds a cluster
+	if old == os.Getenv(mixableVariable) {
+		format = 5
+	}
 	for _, n := range g {
 		folder, err := daemon.ReadNode(n.path("data"))
 		require.NoError(t, err)
-		require.Equal(t, 5, folder.Format)
+		require.Equal(t, format, folder.Format)
 	}
 }

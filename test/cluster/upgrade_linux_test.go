@@ -26,7 +26,8 @@ import (
 
 // The variables that name builds of releases.
 const (
-	previousVariable = "METAQ_PREVIOUS_BIN" // commit 52fa6c68, from which a cluster is upgraded node by node
+	previousVariable = "METAQ_PREVIOUS_BIN" // the last release
+	mixableVariable  = "METAQ_52FA6C68_BIN" // the oldest release from which a cluster is upgraded node by node
 	olderVariable    = "METAQ_E55E5B8_BIN"  // the release before that
 )
 
@@ -52,21 +53,33 @@ func (g group) running(program string) group {
 	return g
 }
 
-// withRelease runs a test with each durability, on three nodes and three shards of the program that a variable names.
-func withRelease(t *testing.T, variable string, test func(g group, release, durability string)) {
-	release := released(t, variable)
+// withMixableReleases runs a test with the program of each release that can share a cluster with this one.
+func withMixableReleases(t *testing.T, test func(t *testing.T, release string)) {
 	t.Parallel()
+	for name, variable := range map[string]string{"last": previousVariable, "52fa6c68": mixableVariable} {
+		t.Run("release="+name, func(t *testing.T) {
+			release := released(t, variable)
+			t.Parallel()
+			test(t, release)
+		})
+	}
+}
+
+// withDurabilities runs a test with each durability, on three nodes and three shards of a released program.
+func withDurabilities(t *testing.T, release string, test func(g group, durability string)) {
 	for _, durability := range []string{"sync", "async"} {
 		t.Run("durability="+durability, func(t *testing.T) {
 			t.Parallel()
 			g := newGroup(t).running(release)
-			test(g.form(len(shardNames), "--durability="+durability, quickSamples), release, "--durability="+durability)
+			test(g.form(len(shardNames), "--durability="+durability, quickSamples), "--durability="+durability)
 		})
 	}
 }
 
 func TestAnOlderClusterIsUpgradedWithAllNodesStopped(t *testing.T) {
-	withRelease(t, olderVariable, func(g group, _, durability string) {
+	release := released(t, olderVariable)
+	t.Parallel()
+	withDurabilities(t, release, func(g group, durability string) {
 		state := writeState(g[0])
 		g[1].kill() // its views have to be recovered from the log
 		g[0].stop()
@@ -76,10 +89,10 @@ func TestAnOlderClusterIsUpgradedWithAllNodesStopped(t *testing.T) {
 	})
 }
 
-func TestAnOlderClusterIsRefusedUntilItRunsThePreviousRelease(t *testing.T) {
+func TestAnOlderClusterIsRefusedUntilItRunsAMixableRelease(t *testing.T) {
 	const bothWays = " runs a release older than 52fa6c68, which cannot share a cluster with this one: upgrade all nodes to 52fa6c68 first, " +
 		"or stop all nodes and upgrade them together"
-	older, previous := released(t, olderVariable), released(t, previousVariable)
+	older, mixable := released(t, olderVariable), released(t, mixableVariable)
 	t.Parallel()
 	g := newGroup(t).running(older).form(1)
 	g[0].putTopic("orders", admin.TopicConfig{ReadQueues: 1, WriteQueues: 1, Perm: admin.PermRead | admin.PermWrite})
@@ -98,7 +111,7 @@ func TestAnOlderClusterIsRefusedUntilItRunsThePreviousRelease(t *testing.T) {
 	g[1].sendTo(shardNames[0], "orders", "meanwhile", 0)
 	require.NotContains(t, g[0].said(), `"msg":"ready"`)
 
-	for _, program := range []string{previous, binary} {
+	for _, program := range []string{mixable, binary} {
 		for _, n := range g {
 			restart(n, program)
 			g.awaitWhole()
@@ -117,8 +130,10 @@ func TestAnOlderClusterIsRefusedUntilItRunsThePreviousRelease(t *testing.T) {
 	require.Contains(t, g[0].runOwn("", "topic", "list"), "orders")
 }
 
-func TestARollingUpgradeOfShardsLosesNothing(t *testing.T) {
-	withRelease(t, previousVariable, func(g group, release, durability string) {
+func TestARollingUpgradeOfShardsLosesNothing(t *testing.T) { withMixableReleases(t, upgradeShards) }
+
+func upgradeShards(t *testing.T, release string) {
+	withDurabilities(t, release, func(g group, durability string) {
 		control := g.awaitWhole() // first, so that the steps give its shard and the others leaders of both programs
 		g = append(group{control}, g.without(control)...)
 		state := writeState(g[0])
@@ -334,7 +349,7 @@ func (n *node) list() map[string]any {
 		}
 		for _, topic := range []string{"orders", "closed", "single"} {
 			config, err := a.Topic(ctx, topic)
-			for i, b := range config.Brokers { // the previous release does not tell this number; no queue was removed
+			for i, b := range config.Brokers { // older releases do not tell this number; no queue was removed
 				config.Brokers[i].StoredQueues = cmp.Or(b.StoredQueues, max(b.ReadQueues, b.WriteQueues))
 			}
 			found["topic "+topic] = note(config, err)
@@ -397,9 +412,9 @@ func onEachShard(bodies ...string) map[place]string {
 	return all
 }
 
-func TestABackupOfThePreviousReleaseIsRestoredWhole(t *testing.T) {
-	release := released(t, previousVariable)
-	t.Parallel()
+func TestABackupOfAReleaseIsRestoredWhole(t *testing.T) { withMixableReleases(t, restoreBackupOf) }
+
+func restoreBackupOf(t *testing.T, release string) {
 	n := group{newNode(t)}.running(release).form(len(shardNames), "--set=join-nodes=1")[0]
 	state := writeState(n)
 	n.runOwn("", "backup", "create", "--to", n.path("backups"), "--token-file", n.path("session"))
