@@ -55,7 +55,7 @@ func (s *site) start(o Options, join ...*site) *site {
 	if o.Record.Self.ID == 0 {
 		o.Record.Self.ID = uint64(s.ln.Addr().(*net.TCPAddr).Port)
 	}
-	o.Format = cmp.Or(o.Format, previousFormat)
+	o.Format = cmp.Or(o.Format, oldestFormat)
 	o.Log, o.Throttled = slog.New(slog.DiscardHandler), slog.New(slog.DiscardHandler)
 	if o.Save == nil {
 		o.Save = func(noderecord.Record) error { return nil }

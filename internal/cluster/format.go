@@ -12,13 +12,13 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// A release can be mixed with the previous one, as long as each reads the data that the cluster has. So a node tells two formats: the newest that it reads
+// A release can be mixed with earlier ones, as long as each reads the data that the cluster has. So a node tells two formats: the newest that it reads
 // (Member.Format), and the one that its data need. Nothing that needs a newer one is written before all members read it.
 
 const (
-	// previousRelease is the oldest release whose nodes are accepted. It is the first that reads previousFormat, which identifies it: the handshake is the
+	// oldestRelease is the oldest release whose nodes are accepted. It is the first that reads oldestFormat, which identifies it: the handshake is the
 	// same in all releases, and the version is whatever the build has set.
-	previousRelease, previousFormat = "52fa6c68", 11
+	oldestRelease, oldestFormat = "52fa6c68", 11
 	// firstFormat is that of the first release with clusters, whose records have no Member.Format.
 	firstFormat = 4
 	// neededFormat is the key in Shared.
@@ -44,18 +44,18 @@ func (n *Node) check(m noderecord.Member, theirs Shared) error {
 	return cmp.Or(checkRelease(m), n.opts.Shared.check(theirs), n.checkFormats(m, theirs))
 }
 
-// checkRelease refuses a node that is older than the previous release. The error is worded for both sides.
+// checkRelease refuses a node that is older than oldestRelease. The error is worded for both sides.
 func checkRelease(m noderecord.Member) error {
-	if m.Format >= previousFormat {
+	if m.Format >= oldestFormat {
 		return nil
 	}
 	return fmt.Errorf("%s runs a release older than %[2]s, which cannot share a cluster with this one: upgrade all nodes to %[2]s first, "+
-		"or stop all nodes and upgrade them together", cmp.Or(m.Address, "the new node"), previousRelease)
+		"or stop all nodes and upgrade them together", cmp.Or(m.Address, "the new node"), oldestRelease)
 }
 
 // confirmRelease asks a member that was too old when it was last seen whether it has been upgraded. An older node would accept the stream.
 func (n *Node) confirmRelease(ctx context.Context, m noderecord.Member) error {
-	if m.Format >= previousFormat {
+	if m.Format >= oldestFormat {
 		return nil
 	}
 	s := n.survey(ctx, m.Address)[0]

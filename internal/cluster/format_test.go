@@ -25,7 +25,7 @@ func asIfSeenWith(believer, other *site, format int, f func()) {
 }
 
 func TestANewerFormatWaitsForAllMembers(t *testing.T) {
-	const next, afterNext = previousFormat + 1, previousFormat + 2
+	const next, afterNext = oldestFormat + 1, oldestFormat + 2
 	all, folder, diskErr := sites(t, 3), 0, error(nil)
 	a := all[0].start(Options{Format: afterNext, Raise: func(format int) error { folder = format; return diskErr }}, all...)
 	b, previous := all[1].start(Options{Format: next}, all...), all[2].start(Options{}, all...)
@@ -65,8 +65,8 @@ func (s *site) restartWith(format int) {
 	s.Refresh()
 }
 
-func TestAMemberOlderThanThePreviousReleaseIsRefused(t *testing.T) {
-	for _, format := range []int{0, 5, previousFormat - 1} {
+func TestAMemberOlderThanTheOldestReleaseIsRefused(t *testing.T) {
+	for _, format := range []int{0, 5, oldestFormat - 1} {
 		a, old, _ := three(t)
 		hears := func() bool { return slices.Contains(a.heard(), old.Self().ID) }
 		require.Eventually(t, hears, time.Minute, 10*time.Millisecond)
@@ -81,7 +81,7 @@ func TestAMemberOlderThanThePreviousReleaseIsRefused(t *testing.T) {
 		late := sites(t, 1)[0]
 		require.ErrorContains(t, late.start(Options{}, old, late).form(), old.address+bothWays)
 
-		old.restartWith(previousFormat)
+		old.restartWith(oldestFormat)
 		require.Eventually(t, hears, time.Minute, 10*time.Millisecond)
 	}
 }
