@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"fmt"
 	"os"
 	"regexp"
 	"slices"
@@ -109,6 +110,13 @@ func TestASeriesFallsShortIfARuleIsExcusedTooOftenOrNeverApplies(t *testing.T) {
 	delete(c, "lease")
 	require.Equal(t, []string{`the rule "drain" was excused for 1.0 % of 100 cases, and the limit is 0 %`, `the rule "lease" never applied`}, c.Shortfalls())
 	require.Regexp(t, `drain +100 +99 +1.0 % +retention 1 \(0\)`, c.String())
+}
+
+func TestThePageStatesEachLimit(t *testing.T) {
+	page := must(os.ReadFile("README.md"))
+	for rule, limit := range maxExcused {
+		require.True(t, must(regexp.Match(fmt.Sprintf(`(?m)^\| %s \| [\d,]+ \| [\d.]+ %% \| %d %% \|`, rule, limit), page)), rule)
+	}
 }
 
 func TestALossReachesNoFurtherBackThanASyncBeforeItsFault(t *testing.T) {

@@ -57,7 +57,7 @@ func (a *actor) auditShard(ctx context.Context, s *shardAudit) {
 		for number, places := range copies {
 			s.copies[number] = places
 		}
-		if !a.disturbed(began-reactionTime, forever, mayDeposeLeader) { // a replaced leader lacks the newest messages
+		if !a.disturbances.where(ofKind(fault)).where(mayDeposeLeader).overlaps(began-reactionTime, forever) { // a replaced leader lacks the newest messages
 			s.complete, s.starts = began, starts
 		}
 	})

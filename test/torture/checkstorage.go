@@ -8,8 +8,8 @@ import (
 
 // The rules about what a topic stores.
 
-// clientRetries is how often the Go client repeats a send by default.
-const clientRetries = 2
+// How often, and after what time without an answer, the Go client repeats a send by default.
+const clientRetries, clientTimeout = 2, 3 * time.Second
 
 // storedBy returns the time after which a send puts no copy into a queue.
 func (c *checker) storedBy(send *event) time.Duration {
@@ -60,7 +60,7 @@ func (c *checker) maxCopies(m *message) (most int, why excuse) {
 	sends := m.find(sent, nil, succeeded, unknown)
 	for _, e := range sends {
 		most++
-		if m.repeated && c.outages.overlaps(e.start, e.end) {
+		if m.repeated && (c.outages.overlaps(e.start, e.end) || e.end-e.start >= clientTimeout) {
 			most += clientRetries
 		}
 		if slices.ContainsFunc(c.forks.on(e.place.shard).during(e.start, e.end), func(l *event) bool { return m.numbered || l.note == uncommitted }) {

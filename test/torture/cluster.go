@@ -48,24 +48,25 @@ type Trait int
 
 // The traits.
 const (
-	Kills       Trait = 1 << iota // a process may end without a last sync
-	Forgets                       // with async durability, a node loses what it has confirmed
-	Exclusive                     // the operator does one such thing at a time
-	Retires                       // a voter is gone for good
-	MovesShards                   // shards may move to other nodes
-	Survivable                    // if nothing else is wrong, the cluster goes on serving
-	CutsPower                     // unsynced leases and acknowledgements may be lost, with either durability
-	LosesDisk                     // a spool may be lost
-	ShiftsClock                   // delays and leases may end early
-	MovesKeys                     // order keys may get other queues
-	Replays                       // a group gets messages again
-	Throttles                     // sends may be refused while later ones pass
-	LosesData                     // the end of a log may be lost, and the cluster then announces that
-	Forks                         // what is lost comes back by a salvage
-	NeedsData                     // an operation that is not repeated after such a loss
-	Expires                       // retention deletes messages from then on
-	Resizes                       // order keys may get other queues, and keep their order
-	SparesNodes                   // a fault of the archive alone
+	Kills        Trait = 1 << iota // a process may end without a last sync
+	Forgets                        // with async durability, a node loses what it has confirmed
+	Exclusive                      // the operator does one such thing at a time
+	Retires                        // a voter is gone for good
+	MovesShards                    // shards may move to other nodes
+	Survivable                     // if nothing else is wrong, the cluster goes on serving
+	CutsPower                      // unsynced leases and acknowledgements may be lost, with either durability
+	LosesDisk                      // a spool may be lost
+	ShiftsClock                    // delays and leases may end early
+	MovesKeys                      // order keys may get other queues
+	Replays                        // a group gets messages again
+	Throttles                      // sends may be refused while later ones pass
+	LosesData                      // the end of a log may be lost, and the cluster then announces that
+	Forks                          // what is lost comes back by a salvage
+	NeedsData                      // an operation that is not repeated after such a loss
+	Expires                        // retention deletes messages from then on
+	Resizes                        // order keys may get other queues, and keep their order
+	SparesNodes                    // a fault of the archive alone
+	DropsPackets                   // of clients, whose kernels then pause for up to as long again before they retransmit
 )
 
 // MayOverlap reports whether a cluster promises to survive a further fault beside those that have the given traits together.

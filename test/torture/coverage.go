@@ -10,10 +10,10 @@ import (
 
 // maxExcused has all rules, each with the percentage of its cases that a long series may excuse. README.md repeats the limits.
 var maxExcused = map[string]int{
-	"stored": 100, "stored once": 100, "never visible": 100, "offsets": 100, "all or nothing": 100, "incarnation": 100,
-	"key order": 100, "handled in order": 100, "order across queues": 100, "send order": 100, "poll order": 100, "poll skip": 100,
-	"delivered": 100, "dead letter": 100, "reset": 100, "not early": 100, "lease": 100, "acknowledged": 100, "duplicate": 100,
-	"XA": 100, "rules": 100, "loss": 100, "backup": 100, "export": 100, "archive": 100, "import": 0, "takeover": 0, "drain": 0,
+	"stored": 30, "stored once": 15, "never visible": 2, "offsets": 5, "all or nothing": 5, "incarnation": 5,
+	"key order": 40, "handled in order": 10, "order across queues": 70, "send order": 5, "poll order": 10, "poll skip": 35,
+	"delivered": 30, "dead letter": 70, "reset": 45, "not early": 15, "lease": 50, "acknowledged": 65, "duplicate": 80,
+	"XA": 5, "rules": 5, "loss": 10, "backup": 50, "export": 25, "archive": 2, "import": 0, "takeover": 0, "drain": 0,
 }
 
 // Coverage counts the cases of each rule by their excuse. A case is excused if it would have passed with a wrong result.

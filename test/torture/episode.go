@@ -42,6 +42,7 @@ func (r *run) episode(change *feature, faults []Fault) {
 		}
 	}
 	r.watchLosses(traits, func() {
+		began := r.now()
 		var acting sync.WaitGroup
 		for _, step := range steps {
 			acting.Go(func() {
@@ -54,6 +55,9 @@ func (r *run) episode(change *feature, faults []Fault) {
 		e := r.begin(&event{kind: recovery, actor: "episode"})
 		r.awaitHealth()
 		r.finish(e, result{outcome: succeeded})
+		if traits&DropsPackets != 0 {
+			r.locked(func() { e.end = max(e.end, e.start+min(e.start-began, aftermath)) })
+		}
 	})
 }
 

@@ -30,9 +30,9 @@ func (c *processes) Faults() []torture.Fault {
 		fault("crash", torture.Kills, c.crash),
 		fault("outage of all nodes", torture.Kills, c.crashAll),
 		fault("frozen node", 0, c.freeze),
-		fault("vanished node", 0, func(n *node) { c.filter(n, "input iif != lo drop", "output oif != lo drop") }),
-		fault("loss", 0, func(n *node) { c.filter(n, "input iif != lo numgen random mod 8 == 0 drop") }),
-		fault("slow link", 0, c.throttle),
+		fault("vanished node", torture.DropsPackets, func(n *node) { c.filter(n, "input iif != lo drop", "output oif != lo drop") }),
+		fault("loss", torture.DropsPackets, func(n *node) { c.filter(n, "input iif != lo numgen random mod 8 == 0 drop") }),
+		fault("slow link", torture.DropsPackets, c.throttle),
 	}
 	if !c.single {
 		faults = append(faults,
