@@ -48,8 +48,15 @@ func newCompletion() *cobra.Command {
 	return cmd
 }
 
-// addCompletion completes the arguments and flags of a command by their placeholders in its help, such as TOPIC.
+// addCompletion completes the arguments and flags of each command below cmd by their placeholders in its help, such as TOPIC.
+// It is called only when a shell asks: it takes as long as building all commands, and cobra never frees a flag that has a completion.
 func addCompletion(cmd *cobra.Command) {
+	for _, child := range cmd.Commands() {
+		addCompletion(child)
+	}
+	if cli.IsParent(cmd) || cmd.Name() == "help" { // help completes its own topics
+		return
+	}
 	cmd.ValidArgsFunction = completeArgument
 	if cmd.Flags().Lookup("set") != nil { // many settings of a server are paths
 		return

@@ -18,7 +18,7 @@ var withoutResult = append([]string{"metaq completion"}, servers...)
 // shorthands are the letters of the flags that many commands have.
 var shorthands = map[string]string{"topic": "t", "group": "g", "queue": "q", "file": "f"}
 
-// applyConventions gives each command below cmd what all have in common: --output, short flags, both names of the flag for a broker, and completion.
+// applyConventions gives each command below cmd what all have in common: --output, short flags, and both names of the flag for a broker.
 func applyConventions(cmd *cobra.Command) {
 	for _, child := range cmd.Commands() {
 		applyConventions(child)
@@ -37,7 +37,6 @@ func applyConventions(cmd *cobra.Command) {
 	case shard && !broker && flags.Lookup("server") != nil:
 		addFlagAlias(flags, "broker", "shard")
 	}
-	addCompletion(cmd)
 }
 
 // addShorthands moves the flags to a new set if one lacks its letter, because pflag registers a letter only together with its flag.

@@ -30,7 +30,11 @@ type inputs struct {
 
 // prepareInputs runs before every command. It changes args in place.
 func prepareInputs(cmd *cobra.Command, args []string) (err error) {
-	if cli.IsParent(cmd) || cmd.Name() == cobra.ShellCompRequestCmd {
+	if cmd.Name() == cobra.ShellCompRequestCmd {
+		addCompletion(cmd.Root())
+		return nil
+	}
+	if cli.IsParent(cmd) {
 		return nil
 	}
 	if err := cli.CheckZone(); err != nil && slices.Contains(servers, cmd.CommandPath()) {
