@@ -18,14 +18,14 @@ MODULE   := github.com/metaqio/metaq
 packages  = $(filter-out $(addprefix $(MODULE)/,internal/testing/archtest $(WITHOUT)),$(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -e $1))
 # What make race looks at; "work" is every package of the modules in go.work.
 PACKAGES ?= work
-# A pattern of tests that test-whole, test-slow and race leave out.
+# A pattern of tests that test-slow and race leave out.
 SKIP     :=
 # Many tests wait for elections and timers, so one package more runs than there are processors.
 TEST      = $(GO) test -vet=off -timeout 30m -p $$(($$(getconf _NPROCESSORS_ONLN) + 1))
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/arm64 windows/amd64
 
 .DEFAULT_GOAL := help
-.PHONY: help build install run test test-whole test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare fuzz lint site tidy dist clean always
+.PHONY: help build install run test test-slow portable check format vet arch generated race interop torture torture-simulated torture-processes bench compare fuzz lint site tidy dist clean always
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -42,23 +42,24 @@ run: build ## build, then start the server with its data in ./data, on the usual
 # Histories that are played thousands of times, from a seed or with a power cut at each write. Other tests of their packages cover the same code.
 HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews
 # These play the scenarios of package conformance again in further set-ups.
-SETUPS := ^TestScenarios$$/^goroutines$$|^Test(ScenariosOnAReplicatedShard|ScenariosThroughAFollower|ToyDoor.*)$$
+SETUPS := TestScenarios$$/goroutines|TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor
 # These try each guard, control, route, command or reader.
-MATRICES := ^Test(TheMatrixOfGuards|EachControlActsOrSaysThatItCannot|EveryRouteIsGuarded|NothingShowsASecret|AGuessGetsTheRightForm|EveryKeywordIsChecked|EveryReaderGetsThePacked.*)$$
+MATRICES := TheMatrixOfGuards|EachControlActsOrSaysThatItCannot|EveryRouteIsGuarded|NothingShowsASecret|AGuessGetsTheRightForm|EveryKeywordIsChecked|EveryReaderGetsThePacked
 # These try every state, byte, write or button.
-EXHAUSTIVE := ^Test(TheRulesNeverSkip|AnyDamagedByteIsSurvived|ViewsAreFoldedAgainAsTheyWere|TheViewIsAListOfMessages|NoButtonCanOnlyRefuse|C002FramesCutAtEveryByte|.*PowerCutAtAnyPoint)$$
+EXHAUSTIVE := TheRulesNeverSkip|AnyDamagedByteIsSurvived|ViewsAreFoldedAgainAsTheyWere|TheViewIsAListOfMessages|NoButtonCanOnlyRefuse|C002FramesCutAtEveryByte|PowerCutAtAnyPoint
+# make test leaves all these to make test-slow, and by -short also the clusters of internal/server.
+SLOW    := $(HISTORIES)|$(SETUPS)|$(MATRICES)|$(EXHAUSTIVE)
+SLOW_IN  = $(filter-out ./internal/server/,$(sort $(dir $(shell grep -rlE --include='*_test.go' '^func [[:alnum:]_]*($(SLOW))' ./*_test.go ./client ./cmd ./internal ./message ./metaqtest))))
 
 test: format arch ## formatting, architecture rules and the quick tests of every package of the main module (needs only Go)
-	@$(TEST) -short -skip '$(HISTORIES)|$(SETUPS)|$(MATRICES)|$(EXHAUSTIVE)' $(call packages,./...)
+	@$(TEST) -short -skip '$(SLOW)' $(call packages,./...)
 
-test-whole: format arch ## make test, and also histories, further set-ups of the scenarios, matrices, exhaustive tests and the server's clusters
-	@$(TEST) -skip '$(SKIP)' $(call packages,./...)
+# The longest packages start first.
+test-slow: generated ## generated files, the tests that make test leaves out, and the other modules: real processes, database drivers, examples
+	@$(TEST) -run '$(SLOW)' -skip '$(SKIP)' $(SLOW_IN)
+	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(TEST) -skip '$(SKIP)' $(call packages,./test/ops ./test/cluster ./internal/server ./test/... ./examples/...)
 
-# The two longest packages start first.
-test-slow: generated ## generated files and the other modules: real processes, database drivers, examples
-	@java=$$(test/interop/run classpath) && METAQ_JAVA_CLASSPATH=$$java $(TEST) -skip '$(SKIP)' $(call packages,./test/ops ./test/cluster ./test/... ./examples/...)
-
-check: test-whole test-slow ## both
+check: test test-slow ## both
 
 # The packages that have code of their own for other systems, and two that run a whole server.
 PORTABLE = . ./metaqtest $(shell grep -rl --include='*.go' '^//go:build.*portable' internal | sed 's,\(.*\)/.*,./\1,' | sort -u)

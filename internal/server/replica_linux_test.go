@@ -45,7 +45,7 @@ func startMembers(t *testing.T, all ...*member) {
 		join = append(join, m.node)
 	}
 	if len(join) > 1 && testing.Short() {
-		t.Skip("elections take real time: make test-whole runs this test")
+		t.Skip("elections take real time: make test-slow runs this test")
 	}
 	for _, m := range all {
 		values := map[string]string{"data": m.data, "segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB"}
