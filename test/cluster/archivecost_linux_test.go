@@ -74,17 +74,21 @@ func (n *node) bytesPerMessage(count int, tail float64) (log, views float64) {
 	return log / (float64(count) * float64(full) * costSegment / tail), views / float64(count)
 }
 
-// BenchmarkArchiveSpace logs the bytes for each message, the requests, and the rate of a replay. METAQ_PREVIOUS_BIN adds a release to compare with.
+// BenchmarkArchiveSpace logs the bytes for each message, the requests, and the rate of a replay. It compares with the releases that the variables name.
 func BenchmarkArchiveSpace(b *testing.B) {
 	s3 := startS3(b)
 	for _, c := range []struct{ size, count int }{{100, 5_000_000}, {1024, 1_000_000}} {
-		if previous := os.Getenv("METAQ_PREVIOUS_BIN"); previous != "" {
-			n := startAlone(b, previous, nil)
+		for _, variable := range []string{mixableVariable, previousVariable} {
+			release := os.Getenv(variable)
+			if release == "" {
+				continue
+			}
+			n := startAlone(b, release, nil)
 			sendOrders(b, group{n}, c.count, 0, ordersOf(c.size))
 			tail := n.metric("metaq_log_tail_position_bytes")
 			n.stop()
 			log, views := n.bytesPerMessage(c.count, tail)
-			b.Logf("%d bytes, previous release: log %.1f, views %.1f", c.size, log, views)
+			b.Logf("%d bytes, %s, not compressed: log %.1f, views %.1f", c.size, filepath.Base(release), log, views)
 		}
 		n := startAlone(b, binary, s3, "--set=compress-after=1s", "--set=checkpoint-interval=1s")
 		sendOrders(b, group{n}, c.count, 0, ordersOf(c.size))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -135,13 +136,37 @@ func TestTheChartKeepsEveryMajority(t *testing.T) {
 	verify()
 }
 
-func TestAnUpgradeFromThePreviousChart(t *testing.T) {
-	r := newRelease(t)
+// withReleasedChart runs a test on a cluster with the chart and image of a release, which the script run has named.
+func withReleasedChart(t *testing.T, name, values string, test func(*testing.T, *release)) {
+	folder := filepath.Join(os.Getenv("METAQ_RELEASES"), name)
+	r := newRelease(t, loadImageFile(t, filepath.Join(folder, "image.tar")))
 	defer r.end()
 	r.addMachines()
-	require.NoError(t, r.tryHelm("install", "orders", os.Getenv("METAQ_PREVIOUS_CHART"), "--set-json", smallNodes,
-		"--set", "image.tag=0.0.1,storage.className=fixed,settings.shards=1"))
+	require.NoError(t, r.tryHelm("install", "orders", filepath.Join(folder, "deploy/helm/metaq"), "--set-json", smallNodes,
+		"--set", "image.tag=0.0.1,storage.className=fixed,"+values))
 	r.awaitCluster(3)
+	test(t, r)
+}
+
+func TestAnUpgradeFromTheLastChartHasAWayBack(t *testing.T) {
+	withReleasedChart(t, "last", pauseValue, func(t *testing.T, r *release) {
+		verify := r.startLoad()
+		r.upgrade("--set", "image.tag=")
+		requireSpread(t, r, r.awaitCluster(3))
+		require.EqualValues(t, 3, r.stops.Load())
+
+		require.NoError(t, r.tryHelm("rollback", "orders", "1"), r.log(set+"-prepare"))
+		r.awaitCluster(3)
+		require.EqualValues(t, 6, r.stops.Load())
+		verify()
+	})
+}
+
+func TestAnUpgradeFromAChartWithoutAController(t *testing.T) {
+	withReleasedChart(t, "52fa6c68", "settings.shards=1", upgradeToTheController)
+}
+
+func upgradeToTheController(t *testing.T, r *release) {
 	verify := r.startLoad()
 	require.ErrorContains(t, r.tryHelm("upgrade", "orders", chart, "--reuse-values"), "--reset-then-reuse-values")
 	r.requireRefusal("cannot grow from 100Gi to 1Ti", "--set", "image.tag=,storage.size=1Ti")
@@ -159,7 +184,7 @@ func TestAnUpgradeFromThePreviousChart(t *testing.T) {
 	r.awaitCluster(3)
 	verify()
 
-	r.guarded.Store(false) // the previous chart makes no pause
+	r.guarded.Store(false) // the old chart makes no pause
 	require.NoError(t, r.tryHelm("rollback", "orders", "1"))
 	require.Equal(t, "RollingUpdate", string(output(t, "kubectl", "get", "statefulset", set, "-o", "jsonpath={.spec.updateStrategy.type}")))
 }

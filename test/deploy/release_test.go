@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"slices"
 	"strconv"
@@ -48,9 +47,9 @@ type release struct {
 	stops   atomic.Int32 // of servers
 }
 
-func newRelease(t *testing.T) *release {
+func newRelease(t *testing.T, otherImages ...*image) *release {
 	r := new(release)
-	r.kubelet = startKubelet(t, r.checkStop, loadImage(t), loadImageFile(t, os.Getenv("METAQ_PREVIOUS_IMAGE_FILE")))
+	r.kubelet = startKubelet(t, r.checkStop, append(otherImages, loadImage(t))...)
 	var cancel func()
 	r.ctx, cancel = context.WithCancel(t.Context())
 	r.background.Go(func() { r.run(r.ctx) })
