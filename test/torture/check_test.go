@@ -85,7 +85,7 @@ func TestEachExcuseHasASentenceAndANearMiss(t *testing.T) {
 	declared := regexp.MustCompile(`excuse = "(.+)"`).FindAllSubmatch(must(os.ReadFile("excuse.go")), -1)
 	require.Len(t, declared, len(sentences))
 	for why, sentence := range sentences {
-		require.True(t, strings.Contains(manual, sentence), "the guarantees do not allow the excuse %q", why)
+		require.Contains(t, manual, sentence, "the guarantees do not allow the excuse %q", why)
 		require.True(t, slices.ContainsFunc(anomalies, func(a anomaly) bool { return a.why == why }), "no anomaly tests the excuse %q", why)
 	}
 }

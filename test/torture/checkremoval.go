@@ -2,6 +2,7 @@ package torture
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -54,9 +55,7 @@ func (a *actor) auditShard(ctx context.Context, s *shardAudit) {
 		if a.removal != s.removal { // a new shard may have the name
 			return
 		}
-		for number, places := range copies {
-			s.copies[number] = places
-		}
+		maps.Copy(s.copies, copies)
 		if !a.disturbances.where(ofKind(fault)).where(mayDeposeLeader).overlaps(began-reactionTime, forever) { // a replaced leader lacks the newest messages
 			s.complete, s.starts = began, starts
 		}
