@@ -58,7 +58,7 @@ func serveQuietly(ctx context.Context, s daemon.Settings) error {
 // ok runs a command that must succeed, and gives what it prints.
 func (l *live) ok(line string) string {
 	l.t.Helper()
-	code, stdout, stderr := metaq(append(strings.Fields(line), "--server", l.server, "--timeout", "5m")...)
+	code, stdout, stderr := metaq(append(strings.Fields(line), "--server", l.server)...)
 	require.Equal(l.t, exitDone, code, "%.200s: %s", line, stderr)
 	return stdout
 }
