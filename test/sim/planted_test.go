@@ -18,32 +18,44 @@ import (
 var plantedSeeds = flag.Int("planted", 0, "the most seeds in which each planted fault has to be found; 0: only check that they can be planted")
 
 // A plantedFault replaces text in a file below internal. In the new text, PLANTED is true if that fault is switched on.
-// rules is a pattern for those that the fault may break.
-type plantedFault struct{ name, rules, file, old, new string }
+// rules is a pattern for those that the fault may break, and with has the features that its seeds need, like the flag -with.
+type plantedFault struct{ name, rules, with, file, old, new string }
 
 // anyRule is for faults of the log, which can break any promise.
 const anyRule = ".*"
 
 var plantedFaults = []plantedFault{
-	{"an acknowledgement before the sync", anyRule, "storage/commitlog/append.go", "for pos := from; pos < to; {", "for pos := from; pos < to && !PLANTED; {"},
-	{"a skipped term check", anyRule, "storage/shard/fold.go", "if f.index == e.Index && f.term == e.Term {", "if f.index == e.Index && (f.term == e.Term || PLANTED) {"},
-	{"a held send is repeated without a search", "stored once|export|acknowledged", "broker/sending/doubt.go", "if in.wants(f.Term, rec.Position) {", "if in.wants(f.Term, rec.Position) && !PLANTED {"},
-	{"a lost lease", "delivered|all or nothing", "broker/popping/expiry.go", "list = append(list, r)\n", "if PLANTED && r.Offset%4 == 0 { r.send = nil }; list = append(list, r)\n"},
-	{"a lease ends early", "lease", "broker/popping/expiry.go", "\tnow := s.store.Now()\n\ts.store.Shard.RLock()", "\tnow := s.store.Now(); if PLANTED { now += 8000 }\n\ts.store.Shard.RLock()"},
-	{"an ordered pop blocks no queue", "handled in order", "broker/popping/pop.go", "q.Request, q.max = r,", "r.Order = r.Order && !PLANTED; q.Request, q.max = r,"},
-	{"a FIFO group ignores message groups", "handled in order", "broker/popping/pop.go", "r.ByMessageGroup, q.headsOnly = true,", "r.ByMessageGroup, q.headsOnly = !PLANTED,"},
-	{"an acknowledgement is not stored", "acknowledged", "protocols/grpcapi/ack.go", "if all := c.session.Ack(", "if PLANTED && len(entries[0].ReceiptHandle)%2 == 0 { return entries }; if all := c.session.Ack("},
-	{"a commit passes an unhandled message", "delivered|handled in order", "broker/pulling/commit.go", "p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets", "if PLANTED { off++ }; p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets"},
-	{"a retry is dropped", "delivered", "broker/retries/retries.go", "if g.RetryQueues <= 0 {", "if g.RetryQueues <= 0 || PLANTED && r.Position%4 == 0 {"},
-	{"a reset is ignored", "reset", "broker/pulling/reset.go", "s.notes.dropReset(resets)\n\tvar commands", "if PLANTED { return nil }; s.notes.dropReset(resets)\n\tvar commands"},
-	{"a timer fires early", "not early", "broker/timers/deliver.go", "t.agenda.At(s.store.Now)", "t.agenda.At(func() int64 { if PLANTED { return s.store.Now() + 200 }; return s.store.Now() })"},
-	{"a recall is not stored", "never visible", "broker/timers/recall.go", "if len(ends) == 0 {", "if PLANTED { answer(ends, nil); return }; if len(ends) == 0 {"},
-	{"a rollback commits", "never visible", "protocols/grpcapi/transaction.go", "end.Decision = entry.Rollback", "if end.Decision = entry.Rollback; PLANTED { end.Decision = entry.Commit }"},
-	{"an XA commit publishes a part", "stored", "broker/branches/end.go", "for _, m := range b.Messages {", "for i, m := range b.Messages { if PLANTED && i == 3 { break }"},
-	{"deduplication is off", "stored once", "broker/sending/dedup.go", "if !traits.Counts() {", "if !traits.Counts() || PLANTED {"},
-	{"an order key is ignored", "key order", "gateway/route.go", `case orderKey != "":`, `case orderKey != "" && !PLANTED:`},
-	{"a rule does not deny", "rules", "broker/admission/ruleindex.go", "denies: rule.Decision != Allow", "denies: rule.Decision != Allow && !PLANTED"},
-	{"a spooled message is dropped", "stored", "broker/spooled/deliver.go", "if e.pass.Full(m.request()) {", "if PLANTED { e.spool.Delivered++; return nil }; if e.pass.Full(m.request()) {"},
+	{"an acknowledgement before the sync", anyRule, "", "storage/commitlog/append.go", "for pos := from; pos < to; {", "for pos := from; pos < to && !PLANTED; {"},
+	{"a skipped term check", anyRule, "", "storage/shard/fold.go", "if f.index == e.Index && f.term == e.Term {", "if f.index == e.Index && (f.term == e.Term || PLANTED) {"},
+	{"a held send is repeated without a search", "stored once|export|acknowledged", "", "broker/sending/doubt.go", "if in.wants(f.Term, rec.Position) {", "if in.wants(f.Term, rec.Position) && !PLANTED {"},
+	{"a lost lease", "delivered|all or nothing", "", "broker/popping/expiry.go", "list = append(list, r)\n", "if PLANTED && r.Offset%4 == 0 { r.send = nil }; list = append(list, r)\n"},
+	{"a lease ends early", "lease", "", "broker/popping/expiry.go", "\tnow := s.store.Now()\n\ts.store.Shard.RLock()", "\tnow := s.store.Now(); if PLANTED { now += 8000 }\n\ts.store.Shard.RLock()"},
+	{"an ordered pop blocks no queue", "handled in order", "", "broker/popping/pop.go", "q.Request, q.max = r,", "r.Order = r.Order && !PLANTED; q.Request, q.max = r,"},
+	{"a FIFO group ignores message groups", "handled in order", "", "broker/popping/pop.go", "r.ByMessageGroup, q.headsOnly = true,", "r.ByMessageGroup, q.headsOnly = !PLANTED,"},
+	{"an acknowledgement is not stored", "acknowledged", "", "protocols/grpcapi/ack.go", "if all := c.session.Ack(", "if PLANTED && len(entries[0].ReceiptHandle)%2 == 0 { return entries }; if all := c.session.Ack("},
+	{"a commit passes an unhandled message", "delivered|handled in order", "", "broker/pulling/commit.go", "p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets", "if PLANTED { off++ }; p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets"},
+	{"a retry is dropped", "delivered", "", "broker/retries/retries.go", "if g.RetryQueues <= 0 {", "if g.RetryQueues <= 0 || PLANTED && r.Position%4 == 0 {"},
+	{"a reset is ignored", "reset", "", "broker/pulling/reset.go", "s.notes.dropReset(resets)\n\tvar commands", "if PLANTED { return nil }; s.notes.dropReset(resets)\n\tvar commands"},
+	{"a timer fires early", "not early", "", "broker/timers/deliver.go", "t.agenda.At(s.store.Now)", "t.agenda.At(func() int64 { if PLANTED { return s.store.Now() + 200 }; return s.store.Now() })"},
+	{"a recall is not stored", "never visible", "", "broker/timers/recall.go", "if len(ends) == 0 {", "if PLANTED { answer(ends, nil); return }; if len(ends) == 0 {"},
+	{"a rollback commits", "never visible", "", "protocols/grpcapi/transaction.go", "end.Decision = entry.Rollback", "if end.Decision = entry.Rollback; PLANTED { end.Decision = entry.Commit }"},
+	{"an XA commit publishes a part", "stored", "", "broker/branches/end.go", "for _, m := range b.Messages {", "for i, m := range b.Messages { if PLANTED && i == 3 { break }"},
+	{"deduplication is off", "stored once", "", "broker/sending/dedup.go", "if !traits.Counts() {", "if !traits.Counts() || PLANTED {"},
+	{"an order key is ignored", "key order", "", "gateway/route.go", `case orderKey != "":`, `case orderKey != "" && !PLANTED:`},
+	{"a rule does not deny", "rules", "", "broker/admission/ruleindex.go", "denies: rule.Decision != Allow", "denies: rule.Decision != Allow && !PLANTED"},
+	{"a spooled message is dropped", "stored", "", "broker/spooled/deliver.go", "if e.pass.Full(m.request()) {", "if PLANTED { e.spool.Delivered++; return nil }; if e.pass.Full(m.request()) {"},
+	{"a retry is stored twice", "duplicate", "push,calm", "broker/retries/retries.go", "return s.retry(ctx, r, &g, &retry, &rec)", "if PLANTED { s.retry(ctx, r, &g, &retry, &rec) }; return s.retry(ctx, r, &g, &retry, &rec)"},
+	{"a Kafka member resumes before its commit", "duplicate", "Kafka group,calm", "protocols/kafka/offsets.go", "offset, ok := all[found[i].Name][q]", "offset, ok := all[found[i].Name][q]; if PLANTED && offset > 0 { offset-- }"},
+	{"a Kafka commit passes a message", "delivered|handled in order", "Kafka group", "protocols/kafka/offsets.go", "s := cmp.Or(shards[at.shard],", "if PLANTED { p.Offset++ }; s := cmp.Or(shards[at.shard],"},
+	{"only the leader of a Kafka group gets partitions", "delivered", "Kafka group", "protocols/kafka/coordinator/sync.go", "if !g.emptied {", "if !g.emptied && (m.ID == g.leader || !PLANTED) {"},
+	{"a repeated Kafka batch is stored again", "stored once|export", "Kafka send,loss", "storage/view/producer/view.go", "return Duplicate, r.batches[i].offset", "if PLANTED { return Next, 0 }; return Duplicate, r.batches[i].offset"},
+	{"retention does not wait for the archive", "stored|offsets|poll skip", "archive", "broker/archiving/waiting.go", "if first >= before {", "if first >= before || PLANTED {"},
+	{"a failed upload is recorded", "archive", "archive", "broker/archiving/upload.go", "u.unsent.content); err != nil {", "u.unsent.content); err != nil && !PLANTED {"},
+	{"a pop skips archived messages", "delivered|handled in order|reset|all or nothing", "archive,pop,limits", "broker/popping/pop.go", "if !from.Archived() {", "if !from.Archived() || PLANTED {"},
+	{"compressed segments share cached blocks", anyRule, "compression,rolling restart", "storage/commitlog/compressed.go", "key := blockKey{f, number}", "key := blockKey{f, number}; if PLANTED { key.file = nil }"},
+	{"a barrier holds no group", "order across queues", "widen topic,keyed send,ordered pop,orderly", "broker/barrier/barrier.go", "]) < passTime {", "]) < passTime || PLANTED {"},
+	{"the removal of a shard discards unfinished messages", "delivered|stored|all or nothing", "add or remove shard,delayed send,limits", "usecases/removal/service.go", "lines := slices.Concat(c.Permanent, c.Pending)", "lines := slices.Concat(c.Permanent, c.Pending); if PLANTED && discard { lines = c.Permanent }"},
+	{"a salvage drops committed transactions", "stored", "takeover,transaction", "tools/salvage/plan.go", "m.Committed = committed; ended && !committed ||", "m.Committed = committed; ended && (!committed || PLANTED) ||"},
 }
 
 // TestPlantedFaultsAreFound builds one program with all faults, of which a variable switches on one.
@@ -61,7 +73,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 			t.Run(f.name, func(t *testing.T) {
 				t.Parallel()
 				for needed[i] = 1; needed[i] <= *plantedSeeds; needed[i]++ {
-					r := spawnProgram(t, program, "TestAllFeaturesTogether", *firstSeed+uint64(needed[i]-1), "", "METAQ_PLANTED="+f.name)()
+					r := spawnProgram(t, program, "TestAllFeaturesTogether", *firstSeed+uint64(needed[i]-1), f.with, "METAQ_PLANTED="+f.name)()
 					if len(r.Violations) > 0 {
 						summary, _, _ := strings.Cut(r.Violations[0], "\n")
 						require.Regexp(t, "^("+f.rules+"):", summary, "another fault has shown:\n%s", r.Violations[0])
