@@ -162,6 +162,10 @@ var repeatAnomalies = []anomaly{
 		misses: misses{"no loss": movesLead(shardA, 8), "the same leader": loses(shardA, -70, -60), "an old loss": both(loses(shardA, -1010, -1000), movesLead(shardA, 8))},
 	},
 	{
+		name: "member that a restarted server moves back", rule: "duplicate", play: committedAndHandledAgain, why: announcedLoss, cause: strikes(Kills|MimicsLoss, 8, 9),
+		misses: misses{"with sync durability": strikes(Kills, 8, 9), "after the commit": strikes(Kills|MimicsLoss, 11, 20)},
+	},
+	{
 		name: "broadcast after an import", rule: "duplicate", kind: groupKind{broadcast: true}, play: both(handledAgain(1), func(s *script) { s.topic.name = importedTopic }),
 		why: replay, cause: imports(40), misses: misses{"earlier": imports(0), "no broadcast": both(imports(40), func(s *script) { s.group.broadcast = false })},
 	},

@@ -11,6 +11,10 @@ func overtaking(s *script) {
 	s.consume(s.store(early, at(1)), s.store(late, at(0)))
 }
 
+var expiresFirst = both(expires(at(2)), func(s *script) { s.first().copies = nil })
+
+func prefetchesFirst(s *script) { s.first().find(delivered, s.group)[0].actor = "a former member" }
+
 var orderAnomalies = []anomaly{
 	{
 		name: "overtaking", rule: "key order", play: overtaking, why: rateLimit, cause: operates(Throttles, 0, 9),
@@ -38,6 +42,13 @@ var orderAnomalies = []anomaly{
 			s.consume(late, early)
 		},
 		misses: misses{"a later dead letter": func(s *script) { s.fail(s.first(), maxRetries); s.bury(s.first()) }},
+	},
+	{
+		name: "order behind an expired message", rule: "handled in order", kind: ordered, play: func(s *script) {
+			early, late := s.stored(), s.stored()
+			s.consume(late, early)
+		},
+		why: retention, cause: both(expiresFirst, prefetchesFirst), misses: misses{"one member has got both": expiresFirst, "it is retained": prefetchesFirst},
 	},
 	{
 		name: "order behind an expired dead letter", rule: "handled in order", kind: ordered, play: func(s *script) {

@@ -204,7 +204,7 @@ func (c *groupChecker) addUncommitted(causes *repeatCauses, h *event) {
 	if h.commit != nil {
 		fetched = max(fetched-aftermath, m.events[0].start)
 		c.addLosses(causes, m, fetched, h.commit.end)
-		if c.losses.on(m.shard()).overlaps(fetched-guardTime, h.commit.end) {
+		if slices.Concat(c.losses.on(m.shard()), c.faults.where(having(MimicsLoss))).overlaps(fetched-guardTime, h.commit.end) {
 			causes.add(announcedLoss, outages.during(fetched-reactionTime, h.commit.end))
 		}
 		return

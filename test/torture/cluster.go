@@ -67,6 +67,7 @@ const (
 	Resizes                        // order keys may get other queues, and keep their order
 	SparesNodes                    // a fault of the archive alone
 	DropsPackets                   // of clients, whose kernels then pause for up to as long again before they retransmit
+	MimicsLoss                     // a single server with async durability cannot tell it from a power cut, and moves members back
 )
 
 // MayOverlap reports whether a cluster promises to survive a further fault beside those that have the given traits together.

@@ -63,6 +63,9 @@ func (r *run) episode(change *feature, faults []Fault) {
 
 func (r *run) inject(f Fault) {
 	node := r.anyNode()
+	if r.single() && r.options.Async && f.Traits&Kills != 0 {
+		f.Traits |= MimicsLoss
+	}
 	e := r.begin(&event{kind: fault, actor: f.Name, feature: f.Name, traits: f.Traits, note: node})
 	if f.Traits&ShiftsClock == 0 {
 		f.Inject(node)
