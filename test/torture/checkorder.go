@@ -100,7 +100,7 @@ func (c *groupChecker) checkHandledBefore(rule string, earlier, later *message, 
 		why = cmp.Or(why, expiredCopy.when(c.mayHaveLetter(earlier)))
 	}
 	// A later delivery shows that the message was still there, unless another member may have fetched it in advance.
-	kept := func(d *event) bool { return d.start > at && (d.lease > 0 || d.actor == begun[0].actor) }
+	kept := func(d *event) bool { return d.start > at && (g.leased && d.lease > 0 || d.actor == begun[0].actor) }
 	if !done && !slices.ContainsFunc(earlier.find(delivered, g), kept) {
 		why = cmp.Or(why, c.absences[earlier.number])
 	}
