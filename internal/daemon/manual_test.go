@@ -23,6 +23,11 @@ func TestManualNamesSettingsAndDefaults(t *testing.T) {
 		"spring-boot-starter-data-redis", "zstd-jni", "create-tables", "report-failures", "java-async", "kafka-async", "kafka-flush",
 		"cooperative-sticky", "metaq-bom", "data-sources", "max-attempts",
 	}
+	ci, err := os.ReadFile("../../.ci/run")
+	require.NoError(t, err)
+	for _, stage := range regexp.MustCompile(`(?m)^stage_([a-z-]+)\(\)`).FindAllSubmatch(ci, -1) {
+		otherWords = append(otherWords, string(stage[1]))
+	}
 	for _, page := range doctest.Pages(t) {
 		for _, word := range page.Spans() {
 			if hyphenated.MatchString(word) && !strings.HasPrefix(word, "rocketmq-") && !slices.Contains(otherWords, word) {
