@@ -26,7 +26,7 @@ const (
 func TestNoFileIsLarge(t *testing.T) {
 	const root = "../../.."
 	_, err := os.Stat(filepath.Join(root, ".git"))
-	if err != nil {
+	if err != nil && os.Getenv("METAQ_TEST_SKIP") != "no" {
 		t.Skip("these sources are not a git checkout, so nothing can be committed")
 	}
 	report(t, checkSizes(t, root, sizesCheckedAfter))
