@@ -44,6 +44,9 @@ func (t *Table) replaceConnections(c *Client, h *Heartbeat) (changed []string, c
 			if h.KeepSubscriptions {
 				inheritSubscriptions(h, other)
 			}
+			if other.Balances.Load() {
+				c.Balances.Store(true)
+			}
 			changed = append(changed, t.replace(other)...)
 		}
 	}

@@ -123,6 +123,7 @@ type Role struct {
 	Consumer *Consumer // nil: it is no member
 	Split    *Split    // of the group; nil: it is not split
 	Name     string    // under which its offsets are kept: that of its subgroup, or else of the group
+	Replaced bool      // a connection to another node has taken over its memberships
 }
 
 func (t *Table) Role(c *Client, group string) Role {
@@ -130,7 +131,7 @@ func (t *Table) Role(c *Client, group string) Role {
 	defer t.mu.RUnlock()
 	r := Role{Split: t.splits[group], Name: group}
 	if c != nil {
-		r.Consumer = c.consumers[group]
+		r.Consumer, r.Replaced = c.consumers[group], c.replaced && !c.distinct
 	}
 	if r.Consumer != nil && r.Split.Has(r.Consumer.subgroup) {
 		r.Name = r.Consumer.subgroup

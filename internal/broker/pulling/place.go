@@ -27,6 +27,9 @@ func (q *pull) balances() bool {
 	return q.role.Consumer.Type != clients.ConsumeActively || q.client.Balances.Load()
 }
 
+// lostSubgroup says whether the pull is on a replaced connection of a split group. It would be served without regard to the other subgroups.
+func (q *pull) lostSubgroup() bool { return q.role.Replaced && q.role.Split != nil }
+
 // soften turns a correction into "nothing up to here" for a consumer that cannot follow one: every client goes on where that says.
 func (q *pull) soften(res *Result) {
 	if q.pushed() && !q.role.Divides() && q.client.Version < version5 {

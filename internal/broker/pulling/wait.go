@@ -63,6 +63,9 @@ func (p *Pass) Again(admitted admission.AdmittedRead, w *Waiting, due bool) (*Pu
 	}
 	was := q.role.Consumer
 	q.role = p.clients.Role(q.client, q.group.Name)
+	if q.lostSubgroup() {
+		return p.AskAgain(w), nil
+	}
 	if err := p.admitBroadcast(q, nil); err != nil {
 		return nil, err
 	}
@@ -101,7 +104,7 @@ func (p *Pass) refresh(w *Waiting) (err error) {
 	return p.forMember(q, q.client)
 }
 
-// AskAgain is the answer for a pull that has waited and cannot be served from memory: its client is to come again at once.
+// AskAgain is the answer for a pull that has waited and cannot be served from memory, or over its connection: its client is to come again at once.
 func (p *Pass) AskAgain(w *Waiting) *Pulled {
 	a := p.answerOf(&w.pull, w.pull.bounds())
 	a.Status = NoMatchedMessage

@@ -2,6 +2,7 @@ package classic
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -113,5 +114,31 @@ func TestALateCommitOfAFormerMemberDoesNotMoveTheOffsetBack(t *testing.T) {
 		require.Equal(t, "3", offset(r))
 		require.Empty(t, commit(r, "1"))
 		require.Equal(t, "1", offset(r))
+	})
+}
+
+func TestAReplacedConnectionGetsNoMessageOfAnotherSubgroup(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		c.topic("T", nil)
+		other, old := c.raw(c.leader()).join("other", "*"), c.raw(c.follower()).join("a", "x")
+		ofOther, parked := other.later(longPoll()), old.later(longPoll())
+		synctest.Wait()
+		current := c.raw(c.leader()).join("a", "x")
+		send := sendOf("T", "wanted by both")
+		send.Ext.Set("i", "TAGS\x01x\x02")
+		other.succeeds(other.later(send))
+		require.EqualValues(t, protocol.RespPullRetryImmediately, (<-parked).Code)
+		require.EqualValues(t, protocol.RespSubscriptionNotExist, (<-old.later(longPoll())).Code)
+		codes := []int32{(<-current.later(longPoll())).Code, (<-ofOther).Code}
+		require.ElementsMatch(t, []int32{protocol.RespSuccess, protocol.RespPullNotFound}, codes)
+	})
+}
+
+func TestAClientThatFollowsTheLeadStillBalances(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		c.raw(c.follower()).join("a", "*").ok(protocol.ReqGetConsumerListByGroup, "", "consumerGroup", "G")
+		c.raw(c.leader()).join("a", "*")
+		require.Equal(t, []string{"a"}, c.members())
+		require.True(t, c.leader().b.Clients.Newest("G", "a").Balances.Load())
 	})
 }
