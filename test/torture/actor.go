@@ -32,6 +32,7 @@ type actor struct {
 	topic        *topic
 	group        *group
 	member       int      // the index in the group
+	filter       string   // of a member whose group has several
 	uncommitted  []*event // handlings
 
 	load context.Context //nolint:containedctx // ends when the actor's load does

@@ -106,6 +106,15 @@ func handledAgain(times int) act {
 	}
 }
 
+// filtered gives the handlings of the first message their filters.
+func filtered(filters ...string) act {
+	return func(s *script) {
+		for i, h := range s.first().find(handled, s.group) {
+			h.note = filters[i]
+		}
+	}
+}
+
 func committedAndHandledAgain(s *script) {
 	handledAgain(1)(s)
 	s.first().find(handled, s.group)[0].commit = &event{start: second(9), end: second(10)}
@@ -143,6 +152,10 @@ var repeatAnomalies = []anomaly{
 	{
 		name: "repeat under a new leader", rule: "duplicate", play: handledAgain(1), why: changedLeader, cause: movesLead(shardA, 12),
 		misses: misses{"another shard": movesLead(shardB, 12), "after the commit": strikes(Kills, 20, 30), "earlier": strikes(Kills, -30, -22), "the bucket": strikes(SparesNodes, 0, 60)},
+	},
+	{
+		name: "repeat for another filter", rule: "duplicate", play: both(handledAgain(1), filtered("a", "*")), why: otherFilter, cause: movesLead(shardA, 40),
+		misses: misses{"another shard": movesLead(shardB, 40), "later": movesLead(shardA, 90), "the same filter": both(filtered("a", "a"), movesLead(shardA, 40))},
 	},
 	{
 		name: "repeat after new queues", rule: "duplicate", play: handledAgain(1), why: changedQueues, cause: operates(MovesKeys, 0, 1),

@@ -183,11 +183,23 @@ func (c *groupChecker) checkRepeats(m *message) {
 				c.addUncommitted(causes, next)
 			}
 		}
-		if c.breaks("duplicate", again < forever, causes.use(again)) {
+		if c.breaks("duplicate", again < forever, cmp.Or(causes.use(again), otherFilter.when(c.mayReachOtherFilter(handlings, i+1)))) {
 			c.violate("duplicate", c.group, []*message{m}, "%s has handled %s again at %.3f, without a cause before the commit", c.group, m, again.Seconds())
 			return
 		}
 	}
+}
+
+// mayReachOtherFilter reports whether a handling, which need not exist, is the first with its filter, and a new leader may not know of the earlier ones.
+func (c *groupChecker) mayReachOtherFilter(handlings timeline, next int) bool {
+	first, again := handlings[0], forever
+	if next < len(handlings) {
+		again = handlings[next].start
+		if slices.ContainsFunc(handlings[:next], func(h *event) bool { return h.note == handlings[next].note && h.outcome == succeeded }) {
+			return false
+		}
+	}
+	return first.note != "" && c.outages.on(first.message.shard()).overlaps(first.start, again)
 }
 
 // addUncommitted adds the causes that may have kept the offset behind a handling from being committed.

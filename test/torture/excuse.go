@@ -21,6 +21,7 @@ const (
 	changedMembers excuse = "change of members"
 	changedLeader  excuse = "change of leader"
 	changedQueues  excuse = "change of queues"
+	otherFilter    excuse = "other filter"
 	rateLimit      excuse = "rate limit"
 	startingNode   excuse = "starting node"
 )

@@ -143,7 +143,7 @@ var errHandler = errors.New("the handler fails")
 // handle plays the application. While the load lasts it sometimes hangs or fails, and it always fails for a few messages.
 func (a *actor) handle(ctx context.Context, m *message, mayFail bool) error {
 	const poisoned, failing, hanging = 60, 25, 80 // one in so many
-	e := a.begin(a.event(handled, m, ""))
+	e := a.begin(a.event(handled, m, a.filter))
 	if !mayFail {
 		a.uncommitted = append(a.uncommitted, e)
 	}

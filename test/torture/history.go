@@ -78,9 +78,9 @@ type event struct {
 	commit     *event        // of a handling, if the member knows that its offset is stored
 	shift      time.Duration // of a fault, by how much it has set a clock wrong
 	traits     Trait
-	spooled    bool  // of a send
-	step       *step // of a Kafka client
-	note       string
+	spooled    bool   // of a send
+	step       *step  // of a Kafka client
+	note       string // of a handling, the member's filter
 }
 
 // time is when the actor has acted; for a delivery, that is the arrival.

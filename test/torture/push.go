@@ -21,8 +21,11 @@ func init() {
 	// Each start of a member has another filter. All filters have the tag a, so the group may skip none of those messages.
 	tagA := groupKind{wants: func(m *message) bool { return m.tag == "a" }}
 	register(feature{name: "changing filters", protocols: classicOnly, group: tagA, consume: func(ctx context.Context, a *actor) error {
-		name := a.topic.name
-		return a.push(ctx, client.MaxAttempts(maxRetries), pick(a.random,
-			client.Subscribe(name, "a"), client.Subscribe(name, "a || b"), client.Subscribe(name, "*"), client.SubscribeSQL(name, "TAGS IN ('a', 'c')")))
+		const condition = "TAGS IN ('a', 'c')"
+		subscribe := client.Subscribe
+		if a.filter = pick(a.random, "a", "a || b", "*", condition); a.filter == condition {
+			subscribe = client.SubscribeSQL
+		}
+		return a.push(ctx, client.MaxAttempts(maxRetries), subscribe(a.topic.name, a.filter))
 	}})
 }
