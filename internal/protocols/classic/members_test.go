@@ -142,3 +142,18 @@ func TestAClientThatFollowsTheLeadStillBalances(t *testing.T) {
 		require.True(t, c.leader().b.Clients.Newest("G", "a").Balances.Load())
 	})
 }
+
+func TestAPullOfAReplacedConnectionDoesNotReachTheNextLeader(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		c.topic("T", nil)
+		old, pull := c.raw(c.follower()).join("a", "*"), longPoll()
+		pull.Ext.Set("sysFlag", "6") // with its own subscription, it needs no member
+		pull.Ext.Set("subscription", "*")
+		parked := old.later(pull)
+		synctest.Wait()
+		c.raw(c.leader()).join("a", "*")
+		c.moveTo(c.follower())
+		require.EqualValues(t, protocol.RespSubscriptionNotExist, (<-parked).Code)
+		require.EqualValues(t, protocol.RespPullNotFound, (<-old.later(pull)).Code, "the client may return to the connection")
+	})
+}

@@ -19,6 +19,8 @@ type lastBeat struct {
 	version  int32
 	at       time.Time
 	signed   []byte // the frame of the last one, if that has credentials
+
+	replacedAt uint64 // the number of the last request before a connection to another node took over the memberships
 }
 
 // note looks at a request on its way to the leader.
@@ -53,11 +55,17 @@ func (l *lastBeat) unregister(clientID, producer, consumer string) {
 }
 
 // revoke is [clients.Relay.Unregister] at the node that has the client's connection.
-func (l *lastBeat) revoke(clientID, producer, consumer string) {
+func (p *proxy) revoke(clientID, producer, consumer string) {
 	if producer == "" && consumer == "" {
-		l.data = nil
+		p.beat.data, p.beat.replacedAt = nil, p.count
 	}
-	l.unregister(clientID, producer, consumer)
+	p.beat.unregister(clientID, producer, consumer)
+}
+
+// lostMember says whether a request is a pull from before the connection was replaced, which a new leader would get without a heartbeat.
+func (l *lastBeat) lostMember(r *pending) bool {
+	return l.data == nil && r.number <= l.replacedAt &&
+		(r.code == protocol.ReqPullMessage || r.code == protocol.ReqLitePullMessage || r.code == protocol.ReqPullQueues)
 }
 
 // localRelay is the relay of a connection that this node's broker serves.
@@ -65,7 +73,7 @@ func (p *proxy) localRelay(l *Link) *clients.Relay {
 	return &clients.Relay{Entry: p.s.Local(), Unregister: func(clientID, producer, consumer string) {
 		p.s.Run(func() {
 			if p.local == l {
-				p.beat.revoke(clientID, producer, consumer)
+				p.revoke(clientID, producer, consumer)
 			}
 		})
 	}}
@@ -85,7 +93,7 @@ func (g *guest) relay(s *remoting.Session) *clients.Relay {
 func (h *hop) revoke(c *protocol.Command) {
 	var r protocol.UnregisterClientRequest
 	if r.Decode(&c.Clone().Ext) == nil {
-		h.tell(func() { h.p.beat.revoke(r.ClientID, r.ProducerGroup, r.ConsumerGroup) })
+		h.tell(func() { h.p.revoke(r.ClientID, r.ProducerGroup, r.ConsumerGroup) })
 	}
 }
 

@@ -80,6 +80,8 @@ const (
 
 var errFateUnknown = fmt.Errorf("%w: the leader was lost before it answered", remoting.ErrClosed)
 
+var errReplaced = refusal.New(refusal.NotSubscribed, "the consumer's subscription not exist: the leader has changed, and the client has moved to another connection")
+
 func (w *Worker) newProxy(s *remoting.Session) *proxy {
 	p, n := &proxy{w: w, s: s}, w.node
 	n.mu.Lock()
@@ -289,6 +291,10 @@ func (p *proxy) attach(leader broker.Leader, in *inquiry) {
 func (p *proxy) pass(r *pending) {
 	if abandoned(p.s, r.code, r.oneWay) {
 		p.refuse(r, refusal.ErrAbandoned)
+		return
+	}
+	if p.beat.lostMember(r) {
+		p.refuse(r, errReplaced)
 		return
 	}
 	p.note(r.code, r.frame)
