@@ -14,6 +14,7 @@ type checker struct {
 
 	faults, losses, forks, powerCuts, lostDisks, clockShifts, removals, expiries timeline
 	outages                                                                      timeline // in which a shard may lack its leader, or clients their connections
+	downtimes                                                                    timeline // in which no name server may answer
 	queueChanges, limits                                                         timeline // of the topic
 
 	unclaimed int            // offsets that retention has deleted, and whose messages nobody knows
@@ -31,6 +32,7 @@ func newChecker(h *history, t *topic) *checker {
 		powerCuts: all.where(having(CutsPower)), lostDisks: all.where(having(LosesDisk)), clockShifts: all.where(having(ShiftsClock)),
 		expiries: all.where(having(Expires)), queueChanges: ofTopic.where(having(MovesKeys | Resizes)), limits: ofTopic.where(having(Throttles)),
 	}
+	c.downtimes = c.outages.where(func(e *event) bool { return mayDeposeLeader(e) || e.traits&Forks != 0 || e.feature == restartName })
 	c.forks = c.losses.where(having(Forks))
 	return c
 }

@@ -154,6 +154,10 @@ var repeatAnomalies = []anomaly{
 		misses: misses{"another shard": movesLead(shardB, 12), "after the commit": strikes(Kills, 20, 30), "earlier": strikes(Kills, -30, -22), "the bucket": strikes(SparesNodes, 0, 60)},
 	},
 	{
+		name: "repeat of a broadcast", rule: "duplicate", kind: groupKind{broadcast: true}, play: handledAgain(1), why: changedMembers, cause: rebalances(12),
+		misses: misses{"before the handling": rebalances(7), "after the commit": rebalances(20)},
+	},
+	{
 		name: "repeat for another filter", rule: "duplicate", play: both(handledAgain(1), filtered("a", "*")), why: otherFilter, cause: movesLead(shardA, 40),
 		misses: misses{"another shard": movesLead(shardB, 40), "later": movesLead(shardA, 90), "the same filter": both(filtered("a", "a"), movesLead(shardA, 40))},
 	},
@@ -192,7 +196,10 @@ var repeatAnomalies = []anomaly{
 	},
 	{
 		name: "acknowledged and replayed", rule: "acknowledged", kind: popping, play: acknowledgedTwice, why: replay, cause: resets(630),
-		misses: misses{"later": resets(670), "a resend of dead letters": happens(event{kind: operation, feature: resendName, traits: Replays}, 630, 630)},
+		misses: misses{
+			"later": resets(670), "a resend of dead letters": resends(630),
+			"a resend after an outage and an expired letter": both(both(strikes(Kills, 610, 655), resends(657)), expiresCopies("%DLQ%billing", shardA, 1, 1)),
+		},
 	},
 	{
 		name: "acknowledged and salvaged", rule: "acknowledged", kind: popping, play: acknowledgedTwice, why: salvagedCopy, cause: forks(shardA, 590, 600),

@@ -47,7 +47,7 @@ func (c *checker) checkKeyOrder(m *message) {
 
 // routesChange reports whether a producer may have learnt of one of the changes in an interval. A client keeps its route while no name server answers.
 func (c *checker) routesChange(changes timeline, from, to time.Duration) bool {
-	return slices.ContainsFunc(changes.during(from-Patience, to), func(e *event) bool { return c.faults.afterGap(e.end, routeAge) >= from })
+	return slices.ContainsFunc(changes.during(from-Patience, to), func(e *event) bool { return c.downtimes.afterGap(e.end, routeAge) >= from })
 }
 
 // checkHandlingOrder requires that an ordered group begins a message only after it has handled the earlier ones with that key in the queue.

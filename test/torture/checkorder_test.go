@@ -11,6 +11,12 @@ func overtaking(s *script) {
 	s.consume(s.store(early, at(1)), s.store(late, at(0)))
 }
 
+func inTwoQueues(s *script) {
+	early, late := s.stored(), s.store(s.send(succeeded), place{shardB, 0, 0})
+	late.follows = early
+	s.consume(early, late)
+}
+
 var expiresFirst = both(expires(at(2)), func(s *script) { s.first().copies = nil })
 
 func prefetchesFirst(s *script) { s.first().find(delivered, s.group)[0].actor = "a former member" }
@@ -25,12 +31,12 @@ var orderAnomalies = []anomaly{
 	},
 	{name: "salvaged out of order", rule: "key order", play: overtaking, why: announcedLoss, cause: forks(shardA, 2, 3), misses: misses{"later": forks(shardA, 4, 9)}},
 	{
-		name: "key in two queues", rule: "key order", play: func(s *script) {
-			early, late := s.stored(), s.store(s.send(succeeded), place{shardB, 0, 0})
-			late.follows = early
-			s.consume(early, late)
-		},
-		why: changedQueues, cause: operates(MovesKeys, -31, -30),
+		name: "old route after a takeover", rule: "key order", play: both(inTwoQueues, operates(MovesKeys, -61, -60)), why: changedQueues,
+		cause:  operates(Exclusive|Forks, -40, -30),
+		misses: misses{"a moved lead": movesLead(shardA, -30), "the bucket": strikes(SparesNodes, -40, -30), "earlier": operates(Exclusive|Forks, -55, -45)},
+	},
+	{
+		name: "key in two queues", rule: "key order", play: inTwoQueues, why: changedQueues, cause: operates(MovesKeys, -31, -30),
 		misses: misses{
 			"all routes are new": both(operates(MovesKeys, -61, -60), strikes(Kills, -5, 0)), "later": operates(MovesKeys, 8, 9),
 			"another topic": happens(event{kind: operation, traits: MovesKeys, topic: &topic{}}, 0, 9),

@@ -69,8 +69,18 @@ func (c *groupChecker) replaysSince(m *message, since time.Duration) timeline {
 		if e.outcome == unknown { // the request of an operator who has given up may wait in a node
 			end = c.outages.afterGap(e.end, syncTime)
 		}
-		return end >= since && (e.feature != resendName || c.mayHaveLetter(m) && c.mayBeDead(m, min(end, c.group.audited)))
+		return end >= since && (e.feature != resendName || c.mayBeResent(m, min(end, c.group.audited)))
 	})
+}
+
+// mayBeResent reports whether a message may have had a dead letter before a time. An acknowledged message has no further attempts.
+func (c *groupChecker) mayBeResent(m *message, before time.Duration) bool {
+	if acks := m.find(acked, c.group, succeeded).during(0, before); acks != nil && m.find(deadLetter, c.group) == nil {
+		if last := acks[len(acks)-1].end; !m.find(delivered, c.group).overlaps(last+1, before) {
+			before = min(before, last)
+		}
+	}
+	return c.mayHaveLetter(m) && c.mayBeDead(m, before)
 }
 
 // addLosses adds the causes that may have undone a write of the group. A salvage also brings back the message and its retries.
@@ -231,7 +241,11 @@ func (c *groupChecker) addUncommitted(causes *repeatCauses, h *event) {
 	committed := outages.afterGap(done, pause)
 	c.addLosses(causes, m, fetched, committed)
 	causes.add(replay, c.replaysSince(m, fetched-notice))
-	causes.add(changedMembers, c.changes.during(fetched-notice, committed))
+	changes := c.changes.during(fetched-notice, committed)
+	if c.group.broadcast { // no other member has had the queue
+		changes = changes.during(h.start, committed)
+	}
+	causes.add(changedMembers, changes)
 	causes.add(changedLeader, outages.during(fetched-notice, committed))
 	if !c.group.broadcast {
 		causes.add(changedQueues, c.queueChanges.during(fetched-routeAge, committed))

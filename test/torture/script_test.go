@@ -151,6 +151,10 @@ func resets(at int) act {
 	return happens(event{kind: operation, feature: resetName, traits: Replays}, at, at)
 }
 
+func resends(at int) act {
+	return happens(event{kind: operation, feature: resendName, traits: Replays}, at, at)
+}
+
 func loses(shard string, from, to int) act {
 	return happens(event{kind: loss, traits: LosesData, place: place{shard: shard}}, from, to)
 }
