@@ -36,7 +36,7 @@ func resizeTopic(a *actor) {
 		return
 	}
 	*stateOf[bool](a) = true
-	if a.options.Only || a.demands(a.feature) { // faults alone rarely hold consumers up for long enough
+	if a.options.Only || a.demands(a.feature) || a.options.Seed%8 == 3 { // faults alone rarely hold consumers up for long enough
 		a.setBreakers("open")
 		defer a.setBreakers("close")
 		defer a.sendKeys()()
