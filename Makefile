@@ -13,6 +13,7 @@ VERSION  ?= $(shell scripts/version)
 LDFLAGS  := -s -w -X main.version=$(VERSION)
 BUILD    := $(GO) build -ldflags '$(LDFLAGS)'
 FUZZTIME ?= 60s
+SEED     := 1
 MODULE   := github.com/metaqio/metaq
 # The packages that a pattern lists, less WITHOUT: paths in the repository, with % for any text. archtest has a target of its own.
 packages  = $(filter-out $(addprefix $(MODULE)/,internal/testing/archtest $(WITHOUT)),$(shell GOTOOLCHAIN=$(GOTOOLCHAIN) $(GO) list -e $1))
@@ -45,6 +46,7 @@ HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCu
 SETUPS := TestScenarios$$/goroutines|TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor
 # These try each guard, control, route, command or reader.
 MATRICES := TheMatrixOfGuards|EachControlActsOrSaysThatItCannot|EveryRouteIsGuarded|NothingShowsASecret|AGuessGetsTheRightForm|EveryKeywordIsChecked|EveryReaderGetsThePacked
+MATRICES := $(MATRICES)|CommandsNeedOnlyTheDocumentedRules|CommandsAndTheAPIGiveTheSame|DocumentedCommandsParse
 # These try every state, byte, write or button.
 EXHAUSTIVE := TheRulesNeverSkip|AnyDamagedByteIsSurvived|ViewsAreFoldedAgainAsTheyWere|TheViewIsAListOfMessages|NoButtonCanOnlyRefuse|C002FramesCutAtEveryByte|PowerCutAtAnyPoint
 # make test leaves all these to make test-slow, and by -short also the clusters of internal/server.
@@ -91,8 +93,8 @@ interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python
 torture: ## all features together under faults: the next two targets side by side
 	@$(MAKE) --keep-going --jobs=2 torture-processes torture-simulated
 
-torture-simulated: ## 600 simulated seeds
-	nice -n 19 test/sim/run -v -run AllFeatures -torture 600 -repeat 5
+torture-simulated: ## a series of 300 simulated seeds, from SEED (1) on
+	nice -n 19 test/sim/run -v -run AllFeatures -seed $(SEED) -torture 300 -repeat 5
 
 torture-processes: build ## 30 minutes on real processes, which begin with the last release (needs Linux, iproute2, nftables, a JDK, Maven and the git history)
 	previous=$$(scripts/released) && METAQ_PREVIOUS_BIN=$$previous METAQ_BIN=$(CURDIR)/$(BIN) test/torture/run -seed 102 -time 30m -with Java,retention

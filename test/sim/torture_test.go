@@ -69,17 +69,22 @@ func TestAllFeaturesTogether(t *testing.T) {
 
 // forceMissedPairs plays further seeds, because a series misses one of the rarest pairs by chance too often to fail for it.
 func forceMissedPairs(t *testing.T, total *torture.Total, first uint64) {
-	const maxSeeds = 50
-	for i := range maxSeeds {
+	const maxSeeds, atOnce = 50, 2 // not by the number of cores, so that all machines play the same seeds
+	for played := 0; played < maxSeeds; played += atOnce {
 		pairs := total.MissedPairs(tortured{new(world)}.Faults())
 		if len(pairs) == 0 {
 			return
 		}
-		seed := first + uint64(i)
-		r := spawnProgram(t, os.Args[0], t.Name(), seed, strings.Join(pairs[i%len(pairs)], ","))()
-		if r.report(t, seed); r.Torture != nil {
-			t.Logf("seed %d with %s: %d s, history %08x", seed, r.forced, r.Seconds, r.Torture.Digest)
-			total.Add(*r.Torture, time.Duration(r.Seconds)*time.Second)
+		var runs []func() result
+		for i := played; i < played+atOnce; i++ {
+			runs = append(runs, spawnProgram(t, os.Args[0], t.Name(), first+uint64(i), strings.Join(pairs[i%len(pairs)], ",")))
+		}
+		for i, wait := range runs {
+			r, seed := wait(), first+uint64(played+i)
+			if r.report(t, seed); r.Torture != nil {
+				t.Logf("seed %d with %s: %d s, history %08x", seed, r.forced, r.Seconds, r.Torture.Digest)
+				total.Add(*r.Torture, time.Duration(r.Seconds)*time.Second)
+			}
 		}
 	}
 }
