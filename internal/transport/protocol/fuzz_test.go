@@ -5,6 +5,7 @@ import (
 	"compress/zlib"
 	"encoding/json"
 	"errors"
+	"strings"
 	"testing"
 	"unicode/utf8"
 )
@@ -178,6 +179,9 @@ func FuzzParseJSON(f *testing.F) {
 	}
 	f.Add([]byte(`{'a':[1,2.5e3,"x\u0001",true,null,{}],b:{0:"x"},/* c */{"k":1}:2} // end`))
 	f.Add([]byte(`{"offsetTable":[[{"topic":"t"},1]],"x":{"{\"queueId\":1}":2}}`))
+	f.Add([]byte(`{"groupRetryPolicy":{"type":"UNKNOWN"}}`))
+	// As at Apache's broker, an unknown name is null, null is not written, and a missing field has its default.
+	withoutDefault := strings.NewReplacer(`,"type":"CUSTOMIZED"}`, "}", `{"type":"CUSTOMIZED"}`, "{}").Replace
 	f.Fuzz(func(t *testing.T, b []byte) {
 		var x any
 		wellFormed := ParseJSON(b, &x) == nil
@@ -202,7 +206,7 @@ func FuzzParseJSON(f *testing.F) {
 				if err := ParseJSON(text, again); err != nil {
 					t.Fatalf("%s: parse %s again: %v", ReqName(code), text, err)
 				}
-				if second := AppendJSON(nil, again); string(second) != string(text) {
+				if second := AppendJSON(nil, again); withoutDefault(string(second)) != withoutDefault(string(text)) {
 					t.Fatalf("%s: %s, again %s", ReqName(code), text, second)
 				}
 			}
