@@ -6,7 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/barrier"
+	"github.com/metaqio/metaq/internal/broker/gate"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/group"
 )
 
 // After a takeover, the first step of a resize may end a second time although the second one has begun.
@@ -25,4 +27,26 @@ func TestABarrierAwaitsNothingBehindALaterOne(t *testing.T) {
 	require.NoError(t, b.store.Do(t.Context(), &entry.CommitOffsets{Group: "g", Topic: "R", Items: []entry.QueueAt{{Offset: 1}}}))
 	require.True(t, b.Barriers.Finished(step(1), ends))
 	require.False(t, b.Barriers.Finished(step(3), ends))
+}
+
+func TestRetentionDoesNotTakeAGroupPastABarrier(t *testing.T) {
+	b := benchBroker(t)
+	require.NoError(t, b.store.Do(t.Context(), &entry.PutTopic{Topic: entry.Topic{Name: "R", ReadQueues: 1, WriteQueues: 1, Perm: 6}}))
+	topic, _ := b.store.Topic("R")
+	require.NoError(t, b.Barriers.Raise(t.Context(), barrier.Question{Topic: "R", TopicID: topic.ID}, []int32{0}))
+	for range 3 {
+		require.NoError(t, sendBytes(t, b, "R", 1))
+	}
+	require.NoError(t, b.store.Do(t.Context(),
+		&entry.CommitOffsets{Group: "waiting", Topic: "R", Items: []entry.QueueAt{{Offset: 0}}},
+		&entry.CommitOffsets{Group: "passed", Topic: "R", Items: []entry.QueueAt{{Offset: 1}}},
+		&entry.TrimQueues{Topic: "R", Items: []entry.QueueAt{{Offset: 2}}}))
+	w, _ := b.store.Window("R", 0)
+	b.store.Shard.RLock()
+	defer b.store.Shard.RUnlock()
+	for name, held := range map[string]bool{"waiting": true, "passed": false} {
+		reader := gate.Reader{Group: &group.Group{Group: entry.DefaultGroup(name)}, Topic: b.store.TopicOf([]byte("R")), Queue: w.Queue, Offset: 2}
+		end, bounded := b.Barriers.End(reader, true)
+		require.Equal(t, held, bounded && end == 2, name)
+	}
 }

@@ -100,7 +100,11 @@ func (s *Service) End(r gate.Reader, ordered bool) (end message.QueueOffset, bou
 	}
 	from := message.QueueOffset(r.Offset)
 	for _, b := range t.Barriers {
-		switch at, has := b.At[r.Queue.ID()]; {
+		at, has := b.At[r.Queue.ID()]
+		if has && at >= 0 && at < r.Queue.Min() && s.store.Offsets.Named(r.Group.Name, r.Topic.Name).At(r.Queue.ID()) <= at {
+			at = r.Queue.Min() // retention has passed the barrier before the group, which may still have messages of the old route
+		}
+		switch {
 		case !has || 0 <= at && at < from:
 		case at < 0:
 			return from, true
