@@ -154,6 +154,10 @@ var repeatAnomalies = []anomaly{
 		misses: misses{"another shard": movesLead(shardB, 12), "after the commit": strikes(Kills, 20, 30), "earlier": strikes(Kills, -30, -22), "the bucket": strikes(SparesNodes, 0, 60)},
 	},
 	{
+		name: "two repeats under a new leader", rule: "duplicate", play: both(handledAgain(2), movesLead(shardA, 12)), why: announcedLoss, cause: loses(shardA, -60, -59),
+		misses: misses{"another shard": loses(shardB, -60, -59), "long ago": loses(shardA, -1000, -999)},
+	},
+	{
 		name: "repeat of a broadcast", rule: "duplicate", kind: groupKind{broadcast: true}, play: handledAgain(1), why: changedMembers, cause: rebalances(12),
 		misses: misses{"before the handling": rebalances(7), "after the commit": rebalances(20)},
 	},

@@ -247,6 +247,9 @@ func (c *groupChecker) addUncommitted(causes *repeatCauses, h *event) {
 	}
 	causes.add(changedMembers, changes)
 	causes.add(changedLeader, outages.during(fetched-notice, committed))
+	if outages.overlaps(h.start, committed) { // a new leader moves the member back, and another member may then take the queue
+		causes.add(announcedLoss, c.losses.on(m.shard()).during(fetched-guardTime, committed))
+	}
 	if !c.group.broadcast {
 		causes.add(changedQueues, c.queueChanges.during(fetched-routeAge, committed))
 	}

@@ -189,7 +189,8 @@ func (a *actor) kafkaFailure(e *event, err error, allAnswered bool) result {
 	_, coded := errors.AsType[*kerr.Error](err)
 	var disturbed bool
 	a.locked(func() { disturbed = a.disturbed(e.start-reactionTime, forever, isOutage) })
-	if allAnswered && (errors.Is(err, kgo.ErrRecordTimeout) || kerr.IsRetriable(err) || coded && !disturbed) {
+	retried := kerr.IsRetriable(err) && !errors.Is(err, kerr.UnknownTopicID) // final if Metadata shows another ID
+	if allAnswered && (errors.Is(err, kgo.ErrRecordTimeout) || retried || coded && !disturbed) {
 		return result{outcome: refused, err: err}
 	}
 	return result{outcome: unknown, err: err}
