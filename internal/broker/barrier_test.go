@@ -37,16 +37,13 @@ func TestRetentionDoesNotTakeAGroupPastABarrier(t *testing.T) {
 	for range 3 {
 		require.NoError(t, sendBytes(t, b, "R", 1))
 	}
-	require.NoError(t, b.store.Do(t.Context(),
-		&entry.CommitOffsets{Group: "waiting", Topic: "R", Items: []entry.QueueAt{{Offset: 0}}},
-		&entry.CommitOffsets{Group: "passed", Topic: "R", Items: []entry.QueueAt{{Offset: 1}}},
-		&entry.TrimQueues{Topic: "R", Items: []entry.QueueAt{{Offset: 2}}}))
+	require.NoError(t, b.store.Do(t.Context(), &entry.TrimQueues{Topic: "R", Items: []entry.QueueAt{{Offset: 2}}}))
+	require.NoError(t, b.Barriers.Raise(t.Context(), barrier.Question{Topic: "R", TopicID: topic.ID, Key: barrier.Key{Step: 1}}, []int32{0}))
 	w, _ := b.store.Window("R", 0)
 	b.store.Shard.RLock()
 	defer b.store.Shard.RUnlock()
-	for name, held := range map[string]bool{"waiting": true, "passed": false} {
-		reader := gate.Reader{Group: &group.Group{Group: entry.DefaultGroup(name)}, Topic: b.store.TopicOf([]byte("R")), Queue: w.Queue, Offset: 2}
-		end, bounded := b.Barriers.End(reader, true)
-		require.Equal(t, held, bounded && end == 2, name)
-	}
+	reader := gate.Reader{Group: &group.Group{Group: entry.DefaultGroup("g")}, Topic: b.store.TopicOf([]byte("R")), Queue: w.Queue, Offset: 2}
+	end, bounded := b.Barriers.End(reader, true)
+	require.True(t, bounded)
+	require.EqualValues(t, 2, end, "the barrier of the first step is at the queue's start")
 }

@@ -101,8 +101,8 @@ func (s *Service) End(r gate.Reader, ordered bool) (end message.QueueOffset, bou
 	from := message.QueueOffset(r.Offset)
 	for _, b := range t.Barriers {
 		at, has := b.At[r.Queue.ID()]
-		if has && at >= 0 && at < r.Queue.Min() && s.store.Offsets.Named(r.Group.Name, r.Topic.Name).At(r.Queue.ID()) <= at {
-			at = r.Queue.Min() // retention has passed the barrier before the group, which may still have messages of the old route
+		if at >= 0 { // retention moves a barrier along, because a group may still have messages of the old route
+			at = max(at, r.Queue.Min())
 		}
 		switch {
 		case !has || 0 <= at && at < from:
@@ -250,12 +250,12 @@ func (s *Service) Complete(ctx context.Context, q Question, awaits map[string]Of
 	})
 }
 
-// change edits a barrier, which is added if it is missing. It drops the barriers that retention has passed.
+// change edits a barrier, which is added if it is missing. It drops the barriers of earlier changes that retention has passed.
 func (s *Service) change(ctx context.Context, q Question, edit func(*Barrier)) error {
 	row, _ := Topics.Get(s.records, q.Topic)
 	t := Topic{ID: q.TopicID}
 	if row.Value.ID == q.TopicID {
-		t.Barriers = slices.DeleteFunc(slices.Clone(row.Value.Barriers), func(b Barrier) bool { return b.Key != q.Key && s.expired(q.Topic, b.At) })
+		t.Barriers = slices.DeleteFunc(slices.Clone(row.Value.Barriers), func(b Barrier) bool { return b.Begun != q.Begun && s.expired(q.Topic, b.At) })
 	}
 	i := slices.IndexFunc(t.Barriers, func(b Barrier) bool { return b.Key == q.Key })
 	if i < 0 {
