@@ -412,9 +412,7 @@ func trimQueues(t *testing.T, s *kv.Store) {
 	v := queue.New(5000)
 	require.NoError(t, v.Load(s))
 	for _, q := range v.Bounds() {
-		done, err := q.Trim()
-		require.NoError(t, err)
-		require.True(t, done)
+		require.NoError(t, q.Trim())
 	}
 	b := s.NewBatch()
 	write, done := v.Checkpoint()

@@ -190,6 +190,7 @@ func (b *Broker) takeOver(ctx context.Context) error {
 	b.senders.TakeOver()
 	b.lite.Reset()
 	b.Breakers.TakeOver()
+	b.retention.TrimIfStale() // or the starts of the queues could move back
 	b.pulling.TakeOver(ctx)
 	if err := b.Registry.EnsureSystem(ctx); err != nil {
 		return fmt.Errorf("make system topics: %w", err)

@@ -57,9 +57,7 @@ func (r *retention) tend(ctx context.Context) {
 	s := r.s
 	r.tellClock()
 	use := s.WatchDisk()
-	if !s.trimmed.Load() {
-		s.Trim()
-	}
+	s.TrimIfStale()
 	logBytes, starts := s.logTotals()
 	use = r.history.correct(use, logBytes, starts)
 	own := s.dropForDisk(use)
@@ -220,20 +218,27 @@ func (s *Service) Trim() (done bool) {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
 	defer s.warnLost(s.lost(""), "")
-	defer func() { s.trimmed.Store(done) }()
 	s.store.Shard.RLock()
-	bounds := s.store.Queues.Bounds()
+	start, bounds := s.store.Queues.Start(), s.store.Queues.Bounds()
 	s.store.Shard.RUnlock()
-	done = true
 	for _, q := range bounds {
-		ok, err := q.Trim()
-		if err != nil {
+		if err := q.Trim(); err != nil {
 			s.store.Log.Error("queues cannot be trimmed", "error", err)
 			return false
 		}
-		done = done && ok
 	}
-	return done
+	s.trimmedTo.Store(int64(start))
+	return true
+}
+
+// TrimIfStale trims the queues if the start of the log has moved since the last successful Trim.
+func (s *Service) TrimIfStale() {
+	s.store.Shard.RLock()
+	start := s.store.Queues.Start()
+	s.store.Shard.RUnlock()
+	if int64(start) > s.trimmedTo.Load() {
+		s.Trim()
+	}
 }
 
 // TrimQueues finds the smallest offsets of all queues again, and writes them down (RocketMQ: cleanExpiredCQ).

@@ -24,11 +24,11 @@ type Service struct {
 	clients  *clients.Table
 	meters   *metrics.Meters
 
-	diskFull atomic.Bool  // this node's disk is above disk-stop-use
-	held     atomic.Bool  // segments that are due stay for the archive
-	givenUp  atomic.Int64 // the log is to be dropped up to here
-	trimming sync.Mutex   // held by who finds the smallest offsets again: what was found later counts
-	trimmed  atomic.Bool  // the last Trim has found them all
+	diskFull  atomic.Bool  // this node's disk is above disk-stop-use
+	held      atomic.Bool  // segments that are due stay for the archive
+	givenUp   atomic.Int64 // the log is to be dropped up to here
+	trimming  sync.Mutex   // held by who finds the smallest offsets again: what was found later counts
+	trimmedTo atomic.Int64 // the start of the log at the last successful Trim
 }
 
 // New makes the service.

@@ -15,6 +15,8 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -351,5 +353,19 @@ func TestFollowersFreeWhatTheLeaderGivesUp(t *testing.T) {
 			low, err := c.leader().b.Bound(t.Context(), &broker.Caller{}, "T", 0, false)
 			return err == nil && low > 0
 		})
+	})
+}
+
+func TestTheStartOfAQueueDoesNotMoveBackUnderANewLeader(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		c.topic("T", nil)
+		r := c.raw(c.leader())
+		r.succeeds(r.later(sendOf("T", "expired")))
+		r.succeeds(r.later(sendOf("T", "kept")))
+		var drop shard.Batch
+		drop.Command(&entry.DropLog{Before: c.records("T")[1].Position})
+		require.NoError(t, c.leader().b.Shard().Do(t.Context(), &drop))
+		c.moveTo(c.follower())
+		require.Equal(t, "1", r.ok(protocol.ReqGetMinOffset, "", "topic", "T", "queueId", "0").Ext.Text("offset"))
 	})
 }

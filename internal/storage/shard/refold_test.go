@@ -71,8 +71,7 @@ func stateOf(t *testing.T, s setup) (out []string) {
 	t.Helper()
 	r := mustOpen(t, s)
 	for _, b := range r.queues.Bounds() {
-		_, err := b.Trim()
-		require.NoError(t, err)
+		require.NoError(t, b.Trim())
 	}
 	start := r.Log().Start()
 	names := map[string]bool{}

@@ -114,8 +114,7 @@ func TestReplicaRebuildsItsViewsAfterRetention(t *testing.T) {
 		require.Equal(t, leader.topicNames(t), follower.r.topicNames(t))
 		queueOf := func(r *replica) []any {
 			for _, b := range r.queues.Bounds() {
-				_, err := b.Trim()
-				require.NoError(t, err)
+				require.NoError(t, b.Trim())
 			}
 			q := r.queues.Topic([]byte("T")).Queues[0]
 			return []any{r.queues.Start(), q.Min(), q.End(), entriesOf(t, q)}

@@ -113,29 +113,40 @@ func (v *View) Bounds() (out []Bound) {
 	for _, t := range v.topics {
 		for _, q := range t.Queues {
 			if !q.Compacted() && q.end > q.Indexed() && q.minFor.Load() != int64(v.start) {
-				out = append(out, Bound{q: q, start: v.start, min: q.Indexed(), end: q.end, stored: q.Stored()})
+				out = append(out, Bound{q: q, start: v.start, min: q.minInMemory(v.start), stored: q.Stored()})
 			}
 		}
 	}
 	return out
 }
 
+// minInMemory returns the offset after the last unstored entry before a position, or else the smallest offset of the index.
+func (q *Queue) minInMemory(start message.Position) message.QueueOffset {
+	from := max(q.persisted, q.Indexed())
+	expired := sort.Search(int(q.end-from), func(i int) bool {
+		var e [1]Entry
+		n, err := q.Read(from+message.QueueOffset(i), e[:])
+		return err != nil || n == 0 || e[0].Position >= start
+	})
+	if expired == 0 {
+		return q.Indexed()
+	}
+	return from + message.QueueOffset(expired)
+}
+
 // Bound is a queue whose smallest offset is to be found again.
 type Bound struct {
-	q        *Queue
-	start    message.Position
-	min, end message.QueueOffset
-	stored   Stored
+	q      *Queue
+	start  message.Position
+	min    message.QueueOffset
+	stored Stored
 }
 
 // Trim finds the smallest offset of a queue again after retention has given up a
-// part of the log. It reads the store; call it without any lock, one at a time. It
-// reports false when the offset may be among those that are not in the store yet:
-// their messages are still in the log, and it is to be called again later.
-func (b Bound) Trim() (done bool, err error) {
+// part of the log. It reads the store; call it without any lock, one at a time.
+func (b Bound) Trim() error {
 	var failed error
-	known := min(b.end, b.stored.end)
-	n := sort.Search(int(max(known-b.min, 0)), func(i int) bool {
+	n := sort.Search(int(max(b.stored.end-b.min, 0)), func(i int) bool {
 		var e [1]Entry
 		k, err := b.stored.Read(b.min+message.QueueOffset(i), e[:])
 		if err != nil {
@@ -147,12 +158,9 @@ func (b Bound) Trim() (done bool, err error) {
 		return e[0].Position >= b.start
 	})
 	if failed != nil {
-		return false, failed
+		return failed
 	}
 	b.q.raise(b.min + message.QueueOffset(n))
-	done = known == b.end || b.min+message.QueueOffset(n) < known
-	if done {
-		b.q.minFor.Store(int64(b.start))
-	}
-	return done, nil
+	b.q.minFor.Store(int64(b.start))
+	return nil
 }

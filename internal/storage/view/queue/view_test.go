@@ -249,9 +249,7 @@ func TestRetentionTrimsQueues(t *testing.T) {
 	trim := func(before message.Position) {
 		fold(t, v, &entry.DropLog{Before: before})
 		for _, b := range v.Bounds() {
-			done, err := b.Trim()
-			require.NoError(t, err)
-			require.True(t, done)
+			require.NoError(t, b.Trim())
 		}
 		require.Empty(t, v.Bounds())
 	}
@@ -313,8 +311,7 @@ func TestQueuesAreTrimmedByAnEntry(t *testing.T) {
 	}
 }
 
-// What is not in the store yet cannot be trimmed exactly: it is to be tried again.
-func TestTrimmingGoesOnWhenTheStoreHasMore(t *testing.T) {
+func TestTrimmingDoesNotWaitForACheckpoint(t *testing.T) {
 	s := openStore(t)
 	v := loaded(t, s, 4)
 	fold(t, v, putTopic("T", 1, 1))
@@ -323,14 +320,11 @@ func TestTrimmingGoesOnWhenTheStoreHasMore(t *testing.T) {
 	checkpoint(t, s, v)
 	appendTo(t, q, 100)
 	fold(t, v, &entry.DropLog{Before: 150_000})
-	done, err := v.Bounds()[0].Trim()
-	require.NoError(t, err)
-	require.False(t, done)
-	require.Equal(t, message.QueueOffset(100), q.Min())
+	require.NoError(t, v.Bounds()[0].Trim())
+	require.Equal(t, message.QueueOffset(150), q.Min())
+	requireAll(t, q, 150)
 	checkpoint(t, s, v)
-	done, err = v.Bounds()[0].Trim()
-	require.NoError(t, err)
-	require.True(t, done)
+	q = loaded(t, s, 4).Topic([]byte("T")).Queues[0]
 	require.Equal(t, message.QueueOffset(150), q.Min())
 	requireAll(t, q, 150)
 }
