@@ -14,8 +14,17 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
+const widenName = "widen topic"
+
+// focusOnResize gives every 23rd seed the features of the rule "order across queues", which rarely meet by chance.
+func focusOnResize(o *Options) {
+	if len(o.With) == 0 && o.Seed%23 == 22 {
+		o.With = []string{widenName, "keyed send", "ordered pop", "orderly", "FIFO"}
+	}
+}
+
 func init() {
-	register(feature{name: "widen topic", rare: true, traits: Resizes, setUp: setRouteAge, manage: resizeTopic, check: checkOrderAcrossQueues})
+	register(feature{name: widenName, rare: true, traits: Resizes, setUp: setRouteAge, manage: resizeTopic, check: checkOrderAcrossQueues})
 }
 
 // setRouteAge has each step of a resize outlast the routes of the classic clients.
@@ -36,7 +45,7 @@ func resizeTopic(a *actor) {
 		return
 	}
 	*stateOf[bool](a) = true
-	if a.options.Only || a.demands(a.feature) || a.options.Seed%8 == 3 { // faults alone rarely hold consumers up for long enough
+	if a.options.Only || a.demands(a.feature) { // faults alone rarely hold consumers up for long enough
 		a.setBreakers("open")
 		defer a.setBreakers("close")
 		defer a.sendKeys()()
