@@ -85,7 +85,18 @@ func (c *checker) maxCopies(m *message) (most int, why excuse) {
 // keyExpired reports whether retention may have deleted the first copy of a message from the log, and so its key, before the last one came.
 func (c *checker) keyExpired(sends timeline) bool {
 	m := sends[0].message
-	return (m.topic.archived() || len(m.copies) < 2) && slices.ContainsFunc(sends, func(e *event) bool { return c.expiries.overlaps(sends[0].start, c.storedBy(e)) })
+	return (m.topic.archived() || len(m.copies) < 2) && slices.ContainsFunc(sends, func(e *event) bool {
+		last := c.storedBy(e)
+		if m.repeated && c.hasUnansweredAttempt(e) {
+			last = max(last, c.outages.afterGap(e.end, reactionTime))
+		}
+		return c.expiries.overlaps(sends[0].start, last)
+	})
+}
+
+// hasUnansweredAttempt reports whether a request of a send may still be under way after the send has ended.
+func (c *checker) hasUnansweredAttempt(send *event) bool {
+	return send.outcome == unknown || (send.message.repeated || send.message.numbered) && c.outages.overlaps(send.start, send.end)
 }
 
 // checkAllCopies assigns the unclaimed offsets to delivered messages first, because those were stored. So a violation names a message that may be lost.

@@ -65,6 +65,17 @@ var storageAnomalies = []anomaly{
 		why: retention, cause: operates(Expires, 3, 4), misses: misses{"after both sends": operates(Expires, 6, 7)},
 	},
 	{
+		name: "late attempt after its key has expired", rule: "stored once", play: func(s *script) {
+			both(both(deduplicates, expires(at(1))), storedTwice(succeeded))(s)
+			s.first().copies, s.first().repeated = []place{at(1)}, true
+		},
+		why: retention, cause: both(strikes(Kills, 2, 20), operates(Expires, 18, 19)),
+		misses: misses{
+			"no retention": strikes(Kills, 2, 20), "retention after the recovery": both(strikes(Kills, 2, 8), operates(Expires, 18, 19)),
+			"a fault after the send": both(strikes(Kills, 5, 20), operates(Expires, 18, 19)),
+		},
+	},
+	{
 		name: "duplicate at a fork", rule: "stored once", play: storedTwice(succeeded), why: salvagedCopy,
 		cause: happens(event{kind: loss, traits: LosesData | Forks, note: uncommitted}, 2, 3), misses: misses{"behind the fork": forks(shardA, 2, 3)},
 	},

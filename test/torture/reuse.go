@@ -29,8 +29,7 @@ func reuseNames(a *actor) {
 // arrivesLate reports whether a send without an answer may reach a topic that was created after a time.
 func (c *checker) arrivesLate(m *message, created time.Duration) excuse {
 	return lateRequest.when(slices.ContainsFunc(m.find(sent, nil), func(e *event) bool {
-		unanswered := e.outcome == unknown || (m.repeated || m.numbered) && c.outages.overlaps(e.start, e.end)
-		return unanswered && c.outages.afterGap(e.end, reactionTime) >= created
+		return c.hasUnansweredAttempt(e) && c.outages.afterGap(e.end, reactionTime) >= created
 	}))
 }
 
