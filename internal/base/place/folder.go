@@ -259,5 +259,9 @@ func (f *folder) Delete(_ context.Context, name string) error {
 	if err := f.fs.Remove(f.path(name)); err != nil && !errors.Is(err, iofs.ErrNotExist) {
 		return err
 	}
-	return f.syncDir(f.fs.PathDir(f.path(name)))
+	err := f.syncDir(f.fs.PathDir(f.path(name)))
+	if errors.Is(err, iofs.ErrNotExist) {
+		_, err = f.fs.Stat(f.root) // without the root a mount may be lost, and the file may still exist
+	}
+	return err
 }

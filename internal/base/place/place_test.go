@@ -125,3 +125,13 @@ func TestAFileIsReadOnlyToALimit(t *testing.T) {
 		require.Equal(t, "abcdef", string(content))
 	}
 }
+
+func TestAFileOfARemovedFolderCountsAsDeletedUnlessTheRootIsMissing(t *testing.T) {
+	disk := vfs.NewMem()
+	p := Folder(disk, "root")
+	require.NoError(t, p.Put(t.Context(), "topic/object", nil))
+	require.NoError(t, disk.RemoveAll("root/topic"))
+	require.NoError(t, p.Delete(t.Context(), "topic/object"))
+	require.NoError(t, disk.RemoveAll("root"))
+	require.ErrorIs(t, p.Delete(t.Context(), "topic/object"), fs.ErrNotExist)
+}

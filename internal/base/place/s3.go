@@ -215,9 +215,13 @@ func (p *s3) list(ctx context.Context, options minio.ListObjectsOptions) iter.Se
 }
 
 func (p *s3) Delete(ctx context.Context, name string) error {
-	return p.do(ctx, "s3:DeleteObject", func(ctx context.Context) error {
+	err := p.do(ctx, "s3:DeleteObject", func(ctx context.Context) error {
 		return p.client.RemoveObject(ctx, p.name, p.prefix+name, minio.RemoveObjectOptions{})
 	})
+	if errors.Is(err, fs.ErrNotExist) { // Google Cloud Storage answers 404 where S3 answers 204
+		return nil
+	}
+	return err
 }
 
 // temporary is a file that ends with Close.

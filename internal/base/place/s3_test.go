@@ -184,3 +184,24 @@ func TestAnAddressByNameHasParameters(t *testing.T) {
 		require.ErrorContains(t, err, want)
 	}
 }
+
+// refusingBucket answers each request with an error. Without a code, the answer is that of a proxy.
+func refusingBucket(t *testing.T, status int, code string) Place {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if code == "" {
+			w.WriteHeader(status)
+			return
+		}
+		refuse(w, status, code)
+	}))
+	t.Cleanup(server.Close)
+	p, err := Open(server.URL+"/bkt?region=here", Private, keys)
+	require.NoError(t, err)
+	return p
+}
+
+func TestAMissingObjectCountsAsDeleted(t *testing.T) {
+	require.NoError(t, refusingBucket(t, http.StatusNotFound, "NoSuchKey").Delete(t.Context(), "a"))
+	require.ErrorContains(t, refusingBucket(t, http.StatusNotFound, "NoSuchBucket").Delete(t.Context(), "a"), "NoSuchBucket")
+	require.ErrorContains(t, refusingBucket(t, http.StatusNotFound, "").Delete(t.Context(), "a"), "not from S3")
+}
