@@ -47,6 +47,12 @@ func TestAShardIsRemovedWhenNothingIsLeftAndCanBeAddedAgain(t *testing.T) {
 	refuses(257, "1 to 256 shards")
 	refuses(2, "broker-c cannot be removed", "topic Pinned is on no shard that stays")
 	via.does(t, protocol.ReqDeleteTopicInBroker, "", "topic", "Pinned", protocol.FieldShard, protocol.AllShards)
+	via.does(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("Drained", "1", "")...)
+	for _, shard := range []string{"broker-a", "broker-b"} {
+		via.does(t, protocol.ReqUpdateAndCreateTopic, "", append(topicFields("Drained", "1", ""), "writeQueueNums", "0", protocol.FieldShard, shard)...)
+	}
+	refuses(2, "broker-c cannot be removed", "topic Drained is written on no shard that stays")
+	via.does(t, protocol.ReqDeleteTopicInBroker, "", "topic", "Drained", protocol.FieldShard, protocol.AllShards)
 	require.Contains(t, operate(t, func(ctx context.Context) (string, error) { return o.Rebalance(ctx, 2, true) }), "2 messages of topic T have no consumer group")
 	writable := map[string]string{"broker-a": "1/6", "broker-b": "1/6", "broker-c": "1/6"}
 	via.awaitQueues(t, "T", writable)

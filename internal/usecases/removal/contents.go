@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/metaqio/metaq/internal/broker/config"
 	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/salvaging"
 	"github.com/metaqio/metaq/internal/broker/sample"
@@ -111,17 +112,26 @@ func (c *contents) add(r *sample.Reading, configOf func(topic string) entry.Topi
 	}
 }
 
-// pinned lists the topics that no shard besides those that go has.
+// pinned lists the topics that would have no queues, or no write queues, on the shards that stay.
 func pinned(topics []entry.Topic, staying []string, shard string) (lines []string) {
 	for i := range topics {
 		t := &topics[i]
-		if _, there := t.On(shard); there && len(t.Configs(staying)) == 0 && !strings.HasPrefix(t.Name, "%") {
+		own, there := t.On(shard)
+		if !there || strings.HasPrefix(t.Name, "%") {
+			continue
+		}
+		switch others := slices.Collect(maps.Values(t.Configs(staying))); {
+		case len(others) == 0:
 			lines = append(lines, "topic "+t.Name+" is on no shard that stays")
+		case isWritable(own) && !slices.ContainsFunc(others, isWritable):
+			lines = append(lines, "topic "+t.Name+" is written on no shard that stays: first give it write queues there with `metaq topic update`")
 		}
 	}
 	slices.Sort(lines)
 	return shorten(lines)
 }
+
+func isWritable(t entry.Topic) bool { return t.WriteQueues > 0 && t.Perm&config.PermWrite != 0 }
 
 func shorten(lines []string) []string {
 	if len(lines) <= maxLines {
