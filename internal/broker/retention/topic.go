@@ -27,15 +27,15 @@ type topicLimits struct {
 	bytes int64
 }
 
-// minKeeping is the shortest time that a topic may keep its messages.
-const minKeeping = time.Second
+// MinTime is the shortest time that a topic may keep its messages.
+const MinTime = time.Second
 
 // parseKeeping reads the attributes of a topic.
 func parseKeeping(attributes map[string]string) (k topicLimits, err error) {
 	if text, ok := attributes[AttributeRetentionTime]; ok {
-		if k.time = entry.RetentionTime(attributes); k.time < minKeeping {
+		if k.time = entry.RetentionTime(attributes); k.time < MinTime {
 			return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a duration of at least %v, like 24h or 2d, or %s",
-				AttributeRetentionTime, text, minKeeping, entry.RetentionForever)
+				AttributeRetentionTime, text, MinTime, entry.RetentionForever)
 		}
 	}
 	if text, ok := attributes[AttributeRetentionBytes]; ok {

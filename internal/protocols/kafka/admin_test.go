@@ -50,6 +50,10 @@ func TestASettingIsHonouredRefusedOrReportedTruly(t *testing.T) {
 			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Op: op, Value: &value}}},
 		}}).Resources[0].ErrorCode)
 	}
+	for _, ms := range []string{"0", "100"} {
+		require.Zero(t, alter("retention.ms", kmsg.IncrementalAlterConfigOpSet, ms))
+		require.Equal(t, "1000", c.settings("t")["retention.ms"])
+	}
 	require.Zero(t, alter("retention.ms", kmsg.IncrementalAlterConfigOpDelete, ""))
 	require.Zero(t, alter("max.message.bytes", kmsg.IncrementalAlterConfigOpSet, "1024"))
 	require.Equal(t, code.InvalidConfig, alter("cleanup.policy", kmsg.IncrementalAlterConfigOpSet, "compact"))

@@ -176,5 +176,6 @@ func (ch *configChange) retention(name string, n, server int64, archive bool) (s
 	case !archive && server != -1 && (n == -1 || n > server):
 		return "", refuse(code.InvalidConfig, "%s is %d, and no topic keeps its messages longer than the log, which has them for %d ms (retention-time), unless the setting archive is set", name, n, server)
 	}
-	return (time.Duration(min(n, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond).String(), nil
+	keep := time.Duration(min(n, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+	return max(keep, retention.MinTime).String(), nil // Kafka's users empty a topic with a few milliseconds
 }
