@@ -424,8 +424,8 @@ func (r *refold) report() {
 			topics = append(topics, fmt.Sprintf("%s (%d)", name, queues))
 		}
 		slices.Sort(topics)
-		log.Warn("the views are folded again from a log without its beginning, and there was no second copy of what stood there. Messages are safe. Missing may be: "+
-			"offsets of consumers that are not connected, settings of topics and groups, and delayed, half and popped messages from before the start of the log. "+
+		log.Warn("the views are folded again from a log without its beginning, and there was no second copy of what stood there. The messages in the log are safe. Missing may be: "+
+			"the catalog of the archive (metaq archive read still prints its messages), offsets of consumers that are not connected, settings of topics and groups, and delayed, half and popped messages from before the start of the log. "+
 			"Compare with: metaq topic list, metaq group list", "took", took, "log_begins_at", int64(r.from), "topics_made_again", strings.Join(topics, ", "))
 	}
 }
