@@ -99,3 +99,25 @@ func TestMessagesThatTheArchiveCannotTakeStayUntilTheyAreGivenUp(t *testing.T) {
 		return len(left) == 0
 	}, 20*time.Second, 20*time.Millisecond)
 }
+
+func TestTheArchiveStaysSetUntilItsExpiredObjectsAreDeleted(t *testing.T) {
+	t.Parallel()
+	l, folder := startArchiving(t)
+	l.ok("topic delete audit --yes")
+	l.ok("topic create shop.audit --queues 1 --attribute retention.time=forever")
+	l.ok("message send -t shop.audit --body entry")
+	l.ok("bench produce -t filler --count 1200 --size 3000")
+	l.awaitArchived(1)
+	l.ok("topic delete shop.audit --yes")
+	require.Contains(t, l.fails("cluster config archive=unset"), "expired objects are not deleted yet (1)")
+	_, printed, _ := metaq("archive", "read", folder, "--topic", "shop.audit")
+	require.Contains(t, printed, `"entry"`)
+
+	l.ok("cluster config archive-grace=1s")
+	require.Eventually(t, func() bool {
+		var status manage.ArchiveStatus
+		l.json("archive status", &status)
+		return status.Shards[0].Expired == 0
+	}, time.Minute, 20*time.Millisecond)
+	l.ok("cluster config archive=unset")
+}

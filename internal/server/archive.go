@@ -123,12 +123,14 @@ func (n *Server) prepareArchive(ctx context.Context, values map[string]string) e
 }
 
 func (n *Server) checkBucket(ctx context.Context, bucket config.Bucket) error {
-	topic, newest, err := n.manage.ArchiveInUse(ctx)
+	use, err := n.manage.ArchiveInUse(ctx)
 	switch {
 	case err != nil:
 		return err
-	case bucket == nil && topic != "":
-		return fmt.Errorf("topic %s needs it: delete it or remove its retention.time, and wait until `metaq archive topics` shows no objects", topic)
+	case bucket == nil && use.Topic != "":
+		return fmt.Errorf("topic %s needs it: delete it or remove its retention.time, and wait until `metaq archive topics` shows no objects", use.Topic)
+	case bucket == nil && use.Expired > 0:
+		return fmt.Errorf("expired objects are not deleted yet (%d): wait for archive-grace (%v) to pass, or shorten it", use.Expired, n.settings().ArchiveGrace)
 	case bucket == nil:
 		return nil
 	}
@@ -147,7 +149,7 @@ func (n *Server) checkBucket(ctx context.Context, bucket config.Bucket) error {
 	if !bytes.HasPrefix(content[6:], got) {
 		return fmt.Errorf("%s does not return what was stored", bucket)
 	}
-	for _, name := range newest {
+	for _, name := range use.Newest {
 		if err := bucket.ReadAt(ctx, name, got, 0); err != nil {
 			return fmt.Errorf("copy the objects there first: %s: %w", name, err)
 		}

@@ -171,21 +171,29 @@ func (m *Service) TopicSpaces(ctx context.Context, c *broker.Caller, p Paging) (
 	return page, err
 }
 
-// ArchiveInUse names a topic that needs the archive, if there is one, and the newest object of each shard. It is for the server itself.
-func (m *Service) ArchiveInUse(ctx context.Context) (topic string, newest []string, err error) {
+// ArchiveUse is what depends on the address of the archive.
+type ArchiveUse struct {
+	Topic   string   // a topic that needs the archive, if there is one
+	Newest  []string // the newest object of each shard
+	Expired int64    // objects that await their deletion
+}
+
+// ArchiveInUse asks all shards what depends on the archive. It is for the server itself.
+func (m *Service) ArchiveInUse(ctx context.Context) (use ArchiveUse, err error) {
 	shards, missing, err := spaceOp.All(ctx, m, new(broker.Caller), struct{}{})
 	if err == nil && len(missing) > 0 {
 		err = fmt.Errorf("shard %s does not answer, so its objects cannot be checked", missing[0])
 	}
 	for i := range shards {
 		if k := slices.IndexFunc(shards[i].Topics, func(t TopicSpace) bool { return t.Archived }); k >= 0 {
-			topic = shards[i].Topics[k].Topic
+			use.Topic = shards[i].Topics[k].Topic
 		}
 		if shards[i].Newest != "" {
-			newest = append(newest, shards[i].Newest)
+			use.Newest = append(use.Newest, shards[i].Newest)
 		}
+		use.Expired += shards[i].Expired
 	}
-	return topic, newest, err
+	return use, err
 }
 
 // VerifyRequest asks for the next step of a verification.

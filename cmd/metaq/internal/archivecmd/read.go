@@ -17,6 +17,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/blocks"
+	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/storage/object"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -35,14 +36,14 @@ func newRead() *cobra.Command {
 	topic := cmd.Flags().String("topic", "", "print only the messages of this `TOPIC`")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return cli.Interruptible(cmd, func(ctx context.Context) error {
-			from, names, err := findObjects(ctx, args[0], *topic)
+			from, objects, err := findObjects(ctx, args[0], *topic)
 			if err != nil {
 				return err
 			}
 			out := bufio.NewWriter(cmd.OutOrStdout())
-			r := reader{out: out, topic: *topic, last: map[queueOf]message.Position{}}
+			r := reader{out: out, topic: names.StoredTopic(*topic), last: map[queueOf]message.Position{}}
 			var broken []error
-			for _, name := range names {
+			for _, name := range objects {
 				if err := r.read(ctx, from, name); errors.Is(err, object.ErrDamaged) {
 					broken = append(broken, fmt.Errorf("%s: %w", name, err))
 				} else if err != nil {
@@ -56,27 +57,27 @@ func newRead() *cobra.Command {
 }
 
 // findObjects lists the objects at an address in the order of their logs. Those in the folders of other topics are left out.
-func findObjects(ctx context.Context, address, topic string) (from place.Place, names []string, err error) {
+func findObjects(ctx context.Context, address, topic string) (from place.Place, objects []string, err error) {
 	if info, err := os.Stat(address); err == nil && !info.IsDir() {
-		address, names = filepath.Dir(address), []string{filepath.Base(address)}
+		address, objects = filepath.Dir(address), []string{filepath.Base(address)}
 	}
-	if from, err = place.Open(address, place.Private, os.Getenv); err != nil || names != nil {
-		return from, names, err
+	if from, err = place.Open(address, place.Private, os.Getenv); err != nil || objects != nil {
+		return from, objects, err
 	}
 	for file, err := range from.Walk(ctx) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if folder := path.Base(path.Dir(file.Name)); strings.HasSuffix(file.Name, object.Suffix) && (topic == "" || folder == "." || folder == object.Folder(topic)) {
-			names = append(names, file.Name)
+		if folder := path.Base(path.Dir(file.Name)); strings.HasSuffix(file.Name, object.Suffix) && (topic == "" || folder == "." || folder == object.Folder(names.StoredTopic(topic))) {
+			objects = append(objects, file.Name)
 		}
 	}
-	if slices.Sort(names); len(names) == 0 && topic != "" {
+	if slices.Sort(objects); len(objects) == 0 && topic != "" {
 		return nil, nil, fmt.Errorf("%s has no objects of topic %s", from, topic)
-	} else if len(names) == 0 {
+	} else if len(objects) == 0 {
 		return nil, nil, fmt.Errorf("%s has no objects: their names end in %s", from, object.Suffix)
 	}
-	return from, names, nil
+	return from, objects, nil
 }
 
 type queueOf struct {
