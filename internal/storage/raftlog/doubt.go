@@ -115,9 +115,15 @@ func (n *Node) noteAnswer(m Message) (forRaft bool) {
 	switch f.heard, f.doubt = n.clock.now, m.doubt; {
 	case m.doubt == 0:
 	case m.raft.GetReject():
+		if index == f.sent {
+			f.sent = 0 // the entries were lost, so the next refill repeats them
+		}
 		return index > n.match(m.From()) // else raft would send the same again and again
 	case m.raft.GetType() == raftpb.MsgHeartbeatResp, index == f.sent && index < n.match(m.From()):
-		f.has, f.waits, n.refills = index, true, true
+		if !f.waits || index > f.has { // the answer to a heartbeat may be older than a confirmation
+			f.has = index
+		}
+		f.waits, n.refills = true, true
 	}
 	return true
 }
@@ -135,15 +141,16 @@ func (n *Node) refill() {
 		}
 		f.waits = false
 		m := n.message(raftpb.MsgApp, id)
-		term, err := n.st.Term(f.has)
-		if match := n.match(id); err == nil && f.has < match {
+		previous := max(f.has, f.sent) // while entries are in flight, an empty message asks whether they have arrived
+		term, err := n.st.Term(previous)
+		if match := n.match(id); err == nil && f.has == previous && f.has < match {
 			m.Entries, err = n.st.Entries(f.has+1, match+1, maxMessage)
 		}
 		if err != nil {
 			continue // it asks again with the next heartbeat
 		}
-		m.Index, m.LogTerm, m.Commit = new(f.has), &term, new(status.GetCommit())
-		f.sent = f.has + uint64(len(m.Entries))
+		m.Index, m.LogTerm, m.Commit = &previous, &term, new(status.GetCommit())
+		f.sent = previous + uint64(len(m.Entries))
 		n.send(Message{raft: m, ends: doubt{f.doubt, n.st.last()}})
 	}
 }

@@ -144,3 +144,50 @@ func TestWhatComesTogetherIsConfirmedOnce(t *testing.T) {
 	require.Len(t, c.mail[0], 1)
 	require.Equal(t, last, c.mail[0][0].raft.GetIndex())
 }
+
+// Heartbeats have a connection of their own, so they are answered while entries wait on a slow link.
+func TestHeartbeatsDoNotMultiplyEntriesOnASlowLink(t *testing.T) {
+	const entries, size = 40, 15_000
+	causes := map[string]func(*group){
+		"a new leader probes the follower": func(c *group) {
+			for range entries {
+				c.write(c.nodes[0], 1, size)
+				c.run(1, c.nodes[:2])
+			}
+			require.NoError(c.t, c.nodes[0].MoveLead(2))
+			c.run(3, c.nodes[:2])
+			require.True(c.t, c.nodes[1].Leading())
+		},
+		"the follower has lost confirmed entries": func(c *group) {
+			c.write(c.nodes[0], entries, size)
+			c.run(3, c.nodes)
+			require.NoError(c.t, c.cutPower(2, nil))
+		},
+	}
+	for name, fallBehind := range causes {
+		for _, outcome := range []string{"delayed", "lost"} {
+			t.Run(name+"/"+outcome, func(t *testing.T) {
+				c := (&group{t: t, founders: []uint64{1, 2, 3}, async: true}).found()
+				fallBehind(c)
+				var queued []Message
+				frames := 0
+				c.drops = func(m Message) bool {
+					waits := m.To() == 3 && m.IsAppend() && (len(m.Frames) > 1 || len(queued) > 0)
+					if waits {
+						queued, frames = append(queued, m), frames+len(m.Frames)
+					}
+					return waits
+				}
+				c.run(100, c.nodes)
+				require.Positive(t, frames)
+				require.LessOrEqual(t, frames, entries+1, "each entry once, and the first of the new term")
+				if c.drops = nil; outcome == "delayed" {
+					c.mail[2] = queued
+				}
+				c.run(10, c.nodes)
+				require.Equal(t, c.nodes[0].st.last(), c.nodes[2].st.applied)
+				c.requireAgreement()
+			})
+		}
+	}
+}
