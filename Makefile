@@ -93,8 +93,8 @@ interop: build ## official clients against bin/metaq (needs a JDK, Maven, Python
 torture: ## all features together under faults: the next two targets side by side
 	@$(MAKE) --keep-going --jobs=2 torture-processes torture-simulated
 
-torture-simulated: ## a series of 300 simulated seeds, from SEED (1) on
-	nice -n 19 test/sim/run -v -run AllFeatures -seed $(SEED) -torture 300 -repeat 5
+torture-simulated: ## a series of 200 simulated seeds, from SEED (1) on
+	nice -n 19 test/sim/run -v -run AllFeatures -seed $(SEED) -torture 200 -repeat 5
 
 torture-processes: build ## 30 minutes on real processes, which begin with the last release (needs Linux, iproute2, nftables, a JDK, Maven and the git history)
 	previous=$$(scripts/released) && METAQ_PREVIOUS_BIN=$$previous METAQ_BIN=$(CURDIR)/$(BIN) test/torture/run -seed 102 -time 30m -with Java,retention

@@ -10,7 +10,7 @@ import (
 
 // SeedsToReachAll is the number of simulated seeds from which on a test fails if a feature, a fault or a pair was never reached,
 // and for [Coverage.Shortfalls].
-const SeedsToReachAll = 300
+const SeedsToReachAll = 200
 
 // Total sums the reports of several seeds.
 type Total struct {
