@@ -99,6 +99,7 @@ type follower struct {
 	// For refill: it has the entries up to has, was sent those up to sent, and waits for more.
 	has, sent uint64
 	waits     bool
+	probe     probe
 }
 
 // noteAnswer notes what a follower says, and whether raft is to see it.
@@ -112,6 +113,7 @@ func (n *Node) noteAnswer(m Message) (forRaft bool) {
 		f = &follower{term: term}
 		n.followers[m.From()] = f
 	}
+	n.noteLostProbe(f, m)
 	switch f.heard, f.doubt = n.clock.now, m.doubt; {
 	case m.doubt == 0:
 	case m.raft.GetReject():

@@ -106,30 +106,12 @@ func (n *Node) sendAll(messages []*raftpb.Message, answers bool) {
 		default:
 			if !answers {
 				if n.isLargeProbe(m) {
-					m.Entries = nil // they follow the answer
+					n.omitEntriesInFlight(m)
 				}
 				n.send(Message{raft: m, spare: len(m.GetEntries()) > 0 && n.spare(m.GetTo())})
 			}
 		}
 	}
-}
-
-// maxProbeBytes bounds the frames of a probe. raft repeats a probe after each heartbeat, so copies of a large one would fill a slow link.
-const maxProbeBytes = 16 << 10
-
-// isLargeProbe reports whether a message has more than maxProbeBytes for a follower whose position raft does not know yet.
-func (n *Node) isLargeProbe(m *raftpb.Message) (probing bool) {
-	size := 0
-	for _, e := range m.GetEntries() {
-		d, _ := n.st.lookup(e.GetIndex()) // send handles the error
-		size += int(d.size)
-	}
-	if size > maxProbeBytes {
-		n.eachFollower(func(id uint64, p tracker.Progress) {
-			probing = probing || id == m.GetTo() && p.State == tracker.StateProbe
-		})
-	}
-	return probing
 }
 
 // repeats says that an answer tells all that the one before it does.

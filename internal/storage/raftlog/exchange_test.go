@@ -178,9 +178,12 @@ func TestHeartbeatsDoNotMultiplyEntriesOnASlowLink(t *testing.T) {
 					}
 					return waits
 				}
+				c.run(2, c.nodes)
+				atFirst := frames
+				require.Positive(t, atFirst)
+				require.LessOrEqual(t, atFirst, entries+1+maxEntriesBytes/size+1, "each entry, the first of the new term, and one probe")
 				c.run(100, c.nodes)
-				require.Positive(t, frames)
-				require.LessOrEqual(t, frames, entries+1, "each entry once, and the first of the new term")
+				require.Equal(t, atFirst, frames)
 				if c.drops = nil; outcome == "delayed" {
 					c.mail[2] = queued
 				}
@@ -190,4 +193,23 @@ func TestHeartbeatsDoNotMultiplyEntriesOnASlowLink(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A follower with a full disk drops the messages that have entries, and answers the others.
+func TestAFollowerThatRefusesEntriesGetsOneMessageOfThemPerTickAtMost(t *testing.T) {
+	c, refused := newTrio(t), 0
+	c.drops = func(m Message) bool {
+		refuses := m.To() == 3 && len(m.Frames) > 0
+		if refuses {
+			refused++
+		}
+		return refuses
+	}
+	c.write(c.nodes[0], 100, 15_000)
+	c.run(5, c.nodes)
+	refused = 0
+	c.run(20, c.nodes)
+	require.LessOrEqual(t, refused, 20)
+	c.drops = nil
+	c.requireAgreement()
 }
