@@ -96,6 +96,10 @@ func TestOrderedTopicsAreResizedWhenAnyShardIsRemovedOrAdded(t *testing.T) {
 	via.awaitQueues(t, "T", map[string]string{"broker-a": "2/6", "broker-b": "0/6", "broker-c": "0/6"})
 	leave()
 	require.ErrorContains(t, via.call(t, http.MethodPost, "/topics/T/resize", manage.ResizeRequest{Queues: 3}, nil), "is being resized")
+	for _, shard := range []string{"", "broker-c"} {
+		require.ErrorContains(t, via.call(t, http.MethodPatch, "/topics/T", manage.TopicChange{Shard: shard, Queues: new(int32(3))}, nil), "is being resized")
+	}
+	require.NoError(t, via.call(t, http.MethodPatch, "/topics/T", manage.TopicChange{Attributes: map[string]string{"retention.time": "1h"}}, nil))
 	via.says(t, "/console/topics/T", "step 1 of 2")
 	require.NoError(t, via.call(t, http.MethodPatch, "/settings", map[string]string{"shard-drain-time": "0"}, nil))
 	for _, m := range all {

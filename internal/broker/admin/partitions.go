@@ -111,7 +111,7 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 	if table.Extended(row, shards).Len() != r.Count {
 		return nil, nil, refusal.New(refusal.InvalidQueue, "topic %s has partitions that are not read: first raise its read queues with `metaq topic update`", r.Topic)
 	}
-	return row, edited, nil
+	return row, edited, a.checkQueueChange(old, row)
 }
 
 // spreadQueues gives each new queue to the shard with the fewest. The name breaks ties, so that small topics lie on different shards.

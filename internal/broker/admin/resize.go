@@ -81,13 +81,39 @@ func (a *Admin) Resizing(t *entry.Topic) (r resizing.Resize, ok bool) {
 	return row.Value, ok && row.Value.TopicID == t.ID
 }
 
+func errResizing(topic string) error {
+	return refusal.New(refusal.Conflict, "topic %s is being resized: wait for that to end; `metaq topic show %[1]s` names the step", topic)
+}
+
+// checkQueueChange refuses other numbers of queues during a resize, whose next step would overwrite them. old is nil for a new topic.
+func (a *Admin) checkQueueChange(old, row *entry.Topic) error {
+	if old == nil {
+		return nil
+	}
+	sameQueues := func(x, y entry.Topic) bool { return x.ReadQueues == y.ReadQueues && x.WriteQueues == y.WriteQueues }
+	if _, busy := a.Resizing(old); busy && !maps.EqualFunc(old.Configs(a.allShards()), row.Configs(a.allShards()), sameQueues) {
+		return errResizing(old.Name)
+	}
+	return nil
+}
+
+// AfterResize returns a topic with the queues that it has when its resize has ended. Without a resize it returns t.
+func (a *Admin) AfterResize(t *entry.Topic) *entry.Topic {
+	r, busy := a.Resizing(t)
+	if !busy {
+		return t
+	}
+	last := r.Routes[len(r.Routes)-1]
+	return new(a.withRoute(t, r.Routes[r.Step], last, last))
+}
+
 // targetRoute checks a request, and chooses the shards that are added.
 func (a *Admin) targetRoute(t *entry.Topic, from resizing.Route, r ResizeRequest) (resizing.Route, error) {
 	like, shards := t.Any(), from.Shards()
 	_, busy := a.Resizing(t)
 	switch {
 	case busy:
-		return nil, refusal.New(refusal.Conflict, "topic %s is being resized: wait for that to end", t.Name)
+		return nil, errResizing(t.Name)
 	case len(from) == 0:
 		return nil, refusal.New(refusal.Conflict, "topic %s takes no messages: first make it writable with `metaq topic update`", t.Name)
 	case HasFixedQueues(&entry.Topic{Name: t.Name, Attributes: like.Attributes}):
@@ -153,10 +179,20 @@ func (a *Admin) SetRoute(ctx context.Context, name string, r *resizing.Resize, s
 	return a.setRoute(ctx, t, r.Routes[step-1], r.Routes[step], r.Routes[len(r.Routes)-1])
 }
 
-// setRoute replaces the write queues of one route by those of another. No queue stops being read. REQUIRES: Registry.Changing.
+// setRoute stores the result of withRoute. REQUIRES: Registry.Changing.
 func (a *Admin) setRoute(ctx context.Context, old *entry.Topic, from, to, read resizing.Route) error {
 	ctx, done := a.auditTopic(ctx, old.Name)
 	defer done()
+	row := a.withRoute(old, from, to, read)
+	change, err := a.changeOf(ctx, old, &row, new(row.Any()))
+	if err != nil || change == nil {
+		return err
+	}
+	return a.storeTopics(ctx, change)
+}
+
+// withRoute replaces the write queues of one route by those of another. No queue stops being read.
+func (a *Admin) withRoute(old *entry.Topic, from, to, read resizing.Route) entry.Topic {
 	shards := a.allShards()
 	configs, like := old.Configs(shards), old.Any()
 	like.ReadQueues, like.Perm = 0, like.Perm|config.PermWrite
@@ -179,11 +215,7 @@ func (a *Admin) setRoute(ctx context.Context, old *entry.Topic, from, to, read r
 		}
 		row = entry.Combine(configs, shards)
 	}
-	change, err := a.changeOf(ctx, old, &row, new(row.Any()))
-	if err != nil || change == nil {
-		return err
-	}
-	return a.storeTopics(ctx, change)
+	return row
 }
 
 // ConfineOrdered keeps the ordered topics that all shards have from spreading to a shard that is added next, and names them.

@@ -82,13 +82,16 @@ type topicChange struct {
 func (a *Admin) planTopic(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (change *topicChange, note string, err error) {
 	switch {
 	case only != "":
-		return a.editOnShard(ctx, name, old, only, edit)
+		change, note, err = a.editOnShard(ctx, name, old, only, edit)
 	case old != nil && old.Shards != nil:
 		change, err = a.editShards(ctx, name, old, "", edit)
 	default:
 		change, err = a.editUniform(ctx, name, old, true, edit)
 	}
-	return change, "", err
+	if err == nil && change != nil {
+		err = a.checkQueueChange(old, change.row)
+	}
+	return change, note, err
 }
 
 // editUniform plans the change of a topic that has one configuration for the cluster. keepOrder puts a new ordered topic with one queue on a single shard.

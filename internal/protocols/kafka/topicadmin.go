@@ -5,6 +5,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -75,9 +76,13 @@ func (c *call) createPartitions(in *kmsg.CreatePartitionsRequest, out *kmsg.Crea
 		}
 		answer := extend(&out.Topics)
 		answer.Topic = t.Topic
-		answer.ErrorCode, answer.ErrorMessage = c.explain(ofTopic, err)
+		answer.ErrorCode, answer.ErrorMessage = c.explain(ofNewPartitions, err)
 	}
 }
+
+var ofNewPartitions = dialect{code.TopicAuthorizationFailed, code.InvalidConfig, code.RequestTimedOut, map[refusal.Reason]code.Code{
+	refusal.Conflict: code.ReassignmentInProgress, refusal.InvalidQueue: code.InvalidPartitions,
+}}
 
 func (c *call) deleteTopics(in *kmsg.DeleteTopicsRequest, out *kmsg.DeleteTopicsResponse) {
 	for _, kafka := range in.TopicNames {

@@ -24,14 +24,14 @@ func (m *Service) Definitions(c *broker.Caller) (set definitions.Set, err error)
 		return set, err
 	}
 	topics, _, _ := m.catalog.Registry.Topics()
-	system := m.SystemTopics()
+	a, system := m.catalog.Admin(c), m.SystemTopics()
 	for i := range topics {
 		if name := topics[i].Name; !system(name) && !definitions.IsSystemTopic(name) && !message.IsRetryTopic(name) && !message.IsDLQTopic(name) {
-			set.Topics = append(set.Topics, definitions.TopicOf(&topics[i]))
+			set.Topics = append(set.Topics, definitions.TopicOf(a.AfterResize(&topics[i])))
 		}
 	}
 	groups, _, _ := m.catalog.Registry.Groups()
-	pop := popped(m.catalog.Admin(c))
+	pop := popped(a)
 	for i := range groups {
 		if g := &groups[i]; !definitions.IsSystemGroup(g.Name) {
 			set.Groups = append(set.Groups, m.describeGroup(*g, pop[g.Name]))

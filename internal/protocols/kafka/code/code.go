@@ -46,6 +46,7 @@ const (
 	InvalidProducerEpoch               Code = 47
 	TransactionalIDAuthorizationFailed Code = 53
 	SASLAuthenticationFailed           Code = 58
+	ReassignmentInProgress             Code = 60
 	NonEmptyGroup                      Code = 68
 	GroupIDNotFound                    Code = 69
 	FetchSessionIDNotFound             Code = 70
