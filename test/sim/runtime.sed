@@ -12,6 +12,11 @@ s/^func rand() uint64 {/& if b, r := getg().bubble, \&globalRand; b != nil { if 
 # So do the choice of a select, and the order of timers that are due together.
 s/j := cheaprandn(uint32(norder + 1))/j := randn(uint32(norder + 1))/
 s/t.rand = cheaprand()/t.rand = rand32()/
+# A select starts its timers in the order of its cases. Go would go by the channels' addresses, and each timer draws its number then.
+/^func selectgo/,/^}/{
+s/^\t*blockTimerChan(c)//
+s/nextp = &gp.waiting/&; for i := ncases - 1; i >= 0; i-- { if c := scases[i].c; c != nil \&\& c.timer != nil { blockTimerChan(c) } }/
+}
 
 # A mutex does not read the real clock, and time passes while it is waited for: its holder may be waiting for a slow disk.
 /^func internal_sync_nanotime/,/^}/s/return nanotime()/return 1/
