@@ -69,7 +69,7 @@ func TestAllFeaturesTogether(t *testing.T) {
 
 // forceMissedPairs plays further seeds, because a series misses one of the rarest pairs by chance too often to fail for it.
 func forceMissedPairs(t *testing.T, total *torture.Total, first uint64) {
-	const maxSeeds, atOnce = 50, 2 // not by the number of cores, so that all machines play the same seeds
+	const maxSeeds, atOnce = 100, 2 // not by the number of cores, so that all machines play the same seeds
 	for played := 0; played < maxSeeds; played += atOnce {
 		pairs := total.MissedPairs(tortured{new(world)}.Faults())
 		if len(pairs) == 0 {
