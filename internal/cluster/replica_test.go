@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -67,4 +69,17 @@ func TestAnOrderlyStopIsNoFailureOfTheShard(t *testing.T) {
 	a, _, _ := three(t)
 	require.NoError(t, a.Close())
 	require.NoError(t, a.control.shard.Load().Failure(), "the next start would take it for a crash")
+}
+
+func TestAStoppedReplicaDoesNotCountWhileItIsStillAttached(t *testing.T) {
+	a, _, _ := three(t)
+	ownRow := func() health.NodeStatus {
+		own := a.state()
+		nodes := a.statusOf(own, map[uint64]sighting{own.Self.ID: {state: *own}}).Nodes
+		return nodes[slices.IndexFunc(nodes, func(n health.NodeStatus) bool { return n.ID == own.Self.ID })]
+	}
+	require.True(t, ownRow().Up)
+	require.NoError(t, a.control.shard.Load().Close())
+	require.False(t, ownRow().Up)
+	require.Contains(t, ownRow().Problem, shard.ErrStopped.Error())
 }

@@ -117,6 +117,8 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 		case s.err != nil:
 		case s.Failed[name] != "":
 			node.Failed, s.err = true, fmt.Errorf("its replica has failed, and is opened again from time to time: %s", s.Failed[name])
+		case r.Stopped != "":
+			s.err = fmt.Errorf("its replica is being closed: %s", r.Stopped)
 		case len(r.Voters) == 0:
 			s.err = errNoReplica
 		default:

@@ -77,6 +77,7 @@ type replicaState struct {
 	LastTerm uint64   `json:"lastTerm,omitempty"` // of its last entry
 	Trailing []uint64 `json:"trailing,omitempty"` // of a leader: the members that are not in sync
 	Voteless bool     `json:"voteless,omitempty"` // the layout keeps it as a learner
+	Stopped  string   `json:"stopped,omitempty"`  // why the shard takes no more entries; the replica is closed seconds later
 }
 
 func (n *Node) state() *state {
@@ -115,6 +116,9 @@ func (r *Replica) state() (s replicaState) {
 		s.Leading = led == now.Term && now.Leader == r.node.Self().ID
 		s.Voters, s.Learners, s.Outgoing = now.Voters, now.Learners, now.Outgoing
 		s.LastTerm, s.Trailing = now.LastTerm, sh.Trailing()
+		if err := sh.Failure(); err != nil {
+			s.Stopped = err.Error()
+		}
 	}
 	return s
 }
