@@ -80,6 +80,29 @@ func TestSilence(t *testing.T) {
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }
 
+// The machine of a name server vanishes without closing its connections, and its name then stands for another one.
+func TestASilentNameServerIsDialledAgain(t *testing.T) {
+	srv := metaqtest.Start(t)
+	vanished, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	defer vanished.Close()
+	var moved atomic.Bool
+	c := connect(t, "names.test:9876", client.WithLogger(nil), client.WithTimeout(time.Second),
+		client.WithDialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == "names.test:9876" {
+				addr = map[bool]string{false: vanished.Addr().String(), true: srv.Addr()}[moved.Load()]
+			}
+			return new(net.Dialer).DialContext(ctx, network, addr)
+		}))
+	a, err := c.Admin(t.Context())
+	require.NoError(t, err)
+	listBrokers := func() error { _, err := a.Brokers(t.Context()); return err }
+	require.ErrorIs(t, c.Ping(t.Context()), client.ErrNoServer)
+	require.ErrorIs(t, listBrokers(), context.DeadlineExceeded)
+	moved.Store(true)
+	require.Eventually(t, func() bool { return c.Ping(t.Context()) == nil && listBrokers() == nil }, time.Minute, time.Millisecond)
+}
+
 func TestGarbage(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -48,10 +49,11 @@ type Client struct {
 
 	mu      sync.Mutex
 	conns   map[string]*remoting.Client
-	server  string            // of servers, the one that is asked
-	brokers []Broker          // once they are known, unless some are replicated
-	names   map[string]string // of replicated brokers, by each address at which they were seen
-	leaders map[string]string // their last addresses, by name
+	retired map[string]*remoting.Client // by address, the last one that was silent
+	server  string                      // of servers, the one that is asked
+	brokers []Broker                    // once they are known, unless some are replicated
+	names   map[string]string           // of replicated brokers, by each address at which they were seen
+	leaders map[string]string           // their last addresses, by name
 }
 
 // Connect connects to a server: host:port of a name server or of a broker, or several, separated by semicolons, of which the first
@@ -73,7 +75,7 @@ func Connect(ctx context.Context, servers string, o Options) (*Client, error) {
 			c.servers = append(c.servers, server)
 		}
 	}
-	c.names, c.leaders = map[string]string{}, map[string]string{}
+	c.names, c.leaders, c.retired = map[string]string{}, map[string]string{}, map[string]*remoting.Client{}
 	var problems []error
 	for _, server := range c.servers {
 		c.server = server
@@ -105,14 +107,33 @@ func (c *Client) credentials() protocol.Credentials {
 // Close closes all connections.
 func (c *Client) Close() error {
 	c.mu.Lock()
-	conns := c.conns
-	c.conns = nil
+	conns := slices.AppendSeq(slices.Collect(maps.Values(c.conns)), maps.Values(c.retired))
+	c.conns, c.retired = nil, nil
 	c.mu.Unlock()
 	for _, conn := range conns {
-		_ = conn.Close() // it has no error to give
-		<-conn.Done()
+		hangUp(conn)
 	}
 	return nil
+}
+
+func hangUp(conn *remoting.Client) {
+	_ = conn.Close() // it has no error to give
+	<-conn.Done()
+}
+
+// retire has the next request to a silent server dial again, because its name may stand for another machine by now. TCP needs minutes to notice that a
+// machine is gone. Other requests may still get their answers, so the connection stays open until the next one is silent too.
+func (c *Client) retire(addr string) {
+	c.mu.Lock()
+	silent, older := c.conns[addr], c.retired[addr]
+	if silent != nil {
+		c.retired[addr] = silent
+		delete(c.conns, addr)
+	}
+	c.mu.Unlock()
+	if silent != nil && older != nil {
+		hangUp(older)
+	}
 }
 
 // conn gives the connection to a server. Nobody else waits while it is made.
@@ -126,8 +147,7 @@ func (c *Client) conn(ctx context.Context, addr string) (*remoting.Client, error
 	}
 	kept, err := c.keep(addr, made)
 	if kept != made {
-		_ = made.Close() // it has no error to give
-		<-made.Done()
+		hangUp(made)
 	}
 	return kept, err
 }

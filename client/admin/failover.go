@@ -30,6 +30,9 @@ func (c *Client) follow(ctx context.Context, addr string, ask func(addr string) 
 		if ctx.Err() != nil || !c.away(err) {
 			return err
 		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			c.retire(at)
+		}
 		if tries == 1 {
 			first = time.Now()
 		}

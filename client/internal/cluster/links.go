@@ -119,6 +119,16 @@ func (k *Link) over() bool {
 	return k.Err() != nil
 }
 
+// connected tells whether dialling has succeeded.
+func (k *Link) connected() bool {
+	select {
+	case <-k.ready:
+		return k.err == nil
+	default:
+		return false
+	}
+}
+
 func (l *Links) dial(k *Link) {
 	select {
 	case <-time.After(k.rest):

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
 )
 
 // ParseServers reads addresses that are separated by commas, semicolons or blanks.
@@ -59,6 +61,9 @@ func (r *Routes) askNames(ctx context.Context, code int32, h Header, into any) e
 		at := (int(start) + i) % len(r.servers)
 		try, cancel := context.WithTimeout(ctx, r.links.o.Timeout/time.Duration(len(r.servers)))
 		err := r.links.CallInto(try, r.servers[at], code, h, nil, into)
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+			r.retire(r.servers[at])
+		}
 		cancel()
 		if route, ok := into.(*routeAnswer); ok && err == nil && route.cutOff {
 			fallback = cmp.Or(fallback, new(*route))
@@ -80,6 +85,27 @@ func (r *Routes) askNames(ctx context.Context, code int32, h Header, into any) e
 		return nil
 	}
 	return fmt.Errorf("%w: %w", ErrNoServer, errors.Join(problems...))
+}
+
+// retire has the next request to a silent name server dial again, because its name may stand for another machine by now. TCP needs minutes to
+// notice that a machine is gone. A connection that a broker shares stays, since that broker may only be slow.
+func (r *Routes) retire(addr string) {
+	if slices.ContainsFunc(r.All(), func(b *Broker) bool { return b.Address() == addr }) {
+		return
+	}
+	l := r.links
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	k := l.by[addr]
+	if l.ctx.Err() != nil || k == nil || !k.connected() {
+		return
+	}
+	delete(l.by, addr)
+	r.running.Go(func() {
+		period.Sleep(l.ctx, l.o.Timeout) // other requests may still get their answers
+		_ = k.Close()                    // it has no error to give
+		<-k.Done()
+	})
 }
 
 // Servers lists the name servers, the one that answered last first.
