@@ -59,7 +59,7 @@ func (c *checker) checkBackup(backup *event, logs restoredLogs) {
 	has := func(send *event) bool { return slices.Contains(logs.places[send.message.number], send.place) }
 	oldest := map[string]time.Duration{}
 	for _, e := range c.events {
-		if e.kind == sent && has(e) {
+		if e.kind == sent && has(e) && !c.displaced(e.message) { // a salvage stores a message late, and by chance at its former offset
 			oldest[e.place.shard] = min(cmp.Or(oldest[e.place.shard], forever), e.end)
 		}
 	}

@@ -170,6 +170,10 @@ var toolAnomalies = []anomaly{
 		misses: misses{"later": operates(Expires, 22, 23), "the log is whole": both(retains, restores(true, 1)), "an older one is there": both(retains, restores(false, 0))},
 	},
 	{
+		name: "backup with a salvaged message", rule: "backup", why: retention, cause: loses(shardA, 2, 4), misses: misses{"earlier": loses(shardA, 0, 1)},
+		play: both(func(s *script) { s.sendTo(at(0)); s.clock += 5 * time.Second; s.sendTo(place{shardA, 1, 0}) }, both(retains, restores(false, 0))),
+	},
+	{
 		name: "backup without a shard", rule: "backup", play: both(lostWrite, restores(false)), why: removedShard, cause: removes(shardA, 5, 9),
 		misses: misses{"later": removes(shardA, 22, 23), "another shard": removes(shardB, 5, 9)},
 	},
