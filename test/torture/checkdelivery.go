@@ -18,11 +18,13 @@ type groupChecker struct {
 
 	expiredCopies map[copyQueue]int // that no missing message has claimed yet
 	claimed       map[int]bool      // by number
+
+	resent map[resendCase]bool // the results of mayBeResent for the message that is being checked
 }
 
 func newGroupChecker(c *checker, g *group) *groupChecker {
 	own := c.disturbances.where(func(e *event) bool { return e.group != nil && e.group.name == g.name })
-	k := &groupChecker{checker: c, group: g, replays: own.where(having(Replays)), claimed: map[int]bool{}}
+	k := &groupChecker{checker: c, group: g, replays: own.where(having(Replays)), claimed: map[int]bool{}, resent: map[resendCase]bool{}}
 	k.changes = own.where(func(e *event) bool { return e.kind == membership && (e.group == g || !g.broadcast) })
 	for _, m := range c.topic.messages {
 		k.hangs = append(k.hangs, m.find(handled, g).where(func(e *event) bool { return e.end-e.start > syncTime/10 })...)
@@ -36,6 +38,7 @@ func newGroupChecker(c *checker, g *group) *groupChecker {
 }
 
 func (c *groupChecker) checkMessage(m *message) {
+	clear(c.resent)
 	c.checkNotEarly(m)
 	c.checkDelivered(m)
 	c.checkDeadLetter(m)

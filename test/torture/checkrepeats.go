@@ -69,8 +69,23 @@ func (c *groupChecker) replaysSince(m *message, since time.Duration) timeline {
 		if e.outcome == unknown { // the request of an operator who has given up may wait in a node
 			end = c.outages.afterGap(e.end, syncTime)
 		}
-		return end >= since && (e.feature != resendName || c.mayBeResent(m, min(end, c.group.audited)))
+		return end >= since && (e.feature != resendName || c.mayBeResentCached(m, min(end, c.group.audited)))
 	})
+}
+
+type resendCase struct {
+	message *message
+	before  time.Duration
+}
+
+// mayBeResentCached reads the events of a message once for each resend. A dead letter that is resent for half an hour has hundreds of deliveries.
+func (c *groupChecker) mayBeResentCached(m *message, before time.Duration) bool {
+	may, known := c.resent[resendCase{m, before}]
+	if !known {
+		may = c.mayBeResent(m, before)
+		c.resent[resendCase{m, before}] = may
+	}
+	return may
 }
 
 // mayBeResent reports whether a message may have had a dead letter before a time. An acknowledged message has no further attempts.
