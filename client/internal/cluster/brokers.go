@@ -84,8 +84,16 @@ func (b *Broker) Link(ctx context.Context) (*Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.conn.Store(conn)
+	b.use(conn)
 	return conn, nil
+}
+
+// use makes k the connection to b. The connection may be an old one: it has had no heartbeats while b was elsewhere, and the leader may not know its groups.
+func (b *Broker) use(k *Link) {
+	if b.conn.Load() != k {
+		k.Forgotten()
+	}
+	b.conn.Store(k)
 }
 
 // Greeted is Link to a broker that knows our groups.

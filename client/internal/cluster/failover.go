@@ -77,7 +77,7 @@ func (b *Broker) follow(ctx context.Context, f *failover) (*Link, error) {
 		cancel()
 		if err == nil {
 			b.watch(f, k)
-			if b.conn.Store(k); b.Address() != addr {
+			if b.use(k); b.Address() != addr {
 				b.conn.Store(nil)
 			}
 			return k, nil
