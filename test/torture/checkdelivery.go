@@ -15,6 +15,7 @@ type groupChecker struct {
 	changes, replays timeline // of members; resets and resends
 	hangs            timeline // slow handlings
 	reread           timeline // deliveries to a Kafka member whose offsets a loss may have given to other messages
+	restarts         []restart
 
 	expiredCopies map[copyQueue]int // that no missing message has claimed yet
 	claimed       map[int]bool      // by number
@@ -34,6 +35,7 @@ func newGroupChecker(c *checker, g *group) *groupChecker {
 	}
 	slices.SortStableFunc(k.hangs, func(a, b *event) int { return cmp.Compare(a.start, b.start) })
 	k.countExpiredCopies()
+	k.findRestarts()
 	return k
 }
 

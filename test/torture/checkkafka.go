@@ -3,6 +3,7 @@ package torture
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // The anomalies that Jepsen looks for in Kafka-like systems, as far as the common rules lack them. Those find lost and unseen writes ("stored" and
@@ -78,4 +79,42 @@ func (c *groupChecker) passed(m *message) bool {
 			return at.offset == e.step.offset && (!e.place.known() || e.place == at)
 		})
 	})
+}
+
+// restart says that a Kafka group has read a queue from its start again, because a loss has taken what the group had read there.
+type restart struct {
+	at   place
+	loss *event
+}
+
+func (c *groupChecker) findRestarts() {
+	if c.reread == nil {
+		return
+	}
+	for _, m := range c.topic.messages {
+		for _, d := range m.find(delivered, c.group) {
+			i := slices.IndexFunc(m.copies, func(at place) bool { return d.step != nil && at.offset == d.step.offset })
+			if i < 0 || d.step.offset > 0 && !c.followsExpired(d) {
+				continue
+			}
+			for _, loss := range c.losses.on(m.copies[i].shard).during(0, d.start) {
+				if slices.ContainsFunc(c.reread, func(e *event) bool {
+					return e.end < d.start && e.step != nil && e.step.offset > d.step.offset && (!e.place.known() || e.place.sameQueue(m.copies[i])) &&
+						loss.overlaps(e.message.events[0].start, e.end)
+				}) {
+					c.restarts = append(c.restarts, restart{m.copies[i], loss})
+				}
+			}
+		}
+	}
+}
+
+// restartsOver returns the losses after a time that have made the group read a message's queue again.
+func (c *groupChecker) restartsOver(m *message, since time.Duration) (losses timeline) {
+	for _, r := range c.restarts {
+		if r.loss.end >= since && slices.ContainsFunc(m.copies, r.at.sameQueue) {
+			losses = append(losses, r.loss)
+		}
+	}
+	return losses
 }

@@ -72,7 +72,36 @@ func nonmonotonicSends(s *script) {
 	chain(sent, early, late)
 }
 
+// readsAgain has a member commit the message at an offset, read one that is sent at second 22, and get the first one again.
+func readsAgain(offset int64, next place) act {
+	return func(s *script) {
+		first := s.store(s.send(succeeded), at(offset))
+		s.consume(first)
+		first.find(handled, s.group)[0].commit = &event{start: second(9), end: second(10)}
+		s.clock = second(20)
+		later := s.store(s.send(succeeded), next)
+		s.consume(later)
+		s.clock = second(60)
+		s.consume(first)
+		for _, m := range s.topic.messages {
+			for _, d := range m.find(delivered, s.group) {
+				d.place, d.step = m.copies[0], &step{offset: m.copies[0].offset}
+			}
+		}
+	}
+}
+
 var kafkaAnomalies = []anomaly{
+	{
+		name: "partition that is read from its start again", rule: "duplicate", feature: "Kafka group", play: readsAgain(0, at(1)),
+		why: announcedLoss, cause: loses(shardA, 20, 40),
+		misses: misses{"nothing lost was read": loses(shardA, 30, 40), "another shard": loses(shardB, 20, 40), "a crash": strikes(Kills, 35, 40)},
+	},
+	{name: "repeat from the middle of a partition", rule: "duplicate", feature: "Kafka group", play: readsAgain(5, at(6)), misses: misses{"a loss": loses(shardA, 20, 40)}},
+	{
+		name: "restart of another partition", rule: "duplicate", feature: "Kafka group", play: readsAgain(0, place{shardA, 1, 1}),
+		misses: misses{"a loss": loses(shardA, 20, 40)},
+	},
 	{
 		name: "duplicate of an idempotent send", rule: "stored once", play: both(storedTwice(succeeded), func(s *script) { s.first().numbered = true }),
 		why: salvagedCopy, cause: forks(shardA, 2, 3), misses: misses{"a crash": strikes(Kills, 0, 9), "a power cut": loses(shardA, 2, 3), "later": forks(shardA, 4, 9)},

@@ -190,6 +190,7 @@ func (c *groupChecker) checkRepeats(m *message) {
 		return
 	}
 	causes := c.commonCauses(m, handlings[0].start)
+	causes.add(announcedLoss, c.restartsOver(m, handlings[0].start))
 	if c.group.broadcast && c.topic.name == importedTopic {
 		causes.add(replay, c.queueChanges.during(handlings[0].start, forever).where(func(e *event) bool { return e.feature == importName && e.note == "" }))
 	}
