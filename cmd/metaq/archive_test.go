@@ -20,7 +20,6 @@ import (
 func startArchiving(t *testing.T) (l *live, folder string) {
 	l = startLive(t, func(s *daemon.Settings) { s.SegmentBytes, s.RingBytes, s.MaxMessageBytes = 1<<20, 4<<20, 64<<10 })
 	folder = filepath.Join(t.TempDir(), "archive")
-	require.Contains(t, l.fails("topic create audit --attribute retention.time=forever"), "the setting archive")
 	l.ok("cluster config retention-bytes=2MiB archive=" + folder)
 	l.ok("topic create audit --queues 1 --attribute retention.time=forever")
 	return l, folder

@@ -37,8 +37,8 @@ func TestExitCodes(t *testing.T) {
 	}{
 		{"", exitDone, "Work with messages:", ""},
 		{"help", exitDone, "metaq demo", ""},
-		{"version", exitDone, "data format 18", ""},
-		{"version --output json", exitDone, `"format": 18`, ""},
+		{"version", exitDone, "data format 19", ""},
+		{"version --output json", exitDone, `"format": 19`, ""},
 		{"version --output xml", exitUsage, "", "it is table or json"},
 		{"version surplus", exitUsage, "", "metaq: "},
 		{"servr", exitUsage, "", "there is no command \"servr\"; did you mean `metaq server`?"},

@@ -63,6 +63,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/setting"
 	"github.com/metaqio/metaq/internal/storage/view/timer"
 	"github.com/metaqio/metaq/internal/storage/view/txn"
+	"github.com/metaqio/metaq/message"
 )
 
 // Caller is who makes a request: every operation takes one.
@@ -220,12 +221,17 @@ func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	b.views = views{timers: timer.New(), keys: key.New(so.Log), txns: txn.New(), pops: pop.New(offsets), windows: dedup.New(), owners: owner.New()}
 	b.overrides, b.settings, b.prepared, b.producers = override.New(), setting.New(), branch.New(), producer.New()
 	so.Views = []shard.View{b.timers, b.txns, b.pops, b.settings, b.owners, b.overrides, b.windows, b.prepared, b.producers}
-	catalog := archive.New()
-	b.pops.Archived = catalog.Before
+	catalog, queues := archive.New(), queue.New(cmp.Or(o.IndexMemory, queue.DefaultMemory))
+	b.pops.Archived = func(topic []byte) message.Position {
+		if t := queues.Topic(topic); t != nil && t.Retained() {
+			return queues.Start()
+		}
+		return catalog.Before(topic)
+	}
 	so.Keys, so.Folded, so.Paused = b.keys, b.folded, b.node.BackgroundPaused
 	b.store, rec, err = store.Open(store.Options{
 		Shard: so, Offsets: offsets, Config: o.Config, Budget: o.Budget, Now: o.Now, Raise: o.Raise, CheckFormat: o.CheckFormat, Applied: b.applied,
-		Archive: catalog, ArchiveCache: o.ArchiveCache, IndexMemory: cmp.Or(o.IndexMemory, queue.DefaultMemory), YoungBytes: cmp.Or(o.YoungBytes, 4<<30),
+		Archive: catalog, ArchiveCache: o.ArchiveCache, Queues: queues, YoungBytes: cmp.Or(o.YoungBytes, 4<<30),
 	})
 	return rec, err
 }
@@ -268,11 +274,13 @@ func (b *Broker) assemble(o *Options) {
 	b.Importer = importing.New(importing.Sources{Store: st, Records: b.Records, Sending: b.sending, Search: find, Timers: b.delays, Transactions: b.transactions})
 	b.Salvager = salvaging.New(salvaging.Sources{Store: st, Records: b.Records, Registry: reg, Sending: b.sending, Branches: b.Branches, Spooled: b.Spooled})
 	b.retention = retention.New(st, reg, b.Clients, m)
+	b.retention.Size = func(topic string) int64 { return b.Sampler.Usage(topic)[0].Bytes }
+	b.retention.Leased = b.pops.HasAny
 	b.Archive = archiving.New(st, reg, b.retention)
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
-		Letters: b.letters, Scheduled: b.scheduled, Archive: b.Archive.Health, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
+		Letters: b.letters, Scheduled: b.scheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
 	})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,

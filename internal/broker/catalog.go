@@ -20,6 +20,9 @@ func (b *Broker) CatalogTopic(name string) (entry.Topic, bool) { return b.store.
 // CatalogChanged returns a channel that is closed at the next change of a topic, group, pop mode, record or override.
 func (b *Broker) CatalogChanged() <-chan struct{} { return b.store.Journal.Changed() }
 
+// CheckFormat fails while a node of the cluster cannot read a data format.
+func (b *Broker) CheckFormat(format int) error { return b.store.CheckFormat(format) }
+
 // RequireFormat raises the data format of the cluster. It fails with shard.ErrOlderMember while a node cannot read that format.
 func (b *Broker) RequireFormat(ctx context.Context, format int) error {
 	return b.store.RequireFormat(ctx, format)

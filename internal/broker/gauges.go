@@ -90,6 +90,17 @@ var (
 // Refusing says whether the disk is fuller than disk-stop-use allows.
 func (b *Broker) Refusing() bool { return b.retention.DiskFull() }
 
+// RetainedBytes is this replica's part in retained-max-use.
+func (b *Broker) RetainedBytes() int64 { return b.retention.RetainedBytes() }
+
+// RetainedUse is that of all replicas on the node.
+func (b *Broker) RetainedUse() sample.Retained { return b.retention.RetainedUse() }
+
+// RetainedSpace is what a topic that outlives the log takes on this node's disk; ok is false for other topics.
+func (b *Broker) RetainedSpace(topic string) (space sample.RetainedSpace, ok bool) {
+	return b.retention.RetainedSpace(topic)
+}
+
 // Ready is nil while sends are accepted, or can be passed on to a leader; else why they are not.
 func (b *Broker) Ready() error {
 	if err := b.store.Shard.Failure(); err != nil {

@@ -124,6 +124,15 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 		case 9: // of the first segment, so that it stays
 			require.NoError(t, b.store.Do(ctx, &entry.DropLog{Before: min(b.store.Shard.Applied()/message.Position(2+rng.IntN(20)), segment-1)}))
 		case 10:
+			if was, there := b.store.Topic(name); there && rng.IntN(2) == 0 { // it begins or ceases to outlive the log
+				change := map[string]string{"+" + entry.AttributeRetentionTime: entry.RetentionForever}
+				if was.Attributes[entry.AttributeRetentionTime] != "" {
+					change = map[string]string{"-" + entry.AttributeRetentionTime: ""}
+				}
+				was.Attributes = change
+				require.NoError(t, b.Admin(tester).PutTopic(ctx, was))
+				require.NoError(t, b.retention.UpdateRetained(ctx))
+			}
 			_ = b.store.Do(ctx, &entry.TrimQueues{Topic: name, Items: []entry.QueueAt{{Queue: rng.Int32N(5), Offset: message.QueueOffset(rng.Int64N(300))}}})
 		case 11:
 			light := fmt.Sprint(message.LightPrefix, rng.IntN(20))

@@ -71,8 +71,12 @@ func (n *Node) serveDiskReport(from uint64, c net.Conn) {
 		}
 		if own := r.state(); own.Leading && slices.Contains(own.members(), from) {
 			sender, _ := n.Member(from)
-			request.Node, start = sender.Address, message.Position(own.LogStart)
-			r.shard.Load().DiskReports().Receive(from, request.DiskReport)
+			s := r.shard.Load()
+			request.Node = sender.Address
+			s.DiskReports().Receive(from, request.DiskReport)
+			if since := s.RetainsSince(); since == 0 || request.Applied > since { // else the sender would delete messages that a topic keeps
+				start = message.Position(own.LogStart)
+			}
 		}
 	}
 	_ = wire.WriteJSON(c, start) // the sender repeats its report

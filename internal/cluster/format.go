@@ -77,6 +77,9 @@ func (n *Node) checkFormats(m noderecord.Member, theirs Shared) error {
 // DataFormat is the format that the data need, as far as this node has them.
 func (n *Node) DataFormat() int { return int(n.needs.Load()) }
 
+// FirstFormat is the newest data format that all founders of the cluster read; 0 if they had data.
+func (n *Node) FirstFormat() int { return n.record.Load().FirstFormat }
+
 // FoundedEmpty reports whether this node is one of the first of a cluster that began without data. It is for a node that has just formed its first cluster.
 func (n *Node) FoundedEmpty() bool {
 	return !n.opts.HasData && slices.Contains(n.record.Load().Founders, n.Self().ID)

@@ -150,6 +150,9 @@ func New(o Options) *Node {
 	return n
 }
 
+// SegmentBytes is the size of the segments of all logs in the cluster. A founder knows it only after [Node.Attach]: its log may be older than its settings.
+func (n *Node) SegmentBytes() int64 { return n.record.Load().SegmentBytes }
+
 // Attach gives the node its control shard, opened as [Node.Form] said. From now on the node ticks every shard that runs, and streams its state.
 func (n *Node) Attach(s *shard.Shard) error {
 	if err := n.commit(func(r *noderecord.Record) { r.Opened, r.SegmentBytes = true, s.Log().SegmentBytes() }); err != nil {

@@ -20,12 +20,12 @@ import (
 
 // FormatVersion is the newest version of the data folder that this program knows. A folder begins with format 1, until something is written to it that
 // needs more: see DataDir.Raise. docs/formats/README.md says what each version adds.
-const FormatVersion = 18
+const FormatVersion = 19
 
 // formatsSince says which release knows a format first, and so what to tell the user of an older one.
 var formatsSince = [FormatVersion + 1]string{
 	1: "0.1.0", 2: "0.1.0", 3: "0.1.0", 4: "0.1.0", 5: "0.1.0", 6: "0.1.0", 7: "0.1.0", 8: "0.1.0", 9: "0.1.0", 10: "0.1.0", 11: "0.1.0", 12: "0.1.0",
-	13: "0.1.0", 14: "0.1.0", 15: "0.1.0", 16: "0.1.0", 17: "0.1.0", 18: "0.1.0",
+	13: "0.1.0", 14: "0.1.0", 15: "0.1.0", 16: "0.1.0", 17: "0.1.0", 18: "0.1.0", 19: "0.1.0",
 }
 
 // A Node is the content of the data folder's node file.
@@ -33,6 +33,8 @@ type Node struct {
 	ID     string `json:"id"`     // random, 32 hex digits; made once, kept for the life of the folder
 	Format int    `json:"format"` // version of the folder
 	Needs  string `json:"needs"`  // the oldest release that can read this format
+	// First is the newest format that the release which has made the folder reads. It is 0 before format 19, and in a restored folder.
+	First int `json:"first,omitempty"`
 }
 
 // FormatError says that a data folder was written by a newer program.
@@ -136,7 +138,7 @@ func newNode(fsys vfs.FS, dir string) (Node, error) {
 				"give an empty or a new one with --data", dir, name)
 		}
 	}
-	n := Node{ID: newID(), Format: 1, Needs: formatsSince[1]}
+	n := Node{ID: newID(), Format: 1, Needs: formatsSince[1], First: FormatVersion}
 	if err := replaceFile(fsys, path, encodeNode(n)); err != nil {
 		return Node{}, fmt.Errorf("write the node file of a new data folder: %w", err)
 	}

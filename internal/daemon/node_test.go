@@ -36,7 +36,7 @@ func TestFolderIsRaisedOnce(t *testing.T) {
 	})), dir)
 	require.NoError(t, err)
 	id := d.Node.ID
-	require.Equal(t, Node{ID: id, Format: 1, Needs: "0.1.0"}, d.Node)
+	require.Equal(t, Node{ID: id, Format: 1, Needs: "0.1.0", First: FormatVersion}, d.Node)
 	writes.Store(0)
 	require.NoError(t, d.Raise(1))
 	require.Zero(t, writes.Load())
@@ -46,7 +46,7 @@ func TestFolderIsRaisedOnce(t *testing.T) {
 	require.Equal(t, int32(1), writes.Load())
 	n, err := ReadNode(dir)
 	require.NoError(t, err)
-	require.Equal(t, Node{ID: id, Format: 2, Needs: "0.1.0"}, n)
+	require.Equal(t, Node{ID: id, Format: 2, Needs: "0.1.0", First: FormatVersion}, n)
 	require.NoError(t, d.Close())
 
 	d, err = OpenData(dir)

@@ -82,6 +82,8 @@ type Settings struct {
 	RetentionBytes int64 // 0 = no limit
 	DiskMaxUse     int   // percent
 	DiskStopUse    int   // percent
+	RetainedMaxUse int   // percent
+	ExpireOnTime   Switch
 
 	// Topics, groups, messages.
 	AutoCreateTopics   bool

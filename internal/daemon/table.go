@@ -134,8 +134,13 @@ var Table = slices.Concat([]Setting{
 
 	{
 		Name: "retention-time", Group: "Retention", Default: "72h", Reloadable: true, RocketMQ: []string{"fileReservedTime"},
-		Help:    "Age at which a log segment is deleted, consumed or not.",
+		Help:    "Age at which messages are deleted, consumed or not, unless their topic has [its own retention](topics.md#retention).",
 		binding: duration(func(s *Settings) *time.Duration { return &s.RetentionTime }, time.Minute, 20*365*24*time.Hour),
+	}, {
+		Name: "expire-on-time", Group: "Retention", Default: "auto", Unit: "`auto`, `on` or `off`", Reloadable: true,
+		Help: "Whether messages expire at `retention-time` also while their segment has newer ones, as on a quiet server. " +
+			"`auto` is on if the server or cluster was founded by a release that reads data format 19.",
+		binding: choice(func(s *Settings) *Switch { return &s.ExpireOnTime }, SwitchAuto, SwitchOn, SwitchOff),
 	}, {
 		Name: "retention-bytes", Group: "Retention", Default: "0", Unit: "bytes, 0 = no limit", Reloadable: true,
 		Help:    "Size of a shard's log on the disk above which the oldest segments are deleted.",
@@ -146,8 +151,12 @@ var Table = slices.Concat([]Setting{
 			"read it. `auto` is one hour if the data have that format, as those of a new server or cluster do.",
 		binding: optionalDuration(func(s *Settings) *time.Duration { return &s.CompressAfter }),
 	}, {
+		Name: "retained-max-use", Group: "Retention", Default: "50", Unit: "percent", Reloadable: true,
+		Help:    "Share of the disk for the topics that are kept [longer than the log](topics.md#longer-than-the-log) without an archive. Above it, sends to those topics are refused.",
+		binding: integer(func(s *Settings) *int { return &s.RetainedMaxUse }, 1, 100),
+	}, {
 		Name: Archive, Group: "Retention", Reloadable: true,
-		Help: "Where topics keep messages [longer than the log](archive.md): `s3://BUCKET/PREFIX`, `https://HOST/BUCKET/PREFIX`, " +
+		Help: "Where topics keep messages [longer than the log](archive.md), in place of the disks: `s3://BUCKET/PREFIX`, `https://HOST/BUCKET/PREFIX`, " +
 			"or the absolute path of a folder that all nodes share.",
 		binding: archiveAddress(),
 	}, {
@@ -160,7 +169,7 @@ var Table = slices.Concat([]Setting{
 		binding: size(func(s *Settings) *int64 { return &s.ArchiveCacheBytes }, 8*mib, 1<<40),
 	}, {
 		Name: "compaction-lag", Group: "Retention", Default: "15m", Reloadable: true, RocketMQ: []string{"compactionScheduleInternal"},
-		Help:    "Minimum age of a message before compaction may remove it (topics with `cleanup.policy=COMPACTION`).",
+		Help:    "Minimum age of a message before compaction may remove it, in topics with `cleanup.policy=COMPACTION` and without `compaction.lag`.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.CompactionLag }, time.Second, 365*24*time.Hour),
 	}, {
 		Name: "disk-max-use", Group: "Retention", Default: "85", Unit: "percent, 100 = never", Reloadable: true,

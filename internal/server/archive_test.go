@@ -44,7 +44,6 @@ func TestAnAddressOfTheArchiveIsTriedWhenItIsSet(t *testing.T) {
 		t.Helper()
 		require.ErrorContains(t, c.admin.SetConfig(t.Context(), c.Address(), map[string]string{"archive": address}), why)
 	}
-	require.ErrorContains(t, c.putKept("audit", "30d"), "unless the setting archive names a bucket or folder")
 	refused("archive", "absolute path")
 	refused(filepath.Join(c.data, "archive"), "inside the data folder")
 	refused(filepath.Join(c.file, "archive"), "not a directory")
@@ -77,14 +76,30 @@ func TestAnAddressOfTheArchiveIsTriedWhenItIsSet(t *testing.T) {
 
 func TestAServerWithoutItsArchiveKeepsWhatItShouldUpload(t *testing.T) {
 	t.Parallel()
-	c := startConfigured(t, nil, "archive="+filepath.ToSlash(t.TempDir()))
+	const conf = "retention-bytes=2MiB\n"
+	c := startConfigured(t, nil, conf+"archive="+filepath.ToSlash(t.TempDir()))
 	require.NoError(t, c.putKept("audit", "forever"))
-	require.Eventually(t, func() bool { return c.Broker().Archive.Health().Topics > 0 }, time.Minute, 20*time.Millisecond)
-	c.restart("retention-bytes=2MiB\n")
+	c.fill("audit", 4)
+	require.Eventually(t, func() bool { return c.Broker().Archive.Health().Objects > 0 }, time.Minute, 20*time.Millisecond)
+	c.restart(conf)
+	end := c.Broker().Shard().Log().Written()
 	c.fill("audit", 4)
 	require.Eventually(t, func() bool { h := c.Broker().Archive.Health(); return h.Holds && h.Problem != "" }, time.Minute, 20*time.Millisecond)
 	require.Contains(t, c.Broker().Archive.Health().Problem, "the setting archive is empty")
-	require.Zero(t, c.Broker().Shard().Log().Start())
+	require.LessOrEqual(t, c.Broker().Shard().Log().Start(), end)
+}
+
+func TestTheDiskKeepsATopicWhoseArchiveWasUnsetBeforeTheFirstUpload(t *testing.T) {
+	t.Parallel()
+	c := startConfigured(t, nil, "archive="+filepath.ToSlash(t.TempDir()))
+	require.NoError(t, c.putKept("audit", "forever"))
+	require.Eventually(t, func() bool { return c.Broker().Archive.Health().Topics > 0 }, time.Minute, 20*time.Millisecond)
+	c.restart("checkpoint-interval=1s\nretention-bytes=2MiB\n")
+	c.fill("audit", 4)
+	require.Eventually(t, func() bool { return c.Broker().Shard().Log().Start() > 0 }, time.Minute, 20*time.Millisecond)
+	pulled, err := c.admin.Pull(t.Context(), admin.Queue{Topic: "audit", Broker: "broker-a"}, 0, 1, "*", 0)
+	require.NoError(t, err)
+	require.Equal(t, fmt.Appendf(nil, "%-65000d", 0), pulled.Messages[0].Body)
 }
 
 func TestANewServerCompressesAndAnOldOneWhenItIsTold(t *testing.T) {

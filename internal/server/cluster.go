@@ -209,7 +209,7 @@ func (n *Server) replicated(o shard.Options) shard.Options {
 		return o
 	}
 	o.ID, o.Voters, o.Send, o.Raise = n.place.Self.ID, n.place.Founders, n.cluster.Send, n.cluster.Raise
-	o.SegmentBytes, o.Boot, o.ExternalClock = cmp.Or(n.place.SegmentBytes, o.SegmentBytes), n.opts.Boot, true
+	o.SegmentBytes, o.Boot, o.ExternalClock = cmp.Or(n.cluster.SegmentBytes(), o.SegmentBytes), n.opts.Boot, true
 	return o
 }
 

@@ -58,6 +58,17 @@ func (n *Server) compressAfter(setting time.Duration) time.Duration {
 	return setting
 }
 
+// expiresOnTime keeps an upgrade from deleting messages that a quiet server has served so far.
+func (n *Server) expiresOnTime(setting daemon.Switch) bool {
+	switch {
+	case setting != daemon.SwitchAuto:
+		return setting == daemon.SwitchOn
+	case n.cluster != nil:
+		return n.cluster.FirstFormat() >= entry.FormatRetention
+	}
+	return n.data == nil || n.data.Node.First >= entry.FormatRetention
+}
+
 // dataFormat is what the node's data need; 0 if there is no folder to say so.
 func (n *Server) dataFormat() int {
 	switch {

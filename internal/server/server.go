@@ -442,7 +442,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c := broker.Defaults()
 	c.Cluster, c.Name = s.Cluster, s.Shard
 	if n.cluster != nil {
-		c.Logs, c.Shards, c.Others = n.logs, n.Shards, otherShards{n}
+		c.Logs, c.RetainedBytes, c.Shards, c.Others = n.logs, n.retainedBytes, n.Shards, otherShards{n}
 	}
 	c.MaxMessageBytes, c.AutoCreateTopics, c.AutoCreateGroups = s.MaxMessageBytes, s.AutoCreateTopics, s.AutoCreateGroups
 	if n.broker != nil {
@@ -463,6 +463,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	c.RetentionTime, c.RetentionBytes = s.RetentionTime, s.RetentionBytes
 	c.CompactionLag, c.FollowerWait = s.CompactionLag, s.RetentionFollowerWait
 	c.DiskMaxUse, c.DiskStopUse = float64(s.DiskMaxUse)/100, float64(s.DiskStopUse)/100
+	c.RetainedMaxUse, c.ExpireOnTime = float64(s.RetainedMaxUse)/100, n.expiresOnTime(s.ExpireOnTime)
 	c.TransactionTimeout, c.TransactionInterval = s.TransactionTimeout, s.TransactionCheckInterval
 	c.TransactionChecks, c.RejectTransactions, c.MaxPreparedBytes = s.TransactionCheckMax, s.RejectTransactions, s.MaxPreparedBytes
 	c.TraceOn, c.ServerReset = s.TraceOn, s.ServerSideReset

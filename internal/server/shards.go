@@ -60,6 +60,13 @@ func (n *Server) logs() (list []*commitlog.Log) {
 	return list
 }
 
+func (n *Server) retainedBytes() (sum int64) {
+	for _, b := range n.Brokers() {
+		sum += b.RetainedBytes()
+	}
+	return sum
+}
+
 // failures says why replicas on this node are closed, by shard.
 func (n *Server) failures() map[string]string {
 	if n.cluster == nil {

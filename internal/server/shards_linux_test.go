@@ -270,15 +270,23 @@ func TestAServerGrowsToFiveNodesWithThreeShardsAndShrinks(t *testing.T) {
 	t.Parallel()
 	all := []*member{newMember(t), newMember(t), newMember(t), newMember(t), newMember(t)}
 	first := all[0]
+	const segmentBytes = 2 << 20
+	first.change = func(o *server.Options) { o.Settings.SegmentBytes = segmentBytes }
 	startMembers(t, first)
 	first.does(t, protocol.ReqUpdateAndCreateTopic, "", topicFields("Ordered", "1", "")...)
 	first.sends(t, "T")
 	first.stop()
+	first.change = nil
 	startMembers(t, all[:3]...)
 	require.Len(t, awaitPlaces(t, all[:3]).Shards, 1)
 	o := first.cluster.Operator()
 	operate(t, func(ctx context.Context) (string, error) { return o.Rebalance(ctx, 3, false) })
 	awaitPlaces(t, all[:3])
+	for _, m := range all[:3] {
+		for _, b := range m.Brokers() {
+			require.EqualValues(t, segmentBytes, b.Shard().Log().SegmentBytes(), "replicas with other sizes would pad their logs differently")
+		}
+	}
 	require.Len(t, first.route(t, "T"), 3)
 	require.Len(t, first.route(t, "Ordered"), 1)
 	ends := map[string]string{}

@@ -67,7 +67,7 @@ func TestAnArchiveHasEveryMessageAfterKills(t *testing.T) {
 	t.Logf("%d objects with %d MiB; the logs have %d MiB", status.Objects, status.ArchiveBytes>>20, status.DiskBytes>>20)
 	t.Log(g[1].must("archive", "verify"))
 
-	want, total := requireOrders(g[2], sent, size)
+	want, total := requireOrders(g[2], sent, size, *archivedMessages)
 	ready, err := localcluster.ReadReady(g[0].server.ReadyFile())
 	require.NoError(t, err)
 	for _, reader := range [][2]string{{"classic", ""}, {"kafka", ready.Addresses["kafka"]}, {"grpc", g[1].address}} {
@@ -78,7 +78,7 @@ func TestAnArchiveHasEveryMessageAfterKills(t *testing.T) {
 }
 
 // requireOrders finds each acknowledged order at its offset, and returns the lines that Replay.java has to print, and the number of messages.
-func requireOrders(n *node, sent sentOrders, size int) (lines []string, total int64) {
+func requireOrders(n *node, sent sentOrders, size, count int) (lines []string, total int64) {
 	n.admin(func(ctx context.Context, a *admin.Client) error {
 		lines, total = nil, 0
 		route, err := a.Route(ctx, archivedTopic)
@@ -105,7 +105,7 @@ func requireOrders(n *node, sent sentOrders, size int) (lines []string, total in
 		}
 		return nil
 	})
-	require.GreaterOrEqual(n.t, total, int64(*archivedMessages))
+	require.GreaterOrEqual(n.t, total, int64(count))
 	return slices.Sorted(slices.Values(lines)), total
 }
 

@@ -157,6 +157,10 @@ func (n *node) requireRecords(name string, format int) {
 	if format >= 18 {
 		n.requireResizes()
 	}
+	if format >= 19 {
+		in := func(offset int64) place { return place{queue{"broker-d", 0}, offset} }
+		require.Equal(t, map[place]string{in(1): "stays", in(2): "new"}, n.read("thinned"))
+	}
 }
 
 // requireResizes looks at the step of one topic, and at the barrier of the other: an ordered pop gets nothing of queue 3, because its group has not finished the old ones.

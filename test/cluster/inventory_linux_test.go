@@ -166,7 +166,7 @@ func (s *scenario) removeShard() {
 		k.finish(n)
 		s.played[name] = true
 	}
-	for _, name := range []string{"Archived messages", "Imports"} { // their refusals hide the others
+	for _, name := range []string{"Archived messages", "Retained messages", "Imports"} { // their refusals hide the others
 		blocks(name, s.kinds[name])
 	}
 	s.each(func(name string, k stateKind) {

@@ -65,7 +65,34 @@ func stateKinds() map[string]stateKind {
 			finish: func(*node) {},
 		},
 		"Timers": timerKind(), "Half messages": halfKind(), "XA branches": branchKind(), "Leases": leaseKind(), "Dead letters": letterKind(), "Imports": importKind(),
-		"Sequences": sequenceKind(), "Archived messages": archiveKind(),
+		"Sequences": sequenceKind(), "Archived messages": archiveKind(), "Retained messages": retainedKind(),
+	}
+}
+
+// retainedKind has one message whose segment is deleted before other state is made. The topic is compacted, so that the archive does not take it.
+func retainedKind() stateKind {
+	const topic, filler = "ledger", "filler"
+	send := func(n *node, body string) { n.sendTo(stateShard, topic, body, 0, message.PropertyKeys, body) }
+	return stateKind{
+		topic: topic, blocks: "topic ledger is compacted",
+		prepare: func(n *node) {
+			send(n, "copied")
+			n.do(http.MethodPatch, "/topics/"+topic, manage.TopicChange{Attributes: map[string]string{"cleanup.policy": "COMPACTION"}}, nil)
+			n.putStateTopic(filler)
+			for range 9 { // they fill two segments
+				n.sendTo(stateShard, filler, strings.Repeat("f", 4_000_000), 0)
+			}
+			n.do(http.MethodDelete, "/topics/"+filler, nil, nil)
+			n.must("cluster", "config", "retention-bytes=32MiB", "--broker", stateShard)
+			eventually(n.t, func() error {
+				var s manage.ArchiveStatus
+				return errors.Join(n.api().Do(n.t.Context(), http.MethodGet, "/archive", nil, &s), errorUnless(s.RetainedBytes > 0, "nothing is retained"))
+			})
+			n.must("cluster", "config", "retention-bytes=0", "--broker", stateShard)
+		},
+		plant:  func(n *node) { send(n, "logged") },
+		has:    func(n *node) bool { return len(n.read(topic)) == 2 },
+		finish: func(n *node) { n.do(http.MethodDelete, "/topics/"+topic, nil, nil) },
 	}
 }
 

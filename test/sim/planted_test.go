@@ -50,6 +50,7 @@ var plantedFaults = []plantedFault{
 	{"only the leader of a Kafka group gets partitions", "delivered", "Kafka group", "protocols/kafka/coordinator/sync.go", "if !g.emptied {", "if !g.emptied && (m.ID == g.leader || !PLANTED) {"},
 	{"a repeated Kafka batch is stored again", "stored once|export", "Kafka send,loss", "storage/view/producer/view.go", "return Duplicate, r.batches[i].offset", "if PLANTED { return Next, 0 }; return Duplicate, r.batches[i].offset"},
 	{"retention does not wait for the archive", "stored|offsets|poll skip", "archive", "broker/archiving/waiting.go", "if first >= before {", "if first >= before || PLANTED {"},
+	{"a retained topic loses a queue", anyRule, "long retention", "storage/view/queue/retain.go", "if len(c.entries) > 0 {", "if len(c.entries) > 0 && (id > 0 || !PLANTED) {"},
 	{"a failed upload is recorded", "archive", "archive", "broker/archiving/upload.go", "u.unsent.content); err != nil {", "u.unsent.content); err != nil && !PLANTED {"},
 	{"a pop skips archived messages", "delivered|handled in order|reset|all or nothing", "archive,pop,limits", "broker/popping/pop.go", "if !from.Archived() {", "if !from.Archived() || PLANTED {"},
 	{"compressed segments share cached blocks", anyRule, "compression,rolling restart", "storage/commitlog/compressed.go", "key := blockKey{f, number}", "key := blockKey{f, number}; if PLANTED { key.file = nil }"},

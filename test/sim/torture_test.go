@@ -102,6 +102,7 @@ func TestEachOperationUnderFaults(t *testing.T) {
 		"flipped byte":        {1, "flipped byte,change rules"},
 		"back up and restore": {10, "back up,retention"},
 		"archive":             {21, "archive,compression"},
+		"long retention":      {4, "long retention,pop,push"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

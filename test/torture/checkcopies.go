@@ -28,7 +28,7 @@ func (t *topic) liteTopic(name string) string { return "%LMQ%$" + t.name + "$" +
 // readCopyBounds asks each shard of an archived topic for the bounds of the groups' queues.
 func (a *actor) readCopyBounds() (map[copyQueue]queueBounds, error) {
 	bounds := map[copyQueue]queueBounds{}
-	if !a.topic.archived() {
+	if !a.topic.keptForEver() {
 		return bounds, nil
 	}
 	var names []string
@@ -75,6 +75,9 @@ func (c *groupChecker) countExpiredCopies() {
 		popped[m.shard()] += len(attempts)
 	}
 	c.expiredCopies = map[copyQueue]int{}
+	if c.topic.retained {
+		return
+	}
 	for q, bounds := range c.topic.copyBounds {
 		switch q.topic {
 		case g.retryTopic():

@@ -49,7 +49,7 @@ func (c *checker) previousStep(e *event, kind eventKind) (*event, excuse) {
 	before := e.step.previous
 	lost := c.displaced(before.message) && c.losses.overlaps(before.message.events[0].start, e.end)
 	// After a removal, the partition is another queue, or a new shard of that name begins at offset 0.
-	removed := c.removals.on(cmp.Or(before.place.shard, before.message.shard())).overlaps(before.start, e.end) && !c.topic.archived()
+	removed := c.removals.on(cmp.Or(before.place.shard, before.message.shard())).overlaps(before.start, e.end) && !c.topic.keptForEver()
 	renumbered := !sharesQueue(before.message, e.message) && c.removals.overlaps(before.start, e.end)
 	return before, cmp.Or(announcedLoss.when(lost), removedShard.when(removed && len(before.message.copies) == 0 || renumbered))
 }
@@ -60,7 +60,7 @@ func sharesQueue(one, other *message) bool {
 
 // followsExpired reports whether retention may have deleted the offset before that of a delivery.
 func (c *checker) followsExpired(e *event) bool {
-	if c.topic.archived() || !c.expiresBy(e.end) {
+	if c.topic.keptForEver() || !c.expiresBy(e.end) {
 		return false
 	}
 	for _, at := range e.message.copies {

@@ -74,7 +74,7 @@ func (t *topic) noteSurvivors() {
 // removedShards returns those that may have been dropped with a message. No shard with messages of an archived topic is.
 func (c *checker) removedShards(m *message) (list []*shardAudit) {
 	for _, s := range c.topic.shardAudits {
-		if !s.survived && !c.topic.archived() && m.events[0].start <= s.removal.end {
+		if !s.survived && !c.topic.keptForEver() && m.events[0].start <= s.removal.end {
 			list = append(list, s)
 		}
 	}

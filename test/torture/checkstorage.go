@@ -85,7 +85,7 @@ func (c *checker) maxCopies(m *message) (most int, why excuse) {
 // keyExpired reports whether retention may have deleted the first copy of a message from the log, and so its key, before the last one came.
 func (c *checker) keyExpired(sends timeline) bool {
 	m := sends[0].message
-	return (m.topic.archived() || len(m.copies) < 2) && slices.ContainsFunc(sends, func(e *event) bool {
+	return (m.topic.keptForEver() || len(m.copies) < 2) && slices.ContainsFunc(sends, func(e *event) bool {
 		last := c.storedBy(e)
 		if m.repeated && c.hasUnansweredAttempt(e) {
 			last = max(last, c.outages.afterGap(e.end, reactionTime))
@@ -194,7 +194,7 @@ func (c *checker) countExpired(starts []place) {
 		c.unclaimed += int(start.offset)
 		if !c.expiresBy(forever) {
 			c.violate("stored", nil, nil, "%s begins at %s without retention", c.topic, start)
-		} else if c.topic.archived() {
+		} else if c.topic.keptForEver() {
 			c.violate("stored", nil, nil, "%s begins at %s although it is kept for ever", c.topic, start)
 		}
 	}
@@ -215,7 +215,7 @@ func (c *checker) checkCopied(rule string, copying *event, m *message, has, expi
 			continue
 		}
 		why := cmp.Or(
-			announcedLoss.when(c.displaced(m)), removedShard.when(c.removals.on(send.place.shard).overlaps(send.start, copying.end) && !m.topic.archived()),
+			announcedLoss.when(c.displaced(m)), removedShard.when(c.removals.on(send.place.shard).overlaps(send.start, copying.end) && !m.topic.keptForEver()),
 			retention.when(!has(send) && c.expiresBy(copying.end) && expired(send)),
 		)
 		if c.breaks(rule, !has(send), why) {

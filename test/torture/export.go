@@ -62,7 +62,7 @@ func (c *checker) checkExport(pass *event, x *exported) {
 				!c.removals.on(at.shard).overlaps(send.start, pass.end) {
 				claimed, skipped[at.shard] = true, skipped[at.shard]-1
 			}
-			return !c.topic.archived() && (claimed || x.gaps[send.place])
+			return !c.topic.keptForEver() && (claimed || x.gaps[send.place])
 		})
 	}
 }

@@ -21,6 +21,7 @@ type topic struct {
 	name       string
 	born       time.Duration // tells incarnations apart
 	attributes map[string]string
+	retained   bool // if it is kept for ever, the disks keep it, and so its retries and dead letters
 	features   []*feature
 	groups     []*group
 	server     string // the single server that has the topic; empty for the cluster
@@ -39,7 +40,7 @@ func (t *topic) String() string { return fmt.Sprintf("%s@%.0f", t.name, t.born.S
 
 func (t *topic) deduplicates() bool { return t.attributes["dedup"] != "" }
 
-func (t *topic) archived() bool { return t.attributes["retention.time"] != "" }
+func (t *topic) keptForEver() bool { return t.attributes["retention.time"] != "" }
 
 func (t *topic) path() string { return "/topics/" + t.name }
 
@@ -51,7 +52,8 @@ func (r *run) newTopic(name string) *topic {
 	if r.options.Only {
 		t.attributes = nil
 	}
-	if slices.Contains(r.enabled, featureNamed(archiveName)) && name != importedTopic {
+	archived := slices.Contains(r.enabled, featureNamed(archiveName))
+	if t.retained = !archived && slices.Contains(r.enabled, featureNamed(retainedName)); (archived || t.retained) && name != importedTopic {
 		t.attributes = maps.Collect(maps.All(t.attributes))
 		t.attributes["retention.time"] = "forever"
 	}

@@ -10,7 +10,7 @@ type AttributeHelp struct {
 // TopicAttributes lists those of topics, the most used first.
 func TopicAttributes() []AttributeHelp {
 	return withValues(topicAttributes, []AttributeHelp{
-		{Name: "retention.time", Help: "Age at which messages are deleted, such as 36h, 2d or forever. It needs the setting archive to exceed retention-time, which applies without it."},
+		{Name: "retention.time", Help: "Age at which messages are deleted, such as 36h, 2d or forever. Without it, the setting retention-time applies."},
 		{Name: "retention.bytes", Help: "Size on each shard above which the oldest messages are deleted, such as 1GiB."},
 		{Name: "message.type", Help: "The only type of messages that gRPC clients may send. Without a type, the topic takes all."},
 		{Name: "dedup", Default: "off", Help: "Stores a repeated message once: unique-key compares message IDs, and key:PROPERTY a property."},
@@ -18,7 +18,10 @@ func TopicAttributes() []AttributeHelp {
 		{Name: "dedup.window.count", Default: "1000000", Help: "How many messages are remembered for deduplication."},
 		{Name: "consistency", Default: "strict", Help: "While a node reaches no leader, strict refuses sends, and available keeps them on that node until it does."},
 		{Name: "tag.policy", Default: "lenient", Help: "Whether a tag that no filter can match is only counted or refused."},
-		{Name: "cleanup.policy", Default: "DELETE", Help: "COMPACTION keeps the newest message of each key for ever."},
+		{Name: "cleanup.policy", Default: "DELETE", Help: "COMPACTION keeps the newest message of each key: for ever, unless the topic has a retention."},
+		{Name: "compaction.lag", Help: "Age below which compaction removes no message. Without it, the setting compaction-lag applies."},
+		{Name: "compaction.max.lag", Help: "Age of a message at which its queue is compacted, however little that has grown."},
+		{Name: "tombstone.time", Default: "24h", Help: "For how long a tombstone stays after compaction has removed the values of its key."},
 		{Name: "limit.messages", Help: "Messages that producers may send in a second, or in a minute or hour, such as 20/m."},
 		{Name: "limit.bytes", Help: "Bytes that producers may send in a second, such as 10MiB."},
 		{Name: "limit.size", Help: "The largest body, such as 64KiB."},

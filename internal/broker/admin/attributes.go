@@ -34,7 +34,7 @@ type attribute struct {
 
 var topicAttributes = map[string]attribute{
 	"queue.type":                      {values: []string{"SimpleCQ", "BatchCQ"}, fixed: true},
-	entry.AttributeCleanup:            {values: []string{"DELETE", entry.Compaction}, fixed: true},
+	entry.AttributeCleanup:            {values: []string{"DELETE", entry.Compaction}},
 	sending.AttributeMessageType:      {values: []string{sending.TypeNormal, sending.TypeFIFO, sending.TypeDelay, sending.TypeTransaction, sending.TypeMixed, sending.TypeUnspecified, sending.TypePriority, sending.TypeLite}},
 	sending.AttributeTagPolicy:        {values: []string{sending.TagsLenient, sending.TagsStrict}},
 	sending.AttributeConsistency:      {values: []string{sending.Strict, sending.Available}},
@@ -46,6 +46,9 @@ var topicAttributes = map[string]attribute{
 	dedup.AttributeCount:              {text: true},
 	retention.AttributeRetentionTime:  {text: true, stored: storedDuration},
 	retention.AttributeRetentionBytes: {text: true, stored: storedSize},
+	retention.AttributeCompactionLag:  {text: true, stored: storedDuration},
+	retention.AttributeMaxLag:         {text: true, stored: storedDuration},
+	retention.AttributeTombstoneTime:  {text: true, stored: storedDuration},
 
 	limits.Messages:   {text: true, stored: storedLimit(limits.Messages)},
 	limits.Bytes:      {text: true, stored: storedLimit(limits.Bytes)},

@@ -111,9 +111,9 @@ func withSigns(attributes map[string]string, config *entry.Topic) map[string]str
 	return changes
 }
 
-// effectiveValue returns an attribute of a topic, or the default of an unchangeable one.
+// effectiveValue returns an attribute of a topic, or the default of one that RocketMQ cannot change.
 func effectiveValue(t *entry.Topic, name string) string {
-	if a := topicAttributes[name]; a.fixed {
+	if a := topicAttributes[name]; a.fixed || name == entry.AttributeCleanup {
 		return cmp.Or(t.Attributes[name], a.values[0])
 	}
 	return t.Attributes[name]

@@ -141,7 +141,7 @@ func (a *Admin) edited(name string, old *entry.Topic, exists bool, edit TopicEdi
 	if t.Attributes[sending.AttributeMessageType] == sending.TypeMixed && before[sending.AttributeMessageType] != sending.TypeMixed && !a.f.Store.Config().MixedTypes {
 		return nil, refusal.New(refusal.InvalidParameter, "topic %s: message.type=MIXED is not enabled (mixed-message-types, enableMixedMessageType)", name)
 	}
-	return t, cmp.Or(checkLimits(before, t.Attributes), a.checkDedup(t, 0), a.f.Retention.CheckTopic(t), sending.CheckConsistency(t))
+	return t, cmp.Or(checkLimits(before, t.Attributes), a.checkDedup(t, 0), a.f.Retention.CheckTopic(old, t), sending.CheckConsistency(t))
 }
 
 // changeOf returns the change from one row to another, or nil if they are equal. It fails if some node could not read the new row.
@@ -160,11 +160,27 @@ func (a *Admin) changeOf(ctx context.Context, old, row, edited *entry.Topic) (*t
 		}
 	}
 	if edited != nil {
-		if err := a.requireLimitFormat(ctx, nil, edited.Attributes); err != nil {
+		if err := cmp.Or(a.requireLimitFormat(ctx, nil, edited.Attributes), a.requireRetentionFormat(ctx, old, row)); err != nil {
 			return nil, err
 		}
 	}
 	return &topicChange{old, row, edited}, nil
+}
+
+// requireRetentionFormat raises the data format if the topic needs that on any shard. old is nil for a new topic.
+func (a *Admin) requireRetentionFormat(ctx context.Context, old, row *entry.Topic) error {
+	for shard, config := range row.Configs(a.allShards()) {
+		var before *entry.Topic
+		if old != nil {
+			if was, there := old.On(shard); there {
+				before = &was
+			}
+		}
+		if a.f.Retention.NeedsFormat(before, &config) {
+			return a.f.Store.RequireFormat(ctx, entry.FormatRetention)
+		}
+	}
+	return nil
 }
 
 // storeTopics writes changes of topics together.

@@ -44,7 +44,7 @@ type topicList struct {
 // New makes the service, and has retention wait for it.
 func New(st *store.Store, reg *registry.Registry, r *retention.Service) *Service {
 	s := &Service{store: st, registry: reg, retention: r}
-	r.Archived = s.archivedBefore
+	r.Archived, r.Unarchived = s.archivedBefore, s.firstUnarchived
 	s.first.Store(int64(nowhere))
 	return s
 }

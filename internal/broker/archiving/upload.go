@@ -43,6 +43,7 @@ type uploader struct {
 
 // upload is an object that is not recorded yet. Its content never changes, since a request that has timed out may still arrive.
 type upload struct {
+	topic   string
 	content []byte
 	add     entry.AddObject
 }
@@ -88,7 +89,7 @@ func (u *uploader) round(ctx context.Context) (more bool, failed error) {
 		case b.series == nil: // from now on a leader without the setting holds the topic's messages too
 			more, err = true, u.store.Do(ctx, &entry.PlanObject{Topic: topic})
 		case b.first() >= closed:
-		case b.first() < now.wanted || b.bytes() >= object.FullBytes || ages[segmentOf(segments, b.first())] >= u.collectFor().Milliseconds():
+		case b.first() < max(now.wanted, segments[0].Start) || b.bytes() >= object.FullBytes || ages[segmentOf(segments, b.first())] >= u.collectFor().Milliseconds():
 			more, err = true, u.build(ctx, b, closed)
 		}
 		if err != nil {
@@ -153,7 +154,7 @@ func (u *uploader) build(ctx context.Context, b *backlog, end message.Position) 
 		}
 	}
 	delete(u.names, b.topic)
-	u.unsent, u.records = new(upload), nil
+	u.unsent, u.records = &upload{topic: b.topic}, nil
 	u.unsent.content, u.unsent.add = w.Finish()
 	u.unsent.add.Series = b.series.ID
 	return nil
@@ -239,7 +240,14 @@ func (u *uploader) send(ctx context.Context) error {
 func (u *uploader) dropGivenUp() {
 	u.store.Shard.RLock()
 	defer u.store.Shard.RUnlock()
-	if u.unsent != nil && u.unsent.add.Object.First < u.store.Queues.Start() {
+	if u.unsent == nil {
+		return
+	}
+	start := u.store.Queues.Start()
+	if t := u.store.Queues.Topic([]byte(u.unsent.topic)); t != nil {
+		start = t.Start()
+	}
+	if u.unsent.add.Object.First < start {
 		u.unsent = nil
 	}
 }

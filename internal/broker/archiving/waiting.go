@@ -42,7 +42,11 @@ func (s *Service) outlastingTopics() []string {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
 	consider := func(name string) {
-		if t := s.store.Topics.Get([]byte(name)); t != nil && !t.Compacted() && c.Outlasts(entry.RetentionTime(t.Attributes)) {
+		t, queues := s.store.Topics.Get([]byte(name)), s.store.Queues.Topic([]byte(name))
+		if queues != nil && (queues.Compactable() || queues.Retained() && c.Archive == nil) { // the disks keep these
+			return
+		}
+		if t != nil && !t.Compacted() && c.Outlasts(entry.RetentionTime(t.Attributes)) {
 			s.topics.names = append(s.topics.names, name)
 		}
 	}
@@ -66,6 +70,8 @@ type backlog struct {
 	topic   string
 	series  *archive.Series // nil if the topic has none yet
 	cursors []cursor        // of the queues that have such messages
+
+	retained bool // the disks have its messages also without their segments, until the archive has caught up
 }
 
 // cursor reads the index of a queue.
@@ -81,6 +87,7 @@ func (s *Service) backlogOf(topic string) (*backlog, error) {
 	st.Shard.RLock()
 	b, start := &backlog{topic: topic, series: st.Archive.Of(topic)}, st.Queues.Start()
 	if t := st.Queues.Topic([]byte(topic)); t != nil {
+		b.retained, start = t.Retained(), t.Start()
 		for _, q := range t.Queues {
 			if next := max(q.Indexed(), b.series.Queue(q.ID()).End); next < q.End() {
 				b.cursors = append(b.cursors, cursor{queue: q, next: next, end: q.End()})
@@ -152,13 +159,27 @@ func (s *Service) archivedBefore(before message.Position) (message.Position, err
 		if err != nil {
 			return 0, err
 		}
-		first = min(first, b.first())
+		if !b.retained {
+			first = min(first, b.first())
+		}
 	}
 	if first >= before {
 		return before, nil
 	}
 	segments := s.store.Shard.Log().Segments()
 	return segments[segmentOf(segments, first)].Start, nil
+}
+
+// firstUnarchived is the position of a topic's first message that has yet to be uploaded; nowhere if the topic is not archived.
+func (s *Service) firstUnarchived(topic string) (message.Position, error) {
+	if topics, _ := s.archivedTopics(); !slices.Contains(topics, topic) {
+		return nowhere, nil
+	}
+	b, err := s.backlogOf(topic)
+	if err != nil {
+		return 0, err
+	}
+	return b.first(), nil
 }
 
 // Unarchived counts, by topic, the messages before a position that the archive lacks.
@@ -172,7 +193,7 @@ func (s *Service) Unarchived(before message.Position) (map[string]int64, error) 
 		}
 		for _, c := range b.cursors {
 			w, ok := s.store.Window(topic, c.queue.ID())
-			if !ok || len(c.entries) == 0 || c.entries[0].Position >= before {
+			if !ok || b.retained || len(c.entries) == 0 || c.entries[0].Position >= before {
 				continue
 			}
 			end, err := w.Since(before)

@@ -20,14 +20,6 @@ type Bucket interface {
 // ErrNoArchive says that a shard needs its archive, and this node has none.
 var ErrNoArchive = errors.New("the setting archive is empty on this node")
 
-// LongestRetention is the most that a topic may ask for: retention-time, or 0 for no limit.
-func (c *Config) LongestRetention() time.Duration {
-	if c.Archive != nil {
-		return 0
-	}
-	return c.RetentionTime
-}
-
 // Outlasts says whether a topic's retention is longer than the log's.
 func (c *Config) Outlasts(keep time.Duration) bool {
 	return keep == entry.Forever || c.RetentionTime > 0 && keep > c.RetentionTime

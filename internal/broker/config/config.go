@@ -67,12 +67,15 @@ type Config struct {
 	CompactionLag   time.Duration                             // age at which messages with a newer one of their key go, where a topic says so
 	DiskMaxUse      float64                                   // share of the disk above which the oldest segments go
 	DiskStopUse     float64                                   // share of the disk above which sends are refused
+	RetainedMaxUse  float64                                   // share of the disk for the topics that outlive the log
+	ExpireOnTime    bool                                      // queues are trimmed by RetentionTime also while their segment stays
 	RetentionPeriod time.Duration                             // between two looks at the disk and the age of the log
 	StoreHost       func(local netip.AddrPort) netip.AddrPort // address that clients are told, for one by which a client came
 
-	Logs   func() []*commitlog.Log // of all shards on the disk; nil: there is only this one
-	Shards func() []string         // the names of all shards of the cluster; nil: the same
-	Others OtherShards             // nil: the same
+	Logs          func() []*commitlog.Log // of all shards on the disk; nil: there is only this one
+	RetainedBytes func() int64            // of all shards on the disk; nil: the same
+	Shards        func() []string         // the names of all shards of the cluster; nil: the same
+	Others        OtherShards             // nil: the same
 
 	Hold *Hold
 
@@ -109,7 +112,7 @@ func Defaults() Config {
 		MaxPullBytes:     256 << 10, MaxPullMessages: 4096, MaxScan: 800, MaxScanBytes: 4 << 20, MaxWaiters: 100_000, MaxPopped: 100_000, MaxDedup: 1 << 24, MaxLights: 100_000, MaxTopics: 30_000, MaxAuditEvents: 20_000, MaxGroups: 20_000, MaxSubscriptions: 200_000, MaxReplies: 10_000, StoreReplies: true,
 		PopRetryPercent: 20, PriorityAscending: true,
 		LockLease: time.Minute, ClientExpiry: 2 * time.Minute, ServerReset: true,
-		RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetentionPeriod: time.Second,
+		RetentionTime: 72 * time.Hour, CompactionLag: 15 * time.Minute, DiskMaxUse: 0.85, DiskStopUse: 0.9, RetainedMaxUse: 0.5, RetentionPeriod: time.Second,
 		ArchiveGrace: 7 * 24 * time.Hour,
 		StoreHost:    func(local netip.AddrPort) netip.AddrPort { return local },
 	}

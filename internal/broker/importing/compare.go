@@ -64,7 +64,7 @@ func (s *Service) differenceAt(q *queue.Queue, want *message.Record) (string, er
 	case err != nil:
 		return "", err
 	case len(entries) > 0 && entries[0].Offset == want.QueueOffset:
-	case q.Compacted() && (len(entries) > 0 || s.isBeforeEnd(q, want.QueueOffset)): // a newer message of its key has replaced it
+	case q.Topic().Compactable() && (len(entries) > 0 || s.isBeforeEnd(q, want.QueueOffset)): // a newer message of its key has replaced it
 		return "", nil
 	default:
 		return "it is missing", nil

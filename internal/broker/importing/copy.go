@@ -107,7 +107,7 @@ func (c *copier) add(ctx context.Context, rec *message.Record) error {
 	switch next := *c.end; {
 	case rec.QueueOffset < next:
 		return c.checkCopied(ctx, c.queue, rec)
-	case rec.QueueOffset > next && !c.queue.Compacted():
+	case rec.QueueOffset > next && !c.queue.Topic().CreatedCompacted():
 		return refusal.New(refusal.Conflict, "%s does not follow the copied ones, which end at %d", describe(rec), next)
 	case rec.QueueOffset > next: // commands are applied after the messages of their entry
 		c.batch.Command(&entry.SkipOffsets{Topic: string(rec.Topic), Items: []entry.QueueAt{{Queue: rec.QueueID, Offset: rec.QueueOffset}}})

@@ -200,7 +200,7 @@ func (c *chosen) scan(hot bool) (looked int, err error) {
 // as many as a run has, and where it ended. What retention takes away matches nothing.
 func (c *chosen) candidates(run []int, from int) (n, next int) {
 	start, bytes := c.picker.store.Shard.Log().Start(), 0
-	if c.wanted.Queue.Compacted() || c.wanted.Queue.Archived() {
+	if c.wanted.Queue.OutlivesLog() {
 		start = 0 // what is left of it is kept
 	}
 	found, byTag := c.found, c.wanted.Rivals == nil

@@ -107,6 +107,9 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 	if q.dest.Config.Compacted() {
 		return q, refusal.New(refusal.Unsupported, "topic %s keeps the newest message of each key (cleanup.policy=COMPACTION): such topics are pulled, not popped", r.Topic)
 	}
+	if q.dest.Queues.CreatedCompacted() { // an acknowledgement would release the record that the queue keeps
+		return q, refusal.New(refusal.Unsupported, "topic %s was created with cleanup.policy=COMPACTION: such topics are pulled, not popped", r.Topic)
+	}
 	if !q.dest.Config.Readable() {
 		return q, refusal.New(refusal.NoPermission, "the topic[%s] peeking message is forbidden", r.Topic)
 	}
@@ -376,7 +379,7 @@ func (p *Pass) popStart(q *attempt, kind Kind, from *queue.Queue, at message.Que
 func (p *Pass) scanFrom(q *attempt, from *queue.Queue, start message.QueueOffset, limit int) match.Scan {
 	scan := match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals, Offset: start, End: q.end, Max: limit}
 	if !from.Archived() {
-		scan.Start = p.store.Queues.Start()
+		scan.Start = from.Topic().Start()
 	}
 	return scan
 }

@@ -112,12 +112,12 @@ func (p *Pass) chooseCold(index *coldIndex) error {
 // readCold reads the records of the answer.
 func (p *Pass) readCold() (err error) {
 	q, a, entries := &p.looked, &p.answer, p.picker.Entries
-	if entries[0].Position < p.store.Shard.Log().Start() && !q.Queue.Compacted() && !q.Queue.Archived() {
+	if entries[0].Position < p.store.Shard.Log().Start() && !q.Queue.OutlivesLog() {
 		q.removing(&a.Result)
 		return nil
 	}
 	a.records, err = p.store.AppendRecordsIn(p.picker.Turn, make([]byte, 0, a.Bytes()), entries, false)
-	if errors.Is(err, commitlog.ErrDropped) && (q.Queue.Compacted() || q.Queue.Archived()) {
+	if errors.Is(err, commitlog.ErrDropped) && q.Queue.OutlivesLog() {
 		q.removing(&a.Result)
 		return nil
 	}
@@ -145,7 +145,7 @@ func (p *Pass) confirm() (*Pulled, error) {
 // removing is the result when messages are gone that were there a moment ago.
 func (q *pull) removing(res *Result) {
 	res.Status, res.Next, res.Count = MessageWasRemoving, q.Offset+1, 0 // one after the other until there is one: those between may be left
-	if q.Queue.Compacted() {
+	if q.Queue.Topic().Compactable() {
 		res.Status, res.Next = NoMatchedMessage, q.Offset // the index knows it by now
 	}
 }

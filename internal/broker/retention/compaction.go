@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
@@ -16,8 +18,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A topic with the attribute cleanup.policy=COMPACTION keeps the newest message of each key (KEYS), however old it is. The leader looks for those that have a
-// newer one, and takes them out of their queues with an entry of the log (entry.Compact). Messages that are younger than Config.CompactionLag are
+// A topic with the attribute cleanup.policy=COMPACTION keeps the newest message of each key (KEYS). The leader looks for those that have a
+// newer one, and takes them out of their queues with an entry of the log (entry.Compact). Messages that are younger than the topic's lag are
 // left alone, so who keeps up sees each one.
 
 const (
@@ -30,14 +32,17 @@ const (
 	compactionRead = 256 << 10
 	// compactionBatch is how many messages one entry takes away.
 	compactionBatch = 4096
-	// DeletionTime is how long a message without a body stays, which deletes its key: who reads a queue from the start within that time does not miss it.
+	// compactionPause is the least time between two runs over a topic whose own lag is short.
+	compactionPause = 15 * time.Second
+	// DeletionTime is for how long a tombstone stays after the run that has removed its key's values, unless the topic says otherwise.
+	// A reader that has got one of these values, and reaches the end within that time, does not miss the tombstone.
 	DeletionTime = 24 * time.Hour
 )
 
 // runCompaction compacts the topics that ask for it, until ctx ends.
 func (s *Service) runCompaction(ctx context.Context) error {
 	var topics []string
-	changes, last := int64(-1), int64(0)
+	changes, last := int64(-1), map[string]int64{} // ms, by topic
 	for {
 		select {
 		case <-ctx.Done():
@@ -46,19 +51,28 @@ func (s *Service) runCompaction(ctx context.Context) error {
 		}
 		if now := s.store.Topics.Changes(); now != changes {
 			topics, changes = s.compactedTopics(), now
+			maps.DeleteFunc(last, func(name string, _ int64) bool { _, found := slices.BinarySearch(topics, name); return !found })
 		}
-		now := s.store.Now()
-		last = min(last, now) // the clock may be set back
-		if len(topics) == 0 || now-last < s.store.Config().CompactionLag.Milliseconds()/8 || !s.store.Shard.Leads() || s.store.Shard.Paused() {
+		if !s.store.Shard.Leads() || s.store.Shard.Paused() {
 			continue
 		}
-		last = now
 		for _, name := range topics {
+			now, pause := s.store.Now(), min(s.store.Config().CompactionLag/8, max(s.timesOf(name).Lag/8, compactionPause))
+			if last[name] = min(last[name], now); now-last[name] < pause.Milliseconds() { // the clock may be set back
+				continue
+			}
+			last[name] = now
 			if err := s.CompactTopic(ctx, name); err != nil && ctx.Err() == nil {
 				s.store.Log.Warn("a topic cannot be compacted yet", "topic", name, "error", err)
 			}
 		}
 	}
+}
+
+func (s *Service) timesOf(topic string) CompactionTimes {
+	t, _ := s.store.Topic(topic)
+	times, _ := ParseCompactionTimes(t.Attributes, s.store.Config().CompactionLag) // they were checked when they were set
+	return times
 }
 
 func (s *Service) compactedTopics() (list []string) {
@@ -69,29 +83,24 @@ func (s *Service) compactedTopics() (list []string) {
 			list = append(list, name)
 		}
 	}
+	slices.Sort(list)
 	return list
 }
 
-// CompactTopic compacts those queues of a topic that have enough new messages.
+// CompactTopic compacts those queues of a topic that have enough new messages, or tombstones whose time is over.
 func (s *Service) CompactTopic(ctx context.Context, name string) error {
-	ages := s.store.Ages.Look()
+	ages, times := s.store.Ages.Look(), s.timesOf(name)
 	for id := int32(0); ; id++ {
 		w, ok := s.store.Window(name, id)
-		if !ok {
+		if !ok || !w.Queue.Topic().Compactable() { // the log has yet to say so
 			return nil
 		}
-		s.store.Shard.RLock()
-		before, left := w.Queue.CompactedTo()
-		s.store.Shard.RUnlock()
-		end, err := w.Young(&ages, s.store.Config().CompactionLag)
+		c := compaction{Window: w, service: s, command: entry.Compact{Topic: name, Queue: id}}
+		end, due, err := c.plan(&ages, times)
+		if err == nil && due {
+			err = c.run(ctx, end)
+		}
 		if err != nil {
-			return err
-		}
-		if fresh := int64(end - before); fresh <= 0 || left > compactionCheap && fresh < left/2 {
-			continue
-		}
-		c := compaction{Window: w, service: s, ages: ages, command: entry.Compact{Topic: name, Queue: id, Before: before}}
-		if err := c.run(ctx, end); err != nil {
 			return err
 		}
 	}
@@ -101,11 +110,39 @@ func (s *Service) CompactTopic(ctx context.Context, name string) error {
 type compaction struct {
 	store.Window
 	service *Service
-	ages    clock.Moment
 	command entry.Compact
 	left    int64
 	gone    int
 	keys    map[keyed]message.QueueOffset // the newest message of each key, of those that are new
+
+	expired    message.QueueOffset // the time of the tombstones before is over
+	marks      bool                // no other tombstones wait, so the time of those that stay begins with this run
+	tombstones message.QueueOffset // behind the last one that stays
+}
+
+// plan finds the end of a run, and says whether the run is worth its reads.
+func (c *compaction) plan(ages *clock.Moment, times CompactionTimes) (end message.QueueOffset, due bool, err error) {
+	c.service.store.Shard.RLock()
+	before, left := c.Queue.CompactedTo()
+	waiting := c.Queue.Tombstones()
+	c.service.store.Shard.RUnlock()
+	c.command.Before, c.marks = max(before, c.Low), waiting.Before == 0
+	if end, err = c.Young(ages, times.Lag); err != nil {
+		return 0, false, err
+	}
+	end = max(end, c.command.Before)
+	fresh := int64(end - c.command.Before)
+	due = fresh > 0 && (left <= compactionCheap || fresh >= left/2)
+	if age := time.Duration(ages.Of(waiting.Position, waiting.Time)) * time.Millisecond; !c.marks && age > times.Tombstone {
+		c.expired, c.marks = waiting.Before, true
+		due = due || left <= compactionCheap || age > DeletionTime
+	}
+	if !due && fresh > 0 && times.MaxLag != entry.Forever {
+		var young message.QueueOffset
+		young, err = c.Young(ages, times.MaxLag)
+		due = young > c.command.Before
+	}
+	return end, due, err
 }
 
 // keyed stands for the KEYS of a message: so much of their SHA-256 that no two are the same.
@@ -129,20 +166,20 @@ func (c *compaction) run(ctx context.Context, end message.QueueOffset) error {
 	err = c.each(ctx, c.Low, end, func(e *queue.Entry, r *message.Record) (more bool, err error) {
 		k, ok := keysOf(r)
 		newest, again := c.keys[k]
-		if ok && again && newest > e.Offset || deletesKey(r) && c.ages.Of(e.Position, r.StoreTime) > DeletionTime.Milliseconds() {
+		if ok && (again && newest > e.Offset || deletesKey(r) && e.Offset < c.expired) {
 			c.command.Gone = append(c.command.Gone, entry.Superseded{Offset: e.Offset, Position: e.Position})
 			if len(c.command.Gone) == compactionBatch {
 				err = c.commit(ctx)
 			}
-		} else {
-			c.left++
+		} else if c.left++; ok && deletesKey(r) {
+			c.tombstones = e.Offset + 1
 		}
 		return err == nil, err
 	})
 	if err != nil {
 		return err
 	}
-	c.command.Before = end
+	c.command.Before, c.command.Marks, c.command.Tombstones = end, c.marks, c.tombstones
 	if err := c.commit(ctx); err != nil {
 		return err
 	}
@@ -226,7 +263,7 @@ func deletesKey(r *message.Record) bool {
 	return !empty
 }
 
-// keysOf is by what a message of a compacted topic is told from others. One that has none, which only the broker itself can have sent, stays.
+// keysOf is by what a message of a compacted topic is told from others. One that has none stays: the broker itself has sent it, or it is from before the policy.
 func keysOf(r *message.Record) (k keyed, ok bool) {
 	keys, ok := message.Property(r.Properties, message.PropertyKeys)
 	if ok {

@@ -6,5 +6,6 @@
 // is a scan of the pending timers whenever such a segment is deleted.
 //
 // Compaction and the retention of a single topic only remove index entries, so offsets stay stable and no second set of files is needed.
-// Compacted records outlive retention in the same way as timers.
+// A topic that is compacted, or kept longer than the log without an archive, is retained: its records are copied in the same way, once. Snapshots,
+// backups and repairs have the view store's records anyway, which objects on each disk would have had to join one by one.
 package retention

@@ -8,7 +8,6 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
-	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -73,16 +72,15 @@ func (r *retention) tend(ctx context.Context) {
 		}
 		before = max(r.awaitFollowers(before, use), min(before, forDisk.before))
 	}
-	if before = s.awaitArchive(before, r.dropped); before <= r.dropped {
-		r.tellFull(use)
-		return
-	}
-	if err := s.store.Do(ctx, &entry.DropLog{Before: before, Reason: why}); err != nil {
+	switch before, err := s.dropLog(ctx, r.dropped, before, why, true); {
+	case err != nil:
 		s.store.Log.Warn("old segments cannot be given up", "error", err)
-		return
+	case before == r.dropped:
+		r.tellFull(use)
+	default:
+		s.logDrop(before, why, forDisk)
+		r.free(before)
 	}
-	s.logDrop(before, why, forDisk)
-	r.free(before)
 }
 
 // awaitArchive holds back what the archive lacks of the log between two positions, however full the disk is.
@@ -219,7 +217,7 @@ func (s *Service) Trim() (done bool) {
 	defer s.trimming.Unlock()
 	defer s.warnLost(s.lost(""), "")
 	s.store.Shard.RLock()
-	start, bounds := s.store.Queues.Start(), s.store.Queues.Bounds()
+	version, bounds := s.trimVersion(), s.store.Queues.Bounds()
 	s.store.Shard.RUnlock()
 	for _, q := range bounds {
 		if err := q.Trim(); err != nil {
@@ -227,16 +225,21 @@ func (s *Service) Trim() (done bool) {
 			return false
 		}
 	}
-	s.trimmedTo.Store(int64(start))
+	s.trimmedTo.Store(version)
 	return true
 }
 
-// TrimIfStale trims the queues if the start of the log has moved since the last successful Trim.
+// trimVersion grows when the start of some topic moves. REQUIRES: the state lock, shared.
+func (s *Service) trimVersion() int64 {
+	return int64(s.store.Queues.Start()) + s.store.Queues.RetentionChanges()
+}
+
+// TrimIfStale trims the queues if the start of the log or of a topic has moved since the last successful Trim.
 func (s *Service) TrimIfStale() {
 	s.store.Shard.RLock()
-	start := s.store.Queues.Start()
+	version := s.trimVersion()
 	s.store.Shard.RUnlock()
-	if int64(start) > s.trimmedTo.Load() {
+	if version > s.trimmedTo.Load() {
 		s.Trim()
 	}
 }
@@ -250,7 +253,7 @@ func (s *Service) TrimQueues() {
 // DropExpired gives up at once what retention would give up next, by order of actor, and says whether there was anything.
 func (s *Service) DropExpired(ctx context.Context, actor string) (dropped bool, err error) {
 	before, why, forDisk := s.due()
-	return s.dropNow(ctx, s.awaitArchive(before, message.Position(s.givenUp.Load())), why, forDisk, actor)
+	return s.dropNow(ctx, before, why, forDisk, actor, true)
 }
 
 // Due is the position before which retention wants to give up the log.
@@ -262,7 +265,7 @@ func (s *Service) Due() message.Position {
 // DropUnarchived is DropExpired, up to a position, that does not wait for the archive.
 func (s *Service) DropUnarchived(ctx context.Context, limit message.Position, actor string) (dropped bool, err error) {
 	before, why, forDisk := s.due()
-	return s.dropNow(ctx, min(before, limit), why+", and not archived", forDisk, actor)
+	return s.dropNow(ctx, min(before, limit), why+", and not archived", forDisk, actor, false)
 }
 
 func (s *Service) due() (before message.Position, why string, forDisk diskDrop) {
@@ -272,11 +275,9 @@ func (s *Service) due() (before message.Position, why string, forDisk diskDrop) 
 	return before, why, forDisk
 }
 
-func (s *Service) dropNow(ctx context.Context, before message.Position, why string, forDisk diskDrop, actor string) (dropped bool, err error) {
-	if int64(before) <= s.givenUp.Load() || before == 0 {
-		return false, nil
-	}
-	if err := s.store.Do(ctx, &entry.DropLog{Before: before, Reason: why + ", by order of " + actor}); err != nil {
+func (s *Service) dropNow(ctx context.Context, before message.Position, why string, forDisk diskDrop, actor string, await bool) (dropped bool, err error) {
+	start := message.Position(s.givenUp.Load())
+	if before, err = s.dropLog(ctx, start, before, why+", by order of "+actor, await); err != nil || before == start {
 		return false, err
 	}
 	s.logDrop(before, why, forDisk)

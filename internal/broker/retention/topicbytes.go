@@ -14,26 +14,36 @@ type mark struct {
 	bytes int64
 }
 
-// measure tells how many queues a topic has, and how many bytes have come to it since the process began.
-func (s *Service) measure(topic string) (queues int, end mark) {
+// topicSize is a topic at one moment.
+type topicSize struct {
+	topic    *queue.Topic // nil if there is none
+	queues   int
+	start    message.Position // before which it has no messages
+	end      mark             // with the bytes that have come to it since the process began
+	removals int64
+}
+
+func (s *Service) measure(topic string) (size topicSize) {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
-	end.at = s.store.Shard.Applied()
+	size.start, size.end.at = s.store.Shard.Log().Start(), s.store.Shard.Applied()
 	t := s.store.Queues.Topic([]byte(topic))
 	if t == nil {
-		return 0, end
+		return size
 	}
 	for _, q := range t.Queues {
-		end.bytes += q.Bytes()
+		size.end.bytes += q.Bytes()
 	}
-	return len(t.Queues), end
+	size.topic, size.queues, size.start, size.removals = t, len(t.Queues), min(size.start, t.Start()), t.Removals()
+	return size
 }
 
 // surplus says up to where in the log a topic has more bytes than it keeps. It remembers marks on the way from there to the
 // end, and reads the index only between two of them that are too far apart.
-func (s *Service) surplus(t *keptTopic, queues int, end mark) (message.Position, error) {
-	if len(t.marks) == 0 || end.bytes < t.marks[len(t.marks)-1].bytes { // it is new, or was made again
-		t.given, t.marks = s.store.Shard.Log().Start(), []mark{{s.store.Shard.Log().Start(), end.bytes - unknown}, end}
+func (s *Service) surplus(t *keptTopic, size topicSize) (message.Position, error) {
+	end := size.end
+	if len(t.marks) == 0 || end.bytes < t.marks[len(t.marks)-1].bytes || t.removals != size.removals { // it is new, was made again, or was compacted
+		t.given, t.marks, t.removals = size.start, []mark{{size.start, end.bytes - unknown}, end}, size.removals
 	}
 	fine := t.bytes / exactness
 	if end.bytes-t.marks[len(t.marks)-1].bytes > fine {
@@ -49,7 +59,7 @@ func (s *Service) surplus(t *keptTopic, queues int, end mark) (message.Position,
 		if to.bytes-from.bytes <= fine || to.at-from.at < 2 {
 			return from.at, nil
 		}
-		between, err := s.spread(t.name, queues, from.at, to)
+		between, err := s.spread(t.name, size.queues, from.at, to)
 		if err != nil {
 			return t.given, err
 		}
@@ -79,8 +89,9 @@ func (s *Service) spread(topic string, queues int, from message.Position, to mar
 					sums[(e.Position-from)/step] += int64(e.Size)
 				}
 			}
-			next += message.QueueOffset(len(found))
-			inside = inside && len(found) > 0 // else it was trimmed meanwhile
+			if inside = inside && len(found) > 0; inside { // else it was trimmed meanwhile
+				next = found[len(found)-1].Offset + 1
+			}
 		}
 		if err != nil {
 			return nil, err

@@ -20,7 +20,7 @@ func (s *Service) DeleteBefore(ctx context.Context, topic string, queue int32, b
 	switch {
 	case !ok:
 		return 0, refusal.New(refusal.TopicNotFound, "shard %s has no queue %d of topic %s", s.store.Config().Name, queue, topic)
-	case t.Compacted():
+	case t.Compacted() && t.Attributes[AttributeRetentionTime]+t.Attributes[AttributeRetentionBytes] == "":
 		return 0, refusal.New(refusal.IllegalOperation, "topic %s keeps the newest message of each key: a message without a body deletes a key", topic)
 	case before < 0 || before > w.High:
 		return 0, refusal.New(refusal.NoMessage, "queue %d of topic %s ends at offset %d, so it has no offset %d", queue, topic, w.High, before)
@@ -30,14 +30,22 @@ func (s *Service) DeleteBefore(ctx context.Context, topic string, queue int32, b
 	return before, s.TrimTo(ctx, &entry.TrimQueues{Topic: topic, Items: []entry.QueueAt{{Queue: queue, Offset: before}}, Reason: "deleted by " + actor})
 }
 
-// TrimTo stores a command, and warns of the groups that lose messages by it.
-func (s *Service) TrimTo(ctx context.Context, c *entry.TrimQueues) error {
+// TrimTo stores commands in one entry, and warns of the groups that lose messages by them.
+func (s *Service) TrimTo(ctx context.Context, trims ...*entry.TrimQueues) error {
+	var topic string // all
+	if len(trims) == 1 {
+		topic = trims[0].Topic
+	}
+	commands := make([]entry.Command, len(trims))
+	for i, c := range trims {
+		commands[i] = c
+	}
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
-	lost := s.lost(c.Topic)
-	if err := s.store.Do(ctx, c); err != nil {
+	lost := s.lost(topic)
+	if err := s.store.Do(ctx, commands...); err != nil {
 		return err
 	}
-	s.warnLost(lost, c.Topic)
+	s.warnLost(lost, topic)
 	return nil
 }

@@ -44,7 +44,8 @@ type Replica struct {
 	Resizing           time.Duration // since the oldest resize of a topic began; only the control shard has any
 	ResizedTopic       string
 
-	Archive Archive
+	Archive  Archive
+	Retained Retained // of the node
 
 	Timers, Transactions         int64
 	TimerOverdue, TransactionAge time.Duration

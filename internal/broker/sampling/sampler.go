@@ -45,6 +45,7 @@ type Sources struct {
 	Node      *throttle.Node
 	Scheduled func(*sample.Replica) // fills in timers, transactions and resizes
 	Archive   func() sample.Archive
+	Retained  func() sample.Retained
 }
 
 // Sampler reads a shard. Any goroutine may use it.
@@ -113,7 +114,7 @@ func (s *Sampler) Health() sample.Replica {
 	} else if why := st.Refusing.Load(); why != nil {
 		r.DiskFull = why.Text
 	}
-	r.Archive = s.src.Archive()
+	r.Archive, r.Retained = s.src.Archive(), s.src.Retained()
 	s.src.Scheduled(&r)
 	s.readFloods(&r)
 

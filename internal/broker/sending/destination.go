@@ -43,6 +43,11 @@ type destination struct {
 	exampleTag string // the first ambiguous tag, kept so that counting does not allocate
 }
 
+// takesRetainedSpace reports whether sends count for retained-max-use. A retry has to be stored in any case.
+func (d *destination) takesRetainedSpace() bool {
+	return d.queues != nil && d.queues.Retained() && !d.queues.CreatedCompacted() && d.name[0] != '%'
+}
+
 // find looks up a topic; nil when there is none.
 func (p *Pass) find(name []byte) *destination {
 	if p.last == nil || !bytes.Equal(p.last.name, name) {

@@ -46,6 +46,9 @@ func (s *Store) ReadStored(turn *budget.Turn, stored queue.Stored, from message.
 func (s *Store) readDropped(turn *budget.Turn, dst []byte, e queue.Entry) ([]byte, error) {
 	out, err := s.Shard.ReadKept(dst, e.Position)
 	if !errors.Is(err, commitlog.ErrDropped) {
+		if turn != nil {
+			turn.Charge(int64(len(out) - len(dst)))
+		}
 		return out, err
 	}
 	record, err := s.Archived.Record(turn, e.Position)

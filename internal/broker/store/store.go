@@ -41,6 +41,7 @@ type Options struct {
 	Offsets      *offset.View
 	Config       config.Config
 	Budget       *budget.Budget // of the node; nil: the store has one of its own
+	Queues       *queue.View    // nil: a new one with IndexMemory
 	Archive      *archive.View
 	ArchiveCache *archiveread.Cache     // of the node; nil: the store has one of its own
 	IndexMemory  int                    // bytes of queue index that stay in memory
@@ -71,6 +72,8 @@ type Store struct {
 	Limiter  func(*Tx) admission.Limiter // makes the rate limits as a Tx sees them; set before the store is used
 	Denials  admission.Denials
 	Refusing atomic.Pointer[refusal.Error] // why new messages are refused at the moment; nil: they are not
+	// RefusingRetained is the same for the topics that have a share in retained-max-use.
+	RefusingRetained atomic.Pointer[refusal.Error]
 
 	opts       Options
 	conf       atomic.Pointer[config.Config]
@@ -84,8 +87,11 @@ type Store struct {
 // Open opens the shard and recovers its views. After [shard.ErrReopen], call it again with new views.
 func Open(o Options) (*Store, commitlog.Recovery, error) {
 	s := &Store{
-		Topics: topic.New(), Groups: group.New(), Queues: queue.New(o.IndexMemory), Offsets: o.Offsets, Records: record.New(), Archive: cmp.Or(o.Archive, archive.New()),
+		Topics: topic.New(), Groups: group.New(), Queues: o.Queues, Offsets: o.Offsets, Records: record.New(), Archive: cmp.Or(o.Archive, archive.New()),
 		Clock: clock.New(o.Now, o.Shard.Now), Log: o.Shard.Log, Budget: o.Budget, opts: o,
+	}
+	if s.Queues == nil {
+		s.Queues = queue.New(o.IndexMemory)
 	}
 	if s.Budget == nil {
 		s.Budget = budget.New(budget.Options{})

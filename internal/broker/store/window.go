@@ -139,7 +139,7 @@ func (w *Window) Since(at message.Position) (message.QueueOffset, error) {
 	low := w.Logged()
 	n := sort.Search(int(w.High-low), func(i int) bool {
 		e, err := w.entry(low + message.QueueOffset(i))
-		if err != nil {
+		if err != nil && !(errors.Is(err, errNoEntry) && w.Queue.Sparse()) {
 			failed = err
 		}
 		return err != nil || e.Position >= at

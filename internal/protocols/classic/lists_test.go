@@ -53,7 +53,7 @@ func TestATopicListWithARefusedEntryChangesNothing(t *testing.T) {
 		"entry 3 of 3 (a.b) is refused": {exportedTopic("a.b", "")},
 		"system topic":                  {exportedTopic("TBW102", "")},
 		"ODD":                           {exportedTopic("B", `"message.type":"ODD"`)},
-		"unchangeable":                  {exportedTopic("Existing", `"cleanup.policy":"COMPACTION"`)},
+		"unchangeable":                  {exportedTopic("Existing", `"queue.type":"BatchCQ"`)},
 		"max-dedup-messages":            {exportedTopic("B", window)},
 		"max-topics":                    {exportedTopic("B", ""), exportedTopic("C", ""), exportedTopic("D", "")},
 	} {

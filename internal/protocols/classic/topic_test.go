@@ -325,16 +325,16 @@ func TestAttributesOfATopicAreRefusedWithWhatIsPossible(t *testing.T) {
 	r := start(t, rigOptions{config: func(c *broker.Config) { c.RetentionBytes = 1 << 20 }})
 	c := r.client(t)
 	for attributes, want := range map[string]string{
-		"+message.type=ANY":               "it is one of NORMAL, FIFO, DELAY,",
-		"+reserve.time=x":                 "it is a number from -1 to",
-		"+nonsense=1":                     "there are cleanup.policy, consistency, dedup,",
-		"+retention.time=soon":            "it is a duration of at least 1s, like 24h",
-		"+retention.time=10ms":            "it is a duration of at least 1s, like 24h",
-		"+retention.time=73h":             "no topic keeps its messages longer than the log, which has them for 72h0m0s (retention-time, fileReservedTime)",
-		"+retention.bytes=-1":             "it is a number of bytes",
-		"+retention.bytes=10000000":       "no topic keeps more than the log, which has 1048576 bytes (retention-bytes)",
-		"+message.type=MIXED":             "mixed-message-types",
-		"+retention.time=1h," + compacted: "however old it is",
+		"+message.type=ANY":         "it is one of NORMAL, FIFO, DELAY,",
+		"+reserve.time=x":           "it is a number from -1 to",
+		"+nonsense=1":               "there are cleanup.policy, compaction.lag, compaction.max.lag, consistency, dedup,",
+		"+retention.time=soon":      "it is a duration of at least 1s, like 24h",
+		"+retention.time=10ms":      "it is a duration of at least 1s, like 24h",
+		"+tombstone.time=-1s":       "it is a duration like 0s",
+		"+retention.bytes=-1":       "it is a number of bytes",
+		"+retention.bytes=10000000": "the log has only 1048576 bytes (retention-bytes)",
+		"+message.type=MIXED":       "mixed-message-types",
+		"+compaction.lag=2h,+compaction.max.lag=1h," + compacted: "less than compaction.lag",
 	} {
 		a := c.call(protocol.ReqUpdateAndCreateTopic, topicFields("T", 1, 1, 6, ext{"attributes": attributes}), nil)
 		require.NotEqual(t, int32(0), a.Code, attributes)

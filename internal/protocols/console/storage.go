@@ -23,7 +23,7 @@ func (v *view) storage() (*ui.Page, error) {
 	p := v.LivePage("Storage", "What topics take on the disks and in the archive.")
 	address := kit.Mono(status.Address)
 	if status.Address == "" {
-		address = kit.Text(v.T("None: no topic is kept longer than the log"))
+		address = kit.Text(v.T("None: the disks keep all messages"))
 	}
 	if slices.ContainsFunc(status.Shards, func(s manage.ShardArchive) bool { return s.Holds }) {
 		p.Add(ui.Notice{
@@ -55,7 +55,7 @@ func (v *view) shardSpace(list []manage.ShardArchive) *ui.Table {
 
 // topicSpace lists the topics of users before those of the server.
 func (v *view) topicSpace(list []manage.TopicSpace) *ui.Table {
-	t := v.Table("Topic", "Owner", "Messages are kept for", "On each replica", "In the archive", "Oldest archived message")
+	t := v.Table("Topic", "Owner", "Messages are kept for", "On each replica", "Of that, beyond the log", "In the archive", "Oldest archived message")
 	t.Empty = v.Empty("No topic has messages.", "metaq archive topics")
 	system := v.Manage.SystemTopics()
 	for _, s := range kit.HighestFirst(list, func(s manage.TopicSpace) float64 { return map[bool]float64{false: 1}[system(s.Topic)] }) {
@@ -67,7 +67,7 @@ func (v *view) topicSpace(list []manage.TopicSpace) *ui.Table {
 			oldest = v.When(s.Oldest)
 		}
 		kept := v.keptFor(s.Compacted, entry.RetentionTime(map[string]string{entry.AttributeRetentionTime: s.Retention}))
-		t.Add(name, kit.Text(s.Owner), kept, bytesOf(s.DiskBytes), optional(s.ArchiveBytes, kit.Size), oldest)
+		t.Add(name, kit.Text(s.Owner), kept, bytesOf(s.DiskBytes), optional(s.RetainedBytes, kit.Size), optional(s.ArchiveBytes, kit.Size), oldest)
 	}
 	return t
 }
@@ -102,17 +102,16 @@ func (v *view) retention(attributes map[string]string) ui.Cell {
 	return v.keptFor(attributes[entry.AttributeCleanup] == entry.Compaction, entry.RetentionTime(attributes))
 }
 
-// keptFor is a topic's own time if that is shorter than the server's, or if there is an archive.
+// keptFor is a topic's own time, or else the server's.
 func (v *view) keptFor(compacted bool, own time.Duration) ui.Cell {
-	if compacted {
-		return kit.Text(v.T("The newest of each key, for ever"))
-	}
 	kept, _ := units.ParseDuration(v.setting("retention-time").Value)
-	if own > 0 && (own < kept || v.setting("archive").Value != "") {
-		kept = own
-	}
-	if kept == entry.Forever {
+	switch {
+	case compacted && (own == 0 || own == entry.Forever):
+		return kit.Text(v.T("The newest of each key, for ever"))
+	case compacted:
+		return kit.Text(v.Duration(own.Seconds())).Noting(v.T("The newest of each key"))
+	case own == entry.Forever:
 		return kit.Text(v.T("For ever"))
 	}
-	return kit.Text(v.Duration(kept.Seconds()))
+	return kit.Text(v.Duration(cmp.Or(own, kept).Seconds()))
 }

@@ -27,14 +27,14 @@ func TestASettingIsHonouredRefusedOrReportedTruly(t *testing.T) {
 	c := newRig(t, 1, nil).dial().create("t", 4, "retention.ms", "3600000", "retention.bytes", "1000", "segment.bytes", "1")
 	require.Subset(t, c.settings("t"), map[string]string{"cleanup.policy": "delete", "retention.ms": "3600000", "retention.bytes": "1000"})
 	require.NotContains(t, c.settings("t"), "segment.bytes")
-	require.Subset(t, c.create("log", 1, "cleanup.policy", "compact,delete", "retention.ms", "5").settings("log"), map[string]string{"cleanup.policy": "compact", "retention.ms": "-1"})
+	require.Subset(t, c.create("log", 1, "cleanup.policy", "compact,delete", "retention.ms", "5").settings("log"), map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "1000"})
 	require.Equal(t, "259200000", c.create("app-repartition", 1, "retention.ms", "-1", "retention.bytes", "-1").settings("app-repartition")["retention.ms"])
 	for text, refused := range map[string]kmsg.CreateTopicsResponseTopic{
 		"exists already":        c.tryCreate("t", 4),
 		"the limit is 127":      c.tryCreate(strings.Repeat("t", 128), 1),
 		"consists of letters":   c.tryCreate("a|b", 1),
 		"at least one":          c.tryCreate("u", 0),
-		"(retention-time)":      c.tryCreate("u", 1, "retention.ms", "-1"),
+		"less than compaction":  c.tryCreate("u", 1, "min.compaction.lag.ms", "2000", "max.compaction.lag.ms", "1000"),
 		"always CreateTime":     c.tryCreate("u", 1, "message.timestamp.type", "LogAppendTime"),
 		"has 1 for all topics":  c.tryCreate("u", 1, "min.insync.replicas", "2"),
 		"setting remote.stor":   c.tryCreate("u", 1, "remote.storage.enable", "true"),
@@ -56,7 +56,7 @@ func TestASettingIsHonouredRefusedOrReportedTruly(t *testing.T) {
 	}
 	require.Zero(t, alter("retention.ms", kmsg.IncrementalAlterConfigOpDelete, ""))
 	require.Zero(t, alter("max.message.bytes", kmsg.IncrementalAlterConfigOpSet, "1024"))
-	require.Equal(t, code.InvalidConfig, alter("cleanup.policy", kmsg.IncrementalAlterConfigOpSet, "compact"))
+	require.Equal(t, code.InvalidConfig, alter("cleanup.policy", kmsg.IncrementalAlterConfigOpSet, "forget"))
 	require.Subset(t, c.settings("t"), map[string]string{"retention.ms": "259200000", "retention.bytes": "1000", "max.message.bytes": "1024"})
 	_, result := c.produce("t", 0, kafkatest.Values(strings.Repeat("x", 1025)))
 	require.Equal(t, code.MessageTooLarge, result)

@@ -123,7 +123,7 @@ func (c *call) alter(kind kmsg.ConfigResourceType, kafka string, values map[stri
 	if t.err != nil {
 		return t.err
 	}
-	attributes, err := c.attributesOf(&configChange{name: t.Name, partitions: t.table.Len(), values: values, compacted: new(t.Any()).Compacted()})
+	attributes, err := c.attributesOf(&configChange{name: t.Name, partitions: t.table.Len(), values: values, current: t.Any().Attributes})
 	if err != nil || dryRun {
 		return err
 	}

@@ -65,6 +65,8 @@ const (
 	KindExpireObjects Kind = 132
 	KindForgetObjects Kind = 133
 	KindDisownObjects Kind = 134
+
+	KindRetainTopic Kind = 140
 )
 
 // ErrMalformed marks a run of commands that cannot be read.

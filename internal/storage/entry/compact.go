@@ -17,6 +17,9 @@ type Compact struct {
 	Before message.QueueOffset
 	Left   int64
 	Gone   []Superseded // in ascending order
+	// Marks says that the time of the tombstones before the offset Tombstones begins with this entry, since no older message has their keys. 0: there are none.
+	Marks      bool
+	Tombstones message.QueueOffset
 }
 
 // Superseded is a message that goes.
@@ -34,6 +37,7 @@ func (c *Compact) AppendBody(dst []byte) []byte {
 	dst = appendInt(dst, 3, int64(c.Queue))
 	dst = appendInt(dst, 4, int64(c.Before))
 	dst = appendInt(dst, 5, c.Left)
+	dst = appendInt(appendBool(dst, 7, c.Marks), 8, int64(c.Tombstones))
 	if len(c.Gone) == 0 {
 		return dst
 	}
@@ -62,6 +66,10 @@ func (c *Compact) ParseBody(b []byte) (err error) {
 			c.Left = f.int()
 		case 6:
 			err = c.unpack(f.bytes)
+		case 7:
+			c.Marks = f.bool()
+		case 8:
+			c.Tombstones = message.QueueOffset(f.int())
 		}
 	})
 	if malformed != nil {

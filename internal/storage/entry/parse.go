@@ -65,6 +65,8 @@ var kinds = map[Kind]struct {
 	KindExpireObjects: {"expire archive objects", func() Command { return new(ExpireObjects) }},
 	KindForgetObjects: {"forget archive objects", func() Command { return new(ForgetObjects) }},
 	KindDisownObjects: {"disown archive objects", func() Command { return new(DisownObjects) }},
+
+	KindRetainTopic: {"retain topic", func() Command { return new(RetainTopic) }},
 }
 
 // formats are the kinds that not every program knows, with the format of data folders that came with them.
@@ -74,6 +76,7 @@ var formats = map[Kind]int{
 	KindSkipOffsets: FormatImport, KindBackdate: FormatImport,
 	KindPrepareBranch: FormatBranches, KindEndBranch: FormatBranches, KindProducerBatch: FormatProducers,
 	KindPlanObject: FormatArchive, KindAddObject: FormatArchive, KindExpireObjects: FormatArchive, KindForgetObjects: FormatArchive, KindDisownObjects: FormatArchive,
+	KindRetainTopic: FormatRetention,
 }
 
 // Format is the format version that a data folder has to name before its log has a command of the kind: programs that know older formats only would

@@ -60,3 +60,42 @@ func (c *TrimQueues) ParseBody(b []byte) error {
 		}
 	})
 }
+
+// FormatRetention is the data format of a topic that outlives the log without an archive, has changed its cleanup policy, or has its own times for compaction.
+const FormatRetention = 19
+
+// RetainTopic says what a later [DropLog] means for a topic.
+type RetainTopic struct {
+	Topic string
+	// Retained says that each replica copies the topic's messages before it deletes their segment.
+	Retained bool
+	// Start is the start of the log. Earlier messages of a topic that becomes retained stay deleted.
+	Start message.Position
+	// Compacted lets [Compact] remove messages from now on. It cannot be taken back.
+	Compacted bool
+}
+
+// Kind implements Command.
+func (*RetainTopic) Kind() Kind { return KindRetainTopic }
+
+// AppendBody implements Command.
+func (c *RetainTopic) AppendBody(dst []byte) []byte {
+	return appendInt(appendBool(appendBool(appendString(dst, 1, c.Topic), 2, c.Retained), 3, c.Compacted), 4, int64(c.Start))
+}
+
+// ParseBody implements Command.
+func (c *RetainTopic) ParseBody(b []byte) error {
+	*c = RetainTopic{}
+	return fields(b, func(n protowire.Number, f field) {
+		switch n {
+		case 1:
+			c.Topic = f.str()
+		case 2:
+			c.Retained = f.bool()
+		case 3:
+			c.Compacted = f.bool()
+		case 4:
+			c.Start = message.Position(f.int())
+		}
+	})
+}

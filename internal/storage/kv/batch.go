@@ -7,6 +7,8 @@ type Batch struct {
 	b     opaque
 	store *Store
 	err   error
+
+	owners map[uint64]bool // for which it has retained records
 }
 
 // Set gives key a value; both are copied.

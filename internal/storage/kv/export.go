@@ -114,7 +114,7 @@ func (s *Store) Import(from *gob.Decoder) error {
 		}
 		b := s.NewBatch()
 		for _, p := range pairs {
-			b.Set(p.Key, p.Value)
+			b.SetImported(p.Key, p.Value)
 		}
 		if err := errors.Join(s.commit(b), s.Flush()); err != nil { // only Flush notices a full disk
 			return err

@@ -76,8 +76,13 @@ func (r Reader) EachReleased(f func(pos message.Position)) error {
 // Unkeep removes a kept record from a copy, and ForgetReleased the note in the store that it was copied from.
 func (b *Batch) Unkeep(pos message.Position) { b.Delete(KeptKey(pos)) }
 
-// UnkeepFrom removes the kept records from a position on from a copy.
-func (b *Batch) UnkeepFrom(pos message.Position) { b.DeleteRange(KeptKey(pos), PrefixEnd(keptKey)) }
+// UnkeepFrom removes the kept and the retained records from a position on from a copy.
+func (b *Batch) UnkeepFrom(pos message.Position) {
+	b.DeleteRange(KeptKey(pos), PrefixEnd(keptKey))
+	for _, owner := range b.store.state.owners.all() {
+		b.DeleteRange(RetainedKey(owner, pos), RetainedKey(owner, AllPositions))
+	}
+}
 
 // ForgetReleased removes the note that a kept record was released.
 func (b *Batch) ForgetReleased(pos message.Position) { b.Delete(keyOfReleased(pos)) }

@@ -30,6 +30,7 @@ type state struct {
 	dir     string
 	log     *slog.Logger
 	reserve reserve
+	owners  owners
 	unlock  closeFunc // may be called twice
 	existed bool      // opening the store writes nothing: what is written meanwhile is the background's, and may wait
 

@@ -78,7 +78,7 @@ func Open(fs vfs.FS, dir string, log *slog.Logger) (_ *Store, err error) {
 	s := &Store{Reader: Reader{db}, db: db, state: state, fs: o.FS, dir: dir}
 	err = o.FS.MkdirAll(s.path(""), 0o755)
 	if err == nil {
-		err = errors.Join(s.loadApplied(), s.loadKept())
+		err = errors.Join(s.loadApplied(), s.loadKept(), s.loadOwners())
 	}
 	if pebble.IsCorruptionError(err) {
 		err = damage(err)
@@ -109,8 +109,7 @@ func options(fs vfs.FS, state *state) *pebble.Options {
 			DataCorruption:  state.corrupted,
 		},
 	}
-	// Index chunks do not compress, and trying to cost an eighth of a pipelined send.
-	o.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionNone })
+	o.ApplyCompressionSettings(state.compression)
 	// There is one compaction at a time, always. Pebble's own scheduler looks ten times a second whether there may be more by now.
 	o.CompactionConcurrencyRange = func() (lower, upper int) { return 1, 1 }
 	o.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()

@@ -139,7 +139,12 @@ func (s *Shard) WriteBase(w io.Writer) (err error) {
 		return err == nil
 	}
 	if err == nil {
-		failed := from.EachKept(0, start, func(pos message.Position, record []byte) bool { return put(kv.KeptKey(pos), record) })
+		failed := eachCopied(from.Reader, 0, start, func(owner uint64, pos message.Position, record []byte) bool {
+			if owner == noOwner {
+				return put(kv.KeptKey(pos), record)
+			}
+			return put(kv.RetainedKey(owner, pos), record)
+		})
 		err = cmp.Or(err, failed)
 	}
 	for _, v := range s.views() {
@@ -208,7 +213,7 @@ func (c *Copy) PutBase(r io.Reader) (err error) {
 	m.Hurry() // a full disk is an error here
 	b, size := m.NewBatch(), 0
 	h, err := ReadBase(r, func(key, value []byte) error {
-		b.Set(key, value)
+		b.SetImported(key, value)
 		if size += len(key) + len(value); size < keepBatch {
 			return nil
 		}

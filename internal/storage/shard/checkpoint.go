@@ -72,6 +72,7 @@ func (s *Shard) beginCheckpoint() {
 		s.Stats.Checkpoint.Observe(time.Since(start))
 		s.dropSegments(true)
 		s.renewMemory()
+		s.reclaim()
 	})
 }
 

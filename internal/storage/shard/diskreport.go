@@ -17,6 +17,10 @@ type DiskReport struct {
 	Use        float64          `json:"use"`                  // the used fraction of the disk
 	DropBefore message.Position `json:"dropBefore,omitempty"` // deleting the log before it is this shard's part in meeting disk-max-use
 	Refusing   bool             `json:"refusing,omitempty"`   // the disk is above disk-stop-use, or full
+	// RetainedFull says that the topics which outlive the log have more than their share of the disk.
+	RetainedFull bool `json:"retainedFull,omitempty"`
+	// Applied is the sender's position in the log.
+	Applied message.Position `json:"applied,omitempty"`
 }
 
 // DiskReports passes reports between the retention of a replica and its connections to other nodes. Any goroutine.

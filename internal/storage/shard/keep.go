@@ -23,6 +23,8 @@ const (
 	keepStep   = 256 << 20
 	keepBatch  = 4 << 20
 	keepAround = 64 << 10 // what the store writes around them
+	// retainSegments bounds the segments of a step while a [Retainer] has records, since each step reads the index of all its segments.
+	retainSegments = 8
 )
 
 // Taker is a [Holder] that may come to need records that the log has had for a while. The store does not know those before the next checkpoint.
@@ -89,8 +91,14 @@ func (s *Shard) findNeeded(before message.Position) (n needed, err error) {
 	if len(n.starts) < 2 {
 		return n, nil // not a whole one
 	}
+	if len(n.starts) > retainSegments+1 && s.RetainsSince() > 0 {
+		n.starts, before = n.starts[:retainSegments+1], n.starts[retainSegments]
+	}
 	n.bytes = make([]int64, len(n.starts))
 	err = s.holders(before, func(h Holder) (message.Position, error) {
+		if err := s.retainedBy(h, start, before, func(_ uint64, pos message.Position, size int32) error { return n.add(pos, size) }); err != nil {
+			return 0, err
+		}
 		any := false
 		next, err := h.Needed(s.store.Reader, start, before, func(pos message.Position, size int32) error {
 			any = true
@@ -102,6 +110,26 @@ func (s *Shard) findNeeded(before message.Position) (n needed, err error) {
 		return max(next, before), err // what will be needed lies further on
 	})
 	return n, err
+}
+
+// retainedBy calls [Retainer.Retained], if a view has it.
+func (s *Shard) retainedBy(h Holder, from, to message.Position, f func(owner uint64, pos message.Position, size int32) error) error {
+	if r, ok := h.(Retainer); ok {
+		return r.Retained(s.store.Reader, from, to, f)
+	}
+	return nil
+}
+
+// RetainsSince is the latest [Retainer.RetainsSince]. A replica that has not applied that entry must not delete segments on its leader's word.
+func (s *Shard) RetainsSince() (since message.Position) {
+	s.state.RLock()
+	defer s.state.RUnlock()
+	for _, v := range s.opts.Views {
+		if r, ok := v.(Retainer); ok {
+			since = max(since, r.RetainsSince())
+		}
+	}
+	return since
 }
 
 // keepNeeded copies what views need of the log before a position, and says up to where that is done. It runs when a
@@ -126,7 +154,10 @@ func (s *Shard) keepNeeded(n *needed) (message.Position, error) {
 		}
 	}
 	err := s.holders(before, func(h Holder) (message.Position, error) {
-		_, err := h.Needed(s.store.Reader, n.starts[0], before, k.keep)
+		_, err := h.Needed(s.store.Reader, n.starts[0], before, func(pos message.Position, size int32) error { return k.keep(noOwner, pos, size) })
+		if err == nil {
+			err = s.retainedBy(h, n.starts[0], before, k.keep)
+		}
 		return k.done, err
 	})
 	if err == nil {
@@ -166,7 +197,28 @@ type keeper struct {
 	records, total int
 }
 
-func (k *keeper) keep(pos message.Position, size int32) error {
+// noOwner is that of the records that holders keep.
+const noOwner = 0
+
+func storeRecord(b *kv.Batch, owner uint64, pos message.Position, record []byte) {
+	if owner == noOwner {
+		b.Keep(pos, record)
+	} else {
+		b.Retain(owner, pos, record)
+	}
+}
+
+// eachCopied calls f with the kept and then the retained records between two positions, until it returns false.
+func eachCopied(r kv.Reader, from, to message.Position, f func(owner uint64, pos message.Position, record []byte) (more bool)) error {
+	more := true
+	err := r.EachKept(from, to, func(pos message.Position, record []byte) bool { more = f(noOwner, pos, record); return more })
+	if err != nil || !more {
+		return err
+	}
+	return r.EachRetained(from, to, f)
+}
+
+func (k *keeper) keep(owner uint64, pos message.Position, size int32) error {
 	if k.stays(entry.Place{Position: pos, Size: size}) {
 		return nil
 	}
@@ -174,7 +226,7 @@ func (k *keeper) keep(pos message.Position, size int32) error {
 		k.lose(pos, size, why)
 		return nil
 	}
-	k.batch.Keep(pos, k.record)
+	storeRecord(k.batch, owner, pos, k.record)
 	k.records, k.total, k.bytes = k.records+1, k.total+int(size), k.bytes+int(size)
 	if k.bytes < keepBatch {
 		return nil
@@ -238,7 +290,10 @@ func (k *keeper) lose(pos message.Position, size int32, why error) {
 // ReadKept appends the record to dst that was at a position in a part of the log that is gone, and that a view needs (see
 // [Holder]). The error of one that was not kept is [commitlog.ErrDropped].
 func (s *Shard) ReadKept(dst []byte, pos message.Position) ([]byte, error) {
-	dst, found, err := s.store.Kept(dst, pos)
+	dst, found, err := s.store.Kept(dst, pos) // first, because a search among the owners costs more
+	if err == nil && !found {
+		dst, found, err = s.store.Retained(dst, pos)
+	}
 	if err == nil && !found {
 		err = fmt.Errorf("%w: position %d, the start is %d", commitlog.ErrDropped, pos, s.log.Start())
 	}

@@ -190,7 +190,7 @@ func (r *refold) copyMemory() (err error) {
 		return err
 	}
 	c := copier{s: s, to: s.store, batch: s.store.NewBatch()}
-	if err := m.EachKept(0, r.from, c.keep); err != nil || c.err != nil {
+	if err := eachCopied(m.Reader, 0, r.from, c.keep); err != nil || c.err != nil {
 		return errors.Join(err, c.err)
 	}
 	if err := s.copyKeys(m.Reader, c.batch); err != nil {
@@ -262,7 +262,7 @@ func (r *refold) recall() error {
 	}
 	var failed error
 	bytes := 0
-	err := s.store.EachKept(0, r.from, func(pos message.Position, b []byte) bool {
+	err := eachCopied(s.store.Reader, 0, r.from, func(owner uint64, pos message.Position, b []byte) bool {
 		at, record := At{Position: pos}, &s.tail.record
 		if err := at.parse(record, b); err != nil {
 			s.passOverRecord(pos, err)
@@ -270,7 +270,11 @@ func (r *refold) recall() error {
 		}
 		at.Time = record.StoreTime
 		for _, v := range views {
-			failed = errors.Join(failed, v.Recall(at, record))
+			if owner == noOwner {
+				failed = errors.Join(failed, v.Recall(at, record))
+			} else if v, ok := v.(Retainer); ok {
+				v.RecallRetained(owner, at, record)
+			}
 		}
 		if bytes += len(b); int64(bytes) >= s.opts.CheckpointBytes && failed == nil {
 			bytes, failed = 0, r.save(kv.Applied{})

@@ -1,6 +1,7 @@
 package shard_test
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -73,7 +74,7 @@ func stateOf(t *testing.T, s setup) (out []string) {
 	for _, b := range r.queues.Bounds() {
 		require.NoError(t, b.Trim())
 	}
-	start := r.Log().Start()
+	start, firstIndex := r.Log().Start(), r.Log().Segments()[0].FirstIndex
 	names := map[string]bool{}
 	for _, name := range r.topicNames(t) {
 		for _, q := range r.queues.Topic([]byte(name)).Queues {
@@ -83,7 +84,7 @@ func stateOf(t *testing.T, s setup) (out []string) {
 				out = append(out, fmt.Sprintf("%s %d: min %d", name, q.ID(), q.Min()))
 			}
 			for _, e := range entriesOf(t, q) {
-				if e.Position >= start || q.Compacted() {
+				if e.Position >= start || q.Topic().Retained() {
 					out = append(out, fmt.Sprintf("%s %d: %+v", name, q.ID(), e))
 				}
 			}
@@ -104,6 +105,11 @@ func stateOf(t *testing.T, s setup) (out []string) {
 	store, err := kv.Open(s.fs, "shard/views", slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	require.NoError(t, store.Scan([]byte{0, 'k'}, []byte{0xff}, func(k, v []byte) bool {
+		if k[0] == 'I' { // only the log has a producer's batches, so its last one counts, unless retention has deleted that
+			if v = slices.Concat(v[:28], v[len(v)-16:]); binary.BigEndian.Uint64(v[12:]) < firstIndex {
+				return true
+			}
+		}
 		if !slices.Contains([]byte{'k', 'q'}, k[0]) && !strings.HasPrefix(string(k), "\x00r") {
 			out = append(out, fmt.Sprintf("%q=%x", k, v))
 		}

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -107,7 +108,7 @@ func (s *Shard) copyLasting(before message.Position) (err error) {
 		copied, before = start, max(copied, before)
 		c.batch.UnkeepFrom(copied)
 	}
-	if err := from.EachKept(copied, before, c.keep); err != nil || c.err != nil {
+	if err := eachCopied(from.Reader, copied, before, c.keep); err != nil || c.err != nil {
 		return errors.Join(err, c.err)
 	}
 	var released []message.Position
@@ -117,7 +118,7 @@ func (s *Shard) copyLasting(before message.Position) (err error) {
 	for _, pos := range released {
 		c.batch.Unkeep(pos)
 	}
-	if err := s.copyKeys(from.Reader, c.batch); err != nil {
+	if err := cmp.Or(c.batch.FollowReleases(from.Reader), s.copyKeys(from.Reader, c.batch)); err != nil {
 		return err
 	}
 	c.batch.SetCopied(max(copied, before))
@@ -127,14 +128,31 @@ func (s *Shard) copyLasting(before message.Position) (err error) {
 	if err := m.Flush(); err != nil {
 		return err
 	}
-	if s.remembered.Store(int64(max(copied, before))); len(released) == 0 {
-		return nil
-	}
+	s.remembered.Store(int64(max(copied, before)))
+	return errors.Join(s.forgetReleased(from.Reader, released), m.Reclaim())
+}
+
+// forgetReleased deletes the notes of a snapshot about released records, which the second copy has followed.
+func (s *Shard) forgetReleased(snapshot kv.Reader, released []message.Position) error {
 	b := s.store.NewBatch()
 	for _, pos := range released {
 		b.ForgetReleased(pos)
 	}
+	if removed, err := b.ForgetRemoved(snapshot); err != nil || !removed && len(released) == 0 {
+		return err
+	}
 	return s.store.CommitKept(b, 0)
+}
+
+// reclaim frees the space of released records in both stores. On a quiet shard, nothing else would renew the second copy.
+func (s *Shard) reclaim() {
+	if !s.store.Reclaimable() || !s.hasRoomForMemory() {
+		return
+	}
+	s.remember(s.log.Start())
+	if err := s.store.Reclaim(); err != nil {
+		s.opts.Log.Warn("the space of deleted messages is not free yet; it is tried again after the next checkpoint", "error", err)
+	}
 }
 
 // copyKeys puts all lasting keys of a store into a batch, in place of those that were there.
@@ -161,13 +179,15 @@ type copier struct {
 	to    *kv.Store
 	batch *kv.Batch
 	bytes int
+	end   message.Position // behind the records so far
 	err   error
 }
 
-func (c *copier) keep(pos message.Position, record []byte) (more bool) {
-	c.batch.Keep(pos, record)
+func (c *copier) keep(owner uint64, pos message.Position, record []byte) (more bool) {
+	storeRecord(c.batch, owner, pos, record)
+	c.end = max(c.end, pos+1)
 	if c.bytes += len(record); c.bytes >= keepBatch {
-		c.err = c.to.CommitKept(c.batch, pos+1)
+		c.err = c.to.CommitKept(c.batch, c.end)
 		c.batch, c.bytes = c.to.NewBatch(), 0
 	}
 	select {

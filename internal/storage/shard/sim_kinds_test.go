@@ -84,6 +84,8 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 		return &entry.ForgetObjects{Series: rng.Uint64N(5), Before: 1, Orphan: group}
 	case entry.KindDisownObjects:
 		return &entry.DisownObjects{}
+	case entry.KindRetainTopic:
+		return &entry.RetainTopic{Topic: topic, Retained: rng.IntN(2) == 0, Start: n.r.Log().Start()}
 	case entry.KindOwnQueues:
 		return &entry.OwnQueues{Group: group, Topic: topic, Queues: []int32{items[0].Queue}, Client: []string{"", "c1", "c2"}[rng.IntN(3)]}
 	case entry.KindPutSetting:

@@ -97,6 +97,18 @@ type Holder interface {
 	Needed(s kv.Reader, from, to message.Position, f func(pos message.Position, size int32) error) (next message.Position, err error)
 }
 
+// Retainer is a [Taker] that also needs long runs of records. They are stored by their owner ([kv.Batch.Retain]), and apart from those that
+// holders keep, so a record may have both. [Shard.ReadKept] finds them until the batch of a checkpoint releases them.
+type Retainer interface {
+	Taker
+	// Retained is like Needed for such records. It gives them in the order of the log.
+	Retained(s kv.Reader, from, to message.Position, f func(owner uint64, pos message.Position, size int32) error) error
+	// RecallRetained is like [Recaller.Recall] for such records. It gets those of one owner after the other.
+	RecallRetained(owner uint64, at At, r *Record)
+	// RetainsSince is the position of the newest entry by which the view has come to retain records; 0 if it has not. REQUIRES: the state lock, shared.
+	RetainsSince() message.Position
+}
+
 // Restorer is a view whose part of the store can be made anew. All are.
 type Restorer interface {
 	View

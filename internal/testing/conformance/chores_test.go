@@ -224,6 +224,34 @@ func startFilling(t *testing.T) *filling {
 	return f
 }
 
+func TestTopicsThatOutliveTheLogHaveAShareOfTheDisk(t *testing.T) {
+	t.Parallel()
+	f, body := startFilling(t), strings.Repeat("x", 2000)
+	f.makeWith("Long", 1, "+retention.time=forever")
+	f.makeWith("Compacted", 1, compacted)
+	f.configure(func(c *broker.Config) { c.RetainedMaxUse = 0.05 })
+	sent := 0
+	refused := func() bool {
+		err := f.c.send("Long", 0, body, "").err
+		if err == nil {
+			sent++
+		}
+		return refusedFor(err, refusal.Unavailable)
+	}
+	eventually(t, refused, "its messages count while they are in the log")
+	require.ErrorContains(t, f.c.send("Long", 0, body, "").err, "retained-max-use")
+	require.True(t, f.b.Sampler.Health().Retained.Full())
+	f.c.mustSend("T", 0, "others go on", "")
+	f.c.mustSend("Compacted", 0, "so does this", props("KEYS", "k"))
+
+	f.disk.others.Store(f.disk.size*88/100 - f.disk.log())
+	eventually(t, func() bool { return f.low("T", 0) > 0 }, "a full disk takes the messages of other topics")
+	got, _ := f.c.readAll("Long", 0)
+	require.Len(t, got, sent)
+	f.configure(func(c *broker.Config) { c.RetainedMaxUse = 0.5 })
+	eventually(t, func() bool { return !refused() }, "a larger share takes sends again")
+}
+
 // A clock that is ahead, for a moment or for long, does not make messages old.
 func TestAClockThatIsAheadGivesUpNothing(t *testing.T) {
 	t.Parallel()

@@ -40,6 +40,7 @@ type Kind struct {
 // Kinds is the inventory.
 var Kinds = []Kind{
 	{"Messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{"KindDropLog", "KindTrimQueues", "KindPutLights", "KindCompact"}},
+	{"Retained messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{"KindRetainTopic"}},
 	{"Archived messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{
 		"KindPlanObject", "KindAddObject", "KindExpireObjects", "KindForgetObjects", "KindDisownObjects",
 	}},

@@ -130,6 +130,7 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		NoLeader:            {Missing: []string{"b"}},
 		Disk:                replica(sample.Replica{DiskUse: 0.81}),
 		DiskFull:            replica(sample.Replica{DiskFull: "the disk is full"}),
+		RetainedSpace:       replica(sample.Replica{Retained: sample.Retained{Bytes: 81, Limit: 100}}),
 		SlowSync:            replica(sample.Replica{Sync: time.Second}),
 		Damage:              replica(sample.Replica{DamagedBytes: 1}),
 		ClockStep:           replica(sample.Replica{ClockStep: -time.Minute}),

@@ -210,6 +210,8 @@ func (fs *findings) node(r *sample.Replica) {
 	}
 	fs.check(Disk, r.Node, 100*r.DiskUse).say("The disk of node %s is %.1f %% full, with %d MiB free", r.Node, 100*r.DiskUse, r.DiskFree>>20)
 	fs.check(DiskFull, r.Node, oneIf(r.DiskFull != "")).say("The disk of node %s takes no messages: %s", r.Node, r.DiskFull)
+	fs.check(RetainedSpace, r.Node, 100*r.Retained.Use()).
+		say("On node %s, the topics that outlive the log have %.1f %% of their %d MiB", r.Node, 100*r.Retained.Use(), r.Retained.Limit>>20)
 	if f := fs.check(SlowSync, r.Node, r.Sync.Seconds()); r.Hangs != "" {
 		f.say("The disk of node %s hangs: %s", r.Node, r.Hangs)
 	} else {

@@ -144,11 +144,9 @@ func (r *Request) Check() error {
 // check is [Request.Check] with what no reviewer could grant on this server.
 func (s *Service) check(r *Request) error {
 	conf := s.b.Config()
-	switch kept := hours(conf.LongestRetention()); {
+	switch {
 	case r.Kind.check() == nil && s.reserved(r.Kind, r.Name):
 		return invalid("the %s %.255s belongs to the server or its tools, and needs no application", r.Kind, r.Name)
-	case r.Kind == Topic && r.RetentionHours > kept:
-		return beyondSetting("retention_hours", r.RetentionHours, kept, "retention-time")
 	case r.MessageBytes > int64(conf.MaxMessageBytes):
 		return beyondSetting("message_bytes", r.MessageBytes, int64(conf.MaxMessageBytes), "max-message-bytes")
 	}

@@ -241,7 +241,7 @@ func TestBadInputIsRefusedWithItsCause(t *testing.T) {
 	for want, change := range map[string]func(*Request){
 		"kind is": func(q *Request) { q.Kind = "queue" }, "character": func(q *Request) { q.Name = "a/b" }, "belongs to the server": func(q *Request) { q.Name = "%DLQ%G" },
 		"purpose is missing": func(q *Request) { q.Purpose = " " }, "control characters": func(q *Request) { q.Purpose = "\x1b[2J" },
-		"rate is": func(q *Request) { q.Rate = 1 << 62 }, "members is": func(q *Request) { q.Members = -1 }, "(retention-time)": func(q *Request) { q.RetentionHours = 1 << 40 },
+		"rate is": func(q *Request) { q.Rate = 1 << 62 }, "members is": func(q *Request) { q.Members = -1 }, "retention_hours is": func(q *Request) { q.RetentionHours = 1 << 40 },
 	} {
 		q := request(Topic, "T", 1)
 		change(&q)

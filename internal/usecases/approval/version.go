@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
@@ -38,8 +39,12 @@ func (s *Service) withStorage(a Application) Application {
 	}
 	conf, kept := s.b.Config(), s.retentionHours(&a.Request)
 	a.Cost.LogBytes = a.Cost.Bytes * conf.RetentionTime.Seconds()
-	if kept > hours(conf.RetentionTime) && conf.Archive != nil {
-		a.Cost.ArchiveBytes = a.Cost.Bytes * float64(kept) * time.Hour.Seconds()
+	switch all := a.Cost.Bytes * float64(kept) * time.Hour.Seconds(); {
+	case kept <= hours(conf.RetentionTime):
+	case conf.Archive != nil:
+		a.Cost.ArchiveBytes = all
+	default:
+		a.Cost.LogBytes += sample.RetainedCopies * (all - a.Cost.LogBytes)
 	}
 	return a
 }

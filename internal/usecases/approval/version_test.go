@@ -92,11 +92,12 @@ func TestTheCostOfATopicIncludesItsRetention(t *testing.T) {
 	r, ctx := newRig(t)
 	q := request(Topic, "audit", 10)
 	q.RetentionHours = 30 * 24
-	r.refused("retention-time")(r.Apply(ctx, ada, q))
+	const daily = 10 * 1024 * 86_400
+	require.Equal(t, Cost{Deliveries: 10, Bytes: 10 * 1024, LogBytes: (3 + 2*27) * daily}, r.is(Approved)(r.Apply(ctx, ada, q)).Cost)
+	q.Name = "ledger"
 
 	conf := *r.b.Config()
 	conf.Archive = place.Folder(vfs.NewMem(), "archive")
 	r.b.Configure(conf)
-	const daily = 10 * 1024 * 86_400
 	require.Equal(t, Cost{Deliveries: 10, Bytes: 10 * 1024, LogBytes: 3 * daily, ArchiveBytes: 30 * daily}, r.is(Approved)(r.Apply(ctx, ada, q)).Cost)
 }

@@ -13,18 +13,21 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/archiving"
+	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // Space is what messages take.
 type Space struct {
-	DiskBytes    int64 `json:"disk_bytes" doc:"On each replica, in all shards together. Topics share the log, so that of a topic is an estimate."`
-	ArchiveBytes int64 `json:"archive_bytes"`
-	Objects      int64 `json:"objects" doc:"In the archive, without expired ones."`
+	DiskBytes     int64 `json:"disk_bytes" doc:"On each replica, in all shards together. Topics share the log, so that of a topic is an estimate."`
+	ArchiveBytes  int64 `json:"archive_bytes"`
+	Objects       int64 `json:"objects" doc:"In the archive, without expired ones."`
+	RetainedBytes int64 `json:"retained_bytes" doc:"The part of disk_bytes that lies beyond the log."`
 }
 
 func (s *Space) add(o Space) {
 	s.DiskBytes, s.ArchiveBytes, s.Objects = s.DiskBytes+o.DiskBytes, s.ArchiveBytes+o.ArchiveBytes, s.Objects+o.Objects
+	s.RetainedBytes += o.RetainedBytes
 }
 
 // ArchiveStatus is the archive of a cluster.
@@ -60,7 +63,7 @@ type TopicSpace struct {
 	Owner     string `json:"owner,omitempty"`
 	Retention string `json:"retention,omitempty" doc:"Its attribute retention.time."`
 	Compacted bool   `json:"compacted,omitempty"`
-	Archived  bool   `json:"archived,omitempty" doc:"It is kept longer than the log, or still has objects."`
+	Archived  bool   `json:"archived,omitempty" doc:"It is uploaded to the archive, or still has objects."`
 	Space
 	Inherited int64     `json:"inherited_objects,omitempty" doc:"Objects of the cluster that this one is a restored copy of. They are never deleted from here."`
 	Oldest    time.Time `json:"oldest,omitzero" doc:"The store time of the first message in the archive."`
@@ -78,23 +81,13 @@ var spaceOp = DefineRead("archive-status", func(ctx context.Context, s Shard, _ 
 		return out, err
 	}
 	h := s.Archive.Health()
-	out.ShardArchive = ShardArchive{Shard: s.Name, Space: Space{0, h.Bytes, h.Objects}, Expired: h.Expired, WaitingSeconds: h.Waiting.Seconds(), Holds: h.Holds, Problem: h.Problem}
+	out.ShardArchive = ShardArchive{Shard: s.Name, Space: Space{ArchiveBytes: h.Bytes, Objects: h.Objects}, Expired: h.Expired, WaitingSeconds: h.Waiting.Seconds(), Holds: h.Holds, Problem: h.Problem}
 	for _, segment := range s.Shard().Log().Segments() {
 		out.LogBytes, out.DiskBytes = out.LogBytes+segment.Used, out.DiskBytes+min(segment.DiskBytes, segment.Used)
 	}
-	topics, records := s.Sampler.Recent(ctx).Topics, int64(0)
-	for i := range topics {
-		records += topics[i].Size.Bytes
-	}
-	// Records count with their classic size, and the log also has commands and deleted topics.
-	share := float64(out.DiskBytes) / float64(max(records, out.LogBytes, 1))
-	for i := range topics {
-		if t := &topics[i]; t.Size.Bytes > 0 {
-			out.Topics = append(out.Topics, TopicSpace{Topic: t.Name, Space: Space{DiskBytes: int64(share * float64(t.Size.Bytes))}})
-		}
-	}
+	out.addTopics(s, s.Sampler.Recent(ctx).Topics)
 	for _, t := range stored {
-		one := TopicSpace{Topic: t.Topic, Archived: true, Space: Space{0, t.Bytes, t.Objects}, Inherited: t.Inherited}
+		one := TopicSpace{Topic: t.Topic, Archived: true, Space: Space{ArchiveBytes: t.Bytes, Objects: t.Objects}, Inherited: t.Inherited}
 		if t.Objects > 0 {
 			one.Oldest = time.UnixMilli(t.Oldest).UTC()
 		}
@@ -103,6 +96,26 @@ var spaceOp = DefineRead("archive-status", func(ctx context.Context, s Shard, _ 
 	out.Newest = s.Archive.Newest()
 	return out, nil
 })
+
+// addTopics divides the log among the topics, and adds what they have beyond it.
+func (out *shardSpace) addTopics(s Shard, topics []sample.Topic) {
+	spaces, records := make([]sample.RetainedSpace, len(topics)), int64(0)
+	for i := range topics {
+		var retained bool
+		if spaces[i], retained = s.RetainedSpace(topics[i].Name); !retained || spaces[i].Stored == 0 {
+			spaces[i].Logged = topics[i].Size.Bytes
+		}
+		records += spaces[i].Logged
+	}
+	// Records count with their classic size, and the log also has commands and deleted topics.
+	share := float64(out.DiskBytes) / float64(max(records, out.LogBytes, 1))
+	for i, space := range spaces {
+		if space.Logged+space.Stored > 0 {
+			out.Topics = append(out.Topics, TopicSpace{Topic: topics[i].Name, Space: Space{DiskBytes: int64(share*float64(space.Logged)) + space.Stored, RetainedBytes: space.Stored}})
+			out.add(Space{DiskBytes: space.Stored, RetainedBytes: space.Stored})
+		}
+	}
+}
 
 // topicSpaces sums the topics of all shards, the largest first.
 func (m *Service) topicSpaces(shards []shardSpace) []TopicSpace {

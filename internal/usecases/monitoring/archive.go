@@ -16,6 +16,10 @@ func archiveFamilies() []family {
 	topics := perTopic("metaq_topic_archive_bytes", gauge, "Bytes of a topic in the archive, for the metrics-top largest topics.", func(t *sample.Topic) int64 { return t.ArchiveBytes })
 	return []family{
 		topics,
+		now(aboutArchive, "metaq_retained_bytes", "Bytes that the shard's topics which outlive the log without an archive take on this disk, or are going to.",
+			func(s *scrape) float64 { return float64(s.broker.RetainedBytes()) }),
+		now(aboutArchive, "metaq_retained_use_ratio", "Part of retained-max-use that all shards of the node take; above 1, sends to those topics are refused.",
+			func(s *scrape) float64 { return s.broker.RetainedUse().Use() }),
 		now(aboutArchive, "metaq_archive_bytes", "Bytes of the shard's objects that have not expired, which each of its replicas reports.",
 			func(s *scrape) float64 { return float64(s.broker.Archive.Health().Bytes) }),
 		now(aboutArchive, "metaq_archive_waiting_seconds", "Time since the oldest segment with messages to upload was filled; 0 if there is none.",

@@ -58,13 +58,13 @@ var contentsOp = manage.DefineRead("list-remaining", func(ctx context.Context, s
 	c.pend(int64(g.Transactions), "%d transactions are not decided")
 	c.pend(int64(g.Branches), "%d XA branches are prepared or not forgotten")
 	r := s.Sampler.Count(ctx)
-	c.add(r, func(name string) entry.Topic { t, _ := s.Topic(name); return t })
+	c.add(r, func(name string) entry.Topic { t, _ := s.Topic(name); return t }, s.Config())
 	archived, err := s.Archive.Topics()
 	if err != nil {
 		return c, err
 	}
 	for _, t := range archived {
-		if stored := r.Topic(t.Topic); t.Objects > 0 || stored != nil && stored.Stored > 0 {
+		if t.Objects > 0 {
 			c.Permanent = append(c.Permanent, "topic "+t.Topic+" is archived, and has messages there")
 		}
 	}
@@ -81,7 +81,7 @@ func (c *contents) pend(count int64, format string, names ...any) {
 }
 
 // add sorts the stored messages of a reading into the lists.
-func (c *contents) add(r *sample.Reading, configOf func(topic string) entry.Topic) {
+func (c *contents) add(r *sample.Reading, configOf func(topic string) entry.Topic, settings *config.Config) {
 	subscribed := map[string]bool{}
 	for i := range r.Groups {
 		g := &r.Groups[i]
@@ -102,6 +102,8 @@ func (c *contents) add(r *sample.Reading, configOf func(topic string) entry.Topi
 		case t.Stored == 0 || definitions.IsSystemTopic(t.Name) && t.Name != message.TopicUndelivered:
 		case configOf(t.Name).Attributes[entry.AttributeCleanup] == entry.Compaction:
 			c.Permanent = append(c.Permanent, "topic "+t.Name+" is compacted, and has messages there")
+		case settings.Outlasts(entry.RetentionTime(configOf(t.Name).Attributes)):
+			c.Permanent = append(c.Permanent, "topic "+t.Name+" is kept longer than the log, and has messages there")
 		case !subscribed[t.Name] && !message.IsDLQTopic(t.Name):
 			c.pend(t.Stored, "%d messages of topic %s have no consumer group", t.Name)
 		case t.Type == sending.TypeLite: // lag counts only the lite topics that are subscribed now

@@ -157,6 +157,22 @@ def add_scale(run: Callable[[str], str], host: str) -> None:
     time.sleep(2)  # until its first step has begun
 
 
+def add_retention(run: Callable[[str], str], host: str) -> None:
+    """Adds what came with format 19: a topic that has become compacted, and whose segment is deleted."""
+    for topic in ("thinned", "filler"):
+        run(f"topic create {topic} --queues 1 --broker broker-d")
+    for key, body in (("a", "old"), ("b", "stays"), ("a", "new")):
+        run(f"message send --topic thinned --key {key} --body {body}")
+    run("topic update thinned --attribute cleanup.policy=COMPACTION --attribute compaction.lag=0s")
+    run("message send --topic filler --count 50 --body " + "f" * 50_000)
+    run("cluster config retention-time=1m --broker broker-d")
+    for _ in range(4):  # until it is compacted, and all nodes have copied it
+        lock_queue(host)  # a lock that is not renewed would be forgotten
+        time.sleep(28)
+    lock_queue(host)
+    assert json.loads(run("archive status --output json"))["retained_bytes"] > 0
+
+
 def runner(program: str, host: str) -> Callable[..., str]:
     """Returns a function that runs a command against a server."""
 
@@ -172,7 +188,7 @@ def pack(folder: Path, name: str) -> None:
 
 
 def add_records(program: str, hosts: list[str], number: int, name: str, spools: bool, folder: Path) -> str:
-    """Adds what came with formats 5 to 12 and 14 to 18, keeps the administrator's password, and returns the session."""
+    """Adds what came with formats 5 to 12 and 14 to 19, keeps the administrator's password, and returns the session."""
     host = hosts[0]
     run = runner(program, host)
     run("cluster rebalance --shards 3 --yes")
@@ -180,7 +196,7 @@ def add_records(program: str, hosts: list[str], number: int, name: str, spools: 
     run("message send --topic spread --body spread --count 6")
     if number >= 6:
         run("topic create partial --queues 2 --broker broker-b")
-        run("message send --topic partial --body partial")
+        run("message send --topic partial --queue 0 --body partial")
         run("cluster config fileReservedTime=87601 --broker broker-c")
     if number >= 8:
         run("group create fifo --orderly")
@@ -210,6 +226,8 @@ def add_records(program: str, hosts: list[str], number: int, name: str, spools: 
         assert "all whole" in (verdict := run("archive verify")), verdict
     if number >= 18:
         add_scale(run, host)
+    if number >= 19:
+        add_retention(run, host)
     password = run("access init")
     (HERE / f"{name}.password").write_text(password)
     session = run("access login admin", stdin=password).strip()

@@ -21,7 +21,7 @@ import (
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "archive", Short: "Show, verify and read the archive of topics that are kept longer than the log",
-		Long:    "The setting archive names its bucket or folder, and a topic uses it if its retention.time exceeds retention-time.",
+		Long:    "The setting archive names its bucket or folder, and a topic uses it if its retention.time exceeds retention-time.\nWithout an archive the disks keep such topics.",
 		Example: "  metaq archive status\n  metaq archive verify",
 	})
 	cmd.AddCommand(newStatus(), newTopics(), newVerify(), newGiveUp(), newRead())

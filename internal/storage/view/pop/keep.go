@@ -17,7 +17,7 @@ import (
 // none is a position behind all records.
 const none = message.Position(math.MaxInt64)
 
-// take notes that messages of a topic are popped. The first of them lies before the others. Those in the archive need no segment.
+// take notes that messages of a topic are popped. The first of them lies before the others. Those that are archived or retained need no segment.
 func (v *View) take(topic, places []byte) {
 	first, rest := (entry.Place{}).Next(places)
 	if rest == nil || first.Position >= v.taken {

@@ -16,7 +16,7 @@ type Offsets interface {
 
 // View is what is popped.
 type View struct {
-	// Archived, if set, gives the position before which the messages of a topic are in the archive.
+	// Archived, if set, gives the position before which the messages of a topic are in the archive, or retained.
 	Archived func(topic []byte) message.Position
 
 	offsets Offsets

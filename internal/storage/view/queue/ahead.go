@@ -69,8 +69,8 @@ func (k *aheads) keep(q *Queue, a *ahead) {
 
 // ReadAhead is Read for one who is going to read on from there: the queue keeps what follows in memory for a while, where [Queue.Read] finds it.
 func (s Stored) ReadAhead(from message.QueueOffset, dst []Entry) (n int, err error) {
-	if s.q.topic.kind != dense {
-		return s.readSparse(from, dst)
+	if s.q.Sparse() {
+		return s.Read(from, dst)
 	}
 	a := &ahead{firstNo: int64(from / chunkEntries)}
 	err = s.scan(a.firstNo, func(packed []byte) bool {

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -19,80 +20,129 @@ type change struct {
 	partial []byte
 	recent  []Entry // of a queue that has no chunks
 
-	compactedTo message.QueueOffset
-	left        int64
+	compaction *compaction // nil unless the topic is compactable
+}
+
+// delta is what has changed since the last checkpoint.
+type delta struct {
+	view     *View
+	counter  []byte
+	named    []*Topic
+	rows     []topicRow // of named
+	dropped  []*Topic
+	trimmed  []trimmed
+	changes  []change
+	removals []removal
+	edits    map[chunkID]chunkEdit
+	horizons []horizon
 }
 
 // Checkpoint implements shard.View.
 func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
+	c := &delta{view: v, named: v.named, dropped: v.dropped, removals: v.removals}
 	v.mu.Lock()
-	gone := v.trimmed
-	v.trimmed = nil
+	c.trimmed, v.trimmed = v.trimmed, nil
 	v.mu.Unlock()
-	for _, g := range gone { // their smallest offset is to be written
+	for _, g := range c.trimmed { // their smallest offset is to be written
 		g.q.mark()
 	}
-	changes := make([]change, 0, len(v.dirty))
+	for i := range c.removals {
+		if r := &c.removals[i]; r.q.topic.kind == dense {
+			r.punch()
+		}
+	}
+	c.changes = make([]change, 0, len(v.dirty))
 	for i, q := range v.dirty {
 		q.dirty = false
 		v.dirty[i] = nil
 		if !q.topic.gone {
-			changes = append(changes, q.change())
+			c.changes = append(c.changes, q.change())
 		}
 	}
-	v.dirty = v.dirty[:0]
-	named, dropped := v.named, v.dropped
-	removals := v.removals
-	v.named, v.dropped, v.removals = nil, nil, nil
-	counter := binary.BigEndian.AppendUint64(nil, v.nextID)
-	counter = binary.BigEndian.AppendUint64(counter, uint64(v.start))
-	counts := make([]int, len(named))
-	for i, t := range named {
-		counts[i] = len(t.Queues)
+	c.edits, c.horizons = v.edits, v.horizons(c.trimmed)
+	v.dirty, v.named, v.dropped, v.removals, v.edits = v.dirty[:0], nil, nil, nil, nil
+	v.writing, v.taken = min(v.writing, v.taken), kv.AllPositions
+	c.counter = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, v.nextID), uint64(v.start))
+	for _, t := range c.named {
+		c.rows = append(c.rows, t.row())
 	}
-	write = func(b *kv.Batch) {
-		b.Set([]byte{prefix, kindNext}, counter)
-		for _, t := range dropped { // before what was made: a name may have been used again
-			t.release(b)
-			b.Delete(topicKey(t.Name))
-			b.DeleteRange(topicRange(kindMeta, t.id))
-			b.DeleteRange(topicRange(kindIndex, t.id))
-		}
-		for i, t := range named {
-			if slices.Contains(dropped, t) {
-				continue
-			}
-			value := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, t.id), uint32(counts[i]))
-			if t.kind != dense {
-				value = append(value, byte(t.kind))
-			}
-			b.Set(topicKey(t.Name), value)
-		}
-		for _, g := range gone {
-			b.DeleteRange(indexKey(nil, g.q.topic.id, g.q.id, 0), indexKey(nil, g.q.topic.id, g.q.id, g.before))
-		}
-		var key, value []byte
-		for i := range changes {
-			key, value = changes[i].write(b, key, value)
-		}
-		for i := range removals { // after what was made
-			if r := &removals[i]; !slices.Contains(dropped, r.q.topic) {
-				key = r.remove(b, key)
-			}
+	return c.write, c.done
+}
+
+// horizons are those of the topics whose oldest messages are gone. While the index is made anew, it does not know the oldest ones yet.
+func (v *View) horizons(trimmed []trimmed) (list []horizon) {
+	if v.refolding {
+		return nil
+	}
+	for _, g := range trimmed {
+		if g.q.topic.owns() {
+			v.shrunk = append(v.shrunk, g.q.topic)
 		}
 	}
-	done = func() {
-		for i := range changes {
-			changes[i].q.persisted = changes[i].end
-			changes[i].q.forget(len(changes[i].recent))
+	slices.SortFunc(v.shrunk, func(a, b *Topic) int { return cmp.Compare(a.id, b.id) })
+	for _, t := range slices.Compact(v.shrunk) {
+		if !t.gone {
+			list = append(list, horizonOf(t))
 		}
-		v.mem.written()
 	}
-	return write, done
+	v.shrunk = nil
+	return list
+}
+
+func (c *delta) write(b *kv.Batch) {
+	b.Set([]byte{prefix, kindNext}, c.counter)
+	for id, e := range c.edits { // first, since what follows may delete or replace the chunks
+		b.Fail(e.write(b, id))
+	}
+	for _, t := range c.dropped { // before what was made: a name may have been used again
+		from, to := topicRange(kindIndex, t.id)
+		t.releaseKept(b, from, to)
+		b.ReleaseBefore(t.id, kv.AllPositions)
+		b.Delete(topicKey(t.Name))
+		b.DeleteRange(topicRange(kindMeta, t.id))
+		b.DeleteRange(from, to)
+	}
+	for i, t := range c.named {
+		if !slices.Contains(c.dropped, t) {
+			b.Set(topicKey(t.Name), c.rows[i].append(nil))
+		}
+	}
+	for _, g := range c.trimmed {
+		from, to := indexKey(nil, g.q.topic.id, g.q.id, 0), indexKey(nil, g.q.topic.id, g.q.id, g.before)
+		g.q.topic.releaseKept(b, from, to)
+		b.DeleteRange(from, to)
+	}
+	var key, value []byte
+	for i := range c.changes {
+		key, value = c.changes[i].write(b, key, value)
+	}
+	for i := range c.removals { // after what was made
+		if r := &c.removals[i]; !slices.Contains(c.dropped, r.q.topic) {
+			key = r.remove(b, key)
+		}
+	}
+	for i := range c.horizons {
+		c.horizons[i].release(b, c.view.store)
+	}
+}
+
+func (c *delta) done() {
+	for i := range c.changes {
+		c.changes[i].q.persisted = c.changes[i].end
+		c.changes[i].q.forget(len(c.changes[i].recent))
+	}
+	for i := range c.removals {
+		c.removals[i].q.topic.removals++
+	}
+	c.view.writing = kv.AllPositions
+	c.view.mem.written()
 }
 
 func (q *Queue) change() change {
-	c := change{q: q, end: q.end, min: q.Indexed(), recent: slices.Clip(q.recent), compactedTo: q.compactedTo, left: q.left}
+	c := change{q: q, end: q.end, min: q.Indexed(), recent: slices.Clip(q.recent)}
+	if q.topic.Compactable() {
+		c.compaction = new(q.compacted())
+	}
 	c.from = int64(max(q.persisted, c.min) / chunkEntries) // what is given up is not written any more
 	if len(q.mem) == 0 {                                   // only its smallest offset has changed
 		return c
@@ -112,8 +162,12 @@ func (c *change) write(b *kv.Batch, key, value []byte) ([]byte, []byte) {
 	no := c.from
 	for _, full := range c.full {
 		key = indexKey(key[:0], t, c.q.id, no)
-		value = full.pack(value[:0], chunkEntries)
-		b.Set(key, value)
+		if c.compaction != nil && full.isEmpty() {
+			b.Delete(key)
+		} else {
+			value = full.pack(value[:0], chunkEntries)
+			b.Set(key, value)
+		}
 		no++
 	}
 	if len(c.partial) > 0 {
@@ -124,9 +178,8 @@ func (c *change) write(b *kv.Batch, key, value []byte) ([]byte, []byte) {
 	key = metaKey(key[:0], t, c.q.id)
 	value = binary.BigEndian.AppendUint64(value[:0], uint64(c.end))
 	value = binary.BigEndian.AppendUint64(value, uint64(c.min))
-	if c.q.Compacted() {
-		value = binary.BigEndian.AppendUint64(value, uint64(c.compactedTo))
-		value = binary.BigEndian.AppendUint64(value, uint64(c.left))
+	if c.compaction != nil {
+		value = c.compaction.append(value)
 	}
 	b.Set(key, value)
 	return key, value

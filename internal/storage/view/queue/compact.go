@@ -2,21 +2,72 @@ package queue
 
 import (
 	"encoding/binary"
+	"errors"
 	"sort"
 
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/kv"
+	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 
 // The queues of a topic that keeps the newest message of each key are compacted: entries of others are taken away, one by one, and offsets stay as they
-// are. Retention of the log leaves such queues alone: what they still have is copied into the store when its segment goes (shard.Holder).
+// are. Such a topic is retained. If it was created so, what it still has is kept when its segment goes (shard.Holder).
 
-// Compacted says whether the queue has, in its older part, only the newest message of each key.
-func (q *Queue) Compacted() bool { return q.topic.kind == newest }
+// Compactable reports whether compaction may remove messages of the topic, or may have done so. It needs no lock.
+func (t *Topic) Compactable() bool { return t.kind == newest || t.thinned.Load() }
 
-// CompactedTo is the offset up to which the queue was compacted, and how many messages there are before it. REQUIRES: the state lock, shared.
-func (q *Queue) CompactedTo() (before message.QueueOffset, left int64) { return q.compactedTo, q.left }
+// Removals grows when messages that compaction has removed can no longer be read. REQUIRES: the state lock, shared.
+func (t *Topic) Removals() int64 { return t.removals }
+
+// Tombstones says that no message before an offset has the key of a later tombstone before that offset, and since which entry.
+type Tombstones struct {
+	Before   message.QueueOffset // 0: no tombstone waits
+	Position message.Position
+	Time     int64 // ms
+}
+
+// compaction is how far a queue is compacted. It is replaced, not changed.
+type compaction struct {
+	before     message.QueueOffset
+	left       int64
+	tombstones Tombstones
+}
+
+func (q *Queue) compacted() compaction {
+	if q.compaction == nil {
+		return compaction{}
+	}
+	return *q.compaction
+}
+
+// CompactedTo is the offset up to which the queue was compacted, and at most how many messages there are before it. REQUIRES: the state lock, shared.
+func (q *Queue) CompactedTo() (before message.QueueOffset, left int64) {
+	c := q.compacted()
+	return c.before, min(c.left, int64(max(c.before-q.Indexed(), 0)))
+}
+
+// Tombstones are those whose time runs. REQUIRES: the state lock, shared.
+func (q *Queue) Tombstones() Tombstones { return q.compacted().tombstones }
+
+func (c *compaction) append(dst []byte) []byte {
+	numbers := []int64{int64(c.before), c.left, int64(c.tombstones.Before), int64(c.tombstones.Position), c.tombstones.Time}
+	if c.tombstones.Before == 0 {
+		numbers = numbers[:2]
+	}
+	for _, n := range numbers {
+		dst = binary.BigEndian.AppendUint64(dst, uint64(n))
+	}
+	return dst
+}
+
+func parseCompaction(b []byte) *compaction {
+	var n [5]int64
+	for i := range min(len(b)/8, len(n)) {
+		n[i] = int64(binary.BigEndian.Uint64(b[8*i:]))
+	}
+	return &compaction{message.QueueOffset(n[0]), n[1], Tombstones{message.QueueOffset(n[2]), message.Position(n[3]), n[4]}}
+}
 
 // removal is what compaction took away since the last checkpoint. It can be read until the next one.
 type removal struct {
@@ -24,33 +75,46 @@ type removal struct {
 	gone []entry.Superseded
 }
 
-func (v *View) compact(c *entry.Compact) {
+func (v *View) compact(at shard.At, c *entry.Compact) {
 	t := v.topics[c.Topic]
-	if t == nil || t.kind != newest || c.Queue < 0 || int(c.Queue) >= len(t.Queues) {
+	if t == nil || !t.Compactable() || c.Queue < 0 || int(c.Queue) >= len(t.Queues) {
 		return
 	}
 	q := t.Queues[c.Queue]
-	q.compactedTo, q.left = max(q.compactedTo, min(c.Before, q.end)), c.Left
-	v.removals = append(v.removals, removal{q, c.Gone})
+	next := q.compacted()
+	next.before, next.left = max(next.before, min(c.Before, q.end)), c.Left
+	if c.Marks {
+		next.tombstones = Tombstones{c.Tombstones, at.Position, at.Time}
+	}
+	q.compaction = &next
+	if len(c.Gone) > 0 {
+		v.removals = append(v.removals, removal{q, c.Gone})
+	}
 	q.mark()
 }
 
-// remove takes entries out of the store, and what was kept of their records.
+// remove releases the records, and takes the entries of a queue without chunks out of the store.
 func (r *removal) remove(b *kv.Batch, key []byte) []byte {
+	t := r.q.topic
+	retains := t.view.store.Retains(t.id)
 	for _, g := range r.gone {
-		key = indexKey(key[:0], r.q.topic.id, r.q.id, int64(g.Offset))
-		b.Delete(key)
-		b.Release(g.Position)
+		switch {
+		case t.kind == newest:
+			key = indexKey(key[:0], t.id, r.q.id, int64(g.Offset))
+			b.Delete(key)
+			b.Release(g.Position)
+		case retains:
+			b.ReleaseOne(t.id, g.Position)
+		}
 	}
 	return key
 }
 
-// release gives up all records of a topic that is deleted.
-func (t *Topic) release(b *kv.Batch) {
+// releaseKept releases the records of the entries between two keys, if the topic was created compacted.
+func (t *Topic) releaseKept(b *kv.Batch, from, to []byte) {
 	if t.kind != newest {
 		return
 	}
-	from, to := topicRange(kindIndex, t.id)
 	var e Entry
 	var broken error
 	err := t.view.store.Scan(from, to, func(_, packed []byte) bool {
@@ -59,42 +123,22 @@ func (t *Topic) release(b *kv.Batch) {
 		}
 		return broken == nil
 	})
-	for _, err := range []error{err, broken} {
-		if err != nil {
-			b.Fail(err)
-		}
-	}
+	b.Fail(errors.Join(err, broken))
 }
 
 // Needed implements shard.Holder.
 func (*Records) Needed(s kv.Reader, from, to message.Position, f func(message.Position, int32) error) (next message.Position, err error) {
-	next = -1
-	ids := map[uint64]int{} // topics to their number of queues
-	prefix := []byte{prefix, kindTopic}
-	if err := s.Scan(prefix, kv.PrefixEnd(prefix), func(_, b []byte) bool {
-		if len(b) > 12 && kind(b[12]) == newest {
-			ids[binary.BigEndian.Uint64(b)] = int(binary.BigEndian.Uint32(b[8:]))
-		}
-		return true
-	}); err != nil {
-		return next, err
-	}
-	for id, queues := range ids {
-		for q := range int32(queues) {
-			behind, err := needed(s, id, q, from, to, f)
-			if err != nil {
-				return next, err
-			}
-			if behind >= 0 && (next < 0 || behind < next) {
-				next = behind
-			}
+	topics, err := retainedTopics(s, newest)
+	for _, t := range topics {
+		for q := int32(0); q < int32(t.queues) && err == nil; q++ {
+			err = needed(s, t.id, q, max(from, t.floor), to, f)
 		}
 	}
-	return next, nil
+	return to, err // a topic may become retained later
 }
 
 // needed is Needed for one queue. Positions grow with the offsets.
-func needed(s kv.Reader, topic uint64, queue int32, from, to message.Position, f func(message.Position, int32) error) (next message.Position, err error) {
+func needed(s kv.Reader, topic uint64, queue int32, from, to message.Position, f func(message.Position, int32) error) error {
 	var failed error
 	scan := func(off int64, fn func(off int64, e *Entry) bool) {
 		var e Entry
@@ -115,7 +159,7 @@ func needed(s kv.Reader, topic uint64, queue int32, from, to message.Position, f
 		last = int64(binary.BigEndian.Uint64(b)) - 1
 		return nil
 	}); err != nil {
-		return -1, err
+		return err
 	}
 	first := sort.Search(int(last+1), func(i int) bool {
 		behind := true
@@ -125,14 +169,12 @@ func needed(s kv.Reader, topic uint64, queue int32, from, to message.Position, f
 		})
 		return behind
 	})
-	next = -1
 	scan(int64(first), func(_ int64, e *Entry) bool {
 		if e.Position >= to {
-			next = e.Position
 			return false
 		}
 		failed = f(e.Position, e.Size)
 		return failed == nil
 	})
-	return next, failed
+	return failed
 }

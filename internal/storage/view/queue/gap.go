@@ -42,6 +42,8 @@ func (q *Queue) leap(off message.QueueOffset, pos message.Position) bool {
 		return false
 	case t.kind == light: // it has gaps where topics were deleted
 		return true
+	case t.view.refolding && t.thinned.Load() && t.view.losses > t.losses:
+		return q.leapThinned(off, pos)
 	case t.view.losses <= t.losses || off-q.end > maxGap && q.end > 0:
 		return false
 	case t.kind != dense:

@@ -5,9 +5,11 @@ import "encoding/binary"
 // Keys of the view in the store (big-endian; part of the on-disk format):
 //
 //	'q' 'n'                                       → next topic id u64 │ log start u64
-//	'q' 't' name                                  → topic id u64 │ number of queues u32 │ kind u8, if it is not 0
+//	'q' 't' name                                  → topic id u64 │ number of queues u32 │ kind u8, if it is not 0; after a RetainTopic
+//	                                                always, and then flags u8 │ floor u64 │ position of that entry u64
 //	'q' 'm' topic id u64 │ queue u32              → next offset u64 │ smallest offset u64; of compacted queues
-//	                                                also: compacted up to u64 │ messages left before that u64
+//	                                                also: compacted up to u64 │ messages left before that u64; and if
+//	                                                tombstones wait: offset u64 │ position u64 │ time u64
 //	'q' 'i' topic id u64 │ queue u32 │ chunk u64  → entries of that chunk (packed.go)
 //
 // Queues of other kinds have an entry for each offset instead of chunks (sparse.go).

@@ -23,6 +23,12 @@ type Topic struct {
 	kind kind
 	view *View
 
+	retained   atomic.Bool      // see retain.go
+	thinned    atomic.Bool      // see thinned.go
+	floor      message.Position // the start of the log when the topic became retained
+	retainedAt message.Position // of the entry that did so; 0 if there was none
+	removals   int64            // see Removals
+
 	losses int // of the view, when it was made after another one of its name
 
 	lastUse atomic.Int64 // of a light queue, see Use
@@ -53,8 +59,7 @@ type Queue struct {
 	minFor    atomic.Int64 // start of the log that min was found for
 	bytes     int64        // of the messages that this process has indexed
 
-	compactedTo message.QueueOffset // see CompactedTo
-	left        int64
+	compaction *compaction // nil until the first run, so that other queues stay small
 
 	next message.QueueOffset // belongs to the tail's holder: next offset to be assigned
 	term uint64              // likewise: the leadership that next is good for
@@ -167,6 +172,9 @@ func (q *Queue) Read(from message.QueueOffset, dst []Entry) (int, error) {
 	}
 	if q.topic.kind != dense {
 		return q.recently(from, dst)
+	}
+	if q.topic.thinned.Load() {
+		return q.readThinned(from, dst)
 	}
 	if from < q.Indexed() && q.Archived() {
 		return 0, ErrCold

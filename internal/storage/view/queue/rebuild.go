@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"github.com/metaqio/metaq/internal/storage/kv"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -9,9 +10,9 @@ import (
 
 // known is what the view knew of a queue before its index was made anew.
 type known struct {
-	queue                 *Queue
-	end, min, compactedTo message.QueueOffset
-	left                  int64
+	queue      *Queue
+	end, min   message.QueueOffset
+	compaction *compaction
 }
 
 // Lasting implements shard.Restorer.
@@ -23,7 +24,7 @@ func (*View) Lasting() []string {
 func (v *View) Reset() {
 	v.topics, v.found, v.nextID, v.queues, v.lights, v.start = map[string]*Topic{}, nil, 1, 0, 0, 0
 	v.dirty, v.named, v.dropped, v.removals, v.trimmed, v.broken = nil, nil, nil, nil, nil, nil
-	v.lite = liteIndex{}
+	v.lite, v.edits, v.shrunk, v.retainsSince, v.taken, v.writing = liteIndex{}, nil, nil, 0, kv.AllPositions, kv.AllPositions
 }
 
 // Start implements shard.QueueView.
@@ -35,11 +36,14 @@ func (v *View) Truncate(end message.Position) { v.start = min(v.start, end) }
 // Refold implements shard.QueueView.
 func (v *View) Refold() {
 	v.Lost()
-	v.known = nil
+	v.known, v.refolding, v.recallFrom = nil, true, map[*Queue]message.QueueOffset{}
 	for _, t := range v.topics {
 		for _, q := range t.Queues {
-			v.known = append(v.known, known{q, q.end, q.Indexed(), q.compactedTo, q.left})
-			q.end, q.persisted, q.compactedTo, q.left = 0, 0, 0, 0
+			v.known = append(v.known, known{q, q.end, q.Indexed(), q.compaction})
+			if t.owns() {
+				v.recallFrom[q] = q.Indexed()
+			}
+			q.end, q.persisted, q.compaction = 0, 0, nil
 			q.min.Store(0)
 		}
 	}
@@ -54,17 +58,20 @@ func (v *View) Settle(at message.Position) {
 		}
 		switch {
 		case q.end >= k.end:
-		case q.end == 0 && q.topic.kind == dense:
+		case q.end == 0 && !q.Sparse():
 			q.startAt(k.end)
 		default:
 			q.leap(k.end, at)
 			q.end = max(q.end, k.end)
 		}
 		q.raise(min(k.min, q.end))
-		q.compactedTo, q.left = k.compactedTo, k.left
+		q.compaction = k.compaction
 		q.mark()
+		if q.id == 0 && q.topic.owns() {
+			v.shrunk = append(v.shrunk, q.topic)
+		}
 	}
-	v.known = nil
+	v.known, v.refolding, v.recallFrom = nil, false, nil
 }
 
 // Lasting implements shard.Restorer: the view itself has everything.

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Records is the part of the view that looks into records: it finds out which light queues a message stands in, and which records compacted queues
+// Records is the part of the view that looks into records: it finds out which light queues a message stands in, and which records retained queues
 // need when the log has them no more. It is a view of its own for the shard, since most messages are indexed without their records.
 type Records struct{ v *View }
 

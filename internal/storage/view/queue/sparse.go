@@ -26,7 +26,7 @@ const (
 func (t *Topic) Light() bool { return t.kind == light }
 
 // Sparse says whether there may be no messages at some of the offsets.
-func (q *Queue) Sparse() bool { return q.topic.kind != dense }
+func (q *Queue) Sparse() bool { return q.topic.kind != dense || q.topic.thinned.Load() }
 
 // lone is a topic with one queue, in one piece of memory.
 type lone struct {

@@ -32,6 +32,9 @@ func (s Stored) Read(from message.QueueOffset, dst []Entry) (n int, err error) {
 	if s.q.topic.kind != dense {
 		return s.readSparse(from, dst)
 	}
+	if s.q.topic.thinned.Load() {
+		return s.readThinned(from, dst)
+	}
 	skip := int(from % chunkEntries)
 	var broken error
 	err = s.scan(int64(from/chunkEntries), func(packed []byte) bool {
@@ -111,9 +114,10 @@ func (v *View) dropStored(q *Queue, before int64) {
 // start of the log, as far as is known. REQUIRES: the state lock, shared.
 func (v *View) Bounds() (out []Bound) {
 	for _, t := range v.topics {
+		start := t.Start()
 		for _, q := range t.Queues {
-			if !q.Compacted() && q.end > q.Indexed() && q.minFor.Load() != int64(v.start) {
-				out = append(out, Bound{q: q, start: v.start, min: q.minInMemory(v.start), stored: q.Stored()})
+			if q.end > q.Indexed() && q.minFor.Load() != int64(start) {
+				out = append(out, Bound{q: q, start: start, min: q.minInMemory(start), stored: q.Stored()})
 			}
 		}
 	}
@@ -153,7 +157,7 @@ func (b Bound) Trim() error {
 			failed = err
 		}
 		if k == 0 {
-			return err != nil || b.q.topic.kind != dense // there is nothing behind it
+			return err != nil || b.q.Sparse() // there is nothing behind it
 		}
 		return e[0].Position >= b.start
 	})

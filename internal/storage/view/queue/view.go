@@ -31,11 +31,20 @@ type View struct {
 	named    []*Topic // made or grown since the last checkpoint
 	dropped  []*Topic // deleted since the last checkpoint
 	removals []removal
+	edits    map[chunkID]chunkEdit
+	shrunk   []*Topic // may have retained records to release, besides those in trimmed
 	broken   error
 
 	lightsGone    int64 // light queues that were deleted
 	lite          liteIndex
 	lightAppended func(name string) // may be nil
+
+	taken, writing   message.Position // see Records.Taken: of the next checkpoint, and of the one that is being written
+	retainsSince     message.Position
+	retentionChanges int64
+
+	refolding  bool
+	recallFrom map[*Queue]message.QueueOffset // the smallest offsets of retained queues, while refolding
 
 	losses  int                 // places of the log where messages are missing, see leap
 	deleted map[string]struct{} // topics, since the first of them
@@ -56,7 +65,7 @@ const maxQueues = 1 << 16
 
 // New makes an empty view that keeps about memory bytes of index in memory.
 func New(memory int) *View {
-	v := &View{topics: map[string]*Topic{}, nextID: 1}
+	v := &View{topics: map[string]*Topic{}, nextID: 1, taken: kv.AllPositions, writing: kv.AllPositions}
 	v.mem.limit = max(memory/chunkBytes, 1)
 	v.aheads.order = make([]*Queue, memory/aheadMemory)
 	return v
@@ -80,11 +89,14 @@ func (v *View) Arrived(fn func(*Queue)) {
 
 // Commands implements shard.CommandView.
 func (v *View) Commands() []entry.Kind {
-	return []entry.Kind{entry.KindPutTopic, entry.KindDeleteTopic, entry.KindDropLog, entry.KindTrimQueues, entry.KindPutLights, entry.KindCompact, entry.KindSkipOffsets}
+	return []entry.Kind{
+		entry.KindPutTopic, entry.KindDeleteTopic, entry.KindDropLog, entry.KindTrimQueues, entry.KindPutLights, entry.KindCompact, entry.KindSkipOffsets,
+		entry.KindRetainTopic,
+	}
 }
 
 // FoldCommand implements shard.CommandView.
-func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
+func (v *View) FoldCommand(at shard.At, c entry.Raw) error {
 	switch c.Kind {
 	case entry.KindPutTopic:
 		var p entry.PutTopic
@@ -124,7 +136,13 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 		if err := p.ParseBody(c.Body); err != nil {
 			return err
 		}
-		v.compact(&p)
+		v.compact(at, &p)
+	case entry.KindRetainTopic:
+		var r entry.RetainTopic
+		if err := r.ParseBody(c.Body); err != nil {
+			return err
+		}
+		v.retain(at, &r)
 	case entry.KindPutLights:
 		var p entry.PutLights
 		if err := p.ParseBody(c.Body); err != nil {
@@ -156,8 +174,9 @@ func (v *View) put(topic *entry.Topic) {
 	t := v.topics[name]
 	if t == nil {
 		t = &Topic{Name: name, id: v.nextID, view: v}
-		if topic.Compacted() { // for good: the attribute cannot be changed
+		if topic.Compacted() { // the kind stays, whatever becomes of the policy
 			t.kind = newest
+			t.retained.Store(true)
 		}
 		t.made()
 		v.nextID++
@@ -226,15 +245,17 @@ func (v *View) Target(topic []byte, queueID int32) shard.Target {
 
 // load makes a topic from what the store says of it.
 func (v *View) load(name string, b []byte) *Topic {
-	id := binary.BigEndian.Uint64(b)
-	t := &Topic{Name: name, id: id, view: v}
-	if len(b) > 12 {
-		t.kind = kind(b[12])
+	row := parseTopicRow(b)
+	if row.kind == light {
+		return v.newLight(name, row.id)
 	}
-	if t.kind == light {
-		return v.newLight(name, id)
+	t := &Topic{Name: name, id: row.id, kind: row.kind, view: v, floor: row.floor, retainedAt: row.retainedAt}
+	t.retained.Store(row.retained)
+	t.thinned.Store(row.thinned)
+	if row.retained {
+		v.retainsSince = max(v.retainsSince, row.retainedAt)
 	}
-	t.grow(int(binary.BigEndian.Uint32(b[8:])))
+	t.grow(row.queues)
 	return t
 }
 
@@ -270,7 +291,7 @@ func (v *View) Load(s *kv.Store) error {
 			q.end = message.QueueOffset(binary.BigEndian.Uint64(b))
 			q.min.Store(int64(binary.BigEndian.Uint64(b[8:])))
 			if len(b) >= 32 {
-				q.compactedTo, q.left = message.QueueOffset(binary.BigEndian.Uint64(b[16:])), int64(binary.BigEndian.Uint64(b[24:]))
+				q.compaction = parseCompaction(b[16:])
 			}
 			q.persisted = q.end
 		}

@@ -406,13 +406,11 @@ func TestCompactionLeavesGaps(t *testing.T) {
 	}
 	found, next := needed(2000, 5000)
 	require.Equal(t, []message.Position{2001, 3001}, found)
-	require.EqualValues(t, 5001, next)
-	found, next = needed(14_000, 15_000)
+	require.EqualValues(t, 5000, next, "another topic may become retained")
+	found, _ = needed(14_000, 15_000)
 	require.Empty(t, found)
-	require.EqualValues(t, 15_001, next)
-	found, next = needed(19_000, 1<<40)
+	found, _ = needed(19_000, 1<<40)
 	require.Len(t, found, 1)
-	require.Negative(t, next)
 }
 
 func TestAQueueSkipsOffsets(t *testing.T) {

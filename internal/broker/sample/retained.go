@@ -1,0 +1,29 @@
+package sample
+
+// Retained is the space of the topics that outlive the log on a node's disk.
+type Retained struct {
+	Bytes int64 // with what their messages in the log are going to need
+	Limit int64 // retained-max-use; 0 if there are no such bytes, or the disk does not tell its size
+}
+
+// Use is the part of the limit that is taken, from 0 on.
+func (r Retained) Use() float64 {
+	if r.Limit == 0 {
+		return 0
+	}
+	return float64(r.Bytes) / float64(r.Limit)
+}
+
+// Full reports whether sends to these topics are refused.
+func (r Retained) Full() bool { return r.Use() > 1 }
+
+// RetainedCopies is how often a replica stores a retained record: in views/ and in memory/.
+const RetainedCopies = 2
+
+// RetainedSpace is what a topic that outlives the log takes on this disk.
+type RetainedSpace struct {
+	Stored int64 // both copies of the messages whose segments are deleted
+	Logged int64 // the other messages, as records
+	// Reserved is what the copies of those other messages may need. It counts now, because nothing can refuse them later.
+	Reserved int64
+}

@@ -1,0 +1,59 @@
+package queue
+
+import (
+	"encoding/binary"
+
+	"github.com/metaqio/metaq/message"
+)
+
+// topicRow is what the store has of a topic: see key.go.
+type topicRow struct {
+	id                uint64
+	queues            int
+	kind              kind
+	retained, thinned bool
+	floor, retainedAt message.Position
+}
+
+// Bits of a row's flags. Part of the on-disk format.
+const (
+	flagRetained = 1 << iota
+	flagThinned
+)
+
+// row takes a topic down. REQUIRES: the state lock.
+func (t *Topic) row() topicRow {
+	return topicRow{t.id, len(t.Queues), t.kind, t.Retained(), t.thinned.Load(), t.floor, t.retainedAt}
+}
+
+// append leaves out what a topic has from its creation, so that only RetainTopic needs a newer data format.
+func (r *topicRow) append(dst []byte) []byte {
+	dst = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(dst, r.id), uint32(r.queues))
+	asCreated := r.retained == (r.kind == newest) && !r.thinned && r.retainedAt == 0
+	if r.kind != dense || !asCreated {
+		dst = append(dst, byte(r.kind))
+	}
+	if asCreated {
+		return dst
+	}
+	var flags byte
+	if r.retained {
+		flags |= flagRetained
+	}
+	if r.thinned {
+		flags |= flagThinned
+	}
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(dst, flags), uint64(r.floor)), uint64(r.retainedAt))
+}
+
+func parseTopicRow(b []byte) topicRow {
+	r := topicRow{id: binary.BigEndian.Uint64(b), queues: int(binary.BigEndian.Uint32(b[8:]))}
+	if len(b) > 12 {
+		r.kind = kind(b[12])
+	}
+	if r.retained = r.kind == newest; len(b) >= 30 {
+		r.retained, r.thinned = b[13]&flagRetained != 0, b[13]&flagThinned != 0
+		r.floor, r.retainedAt = message.Position(binary.BigEndian.Uint64(b[14:])), message.Position(binary.BigEndian.Uint64(b[22:]))
+	}
+	return r
+}
