@@ -44,6 +44,9 @@ func newTopicResize() *cobra.Command {
 				return err
 			}
 			cli.Done(cmd, "%s", describeResize(args[0], resize, r.DryRun))
+			if resize.Kafka && len(resize.Routes) > 1 {
+				cli.Done(cmd, "note: Kafka's producers send to each queue that is read, so their partitions never become fewer")
+			}
 			return nil
 		})
 	}

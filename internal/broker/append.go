@@ -117,17 +117,31 @@ func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) erro
 	return nil
 }
 
-// writableTopic makes the checks that other clients make with a route.
+// writableTopic makes the checks that other clients make with a route. Kafka's producers cannot avoid a partition, so each queue that is read takes
+// their sends for as long as the topic is written at all.
 func (l *Loop) writableTopic(q *QueueRef) (*store.Topic, error) {
 	tx := l.pass.tx
 	t, err := q.find(tx)
 	if err != nil || tx.Config.Hold.Covers(q.Topic) { // the send names the cause of the hold
 		return t, err
 	}
-	if t.Config.Perm&tx.Config.Permission&config.PermWrite == 0 || q.Queue >= t.Config.WriteQueues {
+	if t.Config.Perm&tx.Config.Permission&config.PermWrite == 0 || !hasWriteQueues(&t.Config.Topic) {
 		return nil, refusal.New(refusal.IllegalOperation, "queue %d of topic %s on %s takes no messages: the topic or the shard is not writable, or the shard is being removed", q.Queue, q.Topic, tx.Config.Name)
 	}
 	return t, nil
+}
+
+// hasWriteQueues reports whether any shard has a write queue of the topic.
+func hasWriteQueues(t *entry.Topic) bool {
+	if t.WriteQueues > 0 {
+		return true
+	}
+	for shard := range t.Shards {
+		if t.Shards[shard].WriteQueues > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // claim returns the answer to a batch that is stored. Otherwise it reserves the producer's place in the queue until the batch has landed, because

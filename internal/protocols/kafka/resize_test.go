@@ -22,3 +22,23 @@ func TestAResizeKeepsItsTargetNumberOfPartitions(t *testing.T) {
 	require.Equal(t, exported.Topics[1].TopicSettings, exported.Topics[0].TopicSettings)
 	require.Equal(t, code.None, c.grow("six", 10))
 }
+
+func TestEachPartitionTakesSendsWhileItsTopicIsWritten(t *testing.T) {
+	r := newRig(t, 1, map[string]string{"shard-drain-time": "1h"})
+	c := r.dial().create("fewer", 8).create("more", 8)
+	var resize manage.Resize
+	require.NoError(t, r.api(http.MethodPost, "/topics/fewer/resize", manage.ResizeRequest{Queues: 4}, &resize))
+	require.True(t, resize.Kafka)
+	require.NoError(t, r.api(http.MethodPost, "/topics/more/resize", manage.ResizeRequest{Queues: 12, KeepOrder: true}, nil))
+	untilEqual(t, 12, func() int { return len(c.metadata("more").Topics[0].Partitions) })
+	for topic, partitions := range map[string]int32{"fewer": 8, "more": 12} {
+		for partition := range partitions {
+			offset := c.send(topic, partition, numbered(0, 0, "value"))
+			require.Equal(t, []string{"value"}, c.fetch(topic, partition, offset).values())
+		}
+	}
+
+	require.NoError(t, r.api(http.MethodPatch, "/topics/fewer", map[string]int{"write_queues": 0}, nil))
+	_, result := c.produce("fewer", 0, numbered(0, 1, "value"))
+	require.Equal(t, code.PolicyViolation, result)
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/barrier"
+	"github.com/metaqio/metaq/internal/broker/partitions"
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/resizing"
 	"github.com/metaqio/metaq/internal/leader"
@@ -31,9 +32,11 @@ type Resize struct {
 	Step       int                `json:"step" doc:"The index of the route that is in force."`
 	KeepsOrder bool               `json:"keeps_order"`
 	Begun      time.Time          `json:"begun,omitzero" doc:"Set while the change is under way."`
+	Kafka      bool               `json:"kafka,omitempty" doc:"Kafka's clients have used the topic. Their producers send to each queue that is read, whatever the route."`
 }
 
-func resizeOf(routes []resizing.Route) (r Resize) {
+func (m *Service) resizeOf(t *entry.Topic, routes []resizing.Route) (r Resize) {
+	r.Kafka = partitions.Of(m.catalog.Records, t).Len() > 0
 	for _, route := range routes {
 		r.Routes = append(r.Routes, route)
 	}
@@ -51,7 +54,8 @@ var resizeOp = defineChange("resize-topic", func(ctx context.Context, s Shard, i
 	if begun := s.m.resizing(in.Name); begun != nil {
 		return *begun, nil
 	}
-	r := resizeOf(routes)
+	t, _ := s.CatalogTopic(in.Name)
+	r := s.m.resizeOf(&t, routes)
 	if r.KeepsOrder = keepsOrder; !in.Request.DryRun {
 		r.Step = len(routes) - 1
 	}
@@ -76,7 +80,7 @@ func (m *Service) resizing(name string) *Resize {
 	if !ok {
 		return nil
 	}
-	r := resizeOf(stored.Routes)
+	r := m.resizeOf(&t, stored.Routes)
 	r.Step, r.KeepsOrder, r.Begun = stored.Step, true, moment(stored.Begun)
 	return &r
 }
