@@ -62,18 +62,22 @@ func (a *Admin) MemberBacklogs(group, topic string) (list []MemberBacklog) {
 		m := MemberBacklog{ID: b.ID, Connected: b.Connected(), Queues: make([]Backlog, len(queues))}
 		for i, q := range queues {
 			p := b.In(q)
-			m.Queues[i], m.ResetPending = memberBacklog(p, q), m.ResetPending || p.Pending
+			m.Queues[i], m.ResetPending = a.memberBacklog(p, q), m.ResetPending || p.Pending
 		}
 		list = append(list, m)
 	}
 	return list
 }
 
-// memberBacklog counts nothing for an unknown position, because the member decides where it starts.
-func memberBacklog(p pulling.Position, q *queue.Queue) Backlog {
+// memberBacklog counts nothing for an unknown position, because the member decides where it starts. REQUIRES: the state lock, shared.
+func (a *Admin) memberBacklog(p pulling.Position, q *queue.Queue) Backlog {
 	b := Backlog{Queue: q.ID(), Min: q.Min(), Max: q.End(), Offset: p.Consumed, Resume: p.Consumed, Delivered: p.Delivered, Oldest: offset.None}
-	if next := max(p.Consumed, b.Min); p.Consumed != offset.None && next < b.Max {
-		b.Oldest, b.Messages, b.Given, b.Client = next, int64(b.Max-next), int64(max(p.Delivered-next, 0)), p.Member
+	if p.Consumed == offset.None {
+		return b
+	}
+	if b.Messages, b.Lost = a.f.Store.Behind(q, p.Consumed); b.Messages > 0 {
+		b.Oldest, b.Client = max(p.Consumed, b.Min), p.Member
+		b.Given = int64(max(p.Delivered-b.Oldest, 0))
 	}
 	return b
 }

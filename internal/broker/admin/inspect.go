@@ -87,6 +87,7 @@ type Backlog struct {
 	Resume          message.QueueOffset // Offset, or the first message before it that waits in a message group
 	Delivered       message.QueueOffset // of a broadcast member: the next offset that it pulls; otherwise 0
 	Messages, Given int64               // that are not consumed, and how many of them members have
+	Lost            int64               // from Offset on, that retention has deleted
 	Client          string              // that pulls the queue
 }
 
@@ -108,13 +109,14 @@ func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 	members, broadcast := a.f.Pulling.LagMembers(group, topic)
 	for _, q := range a.readQueues(topic) {
 		if broadcast {
-			list = append(list, memberBacklog(pulling.Slowest(members, q), q))
+			list = append(list, a.memberBacklog(pulling.Slowest(members, q), q))
 			continue
 		}
 		b := Backlog{Queue: q.ID(), Min: q.Min(), Max: q.End(), Offset: max(offsets.At(q.ID()), -1), Client: a.f.Pulling.Holder(group, topic, q.ID())}
 		next := min(max(b.Offset, b.Min), b.Max)
 		first, out := a.f.Popping.Oldest(group, topic, q.ID())
-		b.Oldest, b.Messages, b.Given = min(next, first), int64(b.Max-next), int64(out)
+		b.Oldest, b.Given = min(next, first), int64(out)
+		b.Messages, b.Lost = st.Behind(q, b.Offset)
 		if first < next { // a pop has moved the offset past them, unless it was one in order
 			b.Messages += int64(out)
 		}

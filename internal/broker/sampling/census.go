@@ -233,17 +233,18 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 				continue
 			}
 		}
+		stored, lost := c.Store.Behind(q, at)
 		if at != offset.None {
-			s.Lost, s.Done = s.Lost+int64(max(q.Min()-at, 0)), s.Done+int64(at)
+			s.Lost, s.Done = s.Lost+lost, s.Done+int64(at)
 		}
-		if at = max(at, q.Min()); at >= q.End() {
+		if at = max(at, q.Min()); stored == 0 {
 			continue
 		}
 		pulled := max(at, delivered)
 		if !broadcast && (s.Out > 0 || wanted) {
 			pulled = min(max(at, c.Pulling.Pulled(group, s.Topic, q.ID())), q.End())
 		}
-		s.Lag += int64(q.End() - at)
+		s.Lag += stored
 		s.InFlight += int64(pulled - at)
 		if pulled > at {
 			c.ages.lag.consider(q, at)

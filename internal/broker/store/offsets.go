@@ -6,6 +6,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/archive"
 	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -38,13 +39,24 @@ func (s *Store) Lag(group, topic string) (n, lost int64, ok bool) {
 	}
 	offsets := s.Offsets.Of([]byte(group), []byte(topic))
 	for _, q := range t.Queues {
-		at := offsets.At(q.ID()) // a queue without an offset has None, which is less than any
-		n += int64(max(q.End()-max(at, q.Min()), message.QueueOffset(0)))
-		if at != offset.None {
-			lost += int64(max(q.Min()-at, message.QueueOffset(0)))
-		}
+		stored, missing := s.Behind(q, offsets.At(q.ID()))
+		n, lost = n+stored, lost+missing
 	}
 	return n, lost, true
+}
+
+// Behind counts the messages of a queue from a group's offset on: those that are stored, and those that retention has deleted. A group without
+// an offset has lost none. REQUIRES: the state lock, shared.
+func (s *Store) Behind(q *queue.Queue, at message.QueueOffset) (stored, lost int64) {
+	from := max(at, q.Min())
+	var gaps int64
+	if q.Archived() {
+		gaps = s.Archive.Of(q.Topic().Name).Missing(q.ID(), archive.Range{From: from, End: q.Indexed()})
+	}
+	if at >= 0 {
+		lost = int64(from-at) + gaps
+	}
+	return max(int64(q.End()-from)-gaps, 0), lost
 }
 
 // TopicsOf lists the topics in which a group has offsets.

@@ -168,12 +168,22 @@ func (s suite) TestSegmentsStayUntilTheArchiveHasThemOrAnOperatorGivesUp(t *test
 	r.dropLog(c)
 	c.sendArchived(200, 220)
 	c.requireArchived(0, [2]int{0, 100}, [2]int{200, 220})
+	r.makeGroup("Slow", nil)
+	c.commit("Slow", "T", 0, 10)
+	requireGap := func() {
+		t.Helper()
+		backlog := r.admin().Backlog("Slow", "T")
+		require.Equal(t, []int64{50, 50, 60, 0}, []int64{backlog[0].Messages, backlog[0].Lost, backlog[1].Messages, backlog[1].Lost})
+	}
+	requireGap()
 	for n := 0; n < 120; {
 		n += len(c.popSoon("Popping", "T"))
 	}
 	b.down.Store(false)
 	r.dropLog(c)
 	c.requireArchived(0, [2]int{0, 100}, [2]int{200, 220})
+	r.restart()
+	requireGap()
 }
 
 func (s suite) TestATopicStaysArchivedWhenTheLogIsToKeepItsMessagesAsLong(t *testing.T) {

@@ -61,10 +61,7 @@ func (s Shard) progress(name string, topics ...string) (list []Progress) {
 		for _, b := range a.Backlog(name, topic) {
 			p := Progress{
 				Topic: topic, Shard: s.Name, Queue: b.Queue, Offset: int64(b.Offset), Oldest: int64(b.Oldest), Min: int64(b.Min), Max: int64(b.Max),
-				Lag: b.Messages, InFlight: b.Given, Client: b.Client,
-			}
-			if b.Offset >= 0 {
-				p.Lost = int64(max(b.Min-b.Offset, 0))
+				Lag: b.Messages, Lost: b.Lost, InFlight: b.Given, Client: b.Client,
 			}
 			if p.Lag > 0 {
 				p.LagMillis = max(a.Now()-cmp.Or(a.StoredAt(topic, b.Queue, b.Oldest), math.MaxInt64), 0)

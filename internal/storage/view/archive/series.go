@@ -25,7 +25,17 @@ type Series struct {
 	Messages int64            `json:"messages"`
 	Last     message.Position `json:"last"` // of the newest message
 	Queues   []Range          `json:"queues"`
+	Gaps     []Gap            `json:"gaps,omitempty"`
 }
+
+// Gap is offsets of a queue between two objects whose messages were lost before their upload.
+type Gap struct {
+	Queue int32 `json:"queue"`
+	Range
+}
+
+// maxGaps bounds the row of a series. Older gaps are not counted.
+const maxGaps = 4096
 
 // Range is the offsets of a queue that are read from the archive. It is empty unless From is less than End.
 type Range struct {
@@ -53,6 +63,19 @@ func (s *Series) Queue(id int32) Range {
 	return s.Queues[id]
 }
 
+// Missing counts the offsets of a queue in a range that no object has. The range must not begin before the queue's. s may be nil.
+func (s *Series) Missing(queue int32, in Range) (n int64) {
+	if s == nil {
+		return 0
+	}
+	for _, gap := range s.Gaps {
+		if gap.Queue == queue {
+			n += int64(max(min(gap.End, in.End)-max(gap.From, in.From), 0))
+		}
+	}
+	return n + int64(max(in.End-max(s.Queue(queue).End, in.From), 0))
+}
+
 // Reaches says whether any queue reaches into an object of the series, or into one before it.
 func (s *Series) Reaches(o *entry.Object) bool {
 	return slices.ContainsFunc(o.Ends, func(end entry.QueueAt) bool { return end.Offset > s.Queue(end.Queue).From })
@@ -68,7 +91,7 @@ func EndOf(o *entry.Object, queue int32) message.QueueOffset {
 
 func (s *Series) clone() *Series {
 	next := *s
-	next.Queues, next.Expiries = slices.Clone(s.Queues), slices.Clone(s.Expiries)
+	next.Queues, next.Expiries, next.Gaps = slices.Clone(s.Queues), slices.Clone(s.Expiries), slices.Clone(s.Gaps)
 	return &next
 }
 
@@ -91,6 +114,8 @@ func (s *Series) add(c *entry.AddObject) *entry.Object {
 	for _, start := range c.Starts {
 		if r := s.queue(start.Queue); r.From >= r.End {
 			r.From = max(r.From, start.Offset)
+		} else if start.Offset > r.End {
+			s.Gaps = append(s.Gaps[max(len(s.Gaps)-maxGaps+1, 0):], Gap{start.Queue, Range{r.End, start.Offset}})
 		}
 	}
 	for _, end := range c.Object.Ends {

@@ -111,7 +111,7 @@ func (v *View) FoldCommand(at shard.At, raw entry.Raw) error {
 	case *entry.DeleteTopic:
 		v.change(v.topics[c.Name], func(s *Series) {
 			delete(v.topics, s.Topic)
-			s.Deleted, s.Bytes, s.Messages, s.Queues = true, 0, 0, nil
+			s.Deleted, s.Bytes, s.Messages, s.Queues, s.Gaps = true, 0, 0, nil, nil
 			s.expire(s.Next, now)
 		})
 	case *entry.TrimQueues:
@@ -181,5 +181,6 @@ func (v *View) trim(topic string, items []entry.QueueAt) {
 			r := s.queue(it.Queue)
 			r.From = max(r.From, it.Offset)
 		}
+		s.Gaps = slices.DeleteFunc(s.Gaps, func(gap Gap) bool { return gap.End <= s.Queue(gap.Queue).From })
 	})
 }
