@@ -18,7 +18,9 @@ import (
 
 // startArchiving has a topic audit with one queue, which is kept for ever, and a log that keeps two segments.
 func startArchiving(t *testing.T) (l *live, folder string) {
-	l = startLive(t, func(s *daemon.Settings) { s.SegmentBytes, s.RingBytes, s.MaxMessageBytes = 1<<20, 4<<20, 64<<10 })
+	l = startLive(t, func(s *daemon.Settings) {
+		s.SegmentBytes, s.RingBytes, s.CheckpointBytes, s.MaxMessageBytes = 1<<20, 4<<20, 1<<20, 64<<10
+	})
 	folder = filepath.Join(t.TempDir(), "archive")
 	l.ok("cluster config retention-bytes=2MiB archive=" + folder)
 	l.ok("topic create audit --queues 1 --attribute retention.time=forever")
@@ -80,6 +82,26 @@ func TestTheArchiveIsVerifiedAndReadWithoutAServer(t *testing.T) {
 	for _, object := range objects {
 		require.Contains(t, table, filepath.Base(object))
 	}
+}
+
+func TestAnArchivedMessageIsFoundByItsKeyAndItsID(t *testing.T) {
+	t.Parallel()
+	l, _ := startArchiving(t)
+	var sent []struct{ ID string }
+	l.json("message send -t audit --key order-7 --body archived", &sent)
+	for round, indexed := 1, make([]admin.Message, 1); len(indexed) > 0; round++ { // a checkpoint after the deletion of a segment drops its keys
+		require.Less(t, round, 20)
+		l.sendOld("other")
+		l.awaitArchived(round)
+		l.json("message get --key order-7", &indexed)
+	}
+	require.Contains(t, l.fails("message get "+sent[0].ID), "archive")
+	require.Equal(t, "archived", l.ok("message get -t audit --raw "+sent[0].ID))
+	require.Equal(t, "archived", l.ok("message get -t audit --raw --key order-7"))
+
+	l.ok("message send -t audit --key order-7 --body logged")
+	require.Equal(t, "archived\nlogged\n", l.ok("message get -t audit --raw --key order-7 --from earliest"))
+	l.says(exitDone, "no messages", "message get -t audit --key order-8")
 }
 
 func TestMessagesThatTheArchiveCannotTakeStayUntilTheyAreGivenUp(t *testing.T) {

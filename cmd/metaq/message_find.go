@@ -3,9 +3,12 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -24,6 +27,19 @@ type finder struct {
 	client *admin.Client
 }
 
+// byIDAtAnyAge is byID, and with a topic also searches its messages that are older than the log.
+func (f finder) byIDAtAnyAge(ctx context.Context, cmd *cobra.Command, flags *getFlags, id string) (admin.Message, error) {
+	m, err := f.byID(ctx, flags.topic, id)
+	if err == nil || flags.topic == "" {
+		return m, err
+	}
+	older, searchErr := f.beyondLog(ctx, cmd, &getFlags{topic: flags.topic, from: flags.from, only: flags.only, maxSearch: flags.maxSearch, count: 1}, id)
+	if len(older) > 0 {
+		return older[0], nil
+	}
+	return m, errors.Join(err, searchErr)
+}
+
 // byID finds a message by its offset id, or by its unique key in any topic.
 func (f finder) byID(ctx context.Context, topic, id string) (admin.Message, error) {
 	m, err := f.client.ByID(ctx, topic, id)
@@ -37,7 +53,7 @@ func (f finder) byID(ctx context.Context, topic, id string) (admin.Message, erro
 	case searchErr != nil:
 		return m, fmt.Errorf("%w; in all topics: %w", err, searchErr)
 	case len(found) == 0:
-		return m, fmt.Errorf("no message has the id %s, in any topic that you may read; for the messages of a topic, give --topic", id)
+		return m, fmt.Errorf("no message has the id %s, in any topic that you may read; for the messages of a topic, also those in the archive, give --topic", id)
 	}
 	original := manage.Original(found)
 	return f.client.ByID(ctx, original.Topic, original.OffsetID)
@@ -80,20 +96,55 @@ func (f finder) whole(ctx context.Context, found []manage.Message) (list []admin
 	return list, nil
 }
 
-// inBodies searches a topic for a text, until it has --count matches or has examined --max-search messages.
+// inBodies searches a topic for a text.
 func (f finder) inBodies(ctx context.Context, cmd *cobra.Command, flags *getFlags) ([]admin.Message, error) {
+	condition := url.Values{"text": {flags.contains}}
+	if flags.field != "" {
+		condition.Set("field", flags.field)
+	}
+	found, err := f.scan(ctx, cmd, flags, condition)
+	if cli.Unserved(err) {
+		return nil, fmt.Errorf("--contains needs a MetaQ server that searches in bodies, and the right to view the topic: %w", err)
+	}
+	return found, err
+}
+
+// beyondLog searches the messages of a topic that the index lacks, because they are older than the log, for an id or else for --key.
+func (f finder) beyondLog(ctx context.Context, cmd *cobra.Command, flags *getFlags, id string) ([]admin.Message, error) {
+	found, err := f.scan(ctx, cmd, flags, url.Values{"id": {id}})
+	if code := cli.ProblemCode(err); cli.Unserved(err) || code == "invalid-parameter" || code == "topic-not-found" { // an older release asks for a text
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("search the messages that are older than the log: %w", err)
+	}
+	return found, nil
+}
+
+// withOlder adds such messages to those with --key, if the index has found none or if --from asks for the first ones.
+func (f finder) withOlder(ctx context.Context, cmd *cobra.Command, flags *getFlags, indexed []admin.Message) ([]admin.Message, error) {
+	if len(indexed) > 0 && flags.from == "" {
+		return indexed, nil
+	}
+	older, err := f.beyondLog(ctx, cmd, flags, "")
+	older = slices.DeleteFunc(older, func(m admin.Message) bool { // the log may have lost a segment since the first search
+		return slices.ContainsFunc(indexed, func(other admin.Message) bool { return other.OffsetID == m.OffsetID })
+	})
+	found := append(older, indexed...)
+	return found[:min(len(found), flags.count)], err
+}
+
+// scan reads a topic from its oldest message on, until it has --count matches or has examined --max-search messages.
+func (f finder) scan(ctx context.Context, cmd *cobra.Command, flags *getFlags, condition url.Values) ([]admin.Message, error) {
 	api, err := f.server.AnyBroker(ctx, f.client)
 	if err != nil {
-		return nil, fmt.Errorf("search in bodies: %w", err)
+		return nil, err
 	}
 	query, err := f.topicQuery(ctx, flags, cmp.Or(flags.from, "earliest"))
 	if err != nil {
 		return nil, err
 	}
-	query.Set("text", flags.contains)
-	if flags.field != "" {
-		query.Set("field", flags.field)
-	}
+	maps.Copy(query, condition)
 	status := cli.NewStatusLine(cmd)
 	defer status.Clear()
 	var found []manage.Message
@@ -104,8 +155,6 @@ func (f finder) inBodies(ctx context.Context, cmd *cobra.Command, flags *getFlag
 		query.Set("cursor", page.Next)
 		page = manage.BodyMatches{}
 		switch err := api.Do(ctx, http.MethodGet, cli.Path("topics", flags.topic, "search")+"?"+query.Encode(), nil, &page); {
-		case cli.Unserved(err):
-			return nil, fmt.Errorf("--contains needs a MetaQ server that searches in bodies, and the right to view the topic: %w", err)
 		case err != nil:
 			return nil, err
 		case len(page.Missing) > 0:
@@ -114,7 +163,7 @@ func (f finder) inBodies(ctx context.Context, cmd *cobra.Command, flags *getFlag
 		found = append(found, page.Items...)
 		status.Set("%s %d found", cli.Bar(float64(page.Searched)/float64(max(page.Searched+page.Remaining, 1))), len(found))
 	}
-	if status.Clear(); page.Next != "" {
+	if status.Clear(); page.Next != "" && (condition.Get("id") == "" || len(found) == 0) {
 		cli.Done(cmd, "searched %s of %s; raise --count or --max-search, or set --from, to find more", cli.Thousands(float64(page.Searched)),
 			cli.Counted(page.Searched+page.Remaining, "message"))
 	}

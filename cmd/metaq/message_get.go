@@ -36,7 +36,8 @@ func newMessageGet() *cobra.Command {
 		Use:   "get [ID]",
 		Short: "Get messages by ID, key, offset, time, text or condition",
 		Long: "Without an id, gets messages of a topic: the newest ones, or those from a place on.\n" +
-			"An id is an offset id or a unique key. MetaQ finds an id or a key in all topics; other servers need --topic. Nothing is committed.",
+			"An id is an offset id or a unique key. MetaQ finds an id or a key in all topics; other servers need --topic. Nothing is committed.\n" +
+			"With --topic, it also searches the messages that are older than the log, if it finds no other or if --from is given.",
 		Example: "  metaq message get --topic orders\n  metaq message get --key order-17\n  metaq message get --topic orders --contains timeout --from 2h\n" +
 			"  metaq message get --topic orders --queue 3 --from 1200 --count 5 --output json\n" +
 			"  metaq message get 7F00000100002A9F0000000000003F29 --raw > body",
@@ -53,7 +54,7 @@ func newMessageGet() *cobra.Command {
 	flags.StringVarP(&f.key, "key", "k", "", "only with that key")
 	flags.StringVar(&f.contains, "contains", "", "only with a `TEXT` in the body, the oldest first; needs MetaQ")
 	flags.StringVar(&f.field, "field", "", "with --contains, the JSON field at a `PATH` such as customer.id must equal that text")
-	flags.Int64Var(&f.maxSearch, "max-search", 1_000_000, "with --contains, stop after about so many messages")
+	flags.Int64Var(&f.maxSearch, "max-search", 1_000_000, "in bodies and beyond the log, stop the search after about so many messages")
 	flags.BoolVar(&f.raw, "raw", false, "print only bodies, byte for byte as their producers gave them")
 	flags.StringVar(&f.end, "terminator", "", "with --raw, `TEXT` to print after each body; by default a line break if there are several, else nothing")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -66,9 +67,10 @@ func newMessageGet() *cobra.Command {
 		}
 		return server.Run(cmd, func(ctx context.Context, c *admin.Client) (err error) {
 			var found []admin.Message
-			switch finder := (finder{server, c}); {
+			finder := finder{server, c}
+			switch {
 			case len(args) == 1:
-				m, err := finder.byID(ctx, f.topic, args[0])
+				m, err := finder.byIDAtAnyAge(ctx, cmd, f, args[0])
 				if err != nil {
 					return err
 				}
@@ -81,6 +83,9 @@ func newMessageGet() *cobra.Command {
 				found, err = finder.inTopic(ctx, cmd, f)
 			default:
 				found, err = f.find(ctx, cmd, c, place)
+			}
+			if err == nil && f.topic != "" && f.key != "" && f.contains == "" {
+				found, err = finder.withOlder(ctx, cmd, f, found)
 			}
 			if err != nil {
 				return err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"math"
 	"slices"
 	"sort"
 	"time"
@@ -268,6 +269,13 @@ func (a *Admin) Ahead(ctx context.Context, s *Scan, until int64) (n int64, _ err
 				return 0, err
 			}
 			w.High = min(w.High, end)
+		}
+		if s.Until < math.MaxInt64 {
+			end, err := w.Since(s.Until)
+			if err != nil {
+				return 0, err
+			}
+			w.High = end
 		}
 		n += int64(max(w.High-a.scanStart(&w, s), 0))
 	}

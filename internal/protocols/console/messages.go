@@ -50,7 +50,7 @@ func (v *view) messages() (*ui.Page, error) {
 		return p.Add(v.fail(v.BadInput)), nil
 	case v.Param("field") != "" && v.Param("text") == "":
 		return p.Add(v.fail(v.Invalid("Enter the value of the field as the text in the body."))), nil
-	case topic != "" && v.Param("text") != "":
+	case topic != "" && (v.Param("text") != "" || v.Param("older") != "" && q.ID+q.Key != ""):
 		return p.Add(v.bodySearch(topic, q)...), nil
 	case topic != "":
 		return p.Add(v.messageList(q)...), nil
@@ -83,7 +83,7 @@ func (v *view) inAllTopics(p *ui.Page, q manage.MessageQuery) (*ui.Page, error) 
 	return p.Add(v.missing(found.Missing, t), kit.Panel(t)), nil
 }
 
-// bodySearch shows the next messages that contain a text, and how far the search has come.
+// bodySearch shows the next messages that contain a text, or else those older than the log that have an ID or key, and how far the search has come.
 func (v *view) bodySearch(topic string, q manage.MessageQuery) []ui.Block {
 	q.BodyLimit = previewBytes
 	found, err := v.Manage.SearchBodies(v.ctx, v.caller, topic, manage.BodyQuery{MessageQuery: q, Text: v.Param("text"), Field: v.Param("field")})
@@ -91,7 +91,9 @@ func (v *view) bodySearch(topic string, q manage.MessageQuery) []ui.Block {
 		return []ui.Block{v.fail(err)}
 	}
 	t := v.messageTable(found.Items)
-	t.Empty = v.Empty("No further message contains this text.", "")
+	if t.Empty = v.Empty("No further message contains this text.", ""); v.Param("text") == "" {
+		t.Empty = v.Empty("No further message has this ID or key.", "")
+	}
 	all := found.Searched + found.Remaining
 	share := 1 - float64(found.Remaining)/float64(max(all, 1))
 	progress := ui.Cell{Text: v.T("%s of %s messages, the oldest first", kit.Count(found.Searched), kit.Count(all)), Share: &share}
@@ -144,6 +146,11 @@ func (v *view) messageList(q manage.MessageQuery) []ui.Block {
 		t.Empty = v.Empty("None of the newest messages matches.", "")
 		t.Summary = v.T("Only the newest %s messages were searched. Older ones are left out, even if they match.", kit.Count(found.Examined))
 		t.Pages = []ui.Link{v.Link("Search from the start", kit.With(at("messages")+"?"+v.r.URL.RawQuery, "from", "earliest"))}
+	}
+	if q.ID+q.Key != "" && v.Manage.OutlivesLog(topic) {
+		t.Empty = v.Empty("No message in the log has this ID or key.", "")
+		t.Summary = v.T("Messages that are older than the log were not searched.")
+		t.Pages = []ui.Link{v.Link("Search them", kit.With(at("messages")+"?"+v.r.URL.RawQuery, "older", "1"))}
 	}
 	return []ui.Block{v.missing(found.Missing, t), kit.Panel(t)}
 }

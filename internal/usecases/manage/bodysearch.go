@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/gbk"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -21,10 +22,11 @@ const (
 	searchTime         = 3 * time.Second
 )
 
-// BodyQuery asks for the messages of a topic whose bodies contain a text.
+// BodyQuery asks for the messages of a topic whose bodies contain a text. Without a text it asks for those with an ID or key that are older than the
+// log, which the index of keys does not have.
 type BodyQuery struct {
 	MessageQuery
-	Text  string `query:"text" maxLength:"1000" doc:"Case matters. Bodies are decompressed, and GBK text is decoded."`
+	Text  string `query:"text" maxLength:"1000" doc:"Case matters. Bodies are decompressed, and GBK text is decoded. Without a text, the messages that are older than the log are searched for the id or key."`
 	Field string `query:"field" maxLength:"200" doc:"A field of a JSON body, such as customer.id or items.0.sku. Its value must then equal the text."`
 	Bound int    `query:"bound" minimum:"1" maximum:"1000000" default:"100000" doc:"Answer after about so many messages; after 3 s in any case."`
 }
@@ -113,6 +115,28 @@ var aheadOp = DefineRead("scan-ahead", func(ctx context.Context, s Shard, q *sca
 	return counts, nil
 })
 
+var logStartOp = DefineRead("log-start", func(_ context.Context, s Shard, _ struct{}) (map[string]int64, error) {
+	return map[string]int64{s.Name: int64(s.Shard().Log().Start())}, nil
+})
+
+// logStarts returns where the logs begin. It fails if a shard does not answer, whose old messages would be left out.
+func (m *Service) logStarts(ctx context.Context, c *broker.Caller, only string) (cursor, error) {
+	parts, missing, err := logStartOp.some(ctx, m, c, only, struct{}{})
+	starts := cursor{}
+	for _, p := range parts {
+		for shard, start := range p {
+			starts[shard] = mark{start}
+		}
+	}
+	return starts, whole(missing, err)
+}
+
+// OutlivesLog reports whether a topic is kept for longer than the log, so that the index of keys lacks its older messages.
+func (m *Service) OutlivesLog(topic string) bool {
+	t, _ := m.catalog.CatalogTopic(topic)
+	return m.catalog.Config().Outlasts(entry.RetentionTime(t.Any().Attributes))
+}
+
 // SearchBodies reads a topic from the oldest message on, or from q.From, until it has a page of matches or has reached a bound. The page's cursor continues.
 func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic string, q BodyQuery) (found BodyMatches, _ error) {
 	q.From = cmp.Or(q.From, earliest)
@@ -121,8 +145,13 @@ func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic stri
 	if err := cmp.Or(m.admitScan(c, s), err); err != nil {
 		return found, err
 	}
-	if q.Text == "" {
+	if q.Text == "" && (q.ID+q.Key == "" || q.Field != "") {
 		return found, invalid("a text is needed to search in bodies")
+	}
+	if q.Text == "" {
+		if s.Before, err = m.logStarts(ctx, c, s.Shard); err != nil {
+			return found, err
+		}
 	}
 	op := searchBodiesOp
 	if found.Items = []Message{}; q.Field != "" {

@@ -103,9 +103,11 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 	if err := whole(page.Missing, err); err != nil && !is(err, refusal.NoMessage) {
 		return Message{}, err
 	}
-	return Message{}, &refusal.Error{
-		Reason: refusal.NoMessage, Text: fmt.Sprintf("no message has the ID %.100q", id), Next: "check the ID, and how long its topic keeps messages",
+	absent := &refusal.Error{Reason: refusal.NoMessage, Text: fmt.Sprintf("no message has the ID %.100q", id), Next: "check the ID, and how long its topic keeps messages"}
+	if m.OutlivesLog(topic) {
+		absent.Text, absent.Next = absent.Text+" in the log", "`metaq message get ID --topic TOPIC` also searches the archive and the retained messages"
 	}
+	return Message{}, absent
 }
 
 // FindIDOrKey lists the newest messages that have a text as their ID or as a key, without their bodies. It reads the index once for both.
