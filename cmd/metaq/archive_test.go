@@ -52,6 +52,8 @@ func TestTheArchiveIsVerifiedAndReadWithoutAServer(t *testing.T) {
 	require.Regexp(t, `audit +- +forever`, l.ok("archive topics"))
 	require.Contains(t, l.ok("archive verify"), "2 objects with 2 messages")
 	l.says(exitDone, "nothing was deleted", "archive give-up --yes")
+	l.says(exitDone, "nothing was changed", "archive claim --yes")
+	l.says(exitDone, "nothing was changed", "archive disown --yes")
 	var found []admin.Message
 	l.json("message get -t audit", &found)
 	require.Len(t, found, 2)

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/metaqio/metaq/internal/base/disk"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -276,7 +277,7 @@ func (b *Broker) assemble(o *Options) {
 	b.retention = retention.New(st, reg, b.Clients, m)
 	b.retention.Size = func(topic string) int64 { return b.Sampler.Usage(topic)[0].Bytes }
 	b.retention.Leased = b.pops.HasAny
-	b.Archive = archiving.New(st, reg, b.retention)
+	b.Archive = archiving.New(st, b.Records, reg, b.retention, disk.FileID(cmp.Or(o.Shard.FS, disk.Default), o.Shard.Dir))
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = sampling.New(sampling.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,

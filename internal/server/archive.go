@@ -88,6 +88,7 @@ func (n *Server) configureArchive(c *broker.Config, s daemon.Settings) {
 		n.log.Error("the archive stays as it was", "error", err)
 	}
 	c.ArchiveOwner, c.ArchiveGrace = n.archiveOwner(), s.ArchiveGrace
+	c.ClusterID, c.FormerClusters = n.place.Cluster, n.place.Former
 	c.CompressAfter = func() time.Duration { return n.compressAfter(s.CompressAfter) }
 }
 

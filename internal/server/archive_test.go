@@ -70,7 +70,9 @@ func TestAnAddressOfTheArchiveIsTriedWhenItIsSet(t *testing.T) {
 
 	require.NoError(t, os.Rename(moved, folder)) // as if a mount were lost
 	c.fill("audit", 2)
-	require.Eventually(t, func() bool { return strings.Contains(c.Broker().Archive.Health().Problem, "mount or create") }, time.Minute, 20*time.Millisecond)
+	require.Eventually(t, func() bool {
+		return strings.Contains(c.Broker().Archive.Health().Problem, "Check the address and the mount")
+	}, time.Minute, 20*time.Millisecond)
 	require.NoDirExists(t, moved)
 }
 

@@ -5,6 +5,7 @@ package disk
 import (
 	"errors"
 	"os"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
@@ -34,4 +35,14 @@ func Owner(path string) (id int, known bool) {
 	var st unix.Stat_t
 	err := unix.Stat(path, &st)
 	return int(st.Uid), err == nil
+}
+
+// FileID returns a number that a file keeps when it is renamed, and that a copy is unlikely to have. It is 0 if the file system has none.
+func FileID(fs vfs.FS, path string) uint64 {
+	if info, err := fs.Stat(path); err == nil {
+		if st, ok := info.Sys().(*syscall.Stat_t); ok {
+			return st.Ino
+		}
+	}
+	return 0
 }

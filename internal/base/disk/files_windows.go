@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"math"
 	"os"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/windows"
@@ -112,3 +113,13 @@ func CheckWritable(dir string) error {
 
 // Owner is unknown, because Windows has no numeric user IDs.
 func Owner(string) (id int, known bool) { return 0, false }
+
+// FileID returns a number that a file keeps when it is renamed, and that a copy is unlikely to have. It is 0 if the file system has none.
+func FileID(fs vfs.FS, path string) uint64 {
+	if info, err := fs.Stat(path); err == nil {
+		if data, ok := info.Sys().(*syscall.Win32FileAttributeData); ok {
+			return uint64(data.CreationTime.Nanoseconds())
+		}
+	}
+	return 0
+}

@@ -2,10 +2,13 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/archiving"
 	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
@@ -102,6 +105,22 @@ func (a *Admin) GiveUpUnarchived(ctx context.Context, dryRun bool) (map[string]i
 		_, err := a.f.Retention.DropUnarchived(ctx, before, a.caller.Actor())
 		return err
 	})
+}
+
+// SettleArchive makes the shard the owner of its objects or, with disown, leaves them to another copy. It reports whether that was in doubt.
+func (a *Admin) SettleArchive(ctx context.Context, disown bool) (bool, error) {
+	settled, err := a.f.Archive.Settle(ctx, disown)
+	if errors.Is(err, archiving.ErrElsewhere) {
+		return false, refusal.New(refusal.Conflict, "%v", err)
+	}
+	if settled && err == nil {
+		change := audit.Change{Action: "claim archive", Kind: "shard", Name: a.f.Store.Config().Name}
+		if disown {
+			change.Action = "disown archive"
+		}
+		a.f.Audit.Note(ctx, a.caller, change)
+	}
+	return settled, err
 }
 
 // Resend gives a group its dead letter at a position again, and returns the retry topic that has the copy.

@@ -23,6 +23,11 @@ const (
 
 // clean gives up the messages that topics no longer keep, and deletes objects whose grace period is over.
 func (u *uploader) clean(ctx context.Context) (failed error) {
+	if u.ownsObjects() {
+		failed = u.checkOwner(ctx)
+	} else {
+		failed = u.removeMark(ctx)
+	}
 	now, deadline := u.store.Ages.Look(), time.Now().Add(cleanTime)
 	for _, s := range u.store.Archive.All() {
 		if !s.Deleted && s.Live < s.Next {
@@ -93,10 +98,10 @@ func (s *Service) expire(ctx context.Context, series *archive.Series, now *clock
 }
 
 // deleteExpired deletes the objects of a series whose grace period is over, until a deadline.
-func (s *Service) deleteExpired(ctx context.Context, series *archive.Series, now *clock.Moment, deadline time.Time) (err error) {
+func (u *uploader) deleteExpired(ctx context.Context, series *archive.Series, now *clock.Moment, deadline time.Time) (err error) {
 	due := series.First
 	for _, e := range series.Expiries {
-		if !s.graceIsOver(e.Moment, now) {
+		if !u.graceIsOver(e.Moment, now) {
 			break
 		}
 		due = e.Before
@@ -104,8 +109,8 @@ func (s *Service) deleteExpired(ctx context.Context, series *archive.Series, now
 	next := min(max(series.First, series.Own), due) // the original's objects are only forgotten
 	for next < due && err == nil && time.Now().Before(deadline) {
 		var o *entry.Object
-		if o, err = s.store.Archive.Object(series, next); err == nil {
-			err = s.delete(ctx, o.Name)
+		if o, err = u.store.Archive.Object(series, next); err == nil {
+			err = u.delete(ctx, o.Name)
 		}
 		if err == nil {
 			next++
@@ -114,15 +119,15 @@ func (s *Service) deleteExpired(ctx context.Context, series *archive.Series, now
 	if next == series.First {
 		return err
 	}
-	return cmp.Or(s.store.Do(ctx, &entry.ForgetObjects{Series: series.ID, Before: next}), err)
+	return cmp.Or(u.store.Do(ctx, &entry.ForgetObjects{Series: series.ID, Before: next}), err)
 }
 
-func (s *Service) delete(ctx context.Context, name string) error {
-	bucket := s.store.Config().Archive
+func (u *uploader) delete(ctx context.Context, name string) error {
+	bucket := u.store.Config().Archive
 	if bucket == nil {
 		return config.ErrNoArchive
 	}
-	if err := s.store.StillLeads(ctx); err != nil { // the next leader may have other plans, after a takeover too
+	if err := cmp.Or(u.checkOwner(ctx), u.store.StillLeads(ctx)); err != nil { // the next leader may have other plans, after a takeover too
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, putTime)
@@ -130,6 +135,6 @@ func (s *Service) delete(ctx context.Context, name string) error {
 	if err := bucket.Delete(ctx, name); err != nil {
 		return fmt.Errorf("delete %s: %w", name, err)
 	}
-	s.Deletions.Add(1)
+	u.Deletions.Add(1)
 	return nil
 }

@@ -1,6 +1,7 @@
 package archiving
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -8,10 +9,10 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/blocks"
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/records"
 	"github.com/metaqio/metaq/internal/broker/registry"
 	"github.com/metaqio/metaq/internal/broker/retention"
 	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // lastPause is the longest time between two attempts.
@@ -23,12 +24,17 @@ type Service struct {
 	Uploads, UploadedBytes, Deletions atomic.Int64
 
 	store     *store.Store
+	records   *records.Store
 	registry  *registry.Registry
 	retention *retention.Service
 	codec     blocks.Codec
 	wanted    atomic.Int64 // retention wants to delete the log before this position
 	first     atomic.Int64 // the position of the oldest message that the leader has to upload
-	problem   atomic.Pointer[string]
+	problem   atomic.Pointer[error]
+
+	folderID uint64        // see markRecord.Folder; 0: unknown
+	marking  chan struct{} // is full while the mark is being read or written
+	recheck  atomic.Bool   // an operator has settled the ownership
 
 	mu     sync.Mutex // guards topics
 	topics topicList
@@ -41,9 +47,9 @@ type topicList struct {
 	config  any
 }
 
-// New makes the service, and has retention wait for it.
-func New(st *store.Store, reg *registry.Registry, r *retention.Service) *Service {
-	s := &Service{store: st, registry: reg, retention: r}
+// New makes the service, and has retention wait for it. folderID is what disk.FileID says of the shard's folder.
+func New(st *store.Store, rec *records.Store, reg *registry.Registry, r *retention.Service, folderID uint64) *Service {
+	s := &Service{store: st, records: rec, registry: reg, retention: r, folderID: folderID, marking: make(chan struct{}, 1)}
 	r.Archived, r.Unarchived = s.archivedBefore, s.firstUnarchived
 	s.first.Store(int64(nowhere))
 	return s
@@ -63,8 +69,8 @@ func (s *Service) Lead(ctx context.Context) error {
 		for began := time.Now(); more && err == nil && time.Since(began) < time.Minute; {
 			more, err = u.round(ctx)
 		}
-		if time.Since(cleaned) >= min(s.store.Config().ArchiveGrace/8, time.Minute) {
-			cleaned, u.uncleaned = time.Now(), u.clean(ctx)
+		if s.recheck.Swap(false) || time.Since(cleaned) >= min(s.store.Config().ArchiveGrace/8, time.Minute) {
+			cleaned, u.uncleaned = time.Now(), cmp.Or(u.clean(ctx), u.probeObjects(ctx))
 		}
 		if pause = min(2*pause+s.store.Config().RetentionPeriod, lastPause); err == nil {
 			pause, err = 0, u.uncleaned
@@ -84,17 +90,8 @@ func (s *Service) note(err error, logged *time.Time) {
 		}
 		return
 	}
-	text := err.Error()
-	if s.problem.Swap(&text) == nil || time.Since(*logged) > time.Minute {
+	if s.problem.Swap(&err) == nil || time.Since(*logged) > time.Minute {
 		*logged = time.Now()
-		s.store.Log.Warn("the archive cannot be written; it is tried again, and no message is deleted before it is archived", "error", err)
+		s.store.Log.Warn("the work on the archive fails; it is tried again, and no message is deleted before it is archived", "error", err)
 	}
-}
-
-// Disown keeps a restored copy from ever deleting the objects that its shard has so far.
-func (s *Service) Disown(ctx context.Context) error {
-	if len(s.store.Archive.All()) == 0 && len(s.store.Archive.Planned()) == 0 {
-		return nil // the shard keeps its data format
-	}
-	return s.store.Do(ctx, &entry.DisownObjects{})
 }

@@ -20,7 +20,10 @@ func (s *Service) Health() (h sample.Archive) {
 		}
 	}
 	h.Holds = s.retention.AwaitsArchive()
-	h.Problem = *cmp.Or(s.problem.Load(), new(s.store.Archived.Problem()))
+	h.Problem = s.store.Archived.Problem()
+	if err := s.problem.Load(); err != nil {
+		h.Problem, h.Unowned = (*err).Error(), isUnowned(*err)
+	}
 	for _, series := range s.store.Archive.All() {
 		if !series.Deleted {
 			h.Topics++

@@ -35,7 +35,9 @@ type uploader struct {
 	*Service
 	names     map[string]string // by topic: planned, and never sent
 	unsent    *upload
-	checked   config.Bucket // it has the newest object
+	token     string // this leadership's, for the mark
+	stored    string // the last token that the archive has acknowledged
+	probe     probe
 	idle      idle
 	uncleaned error
 	records   []byte
@@ -100,7 +102,10 @@ func (u *uploader) round(ctx context.Context) (more bool, failed error) {
 		}
 	}
 	u.first.Store(int64(first))
-	if failed = cmp.Or(failed, u.checkBucket(ctx)); !more && failed == nil {
+	if failed == nil && u.store.Config().Archive == nil {
+		failed = config.ErrNoArchive
+	}
+	if !more && failed == nil {
 		u.idle = now
 	}
 	return more, failed
@@ -114,34 +119,20 @@ func (u *uploader) collectFor() time.Duration {
 	return collectTime
 }
 
-// checkBucket makes sure, once for each address, that this node sees what earlier leaders have stored.
-func (u *uploader) checkBucket(ctx context.Context) error {
-	bucket := u.store.Config().Archive
-	if bucket == nil {
-		return config.ErrNoArchive
-	}
-	if bucket == u.checked {
-		return nil
-	}
-	if name := u.Newest(); name != "" {
-		ctx, cancel := context.WithTimeout(ctx, putTime)
-		defer cancel()
-		if err := bucket.ReadAt(ctx, name, make([]byte, 1), 0); err != nil {
-			return fmt.Errorf("object %s cannot be read; all nodes need the same bucket, or a folder that they share: %w", name, err)
-		}
-	}
-	u.checked = bucket
-	return nil
+// folder is where the shard stores new objects.
+func (s *Service) folder() string {
+	c := s.store.Config()
+	return object.Folder(cmp.Or(c.ArchiveOwner, c.Cluster)) + "/" + object.Folder(c.Name)
 }
 
 // build makes the next object of a topic from the log before a position.
 func (u *uploader) build(ctx context.Context, b *backlog, end message.Position) error {
 	c, name := u.store.Config(), u.names[b.topic]
-	if c.Archive == nil {
-		return config.ErrNoArchive
+	if err := u.checkOwner(ctx); err != nil && !errors.Is(err, ErrMoved) { // a server that was moved must not fill its disk
+		return err
 	}
 	if name == "" {
-		name = fmt.Sprintf("%s/%s/%s/%020d-%016x%s", object.Folder(cmp.Or(c.ArchiveOwner, c.Cluster)), object.Folder(c.Name), object.Folder(b.topic), b.first(), rand.Uint64(), object.Suffix)
+		name = fmt.Sprintf("%s/%s/%020d-%016x%s", u.folder(), object.Folder(b.topic), b.first(), rand.Uint64(), object.Suffix)
 		if err := u.store.Do(ctx, &entry.PlanObject{Topic: b.topic, Name: name}); err != nil {
 			return err
 		}

@@ -79,10 +79,12 @@ type Config struct {
 
 	Hold *Hold
 
-	Archive       Bucket               // nil: there is none
-	ArchiveOwner  string               // the folder of this cluster's objects
-	ArchiveGrace  time.Duration        // for which an expired object stays
-	CompressAfter func() time.Duration // the age at which a segment is compressed; nil or 0: never
+	Archive        Bucket               // nil: there is none
+	ArchiveOwner   string               // the folder of this cluster's objects
+	ClusterID      string               // empty on a single server
+	FormerClusters []string             // the IDs of the clusters that this one has taken over from
+	ArchiveGrace   time.Duration        // for which an expired object stays
+	CompressAfter  func() time.Duration // the age at which a segment is compressed; nil or 0: never
 
 	// PerShard has the settings of the shards that have their own, and under "" those of the others. It is nil if no shard has its own.
 	PerShard map[string]ShardSettings

@@ -79,6 +79,15 @@ func (c Change) check() error {
 
 // Write stores all changes or none, and waits until they can be read. Only the leader can. If ctx ends first, they may be stored all the same.
 func (s *Store) Write(ctx context.Context, changes ...Change) error {
+	return s.write(ctx, false, changes)
+}
+
+// WriteSynced is Write for changes that have to survive a power cut with async durability too.
+func (s *Store) WriteSynced(ctx context.Context, changes ...Change) error {
+	return s.write(ctx, true, changes)
+}
+
+func (s *Store) write(ctx context.Context, sync bool, changes []Change) error {
 	if len(changes) == 0 {
 		return nil
 	}
@@ -96,7 +105,7 @@ func (s *Store) Write(ctx context.Context, changes ...Change) error {
 		return context.Cause(ctx)
 	}
 	tx := s.store.NewTx()
-	tx.Begin(&shard.Batch{Done: func(*shard.Batch) { <-s.writing }})
+	tx.Begin(&shard.Batch{Sync: sync, Done: func(*shard.Batch) { <-s.writing }})
 	for _, c := range changes {
 		if c.expect != nil && *c.expect != s.version(&c.put) {
 			tx.Pause()

@@ -9,5 +9,6 @@ type Archive struct {
 	Expired        int64         // objects in their grace period
 	Waiting        time.Duration // since the oldest segment with messages to upload was filled
 	Holds          bool          // retention waits for an upload
+	Unowned        bool          // the problem is that the shard does not own its objects
 	Problem        string        // why the last upload, deletion or read has failed
 }

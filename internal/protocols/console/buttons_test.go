@@ -239,8 +239,9 @@ func TestNoButtonCanOnlyRefuse(t *testing.T) {
 		})
 	}
 	if ran == len(servers) {
-		pressed["dead-letters/{name}/stop"] = true // offered only while a resend runs
-		pressed["storage/give-up"] = true          // offered only while segments wait for the archive
+		pressed["dead-letters/{name}/stop"] = true                       // offered only while a resend runs
+		pressed["storage/give-up"] = true                                // offered only while segments wait for the archive
+		pressed["storage/claim"], pressed["storage/disown"] = true, true // offered only in a copy of a server
 		require.ElementsMatch(t, console.Actions, slices.Collect(maps.Keys(pressed)))
 	}
 }

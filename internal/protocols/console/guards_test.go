@@ -112,7 +112,8 @@ func TestEveryRouteIsGuarded(t *testing.T) {
 	viewer, stranger := root.another(), root.another()
 	viewer.act("sign-in", "name", "support", "password", root.act("people/new", "name", "support", "role", "viewer").code())
 	root.furnish()
-	reached := root.crawl("", "search?q="+url.QueryEscape(markup), "dead-letters/failing/stop", "groups/stuck/resume", "storage/give-up", "messages?topic="+url.QueryEscape(oddTopic))
+	reached := root.crawl("", "search?q="+url.QueryEscape(markup), "dead-letters/failing/stop", "groups/stuck/resume", "storage/give-up", "storage/claim", "storage/disown",
+		"messages?topic="+url.QueryEscape(oddTopic))
 	require.ElementsMatch(t, slices.Concat(console.Pages, console.Actions), slices.Collect(maps.Keys(reached)))
 
 	for _, address := range reached {

@@ -69,6 +69,8 @@ var actions = map[string]func(*view) (*action, error){
 	"groups/{name}/hold":                       (*view).openBreaker,
 	"groups/{name}/resume":                     (*view).closeBreaker,
 	"limits/set":                               (*view).setLimits,
+	"storage/claim":                            (*view).claimArchive,
+	"storage/disown":                           (*view).disownArchive,
 	"storage/give-up":                          (*view).giveUpUnarchived,
 	"limits/pin":                               (*view).pinDegradation,
 	"messages/send":                            (*view).send,

@@ -31,6 +31,15 @@ func (v *view) storage() (*ui.Page, error) {
 			Actions: []ui.Link{v.button(admission.RecoverShard, ui.Bad, "Give up these messages", at("storage", "give-up"))},
 		})
 	}
+	if slices.ContainsFunc(status.Shards, func(s manage.ShardArchive) bool { return s.Unowned }) {
+		p.Add(ui.Notice{
+			Tone: ui.Warn, Title: v.T("This server does not own its objects in the archive, and deletes none."),
+			Actions: []ui.Link{
+				v.button(admission.RecoverShard, ui.Bad, "Claim the objects", at("storage", "claim")),
+				v.button(admission.RecoverShard, ui.Bad, "Disown the objects", at("storage", "disown")),
+			},
+		})
+	}
 	totals := ui.Facts{v.Fact("Archive", address), v.Fact("On each replica", bytesOf(status.DiskBytes)), v.Fact("In the archive", bytesOf(status.ArchiveBytes))}
 	return p.Add(v.missing(status.Missing), v.Card("Total", totals), v.Card("Shards", v.shardSpace(status.Shards)),
 		v.Card("Topics", v.Continued(v.topicSpace(topics.Items), topics.Next, topics.Total)), v.Card("Owners", v.ownerSpace(status.Owners))), nil
@@ -96,6 +105,29 @@ func (v *view) giveUpUnarchived() (*action, error) {
 			return err
 		},
 	}, err
+}
+
+func (v *view) claimArchive() (*action, error) {
+	return v.settleArchive(manage.OwnerRequest{}, &action{
+		title: v.T("Claim the objects"), undo: v.T("Another copy of this server can claim them back."),
+		effect: v.T("This server then deletes the objects that it no longer needs, even if its other copies still read them."),
+	}), nil
+}
+
+func (v *view) disownArchive() (*action, error) {
+	return v.settleArchive(manage.OwnerRequest{Disown: true}, &action{
+		title: v.T("Disown the objects"), undo: v.T("This cannot be undone."),
+		effect: v.T("This server then reads these objects and never deletes them. It owns the objects that it uploads later."),
+	}), nil
+}
+
+func (v *view) settleArchive(r manage.OwnerRequest, a *action) *action {
+	a.back, a.danger = at("storage"), true
+	a.do = func() error {
+		_, err := v.Manage.SettleArchive(v.ctx, v.caller, r)
+		return err
+	}
+	return a
 }
 
 func (v *view) retention(attributes map[string]string) ui.Cell {

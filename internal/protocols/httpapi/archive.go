@@ -22,4 +22,8 @@ func (a *API) archiveRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.GiveUpRequest }) (manage.GivenUp, error) {
 			return m.GiveUpUnarchived(ctx, c, in.Body)
 		})
+	route(r, "POST /archive/owner", "settle-archive", "Claim or disown the archive in a copy of a server",
+		func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.OwnerRequest }) (manage.Settled, error) {
+			return m.SettleArchive(ctx, c, in.Body)
+		})
 }

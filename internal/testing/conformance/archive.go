@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -41,22 +42,41 @@ func (b *bucket) Put(ctx context.Context, name string, content []byte) error {
 
 func (b *bucket) names() (names []string) {
 	for file, err := range b.Walk(context.Background()) {
-		if err == nil { // else the folder does not exist yet
+		if err == nil && strings.HasSuffix(file.Name, ".mqa") { // the folder may not exist yet
 			names = append(names, file.Name)
 		}
 	}
 	return names
 }
 
+// mark is the content of the owner's mark.
+func (b *bucket) mark() string {
+	for file, err := range b.Walk(context.Background()) {
+		if err == nil && strings.HasPrefix(path.Base(file.Name), "owner") {
+			content, _ := b.Get(context.Background(), file.Name, 1<<10)
+			return string(content)
+		}
+	}
+	return ""
+}
+
 const archivedSegment = 64 << 10
 
 // startArchived has a log that retention keeps at two segments, and a topic T of two queues with an attribute.
 func (s suite) startArchived(t *testing.T, attribute string) (*rig, *client, *bucket) {
+	return s.startArchivedWith(t, attribute, false)
+}
+
+// startArchivedWith is startArchived. With unsynced, the disks forget in a power cut all that was not synced on purpose.
+func (s suite) startArchivedWith(t *testing.T, attribute string, unsynced bool) (*rig, *client, *bucket) {
 	b := &bucket{Place: place.Folder(vfs.NewMem(), "archive")}
 	r, c := s.start(t, options{
-		stopped: true, broker: coldIndex,
+		stopped: true, crashable: unsynced, broker: coldIndex,
 		shard: func(o *shard.Options) {
 			o.SegmentBytes, o.RingBytes, o.CheckpointBytes = archivedSegment, 1<<20, 20_000
+			if unsynced {
+				o.Durability, o.SyncInterval = shard.Async, time.Hour
+			}
 		},
 		config: func(c *broker.Config) {
 			c.RetentionBytes, c.RetentionPeriod, c.Archive, c.ArchiveGrace = 2*archivedSegment, 5*time.Millisecond, b, time.Hour
@@ -255,4 +275,17 @@ func (s suite) TestObjectsAreDeletedAGracePeriodAfterTheirMessages(t *testing.T)
 	r.trustClock()
 	eventually(t, func() bool { r.pass(time.Second); return len(b.names()) == 0 }, "expired objects are deleted")
 	require.EqualValues(t, 2, r.low("T", 0))
+}
+
+func (s suite) TestAShardOwnsItsObjectsAfterAPowerCut(t *testing.T) {
+	r, c, b := s.startArchivedWith(t, "+retention.time=forever", true)
+	c.sendArchived(0, 100)
+	r.dropLog(c)
+	before := b.mark()
+	r.restart()
+	eventually(t, func() bool { now := b.mark(); return now != "" && now != before }, "the new leader renews the mark")
+	r.powerCut(vfs.CrashCloneCfg{})()
+	doubted, err := r.b.Archive.Settle(t.Context(), false)
+	require.NoError(t, err)
+	require.False(t, doubted)
 }

@@ -47,6 +47,7 @@ type ShardArchive struct {
 	Expired        int64   `json:"expired_objects" doc:"Objects that are deleted when archive-grace is over."`
 	WaitingSeconds float64 `json:"waiting_seconds" doc:"Since the oldest segment with messages to upload was filled."`
 	Holds          bool    `json:"holds_log,omitempty" doc:"Segments that are due stay, because the archive lacks their messages."`
+	Unowned        bool    `json:"unowned,omitempty" doc:"The shard deletes no object until an operator claims or disowns the archive."`
 	Problem        string  `json:"problem,omitempty" doc:"Why the last upload, deletion or read has failed."`
 }
 
@@ -81,7 +82,10 @@ var spaceOp = DefineRead("archive-status", func(ctx context.Context, s Shard, _ 
 		return out, err
 	}
 	h := s.Archive.Health()
-	out.ShardArchive = ShardArchive{Shard: s.Name, Space: Space{ArchiveBytes: h.Bytes, Objects: h.Objects}, Expired: h.Expired, WaitingSeconds: h.Waiting.Seconds(), Holds: h.Holds, Problem: h.Problem}
+	out.ShardArchive = ShardArchive{
+		Shard: s.Name, Space: Space{ArchiveBytes: h.Bytes, Objects: h.Objects}, Expired: h.Expired, WaitingSeconds: h.Waiting.Seconds(),
+		Holds: h.Holds, Unowned: h.Unowned, Problem: h.Problem,
+	}
 	for _, segment := range s.Shard().Log().Segments() {
 		out.LogBytes, out.DiskBytes = out.LogBytes+segment.Used, out.DiskBytes+min(segment.DiskBytes, segment.Used)
 	}
@@ -279,4 +283,32 @@ func (m *Service) GiveUpUnarchived(ctx context.Context, c *broker.Caller, r Give
 		}
 	}
 	return sum, err
+}
+
+// OwnerRequest settles which of the copies of a server may delete the objects of the archive.
+type OwnerRequest struct {
+	Disown bool `json:"disown,omitempty" doc:"Leave the objects so far to another copy. Otherwise this one becomes their owner."`
+}
+
+// Settled is the result of an [OwnerRequest].
+type Settled struct {
+	Shards  []string `json:"shards" doc:"Those that did not own their objects."`
+	Missing []string `json:"missing,omitempty" doc:"Shards that did not answer."`
+}
+
+var settleArchiveOp = Define("settle-archive", func(ctx context.Context, s Shard, disown bool) (shard string, _ error) {
+	settled, err := s.admin().SettleArchive(ctx, disown)
+	if settled {
+		shard = s.Name
+	}
+	return shard, err
+})
+
+// SettleArchive claims or disowns the objects of the shards that do not own them.
+func (m *Service) SettleArchive(ctx context.Context, c *broker.Caller, r OwnerRequest) (Settled, error) {
+	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
+		return Settled{}, err
+	}
+	shards, missing, err := settleArchiveOp.All(ctx, m, c, r.Disown)
+	return Settled{slices.DeleteFunc(shards, func(shard string) bool { return shard == "" }), missing}, err
 }
