@@ -91,6 +91,9 @@ func (p *Pass) destination(r *Request) (*destination, error) {
 	if d == nil {
 		return nil, p.unknownTopic(r)
 	}
+	if r.Parked != 0 && d.queues != nil && r.Parked < d.queues.Created() {
+		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist any more: the message was sent to a deleted topic of that name", d.topic.Name)
+	}
 	if d.odd {
 		if err := p.checkOdd(r, d); err != nil {
 			return nil, err

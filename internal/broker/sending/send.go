@@ -41,6 +41,7 @@ type Request struct {
 	Resumed  bool             // an internal one: it is a half message again
 	Sender   txn.Sender       // of one that is resumed
 	Prepared message.Position // of the half message that is committed; 0: none is
+	Parked   message.Position `cbor:"-"` // of the delayed or half message that this is the copy of; 0: it is none
 	lean     bool             // there is no room for informative properties
 	keyless  bool             // there is no space for a generated unique key
 	repeated bool             // its messages are stored, and are sent again to find the originals of their duplicates

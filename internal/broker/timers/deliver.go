@@ -178,7 +178,12 @@ func (t *deliverer) prepare(d *delivery) {
 			if len(rec.Topic) == 0 {
 				continue
 			}
-			if _, err := p.Send(admission.Copied(), t.delivered(d, rec)); err != nil {
+			r := t.delivered(d, rec)
+			r.Parked = one.Position
+			if _, err := p.Send(admission.Copied(), r); err != nil {
+				if errors.Is(err, store.ErrCold) { // a client's send would create the topic
+					err = errTopicGone
+				}
 				d.odd = append(d.odd, failedTimer{*one, rec, err})
 				continue
 			}
@@ -288,6 +293,8 @@ func (t *deliverer) delivered(d *delivery, rec *message.Record) *sending.Request
 	r.Topic, r.Properties, r.Arrived, r.Prepared = topic, props, true, message.Position(rec.PreparedOffset)
 	return r
 }
+
+var errTopicGone = errors.New("the shard no longer has its topic")
 
 // failedTimer is a message that cannot be delivered, and why.
 type failedTimer struct {

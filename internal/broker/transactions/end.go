@@ -171,7 +171,7 @@ func offsetWrong(r *EndRequest, offset message.QueueOffset) error {
 // its properties.
 func committedCopy(buf []byte, rec *message.Record, o *txn.Open) *sending.Request {
 	r := released(buf, rec, withChecks(rec.Properties, o.Checks))
-	r.Prepared = o.Position
+	r.Prepared, r.Parked = o.Position, o.Position
 	return r
 }
 

@@ -221,6 +221,18 @@ func (s suite) TestATopicMayChangeWhileMessagesAreDelayed(t *testing.T) {
 	require.False(t, r.hasTopic("Gone"))
 }
 
+func (s suite) TestADelayedMessageNeverEntersTheSuccessorOfItsTopic(t *testing.T) {
+	r, c := s.start(t, options{queues: 1, stopped: true})
+	c.mustSend("T", 0, "old", props("TIMER_DELAY_MS", "150"))
+	r.deleteTopic("T")
+	r.makeTopic("T", 1)
+	c.mustSend("T", 0, "new", props("TIMER_DELAY_MS", "300"))
+	c = r.restart()
+	r.pass(time.Second)
+	require.Equal(t, "new", string(c.await("T", 0, 0).Body))
+	require.Equal(t, "old", string(c.await("TIMER_UNDELIVERED_TOPIC", 0, 0).Body))
+}
+
 // A delivered message wakes who waits for it.
 func (s suite) TestADelayedMessageWakesTheWaitingPull(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, config: quickLevels})

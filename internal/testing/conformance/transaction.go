@@ -229,16 +229,22 @@ func (s suite) TestC097ADelayBeginsWithTheCommit(t *testing.T) {
 	require.Len(t, c.read("T", 0, 0), 1, "a batch is taken whole or not at all")
 }
 
-// A commit whose topic is gone is refused, and the transaction stays open until it is there again.
-func (s suite) TestACommitWithoutATopicWaits(t *testing.T) {
+// A commit whose topic is gone is refused, also if another topic has taken its name.
+func (s suite) TestACommitNeverEntersTheSuccessorOfItsTopic(t *testing.T) {
 	r, c := s.start(t, options{queues: 4})
 	h := c.half("T", 3, "x", "K")
 	r.deleteTopic("T")
 	requireRefused(t, c.end(h, entry.Commit), refusal.TopicNotFound)
+	r.makeTopic("T", 4)
+	c = r.restart()
+	requireRefused(t, c.end(h, entry.Commit), refusal.TopicNotFound)
 	require.Equal(t, 1, r.b.Gauges().Transactions)
+	c.mustEnd(h, entry.Rollback)
+
+	h = c.half("T", 3, "y", "L")
 	r.makeTopic("T", 2)
 	c.mustEnd(h, entry.Commit)
-	require.Equal(t, []string{"x"}, bodies(c.read("T", 1, 0)), "with fewer queues it goes into one that is there")
+	require.Equal(t, []string{"y"}, bodies(c.read("T", 1, 0)), "with fewer queues it goes into one that is there")
 }
 
 // Producers are asked on after a restart, from where it was.

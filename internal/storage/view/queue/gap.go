@@ -16,9 +16,13 @@ const maxGap = 1 << 26
 func (v *View) Lost() { v.losses++ }
 
 // made notes that a topic begins: offsets of one that had its name before are none of its.
-func (t *Topic) made() {
-	if _, ok := t.view.deleted[t.Name]; ok {
+func (t *Topic) made(at message.Position) {
+	_, follows := t.view.deleted[t.Name]
+	if follows {
 		t.losses = t.view.losses
+	}
+	if follows || !t.view.refolding || t.view.losses == 0 { // else the entry that created it may be lost
+		t.created = at
 	}
 }
 

@@ -29,10 +29,14 @@ type Topic struct {
 	retainedAt message.Position // of the entry that did so; 0 if there was none
 	removals   int64            // see Removals
 
-	losses int // of the view, when it was made after another one of its name
+	created message.Position // see Created
+	losses  int              // of the view, when it was made after another one of its name
 
 	lastUse atomic.Int64 // of a light queue, see Use
 }
+
+// Created is the position of the entry that created the topic, or 0 if that is unknown. What is before it was sent to an earlier topic of the name.
+func (t *Topic) Created() message.Position { return t.created }
 
 // Gone says whether the topic was deleted; who kept a pointer has to look it up again.
 func (t *Topic) Gone() bool { return t.gone }

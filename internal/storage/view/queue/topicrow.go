@@ -13,6 +13,7 @@ type topicRow struct {
 	kind              kind
 	retained, thinned bool
 	floor, retainedAt message.Position
+	created           message.Position
 }
 
 // Bits of a row's flags. Part of the on-disk format.
@@ -23,17 +24,13 @@ const (
 
 // row takes a topic down. REQUIRES: the state lock.
 func (t *Topic) row() topicRow {
-	return topicRow{t.id, len(t.Queues), t.kind, t.Retained(), t.thinned.Load(), t.floor, t.retainedAt}
+	return topicRow{t.id, len(t.Queues), t.kind, t.Retained(), t.thinned.Load(), t.floor, t.retainedAt, t.created}
 }
 
-// append leaves out what a topic has from its creation, so that only RetainTopic needs a newer data format.
+// append writes only the kind of a light queue. Releases before data format 19 read no further than the kind.
 func (r *topicRow) append(dst []byte) []byte {
-	dst = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(dst, r.id), uint32(r.queues))
-	asCreated := r.retained == (r.kind == newest) && !r.thinned && r.retainedAt == 0
-	if r.kind != dense || !asCreated {
-		dst = append(dst, byte(r.kind))
-	}
-	if asCreated {
+	dst = append(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(dst, r.id), uint32(r.queues)), byte(r.kind))
+	if r.kind == light {
 		return dst
 	}
 	var flags byte
@@ -43,7 +40,11 @@ func (r *topicRow) append(dst []byte) []byte {
 	if r.thinned {
 		flags |= flagThinned
 	}
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(append(dst, flags), uint64(r.floor)), uint64(r.retainedAt))
+	dst = append(dst, flags)
+	for _, at := range []message.Position{r.floor, r.retainedAt, r.created} {
+		dst = binary.BigEndian.AppendUint64(dst, uint64(at))
+	}
+	return dst
 }
 
 func parseTopicRow(b []byte) topicRow {
@@ -54,6 +55,9 @@ func parseTopicRow(b []byte) topicRow {
 	if r.retained = r.kind == newest; len(b) >= 30 {
 		r.retained, r.thinned = b[13]&flagRetained != 0, b[13]&flagThinned != 0
 		r.floor, r.retainedAt = message.Position(binary.BigEndian.Uint64(b[14:])), message.Position(binary.BigEndian.Uint64(b[22:]))
+	}
+	if len(b) >= 38 {
+		r.created = message.Position(binary.BigEndian.Uint64(b[30:]))
 	}
 	return r
 }

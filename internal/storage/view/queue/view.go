@@ -106,7 +106,7 @@ func (v *View) FoldCommand(at shard.At, c entry.Raw) error {
 		if max(p.Topic.ReadQueues, p.Topic.WriteQueues) > maxQueues {
 			return fmt.Errorf("%w: topic with %d queues", entry.ErrMalformed, max(p.Topic.ReadQueues, p.Topic.WriteQueues))
 		}
-		v.put(&p.Topic)
+		v.put(at.Position, &p.Topic)
 	case entry.KindDeleteTopic:
 		var d entry.DeleteTopic
 		if err := d.ParseBody(c.Body); err != nil {
@@ -169,7 +169,7 @@ func (v *View) trim(topic string, items []entry.QueueAt) {
 	}
 }
 
-func (v *View) put(topic *entry.Topic) {
+func (v *View) put(at message.Position, topic *entry.Topic) {
 	name, queues := topic.Name, int(max(topic.ReadQueues, topic.WriteQueues))
 	t := v.topics[name]
 	if t == nil {
@@ -178,7 +178,7 @@ func (v *View) put(topic *entry.Topic) {
 			t.kind = newest
 			t.retained.Store(true)
 		}
-		t.made()
+		t.made(at)
 		v.nextID++
 		v.topics[name] = t
 	} else if queues <= len(t.Queues) || t.kind == light {
@@ -249,7 +249,7 @@ func (v *View) load(name string, b []byte) *Topic {
 	if row.kind == light {
 		return v.newLight(name, row.id)
 	}
-	t := &Topic{Name: name, id: row.id, kind: row.kind, view: v, floor: row.floor, retainedAt: row.retainedAt}
+	t := &Topic{Name: name, id: row.id, kind: row.kind, view: v, floor: row.floor, retainedAt: row.retainedAt, created: row.created}
 	t.retained.Store(row.retained)
 	t.thinned.Store(row.thinned)
 	if row.retained {
