@@ -69,6 +69,14 @@ func InHost(host string) bool { return bucketHost.MatchString(host) }
 // ErrExpired is part of the error of a request whose temporary keys are over.
 var ErrExpired = errors.New("the keys have expired")
 
+// frozenError is the error of an object in a storage class that cannot be read.
+type frozenError struct{}
+
+func (frozenError) Error() string {
+	return "the object is frozen: restore it in the bucket, and remove the lifecycle rule that has changed its storage class"
+}
+func (frozenError) Unwrap() error { return fs.ErrInvalid }
+
 // Explain adds the remedy to the error of a request that needs some permissions, and decides whether an object is gone for good.
 func Explain(err error, needs string) error {
 	if errors.Is(err, fs.ErrNotExist) { // a file with keys or certificates, not the object
@@ -80,6 +88,8 @@ func Explain(err error, needs string) error {
 			return errors.New("404 Not Found, but not from S3: check the address, and proxies on the way")
 		}
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	case "InvalidObjectState":
+		return frozenError{}
 	case "ExpiredToken", "SecurityTokenExpired":
 		return fmt.Errorf("%w: %w", ErrExpired, err)
 	case minio.AccessDenied:

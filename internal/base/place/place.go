@@ -24,6 +24,7 @@ type Place interface {
 	// Get reads a file of at most limit bytes. The error of a missing one is [io/fs.ErrNotExist], and of a larger one a *bounded.Error.
 	Get(ctx context.Context, name string, limit int64) ([]byte, error)
 	// ReadAt fills p from an offset of a file. The error of a missing file is [io/fs.ErrNotExist], and of one that is too short [ErrShort].
+	// Both give [io/fs.ErrInvalid] for an object that the bucket has frozen.
 	ReadAt(ctx context.Context, name string, p []byte, off int64) error
 	// Open is Get for a file that need not fit in memory. That of a bucket is copied to a temporary file.
 	Open(ctx context.Context, name string, limit int64) (content Content, size int64, err error)

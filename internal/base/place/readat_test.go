@@ -21,6 +21,8 @@ func TestARangeIsReadWholeOrNotAtAll(t *testing.T) {
 			fallthrough
 		case "/bkt/digits":
 			http.ServeContent(w, r, "", time.Now(), strings.NewReader(content))
+		case "/bkt/frozen":
+			refuse(w, http.StatusForbidden, "InvalidObjectState")
 		default:
 			refuse(w, http.StatusNotFound, "NoSuchKey")
 		}
@@ -30,6 +32,9 @@ func TestARangeIsReadWholeOrNotAtAll(t *testing.T) {
 	require.NoError(t, err)
 	folder, part := Folder(vfs.NewMem(), "root"), make([]byte, 3)
 	require.NoError(t, folder.Put(t.Context(), "digits", []byte(content)))
+	_, err = bucket.Get(t.Context(), "frozen", 10)
+	require.ErrorIs(t, err, fs.ErrInvalid)
+	require.ErrorContains(t, bucket.ReadAt(t.Context(), "frozen", part, 0), "restore it in the bucket")
 	for _, p := range []Place{folder, bucket} {
 		for _, off := range []int64{0, 4, 7} {
 			require.NoError(t, p.ReadAt(t.Context(), "digits", part, off))

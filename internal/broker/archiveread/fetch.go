@@ -117,7 +117,7 @@ func (r *Reader) read(group string, key partKey, o *entry.Object, size int64) (*
 
 // Broken says whether the error of a read is about the object, so that another attempt is of no use.
 func Broken(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, object.ErrDamaged) || errors.Is(err, bounded.ErrShort)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrInvalid) || errors.Is(err, object.ErrDamaged) || errors.Is(err, bounded.ErrShort)
 }
 
 // failed notes that an object cannot be read, and returns what its reader is told.
