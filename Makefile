@@ -46,7 +46,7 @@ HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCu
 SETUPS := TestScenarios$$/goroutines|TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor
 # These try each guard, control, route, command or reader.
 MATRICES := TheMatrixOfGuards|EachControlActsOrSaysThatItCannot|EveryRouteIsGuarded|NothingShowsASecret|AGuessGetsTheRightForm|EveryKeywordIsChecked|EveryReaderGetsThePacked
-MATRICES := $(MATRICES)|CommandsNeedOnlyTheDocumentedRules|CommandsAndTheAPIGiveTheSame|DocumentedCommandsParse
+MATRICES := $(MATRICES)|CommandsNeedOnlyTheDocumentedRules|CommandsAndTheAPIGiveTheSame|DocumentedCommandsParse|EachChangeOfShape
 # These try every state, byte, write or button.
 EXHAUSTIVE := TheRulesNeverSkip|AnyDamagedByteIsSurvived|ViewsAreFoldedAgainAsTheyWere|TheViewIsAListOfMessages|NoButtonCanOnlyRefuse|C002FramesCutAtEveryByte|PowerCutAtAnyPoint
 # make test leaves all these to make test-slow, and by -short also the clusters of internal/server.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // Tests named after the reports of internal/testing/archtest/testdata/cases.md that concern the whole program.
@@ -42,11 +43,19 @@ func TestC168QueuesThatNobodyReads(t *testing.T) {
 	code, _ = run("topic create other --queues 4 --write-queues 8")
 	require.Equal(t, exitUsage, code)
 	code, stderr = run("topic update orders --queues 2")
+	require.Equal(t, exitFailed, code)
+	require.Contains(t, stderr, "unread messages on broker-a: 5")
+	code, stderr = run("topic update orders --queues 2 --discard")
 	require.Equal(t, exitDone, code)
 	require.Contains(t, stderr, "5 messages lie in queues of orders on broker-a that are not read any more; --read-queues 4 brings them back")
 	l.ok("topic update orders --read-queues 4")
 	require.Equal(t, 5, strings.Count(l.ok("message get --topic orders --queue 3"), " x\n"))
 	l.ok("topic update orders --write-queues 8 --force")
+	l.ok("offset skip --group billing --topic orders --create-group --yes")
+	l.ok("message send --topic orders --body x --queue 7")
+	var group manage.Group
+	require.NoError(t, l.request("GET /groups/billing", &group))
+	require.EqualValues(t, 1, group.Lag, "a queue that is written and not read counts")
 }
 
 // C169: after a restart routes are there with the first connection.

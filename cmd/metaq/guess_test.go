@@ -52,7 +52,7 @@ func TestAGuessGetsTheRightForm(t *testing.T) {
 		"topic describe orders":              "topic show orders",
 		"topic list orders":                  "topic show orders",
 		"topic show --topic a|b":             "topic show 'a|b'",
-		"topic purge orders":                 "offset skip --group GROUP --topic TOPIC",
+		"topic truncate orders":              "topic purge TOPIC",
 		"group lag":                          "group progress GROUP",
 		"group pause billing":                "breaker open billing",
 		"help retention":                     "help retention-time",

@@ -40,6 +40,7 @@ var commandRights = []struct{ line, rules, fails string }{
 	{line: "topic show N", rules: "Topic:N=get"},
 	{line: "topic stats N", rules: "Topic:N=get"},
 	{line: "topic list", rules: "Topic:*=list"},
+	{line: "topic purge N --yes", rules: "Topic:N=delete"},
 	{line: "topic delete N --yes", rules: "Topic:N=delete"},
 
 	{line: "group create G", rules: "Group:G=create"},

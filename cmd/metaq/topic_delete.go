@@ -24,7 +24,17 @@ func newTopicDelete() *cobra.Command {
 	}
 	server, yes := cli.AdminFlags(cmd), cli.YesFlag(cmd)
 	broker := cmd.Flags().String("broker", "", "only on the broker of that `NAME`; the others keep their messages")
+	discard := cmd.Flags().Bool("discard", false, "with --broker, give up what is pending there, such as unread or delayed messages")
+	dryRun := cli.DryRunFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *dryRun {
+			return server.RunOn(cmd, *broker, func(ctx context.Context, _ *admin.Client, api *cli.UseCases) error {
+				if api == nil {
+					return errors.New("--dry-run needs a MetaQ server")
+				}
+				return printPlan(ctx, cmd, api.Do, args[0], *broker)
+			})
+		}
 		what := "delete topic " + args[0] + " and all its messages"
 		if *broker != "" {
 			what += " on " + *broker
@@ -33,7 +43,7 @@ func newTopicDelete() *cobra.Command {
 			return err
 		}
 		return server.RunOn(cmd, *broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
-			if err := deleteTopic(ctx, cmd, c, api, args[0], *broker); err != nil {
+			if err := deleteTopic(ctx, cmd, c, api, args[0], *broker, *discard); err != nil {
 				return err
 			}
 			if *broker == "" {
@@ -51,11 +61,15 @@ func newTopicDelete() *cobra.Command {
 }
 
 // deleteTopic deletes a topic from one broker or from all, and its route if no broker has the topic any more.
-func deleteTopic(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, topic, broker string) error {
+func deleteTopic(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, topic, broker string, discard bool) error {
 	if api == nil {
 		return c.DeleteTopicOn(ctx, topic, broker)
 	}
-	err := api.Do(ctx, http.MethodDelete, cli.Path("topics", topic)+"?shard="+url.QueryEscape(broker), nil, nil)
+	query := url.Values{"shard": {broker}}
+	if discard {
+		query.Set("discard", "true")
+	}
+	err := api.Do(ctx, http.MethodDelete, cli.Path("topics", topic)+"?"+query.Encode(), nil, nil)
 	if err != nil && (cli.ProblemCode(err) != "topic-not-found" || message.IsRetryTopic(topic)) { // retry topics have a route before they exist
 		return err
 	}

@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,7 +24,8 @@ func newTopicResize() *cobra.Command {
 		Short: "Give a topic more or fewer shards and queues, and keep the order of its keys",
 		Long: "Changes on how many shards a topic is written, and how many queues it has on each. Producers go on meanwhile.\n" +
 			"For an ordered or FIFO topic this takes up to two steps of 40 s, in which ordered consumers get some messages later.\n" +
-			"The server completes the change also if the command is interrupted. Queues that are no longer written are still read.",
+			"The server completes the change also if the command is interrupted. Queues that are no longer written are still read.\n" +
+			"With --drain, the server removes those queues as soon as nothing is pending there.",
 		Example: "  metaq topic resize orders --shards 6\n  metaq topic resize orders --queues 12 --keep-order --dry-run",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
@@ -31,6 +34,7 @@ func newTopicResize() *cobra.Command {
 	cmd.Flags().IntVar(&r.Shards, "shards", 0, "shards on which the topic is written")
 	cmd.Flags().Int32VarP(&r.Queues, "queues", "n", 0, "queues that are written on each shard")
 	cmd.Flags().BoolVar(&r.KeepOrder, "keep-order", false, "keep the order of each key, although the topic is not marked as ordered")
+	cmd.Flags().BoolVar(&r.Drain, "drain", false, "then remove the queues that are only read, when nothing is pending there; a resize without it calls that off")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if r.DryRun = *dryRun; r.Shards < 0 || r.Queues < 0 || r.Shards == 0 && r.Queues == 0 {
 			return cli.Usagef("give a positive number with --shards, --queues or both")
@@ -44,6 +48,11 @@ func newTopicResize() *cobra.Command {
 				return err
 			}
 			cli.Done(cmd, "%s", describeResize(args[0], resize, r.DryRun))
+			if resize.Drain && r.DryRun {
+				cli.Done(cmd, "the queues that are only read would then be removed; %s", describePending(resize.Plan))
+			} else if resize.Drain {
+				cli.Done(cmd, "the queues that were only read are removed")
+			}
 			if resize.Kafka && len(resize.Routes) > 1 {
 				cli.Done(cmd, "note: Kafka's producers send to each queue that is read, so their partitions never become fewer")
 			}
@@ -55,7 +64,8 @@ func newTopicResize() *cobra.Command {
 
 // awaitResize reports each step until a resize that has begun is over.
 func awaitResize(ctx context.Context, cmd *cobra.Command, api *apiclient.Client, topic string, begun manage.Resize) error {
-	for told := 0; !begun.Begun.IsZero(); {
+	told := ""
+	for !begun.Begun.IsZero() {
 		var t manage.Topic
 		if !period.Sleep(ctx, time.Second) {
 			return fmt.Errorf("the resize goes on, and `metaq topic show` tells how far it is: %w", context.Cause(ctx))
@@ -64,17 +74,25 @@ func awaitResize(ctx context.Context, cmd *cobra.Command, api *apiclient.Client,
 			return fmt.Errorf("the resize goes on, and `metaq topic show` tells how far it is: %w", err)
 		}
 		if t.Resize == nil || !t.Resize.Begun.Equal(begun.Begun) {
+			if begun.Drain && slices.ContainsFunc(t.Shards, func(shard string) bool { c := t.ConfigOn(shard); return c.ReadQueues > c.WriteQueues }) {
+				return errors.New("another change of the topic has ended the drain, and the old queues are still read")
+			}
 			return nil
 		}
-		if t.Resize.Step > told {
-			told = t.Resize.Step
-			cli.Done(cmd, "%s", describeStep(t.Resize))
+		if step := describeStep(t.Resize); step != told && (t.Resize.Step > 0 || t.Resize.Draining()) {
+			told = step
+			cli.Done(cmd, "%s", step)
 		}
 	}
 	return nil
 }
 
 func describeStep(r *manage.Resize) string {
+	if lines := r.Plan.Lines(); r.Draining() && len(lines) > 0 {
+		return "resize: the old queues are removed when nothing is pending: " + strings.Join(lines, "; ")
+	} else if r.Draining() {
+		return "resize: the old queues are removed when producers have learnt the new route"
+	}
 	return fmt.Sprintf("resize, step %d of %d: producers are learning to use %s", r.Step, len(r.Routes)-1, describeRoute(r.Routes[r.Step]))
 }
 

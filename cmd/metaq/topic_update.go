@@ -22,11 +22,13 @@ func newTopicUpdate() *cobra.Command {
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
 	server, flags := cli.AdminFlags(cmd), addTopicFlags(cmd)
+	discard := cmd.Flags().Bool("discard", false, "give up what is pending in queues that are no longer read, and the old messages that a shorter retention deletes")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		change, err := flags.change()
 		if err != nil {
 			return err
 		}
+		change.Discard = *discard
 		return server.RunOn(cmd, flags.broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
 			notes, err := unreadNotes(ctx, c, args[0], change)
 			if err != nil && !cli.Forbidden(err) { // a note is no reason to need a right

@@ -232,6 +232,6 @@ func (m *move) plantDifference() {
 	differences := m.verify(1)
 	require.Len(m.t, differences, 1)
 	require.Regexp(m.t, "small.*its body differs", differences[0])
-	_, err := m.via.ask("topic", "delete", "small", "--broker", brokerA, "--yes")
+	_, err := m.via.ask("topic", "delete", "small", "--broker", brokerA, "--yes", "--discard")
 	require.NoError(m.t, err)
 }

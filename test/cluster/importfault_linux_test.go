@@ -133,7 +133,7 @@ func TestImportFromApacheThatFailsOverToAShorterLog(t *testing.T) {
 	s.brokers[0] = s.launchBroker(brokerA, secondPort, home, "slaveReadEnable=true")
 	m.requireEnd(interrupted, 1)
 	require.Contains(t, interrupted.said(), "ends at 1, but was copied up to 2: the source has lost messages")
-	_, err := n.ask("topic", "delete", "small", "--broker", brokerA, "--yes")
+	_, err := n.ask("topic", "delete", "small", "--broker", brokerA, "--yes", "--discard")
 	require.NoError(t, err)
 
 	startSlave(thirdPort, t.TempDir())

@@ -57,7 +57,7 @@ type MemberBacklog struct {
 func (a *Admin) MemberBacklogs(group, topic string) (list []MemberBacklog) {
 	a.f.Store.Shard.RLock()
 	defer a.f.Store.Shard.RUnlock()
-	queues := a.readQueues(topic)
+	queues := a.usedQueues(topic)
 	for _, b := range a.f.Pulling.Broadcasters(group, topic) {
 		m := MemberBacklog{ID: b.ID, Connected: b.Connected(), Queues: make([]Backlog, len(queues))}
 		for i, q := range queues {

@@ -91,23 +91,23 @@ type Backlog struct {
 	Client          string              // that pulls the queue
 }
 
-// readQueues lists the queues of a topic that consumers read. REQUIRES: the state lock, shared.
-func (a *Admin) readQueues(topic string) []*queue.Queue {
+// usedQueues lists the queues of a topic that are read or written. REQUIRES: the state lock, shared.
+func (a *Admin) usedQueues(topic string) []*queue.Queue {
 	t, queues := a.f.Store.TopicOf([]byte(topic)), a.f.Store.Queues.Topic([]byte(topic))
 	if t == nil || queues == nil {
 		return nil
 	}
-	return queues.Queues[:min(int(t.ReadQueues), len(queues.Queues))]
+	return queues.Queues[:min(int(max(t.ReadQueues, t.WriteQueues)), len(queues.Queues))]
 }
 
-// Backlog tells that for each queue of a topic that is read; for a broadcast group, that of its slowest connected member. It does not read the disk.
+// Backlog tells that for each queue of a topic that is read or written; for a broadcast group, that of its slowest connected member. It does not read the disk.
 func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 	st := a.f.Store
 	st.Shard.RLock()
 	defer st.Shard.RUnlock()
 	offsets := st.Offsets.Named(group, topic)
 	members, broadcast := a.f.Pulling.LagMembers(group, topic)
-	for _, q := range a.readQueues(topic) {
+	for _, q := range a.usedQueues(topic) {
 		if broadcast {
 			list = append(list, a.memberBacklog(pulling.Slowest(members, q), q))
 			continue

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/search"
 	"github.com/metaqio/metaq/internal/broker/timers"
 	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -151,4 +153,28 @@ func (a *Admin) DeleteMessages(ctx context.Context, topic string, queue int32, b
 		return 0, err
 	}
 	return a.f.Retention.DeleteBefore(ctx, topic, queue, before, a.caller.Actor())
+}
+
+// PurgeTopic deletes this shard's messages of a topic, its lite topics, and the messages in the pop retry topics of its groups. It counts the messages.
+func (a *Admin) PurgeTopic(ctx context.Context, topic string) (messages int64, _ error) {
+	if _, ok := a.f.Store.Topic(topic); !ok {
+		return 0, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", topic)
+	}
+	if err := cmp.Or(a.checkDeletable(topic), a.f.Branches.CheckUnused(topic)); err != nil {
+		return 0, err
+	}
+	var topics []string
+	for _, c := range a.deletions(topic) {
+		if d, ok := c.(*entry.DeleteTopic); ok {
+			topics = append(topics, d.Name)
+		}
+	}
+	change := audit.Change{Action: "purge", Kind: "topic", Name: topic}
+	err := a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) (err error) {
+		if err = a.f.Lite.DeleteAll(ctx, topic, a.caller.Actor()); err == nil {
+			messages, err = a.f.Retention.Purge(ctx, topics, a.caller.Actor())
+		}
+		return err
+	})
+	return messages, err
 }

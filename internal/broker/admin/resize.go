@@ -21,6 +21,7 @@ type ResizeRequest struct {
 	Queues    int32 // on each shard
 	KeepOrder bool  // also if the topic is not marked as ordered
 	DryRun    bool
+	Drain     bool // see resizing.Resize
 }
 
 // IsOrdered reports whether a topic is marked as one whose consumers need the order of each key.
@@ -65,20 +66,48 @@ func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (
 	if keepsOrder {
 		routes = resizing.Plan(from, to)
 	}
-	switch {
-	case r.DryRun || len(routes) == 1:
-	case keepsOrder:
-		err = a.beginResize(ctx, t, routes)
-	default:
+	if r.DryRun {
+		return routes, keepsOrder, nil
+	}
+	if r.Drain {
+		if err := a.f.Store.RequireFormat(ctx, entry.FormatRetention); err != nil {
+			return nil, false, err
+		}
+	}
+	if keepsOrder && len(routes) > 1 {
+		return routes, true, a.beginResize(ctx, t, routes, r.Drain)
+	}
+	_, draining := a.Reshaping(t)
+	if draining { // it would take the new route for its own
+		err = a.f.Records.Write(ctx, resizing.Resizes.Delete(name))
+	}
+	if err == nil && len(routes) > 1 {
 		err = a.setRoute(ctx, t, from, to, to)
+	}
+	if err == nil && r.Drain {
+		err = a.beginResize(ctx, t, []resizing.Route{to}, true)
 	}
 	return routes, keepsOrder, err
 }
 
-// Resizing returns the resize of a topic that is under way.
-func (a *Admin) Resizing(t *entry.Topic) (r resizing.Resize, ok bool) {
+// Reshaping returns the resize of a topic that is under way, or that drains its old queues.
+func (a *Admin) Reshaping(t *entry.Topic) (r resizing.Resize, ok bool) {
 	row, ok := resizing.Resizes.Get(a.f.Records, t.Name)
 	return row.Value, ok && row.Value.TopicID == t.ID
+}
+
+// Resizing returns the resize of a topic that still has steps to take.
+func (a *Admin) Resizing(t *entry.Topic) (r resizing.Resize, ok bool) {
+	r, ok = a.Reshaping(t)
+	return r, ok && !r.Draining()
+}
+
+// CheckNotResizing refuses a change while a resize has steps to take.
+func (a *Admin) CheckNotResizing(t *entry.Topic) error {
+	if _, busy := a.Resizing(t); busy {
+		return errResizing(t.Name)
+	}
+	return nil
 }
 
 func errResizing(topic string) error {
@@ -161,11 +190,11 @@ func (a *Admin) furtherShards(t *entry.Topic, has []string, count int) ([]string
 }
 
 // beginResize stores a resize for the control shard's leader to carry out. REQUIRES: Registry.Changing.
-func (a *Admin) beginResize(ctx context.Context, t *entry.Topic, routes []resizing.Route) error {
+func (a *Admin) beginResize(ctx context.Context, t *entry.Topic, routes []resizing.Route, drain bool) error {
 	if err := a.f.Store.RequireFormat(ctx, entry.FormatScaleOut); err != nil {
 		return err
 	}
-	return a.f.Records.Write(ctx, resizing.Resizes.Put(t.Name, resizing.Resize{TopicID: t.ID, Begun: a.f.Store.Now(), Routes: routes}))
+	return a.f.Records.Write(ctx, resizing.Resizes.Put(t.Name, resizing.Resize{TopicID: t.ID, Begun: a.f.Store.Now(), Routes: routes, Drain: drain}))
 }
 
 // SetRoute takes the topic of a resize to one of its routes. All queues of the last one are read from the first step on, so that consumers find them early.
@@ -288,7 +317,8 @@ func (a *Admin) resizeEach(ctx context.Context, names []string, target func(from
 			continue
 		}
 		if to := target(from); len(to) > 0 && !maps.Equal(from, to) {
-			if err := a.beginResize(ctx, t, resizing.Plan(from, to)); err != nil {
+			_, draining := a.Reshaping(t)
+			if err := a.beginResize(ctx, t, resizing.Plan(from, to), draining); err != nil {
 				return err
 			}
 		}

@@ -17,10 +17,14 @@ type Route map[string]int32
 // Resize is a change of a topic's write queues.
 type Resize struct {
 	TopicID uint64  `json:"topicId,string"`
-	Begun   int64   `json:"begun"`  // ms since 1970
-	Routes  []Route `json:"routes"` // the old one, the hub if it differs from both, and the new one
-	Step    int     `json:"step"`   // the index of the route that is in force
+	Begun   int64   `json:"begun"`           // ms since 1970
+	Routes  []Route `json:"routes"`          // the old one, the hub if it differs from both, and the new one
+	Step    int     `json:"step"`            // the index of the route that is in force
+	Drain   bool    `json:"drain,omitempty"` // after the last step, the queues that are only read are removed when nothing is pending there
 }
+
+// Draining reports whether all steps are taken, and only the removal of the old queues is left.
+func (r *Resize) Draining() bool { return r.Drain && len(r.Routes) == 1 }
 
 // Len is the number of queues.
 func (r Route) Len() (n int32) {
@@ -76,10 +80,10 @@ func (r Route) without(other Route) map[string][]int32 {
 	return ids
 }
 
-// Oldest returns the topic whose resize has been under way for longest, and for how long; 0 if there is none.
+// Oldest returns the topic whose resize has been under way for longest, and for how long; 0 if there is none. A drain takes as long as the consumers need.
 func Oldest(s *records.Store) (topic string, age time.Duration) {
 	for row := range Resizes.Ascend(s, "") {
-		if own := max(s.Now().Sub(time.UnixMilli(row.Value.Begun)), time.Millisecond); own > age {
+		if own := max(s.Now().Sub(time.UnixMilli(row.Value.Begun)), time.Millisecond); own > age && !row.Value.Draining() {
 			topic, age = row.Key, own
 		}
 	}

@@ -30,6 +30,38 @@ func (s *Service) DeleteBefore(ctx context.Context, topic string, queue int32, b
 	return before, s.TrimTo(ctx, &entry.TrimQueues{Topic: topic, Items: []entry.QueueAt{{Queue: queue, Offset: before}}, Reason: "deleted by " + actor})
 }
 
+// Purge deletes all messages of some topics in one entry, and counts them.
+func (s *Service) Purge(ctx context.Context, topics []string, actor string) (messages int64, _ error) {
+	s.registry.Changing.Lock()
+	defer s.registry.Changing.Unlock()
+	var trims []*entry.TrimQueues
+	for _, topic := range topics {
+		t, _ := s.store.Topic(topic)
+		trim := &entry.TrimQueues{Topic: topic, Reason: "purged by " + actor}
+		for queue := int32(0); ; queue++ {
+			w, ok := s.store.Window(topic, queue)
+			if !ok {
+				break
+			}
+			if w.High > w.Low {
+				trim.Items, messages = append(trim.Items, entry.QueueAt{Queue: queue, Offset: w.High}), messages+int64(w.High-w.Low)
+			}
+		}
+		if len(trim.Items) == 0 {
+			continue
+		}
+		if trims = append(trims, trim); t.Compacted() { // older releases do not trim such a topic
+			if err := s.store.RequireFormat(ctx, entry.FormatRetention); err != nil {
+				return 0, err
+			}
+		}
+	}
+	if len(trims) == 0 {
+		return 0, nil
+	}
+	return messages, s.TrimTo(ctx, trims...)
+}
+
 // TrimTo stores commands in one entry, and warns of the groups that lose messages by them.
 func (s *Service) TrimTo(ctx context.Context, trims ...*entry.TrimQueues) error {
 	var topic string // all

@@ -220,12 +220,12 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 		c.ages.ready.position = waiting.Position
 	}
 	s.Done = -s.Lag // the offsets have passed these
-	readable := len(t.Queues)
+	used := len(t.Queues)
 	if config := c.Store.TopicOf([]byte(s.Topic)); config != nil {
-		readable = min(readable, int(config.ReadQueues))
+		used = min(used, int(max(config.ReadQueues, config.WriteQueues)))
 	}
 	members, broadcast := c.Pulling.LagMembers(group, s.Topic)
-	for _, q := range t.Queues[:readable] {
+	for _, q := range t.Queues[:used] {
 		at, delivered := offsets.At(q.ID()), offset.None
 		if broadcast {
 			slowest := pulling.Slowest(members, q)

@@ -26,7 +26,7 @@ var (
 		"move leader": "Move leader", "add": "Add", "remove": "Remove", "replace": "Replace", "promote": "Promote", "rebalance": "Rebalance",
 		"recover shard": "Recover shard", "forbid writing": "Forbid writing", "allow writing": "Allow writing",
 		"back up": "Back up", "takeover": "Takeover", "salvage": "Salvage", "give up unarchived messages": "Give up unarchived messages",
-		"claim archive": "Claim the objects", "disown archive": "Disown the objects",
+		"purge": "Purge", "discard pending": "Discard what is pending", "claim archive": "Claim the objects", "disown archive": "Disown the objects",
 		"begin import": "Begin import", "switch import": "Switch import", "abandon import": "Abandon import", "finish import": "Finish import",
 	}
 	changeKinds = map[string]kit.Phrase{

@@ -14,6 +14,9 @@ func (v *view) resizeNotice(r *manage.Resize) ui.Block {
 	if r == nil {
 		return nil
 	}
+	if r.Draining() {
+		return ui.Notice{Tone: ui.Neutral, Title: v.T("The queues that are only read are removed when nothing is pending there."), Facts: v.pendingFacts(r.Plan)}
+	}
 	describe := func(route resizing.Route) ui.Cell {
 		return kit.Text(kit.Digits(route.Len()) + ": " + strings.Join(route.Shards(), ", "))
 	}
@@ -40,9 +43,7 @@ func (v *view) resizeTopic() (*action, error) {
 	if queues := v.Optional("queues"); queues != nil {
 		r.Queues = *queues
 	}
-	if keep := v.Flag("keep-order"); keep != nil {
-		r.KeepOrder = *keep
-	}
+	r.KeepOrder, r.Drain = v.isOn("keep-order"), v.isOn("drain")
 	return &action{
 		title: v.T("Resize topic"), subject: v.shownName(), back: at("topics", t.Name),
 		effect: v.T("Changes where the topic is written, while its producers go on. Queues that are no longer written are still read."),
@@ -51,6 +52,7 @@ func (v *view) resizeTopic() (*action, error) {
 			v.NumberField("Shards", "shards", written),
 			v.NumberField("Queues", "queues", int64(queues)).Hinting(v.T("On each shard. Members of a group divide the queues among themselves.")),
 			v.Toggle("Keep the order of each key", "keep-order", false).Hinting(v.T("This takes up to 80 seconds. Ordered and FIFO topics always keep it.")),
+			v.Toggle("Remove the old queues", "drain", false).Hinting(v.T("The queues that are only read are removed when nothing is pending there.")),
 		},
 		do: func() error { return errorOf(v.Manage.ResizeTopic(v.ctx, v.caller, t.Name, r)) },
 	}, err

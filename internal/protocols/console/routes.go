@@ -59,6 +59,7 @@ var actions = map[string]func(*view) (*action, error){
 	"topics-new":                               (*view).createTopic,
 	"topics/{name}/edit":                       (*view).editTopic,
 	"topics/{name}/resize":                     (*view).resizeTopic,
+	"topics/{name}/purge":                      (*view).purgeTopic,
 	"topics/{name}/delete":                     (*view).deleteTopic,
 	"settings/{name}/edit":                     (*view).editSetting,
 	"groups-new":                               (*view).createGroup,

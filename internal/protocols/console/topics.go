@@ -120,7 +120,8 @@ func (v *view) topic() (*ui.Page, error) {
 			bytes,
 		},
 		ui.Columns{v.Card("Who subscribes", v.subscribers(&t)), v.Card("Who sends", v.senders(&t))},
-		v.Card("Queues", v.topicQueues(&t)).With(v.buttonIf(v.mayEditTopic(t.Name) && t.Resizable(), "", "Resize", at("topics", t.Name, "resize"))))
+		v.Card("Queues", v.topicQueues(&t)).With(v.buttonIf(v.mayEditTopic(t.Name) && t.Resizable(), "", "Resize", at("topics", t.Name, "resize")),
+			v.buttonIf(v.may(admission.Delete) && !v.Manage.ReservedTopics()(t.Name), ui.Bad, "Purge", at("topics", t.Name, "purge"))))
 	if len(t.Shards) > 1 {
 		p.Add(v.Card("Shards", v.topicShards(&t)))
 	}
@@ -274,7 +275,7 @@ func (v *view) editTopic() (*action, error) {
 	t.Config = t.ConfigOn(shard)
 	change := manage.TopicChange{
 		WriteQueues: v.Optional("write-queues"), ReadQueues: v.Optional("read-queues"), Writable: v.Flag("writable"), Readable: v.Flag("readable"),
-		Attributes: v.enteredAttributes(t.Config.Attributes), Shard: shard,
+		Attributes: v.enteredAttributes(t.Config.Attributes), Shard: shard, Discard: v.isOn("discard"),
 	}
 	return &action{
 		title: v.T("Change topic"), subject: v.shownName(), back: at("topics", t.Name),
@@ -283,7 +284,7 @@ func (v *view) editTopic() (*action, error) {
 		fields: append([]ui.Field{
 			v.NumberField("Write queues", "write-queues", int64(t.Config.WriteQueues)), v.NumberField("Read queues", "read-queues", int64(t.Config.ReadQueues)),
 			v.Toggle("Writable", "writable", t.Config.Writable), v.Toggle("Readable", "readable", t.Config.Readable),
-			v.shardField(),
+			v.shardField(), v.discardField(),
 		}, v.attributeFields(t.Config.Attributes, false)...),
 		do: func() error { return errorOf(v.Manage.UpdateTopic(v.ctx, v.caller, t.Name, change)) },
 	}, err
@@ -292,13 +293,15 @@ func (v *view) editTopic() (*action, error) {
 func (v *view) deleteTopic() (*action, error) {
 	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
 	a := &action{
-		title: v.T("Delete topic"), subject: v.shownName(), back: at("topics", t.Name), then: at("topics"), preview: []ui.Block{v.missing(t.Missing)},
+		title: v.T("Delete topic"), subject: v.shownName(), back: at("topics", t.Name), then: at("topics"), preview: []ui.Block{v.missing(t.Missing), v.planOf(t.Name)},
 		effect: v.T("Deletes the topic with its messages (%s) and the offsets of its groups (%s).", kit.Count(t.Messages), kit.Count(len(t.Groups))),
 		undo:   v.T("This cannot be undone. To only stop producers, edit the topic and make it not writable."),
-		do:     func() error { return v.Manage.DeleteTopicOn(v.ctx, v.caller, t.Name, v.Param("shard")) },
+		do: func() error {
+			return v.Manage.DeleteTopicOn(v.ctx, v.caller, t.Name, v.Param("shard"), v.isOn("discard"))
+		},
 	}
 	if len(t.Shards) > 1 {
-		a.fields = []ui.Field{v.shardField()}
+		a.fields = []ui.Field{v.shardField(), v.discardField()}
 	}
 	return v.confirmByName(a), err
 }

@@ -104,6 +104,7 @@ func TestEachRouteNeedsItsRole(t *testing.T) {
 			`POST /topics/T/extend?group=G&invisible=1s|{"receipt":""}`,
 		},
 		broker.Operator: {
+			"POST /topics/T/purge",
 			"PATCH /topics/T|{}", "DELETE /topics/T", "PATCH /groups/G|{}", "DELETE /groups/G", "DELETE /groups/G/offsets/T", `POST /groups/G/reset|{"topic":"T"}`,
 			`POST /groups/G/members/x/consume|{"shard":"a","position":1}`, "POST /dead-letters/G/resend|{}", "POST /dead-letters/G/a/1/resend", "DELETE /resends/x",
 			"DELETE /timers/a/1", "POST /transactions/a/1/commit", "POST /transactions/a/1/rollback", "POST /transactions/a/1/resume", "POST /cluster/move-leader|{}",

@@ -52,6 +52,8 @@ var routeRules = map[string]routeRule{
 	"POST /topics":                             {action: admission.Create, resource: admission.Topic, classic: true},
 	"PATCH /topics/{topic}":                    {action: admission.Change, resource: admission.Topic, classic: true},
 	"POST /topics/{topic}/resize":              {action: admission.Change, resource: admission.Topic},
+	"GET /topics/{topic}/plan":                 {action: admission.View, resource: admission.Topic, repeatable: true, classic: true},
+	"POST /topics/{topic}/purge":               {action: admission.Delete, resource: admission.Topic},
 	"DELETE /topics/{topic}":                   {action: admission.Delete, resource: admission.Topic, classic: true},
 	"DELETE /timers/{shard}/{position}":        {action: admission.Intervene, resource: admission.Topic, classic: true},
 

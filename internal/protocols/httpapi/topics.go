@@ -20,7 +20,12 @@ func (a *API) topicRoutes(r routes) {
 	}
 	type deletion struct {
 		TopicName
-		Shard string `query:"shard" maxLength:"255" doc:"Only on this shard."`
+		Shard   string `query:"shard" maxLength:"255" doc:"Only on this shard."`
+		Discard bool   `query:"discard" doc:"With shard: give up what is pending there, although other shards keep the topic."`
+	}
+	type plan struct {
+		TopicName
+		manage.PlanQuery
 	}
 	route(r, "GET /topics", "list-topics", "List topics", direct(m.Topics))
 	route(r, "POST /topics", "create-topic", "Create a topic", func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.NewTopic }) (manage.TopicConfig, error) {
@@ -36,6 +41,13 @@ func (a *API) topicRoutes(r routes) {
 		return m.ResizeTopic(ctx, c, in.Topic, in.Body)
 	})
 	routeNoContent(r, "DELETE /topics/{topic}", "delete-topic", "Delete a topic with its messages", func(ctx context.Context, c *broker.Caller, in *deletion) (none, error) {
-		return none{}, m.DeleteTopicOn(ctx, c, in.Topic, in.Shard)
+		return none{}, m.DeleteTopicOn(ctx, c, in.Topic, in.Shard, in.Discard)
+	})
+	route(r, "GET /topics/{topic}/plan", "plan-topic-change", "List what is pending in the queues that a topic would lose",
+		func(ctx context.Context, c *broker.Caller, in *plan) (manage.Plan, error) {
+			return m.PlanChange(ctx, c, in.Topic, in.PlanQuery)
+		})
+	route(r, "POST /topics/{topic}/purge", "purge-topic", "Delete the messages of a topic", func(ctx context.Context, c *broker.Caller, in *TopicName) (manage.Purged, error) {
+		return m.PurgeTopic(ctx, c, in.Topic)
 	})
 }

@@ -127,6 +127,6 @@ func (c *call) alter(kind kmsg.ConfigResourceType, kafka string, values map[stri
 	if err != nil || dryRun {
 		return err
 	}
-	_, err = c.server.opts.Manage.UpdateTopic(c.ctx, c.caller, t.Name, manage.TopicChange{Attributes: attributes})
+	_, err = c.server.opts.Manage.UpdateTopic(c.ctx, c.caller, t.Name, manage.TopicChange{Attributes: attributes, Discard: true}) // Kafka asks nothing either
 	return err
 }

@@ -38,6 +38,9 @@ func TestEachPartitionTakesSendsWhileItsTopicIsWritten(t *testing.T) {
 		}
 	}
 
+	const known = "partitions that Kafka's clients know on broker-a: 4"
+	require.ErrorContains(t, r.api(http.MethodPost, "/topics/fewer/resize", manage.ResizeRequest{Queues: 4, Drain: true}, nil), known)
+	require.ErrorContains(t, r.api(http.MethodPatch, "/topics/fewer", map[string]int{"queues": 4}, nil), known)
 	require.NoError(t, r.api(http.MethodPatch, "/topics/fewer", map[string]int{"write_queues": 0}, nil))
 	_, result := c.produce("fewer", 0, numbered(0, 1, "value"))
 	require.Equal(t, code.PolicyViolation, result)

@@ -24,6 +24,7 @@ type ResizeRequest struct {
 	Queues    int32 `json:"queues,omitempty" minimum:"1" maximum:"65536" doc:"On each shard; as now unless given."`
 	KeepOrder bool  `json:"keep_order,omitempty" doc:"Keep the order of each key, although the topic is neither ordered nor of the type FIFO."`
 	DryRun    bool  `json:"dry_run,omitempty"`
+	Drain     bool  `json:"drain,omitempty" doc:"Afterwards, remove the queues that are only read, as soon as nothing is pending there. A later resize without it calls that off."`
 }
 
 // Resize is a change of a topic's write queues.
@@ -33,6 +34,8 @@ type Resize struct {
 	KeepsOrder bool               `json:"keeps_order"`
 	Begun      time.Time          `json:"begun,omitzero" doc:"Set while the change is under way."`
 	Kafka      bool               `json:"kafka,omitempty" doc:"Kafka's clients have used the topic. Their producers send to each queue that is read, whatever the route."`
+	Drain      bool               `json:"drain,omitempty" doc:"The queues that are only read are removed at the end. While that is awaited, there is only one route."`
+	Plan       Plan               `json:"plan,omitzero" cbor:"-" doc:"With drain: what is pending in those queues."`
 }
 
 func (m *Service) resizeOf(t *entry.Topic, routes []resizing.Route) (r Resize) {
@@ -51,37 +54,61 @@ var resizeOp = defineChange("resize-topic", func(ctx context.Context, s Shard, i
 	if err != nil {
 		return Resize{}, err
 	}
-	if begun := s.m.resizing(in.Name); begun != nil {
+	begun := s.m.resizing(in.Name)
+	if begun != nil && len(begun.Routes) > 1 {
 		return *begun, nil
 	}
 	t, _ := s.CatalogTopic(in.Name)
 	r := s.m.resizeOf(&t, routes)
-	if r.KeepsOrder = keepsOrder; !in.Request.DryRun {
+	if r.KeepsOrder, r.Drain = keepsOrder, in.Request.Drain; !in.Request.DryRun {
 		r.Step = len(routes) - 1
+	}
+	if begun != nil && !in.Request.DryRun {
+		r.Begun = begun.Begun
 	}
 	return r, nil
 })
 
 // ResizeTopic gives a topic other write queues. If that keeps the order of keys it only begins, and [Topic.Resize] shows how far it is.
 func (m *Service) ResizeTopic(ctx context.Context, c *broker.Caller, name string, r ResizeRequest) (Resize, error) {
-	return resizeOp.admitted(ctx, m, c, admission.Change, admission.Topic.Named(name), m.Control(), named[ResizeRequest]{name, r})
+	run := func(r ResizeRequest) (Resize, error) {
+		return resizeOp.admitted(ctx, m, c, admission.Change, admission.Topic.Named(name), m.Control(), named[ResizeRequest]{name, r})
+	}
+	if !r.Drain {
+		return run(r)
+	}
+	trial := r
+	trial.DryRun = true
+	resize, err := run(trial)
+	if err != nil {
+		return resize, err
+	}
+	plan, err := m.planDrain(ctx, c, name, &resize)
+	if err == nil && !r.DryRun {
+		resize, err = run(r)
+	}
+	resize.Plan = plan
+	return resize, err
 }
+
+// Draining reports whether only the removal of the old queues is left.
+func (r *Resize) Draining() bool { return r.Drain && len(r.Routes) == 1 }
 
 // Resizable reports whether a resize of the topic can begin.
 func (t *Topic) Resizable() bool {
 	written := slices.ContainsFunc(t.Shards, func(shard string) bool { c := t.ConfigOn(shard); return c.Writable && c.WriteQueues > 0 })
-	return written && t.Resize == nil && !admin.HasFixedQueues(&entry.Topic{Name: t.Name, Attributes: t.Config.Attributes})
+	return written && (t.Resize == nil || t.Resize.Draining()) && !admin.HasFixedQueues(&entry.Topic{Name: t.Name, Attributes: t.Config.Attributes})
 }
 
 // resizing returns the resize of a topic that is under way, or nil.
 func (m *Service) resizing(name string) *Resize {
 	t, _ := m.catalog.CatalogTopic(name)
-	stored, ok := m.catalog.Admin(resizer).Resizing(&t)
+	stored, ok := m.catalog.Admin(resizer).Reshaping(&t)
 	if !ok {
 		return nil
 	}
 	r := m.resizeOf(&t, stored.Routes)
-	r.Step, r.KeepsOrder, r.Begun = stored.Step, true, moment(stored.Begun)
+	r.Step, r.KeepsOrder, r.Drain, r.Begun = stored.Step, !stored.Draining(), stored.Drain, moment(stored.Begun)
 	return &r
 }
 
@@ -163,7 +190,10 @@ func (m *Service) advanceResizes(ctx context.Context, term uint64, before map[re
 		if inForce[step] = before[step]; inForce[step].IsZero() {
 			inForce[step] = time.Now()
 		}
-		if row.Value.Step == 0 || time.Since(inForce[step]) >= m.opts.RouteAge() {
+		switch aged := time.Since(inForce[step]) >= m.opts.RouteAge(); {
+		case row.Value.Draining() && aged:
+			due, inForce[step] = append(due, row.Key), time.Now().Add(drainPause-m.opts.RouteAge())
+		case !row.Value.Draining() && (aged || row.Value.Step == 0):
 			due = append(due, row.Key)
 		}
 	}
@@ -183,8 +213,12 @@ const maxResizeSteps = 16
 func (m *Service) advanceResize(ctx context.Context, name string) error {
 	row, _ := resizing.Resizes.Get(m.catalog.Records, name)
 	r, next := row.Value, resizing.Resizes.Delete(name)
-	if t, exists := m.catalog.CatalogTopic(name); !exists || t.ID != r.TopicID {
+	t, exists := m.catalog.CatalogTopic(name)
+	if !exists || t.ID != r.TopicID {
 		return m.catalog.Records.Write(ctx, next.If(row.Version))
+	}
+	if r.Draining() {
+		return m.drain(ctx, &t, row.Version)
 	}
 	question := func() barrier.Question {
 		return barrier.Question{Topic: name, TopicID: r.TopicID, Key: barrier.Key{Begun: r.Begun, Step: r.Step}}
@@ -204,6 +238,8 @@ func (m *Service) advanceResize(ctx context.Context, name string) error {
 		}
 		m.settle(ctx)
 		next = resizing.Resizes.Put(name, r)
+	} else if r.Drain {
+		next = resizing.Resizes.Put(name, resizing.Resize{TopicID: r.TopicID, Begun: r.Begun, Routes: r.Routes[len(r.Routes)-1:], Drain: true})
 	}
 	return m.catalog.Records.Write(ctx, next.If(row.Version))
 }

@@ -44,6 +44,7 @@ type TopicChange struct {
 	Attributes  map[string]string `json:"attributes,omitempty" maxProperties:"64" doc:"An empty value removes one. message.type is the type of the topic: NORMAL, FIFO, DELAY, TRANSACTION, PRIORITY, LITE or MIXED."`
 	Shard       string            `json:"shard,omitempty" maxLength:"255" doc:"Only on this shard. Without it, a topic is created on all shards, and changed on all that have it."`
 	Force       bool              `json:"force,omitempty" doc:"Allow more queues to be written than read."`
+	Discard     bool              `json:"discard,omitempty" cbor:"-" doc:"Give up what is pending in the queues that are no longer read, and the messages beyond the log that a shorter retention deletes."`
 }
 
 // NewTopic is a topic that is to be created.
@@ -132,8 +133,20 @@ var updateTopicOp = defineChange("update-topic", func(ctx context.Context, s Sha
 })
 
 // UpdateTopic changes a topic.
-func (m *Service) UpdateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (TopicConfig, error) {
-	return updateTopicOp.admitted(ctx, m, c, admission.Change, admission.Topic.Named(name), m.Control(), named[TopicChange]{name, ch})
+func (m *Service) UpdateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (result TopicConfig, _ error) {
+	if err := m.Admit(c, admission.Change, admission.Topic.Named(name)); err != nil {
+		return result, err
+	}
+	var cuts []map[string]shardCut
+	t, exists := m.catalog.CatalogTopic(name)
+	if _, busy := m.catalog.Admin(resizer).Resizing(&t); exists && (!busy || cmp.Or(ch.ReadQueues, ch.Queues) == nil) { // else the leader refuses
+		cuts = ch.cuts(m, &t)
+	}
+	err := m.guard(ctx, c, &t, cuts, ch.Discard, func() (err error) {
+		result, err = updateTopicOp.On(ctx, m, c, m.Control(), named[TopicChange]{name, ch})
+		return err
+	})
+	return result, err
 }
 
 var deleteTopicOp = defineChange("delete-topic", func(ctx context.Context, s Shard, name string) (done struct{}, _ error) {
@@ -144,7 +157,11 @@ var deleteTopicOp = defineChange("delete-topic", func(ctx context.Context, s Sha
 })
 
 var removeTopicOp = defineChange("delete-topic-on-shard", func(ctx context.Context, s Shard, in named[string]) (done struct{}, _ error) {
-	if _, err := s.topicOn(in.Name, in.Request); err != nil {
+	t, err := s.topicOn(in.Name, in.Request)
+	if err == nil {
+		err = s.admin().CheckNotResizing(&t)
+	}
+	if err != nil {
 		return done, err
 	}
 	return done, s.admin().DeleteTopicOn(ctx, in.Name, in.Request)
@@ -152,19 +169,26 @@ var removeTopicOp = defineChange("delete-topic-on-shard", func(ctx context.Conte
 
 // DeleteTopic deletes a topic with its messages, and the offsets of its groups.
 func (m *Service) DeleteTopic(ctx context.Context, c *broker.Caller, name string) error {
-	return m.DeleteTopicOn(ctx, c, name, "")
+	return m.DeleteTopicOn(ctx, c, name, "", false)
 }
 
-// DeleteTopicOn is DeleteTopic for one shard, or for all if only is empty.
-func (m *Service) DeleteTopicOn(ctx context.Context, c *broker.Caller, name, only string) error {
+// DeleteTopicOn is DeleteTopic for one shard, or for all if only is empty. If other shards keep the topic, what is pending has to be discarded.
+func (m *Service) DeleteTopicOn(ctx context.Context, c *broker.Caller, name, only string, discard bool) error {
 	if err := m.Admit(c, admission.Delete, admission.Topic.Named(name)); err != nil {
 		return err
 	}
 	switch {
 	case message.IsLight(name): // each shard has its own
 	case only != "":
-		_, err := removeTopicOp.On(ctx, m, c, m.Control(), named[string]{name, only})
-		return err
+		var cuts []map[string]shardCut
+		t, exists := m.catalog.CatalogTopic(name)
+		if configs := t.Configs(m.shards()); exists && len(configs) > 1 && slices.Contains(m.shards(), only) {
+			cuts = append(cuts, m.cutsOf(&t, only, shardCut{Whole: true}))
+		}
+		return m.guard(ctx, c, &t, cuts, discard, func() error {
+			_, err := removeTopicOp.On(ctx, m, c, m.Control(), named[string]{name, only})
+			return err
+		})
 	default:
 		only = m.Control()
 	}

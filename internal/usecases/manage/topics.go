@@ -176,6 +176,9 @@ func (m *Service) Topic(ctx context.Context, c *broker.Caller, name string) (Top
 	t := parts[0]
 	listed, _ := m.catalog.CatalogTopic(name) // a leader of an older release would leave it out
 	t.ID, t.Resize = entry.IDText(listed.ID), m.resizing(name)
+	if t.Resize != nil && t.Resize.Draining() {
+		t.Resize.Plan, _ = m.plan(ctx, &listed, m.drainCuts(&listed), true) // the drain logs the same error
+	}
 	if slices.ContainsFunc(parts, func(p Topic) bool { return !reflect.DeepEqual(p.Config, t.Config) }) {
 		t.ShardConfigs = map[string]TopicConfig{}
 		for _, p := range parts {

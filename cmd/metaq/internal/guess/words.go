@@ -74,8 +74,7 @@ var fillers = strings.Fields("kafka mqadmin nats kubectl docker rabbitmqctl rpk 
 // advice answers words that no command stands for. A key with metaq is a whole line.
 var advice = table("" +
 	"metaq-status metaq-info metaq-stats: `metaq cluster status` shows the nodes, `metaq health` whether a node is ready, `metaq group list` the lag, and `metaq alarm list` what is wrong\n" +
-	"purge truncate clear empty clean flush: no command empties a topic: `metaq offset skip --group GROUP --topic TOPIC` drops the backlog of a group, " +
-	"and `metaq topic delete TOPIC` with `metaq topic create TOPIC` removes all messages and offsets\n" +
+	"purge truncate clear empty clean flush: `metaq topic purge TOPIC` deletes the messages of a topic, and `metaq offset skip --group GROUP --topic TOPIC` drops the backlog of a group\n" +
 	"stop shutdown kill down restart reload quit: `metaq server` runs in the foreground: Ctrl-C or SIGTERM stops it, and SIGHUP reads its configuration again\n" +
 	"logs: `metaq server` logs to its standard error; `metaq message tail --topic TOPIC` follows a topic, and `metaq audit` lists changes\n" +
 	"metaq-console ui web dashboard gui: the console is part of `metaq server`, by default at http://127.0.0.1:8080/console; `metaq demo` shows it with an example\n" +

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+func newTopicPurge() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "purge TOPIC",
+		Short: "Delete the stored messages of a topic, and keep the topic",
+		Long: "Deletes the messages that the topic has now, also those in the archive. Groups keep their offsets, and count what they had not read as lost.\n" +
+			"Delayed messages and open transactions still arrive later, and dead letters stay.",
+		Example: "  metaq topic purge orders --dry-run\n  metaq topic purge orders --yes",
+		Args:    cli.Args(cobra.ExactArgs(1)),
+	}
+	server, yes, dryRun := cli.APIFlags(cmd), cli.YesFlag(cmd), cli.DryRunFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*dryRun {
+			if err := cli.Confirm(cmd, *yes, "delete all stored messages of topic "+args[0]); err != nil {
+				return err
+			}
+		}
+		return server.Run(cmd, func(ctx context.Context, api *apiclient.Client) error {
+			if *dryRun {
+				return printPlan(ctx, cmd, api.Do, args[0], "")
+			}
+			var purged manage.Purged
+			if err := api.Do(ctx, http.MethodPost, cli.Path("topics", args[0], "purge"), nil, &purged); err != nil {
+				return err
+			}
+			cli.Done(cmd, "deleted %s of topic %s", cli.Counted(purged.Messages, "message"), args[0])
+			return nil
+		})
+	}
+	return cmd
+}
+
+// printPlan says what is pending in a topic on one shard, or on all.
+func printPlan(ctx context.Context, cmd *cobra.Command, do func(ctx context.Context, method, path string, in, out any) error, topic, shard string) error {
+	var plan manage.Plan
+	if err := do(ctx, http.MethodGet, cli.Path("topics", topic, "plan")+"?shard="+url.QueryEscape(shard), nil, &plan); err != nil {
+		return err
+	}
+	cli.Done(cmd, "nothing was changed; %s", describePending(plan))
+	return nil
+}
+
+func describePending(plan manage.Plan) string {
+	if lines := plan.Lines(); len(lines) > 0 {
+		return "pending:\n  " + strings.Join(lines, "\n  ")
+	}
+	return "nothing is pending"
+}

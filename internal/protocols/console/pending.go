@@ -1,0 +1,64 @@
+package console
+
+import (
+	"net/http"
+
+	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/protocols/console/kit"
+	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/manage"
+)
+
+var pendingLabels = map[manage.PendingKind]kit.Phrase{
+	manage.PendingUnread: "Unread messages", manage.PendingLeased: "Unacknowledged messages", manage.PendingDelayed: "Delayed messages",
+	manage.PendingHalf: "Open transactions", manage.PendingDead: "Dead letters", manage.PendingKept: "Messages that are kept after their consumption",
+	manage.PendingPartitions: "Kafka partitions", manage.PendingWrites: "Write queues",
+}
+
+func (v *view) pendingFacts(plan manage.Plan) (facts ui.Facts) {
+	for _, p := range plan.Pending[:min(len(plan.Pending), kit.PageRows)] {
+		count, where := kit.Count(p.Count), p.Shard
+		if p.More {
+			count += "+"
+		}
+		if p.Group != "" {
+			where += " · " + names.ShownGroup(p.Group)
+		}
+		facts = append(facts, v.Fact(pendingLabels[p.Kind], kit.Text(count).Noting(where)))
+	}
+	return facts
+}
+
+// planOf shows what is pending in a topic, before the reader confirms.
+func (v *view) planOf(topic string) ui.Block {
+	if v.r.Method == http.MethodPost {
+		return nil
+	}
+	plan, err := v.Manage.PlanChange(v.ctx, v.caller, topic, manage.PlanQuery{})
+	if err != nil {
+		return ui.Notice{Tone: ui.Warn, Title: v.T("What is pending cannot be counted now."), Text: err.Error()}
+	}
+	if len(plan.Pending) == 0 {
+		return nil
+	}
+	return ui.Notice{Tone: ui.Warn, Title: v.T("This is still pending in the topic."), Facts: v.pendingFacts(plan)}
+}
+
+func (v *view) discardField() ui.Field {
+	return v.Toggle("Discard what is pending", "discard", false).Hinting(v.T("Otherwise a change that would strand messages is refused."))
+}
+
+func (v *view) isOn(toggle string) bool {
+	on := v.Flag(toggle)
+	return on != nil && *on
+}
+
+func (v *view) purgeTopic() (*action, error) {
+	t, err := v.Manage.Topic(v.ctx, v.caller, v.name())
+	return v.confirmByName(&action{
+		title: v.T("Purge topic"), subject: v.shownName(), back: at("topics", t.Name), preview: []ui.Block{v.missing(t.Missing), v.planOf(t.Name)},
+		effect: v.T("Deletes the stored messages (%s). The topic, its offsets, delayed messages, open transactions and dead letters stay.", kit.Count(t.Messages)),
+		undo:   v.T("This cannot be undone."),
+		do:     func() error { return errorOf(v.Manage.PurgeTopic(v.ctx, v.caller, t.Name)) },
+	}), err
+}

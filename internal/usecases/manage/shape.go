@@ -1,0 +1,250 @@
+package manage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/base/units"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/partitions"
+	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/resizing"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/definitions"
+)
+
+// Plan lists what a change of a topic's shape would take or strand.
+type Plan struct {
+	Pending []Pending `json:"pending"`
+	Missing []string  `json:"missing,omitempty" doc:"Shards that did not answer."`
+}
+
+// PlanQuery names a change. Without fields it is the deletion of the topic.
+type PlanQuery struct {
+	Shard  string `query:"shard" maxLength:"255" doc:"Only on this shard."`
+	Queues int32  `query:"queues" minimum:"0" maximum:"65536" doc:"So many queues stay on each shard."`
+}
+
+var pendingTexts = map[PendingKind]string{
+	PendingUnread: "unread messages", PendingLeased: "messages that are not acknowledged", PendingDelayed: "delayed messages", PendingHalf: "open transactions",
+	PendingDead: "dead letters", PendingKept: "messages that are kept after their consumption", PendingExpired: "messages that are older than the new retention",
+	PendingPartitions: "partitions that Kafka's clients know", PendingWrites: "the topic's last write queues",
+}
+
+// String says what is pending, for people.
+func (p Pending) String() string {
+	text := pendingTexts[p.Kind]
+	if p.Group != "" {
+		text += " of group " + names.ShownGroup(p.Group)
+	}
+	if p.More {
+		return fmt.Sprintf("%s on %s: at least %d", text, p.Shard, p.Count)
+	}
+	return fmt.Sprintf("%s on %s: %d", text, p.Shard, p.Count)
+}
+
+// Lines describes the first entries of the plan.
+func (p Plan) Lines() (lines []string) {
+	const shown = 20
+	for _, one := range p.Pending[:min(len(p.Pending), shown)] {
+		lines = append(lines, one.String())
+	}
+	if len(p.Pending) > shown {
+		lines = append(lines, fmt.Sprintf("and %d more", len(p.Pending)-shown))
+	}
+	if len(p.Missing) > 0 {
+		lines = append(lines, "no answer from "+strings.Join(p.Missing, ", "))
+	}
+	return lines
+}
+
+// PlanChange says what is pending where a topic would lose queues.
+func (m *Service) PlanChange(ctx context.Context, c *broker.Caller, name string, q PlanQuery) (Plan, error) {
+	if err := m.Admit(c, admission.View, admission.Topic.Named(name)); err != nil {
+		return Plan{}, err
+	}
+	t, exists := m.catalog.CatalogTopic(name)
+	if !exists {
+		return Plan{}, noTopic(name)
+	}
+	return m.plan(ctx, &t, m.cutsOf(&t, q.Shard, shardCut{From: q.Queues, Whole: q.Queues == 0}), false)
+}
+
+// cutsOf applies a cut to one shard or, for "", to all. It leaves out those from which the cut takes nothing.
+func (m *Service) cutsOf(t *entry.Topic, only string, cut shardCut) map[string]shardCut {
+	cuts := map[string]shardCut{}
+	for shard, config := range t.Configs(m.shards()) {
+		if cmp.Or(only, shard) == shard && (cut.Whole || cut.Older > 0 || cut.From < config.ReadQueues) {
+			cuts[shard] = cut
+		}
+	}
+	return cuts
+}
+
+// unwritten returns the cuts that leave a topic only the queues of a route.
+func (m *Service) unwritten(t *entry.Topic, route resizing.Route) map[string]shardCut {
+	cuts := map[string]shardCut{}
+	for shard := range t.Configs(m.shards()) {
+		maps.Copy(cuts, m.cutsOf(t, shard, shardCut{From: route[shard], Whole: route[shard] == 0}))
+	}
+	return cuts
+}
+
+// plan counts what some cuts take. See [pendingRequest] for quick.
+func (m *Service) plan(ctx context.Context, t *entry.Topic, cuts map[string]shardCut, quick bool) (p Plan, _ error) {
+	if p.Pending = m.routesCut(t, cuts); len(cuts) == 0 {
+		return p, nil
+	}
+	groups, err := m.groupsOf(ctx, t.Name)
+	if err != nil {
+		return p, err
+	}
+	parts, missing, err := pendingOp.among(ctx, m, resizer, slices.Sorted(maps.Keys(cuts)), pendingRequest{t.Name, cuts, groups, quick})
+	if len(missing) > 0 {
+		err = nil
+	}
+	p.Pending, p.Missing = append(slices.Concat(parts...), p.Pending...), missing
+	if p.Pending == nil {
+		p.Pending = []Pending{}
+	}
+	return p, err
+}
+
+// routesCut lists what producers would miss: Kafka's partitions, and the last write queues of a topic that stays.
+func (m *Service) routesCut(t *entry.Topic, cuts map[string]shardCut) []Pending {
+	list, configs := []Pending{}, t.Configs(m.shards())
+	stays, written := false, false
+	for shard, own := range configs {
+		stays, written = stays || !cuts[shard].Whole, written || !cuts[shard].Whole && own.WriteQueues > 0
+	}
+	table := partitions.Of(m.catalog.Records, t)
+	for _, shard := range slices.Sorted(maps.Keys(cuts)) {
+		cut, lost := cuts[shard], int64(0)
+		for _, q := range table.All() {
+			if q.Shard == shard && cut.Older == 0 && q.ID >= cut.From && q.ID < configs[shard].ReadQueues {
+				lost++
+			}
+		}
+		if lost > 0 {
+			list = append(list, Pending{Kind: PendingPartitions, Shard: shard, Count: lost})
+		}
+		if own := topicConfig(new(configs[shard])); cut.Whole && stays && !written && own.Writable && own.WriteQueues > 0 {
+			list = append(list, Pending{Kind: PendingWrites, Shard: shard, Count: int64(own.WriteQueues)})
+		}
+	}
+	return list
+}
+
+// groupsOf lists the groups whose lag counts a topic.
+func (m *Service) groupsOf(ctx context.Context, topic string) (groups []string, _ error) {
+	parts, _, err := topicOp.ofTopic(ctx, m, resizer, topic, topic)
+	if err != nil {
+		return nil, err
+	}
+	for i := range parts {
+		groups = append(groups, parts[i].Groups...)
+	}
+	groups = slices.DeleteFunc(distinct(groups), func(name string) bool {
+		_, exists := m.catalog.Group(name)
+		return !exists || definitions.IsSystemGroup(name)
+	})
+	list, err := m.consumers(ctx, resizer, groups...)
+	groups = nil
+	for _, g := range list {
+		if slices.Contains(g.Topics, topic) {
+			groups = append(groups, g.Name)
+		}
+	}
+	return groups, err
+}
+
+// guard runs a change that leaves a topic in use. It refuses while anything is pending, unless the caller discards that. The audit trail then has the list.
+func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, cuts []map[string]shardCut, discard bool, change func() error) error {
+	var lines []string
+	for _, some := range cuts {
+		p, err := m.plan(ctx, t, some, false)
+		switch {
+		case is(err, refusal.Unsupported): // a leader of an older release cannot count
+		case err != nil && discard:
+			lines = append(lines, "not counted: "+err.Error())
+		case err != nil:
+			return err
+		default:
+			lines = append(lines, p.Lines()...)
+		}
+	}
+	if len(lines) == 0 {
+		return change()
+	}
+	if !discard {
+		return &refusal.Error{
+			Reason: refusal.Conflict, Text: fmt.Sprintf("topic %s would lose what is still pending: %s", names.ShownTopic(t.Name), strings.Join(lines, "; ")),
+			Next: "`metaq topic resize --drain` removes queues when they are consumed; to give all this up, repeat the change with discard (--discard)",
+		}
+	}
+	err := change()
+	if err == nil {
+		_, noteErr := noteDiscardOp.On(ctx, m, c, m.Control(), named[[]string]{t.Name, lines})
+		if noteErr != nil {
+			m.opts.Throttled.Warn("the audit trail lacks what a change has discarded", "topic", t.Name, "pending", lines, "error", noteErr)
+		}
+	}
+	return err
+}
+
+var noteDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, in named[[]string]) (none struct{}, _ error) {
+	s.Audit.Note(ctx, s.Caller, audit.Change{Action: "discard pending", Kind: "topic", Name: in.Name, After: map[string]any{"pending": in.Request}})
+	return none, nil
+})
+
+// cuts returns what a change takes by fewer read queues, and by a shorter retention of a topic that outlives the log.
+func (ch *TopicChange) cuts(m *Service, t *entry.Topic) (cuts []map[string]shardCut) {
+	if read := cmp.Or(ch.ReadQueues, ch.Queues); read != nil {
+		cuts = append(cuts, m.cutsOf(t, ch.Shard, shardCut{From: *read}))
+	}
+	text, changes := ch.Attributes[entry.AttributeRetentionTime]
+	keep, before := m.catalog.Config().RetentionTime, entry.RetentionTime(t.Any().Attributes)
+	if text != "" {
+		keep = parseRetention(text)
+	}
+	if changes && keep > 0 && m.catalog.Config().Outlasts(before) && (before == entry.Forever || keep < before) {
+		cuts = append(cuts, m.cutsOf(t, ch.Shard, shardCut{Older: keep}))
+	}
+	return cuts
+}
+
+// parseRetention returns 0 for ever, and for a value that the change is going to refuse.
+func parseRetention(text string) time.Duration {
+	keep, _ := units.ParseDuration(text)
+	return keep
+}
+
+// Purged is the result of a purge.
+type Purged struct {
+	Messages int64 `json:"messages" doc:"That were deleted."`
+}
+
+var purgeOp = Define("purge-topic", func(ctx context.Context, s Shard, name string) (int64, error) {
+	return s.admin().PurgeTopic(ctx, name)
+})
+
+// PurgeTopic deletes the stored messages of a topic on all shards. The topic and the offsets of its groups stay. It fails if a shard does not answer,
+// although the others have deleted theirs.
+func (m *Service) PurgeTopic(ctx context.Context, c *broker.Caller, name string) (p Purged, _ error) {
+	if err := m.Admit(c, admission.Delete, admission.Topic.Named(name)); err != nil {
+		return p, err
+	}
+	counts, missing, err := purgeOp.ofTopic(ctx, m, c, name, name)
+	for _, n := range counts {
+		p.Messages += n
+	}
+	return p, whole(missing, err)
+}
