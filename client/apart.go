@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/client/internal/fetch"
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/largebody"
+	"github.com/metaqio/metaq/message"
 )
 
 // TopicBodies is where bodies lie that are too large for a message, in pieces. See [LargeBodies].
@@ -39,12 +40,18 @@ const learnFrom = 256 << 10
 
 // fitBody makes sure that the servers take the body of a parcel: one that is too large is kept apart, if the producer may do that.
 func (p *Producer) fitBody(ctx context.Context, pc *parcel) error {
-	if len(pc.body) < learnFrom && (p.o.apartAt == 0 || len(pc.body) < p.o.apartAt) {
+	if len(pc.body)+len(pc.props) < learnFrom && (p.o.apartAt == 0 || len(pc.body) < p.o.apartAt) {
 		return nil
 	}
 	limit, err := p.c.routes.Largest(ctx, pc.topic)
 	if err != nil {
 		return err
+	}
+	if len(pc.props) > message.MaxProperties { // they are stored with the body
+		if len(pc.props) > limit {
+			return tooLarge("Message.Properties: %d bytes are more than the %d that the servers take (setting maxMessageSize there)", len(pc.props), limit)
+		}
+		limit -= len(pc.props)
 	}
 	limit = min(limit, compress.MaxSize)
 	if p.o.apartAt > 0 {

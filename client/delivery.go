@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 
 	"github.com/metaqio/metaq/internal/base/largebody"
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -23,6 +24,9 @@ func parseDelivery(b []byte) (*Delivery, error) {
 
 // fill takes what a record says, except for its topic: whoever reads a queue knows that.
 func (d *Delivery) fill(r *message.Record) {
+	if len(r.Body) >= overflow.MinBytes {
+		r = overflow.Whole(r)
+	}
 	d.Queue.ID = int(r.QueueID)
 	d.Body, d.props, d.Offset, d.position = r.Body, r.Properties, int64(r.QueueOffset), int64(r.Position)
 	d.Attempt, d.Flag, d.sysFlag = int(r.ReconsumeTimes)+1, r.Flag, r.SysFlag

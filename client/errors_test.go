@@ -71,15 +71,17 @@ func TestWhatIsTooLargeIsNotRetriedAndCostsNoOtherMessage(t *testing.T) {
 	srv := serverWith(t, 1)
 	c := quiet(t, srv.Addr())
 	p := producer(t, c, client.Linger(time.Hour, 1<<20))
-	for _, size := range []int{32_680, 40_000} { // the server refuses the first, for it has to add properties for the delay
-		good := sending(p, toT("good"))
-		bad := sending(p, &client.Message{Topic: "T", Delay: time.Hour, Properties: map[string]string{"p": strings.Repeat("x", size)}})
+	for limit, m := range map[string]*client.Message{ // the server refuses the first, for it has to add properties for the delay
+		"32767":   {Topic: "T", Delay: time.Hour, Tag: strings.Repeat("x", 32_680)},
+		"4194304": {Topic: "T", Properties: map[string]string{"p": strings.Repeat("x", 5<<20)}},
+	} {
+		good, bad := sending(p, toT("good")), sending(p, m)
 		require.NoError(t, p.Flush(within(t)))
 		require.NoError(t, <-good)
 		err := <-bad
 		require.ErrorIs(t, err, client.ErrTooLarge)
 		require.ErrorIs(t, err, client.ErrInvalid)
-		require.ErrorContains(t, err, "32767")
+		require.ErrorContains(t, err, limit)
 	}
 	require.Equal(t, client.Stats{Sent: 2, Unsent: 1}, c.Stats())
 	require.Equal(t, []string{"good", "good"}, bodiesIn(srv, "T"))

@@ -196,8 +196,8 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how manner) (*parcel
 		pc.detach()
 	}
 	pc.watch(ctx, p)
-	if len(pc.props) > message.MaxProperties {
-		pc.err = tooLarge("Message: tag, keys and properties have %d bytes; the limit is %d", len(pc.props), message.MaxProperties)
+	if len(pc.props) > protocol.MaxSentProperties {
+		pc.err = tooLarge("Message: tag, keys and properties have %d bytes; the limit is %d", len(pc.props), protocol.MaxSentProperties)
 		pc.tell()
 		return nil, pc.err
 	}
@@ -303,7 +303,7 @@ func (pc *parcel) appendHeader(dst []byte, opaque, flag int32) []byte {
 		code = protocol.ReqSendBatchMessage
 	}
 	at := len(dst)
-	dst = protocol.BeginBinary(dst, code, protocol.LanguageGo, protocol.ServerVersion, opaque, flag, "")
+	dst = protocol.BeginBinary(dst, code, protocol.LanguageGo, protocol.ServerVersion, opaque, flag|protocol.FlagLargeProperties, "")
 	dst = pc.appendFields(pc.signed.AppendFields(dst))
 	dst = protocol.EndBinary(dst, at)
 	protocol.EndHead(dst, at, len(pc.body))

@@ -10,6 +10,9 @@ const MaxBatch = 32767
 // flag, body length, properties length.
 const batchFixed = 4 + 4 + 4 + 4 + 4 + 2
 
+// longProperties stands for the length of properties above MaxProperties, which are the rest of their member.
+const longProperties = -1
+
 // A BatchReader walks the messages in the body of a batch send, in place. Magic and
 // CRC of a member are not looked at: clients write zeros.
 type BatchReader struct {
@@ -50,7 +53,7 @@ func (r *BatchReader) Next() (flag int32, body, props []byte, ok bool) {
 	}
 	body, b = b[20:20+n:20+n], b[20+n:]
 	n, props = int64(int16(binary.BigEndian.Uint16(b))), b[2:]
-	if n != int64(len(props)) {
+	if n != int64(len(props)) && (n != longProperties || len(props) <= MaxProperties) {
 		return r.fail("properties length", n, int64(len(props)), ErrMalformed)
 	}
 	r.n++
@@ -69,17 +72,18 @@ func (r *BatchReader) Len() int { return r.n }
 // than [MaxBatch] members, or nil.
 func (r *BatchReader) Err() error { return r.err }
 
-// AppendBatchMember appends a message to the body of a batch send. The caller keeps
-// props within [MaxProperties]; AppendBatchMember panics otherwise.
+// AppendBatchMember appends a message to the body of a batch send. Only MetaQ reads
+// a member whose props exceed [MaxProperties].
 func AppendBatchMember(dst []byte, flag int32, body, props []byte) []byte {
-	if len(props) > MaxProperties {
-		panic("message: append batch member: properties do not fit")
+	length := len(props)
+	if length > MaxProperties {
+		length = longProperties
 	}
 	dst = binary.BigEndian.AppendUint32(dst, uint32(batchFixed+len(body)+len(props)))
 	dst = append(dst, 0, 0, 0, 0, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(flag))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(body)))
 	dst = append(dst, body...)
-	dst = binary.BigEndian.AppendUint16(dst, uint16(len(props)))
+	dst = binary.BigEndian.AppendUint16(dst, uint16(length))
 	return append(dst, props...)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -125,6 +126,7 @@ func parse(raw []byte) Message {
 	if _, err := r.Parse(raw); err != nil {
 		panic("metaqtest: " + err.Error())
 	}
+	r = *overflow.Whole(&r)
 	m := Message{
 		Topic: string(r.Topic), Queue: int(r.QueueID), Offset: int64(r.QueueOffset), Body: slices.Clone(r.Body), Properties: map[string]string{},
 		Reconsumed: int(r.ReconsumeTimes), Born: time.UnixMilli(r.BornTime), Stored: time.UnixMilli(r.StoreTime), Transaction: r.PreparedOffset != 0,

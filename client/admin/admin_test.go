@@ -249,8 +249,8 @@ func TestSend(t *testing.T) {
 	}
 	_, err = c.Send(t.Context(), q, Outgoing{Properties: [][2]string{{"", "x"}}})
 	require.ErrorContains(t, err, "property")
-	_, err = c.Send(t.Context(), q, Outgoing{Tag: string(make([]byte, 40_000))})
-	require.ErrorContains(t, err, "more than 32767")
+	_, err = c.Send(t.Context(), q, Outgoing{Tag: string(make([]byte, 16<<20))})
+	require.ErrorContains(t, err, "more than 15728640")
 }
 
 func TestMessages(t *testing.T) {

@@ -226,7 +226,7 @@ func (c *Client) callOnce(
 
 // command makes a signed request.
 func (c *Client) command(code int32, h header, body []byte) *protocol.Command {
-	cmd := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Body: body}
+	cmd := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Flag: protocol.FlagLargeProperties, Body: body}
 	h.Encode(&cmd.Ext)
 	c.qualify(&cmd.Ext)
 	access := c.credentials()

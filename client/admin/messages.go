@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/compress"
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -48,8 +49,8 @@ func (m *Outgoing) properties() (props []byte, key string, err error) {
 	if m.Tag != "" {
 		add(message.PropertyTags, m.Tag)
 	}
-	if err == nil && len(props) > message.MaxProperties {
-		err = fmt.Errorf("the properties have %d bytes, more than %d", len(props), message.MaxProperties)
+	if err == nil && len(props) > protocol.MaxSentProperties {
+		err = fmt.Errorf("the properties have %d bytes, more than %d", len(props), protocol.MaxSentProperties)
 	}
 	return props, key, err
 }
@@ -180,6 +181,7 @@ func ToMessage(broker string, r *message.Record) Message {
 const maxUnpacked = compress.MaxSize / 2
 
 func toMessage(broker string, r *message.Record, room *int) Message {
+	r = overflow.Whole(r)
 	m := Message{
 		Queue: Queue{Topic: string(r.Topic), Broker: broker, ID: r.QueueID}, Offset: int64(r.QueueOffset), Properties: map[string]string{},
 		OffsetID: string(message.AppendOffsetID(nil, r.StoreHost, r.Position)), Born: r.BornTime, Stored: r.StoreTime,

@@ -74,6 +74,13 @@ func TestTheArchiveIsVerifiedAndReadWithoutAServer(t *testing.T) {
 
 	objects, err := filepath.Glob(filepath.Join(folder, "*", "*", "audit", "*.mqa"))
 	require.NoError(t, err)
+	restored := filepath.Join(folder, "restored-copy")
+	require.NoError(t, os.CopyFS(restored, os.DirFS(filepath.Join(objects[0], "..", "..", ".."))))
+	_, bodies, _ = read(folder)
+	require.Equal(t, []string{"entry-0", "entry-1"}, bodies)
+	require.NoError(t, os.RemoveAll(restored))
+	l.says(exitDone, "nothing was changed", "archive recover audit --yes")
+
 	require.NoError(t, os.Truncate(objects[0], 40))
 	code, bodies, stderr := read(folder)
 	require.Equal(t, exitFailed, code)

@@ -35,6 +35,8 @@ type AppendRequest struct {
 	Members   []byte    // see [message.BatchReader]
 	BornTimes []int64   // of each member, in ms
 	Sequence  *Sequence // nil: a repeated request is stored again
+	// LargeProperties says that those of a member exceed a record.
+	LargeProperties bool `cbor:",omitempty"`
 }
 
 // Sequence identifies the batch of an idempotent producer.
@@ -61,7 +63,11 @@ var (
 
 // Append stores a batch with consecutive offsets. With a sequence it stores the batch once, however often and at whichever leader it is repeated.
 func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appended, error) {
-	if err := b.RequireFormat(ctx, entry.FormatProducers); err != nil {
+	format := entry.FormatProducers
+	if r.LargeProperties {
+		format = sending.OverflowFormat
+	}
+	if err := b.RequireFormat(ctx, format); err != nil {
 		return Appended{}, err
 	}
 	if err := b.awaitRoom(ctx, true); err != nil {
@@ -80,6 +86,7 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 // append answers the request unless it returns an error.
 func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) error {
 	send := &sending.Request{Topic: []byte(r.Topic), QueueID: r.Queue, MaxReconsume: -1, Batch: true, Body: r.Members, BornTimes: r.BornTimes}
+	send.LargeProperties = r.LargeProperties
 	admitted, err := l.pass.tx.AdmitSend(&c.Identity, new(send.Load()))
 	if err != nil {
 		return err
@@ -125,8 +132,15 @@ func (l *Loop) writableTopic(q *QueueRef) (*store.Topic, error) {
 	if err != nil || tx.Config.Hold.Covers(q.Topic) { // the send names the cause of the hold
 		return t, err
 	}
-	if t.Config.Perm&tx.Config.Permission&config.PermWrite == 0 || !hasWriteQueues(&t.Config.Topic) {
-		return nil, refusal.New(refusal.IllegalOperation, "queue %d of topic %s on %s takes no messages: the topic or the shard is not writable, or the shard is being removed", q.Queue, q.Topic, tx.Config.Name)
+	permission := tx.Config.Permission
+	if tx.Config.Hold.Removes() { // other producers are leaving the shard
+		if t.Config.Order {
+			return nil, refusal.New(refusal.Unavailable, "%s is being removed: the partition takes messages again on another shard", tx.Config.Name)
+		}
+		permission |= config.PermWrite
+	}
+	if t.Config.Perm&permission&config.PermWrite == 0 || !hasWriteQueues(&t.Config.Topic) {
+		return nil, refusal.New(refusal.IllegalOperation, "queue %d of topic %s on %s takes no messages: the topic or the shard is not writable", q.Queue, q.Topic, tx.Config.Name)
 	}
 	return t, nil
 }

@@ -65,6 +65,21 @@ func TestC195ALogFoldsToTheSameViewsWhateverHappens(t *testing.T) {
 
 const segment = 1 << 20 // bytes
 
+// toggleRetention may have a topic begin or cease to outlive the log.
+func toggleRetention(t *testing.T, b *Broker, name string, rng *rand.Rand) {
+	was, there := b.store.Topic(name)
+	if !there || rng.IntN(2) != 0 {
+		return
+	}
+	change := map[string]string{"+" + entry.AttributeRetentionTime: entry.RetentionForever}
+	if was.Attributes[entry.AttributeRetentionTime] != "" {
+		change = map[string]string{"-" + entry.AttributeRetentionTime: ""}
+	}
+	was.Attributes = change
+	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), was))
+	require.NoError(t, b.retention.UpdateRetained(t.Context()))
+}
+
 // randomWork has a broker do things, ends it in order, and leaves its log and views on fs.
 func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 	conf := Defaults()
@@ -124,15 +139,7 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 		case 9: // of the first segment, so that it stays
 			require.NoError(t, b.store.Do(ctx, &entry.DropLog{Before: min(b.store.Shard.Applied()/message.Position(2+rng.IntN(20)), segment-1)}))
 		case 10:
-			if was, there := b.store.Topic(name); there && rng.IntN(2) == 0 { // it begins or ceases to outlive the log
-				change := map[string]string{"+" + entry.AttributeRetentionTime: entry.RetentionForever}
-				if was.Attributes[entry.AttributeRetentionTime] != "" {
-					change = map[string]string{"-" + entry.AttributeRetentionTime: ""}
-				}
-				was.Attributes = change
-				require.NoError(t, b.Admin(tester).PutTopic(ctx, was))
-				require.NoError(t, b.retention.UpdateRetained(ctx))
-			}
+			toggleRetention(t, b, name, rng)
 			_ = b.store.Do(ctx, &entry.TrimQueues{Topic: name, Items: []entry.QueueAt{{Queue: rng.Int32N(5), Offset: message.QueueOffset(rng.Int64N(300))}}})
 		case 11:
 			light := fmt.Sprint(message.LightPrefix, rng.IntN(20))

@@ -26,7 +26,7 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 			return
 		}
 	}
-	load := admission.Load{Part: admission.Part{Topic: r.Topic, Body: r.Body, Batch: r.Batch}, Memory: heldSize(r), OneWay: to.OneWay}
+	load := admission.Load{Part: r.Part(), Memory: heldSize(r), OneWay: to.OneWay}
 	switch admitted, err := l.pass.tx.AdmitSend(&c.Identity, &load); {
 	case err != nil:
 		l.refuseSend(to, err)

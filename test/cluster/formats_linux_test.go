@@ -160,6 +160,7 @@ func (n *node) requireRecords(name string, format int) {
 	if format >= 19 {
 		in := func(offset int64) place { return place{queue{"broker-d", 0}, offset} }
 		require.Equal(t, map[place]string{in(1): "stays", in(2): "new"}, n.read("thinned"))
+		require.Contains(t, n.must("message", "get", "--topic", "thinned", "--output", "json"), `"`+strings.Repeat("t", 40_000)+`"`)
 	}
 }
 

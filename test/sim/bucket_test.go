@@ -77,6 +77,15 @@ func (c bucketClient) ReadAt(ctx context.Context, name string, p []byte, off int
 	return c.request(ctx, func(files place.Place) error { return files.ReadAt(ctx, name, p, off) })
 }
 
+func (c bucketClient) List(ctx context.Context, folder string) ([]place.File, error) {
+	var list []place.File
+	err := c.request(ctx, func(files place.Place) (err error) { list, err = files.List(ctx, folder); return err })
+	if err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
 func (c bucketClient) Delete(ctx context.Context, name string) error {
 	return c.request(ctx, func(files place.Place) error { return files.Delete(ctx, name) })
 }

@@ -180,6 +180,7 @@ func (a *actor) readTopic(ctx context.Context, shard string) (copies map[int][]p
 				}
 				if m := a.identify(stored.Body); m != nil && a.belongs(m) {
 					copies[m.number] = append(copies[m.number], at)
+					a.checkProperties(m, stored.Properties)
 				}
 			}
 		}

@@ -16,8 +16,10 @@ import (
 	wire "github.com/metaqio/metaq/message"
 )
 
+const backupName = "back up and restore"
+
 func init() {
-	register(feature{name: "back up and restore", operate: backUpAndRestore})
+	register(feature{name: backupName, operate: backUpAndRestore})
 }
 
 // backupPlace keeps an actor's backups, so that all but the first are incremental.

@@ -30,7 +30,7 @@ func newChecker(h *history, t *topic) *checker {
 		history: h, Coverage: Coverage{}, topic: t, absences: map[int]excuse{}, groups: map[*group]*groupChecker{},
 		faults: all.where(ofKind(fault)), losses: all.where(ofKind(loss)), removals: all.where(removesShard), outages: all.where(isOutage),
 		powerCuts: all.where(having(CutsPower)), lostDisks: all.where(having(LosesDisk)), clockShifts: all.where(having(ShiftsClock)),
-		expiries: all.where(having(Expires)), queueChanges: ofTopic.where(having(MovesKeys | Resizes)), limits: ofTopic.where(having(Throttles)),
+		expiries: ofTopic.where(having(Expires)), queueChanges: ofTopic.where(having(MovesKeys | Resizes)), limits: ofTopic.where(having(Throttles)),
 	}
 	c.downtimes = c.outages.where(func(e *event) bool { return mayDeposeLeader(e) || e.traits&Forks != 0 || e.feature == restartName })
 	c.forks = c.losses.where(having(Forks))

@@ -37,7 +37,7 @@ func (a *actor) classicProducer(options ...client.ProducerOption) *client.Produc
 }
 
 func (m *message) forClassic() *client.Message {
-	return &client.Message{Topic: m.topic.name, ID: m.id(), Tag: m.tag, OrderKey: m.key, Delay: m.delay, Body: m.body()}
+	return &client.Message{Topic: m.topic.name, ID: m.id(), Tag: m.tag, OrderKey: m.key, Delay: m.delay, Body: m.body(), Properties: m.properties()}
 }
 
 func classicResult(err error) result {

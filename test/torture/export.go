@@ -16,8 +16,10 @@ import (
 	"github.com/metaqio/metaq/internal/tools/export/table"
 )
 
+const exportName = "export"
+
 func init() {
-	register(feature{name: "export", manage: exportTopic})
+	register(feature{name: exportName, manage: exportTopic})
 }
 
 // exported is the state of an export, which each call continues.

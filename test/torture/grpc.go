@@ -82,7 +82,7 @@ func (m *message) forGRPC() *v2.Message {
 	case m.lite != "":
 		system.MessageType, system.LiteTopic = v2.MessageType_LITE, &m.lite
 	}
-	return &v2.Message{Topic: m.topic.resource(), SystemProperties: system, Body: m.body()}
+	return &v2.Message{Topic: m.topic.resource(), SystemProperties: system, Body: m.body(), UserProperties: m.properties()}
 }
 
 // sendGRPC returns no place, because the answer names no queue.

@@ -21,6 +21,7 @@ type message struct {
 	tag, key     string
 	lite         string // the name of a lite topic
 	delay        time.Duration
+	padded       bool // it has a large property
 
 	batch    []*message // all or none of them are stored
 	follows  *message   // the previous message with the key

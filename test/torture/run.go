@@ -75,6 +75,7 @@ func Run(ctx context.Context, o Options) Report {
 		o.Log = func(string, ...any) {}
 	}
 	focusOnResize(&o)
+	focusOnShrink(&o)
 	r := &run{history: &history{began: time.Now(), log: o.Log}, random: &random{source: rand.New(rand.NewPCG(o.Seed, 1))}, options: o, cluster: o.Cluster}
 	r.announced, r.coverage, r.java = map[string]bool{}, Coverage{}, newJavaDriver(o.Java)
 	r.ctx, r.cancel = context.WithCancel(ctx)
@@ -97,6 +98,7 @@ func (r *run) choose() []Fault {
 			possible := (f.protocols == nil || r.protocolsOf(f) != nil) && (!f.java || r.java != nil) && !(r.single() && f.needsCluster())
 			chosen := r.oneIn(2) && !(f.rare && r.oneIn(3)) && !r.options.Only
 			chosen = chosen && (f.traits&MovesKeys == 0 || !r.demandsName(widenName)) // such a change excuses the order of a resize
+			chosen = chosen && f.name != shrinkName && (!f.needsAllQueues() || !r.demandsName(shrinkName))
 			return !possible || !chosen && !r.demands(f)
 		})
 	}

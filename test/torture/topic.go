@@ -30,6 +30,7 @@ type topic struct {
 	messages    []*message
 	starts      []place // the first offsets of the queues that retention has shortened, by the latest audit
 	resized     *resizeSteps
+	drained     time.Duration             // when its further queues were seen to be removed; 0: never
 	copyBounds  map[copyQueue]queueBounds // by the latest audit
 	shardAudits []*shardAudit
 

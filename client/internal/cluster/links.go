@@ -164,7 +164,7 @@ func (NoHeader) Encode(*protocol.Ext) {}
 
 // Request makes a request.
 func (l *Links) Request(code int32, h Header, body []byte) *protocol.Command {
-	cmd := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Body: body}
+	cmd := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Flag: protocol.FlagLargeProperties, Body: body}
 	h.Encode(&cmd.Ext)
 	l.o.Access.Sign(cmd)
 	return cmd

@@ -64,7 +64,7 @@ var everything = &protocol.SubscriptionData{SubString: protocol.SubscribeAll, Ex
 
 // commands are used again and again: their fields keep their memory.
 var commands = sync.Pool{New: func() any {
-	return &protocol.Command{Language: protocol.LanguageGo, Version: protocol.ServerVersion, Encoding: protocol.Binary}
+	return &protocol.Command{Language: protocol.LanguageGo, Version: protocol.ServerVersion, Flag: protocol.FlagLargeProperties, Encoding: protocol.Binary}
 }}
 
 // ask sends a long poll.

@@ -178,3 +178,12 @@ func (a *Admin) PurgeTopic(ctx context.Context, topic string) (messages int64, _
 	})
 	return messages, err
 }
+
+// RecoverArchive takes a step of [archiving.Service.Recover].
+func (a *Admin) RecoverArchive(ctx context.Context, topic string) (archiving.Recovered, error) {
+	state, err := a.f.Archive.Recover(ctx, topic)
+	if state.Objects > 0 {
+		a.f.Audit.Note(ctx, a.caller, audit.Change{Action: "recover archive", Kind: "topic", Name: topic})
+	}
+	return state, err
+}

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"hash/crc32"
 	"maps"
 	"slices"
@@ -19,6 +20,7 @@ type PartitionRequest struct {
 	Count      int32
 	Attributes map[string]string // of a new topic
 	DryRun     bool
+	refill     bool // the new queues take vacant numbers, and only Kafka's producers write to them
 }
 
 // allShards names the shards, also on a single server.
@@ -74,8 +76,35 @@ func (a *Admin) SetPartitions(ctx context.Context, r *PartitionRequest) error {
 		return err
 	}
 	stored, _ := a.f.Store.CatalogTopic(r.Topic) // with its ID
-	_, err = partitions.Update(ctx, a.f.Records, []entry.Topic{stored}, shards, true)
+	_, err = partitions.Update(ctx, a.f.Records, []entry.Topic{stored}, shards, !r.refill)
 	return err
+}
+
+// RefillPartitions gives the partitions of dropped shards new queues on the others. The keys of other producers keep their queues.
+func (a *Admin) RefillPartitions(ctx context.Context, staying []string) (failed error) {
+	var topics []string
+	for row := range partitions.Tables.Ascend(a.f.Records, "") {
+		if slices.ContainsFunc(row.Value.Ranges, func(r partitions.Range) bool { return !slices.Contains(staying, r.Shard) }) {
+			topics = append(topics, row.Key)
+		}
+	}
+	for _, name := range topics {
+		t, exists := a.f.Store.CatalogTopic(name)
+		table := partitions.Of(a.f.Records, &t)
+		if !exists || table.Len() == 0 {
+			continue
+		}
+		var err error
+		if table = table.Extended(&t, staying); table.Vacant(&t, staying) > 0 {
+			err = a.SetPartitions(ctx, &PartitionRequest{Topic: name, Count: table.Len(), refill: true})
+		} else { // it has the queues already
+			_, err = a.Partitions(ctx, []string{name})
+		}
+		if err != nil {
+			failed = cmp.Or(failed, fmt.Errorf("topic %s: %w", name, err))
+		}
+	}
+	return failed
 }
 
 // planPartitions returns the topic's next row, and one of its configurations. old is nil for a new topic.
@@ -99,7 +128,9 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 				next.Attributes["+"+name] = value
 			}
 		}
-		next.ReadQueues, next.WriteQueues = next.ReadQueues+added, next.WriteQueues+added
+		if next.ReadQueues += added; !r.refill {
+			next.WriteQueues += added
+		}
 		if edited, err = a.edited(r.Topic, before, old != nil, func(*entry.Topic) (*entry.Topic, error) { return &next, nil }); err != nil {
 			return nil, nil, err
 		}

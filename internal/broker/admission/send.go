@@ -14,8 +14,9 @@ type Load struct {
 
 // Part is a message, or a batch of them, for one topic.
 type Part struct {
-	Topic, Body []byte
-	Batch       bool
+	Topic, Body   []byte
+	Batch         bool
+	PropertyBytes int
 }
 
 // Len is the number of parts.

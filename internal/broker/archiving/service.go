@@ -36,6 +36,9 @@ type Service struct {
 	marking  chan struct{} // is full while the mark is being read or written
 	recheck  atomic.Bool   // an operator has settled the ownership
 
+	working  chan struct{} // is full while the leader changes the catalog; guards recovery
+	recovery *recovery
+
 	mu     sync.Mutex // guards topics
 	topics topicList
 }
@@ -49,7 +52,7 @@ type topicList struct {
 
 // New makes the service, and has retention wait for it. folderID is what disk.FileID says of the shard's folder.
 func New(st *store.Store, rec *records.Store, reg *registry.Registry, r *retention.Service, folderID uint64) *Service {
-	s := &Service{store: st, records: rec, registry: reg, retention: r, folderID: folderID, marking: make(chan struct{}, 1)}
+	s := &Service{store: st, records: rec, registry: reg, retention: r, folderID: folderID, marking: make(chan struct{}, 1), working: make(chan struct{}, 1)}
 	r.Archived, r.Unarchived = s.archivedBefore, s.firstUnarchived
 	s.first.Store(int64(nowhere))
 	return s
@@ -65,12 +68,12 @@ func (s *Service) Lead(ctx context.Context) error {
 		if !s.store.Shard.Leads() {
 			continue
 		}
-		more, err := u.round(ctx)
-		for began := time.Now(); more && err == nil && time.Since(began) < time.Minute; {
-			more, err = u.round(ctx)
+		var err error
+		for began, more := time.Now(), true; more && err == nil && time.Since(began) < time.Minute; {
+			err = s.alone(ctx, func() (err error) { more, err = u.round(ctx); return err })
 		}
 		if s.recheck.Swap(false) || time.Since(cleaned) >= min(s.store.Config().ArchiveGrace/8, time.Minute) {
-			cleaned, u.uncleaned = time.Now(), cmp.Or(u.clean(ctx), u.probeObjects(ctx))
+			cleaned, u.uncleaned = time.Now(), s.alone(ctx, func() error { return cmp.Or(u.clean(ctx), u.probeObjects(ctx)) })
 		}
 		if pause = min(2*pause+s.store.Config().RetentionPeriod, lastPause); err == nil {
 			pause, err = 0, u.uncleaned
@@ -80,6 +83,19 @@ func (s *Service) Lead(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// alone runs f while nothing else changes the catalog.
+func (s *Service) alone(ctx context.Context, f func() error) error {
+	if ctx.Err() == nil {
+		select {
+		case s.working <- struct{}{}:
+			defer func() { <-s.working }()
+			return f()
+		case <-ctx.Done():
+		}
+	}
+	return context.Cause(ctx)
 }
 
 // note makes the result of a round known.

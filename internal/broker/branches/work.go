@@ -157,7 +157,7 @@ func (st *step) stage(w *Work) (leases []entry.Lease, err error) {
 		size += 2*(len(l.Group)+len(l.Topic)) + itemRoom
 	}
 	for _, m := range w.Messages {
-		if size += itemRoom; size+len(st.tx.Batch.Records)+len(m.Body) > limit {
+		if size += itemRoom; size+len(st.tx.Batch.Records)+len(m.Body)+len(m.Properties) > limit {
 			return nil, tooLarge()
 		}
 		if err := st.stageMessage(m); err != nil {

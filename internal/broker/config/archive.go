@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
@@ -13,6 +14,7 @@ type Bucket interface {
 	Put(ctx context.Context, name string, content []byte) error
 	Get(ctx context.Context, name string, limit int64) ([]byte, error)
 	ReadAt(ctx context.Context, name string, p []byte, off int64) error
+	List(ctx context.Context, folder string) ([]place.File, error)
 	Delete(ctx context.Context, name string) error
 	String() string
 }

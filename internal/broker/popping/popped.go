@@ -148,8 +148,8 @@ func (g *Popped) AppendRecords(dst []byte, part int) (out []byte, err error) {
 	return out, err
 }
 
-// Load reads the records of a pop from the disk, and charges their group. A part with a record that is gone becomes void, so that it does not
-// hold up the others. Load needs no Tx; what was loaded is not given back with Spare.
+// Load reads the records of a pop from the disk, and charges their group. A record that is gone is left out, so that it does not
+// hold up the others; an ordered part then becomes void. Load needs no Tx; what was loaded is not given back with Spare.
 func (s *Service) Load(ctx context.Context, g *Popped) error {
 	turn, err := s.store.GroupTurn(ctx, g.by.group, budget.Leased)
 	if err != nil {
@@ -167,7 +167,12 @@ func (s *Service) Load(ctx context.Context, g *Popped) error {
 		if p.Void = store.IsGone(err); err != nil && !p.Void {
 			return err
 		}
-		if p.Void && g.Order && g.takes {
+		switch {
+		case p.Void && !g.Order:
+			if err := s.loadIntact(turn, g, i); err != nil {
+				return err
+			}
+		case p.Void && g.takes:
 			gone = append(gone, s.giveUpGone(turn, g, p)...)
 		}
 	}
@@ -176,6 +181,22 @@ func (s *Service) Load(ctx context.Context, g *Popped) error {
 	}
 	turn.Leave()
 	return s.store.Do(ctx, gone...)
+}
+
+// loadIntact reduces a part to the records that can be read. The others are reported when their leases end.
+func (s *Service) loadIntact(turn *budget.Turn, g *Popped, part int) error {
+	p, end := &g.Parts[part], g.Parts[part].at
+	g.records[part] = nil
+	for i := p.at; i < p.end; i++ {
+		switch with, err := s.store.AppendRecordsIn(turn, g.records[part], g.entries[i:i+1], false); {
+		case err == nil:
+			g.records[part], g.entries[end], g.offsets[end], end = with, g.entries[i], g.offsets[i], end+1
+		case !store.IsGone(err):
+			return err
+		}
+	}
+	p.end, p.Void = end, end == p.at
+	return nil
 }
 
 // giveUpGone acknowledges the messages of a part whose records are gone. An ordered lease never ends, so they would block their queue.

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/clock"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -256,7 +257,7 @@ func (c *compaction) each(ctx context.Context, from, to message.QueueOffset, f f
 const PropertyEmpty = "METAQ_EMPTY"
 
 func deletesKey(r *message.Record) bool {
-	if len(r.Body) > 0 {
+	if len(overflow.Whole(r).Body) > 0 {
 		return false
 	}
 	_, empty := message.Property(r.Properties, PropertyEmpty)

@@ -57,7 +57,7 @@ func (s *Service) AvailableOn(name []byte, shard string) (entry.Topic, bool) {
 }
 
 var errNeedsLeader = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.NoLeader, Text: "this node reaches no leader, and spools no message " +
-	"with an order key, a transaction or a light queue. Try another node, and see metaq cluster status"}
+	"with an order key, a transaction or a light queue, or with properties above 32,767 bytes. Try another node, and see metaq cluster status"}
 
 // Try checks a client's request for a spool as the leader of a shard would, by this replica of the control shard. It stores nothing, and returns
 // the queue. The error is refusal.ErrNoLeader if the topic is not available there.
@@ -79,27 +79,19 @@ func (s *Service) Try(r *Request, shard string) (queueID int32, err error) {
 	d.rules = rulesOf(d.topic)
 	d.ruled = d.rules != rules{}
 	p, own := s.In(tx), *r
+	own.LargeProperties = false // a spool holds plain records
 	p.refresh()
 	p.known[t.Name] = d
 	ticket, err := p.Send(admitted, &own)
 	return ticket.queue, err
 }
 
-// needsLeader says whether a request has a message that is ordered or part of a transaction.
+// needsLeader says whether a request has a message that is ordered, part of a transaction, or too large for a record.
 func needsLeader(r *Request) bool {
-	needs := func(props []byte) bool {
+	return r.anyProperties(func(props []byte) bool {
 		info := scan(props)
-		return info.half || info.sharded || info.lite || info.lightsLen > 0
-	}
-	if r.Batch {
-		members := message.NewBatchReader(r.Body)
-		for _, _, props, ok := members.Next(); ok; _, _, props, ok = members.Next() {
-			if needs(props) {
-				return true
-			}
-		}
-	}
-	return needs(r.Properties)
+		return info.half || info.sharded || info.lite || info.lightsLen > 0 || r.LargeProperties && len(props) > message.MaxProperties
+	})
 }
 
 // FromSpool is the request for a message that a spool has taken at the record's store time, from which its delay counts.

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/store"
 	"github.com/metaqio/metaq/internal/filter"
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 	"github.com/metaqio/metaq/message"
@@ -57,13 +58,12 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error {
 	b := p.tx.Batch
 	members := message.NewBatchReader(r.Body)
-	for {
-		flag, body, props, ok := members.Next()
-		if !ok {
-			break
-		}
-		if members.Len() > message.MaxBatch {
-			return refusal.New(refusal.MessageIllegal, "the batch has more than %d messages", message.MaxBatch)
+	for flag, body, props, ok := members.Next(); ok; flag, body, props, ok = members.Next() {
+		if len(body)+len(props) > message.MaxProperties {
+			var err error
+			if body, props, err = p.storedMember(r, body, props); err != nil {
+				return badMember(members.Len(), err)
+			}
 		}
 		rec.Flag, rec.Body = flag, body
 		if n := members.Len(); n <= len(r.Queues) {
@@ -139,8 +139,8 @@ const generatedKeyLen = 32
 // badMember says what is wrong with a member of a batch. The length of its
 // properties has 16 bits, so one that is too large is known by not agreeing with its size.
 func badMember(n int, err error) error {
-	if err == nil {
-		return nil
+	if err == nil || errors.Is(err, store.ErrCold) {
+		return err
 	}
 	if f, ok := errors.AsType[*message.FormatError](err); ok && f.Field == "properties length" && f.Limit > message.MaxProperties {
 		err = propertiesTooLarge(int(f.Limit))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -66,7 +67,8 @@ func (e *Earlier) add(rec *message.Record, size int) {
 	priority, _ := message.Property(props, message.PropertyPriority)
 	r.key, r.priority = string(key), string(priority)
 	r.anyQueue = r.priority != "" || bytes.HasPrefix(topic, []byte(message.DLQPrefix))
-	digest := e.digest(topic, rec.Flag, rec.ReconsumeTimes, rec.Body, props)
+	body, props := overflow.Join(rec.Body, props)
+	digest := e.digest(topic, rec.Flag, rec.ReconsumeTimes, body, props)
 	for _, like := range []likeness{{digest, r.key}, {digest, ""}} {
 		e.records[like] = append(e.records[like], r)
 	}

@@ -7,7 +7,7 @@ import (
 
 // A producer may use all the property bytes of a record, and the broker adds its own on the way through transactions, delays, retries and pops.
 // If they do not fit, it omits the informative ones, then the unique key that it would generate. A retry that still does not fit becomes a dead
-// letter with the original properties.
+// letter with the original properties. A new message that still does not fit is split, if its protocol allows that: see overflow.go.
 
 // Sizes in bytes.
 const (
@@ -84,6 +84,12 @@ func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned,
 			return Ticket{}, ErrNoRoom
 		}
 		r.Properties, *info = fewer, scan(fewer)
+	case r.LargeProperties:
+		var err error
+		if r, err = p.splitOne(r); err != nil {
+			return Ticket{}, err
+		}
+		*info = scan(r.Properties)
 	default:
 		return Ticket{}, additionsTooLarge(excess)
 	}

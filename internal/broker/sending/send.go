@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -30,6 +31,8 @@ type Request struct {
 	BornTimes    []int64 `cbor:"-"` // of each member of a batch, in place of BornTime
 	Properties   []byte  // "name\1value\2…"
 	Body         []byte
+	// LargeProperties is set by [Request.AllowLargeProperties].
+	LargeProperties bool `cbor:",omitempty"`
 
 	// What follows is set by the broker.
 	Caller              *clients.Caller // nil: it sends the message itself
@@ -59,6 +62,9 @@ func (p *Pass) Full(r *Request) bool {
 		return false
 	}
 	size += len(r.Body) + RecordRoom
+	if r.LargeProperties {
+		size += len(r.Properties) + overflow.MinBytes
+	}
 	if r.Batch {
 		size += len(r.Body) / memberMin * (memberRoom + len(r.Topic))
 	}
@@ -104,6 +110,13 @@ func (p *Pass) Send(admitted admission.AdmittedSend, r *Request) (Ticket, error)
 	if r.BornTime == 0 && !r.internal {
 		r.BornTime = p.store.Now()
 	}
+	if r.LargeProperties && !r.Batch && len(r.Properties) > message.MaxProperties {
+		if r, err = p.splitOne(r); err != nil {
+			return Ticket{}, err
+		}
+	} else if overflow.Has(r.Body, r.Properties) && !r.internal && !r.Batch {
+		return Ticket{}, errForgedOverflow
+	}
 	var t Ticket
 	switch {
 	case len(r.Body) > LargeBody:
@@ -121,9 +134,14 @@ func (p *Pass) Send(admitted admission.AdmittedSend, r *Request) (Ticket, error)
 
 var errNotAdmitted = refusal.New(refusal.Internal, "a client's message was to be stored without admission")
 
+// Part is the messages of the request as admission sees them.
+func (r *Request) Part() admission.Part {
+	return admission.Part{Topic: r.Topic, Body: r.Body, Batch: r.Batch, PropertyBytes: len(r.Properties)}
+}
+
 // Load is the request as admission sees it.
 func (r *Request) Load() admission.Load {
-	return admission.Load{Part: admission.Part{Topic: r.Topic, Body: r.Body, Batch: r.Batch}, Reply: r.Reply}
+	return admission.Load{Part: r.Part(), Reply: r.Reply}
 }
 
 func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error) {

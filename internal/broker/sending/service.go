@@ -112,6 +112,11 @@ func (s *Service) Stage(ctx context.Context, admitted admission.AdmittedSend, r 
 	if !errors.Is(err, store.ErrCold) {
 		return staged, err
 	}
+	if r.LargeProperties {
+		if err := s.store.RequireFormat(ctx, OverflowFormat); err != nil {
+			return Staged{}, err
+		}
+	}
 	if err := s.ensureDestination(ctx, r); err != nil {
 		return Staged{}, err
 	}

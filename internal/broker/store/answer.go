@@ -1,6 +1,7 @@
 package store
 
 import (
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -17,8 +18,9 @@ const (
 
 // Answer says in which other forms than a copy of classic records a connection takes them.
 type Answer struct {
-	Members bool // packed records, see [packed.Stream]
-	Lends   bool // ranges of files
+	Members  bool // packed records, see [packed.Stream]
+	Lends    bool // ranges of files
+	Overflow bool // properties in front of a body, see [overflow.Split]
 
 	Loans []PlacedLoan // the result; their receiver has to close them
 }
@@ -33,6 +35,9 @@ type PlacedLoan struct {
 // appended, in the classic encoding.
 func (s *Store) AppendAnswer(dst []byte, entries []queue.Entry, a *Answer) ([]byte, error) {
 	log, out, ok := s.Shard.Log(), dst, true
+	if !a.Overflow && (a.Members || a.Lends) && mayOverflow(log, entries) {
+		a.Members, a.Lends = false, false // the connection has to change the records
+	}
 	done := 0 // entries before it are appended
 	for i := 0; i < len(entries) && ok; {
 		n := a.neighbours(entries[i:])
@@ -62,6 +67,21 @@ func (s *Store) AppendAnswer(dst []byte, entries []queue.Entry, a *Answer) ([]by
 		return dst, ErrCold
 	}
 	return out, nil
+}
+
+// mayOverflow reads the head of each record that is large enough to have properties in its body.
+func mayOverflow(log *commitlog.Log, entries []queue.Entry) bool {
+	var head []byte
+	for _, e := range entries {
+		if e.Size <= overflow.MinBytes {
+			continue
+		}
+		var ok bool
+		if head, ok = log.AppendRun(head[:0], commitlog.Run{Position: e.Position, Bytes: overflow.ProbeBytes}); !ok || overflow.MayHave(head) {
+			return true
+		}
+	}
+	return false
 }
 
 // neighbours is how many of the first entries may lie one behind the other; 0 if a run of them would gain nothing.

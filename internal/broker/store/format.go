@@ -31,8 +31,11 @@ func (s *Store) CheckFormat(format int) error {
 }
 
 // Allowed says whether a pass may write a command. If not, call Allow outside of the pass.
-func (s *Store) Allowed(kind entry.Kind) bool {
-	return s.opts.Raise == nil || int64(kind.Format()) <= max(s.raised.format.Load(), 1)
+func (s *Store) Allowed(kind entry.Kind) bool { return s.HasFormat(kind.Format()) }
+
+// HasFormat says whether a pass may write what needs a format. If not, call RequireFormat outside of the pass.
+func (s *Store) HasFormat(format int) bool {
+	return s.opts.Raise == nil || int64(format) <= max(s.raised.format.Load(), 1)
 }
 
 // The record in which the control shard tells its followers the format that the cluster's data need. Part of the on-disk format.

@@ -235,16 +235,23 @@ func (p *Pass) take(user string, load *admission.Load, sign int) {
 	}
 }
 
-// amount is the number of messages, and the bytes of their bodies as they were sent.
+// amount is the number of messages, and the bytes of their bodies as they were sent, with properties that exceed a record.
 func amount(s *admission.Part) (messages, size int) {
 	if !s.Batch {
-		return 1, len(s.Body)
+		return 1, len(s.Body) + largeOnly(s.PropertyBytes)
 	}
 	members := message.NewBatchReader(s.Body)
-	for _, body, _, ok := members.Next(); ok; _, body, _, ok = members.Next() {
-		messages, size = messages+1, size+len(body)
+	for _, body, props, ok := members.Next(); ok; _, body, props, ok = members.Next() {
+		messages, size = messages+1, size+len(body)+largeOnly(len(props))
 	}
 	return messages, size
+}
+
+func largeOnly(propertyBytes int) int {
+	if propertyBytes > message.MaxProperties {
+		return propertyBytes
+	}
+	return 0
 }
 
 func (p *Pass) countRefusal(load *admission.Load, d *delays) {

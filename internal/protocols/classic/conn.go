@@ -2,7 +2,9 @@ package classic
 
 import (
 	"context"
+	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/refusal"
@@ -23,8 +25,9 @@ type conn struct {
 	signIn  auth.SignIn // on a single node; else the proxy has it
 	hostHex []byte      // the address part of offset message ids
 	// fingerprint is that of the last heartbeat that told all subscriptions.
-	fingerprint int32
-	link        *proxy.Link // gets the answers first; nil if they go straight to the session
+	fingerprint     int32
+	largeProperties atomic.Bool // a request has had protocol.FlagLargeProperties
+	link            *proxy.Link // gets the answers first; nil if they go straight to the session
 }
 
 // conn finds that of a session.
@@ -38,7 +41,8 @@ func (w *worker) conn(s *remoting.Session) *conn {
 }
 
 func (w *worker) newConn(s *remoting.Session) *conn {
-	c := &conn{Session: s, w: w, caller: broker.Caller{Identity: auth.IdentityOf(s), Host: w.d.opts.StoreHost(s), Peer: peer{s}}}
+	c := &conn{Session: s, w: w, caller: broker.Caller{Identity: auth.IdentityOf(s), Host: w.d.opts.StoreHost(s)}}
+	c.caller.Peer = peer{s, &c.largeProperties}
 	c.who, c.hostHex = &c.caller, appendHostHex(nil, c.caller.Host)
 	return c
 }
@@ -75,15 +79,16 @@ func (c *conn) Disconnect() {
 
 // Bits of broker.Reply.Tag: what an answer has to know of its request.
 const (
-	tagBinary    = 1 << iota // its header was not JSON
-	tagSend                  // refusals carry MSG_REGION and TRACE_ON
-	tagReply                 // SEND_REPLY_MESSAGE
-	tagNotice                // NOTIFICATION
-	tagPeek                  // PEEK_MESSAGE
-	tagOrder                 // the receipt is of a pop in order
-	tagOwnClient             // it is from MetaQ's Go client
-	tagOffsets               // each member of the batch has named its queue
-	tagPacked                // the client reads packed records
+	tagBinary          = 1 << iota // its header was not JSON
+	tagSend                        // refusals carry MSG_REGION and TRACE_ON
+	tagReply                       // SEND_REPLY_MESSAGE
+	tagNotice                      // NOTIFICATION
+	tagPeek                        // PEEK_MESSAGE
+	tagOrder                       // the receipt is of a pop in order
+	tagOwnClient                   // it is from MetaQ's Go client
+	tagOffsets                     // each member of the batch has named its queue
+	tagPacked                      // the client reads packed records
+	tagLargeProperties             // see [protocol.FlagLargeProperties]
 )
 
 // reply says where the answer of a request goes.
@@ -94,7 +99,20 @@ func (c *conn) reply(cmd *protocol.Command, tag uint16) broker.Reply {
 	if cmd.Language == protocol.LanguageGo && cmd.Version == protocol.ServerVersion {
 		tag |= tagOwnClient
 	}
+	if cmd.Flag&protocol.FlagLargeProperties != 0 {
+		if tag |= tagLargeProperties; !c.largeProperties.Load() {
+			c.largeProperties.Store(true)
+		}
+	}
 	return broker.Reply{Conn: c, ID: cmd.Opaque, Tag: tag, OneWay: cmd.IsOneway()}
+}
+
+// readable makes the records that begin at an index readable for the client.
+func readable(to broker.Reply, records []byte, start int) []byte {
+	if to.Tag&tagLargeProperties != 0 {
+		return records
+	}
+	return overflow.Strip(records, start)
 }
 
 func encodingOf(to broker.Reply) protocol.Encoding {

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker/clients"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -13,7 +15,18 @@ import (
 )
 
 // peer is a connection as the broker speaks to it first.
-type peer struct{ s *remoting.Session }
+type peer struct {
+	s               *remoting.Session
+	largeProperties *atomic.Bool
+}
+
+// readable returns a record in a form that the client reads.
+func (p peer) readable(record []byte) []byte {
+	if p.largeProperties.Load() {
+		return record
+	}
+	return overflow.Strip(record, 0)
+}
 
 // ConsumersChanged implements broker.Peer: NOTIFY_CONSUMER_IDS_CHANGED (40).
 func (p peer) ConsumersChanged(group string) {
@@ -24,7 +37,7 @@ func (p peer) ConsumersChanged(group string) {
 
 // CheckTransaction implements broker.Peer: CHECK_TRANSACTION_STATE (39).
 func (p peer) CheckTransaction(c *clients.TransactionCheck) {
-	n := &protocol.Command{Code: protocol.ReqCheckTransactionState, Version: protocol.ServerVersion, Body: c.Record}
+	n := &protocol.Command{Code: protocol.ReqCheckTransactionState, Version: protocol.ServerVersion, Body: p.readable(c.Record)}
 	h := protocol.CheckTransactionStateRequest{
 		Topic: message.TopicHalf, TranStateTableOffset: int64(c.Offset), CommitLogOffset: int64(c.Half), MsgId: c.Key, TransactionId: c.Key,
 		OffsetMsgId: c.ID, Bname: c.Broker,
@@ -58,7 +71,7 @@ func (p peer) ConsumeNow(ctx context.Context, m *clients.DirectMessage) (clients
 	return p.ask(ctx, protocol.ReqConsumeMessageDirectly, &protocol.ConsumeMessageDirectlyRequest{
 		ConsumerGroup: m.Group, ClientId: m.ClientID, MsgId: m.ID, BrokerName: m.Broker, Topic: m.Topic,
 		TopicSysFlag: m.TopicSysFlag, HasTopicSysFlag: true, GroupSysFlag: m.GroupSysFlag, HasGroupSysFlag: true,
-	}, m.Record)
+	}, p.readable(m.Record))
 }
 
 // ConsumerOffsets implements broker.Peer: GET_CONSUMER_STATUS_FROM_CLIENT (221).

@@ -142,6 +142,7 @@ func appendPopped(dst []byte, to broker.Reply, got *popping.Popped, h *popHead, 
 	h.of(got)
 	at := len(dst)
 	dst = appendPopHead(dst, to, protocol.RespSuccess, "FOUND", got, h)
+	records := len(dst)
 	for i := range got.Parts {
 		p := &got.Parts[i]
 		if p.Void {
@@ -156,6 +157,7 @@ func appendPopped(dst []byte, to broker.Reply, got *popping.Popped, h *popHead, 
 			return nil, err
 		}
 	}
+	dst = readable(to, dst, records)
 	protocol.EndFrame(dst, at)
 	return dst, nil
 }

@@ -44,11 +44,13 @@ func appendPeeked(dst []byte, to broker.Reply, got *popping.Popped) (_ []byte, e
 	}
 	at := len(dst)
 	dst = appendPopHead(dst, to, protocol.RespSuccess, "FOUND", got, &popHead{})
+	records := len(dst)
 	for i := range got.Parts {
 		if dst, err = got.AppendRecords(dst, i); err != nil {
 			return dst, err
 		}
 	}
+	dst = readable(to, dst, records)
 	protocol.EndFrame(dst, at)
 	return dst, nil
 }

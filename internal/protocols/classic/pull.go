@@ -88,8 +88,9 @@ func pullQueues(w *worker, conn *conn, c *protocol.Command) error {
 	out = appendOK(out, to.ID, encodingOf(to))
 	next := func(i int) { setQueue(&r, w.pull.SysFlag, w.queuePulls[i]) }
 	take := func(i int, got *pulling.Pulled) {
-		if with, err := got.AppendRecords(protocol.BeginPulledQueue(out, i, pullCode(got.Status, got.Asked), int64(got.Next))); err == nil {
-			out = protocol.EndPulledQueue(with, len(out)) // otherwise the records have left the memory, and an ordinary pull reads them
+		head := protocol.BeginPulledQueue(out, i, pullCode(got.Status, got.Asked), int64(got.Next))
+		if with, err := got.AppendRecords(head); err == nil {
+			out = protocol.EndPulledQueue(readable(to, with, len(head)), len(out)) // otherwise the records have left the memory, and an ordinary pull reads them
 		}
 	}
 	if w.loop.PullQueues(conn.who, &r, to, len(w.queuePulls), next, take) {
@@ -115,10 +116,13 @@ func (c *conn) Pulled(to broker.Reply, got *pulling.Pulled) error {
 		c.Behind()
 	}
 	forms := store.Answer{Members: to.Tag&tagPacked != 0, Lends: !to.Detached && c.link == nil && c.SendsFiles()}
-	out, err := got.AppendAs(appendPulled(out, to, pullCode(got.Status, got.Asked), &got.Result), &forms)
+	forms.Overflow = to.Tag&tagLargeProperties != 0
+	head := appendPulled(out, to, pullCode(got.Status, got.Asked), &got.Result)
+	out, err := got.AppendAs(head, &forms)
 	switch {
 	case err != nil:
 	case forms.Loans == nil:
+		out = readable(to, out, len(head))
 		protocol.EndFrame(out, at)
 		c.put(to, out)
 	default:

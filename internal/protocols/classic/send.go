@@ -44,6 +44,9 @@ func (w *worker) decodeSend(r *sending.Request, conn *conn, c *protocol.Command)
 	r.Topic, r.DefaultTopic, r.DefaultQueues, r.QueueID = h.Topic, h.DefaultTopic, h.DefaultTopicQueueNums, h.QueueId
 	r.SysFlag, r.Flag, r.BornTime, r.Reconsumed, r.MaxReconsume = h.SysFlag, h.Flag, h.BornTimestamp, h.ReconsumeTimes, -1
 	r.Producer, r.Batch, r.Body = h.ProducerGroup, h.Batch, c.Body
+	if c.Flag&protocol.FlagLargeProperties != 0 && !r.Merged { // only small messages are merged
+		r.AllowLargeProperties()
+	}
 	if r.Queues != nil {
 		r.QueueID = slices.Max(r.Queues)
 	}

@@ -27,7 +27,8 @@ var (
 		"recover shard": "Recover shard", "forbid writing": "Forbid writing", "allow writing": "Allow writing",
 		"back up": "Back up", "takeover": "Takeover", "salvage": "Salvage", "give up unarchived messages": "Give up unarchived messages",
 		"purge": "Purge", "discard pending": "Discard what is pending", "claim archive": "Claim the objects", "disown archive": "Disown the objects",
-		"begin import": "Begin import", "switch import": "Switch import", "abandon import": "Abandon import", "finish import": "Finish import",
+		"recover archive": "Recover the objects",
+		"begin import":    "Begin import", "switch import": "Switch import", "abandon import": "Abandon import", "finish import": "Finish import",
 	}
 	changeKinds = map[string]kit.Phrase{
 		"topic": "Topic", "group": "Group", "setting": "Setting", "user": "User", "token": "Token", "application": "Application", "environment": "Environment",

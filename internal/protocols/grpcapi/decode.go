@@ -15,6 +15,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/memory"
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker/sending"
 	"github.com/metaqio/metaq/message"
 )
@@ -24,6 +25,7 @@ const propertyStillCompressed = "METAQ_STILL_COMPRESSED"
 
 // messageOf translates a stored message. The body is decompressed, because no encoding but IDENTITY is read by all clients.
 func messageOf(meter *memory.Meter, topic *v2.Resource, r *message.Record) *v2.Message {
+	r = overflow.Whole(r)
 	s := &v2.SystemProperties{
 		BodyEncoding: v2.Encoding_IDENTITY, MessageType: v2.MessageType_NORMAL, QueueId: r.QueueID, QueueOffset: new(int64(r.QueueOffset)),
 		BornTimestamp: timestampOf(r.BornTime), StoreTimestamp: timestampOf(r.StoreTime), StoreHost: r.StoreHost.String(),

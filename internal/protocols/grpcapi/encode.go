@@ -20,7 +20,7 @@ import (
 // The limits of Apache's proxy.
 const (
 	maxUserProperties    = 128
-	maxPropertyBytes     = 16 << 10 // of user properties, tag and keys
+	maxLabelBytes        = 16 << 10 // of tag and keys
 	maxMessageGroupBytes = 63
 	maxRecoveryTime      = time.Hour
 )
@@ -71,9 +71,11 @@ func sendRequest(topic string, m *v2.Message, maxBodyBytes int) (*sending.Reques
 	if system.GetMessageType() == v2.MessageType_TRANSACTION {
 		r.SysFlag |= message.FlagTransactionPrepared
 	}
-	if r.Properties = encodeProperties(topic, m); len(r.Properties) > message.MaxProperties {
-		return nil, refuse(v2.Code_MESSAGE_PROPERTIES_TOO_LARGE, "all properties together have %d bytes, the limit is %d", len(r.Properties), message.MaxProperties)
+	if r.Properties = encodeProperties(topic, m); len(r.Properties) > max(maxBodyBytes-len(r.Body), message.MaxProperties) {
+		return nil, refuse(v2.Code_MESSAGE_PROPERTIES_TOO_LARGE, "the body and the properties have %d bytes, the limit is %d (max-message-bytes)",
+			len(r.Body)+len(r.Properties), maxBodyBytes)
 	}
+	r.AllowLargeProperties()
 	return r, nil
 }
 
@@ -121,7 +123,7 @@ func checkUserFields(m *v2.Message) error {
 	tag := m.GetSystemProperties().GetTag()
 	size := len(tag)
 	for name, value := range m.GetUserProperties() {
-		switch size += len(name) + len(value); {
+		switch {
 		case sending.Reserved(name):
 			return refuse(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "the property name %s is reserved: use another, or the message's field for it", name)
 		case name == propertyID && strings.Contains(value, " "):
@@ -138,8 +140,8 @@ func checkUserFields(m *v2.Message) error {
 			return refuse(v2.Code_ILLEGAL_MESSAGE_KEY, "the key %.100q is blank or has a control character", key)
 		}
 	}
-	if size > maxPropertyBytes {
-		return refuse(v2.Code_MESSAGE_PROPERTIES_TOO_LARGE, "properties, tag and keys have %d bytes, the limit is %d", size, maxPropertyBytes)
+	if size > maxLabelBytes {
+		return refuse(v2.Code_MESSAGE_PROPERTIES_TOO_LARGE, "tag and keys have %d bytes, the limit is %d", size, maxLabelBytes)
 	}
 	return nil
 }

@@ -21,8 +21,8 @@ func (c call) report(ctx context.Context, topic string, m *v2.Message) error {
 	props := message.AppendProperty(nil, message.PropertyTimerDelayMs, "report")
 	props = message.AppendProperty(props, message.PropertyError, failure.Clean(given[message.PropertyError]))
 	for _, name := range []string{failure.PropertyID, failure.PropertyAfter} {
-		if hasControl(given[name]) || len(given[name]) > maxPropertyBytes {
-			return refuse(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "the property %s has a control character, or more than %d bytes", name, maxPropertyBytes)
+		if hasControl(given[name]) || len(given[name]) > maxLabelBytes {
+			return refuse(v2.Code_ILLEGAL_MESSAGE_PROPERTY_KEY, "the property %s has a control character, or more than %d bytes", name, maxLabelBytes)
 		}
 		props = message.AppendProperty(props, name, given[name])
 	}

@@ -22,6 +22,10 @@ func (a *API) archiveRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.GiveUpRequest }) (manage.GivenUp, error) {
 			return m.GiveUpUnarchived(ctx, c, in.Body)
 		})
+	route(r, "POST /archive/recover", "recover-archive", "Read the next objects of a topic, to bring its lost catalog back",
+		func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.RecoverArchiveRequest }) (manage.ArchiveRecovery, error) {
+			return m.RecoverArchive(ctx, c, in.Body)
+		})
 	route(r, "POST /archive/owner", "settle-archive", "Claim or disown the archive in a copy of a server",
 		func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.OwnerRequest }) (manage.Settled, error) {
 			return m.SettleArchive(ctx, c, in.Body)

@@ -39,6 +39,7 @@ var namedRequests = map[string]string{
 	"POST /topics/{topic}/ack-and-send":  `{"receipts":[""],"messages":[{"topic":"<T>"}]}`,
 	"POST /dead-letters/{group}/resend":  `{"topic":"<T>","dry_run":true}`,
 	"POST /dead-letters/{group}/dismiss": `{"topic":"<T>"}`,
+	"POST /archive/recover":              `{"topic":"<T>"}`,
 	"POST /archive/verify":               `{"topic":"<T>"}`,
 	"POST /applications":                 `{"kind":"subscription","name":"<T>@<G>","owner":"u","purpose":"p","rate":1}`,
 	"POST /applications/adopt":           `{"kind":"topic","name":"<T>","owner":"u","purpose":"p","rate":1}`,

@@ -172,6 +172,7 @@ var routeRules = map[string]routeRule{
 	"GET /archive":          {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"GET /archive/topics":   {action: admission.View, resource: admission.Cluster, repeatable: true},
 	"POST /archive/verify":  {action: admission.Operate, resource: admission.Cluster},
+	"POST /archive/recover": {action: admission.RecoverShard, resource: admission.Shard},
 	"POST /archive/owner":   {action: admission.RecoverShard, resource: admission.Shard},
 	"POST /archive/give-up": {action: admission.RecoverShard, resource: admission.Shard},
 

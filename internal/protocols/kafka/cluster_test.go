@@ -1,14 +1,19 @@
 package kafka_test
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
@@ -132,12 +137,18 @@ func TestPartitionsKeepTheirQueuesWhenShardsComeAndGo(t *testing.T) {
 	last, _ := r.leader("exact", 4)
 	untilEqual(t, code.None, func() code.Code { return code.Code(last.fetch("exact", 4, 0).ErrorCode) })
 
-	require.Contains(t, r.rebalance(2, true).Outcome, "have no leader until their topics get as many new queues:\n  exact: 4\n  spreading: 2")
+	require.Contains(t, r.rebalance(2, true).Outcome, "begin at offset 0 on other shards:\n  exact: 4\n  spreading: 2")
 	r.rebalance(2, false)
-	untilEqual(t, -1, func() int32 { return c.metadata("exact").Topics[0].Partitions[4].Leader })
-	untilEqual(t, code.None, func() code.Code { return c.grow("exact", 5) })
-	last, _ = r.leader("exact", 4)
-	untilEqual(t, code.None, func() code.Code { _, result := last.produce("exact", 4, kafkatest.Values("v")); return result })
+	for topic, partition := range map[string]int32{"exact": 4, "spreading": 2} {
+		untilEqual(t, false, func() bool { return strings.HasPrefix(cmp.Or(r.queues(topic)[partition], "broker-c"), "broker-c") })
+		untilEqual(t, code.None, func() code.Code {
+			leader, _ := r.leader(topic, int(partition))
+			defer leader.Close()
+			_, result := leader.produce(topic, partition, kafkatest.Values("v"))
+			return result
+		})
+	}
+	require.Equal(t, []int{5, 3}, []int{count("exact")(), count("spreading")()})
 	require.Subset(t, r.queues("exact"), before)
 }
 
@@ -171,4 +182,34 @@ func TestAPositionInARemovedShardIsNotCommittedInItsSuccessor(t *testing.T) {
 		return result
 	})
 	require.Equal(t, code.UnknownMemberID, atCoordinator(func(c conn) code.Code { return c.commit(old, "t", 2, 2) }))
+}
+
+func TestAShardThatIsBeingRemovedRefusesNoSendForGood(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 3, map[string]string{"shards": "2"})
+	c, _ := r.leader("t", -1)
+	require.NoError(t, r.api(http.MethodPatch, "/settings", map[string]string{"shard-drain-time": "1h"}, nil))
+	c.create("t", 2)
+	untilEqual(t, "broker-b/0", func() string { return r.queues("t")[1] })
+	send := func() code.Code {
+		leader, _ := r.leader("t", 1)
+		defer leader.Close()
+		_, result := leader.produce("t", 1, kafkatest.Values("unread"))
+		require.NotEqual(t, code.PolicyViolation, result)
+		return result
+	}
+	untilEqual(t, code.None, send)
+	var removing sync.WaitGroup
+	t.Cleanup(removing.Wait)
+	removing.Go(func() { // each request waits for the end of the removal, which the unread messages hold up
+		for ctx := t.Context(); period.Sleep(ctx, 50*time.Millisecond); {
+			_ = r.api(http.MethodPost, "/cluster/rebalance", map[string]any{"shards": 1}, nil)
+		}
+	})
+	for _, s := range r.servers {
+		untilEqual(t, true, func() bool { return s.Broker().Config().SettingsOf("broker-b").Hold.Removes() })
+	}
+	untilEqual(t, code.None, send)
+	require.NoError(t, r.api(http.MethodPatch, "/settings", map[string]string{"shard-drain-time": "1s"}, nil))
+	untilEqual(t, code.NotEnoughReplicas, send)
 }

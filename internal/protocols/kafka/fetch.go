@@ -12,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/memory"
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -174,7 +175,7 @@ func (f *fetching) convert(ctx context.Context, e *batch.Encoder, got *broker.Fe
 			if run = run[n:]; e.Len() > empty && (e.Len() >= maxBytes || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
 				return r.QueueOffset, nil
 			}
-			if err := f.setRecord(ctx, &r); err != nil {
+			if err := f.setRecord(ctx, overflow.Whole(&r)); err != nil {
 				return 0, err
 			}
 			e.Add(r.QueueOffset, r.BornTime, &f.record)

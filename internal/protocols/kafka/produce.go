@@ -135,7 +135,9 @@ func (c *call) store(t *topic, in *kmsg.ProduceRequestTopicPartition, until time
 	if err != nil {
 		return stored, c.refuseBatch(err)
 	}
-	stored, err = c.append(ctx, at.shard, &broker.AppendRequest{QueueRef: at.QueueRef, Members: decoded.Members, BornTimes: decoded.BornTimes, Sequence: sequence}, until)
+	stored, err = c.append(ctx, at.shard, &broker.AppendRequest{
+		QueueRef: at.QueueRef, Members: decoded.Members, BornTimes: decoded.BornTimes, Sequence: sequence, LargeProperties: decoded.LargeProperties,
+	}, until)
 	if err == nil { // an abandoned call may still read the members
 		decoded.Buffers.Release()
 	}

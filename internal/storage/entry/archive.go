@@ -75,6 +75,8 @@ func (o *Object) Parse(b []byte) error {
 type PlanObject struct {
 	Topic string
 	Name  string // may be empty
+	// Restart replaces the topic's series by an empty one, and deletes no object. It needs FormatRetention.
+	Restart bool
 }
 
 // Kind implements Command.
@@ -82,7 +84,7 @@ func (*PlanObject) Kind() Kind { return KindPlanObject }
 
 // AppendBody implements Command.
 func (c *PlanObject) AppendBody(dst []byte) []byte {
-	return appendString(appendString(dst, 1, c.Topic), 2, c.Name)
+	return appendBool(appendString(appendString(dst, 1, c.Topic), 2, c.Name), 3, c.Restart)
 }
 
 // ParseBody implements Command.
@@ -94,6 +96,8 @@ func (c *PlanObject) ParseBody(b []byte) error {
 			c.Topic = f.str()
 		case 2:
 			c.Name = f.str()
+		case 3:
+			c.Restart = f.num != 0
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/metaqio/metaq/internal/base/blocks"
+	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -99,4 +100,29 @@ func Read(codec *blocks.Codec, content []byte, each func(*Table, Messages) error
 		}
 	}
 	return t, nil
+}
+
+// Describe verifies an object, and returns what [Writer.Finish] would for its messages behind a position.
+func Describe(codec *blocks.Codec, content []byte, after message.Position) (add entry.AddObject, t *Table, err error) {
+	o := &add.Object
+	t, err = Read(codec, content, func(_ *Table, list Messages) error {
+		for _, m := range list[sort.Search(len(list), func(i int) bool { return list[i].Position > after }):] {
+			var r message.Record
+			if _, err := r.Parse(m.Record); err != nil {
+				return err
+			}
+			if n := len(o.Ends); n == 0 || o.Ends[n-1].Queue != r.QueueID {
+				at := entry.QueueAt{Queue: r.QueueID, Offset: r.QueueOffset}
+				add.Starts, o.Ends = append(add.Starts, at), append(o.Ends, at)
+			}
+			o.Ends[len(o.Ends)-1].Offset = r.QueueOffset + 1
+			count(o, &r)
+		}
+		return nil
+	})
+	if err == nil {
+		o.Name, o.Bytes = t.Name, int64(len(content))
+		o.TableBytes = int64(footerBytes) + int64(binary.BigEndian.Uint32(content[len(content)-footerBytes:]))
+	}
+	return add, t, err
 }

@@ -51,7 +51,7 @@ func (w *Writer) Add(record []byte, r *message.Record) {
 	for int(r.QueueID) >= len(w.queues) {
 		w.queues = append(w.queues, queueWriter{start: -1})
 	}
-	q, o := &w.queues[r.QueueID], &w.object
+	q := &w.queues[r.QueueID]
 	if q.start < 0 {
 		q.start = r.QueueOffset
 	}
@@ -60,11 +60,16 @@ func (w *Writer) Add(record []byte, r *message.Record) {
 	if len(q.plain) >= blockBytes {
 		w.endBlock(q)
 	}
+	count(&w.object, r)
+	w.places = append(w.places, uint64(r.Position-w.base)<<queueBits|uint64(r.QueueID))
+}
+
+// count adds a record to the description of its object.
+func count(o *entry.Object, r *message.Record) {
 	if o.Messages++; o.Messages == 1 {
 		o.First, o.Oldest = r.Position, r.StoreTime
 	}
 	o.First, o.Last, o.Oldest, o.Newest = min(o.First, r.Position), max(o.Last, r.Position), min(o.Oldest, r.StoreTime), max(o.Newest, r.StoreTime)
-	w.places = append(w.places, uint64(r.Position-w.base)<<queueBits|uint64(r.QueueID))
 }
 
 func (w *Writer) endBlock(q *queueWriter) {

@@ -209,6 +209,7 @@ func (r *refold) restrict() {
 	for kind, views := range r.folders {
 		for _, v := range views {
 			switch {
+			case kind == entry.KindPlanObject && r.until == 0 && r.blind(): // later commands name series by numbers that are lost, so the objects would be deleted as orphans
 			case kind == entry.KindTimerDone && !(r.until > 0 && r.blind()):
 				s.folders[kind] = append(s.folders[kind], laterTimers{v, r.from})
 			case all || r.learns(v):
@@ -421,7 +422,8 @@ func (r *refold) report() {
 		log.Info("the views are folded again, and nothing of them is missing", "took", took)
 	case r.until > 0:
 		log.Warn("the views are folded again. Settings and offsets that were changed between two positions of the log, and not since, may be as they were "+
-			"at the first. Delayed, half and popped messages that were stored between them are missing", "took", took, "from", int64(min(r.until, r.kept)), "to", int64(r.from))
+			"at the first. Delayed, half and popped messages that were stored between them are missing, and so are the archive's objects "+
+			"of that time (metaq archive recover brings them back)", "took", took, "from", int64(min(r.until, r.kept)), "to", int64(r.from))
 	default:
 		var topics []string
 		for name, queues := range r.found {
@@ -429,7 +431,7 @@ func (r *refold) report() {
 		}
 		slices.Sort(topics)
 		log.Warn("the views are folded again from a log without its beginning, and there was no second copy of what stood there. The messages in the log are safe. Missing may be: "+
-			"the catalog of the archive (metaq archive read still prints its messages), offsets of consumers that are not connected, settings of topics and groups, and delayed, half and popped messages from before the start of the log. "+
+			"the catalog of the archive (metaq archive recover brings it back), offsets of consumers that are not connected, settings of topics and groups, and delayed, half and popped messages from before the start of the log. "+
 			"Compare with: metaq topic list, metaq group list", "took", took, "log_begins_at", int64(r.from), "topics_made_again", strings.Join(topics, ", "))
 	}
 }

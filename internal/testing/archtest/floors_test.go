@@ -88,6 +88,7 @@ var floors = []room{
 
 	{path: "internal/transport/remoting", floor: 2},
 	{path: "internal/base/largebody", floor: 2},
+	{path: "internal/base/overflow", floor: 2},
 	{path: "internal/tools/export/table", floor: 3, onlyBy: "cmd internal/tools/export test"},
 	{path: "internal/usecases/definitions", floor: 2},
 	{path: "internal/transport/peertls", floor: 2},
@@ -245,9 +246,9 @@ var floors = []room{
 
 // extra are rules that a floor number cannot say: from -> the only packages of ours it may import.
 var extra = map[string][]string{
-	"client":            {"message", "internal/base/buffers", "internal/base/packed", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
+	"client":            {"message", "internal/base/buffers", "internal/base/packed", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/overflow", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
 	"client/internal/*": {"message", "internal/base/buffers", "internal/base/packed", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
-	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/filter", "internal/filter/sql"},
+	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/base/overflow", "internal/filter", "internal/filter/sql"},
 }
 
 // An owner is a big library and the packages that may import it.

@@ -307,6 +307,20 @@ func (s suite) givenUpAlone(t *testing.T, damage func(f *failing, at int64, body
 	require.Zero(t, f.admin().Transactions(-1, "", 10).Open)
 }
 
+func (s suite) TestAPopGetsTheNeighboursOfADamagedMessageAtOnce(t *testing.T) {
+	f := s.startFailing(t)
+	for i := range 4 {
+		f.c.mustSend("T", 0, fmt.Sprint(i), "")
+	}
+	stored := f.c.read("T", 0, 0)
+	f.fail()
+	f.g.release()
+	for _, i := range []int{0, 2} {
+		f.b.Shard().Log().MarkDamaged(commitlog.Span{From: stored[i].Position, To: stored[i].Position + 1})
+	}
+	require.Equal(t, []string{"1", "3"}, bodiesOf(f.c.pop("G", "T", popAtMost(32))))
+}
+
 // A message that the disk has damaged keeps neither the compaction of its topic from going on, nor the retention.
 func (s suite) TestADamagedMessageHoldsUpNoOther(t *testing.T) {
 	f := s.startFailing(t)

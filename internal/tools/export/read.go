@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/base/largebody"
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -91,7 +92,7 @@ func (s *shard) consume(ctx context.Context, c *cursor, pulled admin.Records, f 
 			err = fmt.Errorf("the server answers with offset %d", r.QueueOffset)
 		}
 		if err == nil {
-			err = s.take(ctx, c, &r, f)
+			err = s.take(ctx, c, overflow.Whole(&r), f)
 		}
 		if err != nil {
 			return fmt.Errorf("offset %d: %w", c.next, err)

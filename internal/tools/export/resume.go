@@ -36,6 +36,9 @@ func (s *shard) tryResume(ctx context.Context) ([]*cursor, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := s.followRegrowth(ctx, topic); err != nil {
+		return nil, err
+	}
 	cursors := make([]*cursor, len(s.queues))
 	for i, q := range s.queues {
 		if cursors[i] = (&cursor{queue: q}); i < len(s.plan.Queues) {
@@ -46,6 +49,7 @@ func (s *shard) tryResume(ctx context.Context) ([]*cursor, error) {
 	if err = s.findEnds(ctx, cursors); err == nil {
 		err = s.verify(ctx, cursors)
 	}
+	s.mismatch = err != nil
 	if err == nil || s.identity.Load() != nil { // an export without an identity must not get that of another topic
 		err = cmp.Or(s.checkIdentity(ctx, topic), err)
 	}
@@ -137,7 +141,11 @@ func (s *shard) findEnds(ctx context.Context, cursors []*cursor) error {
 	for _, c := range cursors {
 		asking.Go(func() (err error) {
 			c.newest = 0
-			if _, c.end, err = s.client.Bounds(ctx, c.queue); err == nil && c.end < c.next {
+			switch _, c.end, err = s.client.Bounds(ctx, c.queue); {
+			case err != nil || c.end >= c.next:
+			case c.end == 0 && s.identified: // only its first message shows whether it was made anew, see followRegrowth
+				c.end = c.next
+			default:
 				err = replaced(c, fmt.Sprintf("ends at offset %d", c.end))
 			}
 			return err

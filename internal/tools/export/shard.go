@@ -19,12 +19,14 @@ type shard struct {
 	name   string
 	queues []admin.Queue // by ID
 
-	sequence  int64 // of plan; -1 before the first
-	plan      plan  // the last that this run knows
-	fulfilled bool  // its file and its reports of losses are published
-	resumed   bool  // in this run
-	committed map[int32]int64
-	left      atomic.Int64
+	sequence   int64 // of plan; -1 before the first
+	plan       plan  // the last that this run knows
+	fulfilled  bool  // its file and its reports of losses are published
+	resumed    bool  // in this run
+	identified bool  // the topic has the ID that the target names
+	mismatch   bool  // the last pass may have found other queues than those of the plan
+	committed  map[int32]int64
+	left       atomic.Int64
 }
 
 // export writes files until the queues' ends, and moves on to the hour that is open.

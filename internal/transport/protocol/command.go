@@ -29,7 +29,12 @@ func (e Encoding) String() string {
 const (
 	FlagResponse = 1 // answers a request
 	FlagOneway   = 2 // must not be answered
+	// FlagLargeProperties is ours, and RocketMQ ignores it: the client sends properties of any size, and reads their stored form.
+	FlagLargeProperties = 1 << 16
 )
+
+// MaxSentProperties is how many bytes of properties the header of a send holds beside its other fields.
+const MaxSentProperties = 15 << 20
 
 // ServerVersion is what we say we are: the ordinal of RocketMQ 5.5.0. Clients
 // switch features on by it.

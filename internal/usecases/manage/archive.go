@@ -312,3 +312,31 @@ func (m *Service) SettleArchive(ctx context.Context, c *broker.Caller, r OwnerRe
 	shards, missing, err := settleArchiveOp.All(ctx, m, c, r.Disown)
 	return Settled{slices.DeleteFunc(shards, func(shard string) bool { return shard == "" }), missing}, err
 }
+
+// RecoverArchiveRequest names the topic whose objects the catalog lacks.
+type RecoverArchiveRequest struct {
+	Topic string `json:"topic"`
+}
+
+// ArchiveRecovery is the state after a step of a recovery.
+type ArchiveRecovery struct {
+	Shards  []archiving.Recovered `json:"shards"`
+	Missing []string              `json:"missing,omitempty" doc:"Shards that did not answer."`
+}
+
+var recoverArchiveOp = Define("recover-archive", func(ctx context.Context, s Shard, topic string) (archiving.Recovered, error) {
+	return s.admin().RecoverArchive(ctx, topic)
+})
+
+// RecoverArchive reads the next objects of a topic, and at last puts those into the catalog that are missing there.
+func (m *Service) RecoverArchive(ctx context.Context, c *broker.Caller, r RecoverArchiveRequest) (ArchiveRecovery, error) {
+	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
+		return ArchiveRecovery{}, err
+	}
+	topic := m.StoredTopic(r.Topic)
+	if _, ok := m.catalog.CatalogTopic(topic); !ok {
+		return ArchiveRecovery{}, noTopic(topic)
+	}
+	shards, missing, err := recoverArchiveOp.All(ctx, m, c, topic)
+	return ArchiveRecovery{shards, missing}, err
+}

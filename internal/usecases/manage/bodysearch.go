@@ -11,6 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/gbk"
 	"github.com/metaqio/metaq/internal/base/memory"
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -50,6 +51,7 @@ func (f *bodyFilter) matches(r *message.Record) bool {
 	if len(f.text) == 0 {
 		return true
 	}
+	r = overflow.Whole(r)
 	body := r.Body
 	if r.SysFlag&message.FlagCompressed != 0 {
 		d := reader{meter: f.meter}

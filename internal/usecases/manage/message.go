@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/gbk"
 	"github.com/metaqio/metaq/internal/base/memory"
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -113,6 +114,7 @@ func (q *scan) reader(s Shard) reader {
 func (d *reader) full() bool { return d.size >= maxUnpacked || d.meter.Short() }
 
 func (d *reader) message(r *message.Record) Message {
+	r = overflow.Whole(r)
 	p := map[string]string{}
 	for name, value := range message.Properties(r.Properties) {
 		p[string(name)] = string(value)

@@ -76,17 +76,16 @@ func (o *Outgoing) properties() (all []byte, err error) {
 		}
 		all = message.AppendProperty(all, p[0], p[1])
 	}
-	if len(all) > message.MaxProperties {
-		return nil, refusal.New(refusal.MessageIllegal, "the properties have %d bytes, the limit is %d", len(all), message.MaxProperties)
-	}
 	return all, nil
 }
 
 // SendRequest is the request for a message, or a batch of them, that has come over HTTP.
 func SendRequest(topic string, queue int32, batch bool, properties, body []byte) *sending.Request {
-	return &sending.Request{
+	r := &sending.Request{
 		Topic: []byte(topic), DefaultTopic: []byte(message.TopicAutoCreate), QueueID: queue, MaxReconsume: -1, Batch: batch, Properties: properties, Body: body,
 	}
+	r.AllowLargeProperties()
+	return r
 }
 
 // encoded is a message with the queue that it is for.
@@ -108,7 +107,9 @@ func (o *Outgoing) encode(maxBytes int) (e encoded, err error) {
 	case len(e.body) > maxBytes:
 		return e, refusal.New(refusal.MessageIllegal, "the body has %d bytes, the limit is %d (max-message-bytes)", len(e.body), maxBytes)
 	}
-	e.properties, err = o.properties()
+	if e.properties, err = o.properties(); len(e.properties) > max(maxBytes-len(e.body), message.MaxProperties) {
+		err = refusal.New(refusal.MessageIllegal, "the body and the properties have %d bytes, the limit is %d (max-message-bytes)", len(e.body)+len(e.properties), maxBytes)
+	}
 	return e, err
 }
 

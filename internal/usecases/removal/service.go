@@ -19,6 +19,8 @@ import (
 const (
 	// checkPeriod is the pause between two readings of a shard that is being removed.
 	checkPeriod = time.Second
+	// lastRefillPause is the longest pause between two attempts to give partitions new queues.
+	lastRefillPause = time.Minute
 	// quietTime is how long a closed shard must stay empty. A node that is in sync has what was committed 2 s ago, so by then no possible
 	// leader of the shard would take a send.
 	quietTime = 3 * time.Second
@@ -91,13 +93,19 @@ func (s *Service) lastCheck(place *placement.Shard) check {
 
 // Run advances the removals until ctx ends. It is for the control shard's leader, and sleeps while there are none.
 func (s *Service) Run(ctx context.Context) error {
-	for {
+	for refillPause := checkPeriod; ; {
 		changed, checks := s.opts.Changed(), map[string]check{}
 		var due <-chan time.Time
 		for _, place := range s.opts.Layout().Shards {
 			if place.Removal.Begun() {
 				checks[place.Name], due = s.advance(ctx, &place), time.After(checkPeriod)
 			}
+		}
+		if due != nil { // new queues must not land on a shard that goes
+			refillPause = checkPeriod
+		} else if err := s.refill(ctx); err != nil {
+			s.opts.Log.Warn("Kafka's partitions of a removed shard have no new queues yet; it is tried again", "error", err)
+			due, refillPause = time.After(refillPause), min(2*refillPause, lastRefillPause)
 		}
 		s.mu.Lock()
 		s.checks = checks
@@ -112,6 +120,14 @@ func (s *Service) Run(ctx context.Context) error {
 		case <-due:
 		}
 	}
+}
+
+func (s *Service) refill(ctx context.Context) error {
+	staying := s.opts.Layout().Names()
+	if len(staying) == 0 { // the layout is not stored yet
+		return nil
+	}
+	return s.opts.Control.Admin(server).RefillPartitions(ctx, staying)
 }
 
 // advance reads a shard, and closes or drops it if the time has come.

@@ -89,7 +89,7 @@ func (s *Service) preview(ctx context.Context, l placement.Layout, going []place
 			lines = append(lines, fmt.Sprintf("%s would be dropped, with %d consumed messages", place.Name, found.Consumed))
 		}
 		if lost := s.partitionsOn(place.Name); len(lost) > 0 {
-			lines = append(lines, describe("These Kafka partitions would refuse sends, and then have no leader until their topics get as many new queues", lost))
+			lines = append(lines, describe("These Kafka partitions would hold their producers back until the shard is dropped, and then begin at offset 0 on other shards", lost))
 		}
 	}
 	return strings.Join(lines, "\n"), nil

@@ -158,11 +158,11 @@ def add_scale(run: Callable[[str], str], host: str) -> None:
 
 
 def add_retention(run: Callable[[str], str], host: str) -> None:
-    """Adds what came with format 19: a topic that has become compacted, and whose segment is deleted."""
+    """Adds what came with format 19: a topic with large properties that has become compacted, and whose segment is deleted."""
     for topic in ("thinned", "filler"):
         run(f"topic create {topic} --queues 1 --broker broker-d")
     for key, body in (("a", "old"), ("b", "stays"), ("a", "new")):
-        run(f"message send --topic thinned --key {key} --body {body}")
+        run(f"message send --topic thinned --key {key} --body {body} --property trace=" + "t" * 40_000)
     run("topic update thinned --attribute cleanup.policy=COMPACTION --attribute compaction.lag=0s")
     run("message send --topic filler --count 50 --body " + "f" * 50_000)
     run("cluster config retention-time=1m --broker broker-d")

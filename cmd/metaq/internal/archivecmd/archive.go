@@ -24,7 +24,7 @@ func New() *cobra.Command {
 		Long:    "The setting archive names its bucket or folder, and a topic uses it if its retention.time exceeds retention-time.\nWithout an archive the disks keep such topics.",
 		Example: "  metaq archive status\n  metaq archive verify",
 	})
-	cmd.AddCommand(newStatus(), newTopics(), newVerify(), newGiveUp(), newClaim(), newDisown(), newRead())
+	cmd.AddCommand(newStatus(), newTopics(), newVerify(), newGiveUp(), newClaim(), newDisown(), newRecover(), newRead())
 	return cmd
 }
 

@@ -2,15 +2,19 @@ package archivecmd
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
+	"maps"
 	"math"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -41,7 +45,7 @@ func newRead() *cobra.Command {
 				return err
 			}
 			out := bufio.NewWriter(cmd.OutOrStdout())
-			r := reader{out: out, topic: names.StoredTopic(*topic), last: map[queueOf]message.Position{}}
+			r := reader{out: out, topic: names.StoredTopic(*topic), seed: maphash.MakeSeed(), printed: map[uint64]message.Position{}}
 			var broken []error
 			for _, name := range objects {
 				if err := r.read(ctx, from, name); errors.Is(err, object.ErrDamaged) {
@@ -72,7 +76,10 @@ func findObjects(ctx context.Context, address, topic string) (from place.Place, 
 			objects = append(objects, file.Name)
 		}
 	}
-	if slices.Sort(objects); len(objects) == 0 && topic != "" {
+	slices.SortFunc(objects, func(a, b string) int {
+		return cmp.Or(strings.Compare(withinCluster(a), withinCluster(b)), strings.Compare(a, b))
+	})
+	if len(objects) == 0 && topic != "" {
 		return nil, nil, fmt.Errorf("%s has no objects of topic %s", from, topic)
 	} else if len(objects) == 0 {
 		return nil, nil, fmt.Errorf("%s has no objects: their names end in %s", from, object.Suffix)
@@ -80,19 +87,34 @@ func findObjects(ctx context.Context, address, topic string) (from place.Place, 
 	return from, objects, nil
 }
 
-type queueOf struct {
-	folder, topic string
-	id            int32
+// withinCluster is the name of an object from its shard on. A restored copy continues the log of its original in another folder.
+func withinCluster(name string) string {
+	parts := strings.Split(name, "/")
+	return strings.Join(parts[max(len(parts)-3, 0):], "/")
 }
 
 type reader struct {
 	out   io.Writer
 	topic string
 	codec blocks.Codec
-	last  map[queueOf]message.Position // an orphan has messages that a later object has too
+
+	// An orphan, or an object of a restored copy, has messages that another object has too.
+	seed    maphash.Seed
+	folder  string                      // of the last object, within its cluster
+	printed map[uint64]message.Position // by the hash of the record, as far as the next objects may reach back
+}
+
+// forgetBefore drops the printed records that precede an object.
+func (r *reader) forgetBefore(name string) {
+	folder, file := path.Split(withinCluster(name))
+	number, _, _ := strings.Cut(file, "-")
+	first, _ := strconv.ParseInt(number, 10, 64) // 0 for a renamed file
+	maps.DeleteFunc(r.printed, func(_ uint64, at message.Position) bool { return folder != r.folder || int64(at) < first })
+	r.folder = folder
 }
 
 func (r *reader) read(ctx context.Context, from place.Place, name string) error {
+	r.forgetBefore(name)
 	content, err := from.Get(ctx, name, object.MaxBytes)
 	if err != nil {
 		return err
@@ -103,11 +125,13 @@ func (r *reader) read(ctx context.Context, from place.Place, name string) error 
 			if _, err := record.Parse(list[i].Record); err != nil {
 				return err
 			}
-			if q := (queueOf{path.Dir(t.Name), t.Topic, record.QueueID}); record.Position > r.last[q] {
-				r.last[q] = record.Position
-				if err := cli.WriteJSONLine(r.out, manage.MessageOf(t.Shard, &record, math.MaxInt32)); err != nil {
-					return err
-				}
+			hash := maphash.Bytes(r.seed, list[i].Record)
+			if _, repeated := r.printed[hash]; repeated {
+				continue
+			}
+			r.printed[hash] = record.Position
+			if err := cli.WriteJSONLine(r.out, manage.MessageOf(t.Shard, &record, math.MaxInt32)); err != nil {
+				return err
 			}
 		}
 		return ctx.Err()

@@ -17,8 +17,6 @@ import (
 )
 
 // printPeriod is how often progress is printed where it cannot be shown in one line.
-const printPeriod = 30 * time.Second
-
 func newVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify [TOPIC]", Short: "Have the server read every object, and name those that are missing or damaged",
@@ -47,8 +45,8 @@ func verify(ctx context.Context, cmd *cobra.Command, c *apiclient.Client, topic 
 	for _, t := range slices.DeleteFunc(topics, func(t manage.TopicSpace) bool { return topic != "" && t.Topic != topic }) {
 		total += t.ArchiveBytes
 	}
-	line, printed := cli.NewStatusLine(cmd), time.Now()
-	defer line.Clear()
+	progress := newProgress(cmd, "verifying")
+	defer progress.Clear()
 	sum.Broken = []archiving.Broken{}
 	for r := (manage.VerifyRequest{Topic: topic}); ; {
 		var step manage.VerifyStep
@@ -59,11 +57,7 @@ func verify(ctx context.Context, cmd *cobra.Command, c *apiclient.Client, topic 
 		if r.Cursor, total = step.Next, max(total, sum.Bytes, 1); step.Next == "" {
 			return sum, nil
 		}
-		line.Set("verifying %s %s of %s", cli.Bar(float64(sum.Bytes)/float64(total)), cli.Size(sum.Bytes), cli.Size(total))
-		if !line.Live() && time.Since(printed) > printPeriod {
-			printed = time.Now()
-			fmt.Fprintf(cmd.ErrOrStderr(), "verifying: %s of %s\n", cli.Size(sum.Bytes), cli.Size(total))
-		}
+		progress.show(sum.Bytes, total)
 	}
 }
 

@@ -1,6 +1,7 @@
 package administration
 
 import (
+	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -9,6 +10,9 @@ import (
 // tools take a message for consumed only if its store host is the broker's address. The offset ID that they derive holds the same position, and an
 // address that works even when the node that stored the message is gone.
 func (r *request) forTools(records []byte) []byte {
+	if r.Flag&protocol.FlagLargeProperties == 0 {
+		records = overflow.Strip(records, 0)
+	}
 	if r.Language != protocol.LanguageJava || r.b.Config().Shards == nil {
 		return records
 	}

@@ -17,6 +17,7 @@ type lastBeat struct {
 	data     *protocol.HeartbeatData // of the last one with subscriptions, without the groups that it has left since
 	language protocol.Language
 	version  int32
+	flag     int32
 	at       time.Time
 	signed   []byte // the frame of the last one, if that has credentials
 
@@ -36,7 +37,7 @@ func (p *proxy) note(code int32, frame []byte) {
 			l.signed = slices.Clone(frame)
 		}
 		if l.at = time.Now(); !data.WithoutSub || data.HeartbeatFingerprint == 0 {
-			l.data, l.language, l.version = data, c.Language, c.Version
+			l.data, l.language, l.version, l.flag = data, c.Language, c.Version, c.Flag
 		}
 	case protocol.ReqUnregisterClient:
 		var h protocol.UnregisterClientRequest
@@ -107,7 +108,7 @@ func (l *lastBeat) again(b *broker.Broker) *protocol.Command {
 	if !l.counts(b) {
 		return nil
 	}
-	c := &protocol.Command{Code: protocol.ReqHeartBeat, Language: l.language, Version: l.version, Flag: protocol.FlagOneway, Body: protocol.AppendJSON(nil, l.data)}
+	c := &protocol.Command{Code: protocol.ReqHeartBeat, Language: l.language, Version: l.version, Flag: l.flag | protocol.FlagOneway, Body: protocol.AppendJSON(nil, l.data)}
 	c.Ext.SetInt(replayAgeField, time.Since(l.at).Microseconds())
 	return c
 }

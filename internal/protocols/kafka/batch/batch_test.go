@@ -168,7 +168,7 @@ func TestBadBatchesAreRefused(t *testing.T) {
 		"no sequence":    {kafkatest.Seal(with(producerAt, 0)), ErrInvalid},
 		"many records":   {kafkatest.Values(make([]string, message.MaxBatch+1)...).Bytes(), ErrTooLarge},
 		"large as store": {kafkatest.Values(slices.Repeat([]string{"0123456789012345678"}, 30_000)...).Bytes(), ErrTooLarge},
-		"large key":      {kafkatest.Batch{Records: []kmsg.Record{{Key: make([]byte, 30_000)}}}.Bytes(), ErrInvalid},
+		"large key":      {kafkatest.Batch{Records: []kmsg.Record{{Key: make([]byte, 900_000)}}}.Bytes(), ErrTooLarge},
 	} {
 		_, err := decoder.Decode(nil, c.raw)
 		require.ErrorIs(t, err, c.want, name)

@@ -39,6 +39,7 @@ const (
 
 	memberHeadBytes = 22 // see message.AppendBatchMember
 	minRecordBytes  = 7
+	maxHeaders      = 32767 // of a record
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -48,6 +49,8 @@ type Decoded struct {
 	Members   []byte      // see [message.BatchReader]
 	BornTimes []int64     // of each member, in ms
 	Buffers   buffers.Set // of Members; the receiver may release them
+	// LargeProperties says that those of a member exceed a record.
+	LargeProperties bool
 }
 
 // Numbering identifies the batch of an idempotent producer.
@@ -97,7 +100,7 @@ func (d Decoder) Decode(m *memory.Meter, raw []byte) (*Decoded, error) {
 	}
 	out := &Decoded{BornTimes: make([]int64, count)}
 	out.Members = out.Buffers.Take(size)[:0]
-	return out, d.convert(out, reader{rest: records}, head.FirstTimestamp)
+	return out, d.convert(m, out, reader{rest: records}, head.FirstTimestamp)
 }
 
 func readHead(raw []byte) (head kmsg.RecordBatch, _ error) {
@@ -122,7 +125,7 @@ func readHead(raw []byte) (head kmsg.RecordBatch, _ error) {
 	return head, nil
 }
 
-func (d Decoder) convert(out *Decoded, in reader, firstTime int64) error {
+func (d Decoder) convert(m *memory.Meter, out *Decoded, in reader, firstTime int64) error {
 	var r Record
 	var properties []byte
 	for i := range out.BornTimes {
@@ -132,12 +135,11 @@ func (d Decoder) convert(out *Decoded, in reader, firstTime int64) error {
 		if one.varint() != int64(i) || !one.record(&r) {
 			return fmt.Errorf("%w: record %d is malformed", ErrInvalid, i)
 		}
-		if len(r.Key)+r.headerBytes() > message.MaxProperties { // before they are copied
-			return propertiesTooLarge(i)
+		if size := len(r.Key) + r.headerBytes(); size > message.MaxProperties && !m.Use(4*size) { // in Base64, twice
+			return memory.ErrShort
 		}
-		if properties = r.appendProperties(properties[:0], d.FIFO); len(properties) > message.MaxProperties {
-			return propertiesTooLarge(i)
-		}
+		properties = r.appendProperties(properties[:0], d.FIFO)
+		out.LargeProperties = out.LargeProperties || len(properties) > message.MaxProperties
 		if out.Members = message.AppendBatchMember(out.Members, 0, r.Value, properties); len(out.Members) > d.MaxBytes {
 			return tooLarge(d.MaxBytes)
 		}
@@ -153,10 +155,6 @@ func (r *Record) headerBytes() (n int) {
 		n += len(h.Name) + len(h.Value)
 	}
 	return n
-}
-
-func propertiesTooLarge(i int) error {
-	return fmt.Errorf("%w: the key and the headers of record %d take more than %d bytes as properties", ErrInvalid, i, message.MaxProperties)
 }
 
 func tooLarge(limit int) error {
@@ -201,7 +199,7 @@ func (r *reader) bytes() []byte {
 func (r *reader) record(to *Record) bool {
 	to.Key, to.Value, to.Headers = r.bytes(), r.bytes(), to.Headers[:0]
 	count := r.varint()
-	if count < 0 || count > message.MaxProperties { // more could not be stored
+	if count < 0 || count > maxHeaders {
 		return false
 	}
 	for ; count > 0 && !r.bad; count-- {

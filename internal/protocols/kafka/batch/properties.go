@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
 	"slices"
 	"strconv"
@@ -14,8 +15,10 @@ import (
 
 // These are part of the on-disk format.
 const (
-	encodedKey    = "base64:"       // begins the KEYS of a key that is not plain text
-	encodedHeader = "METAQ_HEADER_" // with its index, names the property of a header that is not plain text
+	encodedKey    = "base64:"              // begins the KEYS of a key that is not plain text
+	hashedKey     = encodedKey + "sha256:" // begins the KEYS of a key that no record holds
+	largeKey      = encodedHeader + "KEY"  // names the property that has such a key in Base64
+	encodedHeader = sending.EncodedPrefix  // with its index, names the property of a header that is not plain text
 	ownPrefix     = "METAQ_"
 )
 
@@ -53,8 +56,11 @@ func (r *Record) appendProperties(dst []byte, fifo bool) []byte {
 		if !plainKey(key) {
 			key = b64.AppendEncode([]byte(encodedKey), key)
 		}
-		if dst = appendProperty(dst, message.PropertyKeys, key); fifo {
-			dst = appendProperty(dst, message.PropertyShardingKey, key)
+		start := len(dst)
+		if dst = appendKey(dst, key, fifo); len(dst)-start > message.MaxProperties {
+			sum := sha256.Sum256(r.Key)
+			dst = appendKey(dst[:start], b64.AppendEncode([]byte(hashedKey), sum[:]), fifo)
+			dst = appendProperty(dst, largeKey, b64.AppendEncode(nil, r.Key))
 		}
 	}
 	if r.Value != nil && len(r.Value) == 0 {
@@ -71,6 +77,13 @@ func (r *Record) appendProperties(dst []byte, fifo bool) []byte {
 			dst = append(dst, '-')
 		}
 		dst = append(b64.AppendEncode(dst, h.Value), 2)
+	}
+	return dst
+}
+
+func appendKey(dst, key []byte, fifo bool) []byte {
+	if dst = appendProperty(dst, message.PropertyKeys, key); fifo {
+		dst = appendProperty(dst, message.PropertyShardingKey, key)
 	}
 	return dst
 }
@@ -109,6 +122,12 @@ func (r *Record) Set(body, properties []byte) {
 		case message.PropertyUniqueKey:
 		case message.PropertyKeys:
 			r.Key = decodeKey(value)
+		case largeKey:
+			if key, err := b64.AppendDecode(nil, value); err == nil && bytes.HasPrefix(r.Key, []byte(hashedKey)) {
+				r.Key = key
+			} else {
+				r.Headers = append(r.Headers, Header{name, value})
+			}
 		case message.PropertyShardingKey:
 			group = value
 		case retention.PropertyEmpty:

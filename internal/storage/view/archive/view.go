@@ -146,9 +146,17 @@ func (v *View) put(s *Series) {
 }
 
 func (v *View) plan(c *entry.PlanObject, now Moment) {
+	var trimmed []Range
+	if old := v.topics[c.Topic]; old != nil && c.Restart {
+		for i := 0; i < len(old.Queues) && old.Live > 0; i++ { // what has expired stays so
+			trimmed = append(trimmed, Range{From: old.Queues[i].From})
+		}
+		delete(v.topics, c.Topic)
+		v.change(old, func(s *Series) { s.Deleted, s.First = true, s.Next })
+	}
 	if v.topics[c.Topic] == nil {
 		v.nextID++
-		v.change(&Series{ID: v.nextID, Topic: c.Topic}, func(*Series) {})
+		v.change(&Series{ID: v.nextID, Topic: c.Topic, Queues: trimmed}, func(*Series) {})
 	}
 	if c.Name != "" {
 		v.planned[c.Name], v.changed = now, true

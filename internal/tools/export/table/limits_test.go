@@ -132,7 +132,7 @@ func TestARowIsBoundedAndUnusedColumnsAreNotRead(t *testing.T) {
 	}
 	requireCheapRefusal(t, written(t, []keyed{{"x", make([]string, maxRowValues)}}), "more than 65536 values in a row")
 	repeated := written(t, []keyed{{"x", slices.Repeat([]string{strings.Repeat("k", 1<<16)}, 512)}}, parquet.DefaultEncodingFor(parquet.ByteArray, &parquet.RLEDictionary))
-	requireCheapRefusal(t, repeated, "more than 1048576 bytes in a row besides the body")
+	requireCheapRefusal(t, repeated, "more than 8388608 bytes in a row besides the body")
 }
 
 func TestEachEncodingOfOtherProgramsPassesTheChecks(t *testing.T) {

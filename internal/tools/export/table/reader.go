@@ -24,10 +24,10 @@ type Message struct {
 	Body        []byte // nil: it was lost before the export
 }
 
-// Limits of a row. A message has at most 32 KiB of properties, its keys among them.
+// Limits of a row. By default, a message has at most 4 MiB of properties.
 const (
 	maxRowValues = 1 << 16
-	maxRowText   = 1 << 20 // bytes besides the body
+	maxRowText   = 8 << 20 // bytes besides the body
 )
 
 // Reader reads one file, for one goroutine. Only the column body has to be there.
