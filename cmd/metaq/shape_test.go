@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/testing/inventory"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -198,6 +199,27 @@ func TestAShorterRetentionSaysWhatGoesBeyondTheLog(t *testing.T) {
 	l.ok("topic update ledger --attribute retention.time=30d")
 	sent := time.Now()
 	require.Eventually(t, func() bool { return time.Since(sent) > 1100*time.Millisecond }, time.Minute, 20*time.Millisecond)
-	l.says(exitFailed, "older than the new retention on broker-a: 3", "topic update ledger --attribute retention.time=1s")
+	l.says(exitFailed, "does not keep on broker-a: 3", "topic update ledger --attribute retention.time=1s")
 	l.ok("topic update ledger --attribute retention.time=1s --discard")
+}
+
+func TestATopicThatCeasesToOutliveTheLogSaysWhatTheLogLacks(t *testing.T) {
+	t.Parallel()
+	l := startLive(t, func(s *daemon.Settings) {
+		s.SegmentBytes, s.RingBytes, s.CheckpointBytes, s.MaxMessageBytes = 1<<20, 4<<20, 1<<20, 64<<10
+	})
+	l.ok("cluster config retention-bytes=2MiB")
+	l.ok("topic create audit --queues 1 --attribute retention.time=forever")
+	l.sendOld("young")
+	require.Eventually(t, func() bool {
+		var status manage.ArchiveStatus
+		l.json("archive status", &status)
+		return status.RetainedBytes > 0
+	}, time.Minute, 20*time.Millisecond)
+	l.ok("message send -t audit --body logged")
+	for _, shorter := range []string{"48h", ""} {
+		l.says(exitFailed, "does not keep on broker-a: 1;", "topic update audit --attribute retention.time="+shorter)
+	}
+	l.ok("topic update audit --attribute retention.time=30d")
+	l.says(exitDone, "pending:\n  messages that are kept", "topic purge audit --dry-run")
 }

@@ -31,6 +31,11 @@ func newTopicPurge() *cobra.Command {
 		}
 		return server.Run(cmd, func(ctx context.Context, api *apiclient.Client) error {
 			if *dryRun {
+				var t manage.Topic
+				if err := api.Do(ctx, http.MethodGet, cli.Path("topics", args[0]), nil, &t); err != nil {
+					return err
+				}
+				cli.Done(cmd, "%s would be deleted; leases, delayed messages, open transactions and dead letters would stay", cli.Counted(t.Messages, "stored message"))
 				return printPlan(ctx, cmd, api.Do, args[0], "")
 			}
 			var purged manage.Purged
@@ -50,7 +55,7 @@ func printPlan(ctx context.Context, cmd *cobra.Command, do func(ctx context.Cont
 	if err := do(ctx, http.MethodGet, cli.Path("topics", topic, "plan")+"?shard="+url.QueryEscape(shard), nil, &plan); err != nil {
 		return err
 	}
-	cli.Done(cmd, "nothing was changed; %s", describePending(plan))
+	cli.DoneLines(cmd, cli.ShowNames(cmd, "nothing was changed; "+describePending(plan)))
 	return nil
 }
 

@@ -49,7 +49,7 @@ func newTopicResize() *cobra.Command {
 			}
 			cli.Done(cmd, "%s", describeResize(args[0], resize, r.DryRun))
 			if resize.Drain && r.DryRun {
-				cli.Done(cmd, "the queues that are only read would then be removed; %s", describePending(resize.Plan))
+				cli.DoneLines(cmd, cli.ShowNames(cmd, "the queues that are only read would then be removed; "+describePending(resize.Plan)))
 			} else if resize.Drain {
 				cli.Done(cmd, "the queues that were only read are removed")
 			}

@@ -75,7 +75,7 @@ func TestALostTopicComesBackFromItsObjects(t *testing.T) {
 	}
 	put(admin.PermRead | admin.PermWrite)
 	_, err := r.recover()
-	require.ErrorContains(t, err, "first stop sends")
+	require.ErrorContains(t, err, "have to move behind its objects")
 	_, err = r.admin.Send(t.Context(), admin.Queue{Topic: "audit", Broker: "broker-a"}, admin.Outgoing{Body: []byte("too early")})
 	require.NoError(t, err)
 	_, err = r.recover()

@@ -187,3 +187,12 @@ func (a *Admin) RecoverArchive(ctx context.Context, topic string) (archiving.Rec
 	}
 	return state, err
 }
+
+// RetainedUntil is the offset before which the log no longer has a retained queue's messages; 0 for any other queue.
+func (a *Admin) RetainedUntil(topic string, queueID int32) message.QueueOffset {
+	w, exists := a.f.Store.Window(topic, queueID)
+	if !exists || !w.Queue.Topic().Retained() {
+		return 0
+	}
+	return w.EndAt(a.f.Store.Shard.Log().Start())
+}

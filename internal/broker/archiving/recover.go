@@ -85,11 +85,11 @@ func (s *Service) checkRecoverable(t *entry.Topic) error {
 	series := s.store.Archive.Of(t.Name)
 	switch {
 	case s.store.Config().Archive == nil:
-		return refusal.New(refusal.Conflict, "%v: first give it the address that it had", config.ErrNoArchive)
+		return conflict(config.ErrNoArchive.Error(), "first give it the address that it had")
 	case !slices.Contains(s.outlastingTopics(), t.Name):
-		return refusal.New(refusal.Conflict, "topic %s is not archived: first give it the retention.time that it had", t.Name)
+		return conflict("topic "+t.Name+" is not archived", "first give it the retention.time that it had")
 	case series != nil && series.Own > series.First:
-		return refusal.New(refusal.Conflict, "topic %s has objects that belong to the server that this one is a copy of", t.Name)
+		return conflict("topic "+t.Name+" has objects that belong to the server that this one is a copy of", "`metaq archive read` prints all objects")
 	}
 	return nil
 }
@@ -209,7 +209,7 @@ func (s *Service) checkReplaceable(r *recovery) error {
 			return err
 		}
 		if !r.seen[o.Name] || slices.Contains(r.damaged, o.Name) {
-			return refusal.New(refusal.Conflict, "%s is in the catalog, but damaged or not in the topic's folder: see `metaq archive verify`", o.Name)
+			return conflict(o.Name+" is in the catalog, but damaged or not in the topic's folder", "see `metaq archive verify`")
 		}
 	}
 	return nil
@@ -226,17 +226,17 @@ func (s *Service) alignQueues(r *recovery) ([]entry.Command, error) {
 		end := r.ends[id]
 		w, exists := s.store.Window(r.topic, id)
 		if !exists || t.ID != r.id {
-			return nil, refusal.New(refusal.Conflict, "the objects have messages of queue %d: first give topic %s its queues back", id, r.topic)
+			return nil, conflict(fmt.Sprint("the objects have messages of queue ", id), "first give topic "+r.topic+" its queues back")
 		}
 		continues, err := s.continues(w.Queue, min(end, w.High), r.last)
 		switch {
 		case err != nil:
 			return nil, err
 		case !continues || w.High < end && w.Low < w.High || r.last >= s.store.Shard.Applied():
-			return nil, refusal.New(refusal.Conflict, "queue %d of topic %s has other messages at the offsets of its objects: delete the topic once they are consumed, "+
-				"and create it with --perm r. `metaq archive read` prints the objects", id, r.topic)
+			return nil, conflict(fmt.Sprintf("queue %d of topic %s has other messages at the offsets of its objects", id, r.topic),
+				"delete the topic once they are consumed, and create it with --perm r")
 		case w.High < end && t.Perm&config.PermWrite != 0:
-			return nil, refusal.New(refusal.Conflict, "the queues of topic %s have to move behind its objects: first stop sends with `metaq topic update --perm r`", r.topic)
+			return nil, conflict("the queues of topic "+r.topic+" have to move behind its objects", "first stop sends with `metaq topic update --perm r`")
 		case w.High < end:
 			skip.Items = append(skip.Items, entry.QueueAt{Queue: id, Offset: end})
 		}
@@ -254,4 +254,8 @@ func (s *Service) continues(q *queue.Queue, end message.QueueOffset, last messag
 	}
 	found, err := s.store.Entries(q, end-1, make([]queue.Entry, 1))
 	return len(found) == 0 || found[0].Offset >= end || found[0].Position <= last, err
+}
+
+func conflict(text, next string) error {
+	return &refusal.Error{Reason: refusal.Conflict, Text: text, Next: next}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/archiving"
+	"github.com/metaqio/metaq/internal/broker/refusal"
 	"github.com/metaqio/metaq/internal/broker/sample"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
@@ -335,7 +336,9 @@ func (m *Service) RecoverArchive(ctx context.Context, c *broker.Caller, r Recove
 	}
 	topic := m.StoredTopic(r.Topic)
 	if _, ok := m.catalog.CatalogTopic(topic); !ok {
-		return ArchiveRecovery{}, noTopic(topic)
+		missing := refusal.Of(noTopic(topic))
+		missing.Next = "if it is lost too, first create it with its queues, its retention.time and --perm r"
+		return ArchiveRecovery{}, missing
 	}
 	shards, missing, err := recoverArchiveOp.All(ctx, m, c, topic)
 	return ArchiveRecovery{shards, missing}, err

@@ -48,9 +48,10 @@ const (
 
 // shardCut is what a change takes from a topic on one shard.
 type shardCut struct {
-	From  int32         // the first queue that is no longer read
-	Whole bool          // the shard loses the topic
-	Older time.Duration // if positive, only the messages above this age go
+	From   int32         // the first queue that is no longer read
+	Whole  bool          // the shard loses the topic
+	Older  time.Duration // if positive, only the messages above this age go
+	Logged bool          // with Older: the topic ceases to outlive the log, so its retained messages go too
 }
 
 type pendingRequest struct {
@@ -132,6 +133,9 @@ func (p *pendingCount) countExpired(ctx context.Context) error {
 		young, err := p.admin().SearchOffset(ctx, p.topic.Name, q.Queue, max(p.admin().Now()-p.cut.Older.Milliseconds(), 0), false)
 		if err != nil {
 			return err
+		}
+		if p.cut.Logged {
+			young = max(young, p.admin().RetainedUntil(p.topic.Name, q.Queue))
 		}
 		n += int64(max(young-q.Min, 0))
 	}

@@ -35,7 +35,7 @@ type PlanQuery struct {
 
 var pendingTexts = map[PendingKind]string{
 	PendingUnread: "unread messages", PendingLeased: "messages that are not acknowledged", PendingDelayed: "delayed messages", PendingHalf: "open transactions",
-	PendingDead: "dead letters", PendingKept: "messages that are kept after their consumption", PendingExpired: "messages that are older than the new retention",
+	PendingDead: "dead letters", PendingKept: "messages that are kept after their consumption", PendingExpired: "messages that the new retention does not keep",
 	PendingPartitions: "partitions that Kafka's clients know", PendingWrites: "the topic's last write queues",
 }
 
@@ -169,6 +169,7 @@ func (m *Service) groupsOf(ctx context.Context, topic string) (groups []string, 
 // guard runs a change that leaves a topic in use. It refuses while anything is pending, unless the caller discards that. The audit trail then has the list.
 func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, cuts []map[string]shardCut, discard bool, change func() error) error {
 	var lines []string
+	drains := false
 	for _, some := range cuts {
 		p, err := m.plan(ctx, t, some, false)
 		switch {
@@ -179,15 +180,20 @@ func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, c
 			return err
 		default:
 			lines = append(lines, p.Lines()...)
+			drains = drains || slices.ContainsFunc(p.Pending, func(one Pending) bool { return one.Kind != PendingExpired })
 		}
 	}
 	if len(lines) == 0 {
 		return change()
 	}
 	if !discard {
+		next := "to give all this up, repeat the change with discard (--discard)"
+		if drains {
+			next = "`metaq topic resize --drain` removes queues when they are consumed; " + next
+		}
 		return &refusal.Error{
 			Reason: refusal.Conflict, Text: fmt.Sprintf("topic %s would lose what is still pending: %s", names.ShownTopic(t.Name), strings.Join(lines, "; ")),
-			Next: "`metaq topic resize --drain` removes queues when they are consumed; to give all this up, repeat the change with discard (--discard)",
+			Next: next,
 		}
 	}
 	err := change()
@@ -215,8 +221,8 @@ func (ch *TopicChange) cuts(m *Service, t *entry.Topic) (cuts []map[string]shard
 	if text != "" {
 		keep = parseRetention(text)
 	}
-	if changes && keep > 0 && m.catalog.Config().Outlasts(before) && (before == entry.Forever || keep < before) {
-		cuts = append(cuts, m.cutsOf(t, ch.Shard, shardCut{Older: keep}))
+	if c := m.catalog.Config(); changes && (keep > 0 || text == "") && c.Outlasts(before) && (before == entry.Forever || keep < before) {
+		cuts = append(cuts, m.cutsOf(t, ch.Shard, shardCut{Older: cmp.Or(keep, entry.Forever), Logged: !c.Outlasts(keep)}))
 	}
 	return cuts
 }
