@@ -99,6 +99,7 @@ func (r *run) choose() []Fault {
 			chosen := r.oneIn(2) && !(f.rare && r.oneIn(3)) && !r.options.Only
 			chosen = chosen && (f.traits&MovesKeys == 0 || !r.demandsName(widenName)) // such a change excuses the order of a resize
 			chosen = chosen && f.name != shrinkName && (!f.needsAllQueues() || !r.demandsName(shrinkName))
+			chosen = chosen && (f.name != archiveName && f.name != retainedName || !r.demandsName(purgeName)) // their topics are not purged
 			return !possible || !chosen && !r.demands(f)
 		})
 	}
