@@ -20,14 +20,14 @@ story("storage", "last", () => {
     await fillSegment();
     const admin = await world.admin();
     await admin.open("storage");
-    await admin.awaits(/audit-trail admin For ever \S+ MiB [\d.]+ KiB /);
+    await admin.awaits(/audit-trail admin For ever \S+ MiB – [\d.]+ KiB /);
 
     renameSync(archive, `${archive}-away`);
     writeFileSync(archive, "");
     await fillSegment();
     await fillSegment();
     await admin.awaits(/Old segments stay on the disks until the archive has their messages.* Failing .*not a directory/);
-    assert.deepEqual(await gallery(world, { storage: "storage", "storage-give-up": "storage/give-up" }), []);
+    assert.deepEqual(await gallery(world, { storage: "storage", "storage-give-up": "storage/give-up", "topic-purge": "topics/audit-trail/purge" }), []);
     await admin.follow("Give up these messages");
     await admin.sees(/This cannot be undone.* audit-trail [1-9]\d /);
     await admin.submit("Give up these messages");
