@@ -223,3 +223,8 @@ func TestATopicThatCeasesToOutliveTheLogSaysWhatTheLogLacks(t *testing.T) {
 	l.ok("topic update audit --attribute retention.time=30d")
 	l.says(exitDone, "pending:\n  messages that are kept", "topic purge audit --dry-run")
 }
+
+func TestThePreviewOfAPurgeNamesTheShardsThatItCouldNotCount(t *testing.T) {
+	require.Contains(t, describePurge(&manage.Topic{Messages: 2}), "2 stored messages would be deleted")
+	require.Contains(t, describePurge(&manage.Topic{Missing: []string{"broker-c"}}), "and all those on broker-c, which could not be counted, would be deleted")
+}

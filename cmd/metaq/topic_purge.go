@@ -35,7 +35,7 @@ func newTopicPurge() *cobra.Command {
 				if err := api.Do(ctx, http.MethodGet, cli.Path("topics", args[0]), nil, &t); err != nil {
 					return err
 				}
-				cli.Done(cmd, "%s would be deleted; leases, delayed messages, open transactions and dead letters would stay", cli.Counted(t.Messages, "stored message"))
+				cli.Done(cmd, "%s", describePurge(&t))
 				return printPlan(ctx, cmd, api.Do, args[0], "")
 			}
 			var purged manage.Purged
@@ -47,6 +47,15 @@ func newTopicPurge() *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+// describePurge names the shards whose messages are not counted, because a purge deletes those too.
+func describePurge(t *manage.Topic) string {
+	deleted := cli.Counted(t.Messages, "stored message")
+	if len(t.Missing) > 0 {
+		deleted += ", and all those on " + strings.Join(t.Missing, ", ") + ", which could not be counted,"
+	}
+	return deleted + " would be deleted; leases, delayed messages, open transactions and dead letters would stay"
 }
 
 // printPlan says what is pending in a topic on one shard, or on all.
