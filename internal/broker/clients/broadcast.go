@@ -34,7 +34,15 @@ func (t *Table) broadcasts(c *Client, group []byte) bool {
 
 // MemberOf is the name under which a client's progress is kept when the server keeps it for each member; "" when it does not.
 func (t *Table) MemberOf(g *group.Group, c *Client) string {
-	if g == nil || !KeepsProgress(&g.Group) || !t.broadcasts(c, []byte(g.Name)) || !CanHaveOffsets(c.ID) {
+	if name := ProgressName(g, c); name != "" && t.broadcasts(c, []byte(g.Name)) {
+		return name
+	}
+	return ""
+}
+
+// ProgressName is [Table.MemberOf] for a client that is known to be a broadcast member.
+func ProgressName(g *group.Group, c *Client) string {
+	if g == nil || c == nil || !KeepsProgress(&g.Group) || !CanHaveOffsets(c.ID) {
 		return ""
 	}
 	return store.MemberName(g.Name, c.ID)

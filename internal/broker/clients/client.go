@@ -42,14 +42,16 @@ type Client struct {
 	identity atomic.Pointer[Identity] // of its last heartbeat
 
 	// What follows belongs to the table.
-	seen        time.Time
-	relay       *Relay // nil on a single server
-	replaced    bool   // a connection to another node has taken over its memberships
-	distinct    bool   // it sent a heartbeat after that, so it is another process with the same ID
-	provisional bool   // its last heartbeat had IfAbsent
-	consumers   map[string]*Consumer
-	divides     map[string]struct{} // groups in which it has asked for its partners
-	producers   map[string]struct{}
+	seen     time.Time
+	relay    *Relay // nil on a single server
+	replaced bool   // a connection to another node has taken over its memberships
+	distinct bool   // it sent a heartbeat after that, so it is another process with the same ID
+
+	formerBroadcasts map[string]struct{} // the groups in which it was a broadcast member when it was replaced
+	provisional      bool                // its last heartbeat had IfAbsent
+	consumers        map[string]*Consumer
+	divides          map[string]struct{} // groups in which it has asked for its partners
+	producers        map[string]struct{}
 }
 
 // Identity is that of the client's last heartbeat. It must not be changed.

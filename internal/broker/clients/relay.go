@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"iter"
 	"maps"
 	"net/netip"
 	"slices"
@@ -33,6 +34,7 @@ func (t *Table) replaceConnections(c *Client, h *Heartbeat) (changed []string, c
 	if c.relay.replayed = !h.Replayed.IsZero(); c.relay.replayed {
 		for other := range t.byID[c.ID] {
 			if other.relay.Entry != c.relay.Entry && other.seen.After(c.seen) && other.mayReplace(c) {
+				c.rememberBroadcasts(slices.Values(h.Consumers))
 				return t.replace(c), false
 			}
 		}
@@ -57,8 +59,17 @@ func (t *Table) replaceConnections(c *Client, h *Heartbeat) (changed []string, c
 // replace removes a connection that its client no longer uses, and returns its consumer groups. REQUIRES: mu.
 func (t *Table) replace(c *Client) []string {
 	c.replaced = true
+	c.rememberBroadcasts(maps.Values(c.consumers))
 	c.relay.Unregister(c.ID, "", "")
 	return t.leaveLocked(c, "", "", true)
+}
+
+func (c *Client) rememberBroadcasts(consumers iter.Seq[*Consumer]) {
+	for consumer := range consumers {
+		if consumer.Model == Broadcasting {
+			put(&c.formerBroadcasts, consumer.Group)
+		}
+	}
 }
 
 // MayBeAbandoned reports whether a connection has sent no heartbeat since another one replaced it, or since a node replayed its last one.

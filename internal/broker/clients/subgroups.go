@@ -124,6 +124,8 @@ type Role struct {
 	Split    *Split    // of the group; nil: it is not split
 	Name     string    // under which its offsets are kept: that of its subgroup, or else of the group
 	Replaced bool      // a connection to another node has taken over its memberships
+
+	ReplacedBroadcast bool // it is replaced, and was a broadcast member
 }
 
 func (t *Table) Role(c *Client, group string) Role {
@@ -132,6 +134,9 @@ func (t *Table) Role(c *Client, group string) Role {
 	r := Role{Split: t.splits[group], Name: group}
 	if c != nil {
 		r.Consumer, r.Replaced = c.consumers[group], c.replaced && !c.distinct
+	}
+	if r.Replaced {
+		_, r.ReplacedBroadcast = c.formerBroadcasts[group]
 	}
 	if r.Consumer != nil && r.Split.Has(r.Consumer.subgroup) {
 		r.Name = r.Consumer.subgroup

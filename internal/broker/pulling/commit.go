@@ -95,6 +95,9 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 		client, sure = p.clients.At(o.group, r.Topic, r.From.Addr(), g.readerClient)
 	}
 	role := p.clients.Role(client, o.group)
+	if role.ReplacedBroadcast { // one member's progress must not become the group's offset
+		return CommitLate
+	}
 	early := r.Client == nil && p.clients.Returning(o.group)
 	if !sure || role.Split != nil && (early || r.Client == nil && g.leftFrom(r.From.Addr(), false)) { // it would count for the wrong subgroup
 		return CommitUnknown

@@ -59,9 +59,9 @@ func (p *Pass) save(g *reading, o committed) {
 // and the client decides where to begin. ErrCold: call [store.Store.FirstOffset].
 func (p *Pass) Offset(group, topic []byte, queueID int32, zeroIfNone bool, client *clients.Client) (message.QueueOffset, error) {
 	o := committed{string(group), string(topic), queueID}
-	name := p.clients.Role(client, o.group).Name
-	t := p.table(name, o)
-	if m := p.clients.MemberOf(p.store.GroupOf(group), client); m != "" {
+	role := p.clients.Role(client, o.group)
+	name, t := role.Name, p.table(role.Name, o)
+	if m := clients.ProgressName(p.store.GroupOf(group), client); m != "" && (role.ReplacedBroadcast || role.Consumer != nil && !role.Divides()) {
 		name, t = m, p.store.Offsets.Named(m, o.topic)
 		client.Pulls.SetCommits(o.group) // a member that resumes from here must not be moved on by its pulls
 	}

@@ -27,8 +27,11 @@ func (q *pull) balances() bool {
 	return q.role.Consumer.Type != clients.ConsumeActively || q.client.Balances.Load()
 }
 
-// lostSubgroup says whether the pull is on a replaced connection of a split group. It would be served without regard to the other subgroups.
-func (q *pull) lostSubgroup() bool { return q.role.Replaced && q.role.Split != nil }
+// lostRole reports whether the pull is on a replaced connection, and cannot be served without its member's role. It would get the messages of
+// other subgroups, or be placed by the group's offset in place of a broadcast member's progress.
+func (q *pull) lostRole() bool {
+	return q.role.Replaced && q.role.Split != nil || q.role.ReplacedBroadcast
+}
 
 // soften turns a correction into "nothing up to here" for a consumer that cannot follow one: every client goes on where that says.
 func (q *pull) soften(res *Result) {

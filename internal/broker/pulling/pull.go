@@ -145,7 +145,7 @@ func (p *Pass) checkPull(admitted admission.AdmittedRead, q *pull, r *Request) e
 		return err
 	}
 	q.client, q.role, q.member = r.Client, p.clients.Role(r.Client, q.group.Name), p.clients.MemberOf(q.group, r.Client)
-	if q.lostSubgroup() {
+	if q.lostRole() {
 		return refusal.New(refusal.NotSubscribed, "the consumer's subscription not exist, group: %s: its last heartbeat came over another connection", r.Group)
 	}
 	if err := p.admitBroadcast(q, r); err != nil {

@@ -63,7 +63,7 @@ func (p *Pass) Again(admitted admission.AdmittedRead, w *Waiting, due bool) (*Pu
 	}
 	was := q.role.Consumer
 	q.role = p.clients.Role(q.client, q.group.Name)
-	if q.lostSubgroup() {
+	if q.lostRole() {
 		return p.AskAgain(w), nil
 	}
 	if err := p.admitBroadcast(q, nil); err != nil {

@@ -134,6 +134,39 @@ func TestAReplacedConnectionGetsNoMessageOfAnotherSubgroup(t *testing.T) {
 	})
 }
 
+func TestAReplacedConnectionOfABroadcastMemberDoesNotUseTheGroupsOffset(t *testing.T) {
+	withTrio(t, func(t *testing.T, c *trio) {
+		join := func(n *testNode) *rawClient {
+			r := c.raw(n)
+			r.ok(protocol.ReqHeartBeat, `{"clientID":"a","consumerDataSet":[{"groupName":"G","consumeType":"CONSUME_PASSIVELY",`+
+				`"messageModel":"BROADCASTING","subscriptionDataSet":[{"topic":"T","subString":"*","expressionType":"TAG","subVersion":1}]}]}`)
+			return r
+		}
+		commit := func(r *rawClient, offset string) (remark string) {
+			return r.ok(protocol.ReqUpdateConsumerOffset, "", "consumerGroup", "G", "topic", "T", "queueId", "0", "commitOffset", offset).Remark
+		}
+		offset := func(r *rawClient) string {
+			at, _ := r.ok(protocol.ReqQueryConsumerOffset, "", "consumerGroup", "G", "topic", "T", "queueId", "0").Ext.Get("offset")
+			return string(at)
+		}
+		tool := c.raw(c.leader())
+		tool.ok(protocol.ReqUpdateAndCreateSubscriptiongroup,
+			`{"groupName":"G","consumeEnable":true,"consumeBroadcastEnable":true,"attributes":{"+broadcast.progress":"server"}}`)
+		for range 3 {
+			tool.succeeds(tool.later(sendOf("T", "x")))
+		}
+		old := join(c.follower())
+		require.Empty(t, commit(old, "2"))
+		current := join(c.leader())
+
+		require.EqualValues(t, protocol.RespSubscriptionNotExist, (<-old.later(longPoll())).Code)
+		require.Equal(t, "2", offset(old))
+		require.Contains(t, commit(old, "3"), "not stored")
+		require.Equal(t, "2", offset(current))
+		require.Equal(t, "0", offset(tool))
+	})
+}
+
 func TestAClientThatFollowsTheLeadStillBalances(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		c.raw(c.follower()).join("a", "*").ok(protocol.ReqGetConsumerListByGroup, "", "consumerGroup", "G")
