@@ -70,7 +70,9 @@ func (n *Node) rebuild(ctx context.Context, l placement.Layout, v *view, o *outa
 	for _, node := range due {
 		kept := l.KeptBy(node)
 		if len(kept) == 0 && moving == 0 {
-			return n.plan(l.WithRebuilt(node), 0).Avoid(l, down)
+			next := l
+			next.ScaleOut = l.ScaleOut || settings.ScaleOut // then the layout assigns the votes, also in a small cluster
+			return n.plan(next.WithRebuilt(node), 0).Avoid(l, down)
 		}
 		kept = slices.DeleteFunc(kept, func(shard string) bool { id, _ := v.leader(shard); return id == 0 }) // nothing could be copied
 		if len(kept) == 0 || moving >= settings.RebuildShards {

@@ -208,6 +208,41 @@ func TestLargeClustersSurviveFailures(t *testing.T) {
 	}
 }
 
+func TestFourNodesSurviveASecondFailureAfterARebuild(t *testing.T) {
+	enter(t, func(w *world) { largeCluster(w); w.sites, w.wanted = nil, 4 }, func(w *world) {
+		w.underLoad(2, []string{"keyed send", "orderly"}, w.loseTwoInTurn)
+	})
+	const nodes = 4
+	r := spawn(t, nodes)()
+	r.report(t, nodes)
+	require.Contains(t, r.Effects, "seconds to rebuild")
+}
+
+func (w *world) loseTwoInTurn() {
+	awaitControl := func(goal string, nodes []*machine, holds func(health.Status) bool) {
+		w.await(patience, func() error {
+			s, err := w.status(nodes)
+			return cmp.Or(err, unless(s.Leader != "" && holds(s), "%s: %+v", goal, s))
+		})
+	}
+	isLearner := func(n health.NodeStatus) bool { return n.Role == health.RoleLearner }
+	first := w.nodes[0]
+	startFirst := w.loseUntilRebuilt(first)
+	awaitControl("the rebuilt node keeps its vote", w.nodes, func(s health.Status) bool { return slices.ContainsFunc(s.Nodes, isLearner) })
+
+	second := w.node(must(w.status(w.nodes)).Leader)
+	startSecond := second.down(second.cutPower)
+	survivors := slices.DeleteFunc(slices.Clone(w.nodes), func(m *machine) bool { return m == second })
+	awaitControl("a shard has no new leader", survivors, func(s health.Status) bool {
+		return !slices.ContainsFunc(s.Shards, func(shard health.ShardStatus) bool { return shard.Leader == "" || shard.Leader == second.String() })
+	})
+
+	w.nodes = append(w.nodes, first)
+	startFirst()
+	startSecond()
+	awaitControl("the node that has returned has no vote", w.nodes, func(s health.Status) bool { return !slices.ContainsFunc(s.Nodes, isLearner) })
+}
+
 const (
 	probeTopic, probedShards    = "probe", 24
 	probeInterval, longestPause = 500 * time.Millisecond, time.Second
@@ -221,7 +256,7 @@ func (w *world) playRoutineFailures() {
 	check(w.request(http.MethodPost, "/topics", manage.NewTopic{Name: probeTopic}, nil))
 	check(w.request(http.MethodPost, "/topics/"+probeTopic+"/resize", manage.ResizeRequest{Shards: probedShards}, nil))
 	lost := w.nodes[slices.IndexFunc(w.nodes, func(m *machine) bool { return m.String() != status.Leader })]
-	w.whileProbing("lost node", []*machine{lost}, func() { w.loseForGood(lost) })
+	w.whileProbing("lost node", []*machine{lost}, func() { w.loseUntilRebuilt(lost) })
 	w.removeLost(lost)
 
 	leader := w.node(must(w.status(w.nodes)).Leader)
@@ -234,10 +269,10 @@ func (w *world) playRoutineFailures() {
 	w.await(patience, w.healthy)
 }
 
-// loseForGood returns when other nodes have the replicas of a node.
-func (w *world) loseForGood(m *machine) {
+// loseUntilRebuilt returns when other nodes have the replicas of a node.
+func (w *world) loseUntilRebuilt(m *machine) (start func()) {
 	began := time.Now()
-	m.down(m.cutPower)
+	start = m.down(m.cutPower)
 	w.nodes = slices.DeleteFunc(slices.Clone(w.nodes), func(o *machine) bool { return o == m })
 	w.await(patience, func() error {
 		sleep(4 * time.Second)
@@ -247,6 +282,7 @@ func (w *world) loseForGood(m *machine) {
 		return unless(rebuilt && whole, "the replicas of %s are not rebuilt: %v", m, err)
 	})
 	w.Effects["seconds to rebuild"] = int((time.Since(began) - rebuildTime).Seconds())
+	return start
 }
 
 func (w *world) removeLost(m *machine) {
