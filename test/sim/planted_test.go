@@ -56,7 +56,7 @@ var plantedFaults = []plantedFault{
 	{"compressed segments share cached blocks", anyRule, "compression,rolling restart", "storage/commitlog/compressed.go", "key := blockKey{f, number}", "key := blockKey{f, number}; if PLANTED { key.file = nil }"},
 	{"a barrier holds no group", "order across queues", "widen topic,keyed send,ordered pop,orderly", "broker/barrier/barrier.go", "]) < passTime {", "]) < passTime || PLANTED {"},
 	{"the removal of a shard discards unfinished messages", "delivered|stored|all or nothing", "add or remove shard,delayed send,limits", "usecases/removal/service.go", "lines := slices.Concat(c.Permanent, c.Pending)", "lines := slices.Concat(c.Permanent, c.Pending); if PLANTED && discard { lines = c.Permanent }"},
-	{"a drain waits for nobody", "shrink", "shrink topic,push,plain send,limits", "usecases/manage/drain.go", "err != nil || len(p.Lines()) > 0 {", "err != nil || len(p.Lines()) > 0 && !PLANTED {"},
+	{"a drain waits for nobody", "shrink", "shrink topic,push,plain send", "usecases/manage/drain.go", "err != nil || len(p.Lines()) > 0 {", "err != nil || len(p.Lines()) > 0 && !PLANTED {"},
 	{"large properties are cut off", "body", "large properties", "base/overflow/overflow.go", "moved, count := storedBody[headBytes:size], uint64(0)", "moved, count := storedBody[headBytes:size], uint64(0); if PLANTED { moved = nil }"},
 	{"a salvage drops committed transactions", "stored", "takeover,transaction", "tools/salvage/plan.go", "m.Committed = committed; ended && !committed ||", "m.Committed = committed; ended && (!committed || PLANTED) ||"},
 }

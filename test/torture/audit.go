@@ -178,9 +178,8 @@ func (a *actor) readTopic(ctx context.Context, shard string) (copies map[int][]p
 				if stored.Offset != next+int64(i) {
 					a.fail("offsets", nil, "%s has a gap before %s", a.topic, at)
 				}
-				if m := a.identify(stored.Body); m != nil && a.belongs(m) {
+				if m := a.identify(stored.Body, stored.Properties[paddingProperty]); m != nil && a.belongs(m) {
 					copies[m.number] = append(copies[m.number], at)
-					a.checkProperties(m, stored.Properties)
 				}
 			}
 		}
@@ -205,7 +204,7 @@ func (a *actor) readDeadLetters(g *group) error {
 	}
 	dead := map[int]bool{}
 	for _, letter := range list {
-		m := a.identify([]byte(letter.Body))
+		m := a.identify([]byte(letter.Body), letter.Properties[paddingProperty])
 		if m == nil || m.topic != a.topic {
 			continue
 		}

@@ -96,7 +96,7 @@ func (a *actor) restoreNewest(backups *archive.Archive) (logs restoredLogs, _ er
 				if string(r.Topic) == ballastTopic {
 					continue
 				}
-				if m := a.identify(r.Body); m != nil && m.topic.name == string(r.Topic) {
+				if m := a.identifyRecord(&r); m != nil && m.topic.name == string(r.Topic) {
 					places[m.number] = append(places[m.number], place{shard.Name, int(r.QueueID), int64(r.QueueOffset)})
 				}
 			}

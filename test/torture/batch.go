@@ -34,22 +34,26 @@ func sendAtomicBatch(a *actor) {
 // sendHTTPBatch sends messages that may go to different shards, so each has an outcome of its own.
 func sendHTTPBatch(a *actor) {
 	var batch []*message
-	var list []messaging.Outgoing
-	for i := range 2 + a.below(3) {
+	for range 2 + a.below(3) {
 		batch = append(batch, a.newMessage(nil))
-		list = append(list, batch[i].forHTTP())
 	}
-	a.attempt(batch, "in a batch", func(ctx context.Context) []result {
-		var page manage.Page[messaging.Outcome]
-		err := a.api().Do(ctx, http.MethodPost, a.topic.path()+"/batch", map[string]any{"messages": list}, &page)
-		results := slices.Repeat([]result{httpResult(err)}, len(batch))
-		for i, item := range page.Items {
-			if item.Problem != nil {
-				results[i] = httpResult(item.Problem)
-			} else {
-				results[i] = httpSendResult(batch[i], *item.Sent, nil)
-			}
+	a.attempt(batch, "in a batch", func(ctx context.Context) []result { return a.postBatch(ctx, batch) })
+}
+
+func (a *actor) postBatch(ctx context.Context, batch []*message) []result {
+	var list []messaging.Outgoing
+	for _, m := range batch {
+		list = append(list, m.forHTTP())
+	}
+	var page manage.Page[messaging.Outcome]
+	err := a.api().Do(ctx, http.MethodPost, a.topic.path()+"/batch", map[string]any{"messages": list}, &page)
+	results := slices.Repeat([]result{httpResult(err)}, len(batch))
+	for i, item := range page.Items {
+		if item.Problem != nil {
+			results[i] = httpResult(item.Problem)
+		} else {
+			results[i] = httpSendResult(batch[i], *item.Sent, nil)
 		}
-		return results
-	})
+	}
+	return results
 }

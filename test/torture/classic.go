@@ -67,7 +67,7 @@ func (a *actor) sendClassic(ctx context.Context, m *message) result {
 
 // pulled describes a message of a push consumer or a puller.
 func (a *actor) pulled(d *client.Delivery) arrival {
-	got := arrival{body: d.Body, attempt: d.Attempt, requested: a.now()}
+	got := arrival{body: d.Body, padding: d.Property(paddingProperty), attempt: d.Attempt, requested: a.now()}
 	if d.Attempt == 1 && d.Property(wire.PropertyRetryTopic) == "" {
 		got.place = place{d.Broker, d.Queue.ID, d.Offset}
 	}
@@ -101,7 +101,7 @@ func (a *actor) classicReceiver(filter string) (receiver, error) {
 		deliveries, err := r.Receive(ctx, popBatch)
 		for _, d := range deliveries {
 			list = append(list, leased{
-				arrival: arrival{body: d.Body, attempt: d.Attempt, requested: started},
+				arrival: arrival{body: d.Body, padding: d.Property(paddingProperty), attempt: d.Attempt, requested: started},
 				ack:     func(ctx context.Context) error { return r.Ack(ctx, d) },
 				release: func(ctx context.Context) error {
 					if d.Offset%2 == 0 {

@@ -3,6 +3,7 @@ package torture
 import (
 	"context"
 	"net"
+	"strconv"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -91,7 +92,7 @@ func HasSingleServer(seed uint64) bool { return seed%5 == 4 }
 func Settings(seed uint64) map[string]string {
 	settings := map[string]string{
 		"initial-user": `{"username":"` + administrator + `","password":"` + userSecret + `"}`, "require-authentication": "true",
-		"auto-create-topics": "false", "auto-create-groups": "false", "kafka-port": kafkaPort,
+		"auto-create-topics": "false", "auto-create-groups": "false", "kafka-port": kafkaPort, "max-message-bytes": strconv.Itoa(maxMessageBytes),
 		"message-delay-levels":       "1s 1s 1s 2s 2s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s 3s",
 		"transaction-check-interval": "5s", "transaction-check-max": "1000", "shard-drain-time": "5s", "retention-follower-wait": "5s",
 	}

@@ -134,7 +134,13 @@ func (a *actor) countRows(x *exported, name string) error {
 		if row, err = rows.Next(); err != nil {
 			break
 		}
-		if m := a.identify(row.Body); m != nil {
+		var padding string
+		for _, property := range row.Properties {
+			if property[0] == paddingProperty {
+				padding = property[1]
+			}
+		}
+		if m := a.identify(row.Body, padding); m != nil {
 			x.rows[m.number]++
 		}
 	}

@@ -87,6 +87,7 @@ func (g *group) playMember(life context.Context, member int) {
 // arrival is a message as a client library hands it over.
 type arrival struct {
 	body      []byte
+	padding   string        // the large property
 	place     place         // unless the message may come from a retry topic, which a pop does not show
 	attempt   int           // from 1
 	requested time.Duration // the server has handed the message out after this time
@@ -103,7 +104,7 @@ func (a *actor) receive(got arrival) *message {
 
 // delivery is receive for a caller that needs the event.
 func (a *actor) delivery(got arrival) *event {
-	m := a.identify(got.body)
+	m := a.identify(got.body, got.padding)
 	if m == nil || !a.belongs(m) {
 		return nil
 	}

@@ -142,7 +142,10 @@ func (a *actor) receiveGRPC(ctx context.Context, filter string) (list []leased, 
 
 func (a *actor) grpcLease(m *v2.Message, requested time.Duration) leased {
 	system, group, topic := m.GetSystemProperties(), a.group.resource(), a.topic.resource()
-	got := arrival{body: m.GetBody(), attempt: int(system.GetDeliveryAttempt()), requested: requested, lease: leaseTime}
+	got := arrival{
+		body: m.GetBody(), padding: m.GetUserProperties()[paddingProperty],
+		attempt: int(system.GetDeliveryAttempt()), requested: requested, lease: leaseTime,
+	}
 	if a.group.renewed {
 		got.lease = 0
 	}

@@ -65,7 +65,9 @@ func httpResult(err error) result {
 }
 
 func (m *message) forHTTP() messaging.Outgoing {
-	return messaging.Outgoing{BodyBase64: m.body(), ID: m.id(), Tag: m.tag, OrderKey: m.key, DelayMillis: m.delay.Milliseconds()}
+	return messaging.Outgoing{
+		BodyBase64: m.body(), ID: m.id(), Tag: m.tag, OrderKey: m.key, DelayMillis: m.delay.Milliseconds(), Properties: m.properties(),
+	}
 }
 
 func httpSendResult(m *message, s messaging.Sent, err error) result {
@@ -78,6 +80,9 @@ func httpSendResult(m *message, s messaging.Sent, err error) result {
 }
 
 func (a *actor) sendHTTP(ctx context.Context, m *message) result {
+	if m.padded { // the property does not fit into a URL
+		return a.postBatch(ctx, []*message{m})[0]
+	}
 	query := url.Values{"id": {m.id()}, "tag": {m.tag}}
 	if m.key != "" {
 		query.Set("order_key", m.key)
@@ -104,7 +109,10 @@ func (a *actor) httpReceiver(filter string) receiver {
 		for _, d := range page.Items {
 			receipts := []string{d.Receipt}
 			list = append(list, leased{
-				arrival: arrival{body: []byte(d.Body), attempt: int(d.Attempts) + 1, requested: requested, lease: leaseTime},
+				arrival: arrival{
+					body: []byte(d.Body), padding: d.Properties[paddingProperty],
+					attempt: int(d.Attempts) + 1, requested: requested, lease: leaseTime,
+				},
 				ack: func(ctx context.Context) error {
 					return post(ctx, "ack", "", map[string]any{"receipts": receipts}, nil)
 				},

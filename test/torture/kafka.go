@@ -138,6 +138,7 @@ func sendKafka(a *actor) {
 			return []kgo.Opt{
 				kgo.ProducerLinger(0), kgo.RecordDeliveryTimeout(deliveryTime), kgo.ProduceRequestTimeout(callTime / 2), kgo.RequestTimeoutOverhead(callTime / 2),
 				kgo.ProducerBatchCompression(pick(a.random, kgo.NoCompression(), kgo.SnappyCompression())), kgo.WithHooks(k),
+				kgo.ProducerBatchMaxBytes(maxMessageBytes),
 			}
 		})
 	}
@@ -173,7 +174,20 @@ func sendKafka(a *actor) {
 }
 
 func (m *message) forKafka() *kgo.Record {
-	return &kgo.Record{Topic: m.topic.name, Key: []byte(m.key), Value: m.body(), Headers: []kgo.RecordHeader{{Key: wire.PropertyTags, Value: []byte(m.tag)}}}
+	headers := []kgo.RecordHeader{{Key: wire.PropertyTags, Value: []byte(m.tag)}}
+	for name, value := range m.properties() {
+		headers = append(headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+	}
+	return &kgo.Record{Topic: m.topic.name, Key: []byte(m.key), Value: m.body(), Headers: headers}
+}
+
+func kafkaPadding(r *kgo.Record) string {
+	for _, header := range r.Headers {
+		if header.Key == paddingProperty {
+			return string(header.Value)
+		}
+	}
+	return ""
 }
 
 // OnBrokerE2E implements [kgo.HookBrokerE2E].
@@ -222,7 +236,7 @@ func consumeKafka(ctx context.Context, a *actor) error {
 			}
 		})
 		for _, r := range fetches.Records() {
-			e := a.delivery(arrival{body: r.Value, place: a.placeOf(k, r, joined), attempt: 1, requested: a.now()})
+			e := a.delivery(arrival{body: r.Value, padding: kafkaPadding(r), place: a.placeOf(k, r, joined), attempt: 1, requested: a.now()})
 			if a.link(k, r, e); e != nil {
 				_ = a.handle(ctx, e.message, false) // it does not fail
 			}

@@ -1,14 +1,30 @@
 package torture
 
-import "bytes"
+import (
+	"bytes"
+	"slices"
 
-// paddingProperty is larger than a record's field for properties.
-const paddingProperty, paddingBytes = "padding", 40_000
+	"github.com/metaqio/metaq/internal/base/overflow"
+	wire "github.com/metaqio/metaq/message"
+)
 
+const (
+	largePropertiesName = "large properties"
+	// paddingProperty is larger than a record's field for properties.
+	paddingProperty, paddingBytes = "padding", 34_000
+	// maxMessageBytes is enough for one padded message in a request.
+	maxMessageBytes = 60 << 10
+)
+
+// In a topic with this feature, the other producers pad some messages too.
 func init() {
-	register(feature{name: "large properties", rare: true, protocols: []protocol{overClassic, overGRPC}, produce: func(a *actor) {
-		a.sendPersistently(a.newMessage(func(m *message) { m.padded = a.oneIn(4) && a.topic.server == "" })) // an import reads as RocketMQ's clients do
-	}})
+	register(feature{name: largePropertiesName, rare: true, protocols: allProtocols, produce: func(a *actor) { a.sendPersistently(a.newMessage(nil)) }})
+}
+
+// choosePadding decides whether the next message gets the large property. An import reads as RocketMQ's clients do, so its source has none.
+func (a *actor) choosePadding() bool {
+	const padded = 25 // one in so many
+	return slices.Contains(a.topic.features, featureNamed(largePropertiesName)) && a.topic.server == "" && !a.feature.java && a.oneIn(padded)
 }
 
 // properties are those of the message's sender; most have none.
@@ -19,9 +35,16 @@ func (m *message) properties() map[string]string {
 	return map[string]string{paddingProperty: string(bytes.Repeat(m.body()[:numberBytes], paddingBytes/numberBytes))}
 }
 
-// checkProperties fails the run if a stored message lacks its large property.
-func (a *actor) checkProperties(m *message, stored map[string]string) {
-	if got := stored[paddingProperty]; got != m.properties()[paddingProperty] {
-		a.fail("body", nil, "%s is stored with %d bytes of its large property", m, len(got))
+// checkPadding fails the run if the actor has read a message with another large property than was sent. The Java driver reports no properties.
+func (a *actor) checkPadding(m *message, got string) {
+	if want := m.properties()[paddingProperty]; got != want && (a.feature == nil || !a.feature.java) {
+		a.fail("body", m, "%s has got %s with a large property of %d bytes, which differs from the %d that were sent", a.name, m, len(got), len(want))
 	}
+}
+
+// identifyRecord is identify for a record in its stored form.
+func (a *actor) identifyRecord(stored *wire.Record) *message {
+	r := overflow.Whole(stored)
+	padding, _ := wire.Property(r.Properties, paddingProperty)
+	return a.identify(r.Body, string(padding))
 }

@@ -37,7 +37,7 @@ type message struct {
 
 // newMessage records a message after shape has set its fields.
 func (a *actor) newMessage(shape func(*message)) *message {
-	m := &message{topic: a.topic, size: numberBytes << a.below(8), tag: pick(a.random, tags...)}
+	m := &message{topic: a.topic, size: numberBytes << a.below(8), tag: pick(a.random, tags...), padded: a.choosePadding()}
 	if shape != nil {
 		shape(m)
 	}
@@ -79,14 +79,17 @@ func (m *message) String() string {
 	if m.sequence() != "" {
 		text += ", key " + m.sequence()
 	}
+	if m.padded {
+		text += ", padded"
+	}
 	if m.delay > 0 {
 		text += fmt.Sprint(", delay ", m.delay)
 	}
 	return text + ")"
 }
 
-// identify returns the message with a body, or fails the run and returns nil.
-func (a *actor) identify(body []byte) (m *message) {
+// identify returns the message with a body, or fails the run and returns nil. padding is the large property that came with the body.
+func (a *actor) identify(body []byte, padding string) (m *message) {
 	number, err := strconv.Atoi(string(body[:min(len(body), numberBytes-1)]))
 	a.locked(func() {
 		if err == nil && number >= 0 && number < len(a.messages) {
@@ -97,6 +100,7 @@ func (a *actor) identify(body []byte) (m *message) {
 		a.fail("body", nil, "%s has got %d bytes that nobody has sent: %.40q", a.name, len(body), body)
 		return nil
 	}
+	a.checkPadding(m, padding)
 	return m
 }
 

@@ -81,7 +81,7 @@ func startProcesses(t *testing.T, hosts *hosts, seed uint64) *processes {
 	}
 	maps.Copy(c.settings, map[string]string{
 		"durability": []string{"async", "sync"}[seed%2], "shards": []string{"3", "3", "1", "2"}[seed%4],
-		"segment-bytes": fmt.Sprint(segmentBytes), "ring-bytes": "8MiB", "max-message-bytes": "64KiB", "disk-max-use": "100", "disk-stop-use": "100",
+		"segment-bytes": fmt.Sprint(segmentBytes), "ring-bytes": "8MiB", "disk-max-use": "100", "disk-stop-use": "100",
 	})
 	size := 3
 	if c.single = torture.HasSingleServer(seed); c.single {

@@ -141,7 +141,7 @@ func (a *actor) peek(name string, queue int) (messages int, err error) {
 		for rest := page.Bytes; len(rest) > 0; {
 			var r wire.Record
 			rest = rest[must(r.Parse(rest)):]
-			if m := a.identify(r.Body); m != nil && m.topic.name == a.topic.name {
+			if m := a.identifyRecord(&r); m != nil && m.topic.name == a.topic.name {
 				messages++
 			}
 		}

@@ -11,8 +11,10 @@ import (
 
 const (
 	shrinkName = "shrink topic"
-	// drainTime is how long an operator waits for a drain, which a hanging consumer may hold up.
-	drainTime = 3 * routeAge
+	// drainTime is how long an operator waits for a drain after the groups have resumed. A hanging consumer may delay it.
+	drainTime = 2 * routeAge
+	// backlogTime is for how long the groups are paused before the resize, and again after the drain could have begun.
+	backlogTime = 10 * time.Second
 )
 
 func init() {
@@ -42,19 +44,32 @@ func shrinkTopic(a *actor) {
 		return a.until("resize "+t.name, func() error { return a.administer(http.MethodPost, t.path()+"/resize", r, nil) })
 	}
 	_ = a.record(a.operation(""), func() error { // until reports a failure
+		a.setBreakers("open") // otherwise the groups would have no backlog when the drain begins
+		period.Sleep(a.ctx, backlogTime)
 		if !resize(manage.ResizeRequest{Queues: 1, Drain: true}) {
 			return errPending
 		}
-		for start := a.now(); a.now() < start+drainTime && period.Sleep(a.ctx, time.Second); {
-			var shown manage.Topic
-			if a.administer(http.MethodGet, t.path(), nil, &shown) == nil && shown.Config.ReadQueues == 1 && shown.ShardConfigs == nil && shown.Resize == nil {
-				a.locked(func() { t.drained = a.now() })
-				break
-			}
+		drained := a.awaitDrain(routeAge + backlogTime)
+		a.setBreakers("close")
+		if !drained {
+			a.awaitDrain(drainTime)
 		}
 		resize(manage.ResizeRequest{Queues: initialQueues})
 		return nil
 	})
+}
+
+// awaitDrain reports whether the further queues are removed within a time, and records when it has seen that.
+func (a *actor) awaitDrain(limit time.Duration) bool {
+	for start := a.now(); a.now() < start+limit && period.Sleep(a.ctx, time.Second); {
+		var shown manage.Topic
+		err := a.administer(http.MethodGet, a.topic.path(), nil, &shown)
+		if err == nil && shown.Config.ReadQueues == 1 && shown.ShardConfigs == nil && shown.Resize == nil {
+			a.locked(func() { a.topic.drained = a.now() })
+			return true
+		}
+	}
+	return false
 }
 
 // checkDrained requires that a queue is removed only after the groups have had its messages. A lease, or a broadcast member that is away, may end without a delivery.

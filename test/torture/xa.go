@@ -48,7 +48,8 @@ func (a *actor) transactXA(shard string, batch []*message, receipts ...classic.X
 		properties := wire.AppendProperty(wire.AppendProperty(nil, wire.PropertyUniqueKey, m.id()), wire.PropertyTags, m.tag)
 		work.Messages = append(work.Messages, classic.XAMessage{Topic: []byte(a.topic.name), Queue: -1, Properties: properties, Body: m.body()})
 	}
-	if b.update(func(m *message) { m.synced = true }); a.oneIn(4) {
+	b.update(func(m *message) { m.synced, m.padded = true, false }) // the XA library has the classic limit for properties
+	if a.oneIn(4) {
 		return b.commitAtOnce(work.Append(nil))
 	}
 	b.update(func(m *message) { m.due = forever })
