@@ -191,6 +191,60 @@ func TestEachChangeOfShapeMeetsEachPendingState(t *testing.T) {
 	t.Logf("%d pairs", len(shapeChanges)*len(pendingStates))
 }
 
+// shownInRemoval is how the removal of a shard, which lists all topics together, names each pending state.
+var shownInRemoval = map[string]string{
+	"nothing": "retention still keeps 1 consumed messages", "unread": "1 messages of topic @ are not consumed by group @",
+	"ungrouped": "1 messages of topic @ have no consumer group", "leased": "1 messages of topic @ are not consumed by group @",
+	"delayed": "1 delayed messages are not due yet", "half": "1 transactions are not decided",
+	"dead": "1 dead letters of group @ are neither", "kept": "topic @ is kept longer than the log",
+}
+
+// endPending ends the state as an operator would.
+func (c shapeCell) endPending() {
+	decide := func(noun, verb string) {
+		var list []struct{ Position int64 }
+		c.json(noun+" list --broker broker-b", &list)
+		require.Len(c.t, list, 1)
+		c.ok(fmt.Sprint(noun, " ", verb, " --broker broker-b --yes ", list[0].Position))
+	}
+	switch c.name {
+	case "delayed":
+		decide("timer", "recall")
+	case "half":
+		decide("txn", "rollback")
+	case "kept":
+		c.run("topic delete @ --broker broker-b --discard --yes")
+	default:
+		c.run(c.finish...)
+	}
+}
+
+// A removal concerns all topics, so the states take turns in a cluster of their own.
+func TestEachChangeOfShapeIncludesTheRemovalOfAShard(t *testing.T) {
+	cluster := metaqtest.StartCluster(t, metaqtest.Setting("shards", "2"), metaqtest.Setting("shard-drain-time", "0"))
+	testcluster.WaitPreferredLeaders(t, cluster.Addr(), 2)
+	l := &live{t: t, server: cluster.Nodes()[0].Addr()}
+	const rebalance = "cluster rebalance"
+	for _, state := range pendingStates {
+		c := shapeCell{l, state, "removal-" + state.name}
+		require.Contains(t, shownInRemoval, state.name)
+		shown := c.fill(shownInRemoval[state.name])
+		c.run("topic create @ --queues 2", skipAll+" --create-group")
+		c.run(state.plant...)
+		c.until(rebalance+" --remove broker-b --dry-run", shown)
+		if state.shown == "" {
+			continue
+		}
+		c.says(exitFailed, shown, rebalance+" --remove broker-b --yes")
+		require.Equal(t, "broker-a:2 broker-b:2 ", c.shape())
+		c.run(rebalance + " --shards 2")
+		c.endPending()
+	}
+	l.ok(rebalance + " --remove broker-b --yes")
+	require.Eventually(t, func() bool { return shapeCell{live: l, topic: "removal-unread"}.shape() == "broker-a:2 " }, time.Minute, 50*time.Millisecond)
+	t.Logf("%d pairs", len(pendingStates))
+}
+
 func TestAShorterRetentionSaysWhatGoesBeyondTheLog(t *testing.T) {
 	t.Parallel()
 	l := startLive(t)
