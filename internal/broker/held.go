@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -9,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/throttle"
 )
 
-// heldQueue is the sends of one connection to one topic that wait for a limit, in their order. The connection's other requests do not wait.
+// heldQueue is the sends of one connection to one topic that wait for a limit or a data format, in their order. The connection's other requests do not wait.
 type heldQueue struct {
 	conn  Conn
 	topic string // or refusals
@@ -29,6 +30,7 @@ type heldSend struct {
 	admitted admission.AdmittedSend
 	request  *sending.Request
 	refusal  *refusal.Error
+	raised   chan error // gets the result of raising the data format; nil: the send does not wait for that
 }
 
 // heldOverhead is about the memory of a heldSend with its request, without the bytes that the request refers to.
@@ -66,9 +68,32 @@ func (l *Loop) holdSend(admitted admission.AdmittedSend, c *Caller, r *sending.R
 	l.hold(string(r.Topic), admitted.Delay, heldSend{to: to, size: heldSize(r), caller: c, admitted: admitted, request: r.Clone()})
 }
 
+// formatPoll is the pause between two checks whether the data format is raised.
+const formatPoll = 2 * time.Millisecond
+
+// holdForFormat keeps a send with large properties while the data format is raised. On the pool, the connection's next sends would overtake it.
+func (l *Loop) holdForFormat(admitted admission.AdmittedSend, r *sending.Request, to Reply) {
+	b, raised := l.b, make(chan error, 1)
+	raise := func(ctx context.Context, _ Reply) error {
+		raised <- b.store.RequireFormat(ctx, sending.OverflowFormat)
+		return nil
+	}
+	if !b.pool.Go(l.detach(to, raise), true) {
+		raised <- errPoolFull
+	}
+	l.hold(string(r.Topic), formatPoll, heldSend{to: to, caller: r.Caller, admitted: admitted, request: r.Clone(), raised: raised})
+	q := l.held[to.Conn][string(r.Topic)]
+	last := len(q.sends) - 1
+	q.sends = append(q.sends[last:], q.sends[:last]...) // any others in the queue were sent later
+}
+
 // release stores a held send, unless its sender has lost the right meanwhile.
 func (l *Loop) release(s *heldSend) {
-	if err := admission.CheckSender(l.Admission(), &s.caller.Identity, new(s.request.Load())); err != nil {
+	err := admission.CheckSender(l.Admission(), &s.caller.Identity, new(s.request.Load()))
+	if err == nil && s.raised != nil {
+		err = <-s.raised
+	}
+	if err != nil {
 		l.refund(s.admitted, s.request)
 		l.b.answerSend(s.to, nil, err)
 		return
@@ -104,6 +129,10 @@ func (l *Loop) releaseDue() {
 	l.mu.Unlock()
 	for _, q := range due {
 		for now := time.Now(); len(q.sends) > 0 && !q.sends[0].due.After(now); {
+			if first := &q.sends[0]; first.raised != nil && len(first.raised) == 0 {
+				first.due = now.Add(formatPoll)
+				break
+			}
 			s := l.takeHeld(q)
 			if s.refusal != nil {
 				l.b.answerSend(s.to, nil, s.refusal)

@@ -83,6 +83,10 @@ func (l *Loop) store(admitted admission.AdmittedSend, c *Caller, r *sending.Requ
 // sendFailed goes on with a send that the pass did not take.
 func (l *Loop) sendFailed(admitted admission.AdmittedSend, r *sending.Request, to Reply, err error) {
 	if errors.Is(err, store.ErrCold) {
+		if r.LargeProperties && !l.b.store.HasFormat(sending.OverflowFormat) {
+			l.holdForFormat(admitted, r, to)
+			return
+		}
 		own := r.Clone()
 		if l.b.pool.Go(l.detach(to, func(ctx context.Context, to Reply) error { return l.b.sendCold(ctx, admitted, own, to) }), true) {
 			return
