@@ -42,7 +42,11 @@ func (r *retention) awaitFollowers(before message.Position, use diskUse) message
 	if before <= r.dropped || use.above(c.DiskMaxUse) > 0 || st.Shard.Full() {
 		return before
 	}
-	spare := r.laggards.spare(before, st.Shard.Log().Segments(), st.Shard.Confirmed(), c.FollowerWait)
+	spare := before
+	if c.FollowerWait > 0 {
+		spare = st.Shard.DeletableBefore(before)
+	}
+	spare = r.laggards.spare(spare, st.Shard.Log().Segments(), st.Shard.Confirmed(), c.FollowerWait)
 	if spare < before && !r.holds {
 		st.Log.Info("old messages stay for a node that lacks them: see metaq cluster status", "retention_follower_wait", c.FollowerWait)
 	}

@@ -193,6 +193,8 @@ type Shard struct {
 	hurried     atomic.Bool             // see Hurry
 	closing     sync.WaitGroup
 	closed      chan struct{}
+
+	snapshotPins snapshotPins
 }
 
 // Open opens a shard: it recovers the log, loads the views' checkpoint and folds the rest.

@@ -32,6 +32,8 @@ func (s *Shard) WriteSnapshot(ctx context.Context, w io.Writer, has commitlog.Sp
 		return err
 	}
 	middle = max(middle, begin)
+	unpin := s.pinForSnapshot(middle)
+	defer func() { unpin(err == nil) }()
 	views, err := s.store.Export()
 	if err != nil {
 		return err
