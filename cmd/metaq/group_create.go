@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/fallback"
 	brokeradmin "github.com/metaqio/metaq/internal/broker/admin"
-	"github.com/metaqio/metaq/internal/broker/budget"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -58,7 +58,7 @@ func (f *groupFlags) change() (manage.GroupChange, error) {
 
 // checkAttributes refuses a misspelt attribute. The server stores any other one, which people use for notes of their own.
 func (f *groupFlags) checkAttributes() error {
-	known := []string{budget.Attribute}
+	known := []string{diskbudget.Attribute}
 	for _, a := range brokeradmin.GroupAttributes() {
 		known = append(known, a.Name)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
 )
 
 // versionOf names the version of a client, with its protocol unless that is the classic one.

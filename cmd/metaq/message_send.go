@@ -18,7 +18,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/cmd/metaq/internal/feed"
 	"github.com/metaqio/metaq/internal/base/orderkey"
-	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )

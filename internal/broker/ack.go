@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"iter"
 
-	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 )
 
 // Ack says that a group is done with messages that it has received, and answers when that is stored. A repeat succeeds; a receipt that is over,

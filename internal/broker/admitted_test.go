@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/branches"
-	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/branches"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -27,9 +27,9 @@ func TestAMessageWithoutAdmissionIsNotStored(t *testing.T) {
 func TestARefusedSendSpendsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, began := benchBroker(t), time.Now()
-		topic := entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6, Attributes: map[string]string{limits.Bytes: "100", limits.Size: "1000"}}
+		topic := entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6, Attributes: map[string]string{limitconfig.Bytes: "100", limitconfig.Size: "1000"}}
 		require.NoError(t, b.store.Do(t.Context(), &entry.PutTopic{Topic: topic}))
-		require.ErrorContains(t, sendBytes(t, b, "T", 10_000), limits.Size)
+		require.ErrorContains(t, sendBytes(t, b, "T", 10_000), limitconfig.Size)
 		require.NoError(t, sendBytes(t, b, "T", 100))
 		require.Zero(t, time.Since(began))
 	})
@@ -38,8 +38,8 @@ func TestARefusedSendSpendsNothing(t *testing.T) {
 func TestATransactionIsChargedWholeOrNotAtAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := benchBroker(t)
-		putTopicWith(t, b, "T", limits.Messages, "10")
-		putTopicWith(t, b, "U", limits.Messages, "10")
+		putTopicWith(t, b, "T", limitconfig.Messages, "10")
+		putTopicWith(t, b, "U", limitconfig.Messages, "10")
 		commit := func(xid string, n int, topics ...string) error {
 			w := &branches.Work{XID: xid}
 			for range n {

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // SetOffsets is [pulling.Service.SetOffsets].

@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/barrier"
-	"github.com/metaqio/metaq/internal/broker/gate"
+	"github.com/metaqio/metaq/internal/broker/flow/readgate"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/barrier"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/group"
 )
@@ -42,7 +42,7 @@ func TestRetentionDoesNotTakeAGroupPastABarrier(t *testing.T) {
 	w, _ := b.store.Window("R", 0)
 	b.store.Shard.RLock()
 	defer b.store.Shard.RUnlock()
-	reader := gate.Reader{Group: &group.Group{Group: entry.DefaultGroup("g")}, Topic: b.store.TopicOf([]byte("R")), Queue: w.Queue, Offset: 2}
+	reader := readgate.Reader{Group: &group.Group{Group: entry.DefaultGroup("g")}, Topic: b.store.TopicOf([]byte("R")), Queue: w.Queue, Offset: 2}
 	end, bounded := b.Barriers.End(reader, true)
 	require.True(t, bounded)
 	require.EqualValues(t, 2, end, "the barrier of the first step is at the queue's start")

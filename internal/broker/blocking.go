@@ -5,14 +5,14 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/replies"
-	"github.com/metaqio/metaq/internal/broker/retries"
-	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/broker/timers"
-	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/replies"
+	"github.com/metaqio/metaq/internal/broker/delivery/retries"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/timers"
+	"github.com/metaqio/metaq/internal/broker/delivery/transactions"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/message"
 )
 

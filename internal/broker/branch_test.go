@@ -11,10 +11,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/branches"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/branches"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/breaker"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
 )
 
 func TestAnOpenBreakerHoldsEachKindOfReaderUntilItIsClosed(t *testing.T) {

@@ -16,38 +16,38 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/archiveread"
-	"github.com/metaqio/metaq/internal/broker/archiving"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/barrier"
-	"github.com/metaqio/metaq/internal/broker/branches"
-	"github.com/metaqio/metaq/internal/broker/breaker"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/clock"
-	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/broker/letters"
-	"github.com/metaqio/metaq/internal/broker/lite"
-	"github.com/metaqio/metaq/internal/broker/longpoll"
-	"github.com/metaqio/metaq/internal/broker/metrics"
-	"github.com/metaqio/metaq/internal/broker/pool"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/registry"
-	"github.com/metaqio/metaq/internal/broker/replies"
-	"github.com/metaqio/metaq/internal/broker/retention"
-	"github.com/metaqio/metaq/internal/broker/retries"
-	"github.com/metaqio/metaq/internal/broker/salvaging"
-	"github.com/metaqio/metaq/internal/broker/sampling"
-	"github.com/metaqio/metaq/internal/broker/search"
-	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/broker/spooled"
-	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/broker/throttle"
-	"github.com/metaqio/metaq/internal/broker/timers"
-	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/broker/delivery/branches"
+	"github.com/metaqio/metaq/internal/broker/delivery/letters"
+	"github.com/metaqio/metaq/internal/broker/delivery/lite"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/replies"
+	"github.com/metaqio/metaq/internal/broker/delivery/retries"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/timers"
+	"github.com/metaqio/metaq/internal/broker/delivery/transactions"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiveread"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/barrier"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/retention"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/observe/collector"
+	"github.com/metaqio/metaq/internal/broker/observe/metrics"
+	"github.com/metaqio/metaq/internal/broker/observe/search"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/records"
+	"github.com/metaqio/metaq/internal/broker/state/registry"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/clock"
+	"github.com/metaqio/metaq/internal/broker/support/config"
+	"github.com/metaqio/metaq/internal/broker/support/longpoll"
+	"github.com/metaqio/metaq/internal/broker/support/pool"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
+	"github.com/metaqio/metaq/internal/broker/transfer/salvaging"
+	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -96,11 +96,11 @@ type Options struct {
 	Shard  shard.Options
 	Config Config
 	// Budget is that of the node's disk reads, which its shards share. Nil: the broker has one of its own.
-	Budget *budget.Budget
+	Budget *diskbudget.Budget
 	// ArchiveCache is that of the node. Nil: the broker has one of its own.
 	ArchiveCache *archiveread.Cache
 	// Node is the degradation and the held sends of the node. Nil: the broker has its own.
-	Node *throttle.Node
+	Node *ratelimiter.Node
 	// IndexMemory is how many bytes of queue index stay in memory; 64 MiB when zero.
 	IndexMemory int
 	// YoungBytes is how far back in the log a message counts as young: a new group starts at the beginning of a young queue.
@@ -129,7 +129,7 @@ type Broker struct {
 	Clients  *clients.Table
 	Meters   *metrics.Meters
 	Stats    *metrics.Stats
-	Sampler  *sampling.Sampler
+	Sampler  *collector.Sampler
 	Records  *records.Store
 	Audit    *audit.Trail
 	Importer *importing.Service
@@ -142,9 +142,9 @@ type Broker struct {
 
 	store        *store.Store
 	senders      *clients.Senders
-	node         *throttle.Node
+	node         *ratelimiter.Node
 	ownNode      bool
-	throttle     *throttle.Service
+	throttle     *ratelimiter.Service
 	sending      *sending.Service
 	retries      *retries.Service
 	letters      *letters.Ledger
@@ -195,7 +195,7 @@ func Open(o Options) (*Broker, commitlog.Recovery, error) {
 	b := &Broker{polls: longpoll.New(), pool: pool.New(o.PoolSize, o.PoolQueue), readers: pool.New(o.PoolSize, o.PoolQueue), closed: make(chan struct{})}
 	b.consumers, b.syncing = pool.New(b.readers.Limit, 1), pool.New(maxSyncing, o.PoolQueue)
 	if b.node, b.ownNode = o.Node, o.Node == nil; b.ownNode {
-		b.node = throttle.NewNode(throttle.Options{Log: o.Log})
+		b.node = ratelimiter.NewNode(ratelimiter.Options{Log: o.Log})
 	}
 	rec, err := b.openStore(&o)
 	if errors.Is(err, shard.ErrReopen) {
@@ -254,7 +254,7 @@ func (b *Broker) assemble(o *Options) {
 	st.Gates.Add(b.Breakers)
 	b.Barriers = barrier.New(st, b.Records, b.pops, b.Clients.Locks.Held, o.MayPass)
 	st.Gates.Barriers = b.Barriers
-	b.throttle = throttle.New(st, b.node)
+	b.throttle = ratelimiter.New(st, b.node)
 	st.Gates.Add(b.throttle)
 	st.Limiter = func(tx *store.Tx) admission.Limiter { return b.throttle.In(tx) }
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
@@ -279,7 +279,7 @@ func (b *Broker) assemble(o *Options) {
 	b.retention.Leased = b.pops.HasAny
 	b.Archive = archiving.New(st, b.Records, reg, b.retention, disk.FileID(cmp.Or(o.Shard.FS, disk.Default), o.Shard.Dir))
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
-	b.Sampler = sampling.New(sampling.Sources{
+	b.Sampler = collector.New(collector.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
 		Letters: b.letters, Scheduled: b.scheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
 	})
@@ -329,7 +329,7 @@ func (b *Broker) Configure(c Config) { b.store.Configure(c) }
 func (b *Broker) Config() *Config { return b.store.Config() }
 
 // Budget is that of the node's disk reads.
-func (b *Broker) Budget() *budget.Budget { return b.store.Budget }
+func (b *Broker) Budget() *diskbudget.Budget { return b.store.Budget }
 
 // Shard is the broker's shard, for its statistics and tools.
 func (b *Broker) Shard() *shard.Shard { return b.store.Shard }

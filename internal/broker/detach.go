@@ -6,8 +6,8 @@ import (
 	"runtime/debug"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/pool"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/pool"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // Task is the part of a request that may block. It answers by itself, unless it returns an error.

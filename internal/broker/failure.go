@@ -7,8 +7,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/failure"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 )
 
 // report serves a send that is the report of a failure. It stores no message.

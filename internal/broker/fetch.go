@@ -8,9 +8,9 @@ import (
 	"github.com/metaqio/metaq/internal/base/buffers"
 	"github.com/metaqio/metaq/internal/base/waiters"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/view/offset"
 	"github.com/metaqio/metaq/message"
 )

@@ -3,11 +3,11 @@ package broker
 import (
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/metrics"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/broker/throttle"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
+	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/storage/view/producer"
 )
@@ -17,9 +17,9 @@ type flight struct {
 	loop  *Loop
 	batch shard.Batch
 
-	began         time.Time           // when the first of the sends came
-	stored        int                 // sends, with the one-way ones
-	importance    throttle.Importance // the highest of their topics
+	began         time.Time              // when the first of the sends came
+	stored        int                    // sends, with the one-way ones
+	importance    ratelimiter.Importance // the highest of their topics
 	sends         []pendingSend
 	keys          []byte // unique ones of the sends, side by side: their records have left the processor's cache when they are answered
 	copies, bytes int    // what transactions have committed: it was counted when it was sent
@@ -119,7 +119,7 @@ func (f *flight) reset() {
 	f.batch.Reset()
 	f.sends, f.commits, f.ends, f.pops, f.popped, f.acks = emptied(f.sends), emptied(f.commits), emptied(f.ends), emptied(f.pops), emptied(f.popped), emptied(f.acks)
 	f.receipts, f.keys, f.copies, f.bytes = f.receipts[:0], f.keys[:0], 0, 0
-	f.stored, f.importance, f.producers = 0, throttle.Low, emptied(f.producers)
+	f.stored, f.importance, f.producers = 0, ratelimiter.Low, emptied(f.producers)
 }
 
 // emptied is a slice for its next use, which keeps nothing alive.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/gate"
-	"github.com/metaqio/metaq/internal/broker/lite"
-	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/lite"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/flow/readgate"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
@@ -22,17 +22,17 @@ type timedGate struct {
 	mu                     sync.Mutex
 	until                  time.Time
 	asked, messages, bytes int
-	reader                 gate.Reader
+	reader                 readgate.Reader
 }
 
-func (g *timedGate) Allow(gate.Reader) gate.Grant {
+func (g *timedGate) Allow(readgate.Reader) readgate.Grant {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.asked++
-	return gate.Grant{Max: 2, Wait: time.Until(g.until)}
+	return readgate.Grant{Max: 2, Wait: time.Until(g.until)}
 }
 
-func (g *timedGate) Delivered(r gate.Reader, d gate.Delivery) {
+func (g *timedGate) Delivered(r readgate.Reader, d readgate.Delivery) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.reader, g.messages, g.bytes = r, g.messages+d.Messages, g.bytes+d.Bytes

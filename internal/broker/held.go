@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/broker/throttle"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // heldQueue is the sends of one connection to one topic that wait for a limit or a data format, in their order. The connection's other requests do not wait.
@@ -37,7 +37,7 @@ type heldSend struct {
 const heldOverhead = 512
 
 var errTooManyHeld = &refusal.Error{
-	Reason: refusal.Busy, Setting: "max-held-bytes", RetryAfter: throttle.MaxWait,
+	Reason: refusal.Busy, Setting: "max-held-bytes", RetryAfter: ratelimiter.MaxWait,
 	Text: "[OVERLOAD]too many sends wait for rate limits (max-held-bytes): nothing was stored, try again in 1s",
 }
 
@@ -52,7 +52,7 @@ func overLimit(err error) bool { return err != nil && refusal.Of(err).Reason == 
 // refuseSend refuses a send: after a delay if a rate limit is the cause, because official clients retry at once.
 func (l *Loop) refuseSend(to Reply, err error) {
 	if overLimit(err) && !to.OneWay && l.b.node.Reserve(heldOverhead) {
-		l.hold(refusals, throttle.RefusalDelay, heldSend{to: to, size: heldOverhead, refusal: refusal.Of(err)})
+		l.hold(refusals, ratelimiter.RefusalDelay, heldSend{to: to, size: heldOverhead, refusal: refusal.Of(err)})
 		return
 	}
 	l.b.answerSend(to, nil, err)

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/broker/throttle"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -36,7 +36,7 @@ func TestSynchronousSendersAreSlowedWithoutErrors(t *testing.T) {
 			conf := *b.Config()
 			conf.Shards = func() []string { return make([]string, shards) }
 			b.Configure(conf)
-			putTopicWith(t, b, "T", limits.Messages, "192")
+			putTopicWith(t, b, "T", limitconfig.Messages, "192")
 			began := time.Now()
 			var senders sync.WaitGroup
 			for range 32 {
@@ -92,8 +92,8 @@ func (r *recorder) after(d time.Duration) {
 
 func limitedRecorder(t *testing.T) (*Broker, *recorder) {
 	b := benchBroker(t)
-	putTopicWith(t, b, "T", limits.Messages, "2")
-	putTopicWith(t, b, "other", limits.Importance, limits.Normal)
+	putTopicWith(t, b, "T", limitconfig.Messages, "2")
+	putTopicWith(t, b, "other", limitconfig.Importance, limitconfig.Normal)
 	return b, &recorder{sink: newSink(t, b)}
 }
 
@@ -104,13 +104,13 @@ func TestPipelinedSendsWaitInOrderAndAreRefusedLast(t *testing.T) {
 		r.send("other", 10, 1, false)
 		require.Equal(t, []int32{0, 1, 2, 10}, r.stored, "another topic does not wait")
 		require.Empty(t, r.refused)
-		r.after(throttle.RefusalDelay)
+		r.after(ratelimiter.RefusalDelay)
 		require.Len(t, r.refused, 1)
 		require.Equal(t, refusal.Busy, r.refused[0].Reason)
 		require.Equal(t, 1300*time.Millisecond, r.refused[0].RetryAfter)
 		require.ErrorContains(t, r.refused[0], "[OVERLOAD]topic T is over its limit of 2 messages a second (limit.messages)")
 
-		putTopicWith(t, b, "T", limits.Importance, limits.Normal)
+		putTopicWith(t, b, "T", limitconfig.Importance, limitconfig.Normal)
 		r.send("T", 6, 1, false)
 		r.after(time.Second)
 		require.Equal(t, []int32{0, 1, 2, 10, 3, 4, 6}, r.stored, "without the limit, a send still does not overtake")
@@ -135,7 +135,7 @@ func TestTheEndOfAConnectionDropsItsHeldSendsButNotOneWaySends(t *testing.T) {
 func TestHeldSendsAreBoundedAndBounceWithTheLead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, r := limitedRecorder(t)
-		b.node.Configure(throttle.Settings{MaxHeldBytes: 1000, Step: limits.StepNone})
+		b.node.Configure(ratelimiter.Settings{MaxHeldBytes: 1000, Step: limitconfig.StepNone})
 		r.send("T", 0, 5, false)
 		require.Len(t, r.refused, 1)
 		require.Equal(t, "max-held-bytes", r.refused[0].Setting)
@@ -150,13 +150,13 @@ func TestHeldSendsAreBoundedAndBounceWithTheLead(t *testing.T) {
 func TestLimitsOfBytesAndSize(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := benchBroker(t)
-		putTopicWith(t, b, "T", limits.Bytes, "1000")
+		putTopicWith(t, b, "T", limitconfig.Bytes, "1000")
 		require.NoError(t, sendBytes(t, b, "T", 10_000), "it passes as debt")
 		require.ErrorContains(t, sendBytes(t, b, "T", 1), "limit.bytes")
 		<-time.After(8 * time.Second)
 		require.NoError(t, sendBytes(t, b, "T", 1))
 
-		putTopicWith(t, b, "T", limits.Size, "100")
+		putTopicWith(t, b, "T", limitconfig.Size, "100")
 		require.NoError(t, sendBytes(t, b, "T", 100))
 		require.EqualError(t, sendBytes(t, b, "T", 101), "the message body has 101 bytes, the limit of topic T is 100 (limit.size)")
 	})
@@ -176,7 +176,7 @@ func TestAGroupReadsAtItsLimit(t *testing.T) {
 	for kind, read := range readers {
 		synctest.Test(t, func(t *testing.T) {
 			r, g := newGatedRig(t), entry.DefaultGroup("G")
-			g.Attributes = map[string]string{limits.Messages: "10"}
+			g.Attributes = map[string]string{limitconfig.Messages: "10"}
 			require.NoError(t, r.b.store.Do(t.Context(), &entry.PutGroup{Group: g}))
 			r.send(110)
 			began := time.Now()
@@ -192,8 +192,8 @@ func TestAGroupReadsAtItsLimit(t *testing.T) {
 func TestPinnedStepsGiveWayInTheirOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := benchBroker(t)
-		for _, importance := range []string{limits.Low, limits.Normal, limits.High} {
-			putTopicWith(t, b, importance, limits.Importance, importance)
+		for _, importance := range []string{limitconfig.Low, limitconfig.Normal, limitconfig.High} {
+			putTopicWith(t, b, importance, limitconfig.Importance, importance)
 		}
 		paced := func(topic string) bool {
 			began := time.Now()
@@ -202,18 +202,18 @@ func TestPinnedStepsGiveWayInTheirOrder(t *testing.T) {
 			}
 			return time.Since(began) > 0
 		}
-		for step := range limits.StepTexts {
-			b.node.Configure(throttle.Settings{MaxHeldBytes: 1 << 20, Step: step})
+		for step := range limitconfig.StepTexts {
+			b.node.Configure(ratelimiter.Settings{MaxHeldBytes: 1 << 20, Step: step})
 			require.Equal(t, step >= 1, b.Shard().Paused())
 			require.Equal(t, step >= 2, sendBytes(t, b, message.TopicTrace, 1) != nil)
-			require.Equal(t, []bool{step >= 3, step >= 4, false}, []bool{paced(limits.Low), paced(limits.Normal), paced(limits.High)}, step)
+			require.Equal(t, []bool{step >= 3, step >= 4, false}, []bool{paced(limitconfig.Low), paced(limitconfig.Normal), paced(limitconfig.High)}, step)
 		}
 	})
 }
 
 func decider(tb testing.TB) (decide func()) {
 	b := benchBroker(tb)
-	putTopicWith(tb, b, "T", limits.Messages, "1000000000")
+	putTopicWith(tb, b, "T", limitconfig.Messages, "1000000000")
 	p, send := b.newPass(), admission.Load{Part: admission.Part{Topic: []byte("T"), Body: make([]byte, 100)}}
 	p.begin(passBatch())
 	tb.Cleanup(p.tx.Pause)

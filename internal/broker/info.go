@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/stats"
-	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 )
 
 // Info is what an operator asks a broker for.

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/lite"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/delivery/lite"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // SyncLite is [lite.Service.Sync].
@@ -53,7 +53,7 @@ func (b *Broker) receiveLite(ctx context.Context, c *Caller, r *popping.Request)
 	if err == nil {
 		result, err = b.lite.Receive(ctx, c, r)
 	}
-	if errors.Is(err, budget.ErrLimited) {
+	if errors.Is(err, diskbudget.ErrLimited) {
 		result.More, err = true, nil
 	}
 	all := Received{More: result.More, Crowded: result.Crowded}

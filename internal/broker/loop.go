@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/longpoll"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/support/longpoll"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // Heartbeat says who a caller is and what it subscribes, at once. The rest makes its groups and their retry topics. h is kept.

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/state/records"
+	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )

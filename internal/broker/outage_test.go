@@ -10,10 +10,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/breaker"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/retries"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/retries"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )

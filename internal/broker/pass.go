@@ -1,13 +1,13 @@
 package broker
 
 import (
-	"github.com/metaqio/metaq/internal/broker/match"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/broker/throttle"
-	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/broker/delivery/match"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/transactions"
+	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
+	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -15,7 +15,7 @@ import (
 type pass struct {
 	tx     *store.Tx
 	picker *match.Picker
-	limit  *throttle.Pass
+	limit  *ratelimiter.Pass
 	send   *sending.Pass
 	pull   *pulling.Pass
 	pop    *popping.Pass

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/view/offset"
 )
 
@@ -106,8 +106,8 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 func (l *Loop) pullFromDisk(c *Caller, r *pulling.Request, to Reply) {
 	began := time.Now()
 	l.read(l.b.consumers, to, func(ctx context.Context, detached Reply) error {
-		turn, err := l.b.store.GroupTurn(ctx, string(r.Group), budget.Poll)
-		limited := errors.Is(err, budget.ErrLimited)
+		turn, err := l.b.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
+		limited := errors.Is(err, diskbudget.ErrLimited)
 		if err != nil && !limited {
 			return err
 		}

@@ -5,10 +5,10 @@ import (
 	"errors"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/store"
 )
 
 // Receive pops messages: nobody else of the group gets them for a while. It answers when that is stored, or waits for messages as long as the request
@@ -50,7 +50,7 @@ func (l *Loop) receiveAgain(c *Caller, r *popping.Request, to Reply) {
 func (l *Loop) receiveAfter(turn func(context.Context, *popping.Request) error, c *Caller, r *popping.Request, to Reply) {
 	l.read(l.b.consumers, to, func(ctx context.Context, _ Reply) error {
 		switch err := turn(ctx, r); {
-		case errors.Is(err, budget.ErrLimited):
+		case errors.Is(err, diskbudget.ErrLimited):
 			to.Conn.Run(func() { l.deliver(to, l.pass.pop.Nothing(r, true)) })
 		case err != nil:
 			return err

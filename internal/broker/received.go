@@ -1,6 +1,6 @@
 package broker
 
-import "github.com/metaqio/metaq/internal/broker/refusal"
+import "github.com/metaqio/metaq/internal/broker/support/refusal"
 
 // Limit returns the refusal of a receive that a limit has left without messages, or nil.
 func (got *Received) Limit(group string, conf *Config) error {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"net/netip"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // Earlier finds what the leaders before a term have stored of a client's connection without answering. It reads the log.

@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -21,7 +21,7 @@ func TestASenderThatComesBackWhenToldGetsALimitByTheMinute(t *testing.T) {
 			conf := *b.Config()
 			conf.Shards = func() []string { return make([]string, shards) }
 			b.Configure(conf)
-			putTopicWith(t, b, "T", limits.Messages, "20/m")
+			putTopicWith(t, b, "T", limitconfig.Messages, "20/m")
 			began := time.Now()
 			require.NoError(t, sendBytes(t, b, "T", 1))
 			for range 20 {
@@ -41,7 +41,7 @@ func TestASenderThatComesBackWhenToldGetsALimitByTheMinute(t *testing.T) {
 func TestALimitByTheHourOutlastsTidyingAndSavesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := benchBroker(t)
-		putTopicWith(t, b, "T", limits.Messages, "2/h")
+		putTopicWith(t, b, "T", limitconfig.Messages, "2/h")
 		for _, pause := range []time.Duration{2 * time.Minute, 5 * time.Hour, 0} {
 			require.NoError(t, sendBytes(t, b, "T", 1))
 			<-time.After(29 * time.Minute)
@@ -55,7 +55,7 @@ func TestALimitByTheHourOutlastsTidyingAndSavesNothing(t *testing.T) {
 func (r gatedRig) limitGroup(messages string) {
 	g := entry.DefaultGroup("G")
 	if messages != "" {
-		g.Attributes = map[string]string{limits.Messages: messages}
+		g.Attributes = map[string]string{limitconfig.Messages: messages}
 	}
 	require.NoError(r.t, r.b.store.Do(r.t.Context(), &entry.PutGroup{Group: g}))
 }
@@ -94,7 +94,7 @@ func TestALimitByTheMinuteWaitsForTheDataFormat(t *testing.T) {
 	b, _, err := Open(Options{
 		Shard: shard.Options{FS: vfs.NewMem(), Dir: "a", SegmentBytes: 1 << 20, RingBytes: 1 << 20}, Config: Defaults(),
 		Raise: func(format int) error {
-			if format == limits.DataFormat && !upgraded {
+			if format == limitconfig.DataFormat && !upgraded {
 				return shard.ErrOlderMember
 			}
 			return nil
@@ -104,7 +104,7 @@ func TestALimitByTheMinuteWaitsForTheDataFormat(t *testing.T) {
 	defer func() { require.NoError(t, b.Close()) }()
 	set := func(value string) [2]error {
 		g := entry.DefaultGroup("G")
-		g.Attributes = map[string]string{"+" + limits.Messages: value}
+		g.Attributes = map[string]string{"+" + limitconfig.Messages: value}
 		topic := entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6, Attributes: g.Attributes}
 		return [2]error{b.Admin(tester).PutTopic(t.Context(), topic), b.Admin(tester).PutGroup(t.Context(), g)}
 	}
@@ -114,7 +114,7 @@ func TestALimitByTheMinuteWaitsForTheDataFormat(t *testing.T) {
 	}
 	require.ErrorIs(t, set("120/m")[1], shard.ErrOlderMember, "a group keeps the spelling")
 	g, _ := b.Group("G")
-	require.Equal(t, "5", g.Attributes[limits.Messages])
+	require.Equal(t, "5", g.Attributes[limitconfig.Messages])
 	upgraded = true
 	require.Zero(t, set("20/m"))
 }

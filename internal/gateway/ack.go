@@ -7,7 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/failure"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/leader"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/branches"
+	"github.com/metaqio/metaq/internal/broker/delivery/branches"
 	"github.com/metaqio/metaq/internal/leader"
 )
 

@@ -7,9 +7,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/partitions"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/state/partitions"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )

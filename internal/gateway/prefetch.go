@@ -11,7 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 )
 
 // A push consumer fetches up to 1,024 messages however slowly it works, and those are then out of reach of new members. So the leader limits

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 )
 
 func TestAWindowGrowsWithTheWorkThatIsDone(t *testing.T) {

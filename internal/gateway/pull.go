@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/retries"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/message"
 )

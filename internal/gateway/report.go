@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 )
 
 // failureReportTime bounds the wait for a shard that has no leader.

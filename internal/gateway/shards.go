@@ -3,7 +3,7 @@ package gateway
 import (
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
 )
 
 // Where topics lie on a few of many shards, a session goes only to those that it needs. Elsewhere it goes to all.

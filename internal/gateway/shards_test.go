@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // Op names an operation with its types. The name and the fields of In and Out are part of the protocol between nodes: neighbouring releases ignore

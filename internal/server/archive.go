@@ -14,11 +14,11 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/disk"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/archiveread"
-	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiveread"
+	"github.com/metaqio/metaq/internal/broker/support/config"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
@@ -49,13 +49,13 @@ func (n *Server) openBucket(address string) (config.Bucket, error) {
 	case filepath.IsLocal(inside):
 		return nil, errors.New("the folder is inside the data folder")
 	default:
-		return mountedFolder{place.Folder(disk.Default, address)}, nil
+		return mountedFolder{objectstore.Folder(disk.Default, address)}, nil
 	}
-	return place.Open(address, place.Private, os.Getenv)
+	return objectstore.Open(address, objectstore.Private, os.Getenv)
 }
 
 // mountedFolder is a folder that is never created again: after the loss of a mount, objects would go to the disk below.
-type mountedFolder struct{ place.Place }
+type mountedFolder struct{ objectstore.Place }
 
 // Put implements [config.Bucket].
 func (f mountedFolder) Put(ctx context.Context, name string, content []byte) error {

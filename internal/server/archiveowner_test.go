@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/broker/archiving"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
 )
 
 // archiveRig is a folder, and a server whose topic audit has objects there.

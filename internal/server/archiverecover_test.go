@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/broker/archiving"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
 )
 
 // loseCatalog fills the log until it lacks its beginning, and restarts without the views and their second copy.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/backups"
+	"github.com/metaqio/metaq/internal/broker/transfer/backups"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/usecases/backup"

@@ -13,7 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/base/weaksecret"
-	"github.com/metaqio/metaq/internal/broker/backups"
+	"github.com/metaqio/metaq/internal/broker/transfer/backups"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/diskspace"
 	"github.com/metaqio/metaq/internal/cluster/handshake"

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/metaqio/metaq/internal/base/textfile"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/console"
 	"github.com/metaqio/metaq/internal/transport/certificate"

@@ -21,8 +21,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/search"
-	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/broker/delivery/timers"
+	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/storage/entry"

@@ -21,11 +21,11 @@ import (
 	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/internal/base/usage"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/archiveread"
-	"github.com/metaqio/metaq/internal/broker/barrier"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/broker/throttle"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiveread"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/barrier"
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/cluster/wire"
@@ -108,10 +108,10 @@ type Server struct {
 
 	certificate *certificate.Source // nil: clients cannot use TLS
 	addresses   *addresses
-	memory      *memory.Budget // of requests
-	budget      *budget.Budget // of disk reads, for all shards
+	memory      *memory.Budget     // of requests
+	budget      *diskbudget.Budget // of disk reads, for all shards
 	cache       commitlog.Cache
-	throttle    *throttle.Node
+	throttle    *ratelimiter.Node
 	pacer       *pagecache.Pacer
 	broker      *broker.Broker
 	door        *classic.Door
@@ -180,9 +180,9 @@ func OpenContext(ctx context.Context, o Options) (_ *Server, err error) {
 	n := &Server{opts: o, log: o.Log, started: time.Now(), failed: make(chan error, 1), changed: make(chan struct{}, 1), storing: make(chan struct{}, 1)}
 	n.requests, n.endRequests = context.WithCancel(context.Background())
 	n.memory = memory.New(o.Settings.RequestMemory())
-	n.budget, n.pacer = budget.New(budget.Options{}), pagecache.NewPacer()
+	n.budget, n.pacer = diskbudget.New(diskbudget.Options{}), pagecache.NewPacer()
 	n.archive.cache = archiveread.NewCache()
-	n.throttle = throttle.NewNode(throttle.Options{Log: n.log, ReduceReads: n.budget.SetReduced})
+	n.throttle = ratelimiter.NewNode(ratelimiter.Options{Log: n.log, ReduceReads: n.budget.SetReduced})
 	n.closers = append(n.closers, func() error { n.throttle.Close(); return nil })
 	defer func() {
 		if err != nil {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/throttle"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -34,11 +34,11 @@ func (n *Server) followSettings() {
 		n.replica.settings.Store(&s.Settings)
 		n.configure(s)
 		n.budget.SetRate(s.ColdReadBytesPerSecond)
-		n.pacer.Enable(s.ColdReadBytesPerSecond == budget.Auto)
+		n.pacer.Enable(s.ColdReadBytesPerSecond == diskbudget.Auto)
 		n.memory.SetLimit(s.RequestMemory())
 		n.cache.SetLimit(s.ColdCache())
 		n.archive.cache.SetLimit(s.ArchiveCacheBytes)
-		n.throttle.Configure(throttle.Settings{MaxHeldBytes: s.MaxHeldBytes, Step: s.DegradationStep, Wait: s.DegradationWait, WaitHigh: s.DegradationWaitHigh})
+		n.throttle.Configure(ratelimiter.Settings{MaxHeldBytes: s.MaxHeldBytes, Step: s.DegradationStep, Wait: s.DegradationWait, WaitHigh: s.DegradationWaitHigh})
 		n.http.Configure(httpConfig(s.Settings))
 		n.metrics.Configure(metricsConfig(s.Settings))
 		n.api.Configure(n.apiConfig(s.Settings))

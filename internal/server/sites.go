@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/base/disk"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/server/shards"
 )

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/backups"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/transfer/backups"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/storage/spool"
 	"github.com/metaqio/metaq/internal/usecases/spooling"

@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	target "github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 )
 
 var (
@@ -83,7 +83,7 @@ func (p exportPlace) check(sent string, more ...string) {
 
 // plans counts the steps that exporters have taken.
 func (p exportPlace) plans() (n int) {
-	at, err := target.Open(p.address, target.Shared, func(name string) string {
+	at, err := objectstore.Open(p.address, objectstore.Shared, func(name string) string {
 		for _, variable := range p.environment {
 			if value, ok := strings.CutPrefix(variable, name+"="); ok {
 				return value

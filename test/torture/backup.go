@@ -8,8 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/base/packed"
-	folders "github.com/metaqio/metaq/internal/base/place"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/tools/archive"
 	"github.com/metaqio/metaq/internal/tools/restore"
@@ -34,7 +34,7 @@ func backUpAndRestore(a *actor) {
 	e := a.operation("")
 	if !a.complete(e, func() error {
 		if !backups.known {
-			backups.Archive = &archive.Archive{Place: folders.Folder(vfs.NewMem(), "backups")}
+			backups.Archive = &archive.Archive{Place: objectstore.Folder(vfs.NewMem(), "backups")}
 		}
 		_, err := backups.Create(a.ctx, archive.NewServer(anyNodeAPI{a}, 0, callTime))
 		return err

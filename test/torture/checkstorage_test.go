@@ -3,7 +3,7 @@ package torture
 import (
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/archiving"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 

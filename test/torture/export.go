@@ -11,7 +11,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	folders "github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/tools/export"
 	"github.com/metaqio/metaq/internal/tools/export/table"
 )
@@ -24,7 +24,7 @@ func init() {
 
 // exported is the state of an export, which each call continues.
 type exported struct {
-	target  folders.Place
+	target  objectstore.Place
 	began   time.Duration
 	skipped map[string]int64 // by shard, the messages that had expired at the beginning
 	gaps    map[place]bool   // that have expired since
@@ -34,7 +34,7 @@ type exported struct {
 
 func newExported(began time.Duration) exported {
 	return exported{
-		target: folders.Folder(vfs.NewMem(), "export"), began: began,
+		target: objectstore.Folder(vfs.NewMem(), "export"), began: began,
 		skipped: map[string]int64{}, gaps: map[place]bool{}, files: map[string]bool{}, rows: map[int]int{},
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/tools/importer"
 	"github.com/metaqio/metaq/internal/tools/importer/source"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/orderkey"
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/broker/resizing"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/resizing"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/broker/branches"
+	"github.com/metaqio/metaq/internal/broker/delivery/branches"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	classic "github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"

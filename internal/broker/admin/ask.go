@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )

@@ -8,14 +8,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/breaker"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/lite"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/retention"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/lite"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/retention"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 )
@@ -50,10 +50,10 @@ var topicAttributes = map[string]attribute{
 	retention.AttributeMaxLag:         {text: true, stored: storedDuration},
 	retention.AttributeTombstoneTime:  {text: true, stored: storedDuration},
 
-	limits.Messages:   {text: true, stored: storedLimit(limits.Messages)},
-	limits.Bytes:      {text: true, stored: storedLimit(limits.Bytes)},
-	limits.Size:       {text: true, stored: storedLimit(limits.Size)},
-	limits.Importance: {values: []string{limits.Low, limits.Normal, limits.High}},
+	limitconfig.Messages:   {text: true, stored: storedLimit(limitconfig.Messages)},
+	limitconfig.Bytes:      {text: true, stored: storedLimit(limitconfig.Bytes)},
+	limitconfig.Size:       {text: true, stored: storedLimit(limitconfig.Size)},
+	limitconfig.Importance: {values: []string{limitconfig.Low, limitconfig.Normal, limitconfig.High}},
 }
 
 // unbuilt lists values that would change how messages are kept, which this version does not do.

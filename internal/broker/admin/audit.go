@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )

@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/sampling"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/observe/collector"
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 	"github.com/metaqio/metaq/message"
 )
@@ -69,13 +69,13 @@ func (a *Admin) StoredAt(topic string, queueID int32, at message.QueueOffset) in
 	return stored
 }
 
-// Consumes lists the topics that count for the lag of a group: see [sampling.LagTopics.Of].
+// Consumes lists the topics that count for the lag of a group: see [collector.LagTopics.Of].
 func (a *Admin) Consumes(group string) []string {
 	return a.lagTopics().Of(group, a.f.Clients.Members(group))
 }
 
-func (a *Admin) lagTopics() sampling.LagTopics {
-	return sampling.LagTopics{Store: a.f.Store, Pulling: a.f.Pulling, Leases: a.f.Popping, Lite: a.f.Lite}
+func (a *Admin) lagTopics() collector.LagTopics {
+	return collector.LagTopics{Store: a.f.Store, Pulling: a.f.Pulling, Leases: a.f.Popping, Lite: a.f.Lite}
 }
 
 // Backlog is what a group has not consumed of a queue.

@@ -7,12 +7,12 @@ import (
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/archiving"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/search"
-	"github.com/metaqio/metaq/internal/broker/timers"
-	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/broker/delivery/timers"
+	"github.com/metaqio/metaq/internal/broker/delivery/transactions"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/observe/search"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/barrier"
-	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/resizing"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/barrier"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/resizing"
+	"github.com/metaqio/metaq/internal/broker/support/config"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/state/registry"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"

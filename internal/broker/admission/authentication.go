@@ -1,8 +1,6 @@
 package admission
 
-import (
-	"github.com/metaqio/metaq/internal/broker/config"
-)
+import "github.com/metaqio/metaq/internal/broker/support/config"
 
 // checkAuthenticated is Check for a server that requires or observes authentication, and for a strict identity.
 func (s *State) checkAuthenticated(id *Identity, action Action, on *Resource) error {

@@ -5,9 +5,9 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/broker/gate"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/flow/readgate"
+	"github.com/metaqio/metaq/internal/broker/support/config"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/view/group"
 	"github.com/metaqio/metaq/internal/storage/view/record"
 	"github.com/metaqio/metaq/internal/storage/view/topic"
@@ -26,7 +26,7 @@ type State struct {
 	Topics          *topic.View
 	Groups          *group.View
 	Denials         *Denials
-	Gates           *gate.Set
+	Gates           *readgate.Set
 
 	// Caches has allowed requests remembered. The State then belongs to one goroutine, which replaces it when a view or the configuration changes.
 	Caches bool

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/scram"
-	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 )
 
 // The tables of records that say who may do what. Part of the on-disk format.
@@ -26,7 +26,7 @@ type Principal struct {
 	Keys     []Key  `json:"keys,omitempty"`
 	Rules    []Rule `json:"rules,omitempty"`
 
-	Limit limits.Rate `json:"limit,omitzero"` // for the user's sends, and separately for the user's reads
+	Limit limitconfig.Rate `json:"limit,omitzero"` // for the user's sends, and separately for the user's reads
 }
 
 // Key is one secret of a user. The access key is the user's name.
@@ -81,7 +81,7 @@ func (s *State) principal(name []byte) *principal {
 }
 
 // LimitOf returns the rate limit of a user.
-func (s *State) LimitOf(user string) limits.Rate { return s.principal([]byte(user)).Limit }
+func (s *State) LimitOf(user string) limitconfig.Rate { return s.principal([]byte(user)).Limit }
 
 // accepts reports whether a key, by its ID, still authenticates the user.
 func (p *principal) accepts(key string) bool {

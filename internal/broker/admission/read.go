@@ -1,7 +1,7 @@
 package admission
 
 import (
-	"github.com/metaqio/metaq/internal/broker/gate"
+	"github.com/metaqio/metaq/internal/broker/flow/readgate"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -9,7 +9,7 @@ import (
 // gates: rate limits and breakers. A request that has waited needs a new one.
 type AdmittedRead struct {
 	reader *Identity
-	gates  *gate.Set
+	gates  *readgate.Set
 }
 
 // CheckRead applies the rights to a group and a topic that it wants to consume. It keeps id.
@@ -30,13 +30,13 @@ func CheckRead(s *State, id *Identity, group, topic []byte) (AdmittedRead, error
 }
 
 // Allow asks the gates how many of the wanted messages the reader may take now.
-func (a AdmittedRead) Allow(r gate.Reader, wanted int) gate.Grant {
+func (a AdmittedRead) Allow(r readgate.Reader, wanted int) readgate.Grant {
 	r.User = a.reader.User
 	return a.gates.Allow(r, wanted)
 }
 
 // Delivered tells the gates what the reader has taken.
-func (a AdmittedRead) Delivered(r gate.Reader, d gate.Delivery) {
+func (a AdmittedRead) Delivered(r readgate.Reader, d readgate.Delivery) {
 	r.User = a.reader.User
 	a.gates.Delivered(r, d)
 }

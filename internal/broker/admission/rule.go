@@ -8,7 +8,7 @@ import (
 	"unicode"
 
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -30,7 +30,7 @@ func (l *Load) At(i int) *Part {
 	return &l.More[i-1]
 }
 
-// Limiter is the rate limits of a shard. Package throttle implements it. user is "" for an anonymous caller.
+// Limiter is the rate limits of a shard. Package ratelimiter implements it. user is "" for an anonymous caller.
 type Limiter interface {
 	// Unlimited reports cheaply that no limit applies. False means that one may.
 	Unlimited(topic []byte, user string) bool

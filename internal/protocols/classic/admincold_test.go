@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/budget"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -24,7 +24,7 @@ func TestColdDataThresholdsAreAttributesOfGroups(t *testing.T) {
 		g.RetryMaxTimes, g.Attributes = 3, map[string]string{"+limit.messages": "7"}
 	})
 	c.makeGroup("H", func(g *protocol.SubscriptionGroupConfig) {
-		g.Attributes = map[string]string{"+" + budget.Attribute: "1KiB"}
+		g.Attributes = map[string]string{"+" + diskbudget.Attribute: "1KiB"}
 	})
 	thresholds := func() map[string]int64 {
 		return parse[coldInfo](t, c.call(protocol.ReqGetColdDataFlowCtrInfo, nil, nil)).Thresholds
@@ -56,7 +56,7 @@ func TestColdDataInfoShowsWhoReadsTheDisk(t *testing.T) {
 	r := start(t, rigOptions{})
 	r.b.Budget().SetRate(1 << 20)
 	r.b.Budget().Charge(100)
-	turn, err := r.b.Budget().Enter(t.Context(), budget.Reader{Group: "G"})
+	turn, err := r.b.Budget().Enter(t.Context(), diskbudget.Reader{Group: "G"})
 	require.NoError(t, err)
 	turn.Leave()
 	info := parse[coldInfo](t, r.client(t).call(protocol.ReqGetColdDataFlowCtrInfo, nil, nil))

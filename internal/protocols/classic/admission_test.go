@@ -11,7 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 

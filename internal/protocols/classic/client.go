@@ -1,7 +1,7 @@
 package classic
 
 import (
-	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/protocols/classic/proxy"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )

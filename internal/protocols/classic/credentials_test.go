@@ -10,8 +10,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/config"
-	tables "github.com/metaqio/metaq/internal/broker/records"
+	tables "github.com/metaqio/metaq/internal/broker/state/records"
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/base/overflow"
-	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/message"

@@ -2,7 +2,7 @@ package classic
 
 import (
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/protocols/classic/auth"
 	"github.com/metaqio/metaq/internal/protocols/classic/codes"
 	"github.com/metaqio/metaq/internal/protocols/classic/proxy"

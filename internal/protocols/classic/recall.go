@@ -2,7 +2,7 @@ package classic
 
 import (
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/broker/delivery/timers"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 

@@ -2,7 +2,7 @@ package classic
 
 import (
 	"github.com/metaqio/metaq/internal/base/failure"
-	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/broker/delivery/retries"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )

@@ -23,7 +23,7 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/protocols/classic/administration"
 	"github.com/metaqio/metaq/internal/protocols/classic/proxy"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"

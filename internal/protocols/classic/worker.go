@@ -2,8 +2,8 @@ package classic
 
 import (
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/popping"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/delivery/popping"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/classic/auth"
 	"github.com/metaqio/metaq/internal/protocols/classic/codes"
 	"github.com/metaqio/metaq/internal/protocols/classic/proxy"

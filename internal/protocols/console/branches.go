@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/branches"
+	"github.com/metaqio/metaq/internal/broker/delivery/branches"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/storage/entry"

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )

@@ -20,7 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker/admin"
-	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/usecases/alarm"

@@ -7,9 +7,9 @@ import (
 	"github.com/metaqio/metaq/internal/base/names"
 	sizes "github.com/metaqio/metaq/internal/base/units"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
@@ -17,10 +17,10 @@ import (
 
 var (
 	limitNames = map[string]kit.Phrase{
-		limits.Messages: "Messages a second", limits.Bytes: "Bytes a second", limits.Size: "Largest body", limits.Importance: "Importance",
-		budget.Attribute: "Disk bytes a second", limits.Degradation: "Degradation", sample.DiskLimit: "Disk reads",
+		limitconfig.Messages: "Messages a second", limitconfig.Bytes: "Bytes a second", limitconfig.Size: "Largest body", limitconfig.Importance: "Importance",
+		diskbudget.Attribute: "Disk bytes a second", limitconfig.Degradation: "Degradation", sample.DiskLimit: "Disk reads",
 	}
-	importances      = map[string]kit.Phrase{limits.Low: "Low", limits.Normal: "Normal", limits.High: "High"}
+	importances      = map[string]kit.Phrase{limitconfig.Low: "Low", limitconfig.Normal: "Normal", limitconfig.High: "High"}
 	degradationSteps = map[string]kit.Phrase{
 		limiting.Auto: "Each node chooses", "0": "0: nothing is reduced", "1": "1: background work pauses", "2": "2: disk reads are reduced, and traces are refused",
 		"3": "3: topics of low importance are paced", "4": "4: all topics but those of high importance are paced",
@@ -55,8 +55,8 @@ func (v *view) slowedTable(list []limiting.Slowed) *ui.Table {
 			requests = v.T("Readers wait")
 		}
 		if s.SharePerHour > 0 {
-			allowed = kit.Figure(limits.HourlyText(s.SharePerHour))
-		} else if s.Limit == limits.Messages {
+			allowed = kit.Figure(limitconfig.HourlyText(s.SharePerHour))
+		} else if s.Limit == limitconfig.Messages {
 			allowed = optional(s.Share, kit.Rate)
 		}
 		if s.Ongoing {
@@ -139,15 +139,15 @@ func (v *view) setLimits() (*action, error) {
 		return format(n)
 	}
 	presets, change := map[string]string{
-		limits.Messages: now.MessagesText(), limits.Bytes: exact(now.Bytes, sizes.FormatSize), limits.Size: exact(now.Size, sizes.FormatSize),
-		budget.Attribute: exact(now.DiskBytes, sizes.FormatSize), limits.Importance: now.Importance,
+		limitconfig.Messages: now.MessagesText(), limitconfig.Bytes: exact(now.Bytes, sizes.FormatSize), limitconfig.Size: exact(now.Size, sizes.FormatSize),
+		diskbudget.Attribute: exact(now.DiskBytes, sizes.FormatSize), limitconfig.Importance: now.Importance,
 	}, limiting.Change{}
 	for _, attribute := range limiting.Attributes[kind] {
 		f := v.Field(limitNames[attribute], attribute, presets[attribute])
 		switch attribute {
-		case limits.Importance:
-			f.Options = append([]ui.Option{v.Option("Not set", "")}, v.NamedOptions(importances, limits.Low, limits.Normal, limits.High)...)
-		case limits.Messages:
+		case limitconfig.Importance:
+			f.Options = append([]ui.Option{v.Option("Not set", "")}, v.NamedOptions(importances, limitconfig.Low, limitconfig.Normal, limitconfig.High)...)
+		case limitconfig.Messages:
 			f = f.Hinting(v.T("A number, or a rate by the minute or hour, such as 20/m or 100/h."))
 		default:
 			f = f.Hinting(v.T("A size, such as 256KiB or 10MiB."))

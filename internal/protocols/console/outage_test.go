@@ -18,7 +18,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/console"

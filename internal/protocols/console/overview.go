@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/history"

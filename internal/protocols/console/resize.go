@@ -3,7 +3,7 @@ package console
 import (
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/resizing"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/resizing"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/manage"

@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/base/overflow"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 
-	"github.com/metaqio/metaq/internal/broker/lite"
+	"github.com/metaqio/metaq/internal/broker/delivery/lite"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 

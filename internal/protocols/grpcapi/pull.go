@@ -6,7 +6,7 @@ import (
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/message"
 )

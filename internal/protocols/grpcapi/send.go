@@ -9,8 +9,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/broker/delivery/timers"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/gateway"
 )
 

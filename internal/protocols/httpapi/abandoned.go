@@ -3,7 +3,7 @@ package httpapi
 import (
 	"net/http"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )

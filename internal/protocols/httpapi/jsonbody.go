@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/base/textfile"
 	"github.com/metaqio/metaq/internal/base/units"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 

@@ -7,9 +7,9 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -48,7 +48,7 @@ type limitsChange struct {
 func (ch *limitsChange) attributes() limiting.Change {
 	change := limiting.Change{}
 	for attribute, value := range map[string]*numberOrText{
-		limits.Messages: ch.Messages, limits.Bytes: ch.Bytes, limits.Size: ch.Size, limits.Importance: (*numberOrText)(ch.Importance), budget.Attribute: ch.DiskBytes,
+		limitconfig.Messages: ch.Messages, limitconfig.Bytes: ch.Bytes, limitconfig.Size: ch.Size, limitconfig.Importance: (*numberOrText)(ch.Importance), diskbudget.Attribute: ch.DiskBytes,
 	} {
 		if value != nil {
 			change[attribute] = string(*value)

@@ -6,8 +6,8 @@ import (
 	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/store"
-	"github.com/metaqio/metaq/internal/broker/transactions"
+	"github.com/metaqio/metaq/internal/broker/delivery/transactions"
+	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/broker/breaker"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/protocols/kafka/coordinator"
 	"github.com/metaqio/metaq/internal/transport/protocol"

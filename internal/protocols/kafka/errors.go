@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 

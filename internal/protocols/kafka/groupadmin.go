@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/protocols/kafka/coordinator"
 	"github.com/metaqio/metaq/internal/usecases/manage"

@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/kafka/batch"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/scram"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/retention"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/retention"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
@@ -33,7 +33,7 @@ const (
 // attributeOf has the attribute of each setting that can differ between topics.
 var attributeOf = map[string]string{
 	cleanupPolicy: entry.AttributeCleanup, retentionMillis: retention.AttributeRetentionTime, retentionBytes: retention.AttributeRetentionBytes,
-	maxMessageBytes: limits.Size, compactionLag: retention.AttributeCompactionLag, maxLag: retention.AttributeMaxLag,
+	maxMessageBytes: limitconfig.Size, compactionLag: retention.AttributeCompactionLag, maxLag: retention.AttributeMaxLag,
 	deleteRetention: retention.AttributeTombstoneTime,
 }
 
@@ -66,7 +66,7 @@ func (c *call) topicValues(attributes map[string]string, partitions int32) (valu
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	all := map[string]string{
 		cleanupPolicy: policy.String(), retentionMillis: number(cmp.Or(age.Milliseconds(), -1)), retentionBytes: number(size),
-		maxMessageBytes: number(min(cmp.Or(limits.SizeOf(attributes), math.MaxInt64), int64(conf.MaxMessageBytes))), timestampType: "CreateTime",
+		maxMessageBytes: number(min(cmp.Or(limitconfig.SizeOf(attributes), math.MaxInt64), int64(conf.MaxMessageBytes))), timestampType: "CreateTime",
 		compactionLag: number(times.Lag.Milliseconds()), maxLag: number(times.MaxLag.Milliseconds()), deleteRetention: number(times.Tombstone.Milliseconds()),
 		minInSync: number(int64(c.replicationFactor()/2 + 1)),
 	}

@@ -3,7 +3,7 @@ package shards
 import (
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 

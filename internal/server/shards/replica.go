@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/state/registry"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/storage/shard"

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/registry"
+	"github.com/metaqio/metaq/internal/broker/state/records"
+	"github.com/metaqio/metaq/internal/broker/state/registry"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/leader"
 )
 

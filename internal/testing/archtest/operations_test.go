@@ -26,7 +26,7 @@ const (
 	operationsFile = "testdata/operations.txt"
 	leaderPackage  = module + "/internal/leader"
 	managePackage  = module + "/internal/usecases/manage"
-	refusalPackage = module + "/internal/broker/refusal"
+	refusalPackage = module + "/internal/broker/support/refusal"
 )
 
 // TestOperationsBetweenNodesKeepTheirEncoding compares each leader.Op with what the previous release sends and expects. CBOR ignores unknown fields, so

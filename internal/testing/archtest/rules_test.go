@@ -32,8 +32,8 @@ func TestFloorsRule(t *testing.T) {
 		{"up", "message: internal/storage/kv|internal/storage/kv:", "message (floor -1) imports internal/storage/kv (floor 1)"},
 		{"same floor", "internal/storage/kv: internal/storage/commitlog|internal/storage/commitlog:", "imports point down only"},
 		{"views", "internal/storage/view/topic: internal/storage/view/group|internal/storage/view/group:", "views never know each other"},
-		{"a feature and the store", "internal/broker/store:|internal/broker/sending: internal/broker/store", ""},
-		{"features on one step", "internal/broker/pulling:|internal/broker/sending: internal/broker/pulling", "imports point down only"},
+		{"a feature and the store", "internal/broker/state/store:|internal/broker/delivery/sending: internal/broker/state/store", ""},
+		{"features on one step", "internal/broker/delivery/pulling:|internal/broker/delivery/sending: internal/broker/delivery/pulling", "imports point down only"},
 		{"a feature and the broker", "internal/broker:|internal/broker/admin: internal/broker", "imports point down only"},
 		{"unknown", "internal/pop:", "internal/pop is not in the table of floors"},
 		{"unknown below a room", "internal/storage/shard/sim:", "not in the table of floors"},
@@ -149,7 +149,7 @@ func TestDocRule(t *testing.T) {
 
 func TestFoldersRule(t *testing.T) {
 	require.Empty(t, checkFolders(house("internal/usecases/manage: internal/broker/admin internal/usecases/access message", "cmd/metaq: internal/tools/bench")))
-	require.Contains(t, checkFolders(house("internal/broker/sampling: internal/usecases/alarm"))[0], "broker must not import usecases")
+	require.Contains(t, checkFolders(house("internal/broker/observe/collector: internal/usecases/alarm"))[0], "broker must not import usecases")
 	require.Contains(t, checkFolders(house("internal/server: internal/tools/salvage"))[0], "server must not import tools")
 	require.Contains(t, checkFolders(house("internal/extras/pop:"))[0], "internal/extras is not in the list of folders")
 }

@@ -13,18 +13,18 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/archiving"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 
 // bucket is an archive in memory that can be down, or store objects without saying so.
 type bucket struct {
-	place.Place
+	objectstore.Place
 	down, silent atomic.Bool
 }
 
@@ -69,7 +69,7 @@ func (s suite) startArchived(t *testing.T, attribute string) (*rig, *client, *bu
 
 // startArchivedWith is startArchived. With unsynced, the disks forget in a power cut all that was not synced on purpose.
 func (s suite) startArchivedWith(t *testing.T, attribute string, unsynced bool) (*rig, *client, *bucket) {
-	b := &bucket{Place: place.Folder(vfs.NewMem(), "archive")}
+	b := &bucket{Place: objectstore.Folder(vfs.NewMem(), "archive")}
 	r, c := s.start(t, options{
 		stopped: true, crashable: unsynced, broker: coldIndex,
 		shard: func(o *shard.Options) {

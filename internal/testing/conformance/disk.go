@@ -17,10 +17,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/timers"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
@@ -71,7 +71,7 @@ func (s suite) TestC048ReadersOfTheDiskHoldUpNobody(t *testing.T) {
 	r, c := s.start(t, options{
 		broker: func(o *broker.Options) {
 			coldIndex(o)
-			o.Budget = budget.New(budget.Options{Slots: 2})
+			o.Budget = diskbudget.New(diskbudget.Options{Slots: 2})
 			o.Shard.CheckpointBytes = 1 << 30 // none comes by itself, so that what is new stays in memory
 			g.wrap(o)
 		},

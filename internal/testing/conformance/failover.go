@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 )
 
 // These scenarios have a member whose position is out of date, and a leader that may not remember why.

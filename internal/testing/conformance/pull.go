@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/pulling"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
@@ -294,7 +294,7 @@ func (s suite) TestAColdPullIsAnsweredLikeAHotOne(t *testing.T) {
 
 // Cold reads are limited, and answered all the same.
 func (s suite) TestManyColdPullsAreAnswered(t *testing.T) {
-	r, c := s.start(t, options{queues: 1, broker: func(o *broker.Options) { coldIndex(o); o.Budget = budget.New(budget.Options{Slots: 1}) }})
+	r, c := s.start(t, options{queues: 1, broker: func(o *broker.Options) { coldIndex(o); o.Budget = diskbudget.New(diskbudget.Options{Slots: 1}) }})
 	c.fill("T", 0, 200, strings.Repeat("x", 300))
 	r.untilCold(c, "T")
 	var answers []<-chan pulled

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/pulling"
+	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 )
 
 // remakeTopic deletes the topic T, and makes it again with one queue of so many messages.

@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
@@ -80,7 +80,7 @@ func (s suite) TestARetainedTopicMovesToAnArchiveThatIsSetLater(t *testing.T) {
 	c.sendArchived(0, 100)
 	first := c.read("T", 0, 0)[0].Position
 	r.dropLog(c)
-	b := &bucket{Place: place.Folder(vfs.NewMem(), "archive")}
+	b := &bucket{Place: objectstore.Folder(vfs.NewMem(), "archive")}
 	b.down.Store(true)
 	r.configure(func(c *broker.Config) { c.Archive = b })
 	c.sendArchived(100, 200)

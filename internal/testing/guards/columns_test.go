@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -94,7 +94,7 @@ func endApprovals(c *cell) {
 func makeReadOnly(c *cell) { c.set("PATCH", "/topics/{topic}", fields{"writable": false}, nil) }
 
 func limitSize(c *cell) {
-	c.set("PATCH", "/topics/{topic}", fields{"attributes": fields{limits.Size: "8"}}, nil)
+	c.set("PATCH", "/topics/{topic}", fields{"attributes": fields{limitconfig.Size: "8"}}, nil)
 }
 
 func limitRates(c *cell) {

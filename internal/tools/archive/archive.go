@@ -13,7 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/metaqio/metaq/internal/base/bounded"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
@@ -44,7 +44,7 @@ var (
 
 // Archive is the backups in a place.
 type Archive struct {
-	Place place.Place
+	Place objectstore.Place
 	// Progress is told how many bytes of how many are done, by any goroutine. It may be nil.
 	Progress func(done, total int64)
 

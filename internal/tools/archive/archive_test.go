@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -106,7 +106,7 @@ func TestTheRateIsKept(t *testing.T) {
 }
 
 func TestOversizedObjectsAreDamage(t *testing.T) {
-	a, o := Archive{Place: place.Folder(vfs.NewMem(), "root")}, Object{SHA256: sum(nil), Bytes: 10}
+	a, o := Archive{Place: objectstore.Folder(vfs.NewMem(), "root")}, Object{SHA256: sum(nil), Bytes: 10}
 	require.NoError(t, a.Place.Put(t.Context(), o.name(), make([]byte, 2000)))
 	_, err := a.get(t.Context(), o)
 	require.ErrorIs(t, err, ErrDamaged)

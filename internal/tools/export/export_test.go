@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -72,7 +72,7 @@ func TestFiltersAreTagsOrConditions(t *testing.T) {
 	for expression, want := range map[string][]string{
 		"odd": {sent[1], sent[3], sent[5]}, " odd ||even": sent, "none": nil, "n>=4": sent[4:], "TAGS = 'even' AND n BETWEEN 1 AND 3": sent[2:3],
 	} {
-		r.place = place.Folder(vfs.NewMem(), "lake")
+		r.place = objectstore.Folder(vfs.NewMem(), "lake")
 		r.run(func(o *Options) { o.Filter = expression })
 		require.Equal(t, want, r.all(), expression)
 	}
@@ -91,7 +91,7 @@ func TestExactlyOnceWhereverARunFails(t *testing.T) {
 	for at := int64(0); ; at++ {
 		var operations atomic.Int64
 		disk := vfs.NewCrashableMem()
-		r.place = place.Folder(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		r.place = objectstore.Folder(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && operations.Add(1) > at {
 				return syscall.ENOSPC
 			}
@@ -104,7 +104,7 @@ func TestExactlyOnceWhereverARunFails(t *testing.T) {
 			return
 		}
 		for _, next := range []vfs.FS{disk.CrashClone(vfs.CrashCloneCfg{}), disk} {
-			r.place = place.Folder(next, "lake")
+			r.place = objectstore.Folder(next, "lake")
 			if len(r.marked(successName)) > 0 || err == nil {
 				require.Equal(t, r.sent[:12], r.in(0), at)
 			}
@@ -167,7 +167,7 @@ func TestWhatRetentionRemovedIsReported(t *testing.T) {
 	require.Zero(t, r.run().Lost)
 	require.Equal(t, []int{2}, r.marked(successName))
 
-	r.place, r.warnings = place.Folder(vfs.NewMem(), "new"), nil
+	r.place, r.warnings = objectstore.Folder(vfs.NewMem(), "new"), nil
 	r.awaitRetention(4)
 	r.run()
 	require.Contains(t, strings.Join(r.warnings, "\n"), "retention has removed 12 earlier ones")

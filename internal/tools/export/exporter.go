@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/filter"
 )
 
@@ -57,7 +57,7 @@ type Status struct {
 type Exporter struct {
 	Options
 	client   *admin.Client
-	place    place.Place
+	place    objectstore.Place
 	filter   filter.Filter
 	sparse   bool // the topic is compacted, so missing offsets are no loss
 	manifest manifest
@@ -81,7 +81,7 @@ func ParseFilter(text string) (filter.Filter, error) {
 }
 
 // Open begins an export in an empty place, or continues the one that is there.
-func Open(ctx context.Context, c *admin.Client, p place.Place, o Options) (e *Exporter, err error) {
+func Open(ctx context.Context, c *admin.Client, p objectstore.Place, o Options) (e *Exporter, err error) {
 	e = &Exporter{Options: o, client: c, place: p, shards: map[string]*shard{}}
 	if e.filter, err = ParseFilter(o.Filter); err != nil {
 		return nil, fmt.Errorf("filter: %w", err)

@@ -3,7 +3,7 @@ package export
 import (
 	"time"
 
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/tools/export/table"
 	"github.com/metaqio/metaq/message"
 )
@@ -17,7 +17,7 @@ type file struct {
 	// Store times, in ms. A message at or after end waits for a later file; one outside of the other two is misdated.
 	end, tooEarly, tooLate int64
 
-	draft place.Draft
+	draft objectstore.Draft
 	table *table.Writer
 
 	rows, bytes, misdated int64

@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -96,7 +96,7 @@ func TestQueuesThatCannotBeReadAreReported(t *testing.T) {
 
 	first := r.place
 	lostAnew := func(change ...func(*Options)) int64 {
-		r.place = place.Folder(vfs.NewMem(), "new")
+		r.place = objectstore.Folder(vfs.NewMem(), "new")
 		return r.run(change...).Lost
 	}
 	require.EqualValues(t, 4, lostAnew())

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/bounded"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 )
 
 // Names in the target. Spark, Hive and pyarrow skip those that begin with an underscore or a dot.
@@ -107,7 +107,7 @@ const (
 	maxStateItems = 1 << 22
 )
 
-func getJSON(ctx context.Context, p place.Place, name string, into any) error {
+func getJSON(ctx context.Context, p objectstore.Place, name string, into any) error {
 	content, err := p.Get(ctx, name, maxStateBytes)
 	if _, large := errors.AsType[*bounded.Error](err); err != nil && !large {
 		return err
@@ -122,10 +122,10 @@ func getJSON(ctx context.Context, p place.Place, name string, into any) error {
 }
 
 // createJSON fails with [io/fs.ErrExist] if the name is taken.
-func createJSON(ctx context.Context, p place.Place, name string, value any) error {
+func createJSON(ctx context.Context, p objectstore.Place, name string, value any) error {
 	content, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	return place.PutNew(ctx, p, name, append(content, '\n'))
+	return objectstore.PutNew(ctx, p, name, append(content, '\n'))
 }

@@ -9,13 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
 func TestAnExportGoesOnWhenItsTopicReturnsToAShard(t *testing.T) {
 	t.Parallel()
-	r := &rig{T: t, place: place.Folder(vfs.NewMem(), "lake")}
+	r := &rig{T: t, place: objectstore.Folder(vfs.NewMem(), "lake")}
 	r.client = connect(t, metaqtest.StartCluster(t, metaqtest.Setting("shards", "2")).Addr())
 	fill := func(count int) {
 		q := admin.Queue{Topic: topic, Broker: "broker-b"}

@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/tools/export/table"
 	"github.com/metaqio/metaq/metaqtest"
 )
@@ -29,7 +29,7 @@ type rig struct {
 	*testing.T
 	server   *metaqtest.Server
 	client   *admin.Client
-	place    place.Place
+	place    objectstore.Place
 	first    time.Time    // the hour at the start
 	now      atomic.Int64 // the exporter's clock, in ms
 	sent     []string
@@ -38,7 +38,7 @@ type rig struct {
 
 func newRig(t *testing.T, attributes ...string) *rig {
 	t.Parallel()
-	r := &rig{T: t, server: metaqtest.Start(t, metaqtest.StoppedClock()), place: place.Folder(vfs.NewMem(), "lake")}
+	r := &rig{T: t, server: metaqtest.Start(t, metaqtest.StoppedClock()), place: objectstore.Folder(vfs.NewMem(), "lake")}
 	r.server.CreateTopic(topic, 3, attributes...)
 	r.server.Send(metaqtest.Message{Topic: "clock", Body: []byte("x")})
 	now := r.server.Messages("clock")[0].Stored
@@ -102,7 +102,7 @@ func (r *rig) run(change ...func(*Options)) Status {
 	return s
 }
 
-func names(t testing.TB, p place.Place) (all []string) {
+func names(t testing.TB, p objectstore.Place) (all []string) {
 	for f, err := range p.Walk(context.Background()) {
 		require.NoError(t, err)
 		all = append(all, f.Name)
@@ -112,7 +112,7 @@ func names(t testing.TB, p place.Place) (all []string) {
 }
 
 // bodies reads all files below a prefix that a reader would, and sorts their bodies.
-func bodies(t testing.TB, p place.Place, prefix string) (all []string) {
+func bodies(t testing.TB, p objectstore.Place, prefix string) (all []string) {
 	t.Helper()
 	for _, name := range names(t, p) {
 		if Hidden(name) || !strings.HasPrefix(name, prefix) {

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 )
 
 // shard is the export of one shard.
@@ -152,7 +152,7 @@ func (s *shard) publish(ctx context.Context, lost []loss, f *file) error {
 	}
 	if f != nil && f.rows > 0 {
 		switch err := f.draft.Publish(ctx); {
-		case err == nil, errors.Is(err, place.ErrRepeated):
+		case err == nil, errors.Is(err, objectstore.ErrRepeated):
 			s.published(f)
 		case !errors.Is(err, fs.ErrExist): // else another exporter has followed the same plan
 			return err

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 )
 
 // openTarget reads or creates the manifest, and checks that the options fit it.
@@ -182,7 +182,7 @@ func (e *Exporter) closeHour(ctx context.Context, hour time.Time) error {
 	case lost:
 		e.warn("%s gets no %s: its files %s… name the messages that it may lack", hourDir(hour), successName, lostPrefix)
 	default:
-		err = ignoreExist(place.PutNew(ctx, e.place, hourDir(hour)+"/"+successName, nil))
+		err = ignoreExist(objectstore.PutNew(ctx, e.place, hourDir(hour)+"/"+successName, nil))
 	}
 	if err != nil {
 		return err
@@ -202,9 +202,9 @@ func (e *Exporter) inspect(ctx context.Context, hour time.Time, closing bool) (l
 	}
 	for _, file := range files {
 		base := path.Base(file.Name)
-		final, draft := place.Unfinished(file.Name)
+		final, draft := objectstore.Unfinished(file.Name)
 		switch {
-		case draft && (closing && ownFile.MatchString(final) || slices.ContainsFunc(files, func(f place.File) bool { return f.Name == final })):
+		case draft && (closing && ownFile.MatchString(final) || slices.ContainsFunc(files, func(f objectstore.File) bool { return f.Name == final })):
 			if err := e.place.Delete(ctx, file.Name); err != nil {
 				return false, err
 			}

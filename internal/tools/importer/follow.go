@@ -12,7 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
 	"github.com/metaqio/metaq/internal/usecases/manage"

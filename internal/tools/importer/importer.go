@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
 	"github.com/metaqio/metaq/internal/usecases/problem"

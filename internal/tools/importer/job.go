@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
 	"github.com/metaqio/metaq/internal/transport/protocol"

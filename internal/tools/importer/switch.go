@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
 	"github.com/metaqio/metaq/internal/transport/protocol"

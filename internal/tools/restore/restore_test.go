@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
@@ -155,7 +155,7 @@ func TestABaseFromALeaderWithALongerLogDoesNotDamageTheBackup(t *testing.T) {
 
 // hooked is a place that calls a function before each Put.
 type hooked struct {
-	place.Place
+	objectstore.Place
 	put func(name string)
 }
 
@@ -214,8 +214,8 @@ func TestABackupGoesOnAfterAFullDiskAndAPowerCutAtAnyPoint(t *testing.T) {
 	resumed := 0
 	for n := int64(1); ; n++ {
 		disk := vfs.NewCrashableMem()
-		_, failure := r.tryBackup(place.Folder(failFrom(disk, n, syscall.ENOSPC), "place"))
-		p := place.Folder(disk.CrashClone(vfs.CrashCloneCfg{}), "place")
+		_, failure := r.tryBackup(objectstore.Folder(failFrom(disk, n, syscall.ENOSPC), "place"))
+		p := objectstore.Folder(disk.CrashClone(vfs.CrashCloneCfg{}), "place")
 		if failure == nil {
 			require.Equal(t, []string{"one"}, restored(t, p, time.Time{}).bodies("orders"))
 			break

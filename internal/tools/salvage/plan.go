@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/broker/salvaging"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
+	"github.com/metaqio/metaq/internal/broker/transfer/salvaging"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/packed"
-	"github.com/metaqio/metaq/internal/broker/salvaging"
-	"github.com/metaqio/metaq/internal/broker/spooled"
+	"github.com/metaqio/metaq/internal/broker/transfer/salvaging"
+	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 	"github.com/metaqio/metaq/internal/storage/entry"

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/salvaging"
+	"github.com/metaqio/metaq/internal/broker/transfer/salvaging"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/definitions"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/metaqio/metaq/internal/broker/spooled"
+	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 	"github.com/metaqio/metaq/internal/storage/spool"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 )

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/backups"
-	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/broker/transfer/backups"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/cluster/health"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/tokenbucket"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // bucket names a token bucket of wrong passwords: for a user, from a network, or both.

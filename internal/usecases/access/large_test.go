@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/state/records"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
@@ -38,7 +38,7 @@ func TestLargePrincipalsAndSlowLimitsWaitForTheDataFormat(t *testing.T) {
 	start := func() *rig {
 		upgraded.Store(false)
 		r := newEmptyRig(t, func(format int) error {
-			if format >= min(records.LargeFormat, limits.DataFormat) && !upgraded.Load() {
+			if format >= min(records.LargeFormat, limitconfig.DataFormat) && !upgraded.Load() {
 				return shard.ErrOlderMember
 			}
 			return nil
@@ -57,7 +57,9 @@ func TestLargePrincipalsAndSlowLimitsWaitForTheDataFormat(t *testing.T) {
 	require.NoError(t, r.PutRules(ctx, r.root, "ada", rules))
 
 	r = start()
-	slow := func(rate *limits.Rate) { *rate = limits.RateOf(map[string]string{limits.Messages: "20/m"}) }
+	slow := func(rate *limitconfig.Rate) {
+		*rate = limitconfig.RateOf(map[string]string{limitconfig.Messages: "20/m"})
+	}
 	r.refused(refusal.Unavailable)(r.SetLimit(ctx, r.root, "ada", slow))
 	upgraded.Store(true)
 	_, err := r.SetLimit(ctx, r.root, "ada", slow)

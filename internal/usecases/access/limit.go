@@ -6,12 +6,12 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
 )
 
 // SetLimit has change edit the rate limit of a user. Whoever may change topics may do so.
-func (s *Service) SetLimit(ctx context.Context, c *broker.Caller, name string, change func(*limits.Rate)) (u User, err error) {
+func (s *Service) SetLimit(ctx context.Context, c *broker.Caller, name string, change func(*limitconfig.Rate)) (u User, err error) {
 	if err := s.broker.Admit(c, admission.Change, admission.User.Named(name)); err != nil {
 		return u, err
 	}
@@ -27,10 +27,10 @@ func (s *Service) SetLimit(ctx context.Context, c *broker.Caller, name string, c
 }
 
 // Limits yields the users who have a rate limit, for the server itself: it checks no role.
-func (s *Service) Limits() iter.Seq2[string, limits.Rate] {
-	return func(yield func(string, limits.Rate) bool) {
+func (s *Service) Limits() iter.Seq2[string, limitconfig.Rate] {
+	return func(yield func(string, limitconfig.Rate) bool) {
 		for r := range accounts.Ascend(s.records, "") {
-			if r.Value.Limit != (limits.Rate{}) && !yield(r.Key, r.Value.Limit) {
+			if r.Value.Limit != (limitconfig.Rate{}) && !yield(r.Key, r.Value.Limit) {
 				return
 			}
 		}

@@ -11,10 +11,10 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/state/records"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 const (
@@ -157,7 +157,7 @@ func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f f
 // principalChange returns the write, if any, that makes a stored principal agree with its account. It raises the data format first.
 func (s *Service) principalChange(ctx context.Context, stored *records.Row[admission.Principal], a *account) ([]records.Change, error) {
 	p := admission.Principal{Role: a.Role, Disabled: a.Disabled, Owner: a.Owner, Keys: a.keys, Rules: a.rules, Limit: a.Limit}
-	switch needed := a.IsService() || len(a.keys)+len(a.rules) > 0 || a.Limit != (limits.Rate{}); {
+	switch needed := a.IsService() || len(a.keys)+len(a.rules) > 0 || a.Limit != (limitconfig.Rate{}); {
 	case !needed && stored.Version == 0, needed && reflect.DeepEqual(p, stored.Value):
 		return nil, nil
 	case !needed:
@@ -168,7 +168,7 @@ func (s *Service) principalChange(ctx context.Context, stored *records.Row[admis
 		format = records.LargeFormat
 	}
 	if p.Limit.MessagesPerHour > 0 {
-		format = max(format, limits.DataFormat)
+		format = max(format, limitconfig.DataFormat)
 	}
 	return []records.Change{put}, s.broker.RequireFormat(ctx, format)
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 const (
@@ -32,7 +32,7 @@ type User struct {
 	Owner    string      `json:"owner,omitempty" doc:"Of a service: the person who manages its keys, and whose approved applications count for it."`
 	SignOn   bool        `json:"sign_on,omitempty" doc:"Signs in through the OpenID provider, which sets the role at each sign-in."`
 
-	Limit limits.Rate `json:"limit,omitzero" doc:"For the user's sends, and separately for the user's reads."`
+	Limit limitconfig.Rate `json:"limit,omitzero" doc:"For the user's sends, and separately for the user's reads."`
 }
 
 // IsService reports whether the user is a program, which has keys and no password.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // Kind names a condition.

@@ -4,7 +4,7 @@ import (
 	"maps"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
 )
 

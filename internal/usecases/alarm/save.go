@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/state/records"
 )
 
 const (

@@ -3,7 +3,7 @@ package alarm
 import (
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 // takeoverNotice ends the alarm of a takeover whose old disks are gone for good.

@@ -3,7 +3,7 @@ package alarm
 import (
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 func (fs *findings) spool(node string, s sample.Spool, now time.Time) {

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/records"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/records"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // broadcastBans are the groups that may not broadcast in a controlled environment, whatever their configuration says: a group that was adopted, or

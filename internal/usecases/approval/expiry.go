@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/state/records"
 )
 
 const trials = records.Table[trial]("trials")

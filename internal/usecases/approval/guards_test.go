@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/audit"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
 )
 
 func TestOnlyItsOwnerOrAnOperatorResumesALapsedApplication(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 )
 
 func TestAnApprovalLimitsATopicWhereTheEnvironmentSaysSo(t *testing.T) {
@@ -13,7 +13,7 @@ func TestAnApprovalLimitsATopicWhereTheEnvironmentSaysSo(t *testing.T) {
 	limit := func(name string) string {
 		topic, ok := r.b.Topic(name)
 		require.True(t, ok)
-		return topic.Attributes[limits.Messages]
+		return topic.Attributes[limitconfig.Messages]
 	}
 	r.is(Approved)(r.Apply(ctx, ada, request(Topic, "free", 5)))
 	require.Empty(t, limit("free"))

@@ -12,10 +12,10 @@ import (
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/config"
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/records"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/state/records"
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -190,7 +190,7 @@ func (s *Service) provided(r *Request, old *entry.Topic, exists bool) *entry.Top
 		t.Attributes["+"+retentionAttribute] = fmt.Sprintf("%dh", r.RetentionHours)
 	}
 	if limit := s.limitOf(r); limit > 0 {
-		t.Attributes["+"+limits.Messages] = strconv.FormatInt(limit, 10)
+		t.Attributes["+"+limitconfig.Messages] = strconv.FormatInt(limit, 10)
 	}
 	return &t
 }
@@ -209,7 +209,7 @@ func (s *Service) reconfigures(r *Request) bool {
 		own := entry.RetentionTime(t.Attributes)
 		n, retention := int32(r.Queues), time.Duration(r.RetentionHours)*time.Hour
 		limit := s.limitOf(r)
-		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own || limit > 0 && float64(limit) != limits.RateOf(t.Attributes).MessagesPerSecond())
+		return ok && (n > 0 && (n != t.WriteQueues || n > t.ReadQueues) || retention > 0 && retention != own || limit > 0 && float64(limit) != limitconfig.RateOf(t.Attributes).MessagesPerSecond())
 	case Group:
 		g, ok := s.b.Group(r.Name)
 		return ok && g.BroadcastEnable != r.Broadcast

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/message"
 )

@@ -3,7 +3,7 @@ package approval
 import (
 	"iter"
 
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 // recordOverhead is subtracted from the mean size of stored messages: applicants declare bodies, and a record also has a header and properties.

@@ -6,8 +6,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/base/place"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/base/objectstore"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 func caches(rate, members int64) Request {
@@ -97,7 +97,7 @@ func TestTheCostOfATopicIncludesItsRetention(t *testing.T) {
 	q.Name = "ledger"
 
 	conf := *r.b.Config()
-	conf.Archive = place.Folder(vfs.NewMem(), "archive")
+	conf.Archive = objectstore.Folder(vfs.NewMem(), "archive")
 	r.b.Configure(conf)
 	require.Equal(t, Cost{Deliveries: 10, Bytes: 10 * 1024, LogBytes: 3 * daily, ArchiveBytes: 30 * daily}, r.is(Approved)(r.Apply(ctx, ada, q)).Cost)
 }

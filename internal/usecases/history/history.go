@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 // Retention is how far the history reaches back.

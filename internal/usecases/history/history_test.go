@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 const hour = 3600

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 // Metric names what is measured. Rates are per second.

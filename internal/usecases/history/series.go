@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 const maxPoints = 96

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -57,7 +57,7 @@ func (s *Service) Degradation(ctx context.Context, c *broker.Caller) (Degradatio
 	}
 	for _, r := range latest.Replicas {
 		if x := r.Degradation; r.Failure == "" && !slices.ContainsFunc(d.Nodes, func(n NodeStep) bool { return n.Node == r.Node }) {
-			d.Nodes = append(d.Nodes, NodeStep{r.Node, x.Step, limits.StepText(x.Step), x.Pinned, x.Since.UTC(), 1000 * x.Wait.Seconds(), x.Pace, r.HeldBytes})
+			d.Nodes = append(d.Nodes, NodeStep{r.Node, x.Step, limitconfig.StepText(x.Step), x.Pinned, x.Since.UTC(), 1000 * x.Wait.Seconds(), x.Pace, r.HeldBytes})
 		}
 	}
 	slices.SortFunc(d.Nodes, func(a, b NodeStep) int { return strings.Compare(a.Node, b.Node) })
@@ -67,7 +67,7 @@ func (s *Service) Degradation(ctx context.Context, c *broker.Caller) (Degradatio
 // Steps lists what can be pinned, and Auto first.
 func Steps() []string {
 	steps := []string{Auto}
-	for step := range limits.StepTexts {
+	for step := range limitconfig.StepTexts {
 		steps = append(steps, strconv.Itoa(step))
 	}
 	return steps

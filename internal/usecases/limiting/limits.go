@@ -11,10 +11,10 @@ import (
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/limits"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -41,9 +41,9 @@ var resources = map[string]admission.Kind{Topic: admission.Topic, Group: admissi
 
 // Attributes lists the limits that each kind can have.
 var Attributes = map[string][]string{
-	Topic: {limits.Messages, limits.Bytes, limits.Size, limits.Importance},
-	Group: {limits.Messages, limits.Bytes, budget.Attribute},
-	User:  {limits.Messages, limits.Bytes},
+	Topic: {limitconfig.Messages, limitconfig.Bytes, limitconfig.Size, limitconfig.Importance},
+	Group: {limitconfig.Messages, limitconfig.Bytes, diskbudget.Attribute},
+	User:  {limitconfig.Messages, limitconfig.Bytes},
 }
 
 // Limits are those of a topic, group or user. A missing value is no limit.
@@ -57,7 +57,7 @@ type Limits struct {
 
 // Values are the figures of limits.
 type Values struct {
-	limits.Rate
+	limitconfig.Rate
 	Size       int64  `json:"size,omitempty" doc:"Of a topic: the largest body, in bytes."`
 	Importance string `json:"importance,omitempty" enum:"low,normal,high" doc:"Of a topic: decides at which step of degradation it is paced."`
 	DiskBytes  int64  `json:"disk_bytes,omitempty" doc:"Of a group: bytes a second that it may read from the disk of each node."`
@@ -66,13 +66,13 @@ type Values struct {
 func (l Limits) key() string { return l.Kind + " " + l.Name + " " + l.Shard }
 
 func topicValues(attributes map[string]string) Values {
-	return Values{Rate: limits.RateOf(attributes), Size: limits.SizeOf(attributes), Importance: attributes[limits.Importance]}
+	return Values{Rate: limitconfig.RateOf(attributes), Size: limitconfig.SizeOf(attributes), Importance: attributes[limitconfig.Importance]}
 }
 
 func groupValues(attributes map[string]string) Values {
-	v := Values{Rate: limits.RateOf(attributes)}
-	if text, ok := attributes[budget.Attribute]; ok {
-		rate, _ := budget.ParseLimit(text) // a wrong value, which an older release may have stored, is no limit
+	v := Values{Rate: limitconfig.RateOf(attributes)}
+	if text, ok := attributes[diskbudget.Attribute]; ok {
+		rate, _ := diskbudget.ParseLimit(text) // a wrong value, which an older release may have stored, is no limit
 		v.DiskBytes = int64(math.Ceil(rate))
 	}
 	return v
@@ -165,12 +165,12 @@ func storedValue(attribute, text string) (string, error) {
 	switch {
 	case text == "":
 		return "", nil
-	case attribute == budget.Attribute:
-		_, err := budget.ParseLimit(text)
+	case attribute == diskbudget.Attribute:
+		_, err := diskbudget.ParseLimit(text)
 		return text, err
-	case attribute != limits.Importance:
-		return limits.Canonical(attribute, text)
-	case text != limits.Low && text != limits.Normal && text != limits.High:
+	case attribute != limitconfig.Importance:
+		return limitconfig.Canonical(attribute, text)
+	case text != limitconfig.Low && text != limitconfig.Normal && text != limitconfig.High:
 		return "", invalid("importance is %.40q; low, normal and high are possible", text)
 	}
 	return text, nil
@@ -205,12 +205,12 @@ func (s *Service) Set(ctx context.Context, c *broker.Caller, kind, name string, 
 	return l, err
 }
 
-func (ch Change) apply(rate *limits.Rate) {
-	next := limits.RateOf(ch)
-	if _, ok := ch[limits.Messages]; ok {
+func (ch Change) apply(rate *limitconfig.Rate) {
+	next := limitconfig.RateOf(ch)
+	if _, ok := ch[limitconfig.Messages]; ok {
 		rate.Messages, rate.MessagesPerHour = next.Messages, next.MessagesPerHour
 	}
-	if _, ok := ch[limits.Bytes]; ok {
+	if _, ok := ch[limitconfig.Bytes]; ok {
 		rate.Bytes = next.Bytes
 	}
 }

@@ -1,6 +1,6 @@
 package manage
 
-import "github.com/metaqio/metaq/internal/broker/partitions"
+import "github.com/metaqio/metaq/internal/broker/state/partitions"
 
 // TopicPartition is a partition as Kafka's clients number it, in a topic by its stored name.
 type TopicPartition struct {

@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 var auditOp = Define("audit", func(ctx context.Context, s Shard, change audit.Change) (done struct{}, _ error) {

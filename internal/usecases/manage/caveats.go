@@ -7,10 +7,10 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/breaker"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/clients"
-	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -76,7 +76,7 @@ func (c *Caveats) Of(config *GroupConfig) (warnings []string) {
 	}
 	a := config.Attributes
 	add(!config.Consume || a[breaker.AttributeOpen] == "true", c.Hold)
-	add(a[limits.Messages]+a[limits.Bytes]+a[budget.Attribute] != "", c.Limits)
+	add(a[limitconfig.Messages]+a[limitconfig.Bytes]+a[diskbudget.Attribute] != "", c.Limits)
 	add(a[breaker.AttributeMode] == breaker.Hold, c.Breaker)
 	add(config.RetryMax != entry.DefaultGroup("").RetryMaxTimes, c.Retries)
 	return warnings

@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 var changesOp = DefineRead("changes", func(_ context.Context, s Shard, q audit.Query) (page Page[audit.Event], _ error) {

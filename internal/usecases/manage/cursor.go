@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // mark is a place in what one shard has of a list.

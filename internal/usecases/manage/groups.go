@@ -9,7 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/sampling"
+	"github.com/metaqio/metaq/internal/broker/observe/collector"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -68,7 +68,7 @@ func (s Shard) progress(name string, topics ...string) (list []Progress) {
 			}
 			if queue := p.Queue; p.InFlight > 0 {
 				if p.Oldest < p.Offset {
-					queue = sampling.PoppedMessages
+					queue = collector.PoppedMessages
 				}
 				p.StalledMillis = min(s.Sampler.Stalled(name, topic, queue, p.Oldest).Milliseconds(), p.LagMillis)
 			}

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 )
 
 // importOp is an operation at the leader of a shard that is being imported.

@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/letters"
-	"github.com/metaqio/metaq/internal/broker/search"
+	"github.com/metaqio/metaq/internal/broker/delivery/letters"
+	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/spelling"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 func noTopic(name string) error {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/store"
+	"github.com/metaqio/metaq/internal/broker/state/store"
 )
 
 // offsetsOf names the offsets of a group in a topic, or those of one of its members that broadcast.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admin"
-	"github.com/metaqio/metaq/internal/broker/letters"
-	"github.com/metaqio/metaq/internal/broker/sending"
-	"github.com/metaqio/metaq/internal/broker/timers"
+	"github.com/metaqio/metaq/internal/broker/delivery/letters"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/timers"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )

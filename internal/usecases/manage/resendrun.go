@@ -11,9 +11,9 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/letters"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/broker/delivery/letters"
+	"github.com/metaqio/metaq/internal/broker/delivery/retries"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/message"
 )
 

@@ -12,9 +12,9 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/partitions"
-	"github.com/metaqio/metaq/internal/broker/sample"
-	"github.com/metaqio/metaq/internal/broker/sampling"
+	"github.com/metaqio/metaq/internal/broker/observe/collector"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
+	"github.com/metaqio/metaq/internal/broker/state/partitions"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -39,7 +39,7 @@ type TopicUsage struct {
 	Warnings   sample.SendWarnings    `json:"warnings" doc:"Counted by the leaders of the shards since their start."`
 }
 
-func (s Shard) topicUsage(u sampling.Usage) TopicUsage {
+func (s Shard) topicUsage(u collector.Usage) TopicUsage {
 	return TopicUsage{u.Size, map[string]sample.Size{s.Name: u.Size}, u.Warnings}
 }
 

@@ -3,8 +3,8 @@ package monitoring
 import (
 	"sync/atomic"
 
-	"github.com/metaqio/metaq/internal/broker/archiving"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 const aboutArchive = "Archive"

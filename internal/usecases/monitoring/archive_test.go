@@ -9,16 +9,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
 // scrapeOfAnArchive returns the metrics of a broker that has uploaded objects.
 func scrapeOfAnArchive(t *testing.T) string {
 	b, conf := openBroker(t, vfs.NewMem()), broker.Defaults()
-	conf.Archive, conf.RetentionBytes, conf.RetentionPeriod = place.Folder(vfs.NewMem(), "archive"), 1<<20, 5*time.Millisecond
+	conf.Archive, conf.RetentionBytes, conf.RetentionPeriod = objectstore.Folder(vfs.NewMem(), "archive"), 1<<20, 5*time.Millisecond
 	b.Configure(conf)
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error)

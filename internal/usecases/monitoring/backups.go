@@ -1,6 +1,6 @@
 package monitoring
 
-import "github.com/metaqio/metaq/internal/broker/backups"
+import "github.com/metaqio/metaq/internal/broker/transfer/backups"
 
 const aboutBackups = "Backups"
 

@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/backups"
+	"github.com/metaqio/metaq/internal/broker/transfer/backups"
 )
 
 func TestTheAgeOfTheNewestBackup(t *testing.T) {

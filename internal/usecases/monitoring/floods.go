@@ -3,8 +3,8 @@ package monitoring
 import (
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 const aboutFloods = "Limits, breakers and degradation"
@@ -66,7 +66,7 @@ func diskWaits(s *scrape, emit func(float64, ...string)) {
 	if s.opts.Control == nil {
 		return
 	}
-	waited := slices.DeleteFunc(s.opts.Control.Budget().Snapshot().Groups, func(u budget.Usage) bool { return u.Group == budget.Server || u.Delays.Count == 0 })
+	waited := slices.DeleteFunc(s.opts.Control.Budget().Snapshot().Groups, func(u diskbudget.Usage) bool { return u.Group == diskbudget.Server || u.Delays.Count == 0 })
 	for _, u := range waited[:min(len(waited), maxSlowed)] {
 		emit(u.Delays.Held.Seconds(), u.Group)
 	}

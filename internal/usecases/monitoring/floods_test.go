@@ -6,10 +6,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/breaker"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/gate"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/flow/readgate"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/view/group"
 )
@@ -26,13 +26,13 @@ func scrapeOfAFlood(t *testing.T) string {
 	}
 
 	require.NoError(t, b.Admin(tester).PutGroup(t.Context(), entry.DefaultGroup("G")))
-	b.Breakers.Delivered(gate.Reader{Group: &group.Group{Group: entry.DefaultGroup("G")}}, gate.Delivery{First: 100})
+	b.Breakers.Delivered(readgate.Reader{Group: &group.Group{Group: entry.DefaultGroup("G")}}, readgate.Delivery{First: 100})
 	for range 51 {
 		b.Breakers.Failed("G", breaker.Failure{First: true})
 	}
 
 	for range 2 {
-		turn, err := b.Budget().Enter(t.Context(), budget.Reader{Group: "G", Limit: 1000})
+		turn, err := b.Budget().Enter(t.Context(), diskbudget.Reader{Group: "G", Limit: 1000})
 		require.NoError(t, err)
 		turn.Charge(1200)
 		turn.Leave()

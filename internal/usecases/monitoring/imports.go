@@ -3,7 +3,7 @@ package monitoring
 import (
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/importing"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 )
 
 // importFamilies come from the control shard's leader only, so that a sum over all nodes counts each import once.

@@ -9,8 +9,8 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 
-	"github.com/metaqio/metaq/internal/broker/metrics"
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/metrics"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 const (

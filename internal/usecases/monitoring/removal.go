@@ -1,6 +1,6 @@
 package monitoring
 
-import "github.com/metaqio/metaq/internal/broker/resizing"
+import "github.com/metaqio/metaq/internal/broker/lifecycle/resizing"
 
 func removalFamilies() []family {
 	return []family{{

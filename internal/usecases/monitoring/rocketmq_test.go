@@ -10,7 +10,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/broker/retries"
+	"github.com/metaqio/metaq/internal/broker/delivery/retries"
 )
 
 // The differences from Apache RocketMQ, which docs/reference/metrics.md states. Names are without rocketmq_.

@@ -1,6 +1,6 @@
 package monitoring
 
-import "github.com/metaqio/metaq/internal/broker/sample"
+import "github.com/metaqio/metaq/internal/broker/observe/sample"
 
 func spoolFamilies() []family {
 	of := func(name string, k kind, help string, value func(sample.Spool) int64) family {

@@ -1,6 +1,6 @@
 package monitoring
 
-import "github.com/metaqio/metaq/internal/broker/sample"
+import "github.com/metaqio/metaq/internal/broker/observe/sample"
 
 func standbyFamilies() []family {
 	of := func(name, help string, value func(sample.Standby) float64) family {

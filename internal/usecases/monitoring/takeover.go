@@ -1,6 +1,6 @@
 package monitoring
 
-import "github.com/metaqio/metaq/internal/broker/sample"
+import "github.com/metaqio/metaq/internal/broker/observe/sample"
 
 func takeoverFamilies() []family {
 	of := func(name, help string, value func(sample.Takeover) float64) family {

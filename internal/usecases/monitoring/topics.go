@@ -3,7 +3,7 @@ package monitoring
 import (
 	"cmp"
 
-	"github.com/metaqio/metaq/internal/broker/sample"
+	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
 func topicFamilies() []family {

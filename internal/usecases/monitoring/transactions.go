@@ -2,7 +2,7 @@ package monitoring
 
 import (
 	"github.com/metaqio/metaq/internal/base/stats"
-	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 

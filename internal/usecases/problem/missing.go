@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // causeOf words a refusal for people: with the dots of names, and without RocketMQ's texts for a missing topic or group.

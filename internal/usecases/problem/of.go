@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // kinds has the status and the usual next step of a reason. The others are the client's mistakes.

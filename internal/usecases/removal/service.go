@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/audit"
-	"github.com/metaqio/metaq/internal/broker/config"
+	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/usecases/manage"

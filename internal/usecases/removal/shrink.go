@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/metaqio/metaq/internal/broker/importing"
-	"github.com/metaqio/metaq/internal/broker/partitions"
+	"github.com/metaqio/metaq/internal/broker/state/partitions"
+	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )

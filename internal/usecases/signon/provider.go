@@ -21,7 +21,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/bounded"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/usecases/access"
 )
 

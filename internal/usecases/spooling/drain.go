@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/spooled"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/storage/spool"
 )

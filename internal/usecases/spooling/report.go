@@ -9,7 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/spooled"
+	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 	"github.com/metaqio/metaq/internal/leader"
 )
 

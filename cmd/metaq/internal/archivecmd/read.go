@@ -22,7 +22,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/blocks"
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/storage/object"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
@@ -61,11 +61,11 @@ func newRead() *cobra.Command {
 }
 
 // findObjects lists the objects at an address in the order of their logs. Those in the folders of other topics are left out.
-func findObjects(ctx context.Context, address, topic string) (from place.Place, objects []string, err error) {
+func findObjects(ctx context.Context, address, topic string) (from objectstore.Place, objects []string, err error) {
 	if info, err := os.Stat(address); err == nil && !info.IsDir() {
 		address, objects = filepath.Dir(address), []string{filepath.Base(address)}
 	}
-	if from, err = place.Open(address, place.Private, os.Getenv); err != nil || objects != nil {
+	if from, err = objectstore.Open(address, objectstore.Private, os.Getenv); err != nil || objects != nil {
 		return from, objects, err
 	}
 	for file, err := range from.Walk(ctx) {
@@ -113,7 +113,7 @@ func (r *reader) forgetBefore(name string) {
 	r.folder = folder
 }
 
-func (r *reader) read(ctx context.Context, from place.Place, name string) error {
+func (r *reader) read(ctx context.Context, from objectstore.Place, name string) error {
 	r.forgetBefore(name)
 	content, err := from.Get(ctx, name, object.MaxBytes)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/tools/archive"
 )
 
@@ -32,7 +32,7 @@ func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Con
 	address := cmd.Flags().String(name, "", "the `LOCATION` of the backups: a folder, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX")
 	cmd.Args = cli.Args(cobra.NoArgs)
 	return func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
-		p, err := place.Open(*address, place.Private, os.Getenv)
+		p, err := objectstore.Open(*address, objectstore.Private, os.Getenv)
 		if err != nil {
 			return cli.Usagef("--%s: %w", name, err)
 		}

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
@@ -41,7 +41,7 @@ type messageRate string
 // MarshalJSON implements json.Marshaler.
 func (m messageRate) MarshalJSON() ([]byte, error) { return []byte(m), nil }
 
-func rateOf(limit limits.Rate) (r rate) {
+func rateOf(limit limitconfig.Rate) (r rate) {
 	if limit.Messages > 0 {
 		r.Messages = new(messageRate(strconv.FormatInt(limit.Messages, 10)))
 	}
@@ -56,21 +56,21 @@ func rateOf(limit limits.Rate) (r rate) {
 
 // change returns the change that sets exactly this limit.
 func (r rate) change() (limiting.Change, error) {
-	change := limiting.Change{limits.Messages: "", limits.Bytes: ""}
+	change := limiting.Change{limitconfig.Messages: "", limitconfig.Bytes: ""}
 	if r.Bytes != nil {
-		change[limits.Bytes] = strconv.FormatInt(*r.Bytes, 10)
+		change[limitconfig.Bytes] = strconv.FormatInt(*r.Bytes, 10)
 	}
 	if r.Messages != nil {
-		change[limits.Messages] = cmp.Or(strings.ReplaceAll(strings.TrimSuffix(string(*r.Messages), ".0"), "_", ""), "0") // as other numbers of the file
+		change[limitconfig.Messages] = cmp.Or(strings.ReplaceAll(strings.TrimSuffix(string(*r.Messages), ".0"), "_", ""), "0") // as other numbers of the file
 	}
 	change, err := change.Checked(limiting.User)
 	if err != nil || r.MessagesPerHour == nil {
 		return change, err
 	}
-	given := limits.RateOf(change)
-	change[limits.Messages] = fmt.Sprintf("%d/h", *r.MessagesPerHour)
+	given := limitconfig.RateOf(change)
+	change[limitconfig.Messages] = fmt.Sprintf("%d/h", *r.MessagesPerHour)
 	change, err = change.Checked(limiting.User)
-	if exact := limits.RateOf(change); err == nil && r.Messages != nil && given != exact && given.MessagesText() != strconv.FormatInt(exact.Messages, 10) {
+	if exact := limitconfig.RateOf(change); err == nil && r.Messages != nil && given != exact && given.MessagesText() != strconv.FormatInt(exact.Messages, 10) {
 		err = fmt.Errorf("its limit has messages: %s and messages_per_hour: %d, which disagree: keep one of the two", *r.Messages, *r.MessagesPerHour)
 	}
 	return change, err
@@ -86,7 +86,7 @@ func (s *state) exportAccess() (accounts []account) {
 		}
 		if u := s.users[name]; u.IsService() {
 			accounts = append(accounts, account{Service: name, Owner: u.Owner, Rules: rules, Limit: rateOf(u.Limit)})
-		} else if len(rules) > 0 || u.Limit != (limits.Rate{}) {
+		} else if len(rules) > 0 || u.Limit != (limitconfig.Rate{}) {
 			accounts = append(accounts, account{Person: name, Rules: rules, Limit: rateOf(u.Limit)})
 		}
 	}
@@ -135,10 +135,10 @@ func (p *plan) planAccount(a account) {
 			return p.api.Do(ctx, http.MethodPatch, path, access.UserChange{Owner: &a.Owner}, nil)
 		})
 	}
-	if changed := definitions.Differences(account{Limit: rateOf(old.Limit)}, account{Limit: rateOf(limits.RateOf(limit))}); len(changed) > 0 {
+	if changed := definitions.Differences(account{Limit: rateOf(old.Limit)}, account{Limit: rateOf(limitconfig.RateOf(limit))}); len(changed) > 0 {
 		differences = append(differences, changed...)
 		requests = append(requests, func(ctx context.Context) error {
-			body := map[string]string{"messages": limit[limits.Messages], "bytes": limit[limits.Bytes]}
+			body := map[string]string{"messages": limit[limitconfig.Messages], "bytes": limit[limitconfig.Bytes]}
 			return p.api.Do(ctx, http.MethodPatch, "/limits/user/"+url.PathEscape(name), body, nil)
 		})
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/compress"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/tools/export"
 	"github.com/metaqio/metaq/internal/tools/export/table"
 	"github.com/metaqio/metaq/message"
@@ -73,7 +73,7 @@ func newParquet() *cobra.Command {
 }
 
 // resolve checks the flags, and completes the options.
-func (f *parquetFlags) resolve(cmd *cobra.Command) (target place.Place, err error) {
+func (f *parquetFlags) resolve(cmd *cobra.Command) (target objectstore.Place, err error) {
 	for _, name := range []string{"from", "until", "filter", "group", "bodies"} { // an unset variable of a script
 		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
 			return nil, cli.Usagef("--%s is empty", name)
@@ -88,7 +88,7 @@ func (f *parquetFlags) resolve(cmd *cobra.Command) (target place.Place, err erro
 	if _, err := export.ParseFilter(f.Filter); err != nil {
 		return nil, cli.Usagef("--filter: %w", err)
 	}
-	if target, err = place.Open(f.to, place.Shared, os.Getenv); err != nil {
+	if target, err = objectstore.Open(f.to, objectstore.Shared, os.Getenv); err != nil {
 		return nil, cli.Usagef("--to: %w", err)
 	}
 	f.Bodies, err = bodyStore(f.bodies)
@@ -139,7 +139,7 @@ func bodyStore(address string) (func(context.Context, string) ([]byte, error), e
 			return nil, errors.New("the body is in a store outside of the servers: name its folder or bucket with --bodies")
 		}, nil
 	}
-	store, err := place.Open(address, place.Private, os.Getenv)
+	store, err := objectstore.Open(address, objectstore.Private, os.Getenv)
 	if err == nil && !strings.Contains(address, "://") {
 		_, err = os.Stat(address) // else each body would count as lost
 	}

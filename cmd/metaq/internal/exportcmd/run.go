@@ -11,7 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/base/place"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/tools/export"
 )
 
@@ -58,7 +58,7 @@ func (d *display) showProgress(ctx context.Context, e *export.Exporter) {
 	}
 }
 
-func (f *parquetFlags) run(ctx context.Context, cmd *cobra.Command, c *admin.Client, target place.Place, format cli.Format) error {
+func (f *parquetFlags) run(ctx context.Context, cmd *cobra.Command, c *admin.Client, target objectstore.Place, format cli.Format) error {
 	d := &display{cmd: cmd, line: cli.NewStatusLine(cmd)}
 	f.Warn = func(text string) { d.print("warning: " + text) }
 	e, err := export.Open(ctx, c, target, f.Options)

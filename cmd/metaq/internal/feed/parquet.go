@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/client/admin"
+	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/base/orderkey"
-	"github.com/metaqio/metaq/internal/base/place"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/tools/export"
 	"github.com/metaqio/metaq/internal/tools/export/table"
 	"github.com/metaqio/metaq/message"
@@ -31,13 +31,13 @@ type Replay struct {
 	Skip      int           // rows
 	Warn      func(text string)
 
-	place   place.Place
-	files   []place.File // not begun
-	file    place.File
-	content place.Content // of file; nil between files
-	reader  *table.Reader // of content
-	row     int           // the number of the last one, counted over all files
-	limit   int           // of a body at the servers; 0: not asked yet
+	place   objectstore.Place
+	files   []objectstore.File // not begun
+	file    objectstore.File
+	content objectstore.Content // of file; nil between files
+	reader  *table.Reader       // of content
+	row     int                 // the number of the last one, counted over all files
+	limit   int                 // of a body at the servers; 0: not asked yet
 }
 
 // Open lists the files at an address, which is one file, a folder or a prefix of a bucket.
@@ -74,8 +74,8 @@ func (r *Replay) list(ctx context.Context, address string) (err error) {
 	} else if !info.IsDir() {
 		dir, name = filepath.Dir(address), filepath.Base(address)
 	}
-	if r.place, err = place.Open(dir, place.Private, os.Getenv); err != nil || name != "" {
-		r.files = []place.File{{Name: name}}
+	if r.place, err = objectstore.Open(dir, objectstore.Private, os.Getenv); err != nil || name != "" {
+		r.files = []objectstore.File{{Name: name}}
 		return err
 	}
 	for f, err := range r.place.Walk(ctx) {
@@ -92,7 +92,7 @@ func (r *Replay) list(ctx context.Context, address string) (err error) {
 	if len(r.files) == 0 {
 		return fmt.Errorf("%s has no .parquet file", r.place)
 	}
-	slices.SortFunc(r.files, func(a, b place.File) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(r.files, func(a, b objectstore.File) int { return strings.Compare(a.Name, b.Name) })
 	return nil
 }
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/units"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 )
 
@@ -78,11 +78,11 @@ const none = "none"
 
 // limitFlags are the flags of set. With _ for -, each is also a field of the request.
 var limitFlags = []struct{ name, attribute, usage string }{
-	{"messages", limits.Messages, "`COUNT` of messages a second, like 1000, or a minute or an hour, like 20/m and 100/h"},
-	{"bytes", limits.Bytes, "`SIZE` a second, like 10MiB"},
-	{"size", limits.Size, "of a topic: `SIZE` of the largest body, like 256KiB"},
-	{"importance", limits.Importance, "of a topic: `LEVEL` low, normal or high, which decides when an overloaded node paces it"},
-	{"disk-bytes", budget.Attribute, "of a group: `SIZE` a second that it may read from the disk of each node"},
+	{"messages", limitconfig.Messages, "`COUNT` of messages a second, like 1000, or a minute or an hour, like 20/m and 100/h"},
+	{"bytes", limitconfig.Bytes, "`SIZE` a second, like 10MiB"},
+	{"size", limitconfig.Size, "of a topic: `SIZE` of the largest body, like 256KiB"},
+	{"importance", limitconfig.Importance, "of a topic: `LEVEL` low, normal or high, which decides when an overloaded node paces it"},
+	{"disk-bytes", diskbudget.Attribute, "of a group: `SIZE` a second that it may read from the disk of each node"},
 }
 
 func newSet() *cobra.Command {
@@ -97,7 +97,7 @@ func newSet() *cobra.Command {
 	for _, f := range limitFlags {
 		cmd.Flags().String(f.name, "", f.usage)
 	}
-	_ = cmd.RegisterFlagCompletionFunc("importance", cli.Keywords(limits.Low, limits.Normal, limits.High, none).Complete) // the flag exists
+	_ = cmd.RegisterFlagCompletionFunc("importance", cli.Keywords(limitconfig.Low, limitconfig.Normal, limitconfig.High, none).Complete) // the flag exists
 	return cli.Calling(cmd, checkKind(cobra.ExactArgs(2)), func(ctx context.Context, c cli.Call) error {
 		change, request := limiting.Change{}, map[string]string{}
 		for _, f := range limitFlags {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/broker/limits"
+	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 )
 
@@ -27,8 +27,8 @@ func newSlowed() *cobra.Command {
 				requests = "reads"
 			}
 			if s.SharePerHour > 0 {
-				allowed = limits.HourlyText(s.SharePerHour)
-			} else if s.Limit == limits.Messages {
+				allowed = limitconfig.HourlyText(s.SharePerHour)
+			} else if s.Limit == limitconfig.Messages {
 				allowed = strconv.FormatInt(s.Share, 10)
 			}
 			if s.Ongoing {
@@ -62,7 +62,7 @@ func newDegradation() *cobra.Command {
 
 func newPin() *cobra.Command {
 	var steps strings.Builder
-	for step, text := range limits.StepTexts {
+	for step, text := range limitconfig.StepTexts {
 		fmt.Fprintf(&steps, "\n  %d  %s", step, text)
 	}
 	cmd := &cobra.Command{
@@ -74,7 +74,7 @@ func newPin() *cobra.Command {
 	return cli.Calling(cmd, cobra.MatchAll(cobra.ExactArgs(1), check), func(ctx context.Context, c cli.Call) error {
 		done := "each node chooses its step by how long sends wait"
 		if step, err := strconv.Atoi(c.Args[0]); err == nil {
-			done = fmt.Sprintf("all nodes stay at step %d: %s", step, limits.StepText(step))
+			done = fmt.Sprintf("all nodes stay at step %d: %s", step, limitconfig.StepText(step))
 		}
 		return c.Change(ctx, http.MethodPut, "/degradation", map[string]string{"step": c.Args[0]}, done)
 	})

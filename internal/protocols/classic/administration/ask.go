@@ -3,7 +3,7 @@ package administration
 import (
 	"context"
 
-	"github.com/metaqio/metaq/internal/broker/clients"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/budget"
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
@@ -25,9 +25,9 @@ func limitColdReads(ctx context.Context, r *request) *protocol.Command {
 		n, err := strconv.ParseInt(strings.TrimSpace(threshold), 10, 64)
 		if err != nil || n <= 0 {
 			return r.fail(refusal.New(refusal.InvalidParameter, "the threshold of group %.120q is %.60q, but it has to be a whole number of bytes in %s, "+
-				"at least 1, like 52428800; removeColdDataFlowCtrGroupConfig removes the limit", group, threshold, budget.Window))
+				"at least 1, like 52428800; removeColdDataFlowCtrGroupConfig removes the limit", group, threshold, diskbudget.Window))
 		}
-		values[group] = fmt.Sprintf("%d/%s", n, budget.Window)
+		values[group] = fmt.Sprintf("%d/%s", n, diskbudget.Window)
 	}
 	return setDiskLimits(ctx, r, values)
 }
@@ -43,7 +43,7 @@ func setDiskLimits(ctx context.Context, r *request, byGroup map[string]string) *
 			return r.fail(err)
 		}
 	}
-	if err := r.admin().SetGroupAttribute(ctx, budget.Attribute, byGroup); err != nil {
+	if err := r.admin().SetGroupAttribute(ctx, diskbudget.Attribute, byGroup); err != nil {
 		return r.fail(err)
 	}
 	return r.ok()
@@ -69,13 +69,13 @@ func coldReads(_ context.Context, r *request) *protocol.Command {
 	now := r.b.Budget().Snapshot()
 	info := coldReadInfo{Readers: map[string]coldReader{}, Thresholds: map[string]int64{}, NodeThreshold: threshold(now.Limit), Bytes: now.Recent}
 	for _, u := range now.Groups {
-		if u.Group != budget.Server && time.Since(u.Last) < time.Minute {
+		if u.Group != diskbudget.Server && time.Since(u.Last) < time.Minute {
 			info.Readers[u.Group] = coldReader{Bytes: u.Recent, First: u.First.UnixMilli(), Last: u.Last.UnixMilli()}
 		}
 	}
 	groups, _, _ := r.b.Registry.Groups()
 	for i := range groups {
-		if limit := budget.LimitOf(groups[i].Attributes); limit > 0 {
+		if limit := diskbudget.LimitOf(groups[i].Attributes); limit > 0 {
 			info.Thresholds[groups[i].Name] = threshold(limit)
 		}
 	}
@@ -83,7 +83,7 @@ func coldReads(_ context.Context, r *request) *protocol.Command {
 }
 
 func threshold(bytesPerSecond float64) int64 {
-	bytes := math.Round(bytesPerSecond * budget.Window.Seconds())
+	bytes := math.Round(bytesPerSecond * diskbudget.Window.Seconds())
 	if bytes >= math.MaxInt64 {
 		return math.MaxInt64
 	}

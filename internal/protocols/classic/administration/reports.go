@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/admin"
-	"github.com/metaqio/metaq/internal/broker/metrics"
+	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 

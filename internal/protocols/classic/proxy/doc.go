@@ -30,7 +30,7 @@
 //     running share the next search.
 //  3. The proxy repeats the sends in order. Each send takes the oldest unclaimed record with the same topic, body and properties, and is
 //     answered from that record. A send that finds no record is stored. For this comparison, every property that the broker adds to a message
-//     or removes from it must be listed in internal/broker/sending/earlier.go.
+//     or removes from it must be listed in internal/broker/delivery/sending/earlier.go.
 //
 // If no leader settles a send, or if another kind of write stays unanswered, the proxy closes the connection, which every client takes for an
 // unknown outcome. Sending the request again could duplicate it, and a refusal would say that nothing was stored.

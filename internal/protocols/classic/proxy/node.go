@@ -11,7 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/spooled"
+	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 )
 
 // defaultHold is longer than an election, and shorter than the 3 s that clients wait.

@@ -4,8 +4,8 @@ import (
 	"net/netip"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/refusal"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/classic/auth"
 	"github.com/metaqio/metaq/internal/protocols/classic/codes"
 	"github.com/metaqio/metaq/internal/transport/protocol"

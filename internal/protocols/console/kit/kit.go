@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/metaqio/metaq/internal/broker/refusal"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
 // Refresh is the seconds between reloads of a page that moves.

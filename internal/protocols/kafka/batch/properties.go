@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"unicode/utf8"
 
-	"github.com/metaqio/metaq/internal/broker/retention"
-	"github.com/metaqio/metaq/internal/broker/sending"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/lifecycle/retention"
 	"github.com/metaqio/metaq/message"
 )
 

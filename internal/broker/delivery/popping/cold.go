@@ -1,0 +1,177 @@
+package popping
+
+import (
+	"context"
+	"math"
+
+	"github.com/metaqio/metaq/internal/broker/delivery/match"
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// aheadEntries is how much of a queue's index is read at once for pops.
+const aheadEntries = 4096
+
+// Warm reads what a Pop needs that was not in memory, for one queue at least. Then the pop is to be tried again, in a pass.
+// [diskbudget.ErrLimited]: the group has got no turn at the disk.
+func (s *Service) Warm(ctx context.Context, r *Request) error {
+	turn, err := s.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
+	if err != nil {
+		return err
+	}
+	defer turn.Leave()
+	if done, err := s.warmFIFO(ctx, r, turn); done {
+		return err
+	}
+	p := s.beginCold(turn)
+	look, err := p.lookColdPop(r)
+	if err != nil || look == nil {
+		return err
+	}
+	if look.unplaced {
+		return p.placeCold(ctx, string(r.Group), string(look.topic), look.scan.Queue.ID(), look.high)
+	}
+	if look.coldIndex {
+		n, err := s.store.ReadStored(turn, look.stored, look.scan.Offset, look.found[:cap(look.found)], false)
+		if err != nil {
+			return err
+		}
+		look.found, look.high = look.found[:n], look.stored.End()
+	}
+	a, err := p.chooseAhead(look, r)
+	if err != nil {
+		return err
+	}
+	look.by.mu.Lock()
+	look.by.cursor(look.kind, look.scan.Queue.ID()).ahead = a
+	look.by.mu.Unlock()
+	return nil
+}
+
+// AwaitTurn waits for the turn at the disk that a group owes. Waiting before a pop spends no time of a lease. See Warm for the error.
+func (s *Service) AwaitTurn(ctx context.Context, r *Request) error {
+	turn, err := s.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
+	if err == nil {
+		turn.Leave()
+	}
+	return err
+}
+
+// beginCold begins a pass that may read the disk.
+func (s *Service) beginCold(turn *diskbudget.Turn) *Pass {
+	tx := s.store.Begin()
+	picker := match.NewPicker(s.store, tx)
+	picker.Turn = turn
+	return s.In(tx, picker)
+}
+
+// storeCold writes the result of a cold pass. It ends the turn first: a shard that cannot commit must not keep the disk from the others.
+func (p *Pass) storeCold(ctx context.Context, commands ...entry.Command) error {
+	p.picker.Turn.Leave()
+	return p.store.Do(ctx, commands...)
+}
+
+// placeCold commits the first offset of a group in a queue that ends at high.
+func (p *Pass) placeCold(ctx context.Context, group, topic string, id int32, high message.QueueOffset) error {
+	at, err := p.store.FirstOffset(topic, id)
+	if err != nil {
+		at = high - 1
+	}
+	return p.storeCold(ctx, &entry.CommitOffsets{Group: group, Topic: topic, Items: []entry.QueueAt{{Queue: id, Offset: at}}})
+}
+
+// coldPop is a queue whose index, or whose records as far as a filter needs them, are not in memory.
+type coldPop struct {
+	scan     match.Scan
+	topic    []byte
+	split    *clients.Split
+	by       *popper
+	kind     Kind
+	high     message.QueueOffset
+	stored   queue.Stored
+	unplaced bool // the group has no offset, and its first one depends on how old the queue's first message is
+
+	found     []queue.Entry // from the offset on
+	coldIndex bool          // they are yet to be read; otherwise the disk may not have them
+}
+
+// lookColdPop finds the first queue that a pop cannot look at in memory, and gives the views back; nil: there is none any more.
+func (p *Pass) lookColdPop(r *Request) (*coldPop, error) {
+	defer p.tx.Pause()
+	q, err := p.checkPop(r)
+	if err != nil {
+		return nil, err
+	}
+	by := p.poppers.find(r.Group, r.Topic)
+	by.mu.Lock()
+	defer by.mu.Unlock()
+	for kind := range popKinds {
+		d := p.findTopic(by, kind)
+		if d == nil || kind != PopTopic && r.Order {
+			continue
+		}
+		n := min(d.Config.ReadQueues, int32(len(d.Queues.Queues)))
+		for id := range n {
+			if q.byPriority() {
+				id = p.urgent(id, n)
+			}
+			if kind == PopTopic && r.QueueID >= 0 && r.QueueID != id {
+				continue
+			}
+			from, c := d.Queues.Queues[id], by.cursor(kind, id)
+			at := c.next
+			if c.flying == 0 {
+				at = p.store.Offsets.Of(r.Group, d.Name).At(id)
+			}
+			look := &coldPop{by: by, kind: kind, high: from.End(), stored: from.Stored(), topic: d.Name, split: q.split, scan: match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals}}
+			start, err := p.popStart(&q, kind, from, at)
+			if err != nil {
+				look.unplaced = at == offset.None
+				return look, nil
+			}
+			look.scan.Offset = start
+			if start >= from.End() || c.ahead != nil && c.ahead.covers(from, start, &q) {
+				continue
+			}
+			var one [1]queue.Entry
+			if _, err := from.Read(start, one[:]); err != nil || !q.filter.All() {
+				found := make([]queue.Entry, min(aheadEntries, int(look.high-start)))
+				n, err := from.Read(start, found)
+				look.found, look.coldIndex = found[:n], err != nil
+				return look, nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+func (a *ahead) covers(from *queue.Queue, start message.QueueOffset, q *attempt) bool {
+	return a.queue == from && a.begin <= start && (start < a.next || a.held && start == a.next) && a.split == q.split && a.filter == string(q.ExpressionType)+string(q.Expression)
+}
+
+// chooseAhead picks what a pop wants of index entries, which may take the disk.
+func (p *Pass) chooseAhead(look *coldPop, r *Request) (*ahead, error) {
+	start, found := look.scan.Offset, look.found
+	a := &ahead{queue: look.scan.Queue, begin: start, next: start, filter: string(r.ExpressionType) + string(r.Expression), split: look.split, entries: found}
+	if len(found) > 0 {
+		a.next = found[len(found)-1].Offset + 1
+	} else if look.scan.Queue.Sparse() {
+		a.next = look.high
+	} else if look.scan.Queue.Archived() { // an operator has given up the messages between
+		a.next = max(start, look.scan.Queue.Indexed())
+	}
+	if look.scan.Filter.All() {
+		return a, nil
+	}
+	look.scan.Max = len(found)
+	next, err := p.picker.Choose(&look.scan, found, a.next, math.MaxInt, false)
+	if err != nil {
+		return nil, err
+	}
+	a.next, a.entries, a.held = next, p.picker.Entries, look.scan.Held
+	return a, nil
+}

@@ -1,0 +1,377 @@
+package popping
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/flow/breaker"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/clock"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// Popped messages whose time is over come again from the group's retry topic of their topic, or go to its dead letters when they were tried
+// as often as the group tries. Whoever leads does that: first it says in the log that their time is over, which nothing can acknowledge any
+// more, then it stores the copies, in one entry with the word that they have left the pop. What cannot be read or stored now waits, alone.
+
+// One entry returns up to so many messages, and about so many bytes.
+const (
+	returnBatch = 1024
+	returnBytes = 1 << 20
+)
+
+// Run returns popped messages whose time is over, until ctx ends.
+func (s *Service) Run(ctx context.Context) error {
+	wait := time.NewTimer(0)
+	defer wait.Stop()
+	watch := s.store.Clock.Watch()
+	for following := (<-chan struct{})(nil); ; {
+		var done clock.Round
+		select {
+		case <-ctx.Done():
+			return nil
+		case done = <-s.Due:
+		case <-s.wake:
+		case <-wait.C:
+		case <-following:
+		}
+		if following = s.store.Following(); following != nil {
+			watch = s.store.Clock.Watch() // a clock that is set back meanwhile concerns the leader
+			done.Done()
+			continue
+		}
+		err := s.hastenPops(ctx, watch)
+		if err == nil {
+			err = s.Tend(ctx)
+		}
+		done.Done()
+		switch {
+		case err == nil:
+			wait.Reset(s.untilPop())
+		case ctx.Err() != nil || s.store.Shard.Failure() != nil:
+			return nil
+		default:
+			s.store.Log.Warn("popped messages whose time is over wait", "error", err)
+			wait.Reset(time.Second)
+		}
+	}
+}
+
+// untilPop is how long no pop ends, a second at the most: the clock may be set meanwhile. A pop that ends sooner wakes Run.
+func (s *Service) untilPop() time.Duration {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	now := s.store.Now()
+	until := now + period.Until(time.Second).Milliseconds() + 1 // idle shards wake together
+	if next, ok := s.pops.Next(); ok {
+		until = min(until, max(next, now+10))
+	}
+	s.until.Store(until)
+	return time.Duration(until-now) * time.Millisecond
+}
+
+// Folded wakes Run when a pop ends before it looks again. It is for the tail's holder.
+func (s *Service) Folded() {
+	s.pops.Unblocked(s.wakeUnblocked)
+	if next, ok := s.pops.Next(); ok && next < s.until.Load() {
+		s.until.Store(0)
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+	}
+}
+
+// Tend returns everything whose time is over.
+func (s *Service) Tend(ctx context.Context) error {
+	for {
+		if more, err := s.tendOnce(ctx); err != nil || !more {
+			return err
+		}
+	}
+}
+
+// tendOnce takes one step of Tend, and reports whether there may be more to do.
+func (s *Service) tendOnce(ctx context.Context) (more bool, err error) {
+	if err := s.returning.Acquire(ctx, exclusively); err != nil {
+		return false, err
+	}
+	defer s.endReturning()
+	term := s.store.Term() // before the views
+	if term == 0 {
+		return false, nil
+	}
+	now := s.store.Now()
+	s.store.Shard.RLock()
+	next, ok := s.pops.Next()
+	ended := s.pops.Ended(nil, returnBatch+len(s.returns))
+	s.store.Shard.RUnlock()
+	switch ended = s.thatWait(s.abandoned(ended), now); {
+	case len(ended) > 0:
+		list := make([]returned, len(ended))
+		for i := range ended {
+			list[i].Ended = &ended[i]
+		}
+		return true, s.returnAll(ctx, term, list, s.postponeFailed(ctx))
+	case ok && next <= now:
+		return true, s.store.Do(ctx, &entry.EndPops{Before: now + 1})
+	}
+	more, err = s.moveLeftOvers(ctx, term)
+	moved, problem := s.movePullRetries(ctx, term)
+	return more || moved, errors.Join(err, problem)
+}
+
+// thatWait leaves out of some messages those that have just failed to be returned.
+func (s *Service) thatWait(ended []pop.Ended, now int64) []pop.Ended {
+	if len(s.returns) == 0 {
+		return ended
+	}
+	s.returns.Tidy()
+	return slices.DeleteFunc(ended, func(e pop.Ended) bool { return s.returns.Waits(e.Place.Position, now) })
+}
+
+// returned is a message on its way back.
+type returned struct {
+	*pop.Ended
+	send  *sending.Request // nil: it comes to nothing
+	dead  bool
+	stays bool // it comes again from its place in its message group
+
+	early   bool // its lease may still run, and ends in the same entry
+	givenUp bool // its receiver has asked for a dead letter
+	failed  bool // its lease has ended without an acknowledgement, or a release
+}
+
+// A failureHandler decides what happens when one message cannot be returned: nil lets the others go on.
+type failureHandler func(*pop.Ended, error) error
+
+// postponeFailed is notYet as a failureHandler.
+func (s *Service) postponeFailed(ctx context.Context) failureHandler {
+	return func(e *pop.Ended, err error) error { return s.notYet(ctx, e, err) }
+}
+
+// notYet has a message wait that cannot be returned to its group now. An error that is not the message's is returned.
+func (s *Service) notYet(ctx context.Context, e *pop.Ended, err error) error {
+	if ctx.Err() != nil || store.ConcernsAll(err) {
+		return err
+	}
+	pause := s.returns.Failed(e.Place.Position, s.store.Now())
+	s.store.Log.Error("a message cannot be returned to its group now; it is kept, and tried again", "group", e.Group, "topic", e.Topic, "queue", e.Queue,
+		"offset", int64(e.Offset), "position", int64(e.Place.Position), "again_in", pause, "error", err)
+	return nil
+}
+
+// tellDamaged tells the operator of a message that its group does not get, because nobody can read it any more.
+func (s *Service) tellDamaged(e *pop.Ended, err error) {
+	s.store.Log.Error("a message that a group had not consumed is damaged, and given up", "group", e.Group, "topic", e.Topic, "queue", e.Queue,
+		"offset", int64(e.Offset), "position", int64(e.Place.Position), "error", err, "see", store.WhereToLook)
+}
+
+// returnAll stores what becomes of some messages, which were found in a term: of as many as fit into an entry.
+func (s *Service) returnAll(ctx context.Context, term uint64, found []returned, failed failureHandler) error {
+	var list []returned
+	limit := min(returnBytes, s.store.Shard.MaxBatch()/2)
+	for _, r := range found {
+		r, err := s.comeBack(ctx, r)
+		if err != nil {
+			if err = failed(r.Ended, err); err != nil {
+				return err
+			}
+			continue
+		}
+		if limit -= int(r.Place.Size) + sending.CopyRoom; limit < 0 && len(list) > 0 {
+			break
+		}
+		list = append(list, r)
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	list, err := s.storeReturned(ctx, term, list, failed, func(r *returned) entry.Command {
+		if r.stays {
+			return &entry.RequeuePop{Group: r.Group, Topic: r.Topic, Queue: r.Queue, Offset: r.Offset, Uncounted: r.Uncounted}
+		}
+		return &entry.ReturnPops{Group: r.Group, Topic: r.Topic, Items: []entry.Acked{{Queue: r.Queue, Base: r.Offset, Bits: 1}}}
+	})
+	if err != nil {
+		return err
+	}
+	for i := range list {
+		r := &list[i]
+		if r.failed {
+			s.breakers.Failed(r.Group, breaker.Failure{First: r.Attempts == 0 && !message.IsRetryTopic(r.Topic), Delivered: r.Popped})
+		}
+		switch {
+		case r.stays:
+			s.meters.Stats.PopRetries.Add(1)
+		case r.send == nil:
+		case r.dead:
+			s.meters.Stats.PopDead.Add(1)
+			s.meters.Stats.DeadLetters.Add(1)
+		default:
+			if !r.failed {
+				s.meters.Stats.PopReleased.Add(1)
+			} else {
+				s.meters.Stats.PopRetries.Add(1)
+			}
+			if w := s.poppers.look(r.Group, popOrigin(r.Group, r.Topic)); w != nil {
+				w.waiters.NotifyAll()
+			}
+		}
+	}
+	return nil
+}
+
+// storeReturned stores messages on their way back, each with a command that says that it has left where it was, all in one entry. It gives those that
+// are stored: if a topic was deleted just now, or cannot take a message, that one and what comes behind have to be stored again.
+func (s *Service) storeReturned(ctx context.Context, term uint64, list []returned, failed failureHandler, left func(*returned) entry.Command) ([]returned, error) {
+	tx := s.store.Begin()
+	p, batch := s.sending.In(tx), tx.Batch
+	batch.Term, tx.Durable = term, true
+	var problem error
+	for i := range list {
+		r := &list[i]
+		if r.send != nil {
+			_, err := p.Send(admission.Copied(), r.send)
+			if errors.Is(err, store.ErrCold) {
+				list = list[:i]
+				break
+			}
+			if err != nil { // those behind it come next
+				if err = failed(r.Ended, err); err != nil {
+					problem = err
+				}
+				list = list[:i]
+				break
+			}
+		}
+		if r.early {
+			for _, c := range endLease(r.Ended) {
+				batch.Command(c)
+			}
+		}
+		batch.Command(left(r))
+	}
+	done, landed := make(chan struct{}), batch.Done
+	batch.Done = func(b *shard.Batch) { landed(b); close(done) }
+	err := tx.Commit(ctx)
+	if err != nil {
+		s.inFlight = done
+	}
+	if err != nil || len(list) > 0 {
+		return list, err
+	}
+	return nil, problem
+}
+
+// popOrigin is the topic that a group popped, when the messages may be from its retry topic of that.
+func popOrigin(group, topic string) string {
+	if rest, ok := strings.CutPrefix(topic, message.RetryPrefix+group); ok && len(rest) > 1 && (rest[0] == '+' || rest[0] == '_') {
+		return rest[1:]
+	}
+	return topic
+}
+
+// comeBack finds what becomes of a message, and makes the topic that it goes to.
+func (s *Service) comeBack(ctx context.Context, r returned) (returned, error) {
+	e := r.Ended
+	g, ok := s.store.Group(e.Group)
+	if !ok {
+		r.stays = e.Queued && !s.abandons(e.Group, e.Topic) // it is kept with the offsets and the messages behind it
+		return r, nil                                       // nobody is left who wants it
+	}
+	rec, err := s.store.Whole(queue.Entry{Position: e.Place.Position, Size: e.Place.Size})
+	if err == nil && (string(rec.Topic) != e.Topic || rec.QueueID != e.Queue || rec.QueueOffset != e.Offset) {
+		err = fmt.Errorf("%w: there is message %d of queue %d of %s", commitlog.ErrDamaged, rec.QueueOffset, rec.QueueID, rec.Topic)
+	}
+	if store.IsGone(err) {
+		s.tellDamaged(e, err)
+		return r, nil
+	}
+	if err != nil {
+		return r, err
+	}
+	s.retries.Annotate(e.Group, &rec)
+	origin := popOrigin(e.Group, e.Topic)
+	to, reason := e.Topic, sending.MaxAttempts
+	if to == origin {
+		to = message.PopRetryTopicV2(e.Group, origin)
+	}
+	if len(to) > message.MaxLongTopic {
+		reason = sending.NoRoom
+	}
+	if r.givenUp {
+		reason = sending.GivenUp
+	}
+	if message.IsDLQTopic(e.Topic) {
+		rec.ReconsumeTimes = 0 // those were the attempts of the group that gave it up
+	}
+	if r.failed = !e.Uncounted && !r.givenUp; r.failed && s.breakers.Holds(&g) {
+		spared := *e
+		spared.Uncounted = true
+		e, r.Ended = &spared, &spared
+	}
+	rec.ReconsumeTimes += e.Attempts
+	spent := rec.ReconsumeTimes >= g.RetryMaxTimes && !e.Uncounted
+	if r.stays = e.Queued && !spent && !r.givenUp && !s.abandons(e.Group, e.Topic); r.stays {
+		return r, nil
+	}
+	if spent || reason != sending.MaxAttempts {
+		r.dead = true
+		rec.Topic = []byte(origin)
+		r.send = s.retries.DeadCopy(e.Group, &rec, reason, "")
+		return r, s.registry.EnsureQueue(ctx, string(r.send.Topic))
+	}
+	if e.Uncounted {
+		rec.ReconsumeTimes-- // the copy has one more
+	}
+	if e.Queued || s.pulls(e.Group, origin) {
+		r.send, err = s.retries.ForPullers(ctx, e.Group, origin, &rec)
+		return r, err
+	}
+	r.send = sending.NextAttempt(&rec, to)
+	r.send.Arrived = true // whatever delay the message had once
+	r.send.Properties = append([]byte(nil), rec.Properties...)
+	for _, p := range [...]struct{ name, value string }{
+		{message.PropertyFirstPopTime, strconv.FormatInt(e.Popped, 10)}, {message.PropertyOriginGroup, e.Group},
+	} {
+		if _, ok := message.Property(rec.Properties, p.name); !ok {
+			r.send.Properties = message.AppendProperty(r.send.Properties, p.name, p.value)
+		}
+	}
+	if s.store.Config().SeparateRetryQueues {
+		r.send.QueueID = e.Queue
+		return r, s.registry.EnsureQueues(ctx, to, e.Queue+1)
+	}
+	return r, s.registry.EnsureQueue(ctx, to)
+}
+
+// hastenPops makes popped messages due earlier when the clock was set back.
+func (s *Service) hastenPops(ctx context.Context, w *clock.Watch) error {
+	now := s.store.Now()
+	by := w.Back(now)
+	if by == 0 {
+		return nil
+	}
+	if s.store.Shard.Leads() {
+		s.store.Log.Warn("the clock was set back; popped messages are due that much earlier", "ms", by)
+		if err := s.store.Do(ctx, &entry.EndPops{Back: by}); err != nil {
+			return err
+		}
+	}
+	w.Taken(now)
+	return nil
+}

@@ -1,0 +1,69 @@
+package popping
+
+import (
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/flow/readgate"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// passes says whether the gates let a pop take the messages that it has found. They are asked once for all queues. Peeks and repeated requests
+// always pass, because they take nothing new.
+func (p *Pass) passes(q *attempt) bool {
+	if q.asked || q.Only == Peek {
+		return !q.got.Held
+	}
+	q.asked = true
+	grant := q.admitted.Allow(p.asReader(q), q.max)
+	if q.got.Held = grant.Wait > 0; q.got.Held {
+		q.until(q.got.Time + grant.Wait.Milliseconds())
+		return false
+	}
+	if q.noRetries = grant.NoRetries; q.noRetries {
+		q.until(q.got.Time + time.Second.Milliseconds())
+	}
+	q.max = q.got.count + min(grant.Max, q.max-q.got.count)
+	return true
+}
+
+// beforeBarrier reports whether a pop may read a queue from an offset on, and notes up to where.
+func (p *Pass) beforeBarrier(q *attempt, kind Kind, from *queue.Queue, start message.QueueOffset) bool {
+	if q.end = 0; kind != PopTopic || !q.Order && !q.ByMessageGroup {
+		return true
+	}
+	end, bounded := p.store.Gates.End(readgate.Reader{Group: q.group, Topic: q.dest.Config, Queue: from, Offset: int64(start)}, true)
+	if q.end = end; bounded && end <= start {
+		q.until(q.got.Time + readgate.BarrierPause.Milliseconds())
+		return false
+	}
+	return true
+}
+
+func (g *Popped) asDelivery() readgate.Delivery {
+	d := readgate.Delivery{Messages: g.count, Bytes: g.bytes, Leased: true}
+	for i := range g.Parts {
+		d.First += g.Parts[i].first()
+	}
+	return d
+}
+
+// first is how many of the messages are no retries.
+func (p *Part) first() int {
+	if p.Kind != PopTopic || p.Count != 0 {
+		return 0
+	}
+	return p.end - p.at
+}
+
+func (p *Pass) asReader(q *attempt) readgate.Reader {
+	r := readgate.Reader{Group: q.group, Topic: q.dest.Config}
+	if q.Subscriber != "" {
+		if parent, _, ok := queue.SplitLite(q.dest.Config.Name); ok {
+			if t := p.store.TopicOf([]byte(parent)); t != nil {
+				r.Topic = t
+			}
+		}
+	}
+	return r
+}

@@ -1,0 +1,120 @@
+package popping
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/pop"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// A group may pop a topic first, and be told to pull it later (SetPopMode). Then nobody reads the retry topic of its pops any more: those who pull
+// read %RETRY%group. What it has popped and not acknowledged comes there, and so does what waits in the other one.
+
+// pulls says whether a group was told to pull a topic, and gRPC members have not taken over since.
+func (s *Service) pulls(group, topic string) bool {
+	return s.toldToPull(group, topic) && !s.popsRetries(group, topic)
+}
+
+func (s *Service) toldToPull(group, topic string) bool {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	mode, ok := s.pops.Mode(group, topic)
+	return ok && !mode.Pop
+}
+
+// leftOver is what a group has not read of the retry topic of its pops.
+type leftOver struct {
+	group, topic, retry string
+	queue               *queue.Queue
+	at                  message.QueueOffset
+}
+
+// leftOvers finds those of the groups that pull now.
+func (s *Service) leftOvers() (list []leftOver) {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	s.pops.Modes(func(group, topic string, m pop.Mode) {
+		if m.Pop {
+			return
+		}
+		l := leftOver{group: group, topic: topic, retry: message.PopRetryTopicV2(group, topic)}
+		t := s.store.Queues.Topic([]byte(l.retry))
+		if t == nil {
+			return
+		}
+		offsets := s.store.Offsets.Of([]byte(group), []byte(l.retry))
+		for _, l.queue = range t.Queues {
+			if l.at = max(offsets.At(l.queue.ID()), l.queue.Min()); l.at < l.queue.End() {
+				list = append(list, l)
+			}
+		}
+	})
+	return list
+}
+
+// moveLeftOvers moves some of what such groups have not read to where they read, and tells whether there was anything. A member that pops at the
+// same time may get a message as well.
+func (s *Service) moveLeftOvers(ctx context.Context, term uint64) (moved bool, problems error) {
+	for _, l := range s.leftOvers() {
+		if !s.pulls(l.group, l.topic) {
+			continue
+		}
+		list, err := s.readLeftOver(ctx, &l, returnBatch, func(rec *message.Record) (*sending.Request, error) {
+			rec.ReconsumeTimes-- // it was counted when it came here
+			return s.retries.ForPullers(ctx, l.group, l.topic, rec)
+		})
+		if err != nil {
+			problems = errors.Join(problems, err)
+			continue
+		}
+		if len(list) == 0 {
+			continue
+		}
+		list, err = s.storeReturned(ctx, term, list, s.postponeFailed(ctx), commitPast)
+		if err != nil {
+			return moved, err
+		}
+		moved = moved || len(list) > 0
+	}
+	return moved, problems
+}
+
+// readLeftOver reads up to n messages of one, and makes the copies to be stored. They move in order: one that cannot be read now has those behind it wait.
+func (s *Service) readLeftOver(ctx context.Context, l *leftOver, n int, copyOf func(*message.Record) (*sending.Request, error)) (list []returned, err error) {
+	entries, err := s.store.Entries(l.queue, l.at, make([]queue.Entry, min(n, returnBatch)))
+	if err != nil {
+		return nil, fmt.Errorf("read what group %s has left in topic %s, queue %d: %w", l.group, l.retry, l.queue.ID(), err)
+	}
+	limit := min(returnBytes, s.store.Shard.MaxBatch()/2)
+	for i, e := range entries {
+		if limit -= int(e.Size) + sending.CopyRoom; limit < 0 && i > 0 || s.returns.Waits(e.Position, s.store.Now()) {
+			break
+		}
+		r := returned{Ended: l.of(e)}
+		rec, err := s.store.Whole(e)
+		if store.IsGone(err) {
+			s.tellDamaged(r.Ended, err)
+			list = append(list, r)
+			continue
+		}
+		if err == nil {
+			r.send, err = copyOf(&rec)
+		}
+		if err != nil {
+			return list, s.notYet(ctx, r.Ended, err)
+		}
+		list = append(list, r)
+	}
+	return list, nil
+}
+
+// of is a message of the queue as one on its way back.
+func (l *leftOver) of(e queue.Entry) *pop.Ended {
+	return &pop.Ended{Group: l.group, Topic: l.retry, Queue: l.queue.ID(), Offset: e.Offset, Place: entry.Place{Position: e.Position, Size: e.Size}}
+}

@@ -1,0 +1,36 @@
+package pulling
+
+import (
+	"context"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
+)
+
+// DeleteOffsets forgets by order of actor how far a group has consumed a topic: with its subgroups and broadcast members, or only one of these if
+// name is theirs. It is refused while members are connected that would commit them again.
+func (s *Service) DeleteOffsets(ctx context.Context, name, topic, actor string) error {
+	group, client, one := store.SplitMember(name)
+	for _, m := range s.clients.Members(group) {
+		if m.Consumer.Of([]byte(topic)) != nil && (!one || m.Client.ID == client || s.clients.Role(m.Client, group).Name == name) {
+			return refusal.New(refusal.InvalidParameter,
+				"member %s of group %s subscribes topic %s and would commit its offsets again: stop it first, or reset them", m.Client.ID, group, topic)
+		}
+	}
+	names := s.membersIn(name, topic)
+	if slices.Contains(s.store.TopicsOf(name), topic) {
+		names = append(names, name)
+	}
+	var commands []entry.Command
+	for _, name := range names {
+		commands = append(commands, &entry.DeleteOffsets{Group: name, Topic: topic, Actor: actor})
+		s.notes.drop(name, topic)
+	}
+	if commands == nil {
+		return refusal.New(refusal.NoOffset, "group %s has no offsets in topic %s", name, topic)
+	}
+	defer s.readings.forget(name, topic)
+	return s.store.Do(ctx, commands...)
+}

@@ -1,0 +1,112 @@
+package pulling
+
+import (
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/support/longpoll"
+	"github.com/metaqio/metaq/internal/filter"
+)
+
+// Waiting is a pull that waits for a message.
+type Waiting struct {
+	longpoll.Poll
+	pull pull
+
+	// Where its filter comes from.
+	subscribed bool  // from heartbeats, not from the request
+	byTag      bool  // what the request said of its type
+	version    int64 // and of its version
+}
+
+// Park lets the last Pull wait, whose answer was idle. REQUIRES: w was added to a list.
+func (p *Pass) Park(w *Waiting, r *Request) {
+	w.pull = p.looked
+	w.pull.Offset = p.answer.Next
+	w.subscribed, w.byTag, w.version = !r.HasExpression, filter.IsTag(r.ExpressionType), r.SubVersion
+	p.park(w)
+	if w.pull.Held { // commits are not held off as arrivals are
+		w.Notify()
+	}
+}
+
+// park puts the pull among those that arrivals wake, unless a gate holds it.
+func (p *Pass) park(w *Waiting) {
+	w.Leave()
+	if q := &w.pull; q.wait > 0 {
+		p.store.Gates.Hold(&w.Waiter)
+	} else {
+		q.Queue.Waiters.Park(&w.Waiter)
+	}
+}
+
+// HeldFor is the time after which a pull that a gate holds has to look again; 0: it is not held.
+func (w *Waiting) HeldFor() time.Duration { return w.pull.wait }
+
+// Names returns the group and the topic of the pull.
+func (w *Waiting) Names() (group string, topic []byte) { return w.pull.group.Name, w.pull.dest.Name }
+
+// Heard has the pull looked at again after a heartbeat of its connection, if it waits for one or its group is among those that have changed.
+func (w *Waiting) Heard(changed []string) {
+	if w.pull.stale || w.subscribed && slices.Contains(changed, w.pull.group.Name) {
+		w.Notify()
+	}
+}
+
+// Again looks again for a pull that waits. Nil without an error: it goes on waiting, which one never does whose time is over (due).
+func (p *Pass) Again(admitted admission.AdmittedRead, w *Waiting, due bool) (*Pulled, error) {
+	q := &w.pull
+	q.admitted = admitted
+	if err := p.recheck(q); err != nil {
+		return nil, err
+	}
+	was := q.role.Consumer
+	q.role = p.clients.Role(q.client, q.group.Name)
+	if q.lostRole() {
+		return p.AskAgain(w), nil
+	}
+	if err := p.admitBroadcast(q, nil); err != nil {
+		return nil, err
+	}
+	if res, moved := p.place(q, nil); moved {
+		return p.answerOf(q, res), nil
+	}
+	if q.stale || w.subscribed && q.role.Consumer != nil && q.role.Consumer != was { // else new messages would be passed over by an old filter
+		if err := p.refresh(w); err != nil {
+			return nil, err
+		}
+	}
+	held := q.wait > 0
+	q.wait = 0
+	a, err := p.look(q)
+	if held != (q.wait > 0) {
+		p.park(w)
+	}
+	switch {
+	case err != nil, a.Status != OffsetOverflowOne && a.Status != NoMatchedMessage && a.Status != NoMessageInQueue:
+	case a.Status == NoMatchedMessage && a.Next < a.Max: // there is more, and nothing would wake it: the client comes again at once
+	case !due: // nothing for it yet; what was looked at need not be looked at again
+		q.Offset = a.Next
+		return nil, nil
+	case a.Next > a.Asked:
+		a.Status = NoMatchedMessage
+	}
+	return a, err
+}
+
+// refresh finds out again what a pull filters by.
+func (p *Pass) refresh(w *Waiting) (err error) {
+	q := &w.pull
+	if q.Filter, q.stale, err = p.clients.Subscription(q.client, q.group, q.dest.Name, w.version, w.byTag); err != nil {
+		return err
+	}
+	return p.forMember(q, q.client)
+}
+
+// AskAgain is the answer for a pull that has waited and cannot be served from memory, or over its connection: its client is to come again at once.
+func (p *Pass) AskAgain(w *Waiting) *Pulled {
+	a := p.answerOf(&w.pull, w.pull.bounds())
+	a.Status = NoMatchedMessage
+	return a
+}

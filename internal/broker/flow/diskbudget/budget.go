@@ -1,0 +1,180 @@
+package diskbudget
+
+import (
+	"cmp"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/tokenbucket"
+)
+
+const (
+	// Auto is the rate that sets no limit until reads are reduced.
+	Auto = -1
+	// Server is the account of reads that belong to no group. No group can have this name.
+	Server = "(server)"
+
+	defaultSlots = 8
+	// Reduced reads get a part of the slots and of their former rate, but enough to work off a backlog.
+	reducedPart     = 4
+	leastReducedBPS = 16 << 20
+)
+
+// Options are the fixed limits of a budget.
+type Options struct {
+	Slots int // reads at a time, half of them for one group; 8 when zero
+}
+
+// Budget is the disk reads of one node. Any goroutine may use it.
+type Budget struct {
+	slots int
+	began time.Time
+	owing atomic.Int32 // accounts that owe a turn
+
+	mu          sync.Mutex // guards the following, and all accounts and turns
+	setting     int64
+	reducedRate float64 // 0: reads are not reduced
+	node        tokenbucket.Bucket
+	recent      meter
+	accounts    map[string]*account
+	waiting     []*account // those with waiters
+	reading     []*account // those that have a turn, or are expected
+	running     int
+	floor       int64       // the least that the groups in competition were served
+	timer       *time.Timer // for the end of a debt
+	swept       time.Time
+}
+
+// New makes a budget with the rate Auto.
+func New(o Options) *Budget {
+	return &Budget{slots: cmp.Or(o.Slots, defaultSlots), began: time.Now(), setting: Auto, accounts: map[string]*account{}}
+}
+
+// SetRate limits the node to so many bytes a second. With 0 there is no limit, not even while reads are reduced.
+func (b *Budget) SetRate(bytesPerSecond int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.setting = bytesPerSecond
+	b.apply(time.Now())
+}
+
+// SetReduced cuts reads to a quarter of their slots and of their recent rate, at least 16 MiB/s, or ends that.
+func (b *Budget) SetReduced(reduced bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if reduced == (b.reducedRate > 0) {
+		return
+	}
+	now := time.Now()
+	if b.reducedRate = 0; reduced {
+		b.reducedRate = max(b.recent.rate(now)/reducedPart, leastReducedBPS)
+	}
+	b.apply(now)
+}
+
+func (b *Budget) reduced() bool { return b.reducedRate > 0 && b.setting != 0 }
+
+// apply puts the node's rate into force. REQUIRES: mu.
+func (b *Budget) apply(now time.Time) {
+	rate := float64(max(b.setting, 0))
+	if b.reduced() && (rate == 0 || rate > b.reducedRate) {
+		rate = b.reducedRate
+	}
+	b.setRate(&b.node, now, rate)
+	b.dispatch(now)
+}
+
+// Owes says whether a group has read under a limit without waiting for it. Its next pop has to wait for a turn first.
+func (b *Budget) Owes(group []byte) bool {
+	if b.owing.Load() == 0 {
+		return false
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	a := b.accounts[string(group)]
+	return a != nil && a.owes
+}
+
+// account is the reads of one group.
+type account struct {
+	name    string
+	limit   tokenbucket.Bucket
+	served  int64 // bytes that count for the order of turns
+	running int
+	waiters []*Turn
+	owes    bool
+	// expected is until when the group counts as reading after a turn: for as long as the turn took.
+	expected time.Time
+
+	bytes       int64
+	delays      Delays
+	recent      meter
+	first, last time.Time
+}
+
+// forgetAfter is how long an idle account is kept.
+const forgetAfter = time.Hour
+
+// account finds or makes an account. REQUIRES: mu.
+func (b *Budget) account(name string, now time.Time) *account {
+	b.sweep(now)
+	a := b.accounts[name]
+	if a == nil {
+		a = &account{name: name, served: b.floor, first: now}
+		b.accounts[name] = a
+	}
+	a.last = now
+	return a
+}
+
+// sweep forgets idle accounts. REQUIRES: mu.
+func (b *Budget) sweep(now time.Time) {
+	if now.Sub(b.swept) < time.Minute {
+		return
+	}
+	b.swept = now
+	for name, a := range b.accounts {
+		if a.running+len(a.waiters) == 0 && now.Sub(a.last) > forgetAfter {
+			b.setOwes(a, false)
+			delete(b.accounts, name)
+		}
+	}
+}
+
+func (b *Budget) setOwes(a *account, owes bool) {
+	switch {
+	case owes && !a.owes:
+		b.owing.Add(1)
+	case !owes && a.owes:
+		b.owing.Add(-1)
+	}
+	a.owes = owes
+}
+
+// Charge counts a read of the server that had no turn of its own. Such reads cannot hold the groups for long: deep in debt, they are only counted.
+func (b *Budget) Charge(bytes int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := time.Now()
+	a := b.account(Server, now)
+	b.count(a, now, bytes)
+	if b.node.Wait(b.clock(now)) < time.Second {
+		b.node.Take(b.clock(now), float64(bytes))
+	}
+	a.served = min(a.served+bytes, b.floor+maxCredit)
+}
+
+// count adds a read to the statistics. REQUIRES: mu.
+func (b *Budget) count(a *account, now time.Time, bytes int64) {
+	a.bytes += bytes
+	a.recent.add(now, bytes)
+	b.recent.add(now, bytes)
+}
+
+// debit takes bytes from the limits, or gives them back. REQUIRES: mu.
+func (b *Budget) debit(a *account, now time.Time, bytes int64) {
+	a.served += bytes
+	a.limit.Take(b.clock(now), float64(bytes))
+	b.node.Take(b.clock(now), float64(bytes))
+}

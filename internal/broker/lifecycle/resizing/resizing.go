@@ -1,0 +1,91 @@
+package resizing
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/state/records"
+)
+
+// Resizes are those that are under way, by the name of the topic. They are in the control shard. Part of the on-disk format.
+const Resizes = records.Table[Resize]("resizes")
+
+// Route is the number of write queues on each shard that has some.
+type Route map[string]int32
+
+// Resize is a change of a topic's write queues.
+type Resize struct {
+	TopicID uint64  `json:"topicId,string"`
+	Begun   int64   `json:"begun"`           // ms since 1970
+	Routes  []Route `json:"routes"`          // the old one, the hub if it differs from both, and the new one
+	Step    int     `json:"step"`            // the index of the route that is in force
+	Drain   bool    `json:"drain,omitempty"` // after the last step, the queues that are only read are removed when nothing is pending there
+}
+
+// Draining reports whether all steps are taken, and only the removal of the old queues is left.
+func (r *Resize) Draining() bool { return r.Drain && len(r.Routes) == 1 }
+
+// Len is the number of queues.
+func (r Route) Len() (n int32) {
+	for _, queues := range r {
+		n += queues
+	}
+	return n
+}
+
+// Shards are in the order in which producers list them.
+func (r Route) Shards() []string { return slices.Sorted(maps.Keys(r)) }
+
+// prefix returns the first n queues.
+func (r Route) prefix(n int32) Route {
+	first := Route{}
+	for _, shard := range r.Shards() {
+		if queues := min(r[shard], n); queues > 0 {
+			first[shard], n = queues, n-queues
+		}
+	}
+	return first
+}
+
+// Plan returns the routes that lead from one to another.
+func Plan(from, to Route) []Route {
+	hub := to.prefix(1)
+	for n := min(from.Len(), to.Len()); n > 1; n-- {
+		if from.Len()%n == 0 && to.Len()%n == 0 && maps.Equal(from.prefix(n), to.prefix(n)) {
+			hub = to.prefix(n)
+			break
+		}
+	}
+	return slices.CompactFunc([]Route{from, hub, to}, maps.Equal)
+}
+
+// Moves returns, by shard, the queues that gain keys and those that lose keys when a route follows the one before it.
+func (r *Resize) Moves(step int) (gaining, losing map[string][]int32) {
+	from, to := r.Routes[step-1], r.Routes[step]
+	if to.Len() <= from.Len() {
+		return to.without(nil), from.without(to)
+	}
+	return to.without(from), from.without(nil)
+}
+
+// without lists the queues that another route lacks.
+func (r Route) without(other Route) map[string][]int32 {
+	ids := map[string][]int32{}
+	for shard, queues := range r {
+		for id := other[shard]; id < queues; id++ {
+			ids[shard] = append(ids[shard], id)
+		}
+	}
+	return ids
+}
+
+// Oldest returns the topic whose resize has been under way for longest, and for how long; 0 if there is none. A drain takes as long as the consumers need.
+func Oldest(s *records.Store) (topic string, age time.Duration) {
+	for row := range Resizes.Ascend(s, "") {
+		if own := max(s.Now().Sub(time.UnixMilli(row.Value.Begun)), time.Millisecond); own > age && !row.Value.Draining() {
+			topic, age = row.Key, own
+		}
+	}
+	return topic, age
+}

@@ -1,0 +1,275 @@
+package retention
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/overflow"
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/clock"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// A topic with the attribute cleanup.policy=COMPACTION keeps the newest message of each key (KEYS). The leader looks for those that have a
+// newer one, and takes them out of their queues with an entry of the log (entry.Compact). Messages that are younger than the topic's lag are
+// left alone, so who keeps up sees each one.
+
+const (
+	// compactionCheap is how many messages a queue may have to be read again for a single new one. Above that, half as many new ones are waited for as
+	// there are: so however many there are, each one costs a few reads in all.
+	compactionCheap = 10_000
+	// compactionKeys bounds the memory of one run over a queue: the keys of messages that are new.
+	compactionKeys = 1 << 20
+	// compactionRead is how many bytes are read at once.
+	compactionRead = 256 << 10
+	// compactionBatch is how many messages one entry takes away.
+	compactionBatch = 4096
+	// compactionPause is the least time between two runs over a topic whose own lag is short.
+	compactionPause = 15 * time.Second
+	// DeletionTime is for how long a tombstone stays after the run that has removed its key's values, unless the topic says otherwise.
+	// A reader that has got one of these values, and reaches the end within that time, does not miss the tombstone.
+	DeletionTime = 24 * time.Hour
+)
+
+// runCompaction compacts the topics that ask for it, until ctx ends.
+func (s *Service) runCompaction(ctx context.Context) error {
+	var topics []string
+	changes, last := int64(-1), map[string]int64{} // ms, by topic
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-period.After(s.store.Config().RetentionPeriod):
+		}
+		if now := s.store.Topics.Changes(); now != changes {
+			topics, changes = s.compactedTopics(), now
+			maps.DeleteFunc(last, func(name string, _ int64) bool { _, found := slices.BinarySearch(topics, name); return !found })
+		}
+		if !s.store.Shard.Leads() || s.store.Shard.Paused() {
+			continue
+		}
+		for _, name := range topics {
+			now, pause := s.store.Now(), min(s.store.Config().CompactionLag/8, max(s.timesOf(name).Lag/8, compactionPause))
+			if last[name] = min(last[name], now); now-last[name] < pause.Milliseconds() { // the clock may be set back
+				continue
+			}
+			last[name] = now
+			if err := s.CompactTopic(ctx, name); err != nil && ctx.Err() == nil {
+				s.store.Log.Warn("a topic cannot be compacted yet", "topic", name, "error", err)
+			}
+		}
+	}
+}
+
+func (s *Service) timesOf(topic string) CompactionTimes {
+	t, _ := s.store.Topic(topic)
+	times, _ := ParseCompactionTimes(t.Attributes, s.store.Config().CompactionLag) // they were checked when they were set
+	return times
+}
+
+func (s *Service) compactedTopics() (list []string) {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	for name := range s.store.Topics.Names() {
+		if s.store.Topics.Get([]byte(name)).Compacted() {
+			list = append(list, name)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// CompactTopic compacts those queues of a topic that have enough new messages, or tombstones whose time is over.
+func (s *Service) CompactTopic(ctx context.Context, name string) error {
+	ages, times := s.store.Ages.Look(), s.timesOf(name)
+	for id := int32(0); ; id++ {
+		w, ok := s.store.Window(name, id)
+		if !ok || !w.Queue.Topic().Compactable() { // the log has yet to say so
+			return nil
+		}
+		c := compaction{Window: w, service: s, command: entry.Compact{Topic: name, Queue: id}}
+		end, due, err := c.plan(&ages, times)
+		if err == nil && due {
+			err = c.run(ctx, end)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// compaction is one run over a queue.
+type compaction struct {
+	store.Window
+	service *Service
+	command entry.Compact
+	left    int64
+	gone    int
+	keys    map[keyed]message.QueueOffset // the newest message of each key, of those that are new
+
+	expired    message.QueueOffset // the time of the tombstones before is over
+	marks      bool                // no other tombstones wait, so the time of those that stay begins with this run
+	tombstones message.QueueOffset // behind the last one that stays
+}
+
+// plan finds the end of a run, and says whether the run is worth its reads.
+func (c *compaction) plan(ages *clock.Moment, times CompactionTimes) (end message.QueueOffset, due bool, err error) {
+	c.service.store.Shard.RLock()
+	before, left := c.Queue.CompactedTo()
+	waiting := c.Queue.Tombstones()
+	c.service.store.Shard.RUnlock()
+	c.command.Before, c.marks = max(before, c.Low), waiting.Before == 0
+	if end, err = c.Young(ages, times.Lag); err != nil {
+		return 0, false, err
+	}
+	end = max(end, c.command.Before)
+	fresh := int64(end - c.command.Before)
+	due = fresh > 0 && (left <= compactionCheap || fresh >= left/2)
+	if age := time.Duration(ages.Of(waiting.Position, waiting.Time)) * time.Millisecond; !c.marks && age > times.Tombstone {
+		c.expired, c.marks = waiting.Before, true
+		due = due || left <= compactionCheap || age > DeletionTime
+	}
+	if !due && fresh > 0 && times.MaxLag != entry.Forever {
+		var young message.QueueOffset
+		young, err = c.Young(ages, times.MaxLag)
+		due = young > c.command.Before
+	}
+	return end, due, err
+}
+
+// keyed stands for the KEYS of a message: so much of their SHA-256 that no two are the same.
+type keyed [16]byte
+
+func (c *compaction) run(ctx context.Context, end message.QueueOffset) error {
+	before := c.command.Before
+	c.keys = map[keyed]message.QueueOffset{}
+	err := c.each(ctx, before, end, func(e *queue.Entry, r *message.Record) (more bool, err error) {
+		if k, ok := keysOf(r); ok {
+			c.keys[k] = e.Offset
+		}
+		if len(c.keys) == compactionKeys {
+			end = e.Offset + 1
+		}
+		return e.Offset+1 < end, nil
+	})
+	if err != nil {
+		return err
+	}
+	err = c.each(ctx, c.Low, end, func(e *queue.Entry, r *message.Record) (more bool, err error) {
+		k, ok := keysOf(r)
+		newest, again := c.keys[k]
+		if ok && (again && newest > e.Offset || deletesKey(r) && e.Offset < c.expired) {
+			c.command.Gone = append(c.command.Gone, entry.Superseded{Offset: e.Offset, Position: e.Position})
+			if len(c.command.Gone) == compactionBatch {
+				err = c.commit(ctx)
+			}
+		} else if c.left++; ok && deletesKey(r) {
+			c.tombstones = e.Offset + 1
+		}
+		return err == nil, err
+	})
+	if err != nil {
+		return err
+	}
+	c.command.Before, c.command.Marks, c.command.Tombstones = end, c.marks, c.tombstones
+	if err := c.commit(ctx); err != nil {
+		return err
+	}
+	if c.gone > 0 {
+		c.service.store.Shard.CheckpointNow() // until then they can be read
+	}
+	c.service.store.Log.Info("queue compacted", "topic", c.command.Topic, "queue", c.command.Queue, "up_to", int64(end), "gone", c.gone, "left", c.left)
+	return nil
+}
+
+// commit takes away what was found. A topic that was deleted and made again meanwhile has other messages at these offsets, so no topic changes until
+// the entry is folded.
+func (c *compaction) commit(ctx context.Context) error {
+	c.service.registry.Changing.Lock()
+	defer c.service.registry.Changing.Unlock()
+	if w, ok := c.service.store.Window(c.command.Topic, c.command.Queue); !ok || w.Queue != c.Queue {
+		return refusal.New(refusal.TopicNotFound, "topic %s was deleted meanwhile", c.command.Topic)
+	}
+	c.command.Left = c.left
+	if err := c.service.store.Do(ctx, &c.command); err != nil {
+		return err
+	}
+	c.gone += len(c.command.Gone)
+	c.command.Gone = c.command.Gone[:0]
+	return nil
+}
+
+// each reads the messages between two offsets, one after the other, within the budget of reads from the disk.
+func (c *compaction) each(ctx context.Context, from, to message.QueueOffset, f func(*queue.Entry, *message.Record) (more bool, err error)) error {
+	var buffer [256]queue.Entry
+	var raw []byte
+	for from < to {
+		found, err := c.service.store.Entries(c.Queue, from, buffer[:])
+		if err != nil || len(found) == 0 {
+			return err
+		}
+		n, bytes := 0, 0
+		for n < len(found) && (n == 0 || bytes+int(found[n].Size) <= compactionRead) {
+			bytes += int(found[n].Size)
+			n++
+		}
+		raw, err = c.service.store.AppendRecords(raw[:0], found[:n], false)
+		for ; errors.Is(err, commitlog.ErrDamaged) && n > 1; raw, err = c.service.store.AppendRecords(raw[:0], found[:n], false) {
+			n /= 2
+		}
+		if errors.Is(err, commitlog.ErrDamaged) { // nobody can tell its key: it stays
+			from = found[0].Offset + 1
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if err := c.service.store.AwaitServerTurn(ctx); err != nil {
+			return err
+		}
+		rest := raw
+		for i := range found[:n] {
+			var r message.Record
+			size, err := r.Parse(rest)
+			if err != nil || found[i].Offset >= to {
+				return err
+			}
+			rest = rest[size:]
+			if more, err := f(&found[i], &r); err != nil || !more {
+				return err
+			}
+		}
+		from = found[n-1].Offset + 1
+	}
+	return nil
+}
+
+// PropertyEmpty marks a message whose body is empty and not absent, so that it does not delete its key.
+const PropertyEmpty = "METAQ_EMPTY"
+
+func deletesKey(r *message.Record) bool {
+	if len(overflow.Whole(r).Body) > 0 {
+		return false
+	}
+	_, empty := message.Property(r.Properties, PropertyEmpty)
+	return !empty
+}
+
+// keysOf is by what a message of a compacted topic is told from others. One that has none stays: the broker itself has sent it, or it is from before the policy.
+func keysOf(r *message.Record) (k keyed, ok bool) {
+	keys, ok := message.Property(r.Properties, message.PropertyKeys)
+	if ok {
+		sum := sha256.Sum256(keys)
+		copy(k[:], sum[:])
+	}
+	return k, ok
+}

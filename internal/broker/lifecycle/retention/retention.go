@@ -1,0 +1,288 @@
+package retention
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/support/clock"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/message"
+)
+
+// whyFull is why messages are given up before their time.
+const whyFull = "disk fuller than disk-max-use"
+
+// restTicks is for how many looks at the disk deleted segments may still be counted as used.
+const restTicks = 10
+
+// fullAgain is how often the operator is told that the disk is full of what is not ours.
+const fullAgain = 10 * time.Minute
+
+// retention gives up old segments.
+type retention struct {
+	s       *Service
+	dropped message.Position // segments may stay for a while after they were given up, because a view needs them
+
+	history  diskHistory
+	reported bool // the last report to the leader asked for something
+
+	laggards laggards
+	holds    bool // for one of them
+
+	jumped int64     // which jump of the clock the operator was told of
+	waited bool      // and that old messages wait for the clock
+	full   time.Time // and when, that others fill the disk
+}
+
+// runRetention gives up old segments and watches the disk, until ctx ends.
+func (s *Service) runRetention(ctx context.Context) error {
+	s.WatchDisk()
+	s.Trim() // what was found before the last stop may not have been kept
+	r := retention{s: s, laggards: laggards{}}
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-period.After(s.store.Config().RetentionPeriod):
+			r.tend(ctx)
+		}
+	}
+}
+
+// tend looks after the log once.
+func (r *retention) tend(ctx context.Context) {
+	s := r.s
+	r.tellClock()
+	use := s.WatchDisk()
+	s.TrimIfStale()
+	logBytes, starts := s.logTotals()
+	use = r.history.correct(use, logBytes, starts)
+	own := s.dropForDisk(use)
+	forDisk := s.largestDrop(use, own)
+	before, why := s.expired(forDisk.before)
+	if s.store.Replicated() {
+		if r.follow(); s.store.Term() == 0 {
+			clear(r.laggards)
+			s.held.Store(false)
+			r.report(use, own)
+			r.tellFull(use)
+			return
+		}
+		before = max(r.awaitFollowers(before, use), min(before, forDisk.before))
+	}
+	switch before, err := s.dropLog(ctx, r.dropped, before, why, true); {
+	case err != nil:
+		s.store.Log.Warn("old segments cannot be given up", "error", err)
+	case before == r.dropped:
+		r.tellFull(use)
+	default:
+		s.logDrop(before, why, forDisk)
+		r.free(before)
+	}
+}
+
+// awaitArchive holds back what the archive lacks of the log between two positions, however full the disk is.
+func (s *Service) awaitArchive(before, dropped message.Position) message.Position {
+	archived := before
+	if before > dropped && s.Archived != nil {
+		var err error
+		if archived, err = s.Archived(before); err != nil {
+			s.store.Log.Warn("old segments stay: it is not known whether the archive has their messages", "error", err)
+		}
+	}
+	s.held.Store(archived < before)
+	return archived
+}
+
+// AwaitsArchive says whether segments that are due stay because the archive lacks their messages.
+func (s *Service) AwaitsArchive() bool { return s.held.Load() }
+
+// follow frees what another leader has given up.
+func (r *retention) follow() {
+	r.s.store.Shard.RLock()
+	start := r.s.store.Queues.Start()
+	r.s.store.Shard.RUnlock()
+	if start > r.dropped {
+		r.free(start)
+	}
+}
+
+// free has the queues trimmed and the segments deleted, after the log was given up before a position.
+func (r *retention) free(before message.Position) {
+	r.dropped = before
+	r.s.givenUp.Store(int64(before))
+	r.s.Trim()
+	r.s.store.Shard.CheckpointNow()
+}
+
+// tellClock tells the operator when a jump of the clock, or a start, holds up what is given up by age.
+func (r *retention) tellClock() {
+	by, since, jumped := r.s.store.Clock.Jump()
+	switch keep := r.s.store.Config().RetentionTime; {
+	case keep <= 0:
+	case jumped && since != r.jumped:
+		r.jumped = since
+		r.s.store.Log.Warn("the clock has jumped: no message is given up by the new time until that has held for a while. See whether the machine's clock is right, and its time server",
+			"by", time.Duration(by)*time.Millisecond, "has_to_hold", clock.AgeHold)
+	case !jumped && r.jumped != 0:
+		r.jumped = 0
+		r.s.store.Log.Info("the clock is steady again, and messages are given up by it")
+	case !r.waited && r.s.store.Clock.Old() < 0:
+		segments := r.s.store.Shard.Log().Segments()
+		if len(segments) > 1 && segments[0].LastTime != 0 && segments[0].LastTime < r.s.store.Now()-keep.Milliseconds() {
+			r.waited = true
+			r.s.store.Log.Info("messages older than retention-time are given up when the clock has been steady for a while", "has_to_hold", clock.AgeHold)
+		}
+	}
+}
+
+// expired says up to where retention gives the log up, and why. A disk needs the space before forDisk.
+func (s *Service) expired(forDisk message.Position) (before message.Position, why string) {
+	c := s.store.Config()
+	segments := s.store.Shard.Log().Segments()
+	total, _ := sizes(segments)
+	now := s.store.Ages.Look()
+	ages := now.OfSegments(segments)
+	for i := range max(len(segments)-1, 0) { // the newest stays
+		switch {
+		case c.RetentionTime > 0 && ages[i] > c.RetentionTime.Milliseconds():
+			why = "older than retention-time"
+		case c.RetentionBytes > 0 && total > c.RetentionBytes:
+			why = "more than retention-bytes"
+		case segments[i+1].Start <= forDisk:
+			why = whyFull
+		default:
+			return before, why
+		}
+		total -= segments[i].DiskBytes
+		before = segments[i+1].Start
+	}
+	return before, why
+}
+
+// sizes is how many bytes segments take on the disk, and how many of them retention can give up.
+func sizes(segments []commitlog.SegmentInfo) (total, most int64) {
+	for i, s := range segments {
+		if total += s.DiskBytes; i < len(segments)-1 {
+			most = total
+		}
+	}
+	return total, most
+}
+
+// tellFull tells the operator now and then who fills the disk, when it is not the log.
+func (r *retention) tellFull(use diskUse) {
+	limit := r.s.store.Config().DiskMaxUse
+	needed := use.above(limit)
+	if needed <= 0 || time.Since(r.full) < fullAgain {
+		return
+	}
+	var total, most int64
+	logs, _ := r.s.logs()
+	for _, l := range logs {
+		_, spare := sizes(l.Segments())
+		total, most = total+l.DiskBytes(), most+spare
+	}
+	if needed <= most {
+		return
+	}
+	r.full = time.Now()
+	if use.used-total < total-most { // the newest segments take more than all other files
+		r.s.store.Log.Warn("the disk is fuller than disk-max-use, and too small for segment-bytes: the newest segment of a log is never deleted. Enlarge the disk, or sends are refused above disk-stop-use",
+			"disk_use", use.share(), "limit", limit, "log_bytes", total, "segment_bytes", r.s.store.Shard.Log().SegmentBytes())
+		return
+	}
+	r.s.store.Log.Warn("the disk is fuller than disk-max-use, and others fill it: no message is given up, for that would not be enough. Make room, or sends are refused above disk-stop-use",
+		"disk_use", use.share(), "limit", limit, "too_much_bytes", needed, "log_bytes", total, "others_bytes", use.used-total)
+}
+
+// logDrop tells the operator what retention gave up: before its time, loudly, since nobody may have consumed it.
+func (s *Service) logDrop(before message.Position, why string, forDisk diskDrop) {
+	level := slog.LevelInfo
+	if why == whyFull {
+		level = slog.LevelWarn
+	}
+	log := s.store.Log
+	if forDisk.node != "" {
+		log = log.With("disk_of", forDisk.node)
+	}
+	log.Log(context.Background(), level, "old messages are given up", "why", why, "log_begins_at", int64(before), "disk_use", forDisk.use)
+}
+
+// Trim finds the smallest offsets of all queues again, and says whether that is done.
+func (s *Service) Trim() (done bool) {
+	s.trimming.Lock()
+	defer s.trimming.Unlock()
+	defer s.warnLost(s.lost(""), "")
+	s.store.Shard.RLock()
+	version, bounds := s.trimVersion(), s.store.Queues.Bounds()
+	s.store.Shard.RUnlock()
+	for _, q := range bounds {
+		if err := q.Trim(); err != nil {
+			s.store.Log.Error("queues cannot be trimmed", "error", err)
+			return false
+		}
+	}
+	s.trimmedTo.Store(version)
+	return true
+}
+
+// trimVersion grows when the start of some topic moves. REQUIRES: the state lock, shared.
+func (s *Service) trimVersion() int64 {
+	return int64(s.store.Queues.Start()) + s.store.Queues.RetentionChanges()
+}
+
+// TrimIfStale trims the queues if the start of the log or of a topic has moved since the last successful Trim.
+func (s *Service) TrimIfStale() {
+	s.store.Shard.RLock()
+	version := s.trimVersion()
+	s.store.Shard.RUnlock()
+	if version > s.trimmedTo.Load() {
+		s.Trim()
+	}
+}
+
+// TrimQueues finds the smallest offsets of all queues again, and writes them down (RocketMQ: cleanExpiredCQ).
+func (s *Service) TrimQueues() {
+	s.Trim()
+	s.store.Shard.CheckpointNow()
+}
+
+// DropExpired gives up at once what retention would give up next, by order of actor, and says whether there was anything.
+func (s *Service) DropExpired(ctx context.Context, actor string) (dropped bool, err error) {
+	before, why, forDisk := s.due()
+	return s.dropNow(ctx, before, why, forDisk, actor, true)
+}
+
+// Due is the position before which retention wants to give up the log.
+func (s *Service) Due() message.Position {
+	before, _, _ := s.due()
+	return before
+}
+
+// DropUnarchived is DropExpired, up to a position, that does not wait for the archive.
+func (s *Service) DropUnarchived(ctx context.Context, limit message.Position, actor string) (dropped bool, err error) {
+	before, why, forDisk := s.due()
+	return s.dropNow(ctx, min(before, limit), why+", and not archived", forDisk, actor, false)
+}
+
+func (s *Service) due() (before message.Position, why string, forDisk diskDrop) {
+	use := s.WatchDisk()
+	forDisk = s.largestDrop(use, s.dropForDisk(use))
+	before, why = s.expired(forDisk.before)
+	return before, why, forDisk
+}
+
+func (s *Service) dropNow(ctx context.Context, before message.Position, why string, forDisk diskDrop, actor string, await bool) (dropped bool, err error) {
+	start := message.Position(s.givenUp.Load())
+	if before, err = s.dropLog(ctx, start, before, why+", by order of "+actor, await); err != nil || before == start {
+		return false, err
+	}
+	s.logDrop(before, why, forDisk)
+	s.givenUp.Store(int64(before))
+	s.Trim()
+	s.store.Shard.CheckpointNow()
+	return true, nil
+}

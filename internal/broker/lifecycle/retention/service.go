@@ -1,0 +1,67 @@
+package retention
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/metaqio/metaq/internal/broker/observe/metrics"
+	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/broker/state/registry"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/message"
+)
+
+// Service gives up messages that are not to be kept any more.
+type Service struct {
+	// Archived, if set, says how much of the log before a position may go without messages that the archive lacks.
+	Archived func(before message.Position) (message.Position, error)
+	// Unarchived, if set, gives the position of the first message of a topic that the archive has yet to take, or one behind the log.
+	Unarchived func(topic string) (message.Position, error)
+	// Size, if set, gives the bytes of a topic's records.
+	Size func(topic string) int64
+	// Leased, if set, says whether a group has popped messages of a queue and not finished them. It is called under the state lock.
+	Leased func(group, topic string, queue int32) bool
+
+	store    *store.Store
+	registry *registry.Registry
+	clients  *clients.Table
+	meters   *metrics.Meters
+
+	diskFull  atomic.Bool  // this node's disk is above disk-stop-use
+	held      atomic.Bool  // segments that are due stay for the archive
+	givenUp   atomic.Int64 // the log is to be dropped up to here
+	trimming  sync.Mutex   // held by who finds the smallest offsets again: what was found later counts
+	trimmedTo atomic.Int64 // the start of the log plus the changes of retention, at the last successful Trim
+
+	retaining sync.Mutex  // held by who says what is retained, or gives up the log
+	moving    atomic.Bool // a retained topic is on its way to the archive
+	use       atomic.Pointer[retainedUse]
+}
+
+// New makes the service.
+func New(st *store.Store, reg *registry.Registry, table *clients.Table, m *metrics.Meters) *Service {
+	s := &Service{store: st, registry: reg, clients: table, meters: m}
+	s.use.Store(new(retainedUse))
+	return s
+}
+
+// Run looks after the log and the disk until ctx ends, on every replica.
+func (s *Service) Run(ctx context.Context) error {
+	return runAll(ctx, s.runRetention, s.runDiskWatch, s.runRetainedWatch, s.runCompression)
+}
+
+// Lead looks after the topics until ctx ends, on the leader.
+func (s *Service) Lead(ctx context.Context) error {
+	return runAll(ctx, s.runTopicRetention, s.runCompaction)
+}
+
+func runAll(ctx context.Context, duties ...func(context.Context) error) error {
+	var g errgroup.Group
+	for _, run := range duties {
+		g.Go(func() error { return run(ctx) })
+	}
+	return g.Wait()
+}

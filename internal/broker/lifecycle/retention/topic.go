@@ -1,0 +1,185 @@
+package retention
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/broker/support/config"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// A topic's own retention moves the smallest offsets of its queues up, by an entry. The bytes go with the segments of the log,
+// which all topics share, or with the next checkpoint if they are retained.
+
+// keptTopic is a topic with a retention of its own.
+type keptTopic struct {
+	name string
+	topicLimits
+	next     int64            // ms, when its age is looked at again
+	given    message.Position // what has more bytes than it keeps is given up before
+	marks    []mark
+	removals int64 // of compaction, when the marks were made
+}
+
+// exactness is how exactly attributes are kept: a topic may have more than it should by one in so many.
+const exactness = 64
+
+// topicsVersion changes with all that the limits of topics depend on. Offsets matter only once the log is given up.
+type topicsVersion struct {
+	changes int64
+	config  *config.Config
+}
+
+// runTopicRetention says which topics outlive the log, and gives up what topics no longer keep, until ctx ends.
+func (s *Service) runTopicRetention(ctx context.Context) error {
+	var topics []*keptTopic
+	var known topicsVersion
+	expiry := expiry{s: s}
+	failed := func(err error) bool { return err != nil && ctx.Err() == nil }
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-period.After(s.store.Config().RetentionPeriod):
+		}
+		if !s.store.Shard.Leads() {
+			known = topicsVersion{} // another one has looked after them meanwhile
+			continue
+		}
+		s.store.Shard.RLock()
+		now := topicsVersion{s.store.Topics.Changes() + s.trimVersion(), s.store.Config()}
+		s.store.Shard.RUnlock()
+		if now != known || s.moving.Load() {
+			err := s.UpdateRetained(ctx)
+			if topics = s.keptTopics(topics); err == nil {
+				known = now
+			}
+			if failed(err) {
+				s.store.Log.Warn("the retention of topics is not up to date yet", "error", err)
+			}
+		}
+		for _, t := range topics {
+			if err := s.trimTopic(ctx, t); failed(err) {
+				s.store.Log.Warn("old messages of a topic cannot be given up yet", "topic", t.name, "error", err)
+			}
+		}
+		if err := expiry.tend(ctx); failed(err) {
+			s.store.Log.Warn("messages older than retention-time cannot be given up yet", "error", err)
+		}
+	}
+}
+
+// keptTopics finds the topics with a retention of their own. What is known of them stays, unless they have changed.
+func (s *Service) keptTopics(before []*keptTopic) (list []*keptTopic) {
+	known := map[string]*keptTopic{}
+	for _, t := range before {
+		known[t.name] = t
+	}
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	limits := s.limitsOfTopics()
+	for _, name := range slices.Sorted(maps.Keys(limits)) {
+		t := known[name]
+		if t == nil || t.topicLimits != limits[name] {
+			t = &keptTopic{name: name, topicLimits: limits[name]}
+		}
+		list = append(list, t)
+	}
+	return list
+}
+
+// trimTopic gives up what a topic does not keep.
+func (s *Service) trimTopic(ctx context.Context, t *keptTopic) (err error) {
+	size := s.measure(t.name)
+	before := t.given
+	if t.bytes > 0 {
+		if before, err = s.surplus(t, size); err != nil {
+			return err
+		}
+	}
+	now, ages := s.store.Now(), s.store.Ages.Look()
+	t.next = min(t.next, now+time.Minute.Milliseconds()) // the clock may be set back
+	retries := t.inherited && message.IsRetryTopic(t.name)
+	aged := (t.time > 0 && t.time != entry.Forever || retries) && now >= t.next
+	if !aged && before == t.given {
+		return nil
+	}
+	found := trim{topic: size.topic}
+	for id := range int32(size.queues) {
+		w, ok := s.store.Window(t.name, id)
+		if !ok || w.Low >= w.High {
+			continue
+		}
+		to, err := w.Since(before)
+		if err == nil && aged && t.time != entry.Forever {
+			var young message.QueueOffset
+			young, err = w.Young(&ages, t.time)
+			to = max(to, young)
+		}
+		if err == nil && aged && retries {
+			var done message.QueueOffset
+			done, err = s.finishedRetries(&w)
+			to = max(to, done)
+		}
+		if err != nil {
+			return err
+		}
+		if to > w.Logged() { // package archiving trims what only the archive has
+			found.items = append(found.items, entry.QueueAt{Queue: id, Offset: to})
+		}
+	}
+	if aged {
+		t.next = now + min(t.time.Milliseconds()/exactness, time.Minute.Milliseconds())
+	}
+	t.given = before
+	return s.storeTrims(ctx, "retention of the topic", found)
+}
+
+// finishedRetries is the offset before which the log has given up the retries of a queue, and no consumer needs them any more.
+func (s *Service) finishedRetries(w *store.Window) (message.QueueOffset, error) {
+	st, name := s.store, w.Queue.Topic().Name
+	st.Shard.RLock()
+	start, groups := st.Queues.Start(), st.Offsets.GroupsOf(name)
+	done := w.High
+	for _, group := range groups {
+		if done = min(done, st.Offsets.Named(group, name).At(w.Queue.ID())); s.Leased != nil && s.Leased(group, name, w.Queue.ID()) {
+			done = 0
+		}
+	}
+	st.Shard.RUnlock()
+	if len(groups) == 0 {
+		return 0, nil
+	}
+	logged, err := w.Since(start)
+	return min(done, logged), err
+}
+
+// trim is new smallest offsets of a topic's queues.
+type trim struct {
+	topic *queue.Topic
+	items []entry.QueueAt
+}
+
+// storeTrims stores them in one entry. It leaves out deleted topics, since a new one of the name has other messages at these offsets.
+func (s *Service) storeTrims(ctx context.Context, reason string, trims ...trim) error {
+	if trims = slices.DeleteFunc(trims, func(t trim) bool { return len(t.items) == 0 }); len(trims) == 0 {
+		return nil
+	}
+	s.registry.Changing.Lock()
+	defer s.registry.Changing.Unlock()
+	var commands []*entry.TrimQueues
+	s.store.Shard.RLock()
+	for _, t := range trims {
+		if !t.topic.Gone() {
+			commands = append(commands, &entry.TrimQueues{Topic: t.topic.Name, Items: t.items, Reason: reason})
+		}
+	}
+	s.store.Shard.RUnlock()
+	return s.TrimTo(ctx, commands...)
+}

@@ -1,0 +1,59 @@
+package retention
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/observe/metrics"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+)
+
+// EventOvertaken names the event that retention has given up messages that a group had not consumed. Lines of the log have it as "event".
+const EventOvertaken = "group-overtaken"
+
+// overtakenLines bounds the lines that one step of retention writes about it.
+const overtakenLines = 10
+
+// lost counts the messages of a topic, or of all if it is "", that retention has given up before groups had consumed
+// them, as far as the groups have not moved on since.
+func (s *Service) lost(topic string) map[store.Pair]int64 {
+	out := map[store.Pair]int64{}
+	for _, p := range s.store.Pairs(topic) {
+		if _, n, _ := s.store.Lag(p.Group, p.Topic); n > 0 && !s.broadcasts(p.Group) {
+			out[p] = n
+		}
+	}
+	return out
+}
+
+// broadcasts reports whether a group's members go by their own offsets, and not by the group's.
+func (s *Service) broadcasts(group string) bool {
+	s.store.Shard.RLock()
+	defer s.store.Shard.RUnlock()
+	_, only := s.clients.BroadcastOnly(group)
+	return only
+}
+
+// warnLost tells the operator of groups that have lost more than before. REQUIRES: trimming.
+func (s *Service) warnLost(before map[store.Pair]int64, topic string) {
+	now := s.lost(topic)
+	var more []store.Pair
+	for p, n := range now {
+		if n > before[p] {
+			more = append(more, p)
+			s.meters.Stats.Overtaken.Add(n - before[p])
+			s.meters.Jumped(p.Group, p.Topic, n, metrics.JumpDeleted)
+		}
+	}
+	slices.SortFunc(more, func(x, y store.Pair) int {
+		return cmp.Or(cmp.Compare(now[y]-before[y], now[x]-before[x]), strings.Compare(x.Group, y.Group), strings.Compare(x.Topic, y.Topic))
+	})
+	for i, p := range more {
+		if i == overtakenLines {
+			s.store.Log.Warn("retention gave up messages that further groups had not consumed", "event", EventOvertaken, "groups", len(more)-i)
+			break
+		}
+		s.store.Log.Warn("retention gave up messages that a group had not consumed", "event", EventOvertaken, "group", p.Group, "topic", p.Topic, "messages", now[p]-before[p])
+	}
+}

@@ -1,3 +1,0 @@
-// Package limits is the rate limits of topics, groups and users as data: their attributes, how their values are read, and the steps of
-// degradation. Package throttle enforces them.
-package limits

@@ -1,0 +1,231 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/storage/commitlog"
+	"github.com/metaqio/metaq/internal/storage/view/key"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/message"
+)
+
+// Service finds messages by key or tag.
+type Service struct {
+	store *store.Store
+	keys  *key.View
+}
+
+// New makes the service.
+func New(st *store.Store, keys *key.View) *Service {
+	return &Service{store: st, keys: keys}
+}
+
+// KeyKind says what is asked for by a query.
+type KeyKind byte
+
+// The kinds.
+const (
+	AnyKey    KeyKind = iota // a unique key or a word of KEYS
+	UniqueKey                // an id, see findID
+	WordOfKeys
+	Tag     // property TAGS
+	AllKeys // the whole of KEYS, which is one key with spaces for Kafka's clients
+)
+
+// Query asks for messages of a topic.
+type Query struct {
+	Topic, Key string
+	Kind       KeyKind
+	Begin, End int64 // store times in ms, both included; without a positive End there is none. A UniqueKey is found at any time
+	Max        int   // of messages, the newest ones
+}
+
+// withTimes is the query with the times that count. Clients guess those of an id from its digits or their clock, which fails for the ids of
+// other clients, in other time zones and for old messages.
+func (q Query) withTimes() *Query {
+	if q.Kind == UniqueKey {
+		q.Begin, q.End = 0, 0
+	}
+	if q.End <= 0 {
+		q.End = math.MaxInt64
+	}
+	return &q
+}
+
+// Result is what a query has found.
+type Result struct {
+	Records []byte // whole records, in the order of the log
+	Count   int
+	// LastTime and LastPosition say up to where messages are found by keys.
+	LastTime     int64
+	LastPosition message.Position
+}
+
+// Query looks for messages by a key or tag. It reads the disk, within the budget of
+// cold reads. Nothing found is no error.
+func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
+	turn, err := s.store.ServerTurn(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	defer turn.Leave()
+	s.store.Shard.RLock()
+	search := s.keys.Search()
+	res.LastTime, res.LastPosition = s.keys.Last()
+	s.store.Shard.RUnlock()
+	defer func() { err = errors.Join(err, search.Close()) }()
+	var found []message.Position
+	switch q = q.withTimes(); q.Kind {
+	case Tag:
+		found, err = s.findTag(ctx, turn, q)
+	case UniqueKey:
+		found, err = s.findID(ctx, turn, q, search)
+	default:
+		found, err = s.findKey(ctx, turn, q, q.Topic, search)
+	}
+	if err != nil {
+		return res, err
+	}
+	slices.Sort(found)
+	var records [][]byte
+	size := 0
+	for _, pos := range slices.Backward(found) { // an answer that is too large leaves the oldest ones out
+		raw, _, err := s.store.RecordAt(pos)
+		if err != nil {
+			continue // retention has just taken it
+		}
+		if size += len(raw); size > queryBytes && res.Count > 0 {
+			break
+		}
+		records = append(records, raw)
+		res.Count++
+	}
+	slices.Reverse(records)
+	res.Records = slices.Concat(records...)
+	return res, nil
+}
+
+// queryBytes bounds the answer of a query; at least one message is returned.
+const queryBytes = 8 << 20
+
+// findKey gives the positions of the newest messages stored in a topic that have the key. It fails when
+// ctx ends before all that may have it were looked at: what is found then is not all.
+func (s *Service) findKey(ctx context.Context, turn *diskbudget.Turn, q *Query, in string, index *key.Search) (found []message.Position, err error) {
+	var ended error
+	err = index.Each(key.Topic([]byte(in)).Of(q.indexed()), q.Begin, q.End, func(pos message.Position) bool {
+		if slices.Contains(found, pos) { // two words of a message may have one hash
+			return true
+		}
+		_, r, err := s.store.RecordAt(pos)
+		if err == nil && string(r.Topic) == in && q.matches(&r) {
+			found = append(found, pos)
+		}
+		ended = turn.Pace(ctx)
+		return ended == nil && len(found) < q.Max
+	})
+	return found, errors.Join(err, ended)
+}
+
+// matches says whether a record is what a query asks for.
+func (q *Query) matches(r *message.Record) bool {
+	if !q.inTopic(r) || r.StoreTime < q.Begin || r.StoreTime > q.End {
+		return false
+	}
+	has := func(property string, word func(value []byte) bool) bool {
+		value, ok := message.Property(r.Properties, property)
+		return ok && word(value)
+	}
+	whole := func(value []byte) bool { return string(value) == q.Key }
+	word := func(value []byte) bool {
+		for w := range key.Words(value) {
+			if whole(w) {
+				return true
+			}
+		}
+		return false
+	}
+	switch q.Kind {
+	case UniqueKey:
+		return has(message.PropertyUniqueKey, whole)
+	case WordOfKeys:
+		return has(message.PropertyKeys, word)
+	case AllKeys:
+		return has(message.PropertyKeys, whole)
+	case Tag:
+		return has(message.PropertyTags, whole)
+	}
+	return has(message.PropertyUniqueKey, whole) || has(message.PropertyKeys, word)
+}
+
+// tagScan is how many index entries of a queue are looked at for a tag: the newest ones.
+const tagScan = 1 << 20
+
+// findTag gives the positions of the newest messages that have the tag. There is no
+// index of tags: the index of the topic's queues is read backwards.
+func (s *Service) findTag(ctx context.Context, turn *diskbudget.Turn, q *Query) (found []message.Position, err error) {
+	s.store.Shard.RLock()
+	var ends []message.QueueOffset
+	var queues []*queue.Queue
+	if t := s.store.Queues.Topic([]byte(q.Topic)); t != nil {
+		queues = t.Queues
+		for _, one := range queues {
+			ends = append(ends, one.End())
+		}
+	}
+	s.store.Shard.RUnlock()
+	for i, one := range queues {
+		at, err := s.findTagIn(ctx, turn, q, one, ends[i])
+		if err != nil {
+			return nil, err
+		}
+		found = append(found, at...)
+	}
+	slices.Sort(found)
+	return found[max(len(found)-q.Max, 0):], nil
+}
+
+func (s *Service) findTagIn(ctx context.Context, turn *diskbudget.Turn, q *Query, in *queue.Queue, end message.QueueOffset) (found []message.Position, err error) {
+	tag := message.TagHash([]byte(q.Key))
+	least := max(in.Min(), end-tagScan)
+	var entries [1024]queue.Entry
+	for at := end; at > least; {
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+		n := min(int64(at-least), int64(len(entries)))
+		at -= message.QueueOffset(n)
+		block, err := s.store.Entries(in, at, entries[:n])
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range slices.Backward(block) {
+			if e.Tag != tag {
+				continue
+			}
+			r, err := s.store.Record(e)
+			if errors.Is(err, commitlog.ErrDamaged) {
+				continue
+			}
+			if err != nil {
+				return found, nil // older ones are gone, too
+			}
+			if err := turn.Pace(ctx); err != nil {
+				return nil, err
+			}
+			if r.StoreTime < q.Begin {
+				return found, nil
+			}
+			if q.matches(&r) {
+				if found = append(found, e.Position); len(found) == q.Max {
+					return found, nil
+				}
+			}
+		}
+	}
+	return found, nil
+}

@@ -1,0 +1,54 @@
+package clients
+
+import (
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+)
+
+func (c *Client) kafka() bool { return c.Identity().Protocol == admission.Kafka }
+
+// CheckProtocol keeps Kafka's consumers and RocketMQ's out of each other's groups, because neither would leave queues to the other.
+func (t *Table) CheckProtocol(group, protocol string) error {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for member := range t.groups[group] {
+		if kafka := member.kafka(); kafka != (protocol == admission.Kafka) {
+			theirs := "RocketMQ"
+			if kafka {
+				theirs = "Kafka"
+			}
+			return refusal.New(refusal.Conflict, "group %s has members that use %s's protocol, and a group uses one protocol at a time: stop them, or use another group", group, theirs)
+		}
+		break // the others are of the same kind
+	}
+	return nil
+}
+
+// UsesKafka reports whether a group's members are Kafka's or, without members, whether a Kafka consumer has committed to this leader.
+// A consumer that assigns partitions itself shows only in its commits.
+func (t *Table) UsesKafka(group string) bool {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for member := range t.groups[group] {
+		return member.kafka() // the others are of the same kind
+	}
+	_, committed := t.kafkaCommitted[group]
+	return committed
+}
+
+// NoteKafkaCommit records a commit of a Kafka consumer for a group that exists.
+func (t *Table) NoteKafkaCommit(group string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	put(&t.kafkaCommitted, group)
+}
+
+// ForgetKafkaCommits is called when a group is deleted, or gets another kind of consumer.
+func (t *Table) ForgetKafkaCommits(group string) {
+	if !t.UsesKafka(group) { // as a rule, and then pulls need not wait for the exclusive lock
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.kafkaCommitted, group)
+}

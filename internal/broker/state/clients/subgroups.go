@@ -1,0 +1,295 @@
+package clients
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/state/store"
+	"github.com/metaqio/metaq/internal/filter"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// Classic clients divide the queues of a topic among all members of their group, whatever these subscribe. Where members differ, as they do during a
+// deployment that changes a tag or a topic, a message would be lost with the member that has its queue and does not want it.
+//
+// So such a group is split: members with the same subscriptions are a subgroup. They are told only of each other, and so divide all queues among
+// themselves. Each subgroup has offsets of its own, under the name GROUP@subscription-HASH; those of the group follow the slowest one that is connected.
+// A message that several subgroups want goes to one of them: see package pulling.
+
+const (
+	// maxSubgroups bounds the work for each message of a split group. Members beyond it are treated as if it were not split.
+	maxSubgroups = 64
+	// subgroupAbsence is how long a subgroup without members keeps its offsets while the rest of its group is connected.
+	subgroupAbsence = 10 * time.Minute
+)
+
+// Subgroup is the members of a group that subscribe the same.
+type Subgroup struct {
+	Name     string
+	Consumer *Consumer // what they subscribe; nil: none has connected since the start
+	Members  int
+	Came     time.Time // tells it from an earlier one of its name
+	left     time.Time // since when it has had none
+}
+
+// Split is the subgroups of a group, by name. Immutable.
+type Split struct{ Subgroups []Subgroup }
+
+// All lists the subgroups; a group that is not split (nil) has none.
+func (s *Split) All() []Subgroup {
+	if s == nil {
+		return nil
+	}
+	return s.Subgroups
+}
+
+func (s *Split) Has(name string) bool {
+	return slices.ContainsFunc(s.All(), func(g Subgroup) bool { return g.Name == name })
+}
+
+// Reads says whether connected members subscribe a topic.
+func (g *Subgroup) Reads(topic []byte) bool { return g.Members > 0 && g.Consumer.Of(topic) != nil }
+
+// wishes lists what a consumer subscribes but its retry topic, in a form that is the same for those who want the same.
+func (c *Consumer) wishes() (list []string) {
+	for i := range c.Subscriptions {
+		s := &c.Subscriptions[i]
+		switch {
+		case s.Topic == message.RetryTopic(c.Group):
+		case filter.IsTag(s.Type) && s.Filter.All():
+			list = append(list, s.Topic+" (*)")
+		case filter.IsTag(s.Type):
+			list = append(list, s.Topic+" ("+strings.Join(s.Filter.Tags(), " || ")+")")
+		default:
+			list = append(list, s.Topic+" ("+s.Type+": "+s.Expression+")")
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// subgroupName is part of the stored data. It is "" for members that divide no queues: they broadcast, or choose their queues themselves.
+func (c *Consumer) subgroupName() string {
+	if c.Model == Broadcasting || len(c.Subscriptions) == 0 {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(strings.Join(c.wishes(), "\x00")))
+	return store.MemberName(c.Group, fmt.Sprintf("%s%x", store.SubgroupMark, sum[:8]))
+}
+
+// Subgroup is the name of the member's subgroup, also while its group is not split; "" if it divides no queues.
+func (c *Consumer) Subgroup() string { return c.subgroup }
+
+// regroup finds the subgroups of a group whose members have changed. REQUIRES: mu.
+func (t *Table) regroup(group string) {
+	list, now := slices.Clone(t.splits[group].All()), time.Now()
+	for i := range list {
+		if list[i].Members > 0 {
+			list[i].Members, list[i].left = 0, now
+		}
+	}
+	for name, members := range t.rosterOf(group).subgroups {
+		n := anyOf(members).consumers[group]
+		switch i := slices.IndexFunc(list, func(g Subgroup) bool { return g.Name == name }); {
+		case i >= 0:
+			list[i].Consumer, list[i].Members = n, len(members)
+		case len(list) <= maxSubgroups:
+			list = append(list, Subgroup{Name: name, Consumer: n, Members: len(members), Came: now})
+		}
+	}
+	if len(list) > maxSubgroups {
+		out := maxSubgroups // the newcomer, unless one is absent
+		for i, g := range list {
+			if g.Members == 0 && (out == maxSubgroups || g.left.Before(list[out].left)) {
+				out = i
+			}
+		}
+		t.retired[list[out].Name] = struct{}{}
+		list = slices.Delete(list, out, out+1)
+	}
+	if len(list) > 1 || t.splits[group] != nil {
+		slices.SortFunc(list, func(a, b Subgroup) int { return strings.Compare(a.Name, b.Name) })
+		t.splits[group] = &Split{list}
+	}
+}
+
+// Role is what a client is to a group.
+type Role struct {
+	Consumer *Consumer // nil: it is no member
+	Split    *Split    // of the group; nil: it is not split
+	Name     string    // under which its offsets are kept: that of its subgroup, or else of the group
+	Replaced bool      // a connection to another node has taken over its memberships
+
+	ReplacedBroadcast bool // it is replaced, and was a broadcast member
+}
+
+func (t *Table) Role(c *Client, group string) Role {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	r := Role{Split: t.splits[group], Name: group}
+	if c != nil {
+		r.Consumer, r.Replaced = c.consumers[group], c.replaced && !c.distinct
+	}
+	if r.Replaced {
+		_, r.ReplacedBroadcast = c.formerBroadcasts[group]
+	}
+	if r.Consumer != nil && r.Split.Has(r.Consumer.subgroup) {
+		r.Name = r.Consumer.subgroup
+	}
+	return r
+}
+
+// Divides says whether it is a member that leaves queues to others.
+func (r *Role) Divides() bool { return r.Consumer != nil && r.Consumer.Model != Broadcasting }
+
+// Partners lists the client ids of those with whom a client divides the queues of a group, each once and in order. Who is no member is told of all.
+func (t *Table) Partners(group string, c *Client) (ids []string) {
+	own := t.Role(c, group)
+	if c != nil {
+		c.Balances.Store(true)
+	}
+	for _, m := range t.Members(group) {
+		switch {
+		case m.Client.grpc():
+		case own.Name != group && m.Consumer.subgroup != own.Name:
+		case own.Consumer != nil && own.Consumer.subgroup != "" && m.Consumer.subgroup == "": // it would not read its share
+		default:
+			ids = append(ids, m.Client.ID)
+		}
+	}
+	return slices.Compact(ids)
+}
+
+// resumeGroups notes at the start which groups may have members from before, and which were split.
+func (t *Table) resumeGroups() {
+	s := &start{time.Now(), map[string]bool{}}
+	defer t.start.Store(s)
+	for _, name := range t.store.Offsets.Groups() {
+		s.groups[name] = true
+		if group, rest, ok := store.SplitMember(name); ok && strings.HasPrefix(rest, store.SubgroupMark) {
+			t.splits[group] = &Split{append(t.splits[group].All(), Subgroup{Name: name, left: time.Now()})}
+		}
+	}
+}
+
+// retire takes out subgroups that have been absent for too long, and the last one of a group: it is the group again. It returns all whose offsets can go.
+func (t *Table) retire(now time.Time) (absent, last []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for group, s := range t.splits {
+		var list []Subgroup
+		for _, g := range s.Subgroups {
+			if len(t.groups[group]) == 0 {
+				g.left = now
+			}
+			if g.Members == 0 && now.Sub(g.left) > subgroupAbsence {
+				t.retired[g.Name] = struct{}{}
+			} else {
+				list = append(list, g)
+			}
+		}
+		switch {
+		case len(list) == 0:
+			delete(t.splits, group)
+		case len(list) == 1 && list[0].Members > 0:
+			delete(t.splits, group)
+			last = append(last, list[0].Name)
+		case !slices.Equal(list, s.Subgroups):
+			t.splits[group] = &Split{list}
+		}
+	}
+	for name := range t.retired {
+		if group, _, _ := store.SplitMember(name); !t.splits[group].Has(name) {
+			absent = append(absent, name)
+		}
+	}
+	clear(t.retired)
+	return absent, last
+}
+
+// Run retires subgroups until ctx ends.
+func (t *Table) Run(ctx context.Context) error {
+	tick := time.NewTicker(subgroupAbsence / 10)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+			t.RetireSubgroups(ctx)
+		}
+	}
+}
+
+// RetireSubgroups deletes the offsets of subgroups that have ended. If that fails, the next start finds them and they end again.
+func (t *Table) RetireSubgroups(ctx context.Context) {
+	absent, last := t.retire(time.Now())
+	var commands []entry.Command
+	for _, name := range last {
+		commands = append(commands, t.inherit(name)...)
+	}
+	for _, name := range absent {
+		group, _, _ := store.SplitMember(name)
+		t.store.Log.Info("a subscription has left its group: messages that only it wanted are passed over", "group", group, "subgroup", name)
+	}
+	for _, name := range append(absent, last...) {
+		commands = append(commands, &entry.DeleteGroup{Name: name, CleanOffsets: true})
+	}
+	if commands == nil {
+		return
+	}
+	if err := t.store.Do(ctx, commands...); err != nil && ctx.Err() == nil {
+		t.store.Log.Warn("the offsets of former subscriptions could not be deleted", "error", err)
+	}
+}
+
+// inherit is the commands by which a group goes on where its last subgroup is.
+func (t *Table) inherit(name string) (commands []entry.Command) {
+	group, _, _ := store.SplitMember(name)
+	for _, topic := range t.store.TopicsOf(name) {
+		commands = append(commands, &entry.CommitOffsets{Group: group, Topic: topic, Items: t.store.Committed(name, topic)})
+	}
+	return commands
+}
+
+// ForgetSubgroups is for a group whose offsets were deleted.
+func (t *Table) ForgetSubgroups(group string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.splits, group)
+	t.regroup(group)
+}
+
+// SharePatience is how long a subgroup is waited for that commits nothing. After that, others get its messages too.
+const SharePatience = time.Minute
+
+// Retries says whether a message of the retry topic is for a subgroup: it subscribes what the message was, or nobody does who is connected.
+func (s *Split) Retries(g *Subgroup, props []byte) bool {
+	topic, _ := message.Property(props, message.PropertyRetryTopic)
+	wants := func(g *Subgroup) bool {
+		own := g.Consumer.Of(topic)
+		return own != nil && own.Filter.MatchProperties(props)
+	}
+	return wants(g) || g.Members > 0 && !slices.ContainsFunc(s.Subgroups, func(o Subgroup) bool { return o.Members > 0 && wants(&o) })
+}
+
+// wakeSubgroups has pulls and pops look again that may wait for a subgroup whose last member has just left. REQUIRES: the state lock.
+func (t *Table) wakeSubgroups(group string) {
+	for _, g := range t.Role(nil, group).Split.All() {
+		if g.Members > 0 || g.Consumer == nil || time.Since(g.left) > SharePatience {
+			continue
+		}
+		for i := range g.Consumer.Subscriptions {
+			if t := t.store.Queues.Topic([]byte(g.Consumer.Subscriptions[i].Topic)); t != nil {
+				for _, q := range t.Queues {
+					q.Waiters.NotifyAll()
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,119 @@
+package registry
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/metaqio/metaq/internal/broker/support/config"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/group"
+	"github.com/metaqio/metaq/message"
+)
+
+// Groups lists all groups by name, with the table's version (changes, ms of the last one).
+func (reg *Registry) Groups() (list []entry.Group, counter, changed int64) {
+	rows, v := rowsOf(reg, reg.store.Groups.Table)
+	slices.SortFunc(rows, func(x, y *group.Group) int { return strings.Compare(x.Name, y.Name) })
+	list = make([]entry.Group, len(rows))
+	for i, g := range rows {
+		list[i] = g.Group
+	}
+	return list, v.Counter, v.Time
+}
+
+// RetryTopic is the retry topic of a group as it is made. A group without retry queues has one too, for tools find a group's brokers by it.
+// Only groups of light queues have none.
+func RetryTopic(g *entry.Group) (t entry.Topic, has bool) {
+	queues := max(g.RetryQueues, 1)
+	return entry.Topic{Name: message.RetryTopic(g.Name), ReadQueues: queues, WriteQueues: queues, Perm: config.PermReadWrite}, !message.IsLight(g.Name)
+}
+
+// groupsAtOnce is how many groups are made in one entry: many, for each entry takes a sync, but no more than others can wait for.
+const groupsAtOnce = 500
+
+// EnsureGroups makes groups, as far as they are missing and may be made, and their
+// retry topics. The error says why one of them may not be made, or why nothing could be written.
+func (reg *Registry) EnsureGroups(ctx context.Context, names []string) error {
+	return reg.EnsureGroupsWith(ctx, names, nil)
+}
+
+// EnsureGroupsWith is EnsureGroups that gives new groups attributes.
+func (reg *Registry) EnsureGroupsWith(ctx context.Context, names []string, attributes map[string]string) error {
+	return reg.ensureGroups(ctx, names, attributes, !reg.avoided())
+}
+
+// ensureGroups makes the retry topics on this shard if here is set. Otherwise only those that no shard has are made, on their groups' home shards.
+func (reg *Registry) ensureGroups(ctx context.Context, names []string, attributes map[string]string, here bool) error {
+	var refused error
+	for some := range slices.Chunk(names, groupsAtOnce) {
+		if reg.haveGroups(some, here) { // as a rule
+			continue
+		}
+		why, err := reg.makeGroups(ctx, some, attributes, here)
+		if err != nil {
+			return err
+		}
+		refused = graver(refused, why)
+	}
+	return refused
+}
+
+// graver is the one of two refusals that a client is told: that a limit is reached rather than that a group may not be.
+func graver(a, b error) error {
+	if a == nil || b != nil && refusal.Of(b).Reason == refusal.Internal && refusal.Of(a).Reason != refusal.Internal {
+		return b
+	}
+	return a
+}
+
+// makeGroups is EnsureGroups for as many as fit into one entry.
+func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes map[string]string, here bool) (refused, err error) {
+	reg.Changing.Lock()
+	defer reg.Changing.Unlock()
+	var commands []entry.Command
+	made := 0
+	for _, name := range names {
+		g, ok := reg.store.Group(name)
+		if !ok {
+			if why := reg.mayMakeGroup(name, made); why != nil {
+				refused = graver(refused, why)
+				continue
+			}
+			made++
+			g, commands = reg.usedGroup(commands, name, attributes)
+		}
+		retry, has := RetryTopic(&g)
+		if !here {
+			retry, _ = reg.NewRetryTopic(&g)
+		}
+		if t, ok := reg.store.CatalogTopic(retry.Name); has && (!ok || t.Absent() && here) {
+			commands = append(commands, &entry.PutTopic{Topic: retry})
+		}
+	}
+	if len(commands) == 0 {
+		return refused, nil
+	}
+	if !here {
+		return refused, reg.store.Do(ctx, commands...)
+	}
+	return refused, reg.create(ctx, commands...)
+}
+
+// haveGroups says whether groups are there, with their retry topics.
+func (reg *Registry) haveGroups(names []string, here bool) bool {
+	find := reg.store.TopicOf
+	if !here {
+		find = reg.store.Topics.Get
+	}
+	reg.store.Shard.RLock()
+	defer reg.store.Shard.RUnlock()
+	for _, name := range names {
+		g := reg.store.GroupOf([]byte(name))
+		if g == nil || !message.IsLight(name) && find([]byte(message.RetryTopic(name))) == nil {
+			return false
+		}
+	}
+	return true
+}

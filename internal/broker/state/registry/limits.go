@@ -1,0 +1,62 @@
+package registry
+
+import (
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/message"
+)
+
+// A name that a client uses becomes a topic or a group, so there are limits to both: max-topics and max-groups. They concern what is new. What is there
+// goes on, also above a limit that was lowered, with all that the broker makes for it: topics for retries and dead letters are counted, but not refused.
+
+// CheckTopics refuses a topic that would be one too many, besides more that are about to be made. REQUIRES: changing is held, and this shard lacks the topic.
+func (reg *Registry) CheckTopics(name string, more int) error {
+	if err := reg.checkGone(name); err != nil {
+		return err
+	}
+	if _, elsewhere := reg.store.CatalogTopic(name); elsewhere {
+		return nil
+	}
+	reg.store.Shard.RLock()
+	n := reg.store.Topics.Len()
+	reg.store.Shard.RUnlock()
+	c := reg.store.Config()
+	if n += more - len(systemTopics(c)); n < c.MaxTopics {
+		return nil
+	}
+	return refusal.AtLimit("max-topics", "topic %s cannot be made: there are %d topics, with those for retries and dead letters, and the limit is %d (max-topics). "+
+		"Those that are there go on; deleteTopic removes one, and the setting may be changed while the broker runs", name, n, c.MaxTopics)
+}
+
+// CheckGroups is CheckTopics for a consumer group.
+func (reg *Registry) CheckGroups(name string, more int) error {
+	reg.store.Shard.RLock()
+	n := reg.store.Groups.Len()
+	reg.store.Shard.RUnlock()
+	c := reg.store.Config()
+	if n += more - len(systemGroups); n < c.MaxGroups {
+		return nil
+	}
+	return refusal.AtLimit("max-groups", "consumer group %s cannot be made: there are %d groups, and the limit is %d (max-groups). "+
+		"Those that are there go on; deleteSubGroup removes one, and the setting may be changed while the broker runs", name, n, c.MaxGroups)
+}
+
+// mayMakeGroup says why a group that somebody uses may not be made, besides more that are about to be; nil if it may. REQUIRES: as CheckTopics.
+func (reg *Registry) mayMakeGroup(name string, more int) error {
+	if err := message.ValidGroup(name); err != nil {
+		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
+	}
+	if err := reg.store.Admit(nil, admission.Use, admission.Group.Named(name)); err != nil {
+		return err
+	}
+	if !reg.store.Config().MayCreateGroup(name) {
+		return refusal.Missing(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", name)
+	}
+	if message.IsSystemGroup(name) {
+		return nil
+	}
+	if err := reg.CheckGroups(name, more); err != nil {
+		return err
+	}
+	return reg.CheckTopics(message.RetryTopic(name), more)
+}

@@ -1,0 +1,125 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/support/config"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/shard"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
+	"github.com/metaqio/metaq/internal/storage/view/topic"
+)
+
+// Tx reads the views and collects changes in one batch, which is stored as a whole or not at all. From Begin to Finish or Pause it holds the
+// state lock: do not block, and call nothing that takes that lock. It belongs to one goroutine, which may use it again and again.
+type Tx struct {
+	Batch   *shard.Batch
+	Config  *config.Config
+	Term    uint64 // see shard.Batch.Term; 0: this node does not lead
+	Durable bool   // somebody is told that the commands are stored, so they are synced
+	Prompt  bool   // the commits may not wait for a later batch
+	// Version changes with the configuration and the tables of topics, groups and records: what was looked up in another one is void.
+	Version int64
+	// Admission is what Admit reads.
+	Admission admission.State
+
+	store   *Store
+	limits  admission.Limiter // nil until it is needed
+	changes [4]int64          // of the tables, in this Version
+	known   map[string]*Topic
+	last    *Topic
+
+	// The offsets that were looked up last; void when the views are given back.
+	lastPair  Pair
+	lastTable *offset.Table
+
+	commits       []pendingCommit
+	items         [1]entry.QueueAt
+	commitCommand entry.CommitOffsets
+}
+
+// Topic is a topic's configuration with its queues.
+type Topic struct {
+	Name   []byte
+	Config *topic.Topic
+	Queues *queue.Topic
+}
+
+// MaxKnown bounds the look-ups that are remembered with a Tx.
+const MaxKnown = 1024
+
+// NewTx makes a Tx that has not begun.
+func (s *Store) NewTx() *Tx { return &Tx{store: s, known: map[string]*Topic{}} }
+
+// Begin begins a new Tx with a new batch.
+func (s *Store) Begin() *Tx {
+	tx := s.NewTx()
+	tx.Begin(&shard.Batch{Done: s.Landed})
+	return tx
+}
+
+// Begin takes the views; changes go into batch.
+func (tx *Tx) Begin(batch *shard.Batch) {
+	s := tx.store
+	tx.Term = s.Term() // before the views
+	s.Shard.RLock()
+	if s.unheard.Load() && s.unheard.Swap(false) {
+		s.Offsets.Forget()
+	}
+	tx.Batch, tx.lastTable = batch, nil
+	if conf, changes := s.Config(), [...]int64{s.Topics.Changes(), s.Queues.LightsGone(), s.Groups.Changes(), s.Records.Changes()}; conf != tx.Config || changes != tx.changes {
+		clear(tx.known)
+		tx.Config, tx.Admission, tx.changes, tx.last = conf, s.admissionState(conf), changes, nil
+		tx.Admission.Caches = true
+		tx.Version++
+	}
+}
+
+// Pause gives the views back and leaves the batch as it is: for a later Begin, or to be dropped.
+func (tx *Tx) Pause() { tx.store.Shard.RUnlock() }
+
+// Finish gives the views back and returns the batch, which is to be submitted unless it is empty.
+func (tx *Tx) Finish() *shard.Batch {
+	tx.flushCommits()
+	if tx.store.Replicated() && !tx.Batch.Empty() {
+		tx.Batch.Term = cmp.Or(tx.Batch.Term, tx.Term, noTerm)
+	}
+	tx.Pause()
+	return tx.Batch
+}
+
+// Commit is Finish and [Store.Submit].
+func (tx *Tx) Commit(ctx context.Context) error { return tx.store.Submit(ctx, tx.Finish()) }
+
+// Find looks up a topic; nil when there is none.
+func (tx *Tx) Find(name []byte) *Topic {
+	if tx.last != nil && bytes.Equal(tx.last.Name, name) {
+		return tx.last
+	}
+	d := tx.known[string(name)]
+	if d == nil {
+		t := tx.store.TopicOf(name)
+		if t == nil {
+			return nil
+		}
+		if len(tx.known) >= MaxKnown {
+			clear(tx.known)
+		}
+		d = &Topic{Name: []byte(t.Name), Config: t, Queues: tx.store.Queues.Topic(name)}
+		tx.known[t.Name] = d
+	}
+	tx.last = d
+	return d
+}
+
+// Queue is one of the topic's queues; nil when it, or the topic, does not exist.
+func (t *Topic) Queue(id int32) *queue.Queue {
+	if t == nil || id < 0 || int(id) >= len(t.Queues.Queues) {
+		return nil
+	}
+	return t.Queues.Queues[id]
+}
