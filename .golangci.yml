@@ -30,15 +30,15 @@ linters:
         raft:
           files: ["!**/internal/storage/raftlog/**"]
           deny:
-            - {pkg: go.etcd.io/raft/v3, desc: raft stays behind the door of internal/storage/raftlog}
+            - {pkg: go.etcd.io/raft/v3, desc: raft is used only by internal/storage/raftlog}
         pebble:
           files: ["!**/internal/storage/kv/**"]
           deny:
-            - {pkg: github.com/cockroachdb/pebble/v2$, desc: the key-value store stays behind the door of internal/storage/kv}
+            - {pkg: github.com/cockroachdb/pebble/v2$, desc: the key-value store is used only by internal/storage/kv}
         prometheus:
           files: ["!**/internal/usecases/monitoring/**", "!**/client/prom/**", "!**/internal/base/usage/**"]
           deny:
-            - {pkg: github.com/prometheus, desc: rooms count with internal/base/stats; internal/usecases/monitoring makes metrics of it, and client/prom of what a client counts}
+            - {pkg: github.com/prometheus, desc: packages count with internal/base/stats; internal/usecases/monitoring makes metrics of it, and client/prom of what a client counts}
         program:
           files: ["!**/cmd/**"]
           deny:

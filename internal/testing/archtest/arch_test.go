@@ -23,7 +23,7 @@ type pkg struct {
 	rel                                          string // import path below the module
 }
 
-// listed is made once: every test looks at the same house.
+// listed is made once: every test looks at the same packages.
 var listed []pkg
 
 func TestMain(m *testing.M) {
@@ -76,7 +76,7 @@ func report(t *testing.T, problems []string) {
 	}
 }
 
-func TestImportsPointDown(t *testing.T) { report(t, checkFloors(listed)) }
+func TestImportsPointDown(t *testing.T) { report(t, checkLayers(listed)) }
 
 func TestFoldersImportOneWay(t *testing.T) { report(t, checkFolders(listed)) }
 
@@ -88,13 +88,13 @@ func TestPublicPackagesStayLight(t *testing.T) {
 	}
 }
 
-func TestEveryPackageHasATour(t *testing.T) {
+func TestEveryPackageHasADocFile(t *testing.T) {
 	for _, p := range listed {
 		report(t, checkDoc(p))
 	}
 }
 
-func TestSourcesKeepTheHouseRules(t *testing.T) {
+func TestSourcesFollowTheConventions(t *testing.T) {
 	root, err := filepath.Abs("../../..")
 	require.NoError(t, err)
 	var cases []string

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// house makes packages from lines "path: import import"; imports without a dot are ours.
-func house(lines ...string) (pkgs []pkg) {
+// packages makes packages from lines "path: import import"; imports without a dot are ours.
+func packages(lines ...string) (pkgs []pkg) {
 	for _, line := range lines {
 		rel, imports, _ := strings.Cut(line, ":")
 		p := pkg{rel: rel, ImportPath: module + "/" + rel, Name: rel[strings.LastIndex(rel, "/")+1:]}
@@ -26,18 +26,18 @@ func house(lines ...string) (pkgs []pkg) {
 	return pkgs
 }
 
-func TestFloorsRule(t *testing.T) {
+func TestLayersRule(t *testing.T) {
 	for _, c := range []struct{ name, lines, problem string }{
 		{"down", "message:|internal/storage/kv: message", ""},
-		{"up", "message: internal/storage/kv|internal/storage/kv:", "message (floor -1) imports internal/storage/kv (floor 1)"},
-		{"same floor", "internal/storage/kv: internal/storage/commitlog|internal/storage/commitlog:", "imports point down only"},
+		{"up", "message: internal/storage/kv|internal/storage/kv:", "message (layer -1) imports internal/storage/kv (layer 1)"},
+		{"same layer", "internal/storage/kv: internal/storage/commitlog|internal/storage/commitlog:", "imports point down only"},
 		{"views", "internal/storage/view/topic: internal/storage/view/group|internal/storage/view/group:", "views never know each other"},
 		{"a feature and the store", "internal/broker/state/store:|internal/broker/delivery/sending: internal/broker/state/store", ""},
-		{"features on one step", "internal/broker/delivery/pulling:|internal/broker/delivery/sending: internal/broker/delivery/pulling", "imports point down only"},
+		{"features in one sublayer", "internal/broker/delivery/pulling:|internal/broker/delivery/sending: internal/broker/delivery/pulling", "imports point down only"},
 		{"a feature and the broker", "internal/broker:|internal/broker/admin: internal/broker", "imports point down only"},
-		{"unknown", "internal/pop:", "internal/pop is not in the table of floors"},
-		{"unknown below a room", "internal/storage/shard/sim:", "not in the table of floors"},
-		{"generator below a room", "message:|internal/transport/protocol/gen: message", ""},
+		{"unknown", "internal/pop:", "internal/pop is not in the table of layers"},
+		{"unknown below a listed package", "internal/storage/shard/sim:", "not in the table of layers"},
+		{"generator below a listed package", "message:|internal/transport/protocol/gen: message", ""},
 		{"generator climbs", "internal/storage/kv:|internal/transport/protocol/gen: internal/storage/kv", "imports point down only"},
 		{"daemon by cmd", "internal/daemon:|cmd/metaq: internal/daemon", ""},
 		{"daemon by the node", "internal/daemon:|internal/server: internal/daemon", ""},
@@ -46,7 +46,7 @@ func TestFloorsRule(t *testing.T) {
 		{"client and the log", "internal/storage/commitlog:|client: internal/storage/commitlog", "of ours it may import only"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			problems := checkFloors(house(strings.Split(c.lines, "|")...))
+			problems := checkLayers(packages(strings.Split(c.lines, "|")...))
 			if c.problem == "" {
 				require.Empty(t, problems)
 				return
@@ -58,17 +58,17 @@ func TestFloorsRule(t *testing.T) {
 }
 
 func TestOwnersRule(t *testing.T) {
-	require.Empty(t, checkOwners(house(
+	require.Empty(t, checkOwners(packages(
 		"internal/storage/raftlog: go.etcd.io/raft/v3 go.etcd.io/raft/v3/raftpb github.com/cockroachdb/pebble/v2/vfs",
 		"internal/storage/kv: github.com/cockroachdb/pebble/v2 github.com/cockroachdb/pebble/v2/bloom",
 		"cmd/metaq: github.com/spf13/cobra github.com/spf13/pflag",
 	)))
-	problems := checkOwners(house(
+	problems := checkOwners(packages(
 		"internal/broker: go.etcd.io/raft/v3 github.com/cockroachdb/pebble/v2/vfs github.com/prometheus/client_golang/prometheus",
 		"internal/storage/shard: github.com/cockroachdb/pebble/v2 github.com/cockroachdb/pebble/v2/vfs/errorfs",
 	))
 	require.Len(t, problems, 4)
-	require.Contains(t, problems[0], "raft stays behind the door of raftlog")
+	require.Contains(t, problems[0], "raft is used only by raftlog")
 
 	test := pkg{rel: "internal/broker", XTestImports: []string{"github.com/cockroachdb/pebble/v2/vfs", "go.etcd.io/raft/v3"}}
 	problems = checkOwners([]pkg{test})
@@ -148,8 +148,8 @@ func TestDocRule(t *testing.T) {
 }
 
 func TestFoldersRule(t *testing.T) {
-	require.Empty(t, checkFolders(house("internal/usecases/manage: internal/broker/admin internal/usecases/access message", "cmd/metaq: internal/tools/bench")))
-	require.Contains(t, checkFolders(house("internal/broker/observe/collector: internal/usecases/alarm"))[0], "broker must not import usecases")
-	require.Contains(t, checkFolders(house("internal/server: internal/tools/salvage"))[0], "server must not import tools")
-	require.Contains(t, checkFolders(house("internal/extras/pop:"))[0], "internal/extras is not in the list of folders")
+	require.Empty(t, checkFolders(packages("internal/usecases/manage: internal/broker/admin internal/usecases/access message", "cmd/metaq: internal/tools/bench")))
+	require.Contains(t, checkFolders(packages("internal/broker/observe/collector: internal/usecases/alarm"))[0], "broker must not import usecases")
+	require.Contains(t, checkFolders(packages("internal/server: internal/tools/salvage"))[0], "server must not import tools")
+	require.Contains(t, checkFolders(packages("internal/extras/pop:"))[0], "internal/extras is not in the list of folders")
 }

@@ -43,7 +43,7 @@ func checkDoc(p pkg) []string {
 	return nil
 }
 
-// isTest says whether a file holds tests. The scenarios for doors do under other names, so that the tests of each door can import them.
+// isTest says whether a file holds tests. The scenarios for protocols do under other names, so that the tests of each protocol can import them.
 func isTest(path string) bool {
 	return strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "internal/testing/conformance/")
 }
