@@ -47,7 +47,6 @@ linters:
         configuration:
           files: ["!**/internal/daemon/**", "!**/test/deploy/**"]
           deny:
-            - {pkg: github.com/knadh/koanf, desc: configuration is read in internal/daemon}
             - {pkg: go.yaml.in/yaml, desc: configuration is read in internal/daemon}
         properties:
           files: ["!**/internal/daemon/**", "!**/internal/protocols/classic/administration/**"]

@@ -88,7 +88,7 @@ func (l *loader) applyAccessSwitches() {
 	set := func(setting, value string, by pair) bool {
 		_, given := l.given[setting]
 		if !given {
-			l.put(layer{setting: value})
+			l.values[setting] = value
 			l.given[setting] = by
 		}
 		return !given

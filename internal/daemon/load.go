@@ -3,11 +3,10 @@ package daemon
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/knadh/koanf/v2"
 
 	"github.com/metaqio/metaq/internal/base/weaksecret"
 )
@@ -36,10 +35,10 @@ func (e *ProblemsError) Error() string { return strings.Join(e.Problems, "\n") }
 
 // loader collects values and problems of all sources.
 type loader struct {
-	values   *koanf.Koanf
-	given    map[string]pair // by setting: the pair that won
-	switches map[string]pair // see noteAccessSwitch
-	role     pair            // the last brokerRole
+	values   map[string]string // by setting
+	given    map[string]pair   // by setting: the pair that won
+	switches map[string]pair   // see noteAccessSwitch
+	role     pair              // the last brokerRole
 	warnings []string
 	notes    []string
 	problems []string
@@ -47,17 +46,12 @@ type loader struct {
 	secretFiles []string
 }
 
-// separator of koanf's paths; no name of a setting contains it, so values stay flat.
-const separator = "/"
-
 // Load reads all sources and returns the settings. An error is a *ProblemsError with one line for each thing that is wrong.
 func Load(src Sources) (Settings, Report, error) {
-	l := &loader{values: koanf.New(separator), given: map[string]pair{}, switches: map[string]pair{}}
-	defaults := layer{}
+	l := &loader{values: map[string]string{}, given: map[string]pair{}, switches: map[string]pair{}}
 	for _, t := range Table {
-		defaults[t.Name] = t.Default
+		l.values[t.Name] = t.Default
 	}
-	l.put(defaults)
 	for _, file := range src.Files {
 		l.file(file)
 	}
@@ -95,38 +89,23 @@ func Load(src Sources) (Settings, Report, error) {
 	return s, report, nil
 }
 
-// layer is what one source says, by the names of settings. It is a koanf.Provider.
-type layer map[string]any
-
-// Read implements koanf.Provider.
-func (l layer) Read() (map[string]any, error) { return l, nil }
-
-// ReadBytes implements koanf.Provider; layers are never bytes.
-func (l layer) ReadBytes() ([]byte, error) { return nil, fmt.Errorf("a layer has no bytes") }
-
-func (l *loader) put(values layer) {
-	if err := l.values.Load(values, nil); err != nil {
-		l.problems = append(l.problems, err.Error())
-	}
-}
-
 func (l *loader) problem(origin, format string, args ...any) {
 	l.problems = append(l.problems, origin+": "+fmt.Sprintf(format, args...))
 }
 
-// settings converts the text of all layers together. A value that is wrong is reported and replaced by its default, so that the rules
+// settings converts the text of all sources together. A value that is wrong is reported and replaced by its default, so that the rules
 // between settings can be checked all the same.
 func (l *loader) settings() (s Settings) {
 	for _, t := range Table {
 		p := l.given[t.Name]
-		if err := t.set(&s, l.values.String(t.Name)); err != nil || p.flaw != nil {
+		if err := t.set(&s, l.values[t.Name]); err != nil || p.flaw != nil {
 			l.refuse(p, err)
 			_ = t.set(&s, t.Default) // Defaults checks that this works
 		}
 	}
 	for key := range l.given {
 		if byName[key] == nil {
-			_ = s.put(key, l.values.String(key)) // Extra takes any text
+			_ = s.put(key, l.values[key]) // Extra takes any text
 		}
 	}
 	return s
@@ -143,7 +122,7 @@ func (l *loader) named(values map[string]string, origin func(key string) string)
 
 // source adds the pairs of one source. See lookupForeign for rows.
 func (l *loader) source(pairs map[string]pair, rows map[string]foreign) {
-	out, from := layer{}, map[string]string{}
+	out, from := map[string]string{}, map[string]string{}
 	for _, key := range orderedKeys(pairs) {
 		p := pairs[key]
 		if l.noteAccessSwitch(p) {
@@ -162,7 +141,7 @@ func (l *loader) source(pairs map[string]pair, rows map[string]foreign) {
 		out[setting], from[setting] = value, key
 		l.given[setting] = p
 	}
-	l.put(out)
+	maps.Copy(l.values, out)
 }
 
 // orderedKeys sorts RocketMQ keys by their place in the tables (a later one wins over an earlier one), then our own names.

@@ -42,7 +42,6 @@ var owners = []owner{
 	{module: "github.com/pires/go-proxyproto", by: []string{"internal/transport/proxies"}, why: "one package reads forwarded addresses"},
 	{module: "github.com/spf13", by: []string{"cmd/..."}, why: "flags belong to the program"},
 	{module: "github.com/jedib0t/go-pretty/v6", by: []string{"cmd/..."}, why: "tables are how the program prints"},
-	{module: "github.com/knadh/koanf", by: []string{"internal/daemon"}, why: "configuration is read in one place"},
 	{
 		module: "github.com/magiconair/properties", by: []string{"internal/daemon", "internal/protocols/classic/administration"},
 		why: "configuration is read in one place; the classic protocol sends changes of it in this form",
@@ -64,7 +63,7 @@ var public = map[string][]string{
 	"message":   {"github.com/", "go.etcd.io/", "google.golang.org/", "go.yaml.in/"},
 	"client": {
 		"go.etcd.io/raft/", "github.com/cockroachdb/pebble/", "github.com/prometheus/", "github.com/spf13/",
-		"github.com/knadh/", "go.yaml.in/", "go.opentelemetry.io/", "github.com/minio/",
+		"go.yaml.in/", "go.opentelemetry.io/", "github.com/minio/",
 	},
 	"client/admin":             {"go.etcd.io/raft/", "github.com/cockroachdb/pebble/", "github.com/prometheus/", "github.com/spf13/", "go.yaml.in/"},
 	"client/prom":              {"go.etcd.io/raft/", "github.com/cockroachdb/pebble/", "github.com/spf13/", "go.opentelemetry.io/", "github.com/minio/"},
