@@ -66,7 +66,8 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	if len(o.Join) == 0 {
 		return b, nil
 	}
-	if node.AwaitFirstVote(running); running.Err() != nil {
+	node.AwaitFirstVote(running)
+	if running.Err() != nil {
 		return nil, fmt.Errorf("start broker: %w", cmp.Or(b.Close(), context.Cause(running)))
 	}
 	return b, nil

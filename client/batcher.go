@@ -72,7 +72,8 @@ func (w *batcher) anyOrder(l *lane, items []item) {
 func (w *batcher) inOrder(l *lane, items []item) []item {
 	var wait time.Duration
 	defer func() {
-		if w.exit(l); wait > 0 {
+		w.exit(l)
+		if wait > 0 {
 			period.Sleep(l.ctx, wait) // enter looks whether the queue is over
 		}
 	}()

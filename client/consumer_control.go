@@ -75,7 +75,8 @@ func (m *member) lag(ctx context.Context) (map[Queue]int64, error) {
 			end, err := l.place.End(ctx)
 			mu.Lock()
 			defer mu.Unlock()
-			if problems = append(problems, err); err == nil {
+			problems = append(problems, err)
+			if err == nil {
 				lag[l.queue] = max(end-l.fetched.State().Position, 0)
 			}
 		})

@@ -194,7 +194,8 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 		p.merger.Learn(pc.target(), protocol.MergeLimit(&answer.Ext))
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
-	if pc.to.NoteSpool(k, spooled); pc.makes || spooled { // after a spooled send, another node may know a leader
+	pc.to.NoteSpool(k, spooled)
+	if pc.makes || spooled { // after a spooled send, another node may know a leader
 		p.c.routes.Soon(pc.topic)
 	}
 	var h protocol.SendMessageResponse

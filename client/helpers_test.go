@@ -147,7 +147,8 @@ func must[T any](v T, err error) T {
 func fitting(period time.Duration, steps func(period time.Duration)) time.Duration {
 	for ; ; period *= 2 {
 		began := time.Now()
-		if steps(period); time.Since(began) <= period/2 {
+		steps(period)
+		if time.Since(began) <= period/2 {
 			return period
 		}
 	}

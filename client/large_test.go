@@ -51,7 +51,8 @@ func largeBodies(t *testing.T, addr string) {
 	sending.Wait()
 	got := make(chan *client.Delivery, 10)
 	_, err := c.Consumer(fresh("large-group"), func(_ context.Context, d *client.Delivery) error {
-		if got <- d; d.Attempt == 1 && d.Tag() == "noise" {
+		got <- d
+		if d.Attempt == 1 && d.Tag() == "noise" {
 			return client.Later(time.Second)
 		}
 		return nil

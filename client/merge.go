@@ -154,7 +154,8 @@ func (pc *parcel) callNextMerged() bool {
 		return false
 	}
 	sent := pc.sent
-	if sent.ID, sent.OffsetID = id, offsetID; len(pc.merged.Queues) > 0 {
+	sent.ID, sent.OffsetID = id, offsetID
+	if len(pc.merged.Queues) > 0 {
 		sent.Queue.ID, sent.Offset = int(pc.merged.Queues[i]), pc.merged.Offsets[i]
 	} else if !sent.Spooled {
 		sent.Offset += int64(i)

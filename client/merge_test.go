@@ -97,7 +97,8 @@ func (b *burster) send(ctx context.Context, m *client.Message) {
 	b.SendAsync(ctx, m, func(s client.Sent, err error) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		if b.sent[name] = s; err != nil {
+		b.sent[name] = s
+		if err != nil {
 			b.errs[name] = err
 		}
 	})
@@ -240,7 +241,8 @@ func TestACallbackMayWaitForALaterOneOfItsBatch(t *testing.T) {
 	}
 	for i := range n {
 		b.SendAsync(t.Context(), b.message(), func(client.Sent, error) {
-			if close(called[i]); i%100 == 50 {
+			close(called[i])
+			if i%100 == 50 {
 				<-called[i+1]
 			}
 		})

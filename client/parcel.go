@@ -128,7 +128,8 @@ func (p *Producer) parcel(m *Message) *parcel {
 	pc := p.empty()
 	pc.m, pc.topic, pc.id, pc.body, pc.began, pc.count = m, p.c.o.ns.Wrap(m.Topic), m.ID, m.Body, time.Now(), 1
 	pc.born = pc.began.UnixMilli()
-	if pc.props = m.appendProperties(merge.AppendID(pc.props, m.ID)); pc.id == "" {
+	pc.props = m.appendProperties(merge.AppendID(pc.props, m.ID))
+	if pc.id == "" {
 		id, _ := merge.CutID(pc.props)
 		pc.id = string(id)
 	}
@@ -217,7 +218,8 @@ func (p *Producer) admit(ctx context.Context, m *Message, how manner) (*parcel, 
 func (p *Producer) enter(ctx context.Context, pc *parcel) error {
 	pc.flight.Bytes, pc.flight.Messages = pc.size(), pc.count
 	before, waited, err := p.gate.Enter(ctx, &pc.flight, pc.detached())
-	if pc.crowded, pc.err = pc.detached() && (before >= merge.From || p.merger.Crowded()), err; err != nil {
+	pc.crowded, pc.err = pc.detached() && (before >= merge.From || p.merger.Crowded()), err
+	if err != nil {
 		pc.tell()
 	}
 	if waited {
@@ -268,7 +270,8 @@ func (p *Producer) batchOf(first *parcel, count int64, body []byte) *parcel {
 func (pc *parcel) spread() {
 	ids := pc.sent.OffsetID
 	for i, part := range pc.parts {
-		if part.sent = pc.sent; !pc.sent.Spooled {
+		part.sent = pc.sent
+		if !pc.sent.Spooled {
 			part.sent.Offset += int64(i)
 		}
 		part.sent.ID = part.id

@@ -69,7 +69,8 @@ func (p *Producer) sequenceOf(to merge.Target) *sequence {
 		if s == nil {
 			s = p.addSequence(to)
 		}
-		if s.sending.Lock(); !s.retired {
+		s.sending.Lock()
+		if !s.retired {
 			return s
 		}
 		s.sending.Unlock()
@@ -257,7 +258,8 @@ func (s *sequence) release() (done bool) {
 		if s.p.grace.Err() == nil && s.p.choose(h.ctx, pc, pc.began) == nil {
 			pc.link = pc.to.SendConn()
 		}
-		if h.cancel(); !s.depart(pc, true) {
+		h.cancel()
+		if !s.depart(pc, true) {
 			s.hold(pc)
 			return false
 		}

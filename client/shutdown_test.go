@@ -41,7 +41,8 @@ func TestManyFlushAtOnce(t *testing.T) {
 			var err error
 			for range 50 {
 				result := sending(p, toT("x"))
-				if err = errors.Join(err, p.Flush(ctx)); len(result) == 0 {
+				err = errors.Join(err, p.Flush(ctx))
+				if len(result) == 0 {
 					err = errors.New("the callback was not called yet")
 				}
 			}

@@ -146,7 +146,8 @@ func (c *Cluster) Advance(d time.Duration) {
 	c.config.clock.advance(d)
 	c.atLeaders("do what is due", func(ctx context.Context, l testcluster.Leader) error {
 		before := l.Leader()
-		if err := l.ClockSet(ctx); before.Here && l.Leader() == before {
+		err := l.ClockSet(ctx)
+		if before.Here && l.Leader() == before {
 			return err
 		}
 		return testcluster.ErrNoLeader

@@ -150,7 +150,8 @@ func (d *door) Accept() (net.Conn, error) {
 
 // SetDeadline ends one Accept at a time; the zero time means never.
 func (d *door) SetDeadline(t time.Time) error {
-	if d.deadline.Stop(); !t.IsZero() {
+	d.deadline.Stop()
+	if !t.IsZero() {
 		d.deadline.Reset(time.Until(t))
 	}
 	return nil

@@ -112,7 +112,8 @@ func messages(b *broker.Broker, topic string) (all []Message, _ error) {
 				}
 				all = append(all, parse(raw))
 			}
-			if next = max(next, int64(p.Min)) + int64(len(p.Entries)); len(p.Entries) == 0 {
+			next = max(next, int64(p.Min)) + int64(len(p.Entries))
+			if len(p.Entries) == 0 {
 				break
 			}
 		}

@@ -104,7 +104,8 @@ func (n *Node) crash(percent int, silent bool) {
 	n.node.Kill(func() {
 		n.killed.Store(true)
 		n.eachGate(func(g *gate) { g.silence(silent); g.cut() }) // first: nobody may hear of what is not on the copy
-		if n.disk = crashed(n.disk, percent); percent < 100 {
+		n.disk = crashed(n.disk, percent)
+		if percent < 100 {
 			n.boots++
 		}
 	})

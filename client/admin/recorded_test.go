@@ -114,7 +114,8 @@ func connected(t *testing.T, answers map[int32]string) (*Client, *server) {
 		protocol.ReqGetBrokerClusterInfo: "mqadmin/1", protocol.ReqGetRouteinfoByTopic: "java-send/1",
 	}}
 	for code, id := range answers {
-		if s.answers[code] = id; id != "" {
+		s.answers[code] = id
+		if id != "" {
 			require.Contains(t, recorded(), id)
 		}
 	}

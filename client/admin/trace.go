@@ -97,7 +97,8 @@ func traceNumber(at func(e *TraceEvent) *int64) func(e *TraceEvent, text string)
 func traceName(names []string, at func(e *TraceEvent) *string) func(e *TraceEvent, text string) bool {
 	return func(e *TraceEvent, text string) bool {
 		n, err := strconv.Atoi(text)
-		if *at(e) = text; err == nil && n >= 0 && n < len(names) {
+		*at(e) = text
+		if err == nil && n >= 0 && n < len(names) {
 			*at(e) = names[n]
 		}
 		return err == nil

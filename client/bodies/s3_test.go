@@ -168,7 +168,8 @@ func TestSlowDownIsWaitedOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var got strings.Builder
 		_, err := bucket(t, "https://s3.test/large", func(w http.ResponseWriter, r *http.Request) {
-			if io.Copy(&got, r.Body); got.Len() < 12 {
+			io.Copy(&got, r.Body)
+			if got.Len() < 12 {
 				refusal(503, "SlowDown")(w, r)
 			}
 		}).Put(t.Context(), "ID", []byte("film"))

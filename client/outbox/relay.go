@@ -148,7 +148,8 @@ func (r *relay) settleLate(ctx context.Context) error {
 	for i, o := range late {
 		outcomes[i] = o.Outcome
 		r.topics.update(o.topic, false, func(s *topicState) {
-			if s.pending = max(s.pending-1, 0); o.Sent {
+			s.pending = max(s.pending-1, 0)
+			if o.Sent {
 				s.succeed()
 			}
 		})

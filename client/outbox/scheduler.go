@@ -86,7 +86,8 @@ func (s *scheduler) survey(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if f.After = w.End; w.First != 0 {
+		f.After = w.End
+		if w.First != 0 {
 			limit = w.First - 1
 		}
 	}
@@ -134,7 +135,8 @@ func (s *scheduler) step(ctx context.Context) (moved bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if s.windowEnd = w.End; w.First == 0 {
+		s.windowEnd = w.End
+		if w.First == 0 {
 			s.cursor = w.End
 			return true, nil
 		}

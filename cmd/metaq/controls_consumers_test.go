@@ -201,7 +201,8 @@ func (g grpcConsumer) receive(ctx context.Context) error {
 	for err == nil {
 		var answer *v2.ReceiveMessageResponse
 		answer, err = stream.Recv()
-		if err = grpcError(answer, err); answer.GetMessage() != nil {
+		err = grpcError(answer, err)
+		if answer.GetMessage() != nil {
 			err = g.finish(ctx, answer.GetMessage())
 		}
 	}
@@ -299,7 +300,8 @@ func (k *kafkaConsumer) leave() {
 func (k *kafkaConsumer) read(ctx context.Context, assigned bool, heartbeat func() error) error {
 	offset, err := k.committed()
 	for tick := time.Tick(retryPause); err == nil; err = cmp.Or(err, ctx.Err(), heartbeat()) {
-		if <-tick; assigned {
+		<-tick
+		if assigned {
 			offset, err = k.poll(ctx, offset)
 		}
 	}

@@ -231,7 +231,8 @@ func resending(resend func(*cell) string) func(*cell) {
 func resetting(reset func(*cell) string) func(*cell) {
 	return func(c *cell) {
 		c.start()
-		if said := reset(c); c.caveat != "" {
+		said := reset(c)
+		if c.caveat != "" {
 			c.saysCaveat(said)
 			require.Equal(c, 1, c.handledSoon("first"))
 			if c.kind != liteKind {
@@ -369,7 +370,8 @@ func showRates(c *cell) {
 		c.untilShown("(Acknowledged|1-minute mean)"+someRate, underLoad("groups/NAME"))
 	}
 	c.until(func() error {
-		if underLoad("groups/NAME")(); c.group().Rate == 0 {
+		underLoad("groups/NAME")()
+		if c.group().Rate == 0 {
 			return errors.New("the API gives the group no rate")
 		}
 		return nil

@@ -92,7 +92,8 @@ func warnOfMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, api
 func connectedMembers(ctx context.Context, c *admin.Client, api *cli.UseCases, group string) (count int, example string, err error) {
 	if api != nil {
 		var g manage.Group
-		if err = api.Do(ctx, http.MethodGet, cli.Path("groups", group), nil, &g); len(g.Clients) > 0 {
+		err = api.Do(ctx, http.MethodGet, cli.Path("groups", group), nil, &g)
+		if len(g.Clients) > 0 {
 			count, example = g.Members, g.Clients[0].ID
 		}
 		return count, example, err

@@ -43,7 +43,8 @@ func newGroupRunning() *cobra.Command {
 			g := cli.Grid{Header: []any{"CLIENT", "TOPIC", "BROKER", "QUEUE", "COMMITTED", "CACHED", "LAST PULLED", "LAST CONSUMED"}}
 			for _, id := range ids {
 				r, err := c.Running(ctx, args[0], id, *stacks)
-				if failed = errors.Join(failed, err); err != nil { // the other members are still shown
+				failed = errors.Join(failed, err)
+				if err != nil { // the other members are still shown
 					continue
 				}
 				list = append(list, r)

@@ -88,7 +88,8 @@ func (f *fakeSource) serve(c net.Conn, names, broker *remoting.Client) {
 		if err != nil {
 			return
 		}
-		if answer.Opaque = opaque; request.Code == protocol.ReqGetBrokerClusterInfo {
+		answer.Opaque = opaque
+		if request.Code == protocol.ReqGetBrokerClusterInfo {
 			editBody(f.t, answer, func(info *protocol.ClusterInfo) {
 				clear(info.BrokerAddrTable)
 				for name, address := range *f.brokers.Load() {

@@ -61,7 +61,8 @@ func TestEveryKeywordIsChecked(t *testing.T) {
 			check("", placeholder, args)
 		}
 		c.Flags().VisitAll(func(f *pflag.Flag) {
-			if placeholder, _ := pflag.UnquoteUsage(f); strings.HasPrefix(f.Value.Type(), "string") {
+			placeholder, _ := pflag.UnquoteUsage(f)
+			if strings.HasPrefix(f.Value.Type(), "string") {
 				check(f.Name, placeholder, append(slices.Clone(example), "--"+f.Name+"="+nonsense))
 			}
 		})

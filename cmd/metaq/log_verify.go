@@ -129,7 +129,8 @@ func (l *verifiedLog) verifyContents(wanted bool, line *cli.StatusLine) error {
 			return nil
 		})
 		if err != nil {
-			if l.Count++; len(l.Problems) < maxContentProblems {
+			l.Count++
+			if len(l.Problems) < maxContentProblems {
 				l.Problems = append(l.Problems, logProblem{File: file, Position: int64(f.Position), Why: err.Error()})
 			}
 		}

@@ -139,7 +139,8 @@ func TestNoCommandIgnoresItsCredential(t *testing.T) {
 		if !own {
 			line = arguments[group]
 		}
-		if line = path + " " + line + " -s " + l.server; c.Flags().Lookup("yes") != nil {
+		line = path + " " + line + " -s " + l.server
+		if c.Flags().Lookup("yes") != nil {
 			line += " --yes"
 		}
 		fails(t, "revoked or expired", "", line+" --token-file "+l.saved("mq_00_wrong"))

@@ -84,7 +84,8 @@ func newMessageConsume() *cobra.Command {
 			}
 		}
 		return server.Run(cmd, func(ctx context.Context, api *apiclient.Client) error {
-			if c.api = api; api.Timeout > 0 {
+			c.api = api
+			if api.Timeout > 0 {
 				api.Timeout, api.DialTimeout = api.Timeout+consumePoll, api.Timeout/2
 			}
 			return c.run(ctx)

@@ -163,7 +163,8 @@ func (f finder) scan(ctx context.Context, cmd *cobra.Command, flags *getFlags, c
 		found = append(found, page.Items...)
 		status.Set("%s %d found", cli.Bar(float64(page.Searched)/float64(max(page.Searched+page.Remaining, 1))), len(found))
 	}
-	if status.Clear(); page.Next != "" && (condition.Get("id") == "" || len(found) == 0) {
+	status.Clear()
+	if page.Next != "" && (condition.Get("id") == "" || len(found) == 0) {
 		cli.Done(cmd, "searched %s of %s; raise --count or --max-search, or set --from, to find more", cli.Thousands(float64(page.Searched)),
 			cli.Counted(page.Searched+page.Remaining, "message"))
 	}

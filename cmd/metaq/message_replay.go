@@ -28,7 +28,8 @@ func (f *sendFlags) checkReplay(cmd *cobra.Command) error {
 			return cli.Usagef("--from-parquet and --%s exclude each other: each row is sent once, as it is", name)
 		}
 	}
-	if f.quiet = true; !changed("rate") {
+	f.quiet = true
+	if !changed("rate") {
 		f.rate = replayRate
 	}
 	return nil

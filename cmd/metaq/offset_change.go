@@ -42,7 +42,8 @@ func createGroupFlag(cmd *cobra.Command) *bool {
 
 // inQueues limits a reset to the queues that --broker and --queue select.
 func inQueues(r manage.Reset, only *cli.Queues) manage.Reset {
-	if r.Shard = only.Broker; only.ID >= 0 {
+	r.Shard = only.Broker
+	if only.ID >= 0 {
 		r.Queue = &only.ID
 	}
 	return r

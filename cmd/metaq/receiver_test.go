@@ -21,7 +21,8 @@ import (
 func TestReceiverSecretIsReadAsText(t *testing.T) {
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		signature := hmac.New(sha256.New, []byte("hush"))
-		if io.Copy(signature, r.Body); r.Header.Get("X-MetaQ-Signature") != "sha256="+hex.EncodeToString(signature.Sum(nil)) {
+		io.Copy(signature, r.Body)
+		if r.Header.Get("X-MetaQ-Signature") != "sha256="+hex.EncodeToString(signature.Sum(nil)) {
 			w.WriteHeader(http.StatusUnauthorized)
 		}
 	}))

@@ -118,7 +118,8 @@ func (w *holdingWorker) Serve(session *remoting.Session, c *protocol.Command) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	before := len(session.Out)
-	if w.script.Serve(session, c); c.Code != protocol.ReqSendMessageV2 {
+	w.script.Serve(session, c)
+	if c.Code != protocol.ReqSendMessageV2 {
 		return
 	}
 	w.held, session.Out = append(w.held, session.Out[before:]...), session.Out[:before]
@@ -149,7 +150,8 @@ func TestOtherBrokersGetOneSendAtATimeForEachQueue(t *testing.T) {
 
 	s = startScript(t)
 	s.answers[protocol.ReqSendMessageV2] = func(c, reply *protocol.Command) {
-		if sent(c, reply); string(c.Body) == "0005" {
+		sent(c, reply)
+		if string(c.Body) == "0005" {
 			refusal(protocol.RespSystemBusy, "busy")(c, reply)
 		}
 	}

@@ -36,7 +36,8 @@ func newTopicResize() *cobra.Command {
 	cmd.Flags().BoolVar(&r.KeepOrder, "keep-order", false, "keep the order of each key, although the topic is not marked as ordered")
 	cmd.Flags().BoolVar(&r.Drain, "drain", false, "then remove the queues that are only read, when nothing is pending there; a resize without it calls that off")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if r.DryRun = *dryRun; r.Shards < 0 || r.Queues < 0 || r.Shards == 0 && r.Queues == 0 {
+		r.DryRun = *dryRun
+		if r.Shards < 0 || r.Queues < 0 || r.Shards == 0 && r.Queues == 0 {
 			return cli.Usagef("give a positive number with --shards, --queues or both")
 		}
 		return server.Run(cmd, func(ctx context.Context, api *apiclient.Client) error {

@@ -52,7 +52,8 @@ func (l *leased) check(requests ...func(*leased, *testPass) (popping.Acked, erro
 	}
 	batch := p.finish()
 	return func() (late []bool) {
-		if batch.Done = func(*shard.Batch) { l.popping.Landed(batch, nil, receipts) }; !batch.Empty() {
+		batch.Done = func(*shard.Batch) { l.popping.Landed(batch, nil, receipts) }
+		if !batch.Empty() {
 			require.NoError(l.t, l.store.Shard.Do(l.t.Context(), batch))
 		}
 		for _, a := range receipts {

@@ -115,7 +115,8 @@ func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) erro
 		return err
 	}
 	f, first := l.cur, len(l.cur.batch.Msgs)
-	if l.store(admitted, c, send, to); len(f.batch.Msgs) == first { // it was refused
+	l.store(admitted, c, send, to)
+	if len(f.batch.Msgs) == first { // it was refused
 		l.b.appending.Delete(producer.KeyOf(numbered))
 		return nil
 	}

@@ -112,7 +112,8 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 		select {
 		case err := <-done:
 			a := c.result
-			if c.result, c.loop.ctx, c.memory = (result{}), nil, nil; c.loop.flying == 0 {
+			c.result, c.loop.ctx, c.memory = (result{}), nil, nil
+			if c.loop.flying == 0 {
 				b.calls.Put(c)
 			}
 			if err != nil && ctx.Err() != nil { // a task has ended with it

@@ -52,7 +52,8 @@ func (b *Broker) Fetch(ctx context.Context, c *Caller, r *FetchRequest) ([]Fetch
 	}
 	left := r.MaxBytes
 	for i := range out {
-		if read := &r.Reads[i]; out[i].Refusal == nil && left > 0 {
+		read := &r.Reads[i]
+		if out[i].Refusal == nil && left > 0 {
 			left -= b.fetchQueue(ctx, c, &read.QueueRef, min(max(read.MaxBytes, 1), left), &out[i])
 		}
 	}
@@ -110,11 +111,13 @@ func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxByte
 			}
 			break
 		}
-		if f.Min, f.End = got.Min, got.Max; got.Status == pulling.OffsetTooSmall || got.Next <= f.Next {
+		f.Min, f.End = got.Min, got.Max
+		if got.Status == pulling.OffsetTooSmall || got.Next <= f.Next {
 			f.Held = got.Idle() // otherwise the disk is busy, and the client asks again
 			break
 		}
-		if f.Next, size = got.Next, size+len(a.stored); len(a.stored) > 0 {
+		f.Next, size = got.Next, size+len(a.stored)
+		if len(a.stored) > 0 {
 			f.Records, f.Buffers = append(f.Records, a.stored), append(f.Buffers, a.buffers...)
 		}
 	}

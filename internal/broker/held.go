@@ -159,7 +159,8 @@ func (l *Loop) takeHeld(q *heldQueue) heldSend {
 
 func (l *Loop) removeHeld(q *heldQueue) {
 	q.timer.Stop()
-	if delete(l.held[q.conn], q.topic); len(l.held[q.conn]) == 0 {
+	delete(l.held[q.conn], q.topic)
+	if len(l.held[q.conn]) == 0 {
 		delete(l.held, q.conn)
 	}
 }
@@ -175,7 +176,8 @@ func (l *Loop) forgetHeld(conn Conn) {
 				l.b.node.Release(s.size)
 			}
 		}
-		if q.sends = kept; len(kept) == 0 {
+		q.sends = kept
+		if len(kept) == 0 {
 			l.removeHeld(q)
 		}
 	}

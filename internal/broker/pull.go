@@ -170,7 +170,8 @@ func (w *waitingPull) Retry(due bool) {
 	p, conn := w.loop.pass.pull, w.to.Conn
 	var got *pulling.Pulled
 	var err error
-	if group, topic := w.pull.Names(); w.outdated() {
+	group, topic := w.pull.Names()
+	if w.outdated() {
 		got = p.AskAgain(&w.pull)
 	} else if admitted, ok := w.readmit([]byte(group), topic); ok {
 		got, err = p.Again(admitted, &w.pull, due)

@@ -184,7 +184,8 @@ func (l *Loop) endTransaction(c *Caller, action admission.Action, r *transaction
 		l.b.finish(to, refusal.New(refusal.InvalidParameter, "a producer commits a transaction or rolls it back; it cannot be %v", r.Decision))
 		return
 	}
-	if r.Actor, r.Publisher = c.Actor(), nil; action == admission.Send && (l.Admission().Authenticates() || c.Key != "") {
+	r.Actor, r.Publisher = c.Actor(), nil
+	if action == admission.Send && (l.Admission().Authenticates() || c.Key != "") {
 		r.Publisher = &c.Identity
 	}
 	if action == admission.Intervene || r.Answer && l.isAdminTool(c) {

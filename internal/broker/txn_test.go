@@ -188,7 +188,8 @@ func powerCut(t *testing.T, rng *rand.Rand) {
 					continue
 				}
 				mu.Lock()
-				if acked[r.Half] = r.Decision; len(acked) == enough {
+				acked[r.Half] = r.Decision
+				if len(acked) == enough {
 					enough = -1
 					close(cut)
 				}

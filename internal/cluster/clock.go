@@ -60,7 +60,8 @@ func (n *Node) advanceClock() (next time.Time, quiescent bool) {
 		return c.next, c.quiescent
 	}
 	due, ticks := late/shard.TickTime+1, 1
-	if c.next = c.next.Add(due * shard.TickTime); c.quiescent {
+	c.next = c.next.Add(due * shard.TickTime)
+	if c.quiescent {
 		ticks = min(int(due), ticksPerBeat)
 	}
 	changes := uint64(0)

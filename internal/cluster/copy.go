@@ -61,7 +61,8 @@ func (r *Replica) copyOnce(ctx context.Context, o shard.Options) error {
 			return err
 		}
 		err := n.obstacle(&s)
-		if n.report(s.address, err); err != nil {
+		n.report(s.address, err)
+		if err != nil {
 			continue
 		}
 		switch n.learn(s.Self, s.Known); {

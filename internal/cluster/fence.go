@@ -37,7 +37,8 @@ func (n *Node) noteFenced(cluster string) error {
 
 // checkRefusal looks at once whether a member that refuses a stream has left the cluster.
 func (n *Node) checkRefusal(ctx context.Context, id uint64, err error) {
-	if m, _ := n.Member(id); errors.As(err, new(wire.Refusal)) {
+	m, _ := n.Member(id)
+	if errors.As(err, new(wire.Refusal)) {
 		_ = n.fence(&n.survey(ctx, m.Address)[0]) // Run returns it
 	}
 }

@@ -130,7 +130,8 @@ func (n *Node) fork(l placement.Layout, i int, source uint64, found map[uint64]s
 		}
 		s.Preferred, s.Nodes = nodes[0], slices.Sorted(slices.Values(l.Pick(up)))
 	}
-	if n.foundShard(s); source != 0 {
+	n.foundShard(s)
+	if source != 0 {
 		s.Founders = []uint64{source}
 	}
 	s.Fork, s.Source = s.Epoch, source
@@ -140,7 +141,8 @@ func (n *Node) fork(l placement.Layout, i int, source uint64, found map[uint64]s
 // describeFork says what a fork keeps, and what may be missing.
 func describeFork(s *placement.Shard, before health.ShardStatus, found map[uint64]sighting) []string {
 	lines := []string{"no node that runs has an open replica, so it begins empty: ALL its messages are missing"}
-	if source := found[s.Source]; s.Source != 0 {
+	source := found[s.Source]
+	if s.Source != 0 {
 		r := source.replica(s.Name)
 		lines = []string{fmt.Sprintf("it goes on with the log of %s, which ends at position %d in term %d: whatever was acknowledged after that is missing",
 			source.address, r.LogEnd, r.LastTerm)}

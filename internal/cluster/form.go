@@ -88,10 +88,12 @@ func (n *Node) enter(ctx context.Context) (done bool, err error) {
 		if s.err == nil && s.Cluster == "" {
 			s.err = n.checkFounder(&s)
 		}
-		if n.report(s.address, s.err); s.err != nil {
+		n.report(s.address, s.err)
+		if s.err != nil {
 			continue
 		}
-		if answers = append(answers, s); s.Cluster != "" {
+		answers = append(answers, s)
+		if s.Cluster != "" {
 			members = append(members, s)
 		}
 	}

@@ -121,7 +121,8 @@ func (n *Node) watch(ctx context.Context, id uint64) {
 	for again := true; again; again = period.Sleep(ctx, retryPause) {
 		opening, cancel := context.WithTimeout(ctx, forgetTime) // a link that works again is to be noticed soon
 		c, err := n.Dial(opening, id, purposeWatch)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			n.checkRefusal(ctx, id, err)
 			continue // tend tells the operator
 		}

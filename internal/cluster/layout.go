@@ -168,7 +168,8 @@ func (n *Node) electionObstacle(v *view, s *placement.Shard) string {
 			continue
 		}
 		if h := p.Shards[s.Name]; h.Held || h.Epoch < s.Epoch && slices.Contains(s.Founders, id) {
-			if running++; !p.replica(s.Name).InDoubt {
+			running++
+			if !p.replica(s.Name).InDoubt {
 				certain++
 			}
 		}

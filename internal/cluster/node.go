@@ -135,7 +135,8 @@ func New(o Options) *Node {
 	n.foreign.Store(new([]string))
 	n.published.Store(&publication{replaced: make(chan struct{})})
 	n.meter.shards = map[string]shardLoad{}
-	if n.join.Store(new([]string)); !n.discovers() {
+	n.join.Store(new([]string))
+	if !n.discovers() {
 		n.join.Store(new(slices.Sorted(slices.Values(o.Join))))
 	}
 	n.view.Store(&view{map[uint64]peer{}, make(chan struct{})})

@@ -183,7 +183,8 @@ func (n *Node) prefer(ctx context.Context, r wire.Request) (string, error) {
 		return "", fmt.Errorf("%s does not keep shard %s: name one of %s", r.Node, s.Name, strings.Join(s.Nodes, ", "))
 	}
 	done := r.Node + " leads already"
-	if s.Preferred = r.Node; r.Node == "" || r.Node != now.Leader {
+	s.Preferred = r.Node
+	if r.Node == "" || r.Node != now.Leader {
 		to, err := successor(slices.DeleteFunc(now.Nodes, func(o health.NodeStatus) bool { return !slices.Contains(s.Nodes, o.Address) }), r.Node)
 		if err != nil || r.DryRun {
 			return fmt.Sprintf("the lead would move from %s to %s", now.Leader, to.Address), err

@@ -30,7 +30,8 @@ func (n *Node) Run(ctx context.Context) error {
 	defer stop()
 	defer context.AfterFunc(n.left.life, stop)()
 	n.leave() // it may have while its replicas were opened
-	if err := n.run(ctx); n.left.life.Err() == nil {
+	err := n.run(ctx)
+	if n.left.life.Err() == nil {
 		return err
 	}
 	return n.departure()
@@ -124,7 +125,8 @@ func (n *Node) tend(ctx context.Context) error {
 			return err
 		}
 		err := n.obstacle(&s)
-		if n.report(s.address, cmp.Or(err, s.checkGap(own), s.checkClock())); err != nil {
+		n.report(s.address, cmp.Or(err, s.checkGap(own), s.checkClock()))
+		if err != nil {
 			continue
 		}
 		n.keepLosses(s.Losses...)

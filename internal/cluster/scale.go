@@ -52,7 +52,8 @@ func (n *Node) checkShardCount(shards int) error {
 func formatOfFounders(founders []sighting) int {
 	format := newestFormat(founders[0].Self)
 	for _, s := range founders {
-		if format = min(format, newestFormat(s.Self)); s.HasData {
+		format = min(format, newestFormat(s.Self))
+		if s.HasData {
 			return 0
 		}
 	}

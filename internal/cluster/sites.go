@@ -91,7 +91,8 @@ func (s *state) markVoteless(l placement.Layout) {
 	for name, r := range s.Replicas {
 		shard := l.Find(name)
 		r.Voteless = l.IsStandby(s.Self.Address) || shard != nil && slices.Contains(shard.Spare, s.Self.Address)
-		if s.Replicas[name] = r; name == l.Shards[0].Name {
+		s.Replicas[name] = r
+		if name == l.Shards[0].Name {
 			s.replicaState = r
 		}
 	}

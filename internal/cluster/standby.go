@@ -71,7 +71,8 @@ func (n *Node) switchOver(ctx context.Context, r wire.Request) (string, error) {
 		if err := status.CheckCopies(next); err != nil {
 			return "", err
 		}
-		if lines := l.Changes(next); r.DryRun {
+		lines := l.Changes(next)
+		if r.DryRun {
 			if len(next.Shards[0].Nodes) < placement.Replicas {
 				lines = append(lines, region+" has fewer than three nodes, so the cluster would survive no failure")
 			}

@@ -49,7 +49,8 @@ func (n *Node) statusOf(own *state, found map[uint64]sighting) health.Status {
 		}
 		st.Shards[i].Preferred, st.Shards[i].Waiting = s.Preferred, n.lacks(n.view.Load(), s)
 		st.Shards[i].BytesPerSecond, st.Shards[i].LogBytes = int64(loads[s.Name].Rate), loads[s.Name].Size
-		if st.Shards[i].Removing = s.Removal.Begun(); s.Removal.Begun() && st.Shards[i].Waiting == "" {
+		st.Shards[i].Removing = s.Removal.Begun()
+		if s.Removal.Begun() && st.Shards[i].Waiting == "" {
 			st.Shards[i].Waiting = "is being removed: `metaq cluster rebalance --remove " + s.Name + "` shows what is left on it"
 		}
 		if spare := st.Shards[i].Survives; spare < st.Survives {
@@ -94,8 +95,10 @@ func lost(shard *placement.Shard, found map[uint64]sighting) bool {
 func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sighting) health.ShardStatus {
 	st, furthest, leader := health.ShardStatus{Name: name, Term: known.Term}, int64(0), new(state)
 	for id, s := range found {
-		if r := s.of(name); s.err == nil {
-			if furthest = max(furthest, r.Applied); r.Leading && id == known.Leader {
+		r := s.of(name)
+		if s.err == nil {
+			furthest = max(furthest, r.Applied)
+			if r.Leading && id == known.Leader {
 				st.Leader, leader = s.address, r
 			}
 		}

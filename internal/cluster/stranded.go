@@ -46,7 +46,8 @@ func (w *standstill) stranded(own replicaState, leader func() *state) bool {
 		return false
 	}
 	l := leader()
-	if w.ask = time.Now().Add(routineSurvey); !l.overtaken(own.Applied) {
+	w.ask = time.Now().Add(routineSurvey)
+	if !l.overtaken(own.Applied) {
 		w.suspect = time.Time{}
 		return false
 	}

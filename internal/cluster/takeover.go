@@ -106,11 +106,13 @@ func chooseSurvivors(own *state, found []sighting) (t takeover.Takeover, err err
 				reached[id], certain[id] = true, true
 			}
 		}
-		if reached[s.Self.ID], certain[s.Self.ID] = true, !s.InDoubt; s.Self.Address == s.address && s.Self.Region == own.Self.Region {
+		reached[s.Self.ID], certain[s.Self.ID] = true, !s.InDoubt
+		if s.Self.Address == s.address && s.Self.Region == own.Self.Region {
 			t.Nodes = append(t.Nodes, takeover.Node{ID: s.Self.ID, Address: s.address})
 		}
 	}
-	if up := countOf(known.Voters, reached); len(known.Voters) > 0 && elects(known.Voters, reached, certain) && elects(known.Outgoing, reached, certain) {
+	up := countOf(known.Voters, reached)
+	if len(known.Voters) > 0 && elects(known.Voters, reached, certain) && elects(known.Outgoing, reached, certain) {
 		return t, fmt.Errorf("%d of the cluster's %d voters are in reach, which can elect a leader, so nothing was changed. See `metaq cluster status`; "+
 			"`metaq cluster switchover` moves the service without a loss", up, len(known.Voters))
 	}
@@ -220,7 +222,8 @@ func (n *Node) agree(ctx context.Context, cluster string, t takeover.Takeover) (
 		case joined && s.Pending == nil && len(s.Takeovers) > 0:
 			return s.Takeovers[len(s.Takeovers)-1], nil
 		case joined && s.Pending != nil && s.Pending.Ends != nil:
-			if ends = append(ends, s.Pending.Ends); i == 0 {
+			ends = append(ends, s.Pending.Ends)
+			if i == 0 {
 				t = s.Pending.Takeover // two operators may have started it
 			}
 			n.report(s.address, nil)

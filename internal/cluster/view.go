@@ -40,7 +40,8 @@ func (n *Node) see(id uint64, p peer) {
 		return
 	}
 	next := &view{maps.Clone(old.peers), old.changed}
-	if next.peers[id] = p; p.state == nil {
+	next.peers[id] = p
+	if p.state == nil {
 		delete(next.peers, id)
 	}
 	if news(was, p.state) {

@@ -123,7 +123,8 @@ func siteName(field func(*Settings) *string) binding {
 	b := name(field)
 	setName := b.set
 	b.set = func(s *Settings, text string) error {
-		if *field(s) = ""; strings.TrimSpace(text) == "" {
+		*field(s) = ""
+		if strings.TrimSpace(text) == "" {
 			return nil
 		}
 		return setName(s, text)

@@ -23,7 +23,8 @@ func TestAnOversizedConfigurationIsRefusedCheaply(t *testing.T) {
 		{"broker.conf", "a=" + strings.Repeat("b\\\n", maxContinuations+2), "line 1: the value goes on for more than 256 lines"},
 	} {
 		var err error
-		if allocated := testenv.Allocated(func() { _, _, err = load(t, c[0], c[1]) }); testenv.PoolsWork {
+		allocated := testenv.Allocated(func() { _, _, err = load(t, c[0], c[1]) })
+		if testenv.PoolsWork {
 			require.Less(t, allocated, int64(64<<20), c[2])
 		}
 		require.ErrorContains(t, err, c[2])

@@ -29,8 +29,10 @@ func unheard(s Settings, told string, own func(netip.Addr) bool) string {
 	bound, _ := netip.ParseAddr(s.Bind)
 	bound = bound.Unmap().WithZone("")
 	ip, _ := netip.ParseAddr(host) // not valid for a name
-	if ip = ip.Unmap(); strings.EqualFold(host, "localhost") {
-		if ip = netip.AddrFrom4([4]byte{127, 0, 0, 1}); bound == netip.IPv6Loopback() {
+	ip = ip.Unmap()
+	if strings.EqualFold(host, "localhost") {
+		ip = netip.AddrFrom4([4]byte{127, 0, 0, 1})
+		if bound == netip.IPv6Loopback() {
 			ip = bound
 		}
 	}

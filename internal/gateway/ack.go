@@ -68,7 +68,8 @@ func byShard(receipts []popping.Receipt) map[string][]popping.Receipt {
 func (s *Session) Ack(ctx context.Context, receipts ...popping.Receipt) (err error) {
 	for shard, list := range byShard(receipts) {
 		_, failed := call(ctx, s, ackOp, shard, list)
-		if err = cmp.Or(err, failed); failed == nil { // else the leases are renewed until the client repeats the request
+		err = cmp.Or(err, failed)
+		if failed == nil { // else the leases are renewed until the client repeats the request
 			s.settled(list...)
 		}
 	}

@@ -119,7 +119,8 @@ func (s *Session) repeat(ctx context.Context, r *popping.Request, earlier []brok
 	}
 	records, err := call(ctx, s, rereadOp, shard, receipts)
 	for i := range min(len(records), len(earlier)) {
-		if d := earlier[i]; records[i] != nil {
+		d := earlier[i]
+		if records[i] != nil {
 			d.Record = *records[i]
 			d.Record.Topic = d.Receipt.Topic
 			got.Messages = append(got.Messages, d)

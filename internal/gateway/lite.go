@@ -90,7 +90,8 @@ func (s *Session) SyncLite(ctx context.Context, r *lite.Request) (err error) {
 	}
 	s.mu.Lock()
 	outdated, current := slices.Collect(maps.Keys(s.lite.replayed)), r
-	if s.lite.replayed = nil; err == nil {
+	s.lite.replayed = nil
+	if err == nil {
 		s.lite.apply(r)
 	}
 	if len(outdated) > 0 && r.Action != lite.RemoveAll {
@@ -106,7 +107,8 @@ func (s *Session) SyncLite(ctx context.Context, r *lite.Request) (err error) {
 // liteShards lists the shards that a request goes to. Those in which it moves an offset are required to answer.
 func (s *Session) liteShards(r *lite.Request) (shards []string, required map[string]bool) {
 	t, _ := s.router.Catalog().CatalogTopic(r.Topic)
-	if required = map[string]bool{}; r.Start.Kind != lite.Committed {
+	required = map[string]bool{}
+	if r.Start.Kind != lite.Committed {
 		for _, name := range r.Names {
 			required[s.liteShard(r.Topic, name)] = true
 		}

@@ -62,7 +62,8 @@ func cloneHeartbeat(h *clients.Heartbeat) *clients.Heartbeat {
 func (s *Session) Heartbeat(ctx context.Context, h *clients.Heartbeat) error {
 	if s.peer != nil && h.ClientID != "" {
 		s.mu.Lock()
-		if s.beatAt = time.Now(); !h.KeepSubscriptions {
+		s.beatAt = time.Now()
+		if !h.KeepSubscriptions {
 			s.beat = cloneHeartbeat(h)
 		}
 		s.mu.Unlock()

@@ -101,7 +101,8 @@ func (ws *windows) keep(key windowKey, w *window) {
 	if ws.all == nil {
 		ws.all = map[windowKey]*window{}
 	}
-	if ws.all[key] = w; len(ws.all) > ws.sweepAt {
+	ws.all[key] = w
+	if len(ws.all) > ws.sweepAt {
 		maps.DeleteFunc(ws.all, func(_ windowKey, w *window) bool { return w.idle() })
 		ws.sweepAt = 2 * len(ws.all)
 	}

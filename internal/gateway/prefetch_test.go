@@ -16,7 +16,8 @@ func TestAWindowGrowsWithTheWorkThatIsDone(t *testing.T) {
 	fill := func(settled int) (taken int) {
 		for {
 			n := w.allowance(now, request, defaultPrefetch, func([]popping.Receipt) int { return settled - 1 })
-			if settled = 0; n == 0 {
+			settled = 0
+			if n == 0 {
 				return taken
 			}
 			w.add(now, "last", make([]popping.Receipt, n))

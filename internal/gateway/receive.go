@@ -120,7 +120,8 @@ func (s *Session) awaitMessages(ctx context.Context, only string, request *poppi
 		if only == "" {
 			shards = s.router.LedOf(s.shardsOf(string(r.Topic)))
 		}
-		if r.Wait = 0; len(shards) == 1 && others == nil {
+		r.Wait = 0
+		if len(shards) == 1 && others == nil {
 			r.Wait = max(request.Wait-time.Since(began), 0)
 		}
 		got, err := s.receiveAny(ctx, shards, first, &r)
@@ -142,7 +143,8 @@ func (s *Session) awaitMessages(ctx context.Context, only string, request *poppi
 				return got, nil
 			}
 		}
-		if pause = min(max(2*pause, time.Millisecond), missPause); time.Since(waiting) >= missPause {
+		pause = min(max(2*pause, time.Millisecond), missPause)
+		if time.Since(waiting) >= missPause {
 			pause = 0
 		}
 	}

@@ -218,7 +218,8 @@ func (s *Session) noteAbsence(receipts []popping.Receipt, absent bool) {
 	for i := range receipts {
 		key := keyOf(&receipts[i])
 		if one, ok := s.leases.all[key]; ok {
-			if one.missed++; !absent {
+			one.missed++
+			if !absent {
 				one.missed = 0
 			}
 			s.leases.all[key] = one

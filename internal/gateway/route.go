@@ -88,7 +88,8 @@ func (r *Route) ChooseRanked() Queue {
 
 // Choose names the shard for a message, and the queue if it has an order key. That goes where the Go client sends it, also while its shard is down.
 func (r *Route) Choose(q Queue, orderKey string) (Queue, error) {
-	if all := r.router.Shards(); q.Shard == "" && q.ID >= 0 {
+	all := r.router.Shards()
+	if q.Shard == "" && q.ID >= 0 {
 		q.Shard = all[max(slices.IndexFunc(all, func(shard string) bool { _, ok := r.Topic.On(shard); return ok }), 0)]
 	}
 	shards := r.open
@@ -96,7 +97,8 @@ func (r *Route) Choose(q Queue, orderKey string) (Queue, error) {
 		if _, err := r.router.Resolve(q.Shard); err != nil {
 			return q, err
 		}
-		if shards = []string{q.Shard}; !slices.Contains(r.open, q.Shard) {
+		shards = []string{q.Shard}
+		if !slices.Contains(r.open, q.Shard) {
 			return q, refusal.New(refusal.InvalidParameter, "topic %s is written only in shard %s", r.Topic.Name, strings.Join(r.open, ", "))
 		}
 	}

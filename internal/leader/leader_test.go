@@ -71,7 +71,8 @@ func newPair(t testing.TB) *pair {
 		Dial: func(context.Context, uint64) (net.Conn, error) {
 			p.dials.Add(1)
 			near, far := net.Pipe()
-			if p.streams <- far; p.frozen.Load() {
+			p.streams <- far
+			if p.frozen.Load() {
 				go io.Copy(io.Discard, far)
 			} else {
 				go p.far.Accept(far)

@@ -66,10 +66,12 @@ func (r *Router) dialOf(node uint64) *dial {
 	r.dials[node] = d
 	r.running.Go(func() {
 		stream, err := r.opts.Cluster.Dial(r.life, node)
-		if d.err, d.at = err, time.Now(); err == nil {
+		d.err, d.at = err, time.Now()
+		if err == nil {
 			d.conn = r.newConn(stream)
 		}
-		if close(d.done); err == nil {
+		close(d.done)
+		if err == nil {
 			r.running.Go(func() { r.closeWhenIdle(node, d) })
 			d.conn.run()
 		}

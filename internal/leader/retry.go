@@ -153,7 +153,8 @@ func (r *Router) awaitDeposed(ctx context.Context, shard string, l broker.Leader
 		case over:
 			return true
 		default:
-			if over = true; !period.Sleep(ctx, deposedTime) {
+			over = true
+			if !period.Sleep(ctx, deposedTime) {
 				return false
 			}
 		}

@@ -74,7 +74,8 @@ func (n *Server) bucketOf(address string) (config.Bucket, error) {
 		return a.bucket, nil
 	}
 	bucket, err := n.openBucket(address)
-	if a.address = address; err != nil {
+	a.address = address
+	if err != nil {
 		return a.bucket, fmt.Errorf("setting %s: %w", daemon.Archive, err)
 	}
 	a.bucket = bucket

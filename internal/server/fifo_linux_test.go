@@ -131,7 +131,8 @@ func (l *fifoLedger) consume(c *fifoClient) {
 				if l.processed++; l.processed == fifoGroups*fifoMessages/2 {
 					close(l.halfway)
 				}
-				if l.seen[group] = max(l.seen[group], n+1); group == poisonedGroup && n == poisonAt {
+				l.seen[group] = max(l.seen[group], n+1)
+				if group == poisonedGroup && n == poisonAt {
 					l.poison, pause, failed = m, l.pause, true
 				}
 			})
@@ -261,7 +262,8 @@ func TestMessageGroupsKeepTheirOrderWhileConsumersAndALeaderFail(t *testing.T) {
 	l.locked(func() { l.pause = 0 })
 	l.await(t, fifoGroups, func() {
 		var poison *v2.Message
-		if l.locked(func() { poison = l.poison }); poison != nil {
+		l.locked(func() { poison = l.poison })
+		if poison != nil {
 			clients[1].fail(poison, 0)
 		}
 	})

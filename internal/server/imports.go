@@ -78,7 +78,8 @@ func (n *Server) applyHolds(c *broker.Config) {
 	maps.Copy(perShard, c.PerShard)
 	for shard, hold := range *holds {
 		s := c.SettingsOf(shard)
-		if s.Hold = hold; hold.All {
+		s.Hold = hold
+		if hold.All {
 			s.Permission = 0
 		} else if hold.Removes() {
 			s.Permission &^= config.PermWrite
@@ -164,7 +165,8 @@ func (n *Server) reachNameservers(ctx context.Context, addresses []string) error
 			return err
 		}
 		_, err = c.Call(ctx, &protocol.Command{Code: protocol.ReqGetBrokerClusterInfo, Version: protocol.ServerVersion})
-		if c.Close(); err != nil {
+		c.Close()
+		if err != nil {
 			return err
 		}
 	}

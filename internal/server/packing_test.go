@@ -84,7 +84,8 @@ func TestEveryReaderGetsThePackedMessagesThatWereSent(t *testing.T) {
 			messages[i].OrderKey = fmt.Sprint(i % 5)
 		}
 		p.SendAsync(t.Context(), &messages[i], func(s client.Sent, err error) {
-			if sent[i] = s; err != nil {
+			sent[i] = s
+			if err != nil {
 				t.Error(err)
 			}
 		})

@@ -109,7 +109,8 @@ func (r *Recovery) describe(name string) (string, error) {
 			others = append(others, m.Address)
 		}
 	}
-	if slices.Sort(others); len(others) > 0 {
+	slices.Sort(others)
+	if len(others) > 0 {
 		text += " The disks of " + strings.Join(others, ", ") + " may have it."
 	}
 	if status.InDoubt {

@@ -50,7 +50,8 @@ func startMembers(t *testing.T, all ...*member) {
 	for _, m := range all {
 		values := map[string]string{"data": m.data, "segment-bytes": "4MiB", "ring-bytes": "8MiB", "max-message-bytes": "64KiB"}
 		m.node.Start(t.Context(), testcluster.Config{Settings: values, Join: join, Configure: func(o *server.Options) {
-			if o.Disk = m.disk; m.change != nil {
+			o.Disk = m.disk
+			if m.change != nil {
 				m.change(o)
 			}
 		}})

@@ -124,7 +124,8 @@ func (n *Server) sampleCluster(ctx context.Context) *sample.Sample {
 	}
 	s := sample.Merge(time.Now(), n.Shards(), nodes, n.samples.Latest())
 	s.Takeover = n.lastTakeover()
-	if n.sampleZones(ctx, s); ctx.Err() == nil {
+	n.sampleZones(ctx, s)
+	if ctx.Err() == nil {
 		n.samples.Publish(s)
 	}
 	return s

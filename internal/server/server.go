@@ -431,7 +431,8 @@ func (n *Server) run(ctx context.Context) error {
 	}
 	err := g.Run(ctx)
 	n.handovers.Wait()
-	if cause := context.Cause(ctx); err == nil && n.broker.Shard().Failure() != nil {
+	cause := context.Cause(ctx)
+	if err == nil && n.broker.Shard().Failure() != nil {
 		err = cause
 	}
 	return err

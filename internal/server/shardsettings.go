@@ -84,7 +84,8 @@ func (all overrides) with(now daemon.State, values map[string]string, actor, onl
 		delete(common, setting)
 		o := trial.Current().Overrides[setting]
 		o.Value = value
-		if next[shardKey(setting, only)] = o; value == all.value(setting, "") {
+		next[shardKey(setting, only)] = o
+		if value == all.value(setting, "") {
 			delete(next, shardKey(setting, only))
 		}
 	}

@@ -47,7 +47,8 @@ func (n *Server) sampleZones(ctx context.Context, s *sample.Sample) {
 		return
 	}
 	l := shards.Layout(n.broker)
-	if s.Region = l.Region; len(l.Zones) > 0 {
+	s.Region = l.Region
+	if len(l.Zones) > 0 {
 		for _, z := range n.cluster.Status(ctx).Zones {
 			s.Zones = append(s.Zones, sample.Zone{Name: z.Name, Nodes: z.Nodes, Stops: z.Stops, Planned: z.Planned})
 		}

@@ -32,7 +32,8 @@ func (n *Server) openSpool() {
 		o.Self, o.Nodes = n.cluster.Self().Address, func() map[string]uint64 {
 			ids, heard := map[string]uint64{}, n.cluster.Heard()
 			for _, m := range n.cluster.Members() {
-				if ids[m.Address] = 0; slices.Contains(heard, m.ID) {
+				ids[m.Address] = 0
+				if slices.Contains(heard, m.ID) {
 					ids[m.Address] = m.ID
 				}
 			}

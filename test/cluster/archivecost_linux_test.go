@@ -31,7 +31,8 @@ const costSegment = 64 << 20
 // startAlone starts a single server with a topic of eight queues, which is kept for ever if there is an S3 server.
 func startAlone(b *testing.B, program string, s3 *s3Server, flags ...string) *node {
 	n, config := newNode(b), admin.TopicConfig{ReadQueues: 8, WriteQueues: 8, Perm: admin.PermRead | admin.PermWrite}
-	if n.program, n.server.Env = []string{program}, append(n.server.Env, bucketKeys...); s3 != nil {
+	n.program, n.server.Env = []string{program}, append(n.server.Env, bucketKeys...)
+	if s3 != nil {
 		flags, config.Attributes = append(flags, "--set=archive="+s3.address()), map[string]string{"retention.time": "forever"}
 	}
 	n.start(append(flags, "--set=durability=async", fmt.Sprint("--set=segment-bytes=", costSegment))...)
@@ -60,7 +61,8 @@ func (n *node) bytesPerMessage(count int, tail float64) (log, views float64) {
 		if err != nil || info.IsDir() || info.Name() == "LOCK" || info.Name() == "reserve" {
 			return err
 		}
-		if size := float64(info.Sys().(*syscall.Stat_t).Blocks * 512); filepath.Base(filepath.Dir(path)) == "log" {
+		size := float64(info.Sys().(*syscall.Stat_t).Blocks * 512)
+		if filepath.Base(filepath.Dir(path)) == "log" {
 			segments = append(segments, size)
 		} else {
 			views += size

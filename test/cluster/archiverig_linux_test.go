@@ -54,7 +54,8 @@ func startS3(t testing.TB) *s3Server {
 	require.NoError(t, os.WriteFile(filepath.Join(s.dir, "s3.json"), []byte(users), 0o600))
 	s.start()
 	t.Cleanup(func() {
-		if s.process.Kill(); t.Failed() {
+		s.process.Kill()
+		if t.Failed() {
 			said, _ := os.ReadFile(filepath.Join(s.dir, "log"))
 			t.Logf("the S3 server said last:\n%s", said[max(len(said)-3000, 0):])
 		}

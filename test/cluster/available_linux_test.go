@@ -148,11 +148,15 @@ func sendUntilSteady(t *testing.T, side string, send javaSend, want string, cut 
 	for i, row := 0, 0; row < steady; i++ {
 		body := fmt.Sprint(side, "/", i)
 		answer := fmt.Sprint(send(topic, []byte(body)))
-		if row++; answer == want {
+		row++
+		if answer == want {
 			acked.Store(body, true)
-		} else if row, since = 0, time.Now(); time.Since(cut) > limit {
-			t.Errorf("the %s still gets %s", side, answer)
-			return
+		} else {
+			row, since = 0, time.Now()
+			if time.Since(cut) > limit {
+				t.Errorf("the %s still gets %s", side, answer)
+				return
+			}
 		}
 	}
 	t.Logf("%s: every send is answered with %s from %v after the cut on, in %v each", side, want, since.Sub(cut).Round(time.Second), time.Since(since)/steady)

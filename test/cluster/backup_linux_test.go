@@ -45,7 +45,8 @@ func withPlaces[T runner[T]](t T, test func(T, *backupPlace)) {
 	t.Run("folder", func(t T) { test(t, &backupPlace{t: t, address: t.TempDir()}) })
 	t.Run("S3", func(t T) {
 		u, err := url.Parse(os.Getenv("METAQ_TEST_S3"))
-		if require.NoError(t, err); u.Host == "" {
+		require.NoError(t, err)
+		if u.Host == "" {
 			t.Skip("missing: an S3 server, which scripts/with-databases starts")
 		}
 		secretKey, _ := u.User.Password()

@@ -45,7 +45,8 @@ func BenchmarkSendsDuringABackup(b *testing.B) {
 			for {
 				select {
 				case err := <-results:
-					if sent.Add(1); err != nil && ctx.Err() == nil {
+					sent.Add(1)
+					if err != nil && ctx.Err() == nil {
 						b.Error(err)
 						stop()
 					}

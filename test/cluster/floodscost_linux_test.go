@@ -51,7 +51,8 @@ func BenchmarkFloodCost(b *testing.B) {
 			for round := range *costRounds {
 				order := func(place int) int { return (round + place*(1+round/3%2)) % len(nodes) } // all six orders
 				for place := range nodes {
-					if i := order(place); round%2 == 0 { // two processes of one program differ too, by the memory and the disk blocks that they get
+					i := order(place)
+					if round%2 == 0 { // two processes of one program differ too, by the memory and the disk blocks that they get
 						nodes[i] = renewForCost(b, nodes[i], servers[i].program, load.args, servers[i].limits)
 					}
 				}

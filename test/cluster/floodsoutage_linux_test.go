@@ -71,7 +71,8 @@ func TestFloodOutage(t *testing.T) {
 				require.NoError(t, err)
 			}
 			for _, o := range groups {
-				if o.mended.Store(true); o.call != nil {
+				o.mended.Store(true)
+				if o.call != nil {
 					require.NoError(t, o.call(object{"op": "mend"}))
 				}
 			}

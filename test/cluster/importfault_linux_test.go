@@ -164,7 +164,8 @@ func TestImportFromApache4ThatRestartsAfterTheShardHasOpened(t *testing.T) {
 	m.run(0, "follow", "--until-caught-up")
 	interrupted := m.start("switch", "--broker", brokerA, "--yes", "--settle", "1s", "--quiet", "1h")
 	eventually(t, func() error {
-		if interrupted.requireRunning(); !strings.Contains(interrupted.said(), "taking over delayed messages") {
+		interrupted.requireRunning()
+		if !strings.Contains(interrupted.said(), "taking over delayed messages") {
 			return fmt.Errorf("the sweep has not begun: %s", interrupted.said())
 		}
 		return nil

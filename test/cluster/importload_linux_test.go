@@ -94,13 +94,15 @@ func (c *clients) hear(line string) {
 		c.fates[body] = f
 		f.refused++
 	case "consumed":
-		if n, _ := strconv.Atoi(digits); word == "orderly" && f.first == 0 {
+		n, _ := strconv.Atoi(digits)
+		if word == "orderly" && f.first == 0 {
 			if n < c.newest[kind] {
 				c.disorder = append(c.disorder, fmt.Sprint(body, " after ", c.newest[kind]))
 			}
 			c.newest[kind] = max(n, c.newest[kind])
 		}
-		if c.fates[body] = f; f.first == 0 {
+		c.fates[body] = f
+		if f.first == 0 {
 			f.first = at
 		}
 		f.consumed[word]++
@@ -162,7 +164,8 @@ func (c *clients) awaitSends(kinds ...string) {
 	c.mu.Unlock()
 	c.await(func() error {
 		for _, kind := range kinds {
-			if errs := c.failed[kind]; c.acked[kind] < before[kind]+4 {
+			errs := c.failed[kind]
+			if c.acked[kind] < before[kind]+4 {
 				return fmt.Errorf("sends of kind %s get no further than %d: %q", kind, c.acked[kind], errs[max(len(errs)-1, 0):])
 			}
 		}
@@ -229,7 +232,8 @@ func (c *clients) awaitConsumed() {
 				}
 			}
 		}
-		if slices.Sort(lacking); len(lacking) > 0 {
+		slices.Sort(lacking)
+		if len(lacking) > 0 {
 			return fmt.Errorf("%d messages are not consumed: %q", len(lacking), lacking[:min(len(lacking), 20)])
 		}
 		return nil

@@ -45,7 +45,8 @@ func (m *move) watchRoute() (end func()) {
 		for tick, last := time.Tick(5*time.Millisecond), ""; ctx.Err() == nil; <-tick {
 			r, err := a.Route(m.t.Context(), "ordered")
 			if now := fmt.Sprint(r.Brokers, err); now != last {
-				if last = now; len(r.WriteQueues()) != 4 {
+				last = now
+				if len(r.WriteQueues()) != 4 {
 					gaps = append(gaps, clock(time.Now().UnixMilli())+" "+now)
 				}
 			}

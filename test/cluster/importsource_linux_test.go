@@ -44,13 +44,15 @@ func startProcess(t testing.TB, name string, cmd *exec.Cmd) *process {
 	log, err := os.Create(p.log)
 	require.NoError(t, err)
 	defer log.Close()
-	if cmd.Stderr = log; cmd.Stdout == nil {
+	cmd.Stderr = log
+	if cmd.Stdout == nil {
 		cmd.Stdout = log
 	}
 	require.NoError(t, cmd.Start())
 	go func() { cmd.Wait(); close(p.ended) }()
 	t.Cleanup(func() {
-		if p.kill(); t.Failed() {
+		p.kill()
+		if t.Failed() {
 			lines := slices.DeleteFunc(strings.SplitAfter(p.said(), "\n"), func(l string) bool { return strings.Contains(l, " |-INFO in ") }) // of logback itself
 			t.Logf("%s said last:\n%s", name, strings.Join(lines[max(len(lines)-lastLines, 0):], ""))
 		}
@@ -165,7 +167,8 @@ func (s *source) launchBroker(name string, port int, home string, settings ...st
 func (p *process) awaitBoot() {
 	p.t.Helper()
 	eventually(p.t, func() error {
-		if p.requireRunning(); !strings.Contains(p.said(), "boot success") {
+		p.requireRunning()
+		if !strings.Contains(p.said(), "boot success") {
 			return fmt.Errorf("%s does not start", p.name)
 		}
 		return nil

@@ -80,7 +80,8 @@ func (s *scenario) form(voters int) (first, learner *node) {
 		return a.PutGroup(ctx, "billing", admin.DefaultGroup())
 	})
 	s.each(func(_ string, k stateKind) {
-		if first.putStateTopic(k.topic); k.prepare != nil {
+		first.putStateTopic(k.topic)
+		if k.prepare != nil {
 			k.prepare(first)
 		}
 	})

@@ -24,7 +24,8 @@ func logFile(t testing.TB) *os.File {
 	require.NoError(t, err)
 	t.Cleanup(func() {
 		file.Close()
-		if text, _ := os.ReadFile(file.Name()); t.Failed() {
+		text, _ := os.ReadFile(file.Name())
+		if t.Failed() {
 			lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return strings.HasPrefix(line, "\tat ") })
 			t.Logf("a program said last:\n%s", strings.Join(lines[max(len(lines)-2*lastLines, 0):], "\n"))
 		}

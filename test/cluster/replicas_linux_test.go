@@ -238,11 +238,13 @@ func upgradeInTurn(t *testing.T, old string, moveLeads bool) {
 		l.addJava(g, true)
 	}
 	restart := func(n *node, program string, empty bool) {
-		if other := g.without(n)[0]; moveLeads {
+		other := g.without(n)[0]
+		if moveLeads {
 			other.awaitAnswer("leads already", "cluster", "move-leader", other.address)
 			l.settle(g)
 		}
-		if n.stop(); empty {
+		n.stop()
+		if empty {
 			require.NoError(t, os.RemoveAll(n.path("data")))
 		}
 		n.program = []string{program}

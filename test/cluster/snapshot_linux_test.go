@@ -28,7 +28,8 @@ func unpack(t *testing.T, archive, to string) {
 	r := tar.NewReader(z)
 	for h, err := r.Next(); !errors.Is(err, io.EOF); h, err = r.Next() {
 		require.NoError(t, err)
-		if path := filepath.Join(to, h.Name); h.Typeflag == tar.TypeDir {
+		path := filepath.Join(to, h.Name)
+		if h.Typeflag == tar.TypeDir {
 			require.NoError(t, os.MkdirAll(path, 0o755))
 		} else {
 			b, err := io.ReadAll(r)

@@ -106,7 +106,8 @@ func run(args []string) error {
 		if err != nil {
 			return err
 		}
-		if report(os.Stdout, records, o.against); o.charts == "" {
+		report(os.Stdout, records, o.against)
+		if o.charts == "" {
 			return nil
 		}
 		return writeCharts(o.charts, records)

@@ -43,7 +43,8 @@ func measure(ctx context.Context, j job, t topic) (measurement, error) {
 	for _, s := range all.each {
 		times = append(times, s.times...)
 	}
-	if slices.Sort(times); len(times) > 0 {
+	slices.Sort(times)
+	if len(times) > 0 {
 		at := func(q float64) float64 { return micros(times[int(q*float64(len(times)))]) }
 		m.P50, m.P99, m.P999 = at(0.5), at(0.99), at(0.999)
 	}
@@ -57,7 +58,8 @@ func readBacklog(ctx context.Context, j job, t topic, backlog int64, fail contex
 		r := newReader(j, fail)
 		leave := r.start(ctx, t)
 		r.await(ctx, backlog)
-		if read += backlog; !j.load.headline() || time.Now().After(end) || ctx.Err() != nil {
+		read += backlog
+		if !j.load.headline() || time.Now().After(end) || ctx.Err() != nil {
 			defer leave()
 			return stop(read, 0)
 		}
@@ -230,7 +232,8 @@ func (r *reader) start(ctx context.Context, t topic) (stop func()) {
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		if err := t.consume(ctx, r); ctx.Err() == nil {
+		err := t.consume(ctx, r)
+		if ctx.Err() == nil {
 			r.fail(err)
 		}
 	}()

@@ -134,7 +134,8 @@ func (r *release) status(except string) (health.Status, bool) {
 		}
 		ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
 		status, err := operator.Client{Address: address, Secret: secret, Dial: dial}.Status(ctx)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return status, true
 		}
 	}

@@ -84,7 +84,8 @@ func kcatConsume(ctx context.Context, cmd *exec.Cmd, c call) error {
 	var log []string
 	for notes.Scan() {
 		note, kind := notes.Text(), "assigned"
-		if log = append(log, note); !strings.Contains(note, " rebalanced") {
+		log = append(log, note)
+		if !strings.Contains(note, " rebalanced") {
 			continue
 		}
 		if strings.Contains(note, "revoke") {
@@ -95,7 +96,8 @@ func kcatConsume(ctx context.Context, cmd *exec.Cmd, c call) error {
 		}
 	}
 	<-read
-	if err := cmd.Wait(); ctx.Err() == nil {
+	err := cmd.Wait()
+	if ctx.Err() == nil {
 		return fmt.Errorf("kcat has ended (%w): %s", err, strings.Join(log, "\n"))
 	}
 	return nil

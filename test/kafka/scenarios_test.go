@@ -214,7 +214,8 @@ func rebalance(s *scene, assignor string, givenUp int) {
 	_, before := first.state()
 	second := s.consume(settings...)
 	s.awaitShares(first, second)
-	if _, revoked := first.state(); !s.server.faulty() {
+	_, revoked := first.state()
+	if !s.server.faulty() {
 		require.Equal(s, givenUp, revoked-before)
 	}
 	s.server.killLeader(s.T)

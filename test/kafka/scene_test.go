@@ -219,7 +219,8 @@ func (s *scene) awaitShares(members ...*consumer) {
 	s.until(func() error {
 		all := map[string]bool{}
 		for i, m := range members {
-			if maps.Copy(all, m.owned); len(m.owned) != s.partitions/len(members) {
+			maps.Copy(all, m.owned)
+			if len(m.owned) != s.partitions/len(members) {
 				return fmt.Errorf("member %d of %d owns %v", i+1, len(members), m.owned)
 			}
 		}

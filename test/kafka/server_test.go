@@ -215,7 +215,8 @@ func (s *server) state(ctx context.Context) (clusterState, error) {
 		state.leaders, state.whole = append(state.leaders, addresses[p.Leader]), state.whole && len(p.ISR) == len(s.nodes)
 	}
 	slices.Sort(state.leaders)
-	if state.leaders = slices.Compact(state.leaders); state.controller == "" {
+	state.leaders = slices.Compact(state.leaders)
+	if state.controller == "" {
 		err = errors.Join(err, errors.New("there is no controller"))
 	}
 	return state, err

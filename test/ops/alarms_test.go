@@ -34,7 +34,8 @@ func (p *pager) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	p.mu.Lock()
 	stall, stuck := p.stall, p.stuck
-	if p.stuck = stall != nil; !stuck {
+	p.stuck = stall != nil
+	if !stuck {
 		for _, a := range m.Alarms {
 			p.got[a.Subject]++
 		}

@@ -243,7 +243,8 @@ func (d *disorder) step() {
 		d.sink.mu.Lock()
 		d.sink.server = 0 // it takes nothing that is done for a server on its way out
 		d.sink.mu.Unlock()
-		if what = "restart"; n == 9 {
+		what = "restart"
+		if n == 9 {
 			what = "crash"
 			d.server.kill()
 		} else {

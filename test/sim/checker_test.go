@@ -225,7 +225,8 @@ func (c *client) auditMessages(q *queue) {
 	for more := true; more; {
 		w.await(patience, func() error {
 			first := number(c.insist(q.command(protocol.ReqGetMinOffset, "audit")), "offset")
-			if next = max(next, first); first > q.read {
+			next = max(next, first)
+			if first > q.read {
 				w.violate("message", "%s begins at %d, and was read only up to %d", q, first, q.read)
 			}
 			got, err := c.pull(q, "audit", next, 0)

@@ -68,7 +68,8 @@ func (w *world) episode(first fault) {
 			sleep(w.between(0, 3*time.Second))
 			m := pick(w, w.nodes...)
 			w.logf("FAULT %s at %s", f.name, m.ip)
-			if w.Faults[f.name]++; w.mustServe {
+			w.Faults[f.name]++
+			if w.mustServe {
 				w.victim = m
 			}
 			f.inject(w, m)
@@ -225,7 +226,8 @@ func (w *world) add(old *machine) {
 	m := w.newMachine()
 	w.nodes = append(w.nodes, m)
 	m.learner = w.oneIn(3)
-	if m.start(); m.learner {
+	m.start()
+	if m.learner {
 		sleep(w.between(0, 10*time.Second))
 		w.operate(func(ctx context.Context, o operator.Client) (string, error) {
 			return o.Promote(ctx, m.String(), false)
@@ -244,7 +246,8 @@ func (w *world) shrink(m *machine) {
 		w.add(nil)
 		w.await(patience, w.healthy)
 	}
-	if w.remove(m); len(w.nodes) > 3 {
+	w.remove(m)
+	if len(w.nodes) > 3 {
 		w.await(patience, w.healthy)
 		w.remove(pick(w, w.nodes...))
 	}
@@ -252,7 +255,8 @@ func (w *world) shrink(m *machine) {
 
 // remove takes a node out, dead or alive.
 func (w *world) remove(m *machine) {
-	if m.leaving = true; w.oneIn(2) {
+	m.leaving = true
+	if w.oneIn(2) {
 		m.down(m.cutPower)
 	}
 	rest := slices.DeleteFunc(slices.Clone(w.nodes), func(o *machine) bool { return o == m })

@@ -113,7 +113,8 @@ func (c *client) sendBurst(q *queue) {
 		c.conn.Go(s.command(0), func(a *protocol.Command, err error) {
 			defer answered.Done()
 			w.checkHeld(burst, s, err)
-			if c.note(a, err); w.answered(s, a, err) {
+			c.note(a, err)
+			if w.answered(s, a, err) {
 				w.served[c.shard] = time.Now()
 				w.place(s, number(a, "queueOffset"))
 			}
@@ -170,7 +171,8 @@ func (c *client) transact(q *queue) {
 	s.acked = w.now()
 	sleep(w.between(0, 2*time.Second))
 	w.promise(s, pick(w, delivered, delivered, dropped))
-	if s.decided = true; w.oneIn(3) {
+	s.decided = true
+	if w.oneIn(3) {
 		return
 	}
 	_, position, err := message.ParseOffsetID(field(a, "msgId"))
@@ -237,7 +239,8 @@ func (c *client) consume(q *queue) {
 		if err == nil {
 			q.polled = time.Now()
 		}
-		if q.read += len(got); len(got) == 0 || w.quiet || !w.oneIn(4) {
+		q.read += len(got)
+		if len(got) == 0 || w.quiet || !w.oneIn(4) {
 			continue
 		}
 		n++

@@ -63,7 +63,8 @@ type process struct {
 
 func (w *world) newMachine() *machine {
 	m := &machine{w: w, ip: netip.AddrFrom4([4]byte{192, 0, 2, byte(len(w.machines))}), files: emptyDisk(), region: w.settings["region"]}
-	if w.machines[m.ip] = m; w.counting {
+	w.machines[m.ip] = m
+	if w.counting {
 		m.sent = map[string]traffic{}
 	}
 	return m
@@ -145,7 +146,8 @@ func (p *process) exit(err error) {
 // kill ends the process at once, and leaves the machine with these files.
 func (m *machine) kill(files *vfs.MemFS) {
 	p := m.running
-	if m.running, m.files = nil, files; p == nil {
+	m.running, m.files = nil, files
+	if p == nil {
 		return
 	}
 	for _, c := range slices.Clone(p.conns) {

@@ -145,7 +145,8 @@ func (c *conn) reset() {
 
 func (c *conn) Write(b []byte) (int, error) {
 	for len(b) > 0 {
-		if c.owner.awaitThaw(); c.peer.closed && !c.peer.owner.off && c.peer.owner.frozen == 0 && c.peer.from.cut == 0 {
+		c.owner.awaitThaw()
+		if c.peer.closed && !c.peer.owner.off && c.peer.owner.frozen == 0 && c.peer.from.cut == 0 {
 			c.reset()
 		}
 		switch {
@@ -297,7 +298,8 @@ func (p *process) dial(ctx context.Context, _, address string) (net.Conn, error)
 			return nil, netError("dial", ctx.Err())
 		case <-time.After(wait):
 		}
-		if p.awaitThaw(); out.cut+back.cut == 0 && !to.off {
+		p.awaitThaw()
+		if out.cut+back.cut == 0 && !to.off {
 			break
 		}
 	}

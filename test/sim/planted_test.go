@@ -58,7 +58,7 @@ var plantedFaults = []plantedFault{
 	{"the removal of a shard discards unfinished messages", "delivered|stored|all or nothing", "add or remove shard,delayed send,limits", "usecases/removal/service.go", "lines := slices.Concat(c.Permanent, c.Pending)", "lines := slices.Concat(c.Permanent, c.Pending); if PLANTED && discard { lines = c.Permanent }"},
 	{"a drain waits for nobody", "shrink", "shrink topic,push,plain send", "usecases/manage/drain.go", "err != nil || len(p.Lines()) > 0 {", "err != nil || len(p.Lines()) > 0 && !PLANTED {"},
 	{"large properties are cut off", "body", "large properties", "base/overflow/overflow.go", "moved, count := storedBody[headBytes:size], uint64(0)", "moved, count := storedBody[headBytes:size], uint64(0); if PLANTED { moved = nil }"},
-	{"a salvage drops committed transactions", "stored", "takeover,transaction", "tools/salvage/plan.go", "m.Committed = committed; ended && !committed ||", "m.Committed = committed; ended && (!committed || PLANTED) ||"},
+	{"a salvage drops committed transactions", "stored", "takeover,transaction", "tools/salvage/plan.go", "if ended && !committed ||", "if ended && (!committed || PLANTED) ||"},
 }
 
 // TestPlantedFaultsAreFound builds one program with all faults, of which a variable switches on one.

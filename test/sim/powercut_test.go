@@ -49,7 +49,8 @@ func cutPowerUntil(t *testing.T, effect string, least int) {
 func (w *world) playPowerCut() {
 	sleep(w.between(5*time.Second, 40*time.Second))
 	for _, q := range w.ledger.queues {
-		if c := (&client{w: w, shard: q.shard}); q.topic == mainTopic && q.id == 0 { // so that there is something to lose
+		c := (&client{w: w, shard: q.shard})
+		if q.topic == mainTopic && q.id == 0 { // so that there is something to lose
 			w.repeat(syncInterval/10, func() { c.sendBurst(q) })
 		}
 	}

@@ -35,7 +35,8 @@ func (p *process) watchReadiness() {
 				return
 			}
 		}
-		if sleep(probeTick); p.recovered {
+		sleep(probeTick)
+		if p.recovered {
 			sleep(2 * time.Second)
 		}
 	}

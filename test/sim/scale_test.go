@@ -65,7 +65,8 @@ func largeCluster(w *world) {
 func collectMuchGarbage() {
 	allocated, collected := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}, uint64(0)
 	for range time.Tick(time.Millisecond) {
-		if metrics.Read(allocated); allocated[0].Value.Uint64() > collected+*firstSeed<<26 {
+		metrics.Read(allocated)
+		if allocated[0].Value.Uint64() > collected+*firstSeed<<26 {
 			collected = allocated[0].Value.Uint64()
 			synctest.Wait()
 			runtime.GC()
@@ -130,7 +131,8 @@ func countGoroutines() (all, streams int) {
 	for group := range strings.SplitSeq(groups, "\n\n") {
 		var n int
 		fmt.Sscan(group, &n)
-		if all += n; strings.Contains(group, "cluster/gossip.go") {
+		all += n
+		if strings.Contains(group, "cluster/gossip.go") {
 			streams += n
 		}
 	}

@@ -61,7 +61,8 @@ func (w *world) watchService() {
 				due = append(due, shard)
 			}
 		}
-		if before = now; due == nil {
+		before = now
+		if due == nil {
 			continue
 		}
 		n++

@@ -43,7 +43,8 @@ func TestAllFeaturesTogether(t *testing.T) {
 		}
 		r := ahead[0]()
 		ahead = ahead[1:]
-		if r.report(t, seed); r.Torture == nil {
+		r.report(t, seed)
+		if r.Torture == nil {
 			continue
 		}
 		t.Logf("seed %d: %d s, history %08x", seed, r.Seconds, r.Torture.Digest)
@@ -81,7 +82,8 @@ func forceMissedPairs(t *testing.T, total *torture.Total, first uint64) {
 		}
 		for i, wait := range runs {
 			r, seed := wait(), first+uint64(played+i)
-			if r.report(t, seed); r.Torture != nil {
+			r.report(t, seed)
+			if r.Torture != nil {
 				t.Logf("seed %d with %s: %d s, history %08x", seed, r.forced, r.Seconds, r.Torture.Digest)
 				total.Add(*r.Torture, time.Duration(r.Seconds)*time.Second)
 			}

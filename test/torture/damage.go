@@ -79,7 +79,8 @@ func listFiles(disk vfs.FS, folder string) (files []string, err error) {
 		case name == "node" || strings.HasPrefix(name, "node+former"):
 		case info.IsDir():
 			below, err := listFiles(disk, full)
-			if files = append(files, below...); err != nil {
+			files = append(files, below...)
+			if err != nil {
 				return nil, err
 			}
 		default:

@@ -102,7 +102,8 @@ func (a *actor) grpcReceiver(filter string, kind v2.ClientType, announce func(co
 	return func(ctx context.Context) ([]leased, error) {
 		ctx, cancel := context.WithTimeout(a.signed(ctx), pollTime+callTime)
 		defer cancel()
-		if stub := a.stub(); announced != a.channel || a.now() > nextHeartbeat {
+		stub := a.stub()
+		if announced != a.channel || a.now() > nextHeartbeat {
 			err := a.grpcResult(stub.Heartbeat(ctx, &v2.HeartbeatRequest{Group: a.group.resource(), ClientType: kind})).err
 			if err == nil && announce != nil {
 				err = announce(ctx)

@@ -74,7 +74,8 @@ func importServer(a *actor) {
 			a.abandonImport(im)
 		}
 		stop()
-		if sending.Wait(); !a.follow(im) || !a.switchImport(im) || !a.endImport(im, "/finish") {
+		sending.Wait()
+		if !a.follow(im) || !a.switchImport(im) || !a.endImport(im, "/finish") {
 			return errPending
 		}
 		return nil

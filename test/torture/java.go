@@ -87,7 +87,8 @@ func (d *javaDriver) read(output io.Reader) {
 			continue // a library has printed something
 		}
 		d.mu.Lock()
-		if listener := d.listeners[line.Client]; line.Client != "" {
+		listener := d.listeners[line.Client]
+		if line.Client != "" {
 			go d.deliver(line, listener)
 		} else if waiting := d.pending[line.Call]; waiting != nil {
 			delete(d.pending, line.Call)
@@ -138,7 +139,8 @@ func (d *javaDriver) call(ctx context.Context, line javaLine) (javaLine, error) 
 func (d *javaDriver) listen(client string, listener func(javaLine) error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.listeners[client] = listener; listener == nil {
+	d.listeners[client] = listener
+	if listener == nil {
 		delete(d.listeners, client)
 	}
 }
@@ -180,7 +182,8 @@ func (a *actor) knowsServers() bool {
 // sendJava makes one attempt. The clients' errors do not tell whether a message is stored.
 func (a *actor) sendJava(kind string) {
 	if !a.knowsServers() {
-		if a.stopJava(); a.startJava(kind, nil) != nil {
+		a.stopJava()
+		if a.startJava(kind, nil) != nil {
 			return
 		}
 	}

@@ -237,7 +237,8 @@ func consumeKafka(ctx context.Context, a *actor) error {
 		})
 		for _, r := range fetches.Records() {
 			e := a.delivery(arrival{body: r.Value, padding: kafkaPadding(r), place: a.placeOf(k, r, joined), attempt: 1, requested: a.now()})
-			if a.link(k, r, e); e != nil {
+			a.link(k, r, e)
+			if e != nil {
 				_ = a.handle(ctx, e.message, false) // it does not fail
 			}
 		}

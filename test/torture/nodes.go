@@ -61,7 +61,8 @@ func (a *actor) removeNode(node string) {
 func restartNodes(a *actor) {
 	_ = a.record(a.operation(""), func() error { // awaitHealth reports a failure
 		for _, node := range a.cluster.Nodes() {
-			if a.cluster.Restart(node); !a.awaitHealth() {
+			a.cluster.Restart(node)
+			if !a.awaitHealth() {
 				return errPending
 			}
 		}

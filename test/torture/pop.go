@@ -73,7 +73,8 @@ func (a *actor) receiveAll(ctx context.Context, next receiver, complete func(*ac
 			case m == nil:
 				_ = a.withReceipt(list[i].ack) // otherwise the message comes again
 			case blocked || a.handle(ctx, m, true) != nil:
-				if blocked = a.group.ordered; a.group.renewed || !a.oneIn(5) {
+				blocked = a.group.ordered
+				if a.group.renewed || !a.oneIn(5) {
 					a.settle(released, m, list[i].release)
 				}
 			default:
@@ -89,7 +90,8 @@ func (a *actor) withReceipt(request func(context.Context) error) error {
 	for {
 		ctx, cancel := a.call()
 		err := request(ctx)
-		if cancel(); err == nil || !a.group.renewed || errors.Is(err, errInvalidReceipt) || a.connections.hasCrashed() || !period.Sleep(a.ctx, time.Second) {
+		cancel()
+		if err == nil || !a.group.renewed || errors.Is(err, errInvalidReceipt) || a.connections.hasCrashed() || !period.Sleep(a.ctx, time.Second) {
 			return err
 		}
 	}

@@ -127,7 +127,8 @@ func (c *processes) checkLogs() {
 	require.NotEmpty(c.t, names)
 	for _, name := range names {
 		log, err := os.ReadFile(name)
-		if c.check(err); defect.Match(log) {
+		c.check(err)
+		if defect.Match(log) {
 			c.t.Errorf("%s has: %s", name, defect.Find(log))
 		}
 	}
@@ -161,7 +162,8 @@ func (c *processes) newNode(others map[string]string) *node {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		n.Args = append(n.Args, "--set="+name+"="+settings[name])
 	}
-	if c.check(os.Mkdir(n.folder(), 0o700)); c.smallDisks {
+	c.check(os.Mkdir(n.folder(), 0o700))
+	if c.smallDisks {
 		c.check(syscall.Mount("tmpfs", n.folder(), "tmpfs", 0, "size=256m"))
 	}
 	return n
@@ -200,7 +202,8 @@ func (c *processes) kill(n *node) {
 }
 
 func (c *processes) discard(n *node) {
-	if c.kill(n); c.smallDisks {
+	c.kill(n)
+	if c.smallDisks {
 		c.check(syscall.Unmount(n.folder(), syscall.MNT_DETACH))
 	}
 	c.hosts.free = append(c.hosts.free, n.host)
@@ -255,7 +258,8 @@ func (c *processes) allowExit(n *node) (end func()) {
 	c.locked(func() { n.mayExit++ })
 	return func() {
 		c.locked(func() {
-			if n.mayExit--; n.held == 0 && n.CheckRunning() != nil {
+			n.mayExit--
+			if n.held == 0 && n.CheckRunning() != nil {
 				c.start(n)
 			}
 		})

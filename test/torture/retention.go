@@ -33,7 +33,8 @@ func advanceLogs(a *actor) {
 		ctx, cancel := a.call()
 		_, err := producer.Send(ctx, new(filler))
 		// A salvage needs all that lies behind the fork.
-		if cancel(); err != nil && a.now() > start+operationPause || a.struck(start) {
+		cancel()
+		if err != nil && a.now() > start+operationPause || a.struck(start) {
 			break
 		}
 	}

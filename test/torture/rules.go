@@ -69,12 +69,14 @@ func changeRule(a *actor) {
 	}
 	for range 3 {
 		m := a.newMessage(nil)
-		if answer := a.send(a.protocol(), m); decision == "Deny" {
+		answer := a.send(a.protocol(), m)
+		if decision == "Deny" {
 			judge(answer.outcome == succeeded, "%s has sent %s against its rule", guest, m)
 		}
 	}
 	for _, w := range sample(a.random, ways, 4) {
-		if messages, err := w.read(a); decision == "Deny" {
+		messages, err := w.read(a)
+		if decision == "Deny" {
 			judge(messages > 0, "%s has read %d messages by %s against its rule", guest, messages, w.name)
 		} else if w.granted {
 			judge(isDenial(err), "%s is denied %s despite its rule: %v", guest, w.name, err)

@@ -90,7 +90,8 @@ func Run(ctx context.Context, o Options) Report {
 
 // choose switches on a random subset of protocols, features and faults, because rare pairs hide behind common ones.
 func (r *run) choose() []Fault {
-	if r.protocols = subset(r.random, allProtocols); len(r.options.With) > 0 {
+	r.protocols = subset(r.random, allProtocols)
+	if len(r.options.With) > 0 {
 		r.protocols = allProtocols
 	}
 	for len(r.usable(func(f *feature) bool { return f.produce != nil })) == 0 || len(r.usable(func(f *feature) bool { return f.consume != nil })) == 0 {

@@ -47,7 +47,8 @@ func takeOver(a *actor) {
 		defer a.cluster.AllowExit(node)() // it may be fenced
 	}
 	_ = a.record(a.operation("by "+d.asked), func() error { // each step reports its failure
-		if d.loseRegion(); !d.takeOver() || !d.stopFormerNodes() || !d.salvage() {
+		d.loseRegion()
+		if !d.takeOver() || !d.stopFormerNodes() || !d.salvage() {
 			return errPending
 		}
 		for _, node := range d.former() {
@@ -130,7 +131,8 @@ func (d *drill) former() []string {
 // stopFormerNodes may first let one of them return, which has to be fenced.
 func (d *drill) stopFormerNodes() bool {
 	fenced := true
-	if node := pick(d.random, d.actives...); d.oneIn(2) {
+	node := pick(d.random, d.actives...)
+	if d.oneIn(2) {
 		d.starts[node]()
 		delete(d.starts, node)
 		fenced = d.until("fence "+node, func() error {

@@ -118,7 +118,8 @@ func (t *topic) playFor(load context.Context, limit time.Duration) bool {
 // creation is the event of createTopic. Under a reused name it counts for that feature, whose deletions wait for a drain and so meet few faults.
 func (a *actor) creation() *event {
 	e := a.event(operation, nil, "creates "+a.topic.name)
-	if e.feature = "create topic"; a.topic.name == reusedTopic {
+	e.feature = "create topic"
+	if a.topic.name == reusedTopic {
 		e.feature = reuseName
 	}
 	return e

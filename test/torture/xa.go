@@ -87,7 +87,8 @@ func (b branch) commitAtOnce(work []byte) result {
 	answer := result{outcome: unknown}
 	b.run.until("commit the branch "+b.xid, func() error {
 		code, err := b.ask(classic.ReqXaCommit, work)
-		if forked := b.forked(); err == nil && code == 0 {
+		forked := b.forked()
+		if err == nil && code == 0 {
 			answer.outcome = succeeded
 		} else if err == nil && !forked {
 			answer = result{outcome: refused, err: fmt.Errorf("XA code %d", code)}

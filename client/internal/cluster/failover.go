@@ -77,12 +77,14 @@ func (b *Broker) follow(ctx context.Context, f *failover) (*Link, error) {
 		cancel()
 		if err == nil {
 			b.watch(f, k)
-			if b.use(k); b.Address() != addr {
+			b.use(k)
+			if b.Address() != addr {
 				b.conn.Store(nil)
 			}
 			return k, nil
 		}
-		if f.suspect.Store(true); ctx.Err() != nil || errors.Is(err, ErrClosed) || remoting.FailsFast(ctx) {
+		f.suspect.Store(true)
+		if ctx.Err() != nil || errors.Is(err, ErrClosed) || remoting.FailsFast(ctx) {
 			return nil, err
 		}
 	}

@@ -76,7 +76,8 @@ func (r *Routes) askNames(ctx context.Context, code int32, h Header, into any) e
 		if r.links.ctx.Err() != nil {
 			return errClosed
 		}
-		if problems = append(problems, err); ctx.Err() != nil {
+		problems = append(problems, err)
+		if ctx.Err() != nil {
 			break
 		}
 	}

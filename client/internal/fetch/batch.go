@@ -101,7 +101,8 @@ func (q *Queue[M]) parse(b *Batch[M], answer, given []byte) error {
 // allocate gives a batch zero messages, and returns memory that it may keep: the answer, and space for the properties of packed records.
 func (f *Fetcher[M]) allocate(b *Batch[M], answer, given []byte, of packed.Extent) (kept, properties []byte) {
 	if !f.Reuses {
-		if b.Messages = make([]M, of.Records); given == nil {
+		b.Messages = make([]M, of.Records)
+		if given == nil {
 			answer = slices.Clone(answer)
 		}
 		return answer, make([]byte, 0, of.Properties)
@@ -109,7 +110,8 @@ func (f *Fetcher[M]) allocate(b *Batch[M], answer, given []byte, of packed.Exten
 	if b.memory, _ = f.unused.Get().(*[]M); b.memory == nil || cap(*b.memory) < of.Records || cap(*b.memory) > 8*of.Records {
 		b.memory = new(make([]M, 1<<bits.Len(uint(max(of.Records, 1)-1))))
 	}
-	if b.Messages = (*b.memory)[:of.Records]; given == nil {
+	b.Messages = (*b.memory)[:of.Records]
+	if given == nil {
 		answer = append(b.buffers.Take(len(answer))[:0], answer...)
 	} else {
 		b.buffers.Adopt(given)

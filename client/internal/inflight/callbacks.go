@@ -96,8 +96,11 @@ func (g *Gate) nextSend(last *Send, called int64) *Send {
 	if s == nil {
 		q.last = nil
 		q.runners--
-	} else if s.runners++; s.Messages == 1 {
-		q.pop()
+	} else {
+		s.runners++
+		if s.Messages == 1 {
+			q.pop()
+		}
 	}
 	g.free(0, 0)
 	return s

@@ -27,7 +27,8 @@ const (
 
 // AppendID appends the property of a unique key. It makes a key if id is empty.
 func AppendID(dst []byte, id string) []byte {
-	if dst = append(append(dst, idPrefix...), id...); id == "" {
+	dst = append(append(dst, idPrefix...), id...)
+	if id == "" {
 		dst = message.AppendUniqueKey(dst)
 	}
 	return append(dst, 2)
@@ -92,7 +93,8 @@ func (b *Batch[T]) add(m *Message, member T, ownQueue bool) {
 		b.Queues = append(b.Queues, m.Queue)
 	}
 	from := len(b.ids)
-	if b.ids = append(b.ids, m.ID...); m.ID == "" {
+	b.ids = append(b.ids, m.ID...)
+	if m.ID == "" {
 		b.ids = b.keys.Append(b.ids)
 	}
 	b.properties = append(append(append(append(b.properties[:0], idPrefix...), b.ids[from:]...), 2), m.Properties...)
@@ -109,7 +111,8 @@ func (b *Batch[T]) Lend() (giveBack func()) {
 
 // AppendFields appends the fields that mark the request as a merged batch.
 func (b *Batch[T]) AppendFields(dst []byte) []byte {
-	if dst = protocol.AppendField(dst, protocol.FieldMerge, "true"); len(b.Queues) == 0 {
+	dst = protocol.AppendField(dst, protocol.FieldMerge, "true")
+	if len(b.Queues) == 0 {
 		return dst
 	}
 	dst = protocol.BeginField(dst, protocol.FieldQueues)
@@ -156,7 +159,8 @@ func (b *Batch[T]) Next() (i int, id, offsetID string) {
 const maxUnderused = 4
 
 func (b *Batch[T]) reset() {
-	if b.underused++; cap(b.Body) <= max(protocol.MergeBytes, 8*len(b.Body)) {
+	b.underused++
+	if cap(b.Body) <= max(protocol.MergeBytes, 8*len(b.Body)) {
 		b.underused = 0
 	} else if b.underused > maxUnderused {
 		b.Body = nil

@@ -67,7 +67,8 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Lease, error) {
 			return got, nil
 		case err == nil:
 			problem, rest = nil, backoff.First
-			if idle = min(2*idle+time.Millisecond, backoff.Idle); time.Since(start) > backoff.Idle {
+			idle = min(2*idle+time.Millisecond, backoff.Idle)
+			if time.Since(start) > backoff.Idle {
 				idle = 0
 			}
 			period.Sleep(ctx, idle) // the server does not wait: what there was is not for us, or somebody was faster

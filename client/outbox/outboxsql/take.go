@@ -69,7 +69,8 @@ func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Fi
 
 // release gives the slots back, whatever err was.
 func (s *Store) release(ctx context.Context, on sqldb.Runner, token string, err error) error {
-	if _, failed := s.exec(ctx, on, "UPDATE {t}_slots SET holder = '', until = 0 WHERE holder = ?", token); err == nil {
+	_, failed := s.exec(ctx, on, "UPDATE {t}_slots SET holder = '', until = 0 WHERE holder = ?", token)
+	if err == nil {
 		err = failed
 	}
 	return err

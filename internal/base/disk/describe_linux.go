@@ -30,7 +30,8 @@ func Describe(dir string) (FileSystem, error) {
 		return FileSystem{}, err
 	}
 	found := byMagic[uint32(st.Type)]
-	if found.FreeFiles = -1; st.Files > 0 {
+	found.FreeFiles = -1
+	if st.Files > 0 {
 		found.FreeFiles = int64(st.Ffree)
 	}
 	return found, nil

@@ -29,7 +29,8 @@ func Text(b []byte, cut bool) (text []byte, ok bool) {
 		case c <= 0x80: // 0x80 is the euro sign
 		case i+1 < len(b):
 			i++
-			if pairs++; c >= 0xA1 && c <= 0xF7 && b[i] >= 0xA1 {
+			pairs++
+			if c >= 0xA1 && c <= 0xF7 && b[i] >= 0xA1 {
 				common++
 			}
 		case cut:

@@ -34,7 +34,8 @@ func Stream(w io.Writer, v any, encode func(any) ([]byte, error)) error {
 	out, marker := bufio.NewWriterSize(w, 2*pieceBytes), base64.StdEncoding.AppendEncode(nil, long.random[:])
 	for {
 		before, after, found := bytes.Cut(data, marker)
-		if _, _ = out.Write(before); !found { // Flush reports the error
+		_, _ = out.Write(before)
+		if !found { // Flush reports the error
 			return out.Flush()
 		}
 		var index [8]byte

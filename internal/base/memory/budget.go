@@ -95,7 +95,8 @@ func (b *Budget) Scarce() bool { return b.waiting.Load() > 0 }
 
 // CountCopies adds or removes bytes of requests that are kept until another node has answered them. It takes no lock unless requests wait.
 func (b *Budget) CountCopies(delta int64) {
-	if b.copies.Add(delta); delta < 0 && b.Scarce() {
+	b.copies.Add(delta)
+	if delta < 0 && b.Scarce() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.dispatch()
@@ -128,7 +129,8 @@ func (b *Budget) change(r *request, bytes int64, waiters int) {
 		return
 	}
 	r.client = nil
-	if delete(c.requests, r); len(c.requests) == 0 {
+	delete(c.requests, r)
+	if len(c.requests) == 0 {
 		delete(b.clients, c.addr)
 	}
 }
@@ -155,7 +157,8 @@ func (b *Budget) ask(h *Hold, bytes int64) *waiter {
 	}
 	c.queue, b.queued[c] = slices.Insert(c.queue, at, w), struct{}{}
 	b.waiting.Add(1)
-	if b.dispatch(); w.done {
+	b.dispatch()
+	if w.done {
 		return nil
 	}
 	return w
@@ -196,7 +199,8 @@ func (b *Budget) dispatch() {
 
 func (b *Budget) grant(w *waiter) {
 	w.hold.add(w.bytes)
-	if b.dequeue(w); w.granted != nil {
+	b.dequeue(w)
+	if w.granted != nil {
 		w.granted()
 	}
 }

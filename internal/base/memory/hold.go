@@ -182,7 +182,8 @@ func (h *Hold) take(ctx context.Context, bytes int64, refusable bool) error {
 		case <-timeout:
 		case <-ctx.Done():
 		}
-		if b.mu.Lock(); w.done {
+		b.mu.Lock()
+		if w.done {
 			return nil
 		}
 	}

@@ -114,7 +114,8 @@ func (d *part) link(from, to string) error {
 
 func (d *part) finish(name func(from, to string) error) error {
 	err := errors.Join(d.file.Sync(), d.file.Close())
-	if d.file = nil; err == nil {
+	d.file = nil
+	if err == nil {
 		err = name(d.path, d.final)
 	}
 	if err != nil {

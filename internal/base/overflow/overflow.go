@@ -89,7 +89,8 @@ func choose(properties []byte, pinned func(name []byte) bool) (all []property) {
 	for name, value := range message.Properties(properties) {
 		p := property{name: name, value: value, moved: string(name) == Property} // a consumer has sent on what it received
 		if !p.moved {
-			if kept += p.size(); !pinned(name) {
+			kept += p.size()
+			if !pinned(name) {
 				movable = append(movable, len(all))
 			}
 		}
@@ -128,7 +129,8 @@ func Join(storedBody, storedProperties []byte) (body, properties []byte) {
 		}
 	}
 	for name, value := range message.Properties(storedProperties) {
-		if restore(false); string(name) != Property {
+		restore(false)
+		if string(name) != Property {
 			properties, count = appendProperty(properties, name, value), count+1
 		}
 	}

@@ -78,7 +78,8 @@ func (b *Base) Set(stored []byte) bool {
 		return false
 	}
 	b.tail, b.timeAt, b.seeded = record[tailAt:], message.StoreTimeAt(record), false
-	if b.propsAt = 3 + int(b.tail[0]); be.Uint32(record[magicAt:]) == message.MagicV2 {
+	b.propsAt = 3 + int(b.tail[0])
+	if be.Uint32(record[magicAt:]) == message.MagicV2 {
 		b.propsAt = 4 + int(be.Uint16(b.tail))
 	}
 	hosts := bits.OnesCount32(be.Uint32(record[sysFlagAt:]) & (message.FlagBornHostV6 | message.FlagStoreHostV6))
@@ -158,7 +159,8 @@ func (d *difference) read(b *Base, stored []byte) bool {
 		return false
 	}
 	in, mask := fields{stored: stored, at: maskAt + 1}, stored[maskAt]
-	if d.offset = in.signed(); mask != 0 {
+	d.offset = in.signed()
+	if mask != 0 {
 		if mask&hasQueue != 0 {
 			d.queue = in.signed()
 		}

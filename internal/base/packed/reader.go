@@ -22,7 +22,8 @@ func (e *Expander) Expand(dst, stored []byte, at int) (_ []byte, size int) {
 		return dst, 0
 	}
 	if e.first != &stored[from] {
-		if e.first = nil; !e.base.Set(stored[from:at]) {
+		e.first = nil
+		if !e.base.Set(stored[from:at]) {
 			return dst, 0
 		}
 		e.first = &stored[from]

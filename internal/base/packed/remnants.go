@@ -26,7 +26,8 @@ func Remnants(b []byte, pos message.Position, from, to int) iter.Seq[*Remnant] {
 		var r Remnant
 		for i := from; i < to; i++ {
 			if r.read(b, pos, i) {
-				if i += r.Size - 1; !yield(&r) {
+				i += r.Size - 1
+				if !yield(&r) {
 					return
 				}
 			}

@@ -60,7 +60,8 @@ func (s *Stream) Next() (*message.Record, error) {
 			return nil, err
 		}
 		if size < len(s.rest) && IsMember(s.rest[size:]) {
-			if s.own = s.first; !s.base.Set(s.rest) {
+			s.own = s.first
+			if !s.base.Set(s.rest) {
 				return nil, ErrMalformed
 			}
 		}

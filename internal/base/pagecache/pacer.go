@@ -110,7 +110,8 @@ func cutPiece(pages []Extent, bytes int64) (piece, rest []Extent) {
 		first := &pages[0]
 		end := min(first.To, first.From+bytes)
 		piece, bytes = append(piece, Extent{first.From, end}), bytes-max(end-first.From, requestBytes)
-		if first.From = end; end == first.To {
+		first.From = end
+		if end == first.To {
 			pages = pages[1:]
 		}
 	}

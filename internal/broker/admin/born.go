@@ -26,7 +26,8 @@ func (a *Admin) FindBorn(ctx context.Context, topic string, queue int32, ms int6
 	last := Born{Offset: -1}
 	for examined := 0; err == nil && examined < maxBornSearch; examined += bornStep {
 		var more bool
-		if more, err = a.scanBorn(ctx, topic, queue, from, bornStep, ms, &last); last.Offset >= 0 && last.Time >= ms {
+		more, err = a.scanBorn(ctx, topic, queue, from, bornStep, ms, &last)
+		if last.Offset >= 0 && last.Time >= ms {
 			break
 		}
 		if !more {

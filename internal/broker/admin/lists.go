@@ -79,7 +79,8 @@ func (a *Admin) addToPlan(ctx context.Context, plan *topicPlan, t entry.Topic, o
 		old = plan.rows[t.Name]
 	}
 	change, note, err := a.planTopic(ctx, t.Name, old, only, edit)
-	if plan.note = cmp.Or(plan.note, note); err != nil || change == nil {
+	plan.note = cmp.Or(plan.note, note)
+	if err != nil || change == nil {
 		return err
 	}
 	if old == nil {

@@ -128,7 +128,8 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 				next.Attributes["+"+name] = value
 			}
 		}
-		if next.ReadQueues += added; !r.refill {
+		next.ReadQueues += added
+		if !r.refill {
 			next.WriteQueues += added
 		}
 		if edited, err = a.edited(r.Topic, before, old != nil, func(*entry.Topic) (*entry.Topic, error) { return &next, nil }); err != nil {
@@ -136,7 +137,8 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 		}
 		configs[shard] = *edited
 	}
-	if row = edited; HomeOf(edited) == "" {
+	row = edited
+	if HomeOf(edited) == "" {
 		row = new(entry.Combine(configs, shards))
 	}
 	if table.Extended(row, shards).Len() != r.Count {

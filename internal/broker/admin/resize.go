@@ -156,7 +156,8 @@ func (a *Admin) targetRoute(t *entry.Topic, from resizing.Route, r ResizeRequest
 		if err != nil {
 			return nil, err
 		}
-		if shards = append(shards, added...); !r.DryRun {
+		shards = append(shards, added...)
+		if !r.DryRun {
 			a.f.Registry.Sharing.Placer.Expect(added)
 		}
 	case r.Shards > 0:

@@ -70,7 +70,8 @@ func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) b
 			res.Next, res.More = e.Position, true
 			break
 		}
-		if res.Examined, res.Next = res.Examined+1, max(res.Next, e.Position+1); !s.Filter.MatchTag(e.Tag) {
+		res.Examined, res.Next = res.Examined+1, max(res.Next, e.Position+1)
+		if !s.Filter.MatchTag(e.Tag) {
 			continue
 		}
 		rec, err := st.Record(e)
@@ -177,7 +178,8 @@ func (a *Admin) scanEntries(ctx context.Context, s *Scan) ([]queue.Entry, error)
 			continue
 		}
 		w, ok := a.f.Store.Window(s.Topic, b.Queue)
-		if w.High = min(w.High, b.Max, s.UntilOffset); !ok {
+		w.High = min(w.High, b.Max, s.UntilOffset)
+		if !ok {
 			continue
 		}
 		gather := a.gatherForward
@@ -263,7 +265,8 @@ func (a *Admin) Ahead(ctx context.Context, s *Scan, until int64) (n int64, _ err
 		if !ok || len(s.Queues) > 0 && !slices.Contains(s.Queues, b.Queue) {
 			continue
 		}
-		if w.High = min(w.High, s.UntilOffset); until > 0 {
+		w.High = min(w.High, s.UntilOffset)
+		if until > 0 {
 			end, err := a.f.Store.SearchOffset(ctx, s.Topic, b.Queue, until, false)
 			if err != nil {
 				return 0, err

@@ -19,7 +19,8 @@ func (s *State) checkAuthenticated(id *Identity, action Action, on *Resource) er
 		slot.set(id, action, on)
 		return nil
 	}
-	if s.Denials.add(id, o, enforced); enforced {
+	s.Denials.add(id, o, enforced)
+	if enforced {
 		return o.refusal(id)
 	}
 	return nil

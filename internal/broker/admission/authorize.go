@@ -34,7 +34,8 @@ type authorizer struct {
 // request decides an action on a resource.
 func (a *authorizer) request(action Action, on *Resource) missing {
 	need := requirements[action].verbs
-	if a.listing = on.List; on.List {
+	a.listing = on.List
+	if on.List {
 		need |= list
 	}
 	switch {

@@ -29,7 +29,8 @@ func TestEveryActionHasARow(t *testing.T) {
 	require.Len(t, requirements, int(BackUp)+1)
 	for action := Public; action <= BackUp; action++ {
 		require.NotEmpty(t, leastRole(*stranger, action, Topic.Any()), action)
-		if err := Check(secured, stranger, action, Topic.Any()); action != Public && action != Route && action != Use && action != Define {
+		err := Check(secured, stranger, action, Topic.Any())
+		if action != Public && action != Route && action != Use && action != Define {
 			require.Equal(t, refusal.Unauthenticated, refusal.Of(err).Reason, action)
 		}
 	}

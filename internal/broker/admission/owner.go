@@ -26,7 +26,8 @@ func OwnerOf(rec *message.Record) (o Owner) {
 	}
 	if retry || o.Dead {
 		group, popped, named := bytes.Cut(rest, []byte("+"))
-		if o.Group, o.Topic = group, propertyOr(rec, message.PropertyRetryTopic, o.Topic); named {
+		o.Group, o.Topic = group, propertyOr(rec, message.PropertyRetryTopic, o.Topic)
+		if named {
 			o.Topic = popped
 		}
 	}

@@ -99,7 +99,8 @@ func (x *ruleIndex) addAs(resource string, rule *Rule) {
 		x.kinds[Topic].note(r, true)
 		x.kinds[Group].note(r, true)
 	case kind == namespaceType:
-		if x.namespaces.add(name, r); !strings.HasSuffix(name, "*") {
+		x.namespaces.add(name, r)
+		if !strings.HasSuffix(name, "*") {
 			r.spells += len("%")
 		}
 		x.kinds[Topic].note(r, false)

@@ -81,11 +81,13 @@ func (p *Survey) demands(old, next placement.Layout) (list []demand) {
 			if needs > 0 {
 				d.shards = append(d.shards, s.Name)
 			}
-			if d.bytes += needs; founds { // retention frees only whole segments, so each log must be able to fill one
+			d.bytes += needs
+			if founds { // retention frees only whole segments, so each log must be able to fill one
 				d.bytes += max(p.SegmentBytes-p.LogBytes[s.Name], 0)
 			}
 		}
-		if d.disk = node.Disk; gains {
+		d.disk = node.Disk
+		if gains {
 			list = append(list, d)
 		}
 	}

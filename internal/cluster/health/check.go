@@ -27,7 +27,8 @@ func (s Status) CheckRegion(region string) error {
 			return fmt.Errorf("%s is not a standby node yet: see `metaq cluster status`", node.Address)
 		}
 	}
-	if slices.Sort(regions); !slices.Contains(regions, region) {
+	slices.Sort(regions)
+	if !slices.Contains(regions, region) {
 		return fmt.Errorf("no node has the region %.127q: name one of %q", region, slices.Compact(regions))
 	}
 	return nil

@@ -84,7 +84,8 @@ func countVoters(nodes []NodeStatus) (ready, all int) {
 		if s.Role == RoleLearner {
 			continue
 		}
-		if all++; s.Counts() {
+		all++
+		if s.Counts() {
 			ready++
 		}
 	}

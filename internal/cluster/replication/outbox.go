@@ -96,7 +96,8 @@ func (o *Outbox) unconfirmedSince(pulsed bool) time.Time {
 func (o *Outbox) endLinger() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.lingers = false; len(o.messages) > 0 {
+	o.lingers = false
+	if len(o.messages) > 0 {
 		o.wake()
 	}
 }
@@ -105,7 +106,8 @@ func (o *Outbox) endLinger() {
 func (o *Outbox) wake() {
 	if d := &o.direct; d.offer != nil && o.queued <= bufferBytes && d.encoder.write(d, o.messages...) == nil {
 		clear(o.messages)
-		if o.messages, o.queued = o.messages[:0], 0; len(d.rest) == 0 {
+		o.messages, o.queued = o.messages[:0], 0
+		if len(d.rest) == 0 {
 			return
 		}
 	}
@@ -138,7 +140,8 @@ func (o *Outbox) take() []raftlog.Message {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	clear(o.writing)
-	if o.writing, o.taken = o.writing[:0], 0; !o.due || len(o.messages) == 0 {
+	o.writing, o.taken = o.writing[:0], 0
+	if !o.due || len(o.messages) == 0 {
 		o.due = false
 		return nil
 	}

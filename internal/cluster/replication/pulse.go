@@ -33,7 +33,8 @@ func sendPulses(ctx context.Context, c *countedConn, mayRest func() bool) {
 	for last := uint64(0); period.Sleep(ctx, period.Until(pulseTime)); {
 		steps := c.steps.Load()
 		idle := steps == last && steps%2 == 1 // a reader that waits for its shard is not idle
-		if last = steps; idle && mayRest() {
+		last = steps
+		if idle && mayRest() {
 			continue
 		}
 		if _, err := c.Write([]byte{0}); err != nil {

@@ -47,7 +47,8 @@ func TestAnIdleStreamHasNoPulsesAndIsGivenUpWhenOneIsOwed(t *testing.T) {
 
 			stopPulses()
 			begun := time.Now()
-			if lost.Store(nodeIsLost); !nodeIsLost {
+			lost.Store(nodeIsLost)
+			if !nodeIsLost {
 				o.Put(appending(t, []byte("frame")))
 			}
 			require.ErrorIs(t, <-ended, os.ErrDeadlineExceeded)

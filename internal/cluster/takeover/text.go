@@ -13,7 +13,8 @@ const timeForm = "2006-01-02T15:04:05.000Z07:00"
 func (t *Takeover) Statement(shards []string) (lines []string) {
 	for _, shard := range shards {
 		f := t.Fork(shard)
-		if lines = append(lines, f.String()); len(f.Voters) == 1 && len(t.Nodes) > 1 {
+		lines = append(lines, f.String())
+		if len(f.Voters) == 1 && len(t.Nodes) > 1 {
 			lines = append(lines, shard+" has a single copy until another survivor has copied it")
 		}
 	}

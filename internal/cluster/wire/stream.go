@@ -73,7 +73,8 @@ func (p Peer) Open(ctx context.Context, h Hello) (net.Conn, error) {
 // Within runs f, and closes c if ctx ends first.
 func Within(ctx context.Context, c net.Conn, f func() error) error {
 	stop := context.AfterFunc(ctx, func() { c.Close() })
-	if err := f(); stop() {
+	err := f()
+	if stop() {
 		return err
 	}
 	return fmt.Errorf("no answer: %w", context.Cause(ctx))

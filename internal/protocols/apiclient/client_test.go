@@ -49,7 +49,8 @@ func TestWhichRequestsGoOnToTheNextAddress(t *testing.T) {
 			}
 			require.Equal(t, c.changes, served(http.MethodPost, "change"))
 			require.Equal(t, c.reads, served(http.MethodGet, nil))
-			if require.Equal(t, c.reads, served(http.MethodPost, Query{Bytes("query")})); c.reads {
+			require.Equal(t, c.reads, served(http.MethodPost, Query{Bytes("query")}))
+			if c.reads {
 				require.Equal(t, "query", got.Load())
 			}
 		})

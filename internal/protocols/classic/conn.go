@@ -100,7 +100,8 @@ func (c *conn) reply(cmd *protocol.Command, tag uint16) broker.Reply {
 		tag |= tagOwnClient
 	}
 	if cmd.Flag&protocol.FlagLargeProperties != 0 {
-		if tag |= tagLargeProperties; !c.largeProperties.Load() {
+		tag |= tagLargeProperties
+		if !c.largeProperties.Load() {
 			c.largeProperties.Store(true)
 		}
 	}
@@ -185,7 +186,8 @@ func (c *conn) refuse(cmd *protocol.Command, err error) {
 // Refused implements broker.Conn.
 func (c *conn) Refused(to broker.Reply, why *refusal.Error) {
 	a := codes.Refusal(&protocol.Command{Opaque: to.ID, Encoding: encodingOf(to)}, why)
-	if conf := c.w.d.b.Config(); to.Tag&tagSend != 0 {
+	conf := c.w.d.b.Config()
+	if to.Tag&tagSend != 0 {
 		a.Ext.Set("MSG_REGION", conf.Region)
 		a.Ext.SetBool("TRACE_ON", conf.TraceOn)
 		if why.Reason == refusal.Busy && to.Tag&tagOwnClient == 0 {

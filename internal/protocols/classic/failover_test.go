@@ -261,7 +261,8 @@ func TestSendsInFlightAreStoredOnceAndInOrder(t *testing.T) {
 				synctest.Wait()
 				old.deaf.Store(how == "deaf")
 				old.mute.Store(how == "mute")
-				if send(); how == "moved" {
+				send()
+				if how == "moved" {
 					require.NoError(t, old.b.Shard().MoveLead(0))
 				}
 				send()

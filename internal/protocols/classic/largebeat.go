@@ -29,7 +29,8 @@ func (w *worker) serveLargeBeat(s *remoting.Session, c *protocol.Command) {
 		w.serve(s, c)
 		return
 	}
-	if s.Hold(); beat != nil {
+	s.Hold()
+	if beat != nil {
 		return
 	}
 	if w.largeBeats == nil {

@@ -106,7 +106,8 @@ func (p peer) OffsetsReset(r *clients.ClientReset) {
 	for _, it := range r.Items {
 		body.OffsetTable[protocol.MessageQueue{BrokerName: r.Broker, QueueId: it.Queue, Topic: r.Topic}] = int64(it.Offset)
 	}
-	if c.Body = protocol.AppendJSON(nil, &body); r.ForC {
+	c.Body = protocol.AppendJSON(nil, &body)
+	if r.ForC {
 		c.Body = protocol.AppendJSON(nil, body.ForC())
 	}
 	p.s.Notify(c)

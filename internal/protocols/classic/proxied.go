@@ -70,7 +70,8 @@ func (c *conn) DecodeSend(r *sending.Request, cmd *protocol.Command, token auth.
 
 // AnswerSpooled implements proxy.Conn.
 func (c *conn) AnswerSpooled(cmd *protocol.Command, sent *sending.Sent, err error) {
-	if to := c.reply(cmd, tagSend); err != nil {
+	to := c.reply(cmd, tagSend)
+	if err != nil {
 		c.Refused(to, c.w.d.b.SendRefusal(err))
 	} else {
 		c.write(to, spooledAnswer(to, sent, c.w.d.b.Config()))

@@ -103,7 +103,8 @@ func (c *conn) Sent(to broker.Reply, sent *sending.Sent) {
 		c.replied(to, sent)
 		return
 	}
-	if buffer := c.appendSent(c.buffer(to), to, sent); c.link != nil {
+	buffer := c.appendSent(c.buffer(to), to, sent)
+	if c.link != nil {
 		c.link.Put(to, buffer, proxy.Verdict{Stored: sent.Positions})
 	} else {
 		c.put(to, buffer)

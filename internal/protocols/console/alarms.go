@@ -190,7 +190,8 @@ func (v *view) alarm() (*ui.Page, error) {
 	default:
 		p.Actions = append(p.Actions, v.buttonIf(v.mayOwned(admission.HandleAlarm, a.Owner), "", "Release alarm", at("alarms", a.ID, "release")))
 	}
-	if p.Add(notice); a.SubjectKind == "group" && v.Manage.HasGroup(a.Subject) {
+	p.Add(notice)
+	if a.SubjectKind == "group" && v.Manage.HasGroup(a.Subject) {
 		if g, err := v.Manage.Group(v.ctx, v.caller, a.Subject); err != nil {
 			p.Add(v.trouble(err))
 		} else {

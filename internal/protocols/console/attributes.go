@@ -19,7 +19,8 @@ func (v *view) attributeFields(old map[string]string, creating bool, except ...s
 			continue
 		}
 		f := v.Field("Value", "attribute."+a.Name, old[a.Name]).Hinting(v.Lookup("attribute/"+a.Name, a.Help))
-		if f.Label = a.Name; a.Values != nil {
+		f.Label = a.Name
+		if a.Values != nil {
 			f.Options = append([]ui.Option{v.Option("Not set", "")}, v.NamedOptions(nil, a.Values...)...)
 		}
 		if a.Default != "" {

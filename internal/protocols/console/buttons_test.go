@@ -104,7 +104,8 @@ func (p *presser) explore(first ...string) (buttons []button) {
 		if seen[key] {
 			continue
 		}
-		if seen[key] = true; isAction {
+		seen[key] = true
+		if isAction {
 			buttons = append(buttons, b)
 		} else if a := p.get(b.address); p.check(b, a) {
 			for _, target := range a.targets() {
@@ -201,7 +202,8 @@ func newPresser(t *testing.T, role string, strict bool, pressed map[string]bool)
 	if role != "" {
 		p.user, p.password = "root", root.becomeAdministrator()
 		root.furnishAccess()
-		if password := root.act("people/new", "name", "mei", "role", strings.Replace(role, "administrator", "developer", 1)).code(); role != "administrator" {
+		password := root.act("people/new", "name", "mei", "role", strings.Replace(role, "administrator", "developer", 1)).code()
+		if role != "administrator" {
 			p.browser, p.user, p.password = root.another(), "mei", password
 			p.signIn()
 		}

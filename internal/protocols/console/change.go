@@ -80,7 +80,8 @@ func (v *view) change() (*ui.Page, error) {
 		v.Fact("To undo", kit.Prose(v.undoHint(&e))),
 	}
 	p := &ui.Page{Title: v.Named(changeActions, e.Action), Lead: ui.Clip(400, subjectOf(&e)), Parent: v.Link("Changes", at("changes"))}
-	if p.Add(kit.Panel(facts)); e.Cut {
+	p.Add(kit.Panel(facts))
+	if e.Cut {
 		p.Add(ui.Notice{Tone: ui.Warn, Title: v.T("This page is incomplete"), Text: v.T("The state was large, and only its beginning is still kept.")})
 	}
 	if commands := resetCommands(&e); len(commands) > 0 {

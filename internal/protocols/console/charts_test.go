@@ -24,7 +24,8 @@ func TestChartsSurviveARestart(t *testing.T) {
 	await := func(what string, holds func(values []float32) bool) {
 		for tick, end := time.Tick(20*time.Millisecond), time.Now().Add(time.Minute); ; <-tick {
 			var s history.Series
-			if b.api(http.MethodGet, "/history/topic-stored?subject=orders&range=1d", "", &s); len(s.Values) > 0 && holds(s.Values) {
+			b.api(http.MethodGet, "/history/topic-stored?subject=orders&range=1d", "", &s)
+			if len(s.Values) > 0 && holds(s.Values) {
 				return
 			}
 			require.True(t, time.Now().Before(end), "%s: %v", what, s.Values)

@@ -127,7 +127,8 @@ func (v *view) threads(dump string) ui.Block {
 		return card
 	}
 	shown, more := ui.Cut(textBytes, all)
-	if card.Blocks = append(card.Blocks, ui.Code(shown)); more {
+	card.Blocks = append(card.Blocks, ui.Code(shown))
+	if more {
 		card.Blocks = append(card.Blocks, v.Note("Only the start of %s is shown. The download has all of it.", kit.Size(float64(len(all)))))
 	}
 	return card

@@ -67,7 +67,8 @@ func (v *view) changeLetters(a *action, counted kit.Phrase, dryRun func(manage.D
 	if len(counts.Missing) == 0 && (len(sel.Letters) > 0 || stored <= maxCounted) {
 		var n int64
 		n, err = dryRun(sel)
-		if scope = append(scope, v.Fact(counted, kit.Number(n))); n == 0 {
+		scope = append(scope, v.Fact(counted, kit.Number(n)))
+		if n == 0 {
 			a.do, none = nil, v.Note("None of these dead letters is in that state. Somebody may have dealt with them already.")
 		}
 	}

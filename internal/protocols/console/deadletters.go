@@ -82,11 +82,13 @@ func (v *view) deadLetters() (*ui.Page, error) {
 	}
 	t := v.Table("Reason", "Kind of error", "Topic", "Dead letters")
 	t.Empty = v.Empty("There are no dead letters. A message becomes one when a group has used up its retries.", "metaq group update "+quoted(v.shownName())+" --retry-max 5")
-	if p.Add(v.missing(counts.Missing, t)); inState(&counts, manage.AllStates) == 0 {
+	p.Add(v.missing(counts.Missing, t))
+	if inState(&counts, manage.AllStates) == 0 {
 		return p.Add(kit.Panel(t)), nil
 	}
 	running := v.resending(group)
-	if p.Add(v.resends(group)); running {
+	p.Add(v.resends(group))
+	if running {
 		p.Refresh = tailRefresh
 	}
 	if counts.Total > 0 && v.letterState() == string(letters.New) {

@@ -21,7 +21,8 @@ func (v *view) messageProperties(properties map[string]string) ui.Facts {
 	byIndex := func(a, b string) int { return cmp.Or(len(a)-len(b), cmp.Compare(a, b)) } // the names of encoded headers end with their index
 	for _, name := range slices.SortedFunc(maps.Keys(properties), byIndex) {
 		var r batch.Record
-		if r.Set(nil, message.AppendProperty(nil, name, properties[name])); len(r.Headers) == 1 && string(r.Headers[0].Name) != name {
+		r.Set(nil, message.AppendProperty(nil, name, properties[name]))
+		if len(r.Headers) == 1 && string(r.Headers[0].Name) != name {
 			headers = append(headers, ui.Fact{Label: readable(r.Headers[0].Name), Value: v.headerValue(r.Headers[0].Value)})
 		} else {
 			plain = append(plain, ui.Fact{Label: name, Value: kit.Mono(properties[name])})

@@ -91,7 +91,8 @@ func (v *view) bodySearch(topic string, q manage.MessageQuery) []ui.Block {
 		return []ui.Block{v.fail(err)}
 	}
 	t := v.messageTable(found.Items)
-	if t.Empty = v.Empty("No further message contains this text.", ""); v.Param("text") == "" {
+	t.Empty = v.Empty("No further message contains this text.", "")
+	if v.Param("text") == "" {
 		t.Empty = v.Empty("No further message has this ID or key.", "")
 	}
 	all := found.Searched + found.Remaining
@@ -139,8 +140,11 @@ func (v *view) messageList(q manage.MessageQuery) []ui.Block {
 	t.Empty = v.Empty("This topic has no messages.", sendCommand(topic), "id", "key", "tag", "sql", "from", "until", "shard", "queue")
 	if q.From+q.Until+q.Cursor != "" && q.ID+q.Key == "" {
 		v.Continued(t, found.Next, 0)
-	} else if slices.Reverse(t.Rows); len(t.Rows) == kit.PageRows {
-		t.Summary = v.T("Only the newest %s are shown.", kit.Count(kit.PageRows))
+	} else {
+		slices.Reverse(t.Rows)
+		if len(t.Rows) == kit.PageRows {
+			t.Summary = v.T("Only the newest %s are shown.", kit.Count(kit.PageRows))
+		}
 	}
 	if found.GaveUp {
 		t.Empty = v.Empty("None of the newest messages matches.", "")

@@ -165,7 +165,8 @@ func (v *view) replicas(status *health.Status) *ui.Table {
 	t := v.Table("Node", "Shard", "State", "Log size", "Behind", "Slow syncs", "Disk free", "Disk used")
 	t.Empty = v.Empty("The first measurement is under way.", "")
 	for _, r := range kit.Paged(v.Kit, t, "page", kit.CardRows, v.listReplicas(status)) {
-		if none := kit.Figure(""); r.absent {
+		none := kit.Figure("")
+		if r.absent {
 			t.Add(kit.Mono(r.Node), kit.Text(r.Shard), r.state, none, none, none, none, none)
 			continue
 		}

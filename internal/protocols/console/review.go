@@ -37,7 +37,8 @@ func (v *view) requestCard(a *approval.Application) *ui.Card {
 	if a.Kind == approval.Topic || a.Kind == approval.Producer {
 		cost.Text = v.T("%s messages a second", kit.Amount(a.Cost.Deliveries))
 	}
-	if facts = append(facts, v.Fact("Cost", cost)); a.Cost.LogBytes > 0 {
+	facts = append(facts, v.Fact("Cost", cost))
+	if a.Cost.LogBytes > 0 {
 		facts = append(facts, v.Fact("On each replica", kit.Text(kit.Size(a.Cost.LogBytes)).Noting(v.T("Bodies, before compression"))))
 	}
 	if a.Cost.ArchiveBytes > 0 {

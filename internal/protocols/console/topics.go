@@ -251,7 +251,8 @@ func (v *view) createTopic() (*action, error) {
 	if kind := v.Param("type"); kind != "" {
 		attributes := map[string]string{sending.AttributeMessageType: kind}
 		maps.Copy(attributes, change.Attributes)
-		if change.Attributes = attributes; attributes[sending.AttributeMessageType] != kind {
+		change.Attributes = attributes
+		if attributes[sending.AttributeMessageType] != kind {
 			v.Reject("The attribute message.type contradicts the message type.")
 		}
 	}

@@ -386,7 +386,8 @@ func (c *overGRPC) Heartbeat(ctx context.Context, h *clients.Heartbeat) (err err
 	if len(h.Consumers) > 1 || len(h.Consumers) == 1 && h.Consumers[0].Model == clients.Broadcasting {
 		return errInexpressible
 	}
-	if ctx = c.as(ctx, h.ClientID); c.telemetry == nil {
+	ctx = c.as(ctx, h.ClientID)
+	if c.telemetry == nil {
 		if c.telemetry, err = c.Telemetry(ctx); err != nil {
 			return err
 		}

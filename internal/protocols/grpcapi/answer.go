@@ -46,7 +46,8 @@ func (w *answerWriter) sendMessage(topic *v2.Resource, r *message.Record, frame 
 func (w *answerWriter) send(frame any) error {
 	w.memory.Transfer(w.queued)
 	err := w.stream.SendMsg(frame)
-	if w.memory.Transferred(); w.release != nil {
+	w.memory.Transferred()
+	if w.release != nil {
 		w.release()
 	}
 	return err

@@ -203,7 +203,8 @@ func (c *client) close(keepLeases bool) {
 
 // closeSession ends a session. With keepLeases its leases are renewed further, because the client may go on through other connections or nodes.
 func (s *Server) closeSession(session *signedSession, keepLeases bool) {
-	if session.Close(); keepLeases && session.HasLeases() {
+	session.Close()
+	if keepLeases && session.HasLeases() {
 		s.tasks.Go(func() { session.RenewLeases(s.stopping) })
 	}
 }

@@ -156,7 +156,8 @@ func TestSimpleConsumersOfCPPAndCSharp(t *testing.T) {
 		for range 3 {
 			server.Advance(30 * time.Minute)
 			changed := c.changeInvisible("g", m, time.Hour)
-			if requireStatus(t, changed.GetStatus(), v2.Code_OK); !d.keepsHandle {
+			requireStatus(t, changed.GetStatus(), v2.Code_OK)
+			if !d.keepsHandle {
 				m.SystemProperties.ReceiptHandle = new(changed.GetReceiptHandle())
 			}
 		}

@@ -136,7 +136,8 @@ func checkUserFields(m *v2.Message) error {
 		return refuse(v2.Code_ILLEGAL_MESSAGE_TAG, "the tag %.100q is blank, or has | or a control character", tag)
 	}
 	for _, key := range m.GetSystemProperties().GetKeys() {
-		if size += len(key); isBadLabel(key) {
+		size += len(key)
+		if isBadLabel(key) {
 			return refuse(v2.Code_ILLEGAL_MESSAGE_KEY, "the key %.100q is blank or has a control character", key)
 		}
 	}

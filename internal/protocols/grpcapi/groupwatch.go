@@ -30,7 +30,8 @@ func (w *groupWatch) watch(c *client, group string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if old := w.groups[w.groupOf[c]]; old != nil {
-		if delete(old.members, c); len(old.members) == 0 {
+		delete(old.members, c)
+		if len(old.members) == 0 {
 			delete(w.groups, w.groupOf[c])
 		}
 		delete(w.groupOf, c)

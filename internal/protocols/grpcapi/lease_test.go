@@ -131,7 +131,8 @@ func TestAGroupMovesFromClassicConsumersWithItsRetries(t *testing.T) {
 	defer classic.Close()
 	var handled atomic.Int32
 	consumer, err := classic.Consumer("g", func(_ context.Context, d *client.Delivery) error {
-		if handled.Add(1); d.Body[0] == 'f' {
+		handled.Add(1)
+		if d.Body[0] == 'f' {
 			return errors.New("not now")
 		}
 		return nil

@@ -149,7 +149,8 @@ func TestPullingAQueue(t *testing.T) {
 		require.NoError(t, err)
 		first, err := stream.Recv()
 		for frame := first; err == nil; frame, err = stream.Recv() {
-			if next = frame.GetNextOffset(); frame.GetMessage() != nil {
+			next = frame.GetNextOffset()
+			if frame.GetMessage() != nil {
 				bodies = append(bodies, string(frame.GetMessage().GetBody()))
 			}
 		}

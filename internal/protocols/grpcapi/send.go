@@ -42,7 +42,8 @@ func (s *Server) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v2
 		if failure == nil {
 			failure = c.send(ctx, route, m, entries[i], &room)
 		}
-		if entries[i].Status = c.status(failure); failure != nil && group != "" && broken[group] == nil {
+		entries[i].Status = c.status(failure)
+		if failure != nil && group != "" && broken[group] == nil {
 			if broken == nil {
 				broken = map[string]error{}
 			}
@@ -56,7 +57,8 @@ func (s *Server) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v2
 func (c call) reportRefused(ctx context.Context, err error) {
 	s, reason := statusOf(err), refusal.Of(err).Reason
 	if _, own := errors.AsType[*statusError](err); own {
-		if reason = refusal.MessageIllegal; s.GetCode() == v2.Code_ILLEGAL_TOPIC {
+		reason = refusal.MessageIllegal
+		if s.GetCode() == v2.Code_ILLEGAL_TOPIC {
 			reason = refusal.InvalidName
 		}
 	}

@@ -28,7 +28,8 @@ func TestSettingsSuitTheLanguage(t *testing.T) {
 		require.EqualValues(t, 32, s.GetSubscription().GetReceiveBatchSize())
 		require.Equal(t, 20*time.Second, s.GetSubscription().GetLongPollingTimeout().AsDuration())
 		require.Equal(t, "t", s.GetSubscription().GetSubscriptions()[0].GetTopic().GetName())
-		if e := s.GetBackoffPolicy().GetExponentialBackoff(); language == v2.Language_NODE_JS {
+		e := s.GetBackoffPolicy().GetExponentialBackoff()
+		if language == v2.Language_NODE_JS {
 			require.Equal(t, []time.Duration{time.Second, 2 * time.Hour}, []time.Duration{e.GetInitial().AsDuration(), e.GetMax().AsDuration()})
 			require.InDelta(t, 1.69, e.GetMultiplier(), 0.01)
 		} else {

@@ -33,7 +33,8 @@ func TestATopicTakesOnlyItsType(t *testing.T) {
 		for topic := range strings.FieldsSeq("NORMAL FIFO DELAY TRANSACTION PRIORITY LITE MIXED untyped") {
 			m := newMessage(topic, "x")
 			mark(m.GetSystemProperties())
-			if status := c.trySend(m).GetStatus(); topic == kind || marks[topic] == nil {
+			status := c.trySend(m).GetStatus()
+			if topic == kind || marks[topic] == nil {
 				requireStatus(t, status, v2.Code_OK)
 			} else {
 				requireStatus(t, status, v2.Code_MESSAGE_PROPERTY_CONFLICT_WITH_TYPE, "of type "+topic, "this one is "+kind)

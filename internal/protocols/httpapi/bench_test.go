@@ -35,7 +35,8 @@ func request(method, target, body string) error {
 		return err
 	}
 	defer response.Body.Close()
-	if _, err = io.Copy(io.Discard, response.Body); response.StatusCode >= 300 {
+	_, err = io.Copy(io.Discard, response.Body)
+	if response.StatusCode >= 300 {
 		return fmt.Errorf("%s: %s", target, response.Status)
 	}
 	return err

@@ -96,7 +96,8 @@ func (a *API) authenticate(c *broker.Caller, r *http.Request) error {
 		return err
 	}
 	certificate := certificateOf(r)
-	if c.Failure = certificate.Problem; certificate.Name != "" {
+	c.Failure = certificate.Problem
+	if certificate.Name != "" {
 		a.opts.AuthenticateCertificate(c, certificate.Name)
 	}
 	return nil

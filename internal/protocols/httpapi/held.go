@@ -37,7 +37,8 @@ func (w *heldAnswer) Write(p []byte) (written int, err error) {
 	for part := range slices.Chunk(p, transferBytes) {
 		w.memory.Transfer(len(part))
 		n, err := w.longAnswer.Write(part)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			w.failed = true
 			return written, err
 		}

@@ -42,7 +42,8 @@ func (r *rig) requireStates(want letters.Counts) {
 	require.EqualValues(r.t, want.New, strings.Count(r.do("GET /dead-letters/G/export", ""), "\n"))
 	sampled := r.b.Sampler.Count(r.t.Context()).Group("G")
 	require.Equal(r.t, want.New, sampled.DeadLetters)
-	if require.Equal(r.t, want.New > 0, sampled.LastDead != nil, "the alarm"); want.New > 0 {
+	require.Equal(r.t, want.New > 0, sampled.LastDead != nil, "the alarm")
+	if want.New > 0 {
 		require.Equal(r.t, want.New, sampled.LastDead.Burst)
 	}
 }

@@ -120,7 +120,8 @@ func hear[T any](l *listener, event string) (data T) {
 	l.t.Helper()
 	for l.lines.Scan() {
 		name, value, _ := strings.Cut(l.lines.Text(), ": ")
-		if l.last[name] = value; name == "" && l.last["event"] == event {
+		l.last[name] = value
+		if name == "" && l.last["event"] == event {
 			require.NoError(l.t, json.Unmarshal([]byte(l.last["data"]), &data))
 			return data
 		}

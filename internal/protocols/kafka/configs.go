@@ -19,7 +19,8 @@ func (c *call) describeConfigs(in *kmsg.DescribeConfigsRequest, out *kmsg.Descri
 		if err == nil {
 			err = c.reserve(len(values))
 		}
-		if answer.ErrorCode, answer.ErrorMessage = c.explain(ofTopic, err); err != nil {
+		answer.ErrorCode, answer.ErrorMessage = c.explain(ofTopic, err)
+		if err != nil {
 			continue
 		}
 		for _, v := range values {
@@ -28,7 +29,8 @@ func (c *call) describeConfigs(in *kmsg.DescribeConfigsRequest, out *kmsg.Descri
 			}
 			config := extend(&answer.Configs)
 			config.Name, config.Value, config.ReadOnly, config.Source = v.name, &v.value, v.readOnly, v.source
-			if config.IsDefault = v.source == kmsg.ConfigSourceDefaultConfig; in.IncludeSynonyms {
+			config.IsDefault = v.source == kmsg.ConfigSourceDefaultConfig
+			if in.IncludeSynonyms {
 				config.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{{Name: v.name, Value: &v.value, Source: v.source}}
 			}
 		}

@@ -112,7 +112,8 @@ func (c *connection) Interrupt() {
 
 // limit sets a deadline, unless the connection was interrupted.
 func (c *connection) limit(set func(time.Time) error, d time.Duration) {
-	if _ = set(time.Now().Add(d)); c.interrupted.Load() { // it fails only for a closed connection
+	_ = set(time.Now().Add(d))
+	if c.interrupted.Load() { // it fails only for a closed connection
 		_ = set(time.Now())
 	}
 }
@@ -213,7 +214,8 @@ func (c *connection) answerAll(stopping context.Context, frames <-chan frame) er
 				return nil
 			}
 			pause, err := c.answer(f)
-			if c.busy.Add(-1); err != nil {
+			c.busy.Add(-1)
+			if err != nil {
 				return err
 			}
 			if pause > 0 { // a client that ignores the throttle time gains nothing
@@ -242,7 +244,8 @@ func (c *connection) answer(f frame) (pause time.Duration, err error) {
 	c.limit(c.SetWriteDeadline, transferTime+time.Duration(len(out)/minRate)*time.Second)
 	f.memory.Transfer(len(out))
 	defer f.memory.Transferred()
-	if _, failed := c.Write(out); err == nil {
+	_, failed := c.Write(out)
+	if err == nil {
 		err = failed
 	}
 	return call.throttle, err

@@ -90,7 +90,8 @@ func (f *fetching) plan(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			part.Default()
 			part.Partition, part.HighWatermark, part.RecordBatches = p.Partition, -1, []byte{} // librdkafka refuses null
 			at, err := f.locateHere(found, p.Partition)
-			if part.ErrorCode = f.fail(ofPartition, err); err != nil {
+			part.ErrorCode = f.fail(ofPartition, err)
+			if err != nil {
 				continue
 			}
 			s := byShard[at.shard]
@@ -172,7 +173,8 @@ func (f *fetching) convert(ctx context.Context, e *batch.Encoder, got *broker.Fe
 			if err != nil {
 				return 0, err
 			}
-			if run = run[n:]; e.Len() > empty && (e.Len() >= maxBytes || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
+			run = run[n:]
+			if e.Len() > empty && (e.Len() >= maxBytes || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
 				return r.QueueOffset, nil
 			}
 			if err := f.setRecord(ctx, overflow.Whole(&r)); err != nil {

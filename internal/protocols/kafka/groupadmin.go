@@ -116,7 +116,8 @@ func (c *call) offsetDelete(in *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDelete
 			all, err = c.committedIn(name, c.server.opts.Gateway.Shards())
 		}
 	}
-	if out.ErrorCode = c.fail(ofGroup, err); err != nil {
+	out.ErrorCode = c.fail(ofGroup, err)
+	if err != nil {
 		return
 	}
 	for _, t := range in.Topics {

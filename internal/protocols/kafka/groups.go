@@ -41,7 +41,8 @@ func (c *call) findCoordinator(in *kmsg.FindCoordinatorRequest, out *kmsg.FindCo
 			err = code.CoordinatorNotAvailable
 		}
 		found.Key, found.NodeID, found.Port = key, -1, -1
-		if found.ErrorCode, found.ErrorMessage = c.explain(ofGroup, err); err == nil {
+		found.ErrorCode, found.ErrorMessage = c.explain(ofGroup, err)
+		if err == nil {
 			found.NodeID, found.Host, found.Port = leader, all[leader].Host, all[leader].Port
 		}
 		out.ErrorCode, out.ErrorMessage, out.NodeID, out.Host, out.Port = found.ErrorCode, found.ErrorMessage, found.NodeID, found.Host, found.Port
@@ -99,7 +100,8 @@ func (c *call) joinGroup(in *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse)
 	if err != nil && refusal.Of(err).Reason == refusal.GroupNotFound { // clients know no other way to say that a group cannot be created
 		err = refuse(code.GroupAuthorizationFailed, "%v", err)
 	}
-	if out.ErrorCode = c.fail(ofGroup, err); err != nil {
+	out.ErrorCode = c.fail(ofGroup, err)
+	if err != nil {
 		return
 	}
 	out.Generation, out.ProtocolType, out.Protocol = joined.Generation, &in.ProtocolType, &joined.Protocol
@@ -179,7 +181,8 @@ func (c *call) syncGroup(in *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse)
 		defer cancel()
 		synced, err = groups.Sync(ctx, r)
 	}
-	if out.ErrorCode = c.fail(ofGroup, err); err == nil {
+	out.ErrorCode = c.fail(ofGroup, err)
+	if err == nil {
 		out.ProtocolType, out.Protocol, out.MemberAssignment = &synced.ProtocolType, &synced.Protocol, synced.Assignment
 	}
 }
@@ -197,7 +200,8 @@ func (c *call) leaveGroup(in *kmsg.LeaveGroupRequest, out *kmsg.LeaveGroupRespon
 	if err == nil && in.Version < 3 {
 		err = groups.Leave(coordinator.Ref{Group: name, MemberID: in.MemberID})
 	}
-	if out.ErrorCode = c.fail(ofGroup, err); err != nil {
+	out.ErrorCode = c.fail(ofGroup, err)
+	if err != nil {
 		return
 	}
 	for _, m := range in.Members {

@@ -84,7 +84,8 @@ func TestAClassicClientIsToldWhatWasLeftOut(t *testing.T) {
 			require.Equal(t, large, string(rec.Body))
 			names, _ := message.Property(rec.Properties, overflow.Property)
 			small, _ := message.Property(rec.Properties, "small")
-			if omitted, rest = append(omitted, string(small)+string(names)), rest[n:]; rec.QueueOffset == 1 {
+			omitted, rest = append(omitted, string(small)+string(names)), rest[n:]
+			if rec.QueueOffset == 1 {
 				second = rec
 			}
 		}

@@ -85,7 +85,8 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 		if t.err == nil {
 			t.err = c.reserve(int(t.table.Len()))
 		}
-		if described.Topic, described.ErrorCode = &names[i], c.fail(ofMetadata, t.err); t.err == nil {
+		described.Topic, described.ErrorCode = &names[i], c.fail(ofMetadata, t.err)
+		if t.err == nil {
 			described.TopicID, described.Partitions = t.id(), describePartitions(t, shards)
 		}
 	}
@@ -186,7 +187,8 @@ var leaderless = kmsg.MetadataResponseTopicPartition{ErrorCode: int16(code.Leade
 func describePartitions(t *topic, shards map[string]kmsg.MetadataResponseTopicPartition) []kmsg.MetadataResponseTopicPartition {
 	list, names := make([]kmsg.MetadataResponseTopicPartition, t.table.Len()), slices.Collect(maps.Keys(shards))
 	for partition, q := range t.table.All() {
-		if list[partition] = leaderless; t.has(q, names) {
+		list[partition] = leaderless
+		if t.has(q, names) {
 			list[partition] = shards[q.Shard]
 		}
 		list[partition].Partition = partition

@@ -129,10 +129,12 @@ func (c *call) offsetFetch(in *kmsg.OffsetFetchRequest, out *kmsg.OffsetFetchRes
 	case err == nil:
 		err = c.namedOffsets(name, in.Topics, out)
 	}
-	if out.ErrorCode = c.fail(ofCommit, err); err == nil {
+	out.ErrorCode = c.fail(ofCommit, err)
+	if err == nil {
 		return
 	}
-	if out.Topics = nil; in.Version >= 2 {
+	out.Topics = nil
+	if in.Version >= 2 {
 		return
 	}
 	for _, t := range in.Topics { // the response has no code of its own
@@ -198,7 +200,8 @@ func (c *call) namedOffsets(group string, topics []kmsg.OffsetFetchRequestTopic,
 	}
 	for i, t := range topics {
 		answer, denied := extend(&out.Topics), int16(0)
-		if answer.Topic = t.Topic; ofOffset.codeOf(found[i].err) == ofOffset.denied {
+		answer.Topic = t.Topic
+		if ofOffset.codeOf(found[i].err) == ofOffset.denied {
 			denied = c.fail(ofOffset, found[i].err)
 		}
 		for _, p := range t.Partitions {

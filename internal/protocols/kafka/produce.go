@@ -39,7 +39,8 @@ func (c *call) initProducerID(in *kmsg.InitProducerIDRequest, out *kmsg.InitProd
 	if in.TransactionalID != nil {
 		err = refuse(code.UnsupportedVersion, noTransactions)
 	}
-	if out.ErrorCode = c.fail(ofCluster, err); err == nil {
+	out.ErrorCode = c.fail(ofCluster, err)
+	if err == nil {
 		var random [8]byte // so the cluster needs no counter, and nobody can guess another's
 		rand.Read(random[:])
 		out.ProducerID, out.ProducerEpoch = int64(binary.BigEndian.Uint64(random[:])>>1), 0
@@ -86,7 +87,8 @@ func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 		p.out.Default()
 		stored, err := c.store(p.topic, p.in, until)
 		p.out.Partition, p.out.BaseOffset = p.in.Partition, -1
-		if p.out.ErrorCode, p.out.ErrorMessage = c.explain(ofPartition, err); err == nil {
+		p.out.ErrorCode, p.out.ErrorMessage = c.explain(ofPartition, err)
+		if err == nil {
 			p.out.BaseOffset, p.out.LogStartOffset = int64(stored.Offset), int64(stored.Min)
 			c.slowDown(stored.Throttle)
 		}

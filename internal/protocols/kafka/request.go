@@ -134,7 +134,8 @@ func (c *call) serve(frame []byte) ([]byte, error) {
 }
 
 func (c *call) decode(request kmsg.Request, in *wire) error {
-	if in.flexible = request.IsFlexible(); in.skipTags() {
+	in.flexible = request.IsFlexible()
+	if in.skipTags() {
 		return errCutOff
 	}
 	if produce, ok := request.(*kmsg.ProduceRequest); ok {

@@ -73,7 +73,8 @@ func (c *call) saslAuthenticate(in *kmsg.SASLAuthenticateRequest, out *kmsg.SASL
 		return
 	}
 	out.SASLAuthBytes = []byte(answer)
-	if out.ErrorCode, out.ErrorMessage = c.explain(ofCluster, err); err != nil {
+	out.ErrorCode, out.ErrorMessage = c.explain(ofCluster, err)
+	if err != nil {
 		c.closing = errors.New("the sign-in has failed")
 	}
 }
@@ -85,7 +86,8 @@ func (c *call) signInPlain(text string) error {
 		return errMalformedSASL
 	}
 	user, key := c.server.catalog.KeyWith(fields[1], fields[2])
-	if c.accept(user, key); key == "" && c.server.catalog.RequiresAuthentication() {
+	c.accept(user, key)
+	if key == "" && c.server.catalog.RequiresAuthentication() {
 		return refuse(code.SASLAuthenticationFailed, admission.WrongKey)
 	}
 	return nil
@@ -97,7 +99,8 @@ func (c *call) accept(user, key string) {
 	if s.failures.Exceeded(id.Addr.Addr()) { // also for a right guess, or else the delay would tell the result
 		period.Sleep(c.waits, admission.GuessDelay)
 	}
-	if c.signIn.done = &id; key == "" {
+	c.signIn.done = &id
+	if key == "" {
 		id.Failure, id.Claimed = admission.WrongKey, user
 		s.failures.Add(id.Addr.Addr())
 		_ = s.catalog.Admit(&broker.Caller{Identity: id}, admission.Connect, admission.Client.Any()) // it lists the denial
@@ -138,7 +141,8 @@ func (c *call) finishSCRAM(text string) (string, error) {
 		return "", errMalformedSASL
 	}
 	user, key, signature := c.server.catalog.KeyThatProved(s.user, s.mechanism, s.transcript+signed, proof)
-	if c.accept(user, key); key == "" {
+	c.accept(user, key)
+	if key == "" {
 		return "", refuse(code.SASLAuthenticationFailed, "%s. A key from before the server had Kafka's protocol works only with PLAIN", admission.WrongKey)
 	}
 	return "v=" + base64.StdEncoding.EncodeToString(signature), nil

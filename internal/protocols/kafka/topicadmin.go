@@ -24,7 +24,8 @@ func (c *call) createTopics(in *kmsg.CreateTopicsRequest, out *kmsg.CreateTopics
 		answer := extend(&out.Topics)
 		answer.Topic = in.Topics[i].Topic
 		r, err := c.createTopic(&in.Topics[i], in.ValidateOnly)
-		if answer.ErrorCode, answer.ErrorMessage = c.explain(ofTopic, err); err != nil {
+		answer.ErrorCode, answer.ErrorMessage = c.explain(ofTopic, err)
+		if err != nil {
 			continue
 		}
 		created := topic{Topic: entry.Topic{Name: r.Topic, Attributes: r.Attributes}}

@@ -54,7 +54,8 @@ func (s *Server) shareWipe(shard string, wiped bool) (topics int, err error) {
 	before := s.State()
 	after := State{before.KV, before.Settings, map[string]bool{}}
 	maps.Copy(after.Wiped, before.Wiped)
-	if after.Wiped[shard] = true; !wiped {
+	after.Wiped[shard] = true
+	if !wiped {
 		delete(after.Wiped, shard)
 	}
 	if err := s.share(before, after); err != nil {

@@ -220,7 +220,8 @@ func (t *table) bind(b *broker, m *member, c Conn) {
 		return
 	}
 	t.unbind(m)
-	if m.conn = c; c == nil {
+	m.conn = c
+	if c == nil {
 		return
 	}
 	if t.conns[c] == nil {
@@ -234,7 +235,8 @@ func (t *table) unbind(m *member) {
 		return
 	}
 	if of := t.conns[m.conn]; of != nil {
-		if delete(of, m); len(of) == 0 {
+		delete(of, m)
+		if len(of) == 0 {
 			delete(t.conns, m.conn)
 		}
 	}

@@ -13,7 +13,8 @@ func (u *unit) enterFork(place *placement.Shard) error {
 	if held.Fork >= place.Fork {
 		return nil
 	}
-	if held.Fork = place.Fork; place.Source == node.Self().ID {
+	held.Fork = place.Fork
+	if place.Source == node.Self().ID {
 		if err := shard.Secede(o); err != nil {
 			return err
 		}

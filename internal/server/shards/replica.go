@@ -95,7 +95,8 @@ func (u *unit) epoch() int {
 func (u *unit) enterEpoch(ctx context.Context, o shard.Options, epoch int) bool {
 	for node := u.opts.Node; node.Holding(u.name).Epoch < epoch; {
 		held, err := node.Holding(u.name), shard.Secede(o)
-		if held.Epoch = epoch; err == nil {
+		held.Epoch = epoch
+		if err == nil {
 			err = node.Hold(u.name, held)
 		}
 		if err == nil {

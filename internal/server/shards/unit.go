@@ -54,7 +54,8 @@ func (u *unit) run(ctx context.Context) (err error) {
 		if err = u.runOnce(ctx, place); err == nil || ctx.Err() != nil {
 			continue
 		}
-		if u.noteFailure(u.name, err); time.Since(begun) > maxReopenPause {
+		u.noteFailure(u.name, err)
+		if time.Since(begun) > maxReopenPause {
 			pause = 0
 		}
 		if err = u.closeReplica(); err != nil {
@@ -153,7 +154,8 @@ func (u *unit) serve(ctx context.Context, b *broker.Broker) error {
 		return err
 	}
 	u.server.Store(srv)
-	if srv.Listen(u.listener(), lend(u.port.Listener)); u.port.vip != nil {
+	srv.Listen(u.listener(), lend(u.port.Listener))
+	if u.port.vip != nil {
 		srv.Listen(u.listener()+"-vip", lend(u.port.vip))
 	}
 	if b != nil {

@@ -225,7 +225,8 @@ func (p *preparer) makeNext(start message.Position) {
 	p.changed.Broadcast()
 	p.mu.Unlock()
 	if f := (*FailedError)(nil); errors.As(err, &f) {
-		if err = fmt.Errorf("%s %s: %w", f.Op, f.Path, f.Err); f.Op == "sync" { // else nothing has failed for good
+		err = fmt.Errorf("%s %s: %w", f.Op, f.Path, f.Err)
+		if f.Op == "sync" { // else nothing has failed for good
 			err = p.log.fail("", "", f)
 		}
 	}
@@ -239,7 +240,8 @@ func (p *preparer) nextZeros() (s *segment, from message.Position, n int64) {
 	tail := (p.claimed + pageBytes - 1) / pageBytes * pageBytes
 	from = p.zeroed
 	if from < tail {
-		if from = tail; p.zeroed != 0 {
+		from = tail
+		if p.zeroed != 0 {
 			from += prewriteJump
 		}
 	}
@@ -317,7 +319,8 @@ func (p *preparer) close() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.next != nil {
-		if e := p.next.release(); err == nil {
+		e := p.next.release()
+		if err == nil {
 			err = e
 		}
 		p.next = nil

@@ -323,7 +323,8 @@ func (l *Log) Sync() error {
 		began := l.opts.Pacer.BeginSync()
 		err := disk.Retry(s.file.Load().SyncData)
 		l.opts.Pacer.EndSync(began)
-		if e := s.release(); err == nil {
+		e := s.release()
+		if err == nil {
 			err = e
 		}
 		if err != nil {

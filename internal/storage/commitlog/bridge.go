@@ -180,7 +180,8 @@ func FindGaps(dir string, fs vfs.FS) (gaps []Gap, err error) {
 			why = mark{last.Term, last.Index}.follows(&h)
 		}
 		if why == "" {
-			if pos = h.end(); h.Kind != KindPad {
+			pos = h.end()
+			if h.Kind != KindPad {
 				last = h
 			}
 			continue

@@ -41,7 +41,8 @@ type cachedRange struct {
 func (p *cachePart) setLimit(bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.limit = bytes; bytes == 0 {
+	p.limit = bytes
+	if bytes == 0 {
 		p.ranges, p.bytes = nil, 0
 	}
 }

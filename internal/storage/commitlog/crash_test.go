@@ -137,7 +137,8 @@ func (p *player) step() {
 		require.NoError(p.t, l.Sync())
 		p.end(len(p.now))
 	case op < 16: // sealed, never written
-		if next := p.add(p.now, 2); p.rng.IntN(2) == 0 {
+		next := p.add(p.now, 2)
+		if p.rng.IntN(2) == 0 {
 			require.NoError(p.t, l.Rollback(next[len(next)-1].pos))
 			p.begin(next[:len(next)-1], len(next))
 			require.NoError(p.t, l.Write())

@@ -158,7 +158,8 @@ func TestEntriesOutOfOrderEndTheLog(t *testing.T) {
 			all, _ := groups(t, small(fs, false), 3)
 			last := all[len(all)-1]
 			h.Kind, h.Position = KindCommands, last.pos+message.Position(HeaderSize+last.size)
-			if h.Index += last.index + 1; name == "no index" {
+			h.Index += last.index + 1
+			if name == "no index" {
 				h.Index = 0
 			}
 			forge(t, fs, h, func([]byte) {})

@@ -105,7 +105,8 @@ func (f *fetching) expand(file *compressedFile) (bytes int64) {
 func (f *fetching) missing(m *pagecache.Map) (pages []pagecache.Extent) {
 	for i, run := range f.runs {
 		absent := m.Absent(run)
-		if pages = append(pages, absent...); i < len(f.runs)-1 || len(absent) == 0 {
+		pages = append(pages, absent...)
+		if i < len(f.runs)-1 || len(absent) == 0 {
 			continue
 		}
 		cachedFrom := max(absent[0].From-f.spare, 0)

@@ -119,7 +119,8 @@ func (h *Header) put(b []byte) {
 	be := binary.BigEndian
 	be.PutUint32(b[atLength:], uint32(h.Size))
 	be.PutUint16(b[atMagic:], magic)
-	if b[atVersion], b[atKind] = version, h.Kind; h.Packed {
+	b[atVersion], b[atKind] = version, h.Kind
+	if h.Packed {
 		b[atVersion] = packedVersion
 	}
 	be.PutUint32(b[atCount:], h.Count)

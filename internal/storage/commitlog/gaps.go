@@ -76,7 +76,8 @@ func (f *finder) before(pos message.Position) (h Header, found bool, err error) 
 				return h, false, err
 			}
 		}
-		if at = g.end(); g.Kind != KindPad {
+		at = g.end()
+		if g.Kind != KindPad {
 			h = g
 		}
 	}

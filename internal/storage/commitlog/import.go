@@ -151,7 +151,8 @@ func (m *Importer) open(start message.Position) (*segment, error) {
 // Close syncs and closes the newest segment. It may be called twice.
 func (m *Importer) Close() error {
 	s := m.scan.seg
-	if m.scan.seg = nil; s == nil {
+	m.scan.seg = nil
+	if s == nil {
 		return nil
 	}
 	if err := errors.Join(s.file.Load().Sync(), s.release()); err != nil {

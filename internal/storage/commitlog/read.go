@@ -210,7 +210,8 @@ func (s *segment) residentMap(off, n int64) *pagecache.Map {
 	if m == nil {
 		return nil
 	}
-	if m.Renew(); !m.Resident(off, n, 0) {
+	m.Renew()
+	if !m.Resident(off, n, 0) {
 		return nil
 	}
 	return m

@@ -70,7 +70,8 @@ func (l *Log) readRecord(dst []byte, pos message.Position, n int, read func([]by
 	}
 	var scratch buffers.Set
 	defer scratch.Release()
-	if member := scratch.Take(packed.MaxBytes)[:0]; n > MaxHead {
+	member := scratch.Take(packed.MaxBytes)[:0]
+	if n > MaxHead {
 		stored = append(member, stored[:min(len(stored), packed.MaxBytes)]...)
 	} else if stored, err = read(member, pos, l.clip(pos, packed.MaxBytes)); err != nil {
 		return dst, err

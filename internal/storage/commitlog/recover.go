@@ -196,7 +196,8 @@ func (r *recovery) verify(to *relay) error {
 		if r.pad = f.Kind == KindPad; r.pad {
 			continue
 		}
-		if r.entry(&f); !to.add(f) {
+		r.entry(&f)
+		if !to.add(f) {
 			return nil
 		}
 	}

@@ -76,7 +76,8 @@ func TestRingReadersNeverSeeBytesOfAnotherPlace(t *testing.T) {
 				for !stop.Load() {
 					pos := max(0, r.limit.Load()-rng.Int64N(r.size)) // often what is about to be overwritten
 					b, ok := r.copyOut(buf[:0], message.Position(pos), rng.IntN(2000))
-					if buf = b; ok {
+					buf = b
+					if ok {
 						requireBytes(t, b, message.Position(pos))
 						hits.Add(1)
 					}

@@ -35,7 +35,8 @@ func (l *Log) FindRun(n int, at func(i int) (message.Position, int), members boo
 			case member && (!members || pos-message.Position(packed.Distance(stored)) != base), !m.Next(stored), m.Classic-before != size:
 				return
 			case !member:
-				if base = pos; run.Count == 0 {
+				base = pos
+				if run.Count == 0 {
 					run.First, run.Position = i, pos
 				}
 			}

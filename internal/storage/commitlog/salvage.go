@@ -121,7 +121,8 @@ func wholeIn(b []byte, pos message.Position) (whole []remnant) {
 		case r.comesAgain(), uint64(r.QueueOffset) > uint64(r.Position/packed.MinBytes): // the log never had so many
 		case r.Member && !bases[r.Base]: // a header may overwrite the base
 		case proven, followed, int(next-pos) == len(b), (seen || garbled > 0) && i == len(all)-1: // else the damage may begin in its properties
-			if whole = append(whole, r); isBase {
+			whole = append(whole, r)
+			if isBase {
 				bases[r.Position] = true
 			}
 		}

@@ -65,7 +65,8 @@ func (s *scanner) fill(b []byte, off int64) error {
 		if err := s.seg.readAt(b[from-off:to-off], from); err != nil {
 			return err
 		}
-		if at = to; to == end && e.To > end {
+		at = to
+		if to == end && e.To > end {
 			pagecache.ReadAhead(s.seg.file.Load(), end, min(scanBytes, e.To-end))
 		}
 	}

@@ -27,7 +27,8 @@ func (o *Options) keepSize() error {
 		if d := int64(f.start - last); last >= 0 && (distance == 0 || d < distance) {
 			distance = d
 		}
-		if last = f.start; !f.compressed {
+		last = f.start
+		if !f.compressed {
 			plain = f.start
 		}
 	}

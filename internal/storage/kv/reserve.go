@@ -43,7 +43,8 @@ func (r *reserve) keep(bytes int64) error {
 		return err
 	}
 	err = allocate(f, bytes)
-	if e := f.Close(); err == nil {
+	e := f.Close()
+	if err == nil {
 		err = e
 	}
 	if err != nil {

@@ -99,7 +99,8 @@ func (r Reader) eachOwner(f func(owner uint64, first message.Position)) error {
 			f(owner, first)
 			return false
 		})
-		if from = next; err != nil || next == nil {
+		from = next
+		if err != nil || next == nil {
 			return err
 		}
 	}

@@ -166,7 +166,8 @@ func (s *state) patiently(do func() error) error {
 			return err
 		}
 		if !waits && wait > 0 {
-			if waits = true; s.waiting.Add(1) == 1 {
+			waits = true
+			if s.waiting.Add(1) == 1 {
 				s.log.Warn("the views' checkpoint waits for the disk, and goes on by itself: the log has everything", "dir", s.dir, "reason", err)
 			}
 		}

@@ -103,7 +103,8 @@ func (w *Writer) Finish() (content []byte, add entry.AddObject) {
 			b.At += int64(len(content))
 			w.table.Blocks = append(w.table.Blocks, b)
 		}
-		if content = append(content, q.stored...); len(q.blocks) > 0 {
+		content = append(content, q.stored...)
+		if len(q.blocks) > 0 {
 			add.Starts = append(add.Starts, entry.QueueAt{Queue: int32(id), Offset: q.start})
 			w.object.Ends = append(w.object.Ends, entry.QueueAt{Queue: int32(id), Offset: q.blocks[len(q.blocks)-1].End})
 		}

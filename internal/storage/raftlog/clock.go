@@ -34,7 +34,8 @@ func (n *Node) Tick() (ready bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	hung := n.hangs()
-	if n.clock.now++; n.clock.pumping || n.rn.HasReady() {
+	n.clock.now++
+	if n.clock.pumping || n.rn.HasReady() {
 		n.clock.stalled++
 	}
 	if !n.leads() {
@@ -42,7 +43,8 @@ func (n *Node) Tick() (ready bool) {
 		return n.rn.HasReady()
 	}
 	n.clock.silent = 0
-	if n.trackLags(); !n.hangs() {
+	n.trackLags()
+	if !n.hangs() {
 		n.sendHeartbeats()
 	} else if to := n.bestSuccessor(); !hung && to != 0 {
 		n.send(Message{raft: n.message(raftpb.MsgTimeoutNow, to)})

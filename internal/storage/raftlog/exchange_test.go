@@ -184,7 +184,8 @@ func TestHeartbeatsDoNotMultiplyEntriesOnASlowLink(t *testing.T) {
 				require.LessOrEqual(t, atFirst, entries+1+maxEntriesBytes/size+1, "each entry, the first of the new term, and one probe")
 				c.run(100, c.nodes)
 				require.Equal(t, atFirst, frames)
-				if c.drops = nil; outcome == "delayed" {
+				c.drops = nil
+				if outcome == "delayed" {
 					c.mail[2] = queued
 				}
 				c.run(10, c.nodes)

@@ -45,7 +45,8 @@ func (h *history) find(index, limit uint64) (desc, error) {
 		if from.index == 0 || runs == maxRuns {
 			return desc{}, raft.ErrCompacted
 		}
-		if err := h.read(from, limit); len(h.run) == 0 {
+		err := h.read(from, limit)
+		if len(h.run) == 0 {
 			h.complain(from.index, err)
 			return desc{}, raft.ErrCompacted
 		}

@@ -59,7 +59,8 @@ func (s *Shard) ReadFrames(from, to message.Position, limit int) (frames []byte,
 			if f.Position >= to || len(frames) > 0 && (len(frames)+f.Size > limit || int64(f.Position)%s.opts.SegmentBytes == 0) {
 				return errFound
 			}
-			if frames = f.Append(frames); f.Position+message.Position(f.Size) >= to { // what follows may not be committed
+			frames = f.Append(frames)
+			if f.Position+message.Position(f.Size) >= to { // what follows may not be committed
 				return errFound
 			}
 			return nil

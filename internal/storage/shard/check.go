@@ -161,7 +161,8 @@ func unproven(d commitlog.Damage) (bad []commitlog.Span) {
 	var all []packed.Remnant
 	bases := map[message.Position]bool{}
 	for r := range packed.Remnants(d.Bytes, d.From, 0, len(d.Bytes)) {
-		if all = append(all, *r); r.Member {
+		all = append(all, *r)
+		if r.Member {
 			bases[r.Base] = true
 		}
 	}

@@ -221,7 +221,8 @@ func (s *Shard) dropSome(keep bool) (more bool, err error) {
 			break
 		}
 		one, err := s.log.Drop(next)
-		if dropped += one; err != nil {
+		dropped += one
+		if err != nil {
 			return false, err
 		}
 	}

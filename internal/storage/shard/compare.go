@@ -28,7 +28,8 @@ func (s *Shard) compareFolds(e raftlog.Entry, batches []*Batch) error {
 		return err
 	}
 	n := &s.tail.compared
-	if n.look(&f, s.opts.Keys); n.err != nil {
+	n.look(&f, s.opts.Keys)
+	if n.err != nil {
 		return nil // what cannot be read says nothing
 	}
 	msgs, hashes := n.msgs, n.hashes
@@ -40,7 +41,8 @@ func (s *Shard) compareFolds(e raftlog.Entry, batches []*Batch) error {
 				k++
 			}
 			own := keys[:k]
-			if keys = keys[k:]; b.Msgs[i].Omitted {
+			keys = keys[k:]
+			if b.Msgs[i].Omitted {
 				continue
 			}
 			what := s.difference(b, i, &msgs[0])

@@ -177,7 +177,8 @@ func InspectEnd(o Options, applied message.Position) (end LogEnd, err error) {
 		if f.Position >= applied && end.Committed.IsZero() {
 			end.Committed = time.UnixMilli(cmp.Or(end.Newest.Time, f.Time)).UTC()
 		}
-		if end.Newest = f.Header; f.Kind == commitlog.KindConfig {
+		end.Newest = f.Header
+		if f.Kind == commitlog.KindConfig {
 			end.Changed = max(end.Changed, f.Index)
 		}
 		return nil

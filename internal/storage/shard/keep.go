@@ -149,7 +149,8 @@ func (s *Shard) keepNeeded(n *needed) (message.Position, error) {
 	}
 	k := keeper{s: s, needed: n, batch: s.store.NewBatch(), to: before, done: before}
 	if u := s.checkpoint.unread; u.Size > 0 && u.Position >= n.starts[0] && u.Position < before {
-		if k.stays(u); k.done == n.starts[0] { // all of it would be copied again each time
+		k.stays(u)
+		if k.done == n.starts[0] { // all of it would be copied again each time
 			return k.done, nil
 		}
 	}

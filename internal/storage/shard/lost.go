@@ -21,7 +21,8 @@ func CloseGaps(dir string, fs vfs.FS, gaps []commitlog.Gap) error {
 	if fs == nil {
 		fs = vfs.Default
 	}
-	if views := fs.PathJoin(fs.PathDir(dir), viewsName); len(gaps) > 0 {
+	views := fs.PathJoin(fs.PathDir(dir), viewsName)
+	if len(gaps) > 0 {
 		if _, err := fs.Stat(views); err == nil {
 			if err := kv.Distrust(fs, views, "the log was repaired"); err != nil {
 				return fmt.Errorf("note that views are to be folded again: %w", err)
@@ -319,7 +320,8 @@ func lostFrom(from message.Position, fs vfs.FS, dir string, gaps []commitlog.Gap
 	}
 	missing := losses.Missing()
 	for i, n := range numbers {
-		if lost[i] = []Lost{}; n >= 0 && len(missing[n]) > 0 {
+		lost[i] = []Lost{}
+		if n >= 0 && len(missing[n]) > 0 {
 			lost[i] = missing[n]
 		}
 	}

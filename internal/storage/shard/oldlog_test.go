@@ -41,7 +41,8 @@ func TestNothingPointsBehindTheEndOfAnOldLog(t *testing.T) {
 					mustStore(t, r, "U", "k\x01"+strings.Repeat("x", 10_000))
 				}
 			}
-			if grow(); retention {
+			grow()
+			if retention {
 				r.command(t, &entry.DropLog{Before: r.Log().Segments()[1].Start})
 			}
 			require.NoError(t, r.Close())

@@ -33,7 +33,8 @@ func (s *Shard) fitting(batches []*Batch) []*Batch {
 			kept = append(kept, b)
 			continue
 		}
-		if full := s.noteFull(err, size); !s.dropWithoutRoom(b, err) {
+		full := s.noteFull(err, size)
+		if !s.dropWithoutRoom(b, err) {
 			b.Err = full
 		}
 		b.Done(b)
@@ -143,7 +144,8 @@ func (s *Shard) layout(batches []*Batch, g *group, index uint64, promise message
 		Group: uint32(pos - promise), Packed: len(frame) < reserved,
 	}
 	if s.opts.Durability == Async {
-		if h.Flags = commitlog.FlagAsync; slices.ContainsFunc(batches, func(b *Batch) bool { return b.Sync }) {
+		h.Flags = commitlog.FlagAsync
+		if slices.ContainsFunc(batches, func(b *Batch) bool { return b.Sync }) {
 			h.Flags |= commitlog.FlagSync
 		}
 	}

@@ -73,7 +73,8 @@ func TestTheSecondCopyIsCompletedOnceThereIsRoom(t *testing.T) {
 			r.command(t, putTopic("U", 1))
 			r.CheckpointNow()
 			require.NoError(t, r.Close())
-			if disk.freed.Store(true); by == "start" {
+			disk.freed.Store(true)
+			if by == "start" {
 				requireStill(t, set, at)
 			}
 			require.NoError(t, disk.RemoveAll("shard/views"))

@@ -140,7 +140,8 @@ func TestRunningReplicasPassTheLeadOn(t *testing.T) {
 				for _, r := range all {
 					b, body := &shard.Batch{}, fmt.Sprint("m", len(want))
 					b.Command(putTopic("T", 1))
-					if r.add(b, "T", 0, body); r.Do(ctx, b) != nil || len(b.Msgs) == 0 {
+					r.add(b, "T", 0, body)
+					if r.Do(ctx, b) != nil || len(b.Msgs) == 0 {
 						continue
 					}
 					if want = append(want, body); len(want)%30 == 0 {

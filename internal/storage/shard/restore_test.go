@@ -35,7 +35,8 @@ func damageTables(t *testing.T, fs vfs.FS, dir string, left float64) {
 		b, err := io.ReadAll(f)
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
-		if require.NoError(t, fs.Remove(path)); left < 0 {
+		require.NoError(t, fs.Remove(path))
+		if left < 0 {
 			continue
 		}
 		f, err = fs.Create(path, vfs.WriteCategoryUnspecified)
@@ -86,7 +87,8 @@ func trimmedFollower(t *testing.T) (w *world, leader *replica) {
 		b := &shard.Batch{}
 		require.True(t, leader.add(b, "T", 0, fmt.Sprint(i, strings.Repeat("m", 1000))))
 		leader.submit(b)
-		if w.drain(); i == 200 {
+		w.drain()
+		if i == 200 {
 			leader.command(t, &entry.DropLog{Before: leader.Log().Segments()[2].Start, Reason: "test"})
 			w.drain()
 			for _, n := range w.nodes {

@@ -86,7 +86,8 @@ func (s *Shard) runSyncs(ctx context.Context) error {
 				}
 				continue
 			}
-			if s.resting.Store(true); !s.unsynced() { // looked at again, for who wrote meanwhile did not see that
+			s.resting.Store(true)
+			if !s.unsynced() { // looked at again, for who wrote meanwhile did not see that
 				syncs.Stop()
 			}
 		}

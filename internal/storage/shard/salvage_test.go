@@ -75,7 +75,8 @@ func (f *fives) lose(t *testing.T, damage map[int64]string) (lost []int) {
 		entries := entriesOf(t, r.queues.Topic([]byte("T")).Queues[0])
 		require.Len(t, entries, len(f.at))
 		for i, e := range entries {
-			if require.Equal(t, slices.Contains(lost, i), e.Size == 0, "offset %d, named %v", i, lost); e.Size > 0 {
+			require.Equal(t, slices.Contains(lost, i), e.Size == 0, "offset %d, named %v", i, lost)
+			if e.Size > 0 {
 				record, err := r.Log().Read(nil, e.Position, int(e.Size))
 				require.NoError(t, err)
 				require.Equal(t, f.records[i], record)

@@ -305,7 +305,8 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 	if o.Durability == Sync {
 		ro.Sync = s.syncInline
 	}
-	if ro.Boot = o.Boot; o.Boot == "" && o.FS == vfs.Default && !s.alone() {
+	ro.Boot = o.Boot
+	if o.Boot == "" && o.FS == vfs.Default && !s.alone() {
 		ro.Boot = bootOf(o.Dir)
 	}
 	if !s.alone() && !o.Manual {

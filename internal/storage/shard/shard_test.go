@@ -70,7 +70,8 @@ func TestDoneIsCalledThoughNobodyWaits(t *testing.T) {
 		done := make(chan error, 1)
 		b := &shard.Batch{Done: func(b *shard.Batch) { done <- b.Err }}
 		b.Command(putTopic("T", 2))
-		if err := r.Do(ctx, b); !gone {
+		err := r.Do(ctx, b)
+		if !gone {
 			require.NoError(t, err)
 			require.Len(t, done, 1, "called before Do returns")
 		}

@@ -485,7 +485,8 @@ func dumpViews(fs vfs.FS) (dump []byte, err error) {
 		}
 		return true
 	})
-	if e := s.Close(); err == nil {
+	e := s.Close()
+	if err == nil {
 		err = e
 	}
 	return dump, err

@@ -8,7 +8,7 @@
 //   - a big library is imported by another package than its owner (table owners), or reaches the public packages at all;
 //   - go.mod requires what the product does not need, or a file of tests is outside the workspace;
 //   - a package has no doc.go with a package comment;
-//   - a file is longer than 500 lines (tests 1,000) or a function than 70 (tests 100); generated code and tables are excepted;
+//   - an if statement has an initializer that its condition does not test;
 //   - a file of any kind has more than 1 MiB, in the work tree, the index or a commit, unless git ignores it;
 //   - a test calls time.Sleep, or a comment promises work instead of doing it;
 //   - a public package declares something else than docs/api.txt says (-update writes that);

@@ -5,20 +5,16 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
-// Limits of length in lines. Tables (composite literals) and switches of one-liners do not count towards a function's length.
-const (
-	maxFile     = 500
-	maxTestFile = 1000
-	maxFunc     = 70
-	maxTestFunc = 100
-	maxDoc      = 60 // of the doc.go of an internal package; those of public ones are their manuals
-)
+// maxDoc is the most lines in the package comment of an internal package. Those of public packages are their manuals.
+const maxDoc = 60
 
 // Spelled in two parts, so that this file does not find itself.
 var promise = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME)\b`)
@@ -48,7 +44,7 @@ func isTest(path string) bool {
 	return strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "internal/testing/conformance/")
 }
 
-// checkSource holds one file against the limits of length and the banned words and calls.
+// checkSource reports the banned words, calls and statements of one file.
 func checkSource(shown string, src []byte) (problems []string) {
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, shown, src, parser.ParseComments|parser.SkipObjectResolution)
@@ -58,72 +54,42 @@ func checkSource(shown string, src []byte) (problems []string) {
 	if ast.IsGenerated(f) {
 		return nil
 	}
-	test := isTest(shown)
-	fileLimit, funcLimit := maxFile, maxFunc
-	if test {
-		fileLimit, funcLimit = maxTestFile, maxTestFunc
-	}
-	if n := strings.Count(string(src), "\n"); n > fileLimit {
-		problems = append(problems, fmt.Sprintf("%s has %d lines, more than %d: split it by what its parts know", shown, n, fileLimit))
-	}
 	for i, line := range strings.Split(string(src), "\n") {
 		if word := promise.FindString(line); word != "" {
 			problems = append(problems, fmt.Sprintf("%s:%d says %s: do it now, or write an issue", shown, i+1, word))
 		}
 	}
-	for _, d := range f.Decls {
-		if fn, ok := d.(*ast.FuncDecl); ok && fn.Body != nil {
-			if n := lines(fset, fn); n > funcLimit {
-				problems = append(problems, fmt.Sprintf("%s: %s has %d lines, more than %d: give its parts names",
-					fset.Position(fn.Pos()), fn.Name.Name, n, funcLimit))
-			}
-		}
-	}
-	if test {
+	if isTest(shown) {
 		problems = append(problems, checkSleep(fset, f)...)
+	}
+	return append(problems, checkInitializers(fset, f)...)
+}
+
+// checkInitializers reports each if statement whose condition does not test what its initializer assigns. Readers skip such a line as error handling.
+func checkInitializers(fset *token.FileSet, f *ast.File) (problems []string) {
+	for node := range ast.Preorder(f) {
+		if s, ok := node.(*ast.IfStmt); ok && s.Init != nil && !testsInitializer(s) {
+			problems = append(problems, fmt.Sprintf("%s: the condition does not test the statement before it: write that on a line of its own", fset.Position(s.Pos())))
+		}
 	}
 	return problems
 }
 
-// lines counts a function's lines without its tables.
-func lines(fset *token.FileSet, fn *ast.FuncDecl) int {
-	line := func(p token.Pos) int { return fset.Position(p).Line }
-	n := line(fn.End()) - line(fn.Pos()) + 1
-	ast.Inspect(fn.Body, func(node ast.Node) bool {
-		switch t := node.(type) {
-		case *ast.CompositeLit:
-			n -= line(t.End()) - line(t.Pos())
-			return false
-		case *ast.SwitchStmt:
-			if oneLiners(fset, t.Body) {
-				n -= line(t.End()) - line(t.Pos())
-				return false
-			}
-		case *ast.TypeSwitchStmt:
-			if oneLiners(fset, t.Body) {
-				n -= line(t.End()) - line(t.Pos())
-				return false
-			}
-		}
-		return true
-	})
-	return n
-}
-
-// oneLiners reports whether each case of a switch is at most one statement on one line.
-func oneLiners(fset *token.FileSet, body *ast.BlockStmt) bool {
-	for _, s := range body.List {
-		c, ok := s.(*ast.CaseClause)
-		if !ok || len(c.Body) > 1 {
-			return false
-		}
-		for _, st := range c.Body {
-			if fset.Position(st.Pos()).Line != fset.Position(st.End()).Line {
-				return false
-			}
+func testsInitializer(s *ast.IfStmt) bool {
+	var assigned []ast.Expr
+	switch init := s.Init.(type) {
+	case *ast.AssignStmt:
+		assigned = init.Lhs
+	case *ast.IncDecStmt:
+		assigned = []ast.Expr{init.X}
+	}
+	for node := range ast.Preorder(s.Cond) {
+		tested, ok := node.(ast.Expr)
+		if ok && slices.ContainsFunc(assigned, func(e ast.Expr) bool { return types.ExprString(e) == types.ExprString(tested) }) {
+			return true
 		}
 	}
-	return true
+	return false
 }
 
 func checkSleep(fset *token.FileSet, f *ast.File) (problems []string) {

@@ -153,7 +153,8 @@ func (s suite) TestConsumersReadThroughTheArchiveIntoTheLog(t *testing.T) {
 	popped := map[string]bool{}
 	for len(popped) < 220 {
 		for _, d := range c.popSoon("Popping", "T") {
-			if popped[string(d.Record.Body)] = true; string(d.Record.Body) != archivedBody(7) {
+			popped[string(d.Record.Body)] = true
+			if string(d.Record.Body) != archivedBody(7) {
 				c.ack(d)
 			}
 		}
@@ -224,7 +225,8 @@ func (s suite) TestABrokenObjectIsNamedAndNeverSkipped(t *testing.T) {
 	whole, err := b.Get(t.Context(), name, 1<<20)
 	require.NoError(t, err)
 	for _, content := range [][]byte{nil, whole[:len(whole)-1], append(make([]byte, 40), whole[40:]...)} {
-		if require.NoError(t, b.Delete(t.Context(), name)); content != nil {
+		require.NoError(t, b.Delete(t.Context(), name))
+		if content != nil {
 			require.NoError(t, b.Put(t.Context(), name, content))
 		}
 		require.ErrorContains(t, c.pull("Replay", "T", 0, 0).err, name)

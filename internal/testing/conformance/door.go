@@ -97,7 +97,8 @@ func runScenarios(t *testing.T, s any, only []string) {
 	for i := range scenarios.NumMethod() {
 		name := scenarios.Type().Method(i).Name
 		begins := func(prefix string) bool { return strings.HasPrefix(name, "Test"+prefix) }
-		if unused = slices.DeleteFunc(unused, begins); len(only) > 0 && !slices.ContainsFunc(only, begins) {
+		unused = slices.DeleteFunc(unused, begins)
+		if len(only) > 0 && !slices.ContainsFunc(only, begins) {
 			continue
 		}
 		t.Run(name, func(t *testing.T) {

@@ -135,7 +135,8 @@ func (s gatewaySuite) TestLeavingAGroupReleasesRenewedLeases(t *testing.T) {
 	c.numbered("T", 2)
 	for _, through := range []int{1, 2} {
 		leaving, door := r.receiver(2), r.receiver(1)
-		if leaving.beat(fmt.Sprint("c", through), false); through == 2 {
+		leaving.beat(fmt.Sprint("c", through), false)
+		if through == 2 {
 			door = leaving
 		}
 		require.ElementsMatch(t, []string{"0/0", "1/0"}, deliveries(leaving.collect(2, renewing)))

@@ -127,7 +127,8 @@ func (r *rig) requirePassedOver(c *client, filter pullOption, send func()) {
 		send()
 		eventually(r.t, func() bool { return r.high("T", 0) == end }, "the message is stored")
 		stillWaiting := r.b.Info().Waiting == 1
-		if a := wait(r.t, waits); stillWaiting {
+		a := wait(r.t, waits)
+		if stillWaiting {
 			requirePulled(r.t, a, pulling.NoMatchedMessage, end, 0, end)
 			return
 		}

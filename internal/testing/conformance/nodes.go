@@ -164,7 +164,8 @@ func (r *rig) killLeader() {
 	require.NoError(r.t, r.nodes[0].router.Close())
 	eventually(r.t, func() bool {
 		for _, b := range r.brokers[1:] {
-			if r.b = b; b.Leader().Here {
+			r.b = b
+			if b.Leader().Here {
 				return true
 			}
 			for range leaseTicks / 100 {

@@ -54,7 +54,8 @@ func (s suite) TestATopicOutlivesTheLogWithoutAnArchive(t *testing.T) {
 	require.NoError(t, c.sendBack("Failing", first, -1))
 	for popped := map[string]bool{}; len(popped) < 220; {
 		for _, d := range c.popSoon("Popping", "T") {
-			if popped[string(d.Record.Body)] = true; string(d.Record.Body) != archivedBody(7) {
+			popped[string(d.Record.Body)] = true
+			if string(d.Record.Body) != archivedBody(7) {
 				c.ack(d)
 			}
 		}

@@ -156,7 +156,8 @@ func (r *rig) admin() *admin.Admin {
 
 func (r *rig) configure(change func(*broker.Config)) {
 	for _, b := range r.brokers {
-		if c := *b.Config(); b == r.b || r.suite.routesOnFollower() {
+		c := *b.Config()
+		if b == r.b || r.suite.routesOnFollower() {
 			b.Configure(*apply(&c, change))
 		}
 	}

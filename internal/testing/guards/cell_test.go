@@ -128,7 +128,8 @@ func (c *cell) find(topic string) (found bool) {
 func withMessage(properties ...string) func(*cell) {
 	return func(c *cell) {
 		answer, err := c.send(root, c.name, properties...)
-		if c.must("", err); err != nil {
+		c.must("", err)
+		if err != nil {
 			return
 		}
 		_, position, err := message.ParseOffsetID(answer.Ext.Text("msgId"))

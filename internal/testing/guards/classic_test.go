@@ -116,7 +116,8 @@ func (c *cell) pop(as credential) (*protocol.Command, error) {
 func popped(c *cell) {
 	plain(c)
 	answer, err := c.pop(root)
-	if c.must("", err); err == nil {
+	c.must("", err)
+	if err == nil {
 		c.handle = fmt.Sprintf("0 %s %d %s 0 %s 0 0", answer.Ext.Text("popTime"), invisible.Milliseconds(), answer.Ext.Text("reviveQid"), shard)
 	}
 }
@@ -156,7 +157,8 @@ func isPrepared(c *cell) bool { return c.lists("/branches?limit=1000", `"`+c.xid
 func online(c *cell) {
 	plain(c)
 	conn, err := c.dial(root)
-	if c.must("", err); err != nil {
+	c.must("", err)
+	if err != nil {
 		return
 	}
 	c.t.Cleanup(func() { conn.Close() })

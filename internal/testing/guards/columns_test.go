@@ -109,7 +109,8 @@ func spendLimits(c *cell) {
 	if err == nil {
 		err = sent.Decode(&answer.Ext)
 	}
-	if c.must("", err); c.must(c.pull(root, protocol.ReqPullMessage, c.name, 0, sent.QueueOffset, nil)) == "" {
+	c.must("", err)
+	if c.must(c.pull(root, protocol.ReqPullMessage, c.name, 0, sent.QueueOffset, nil)) == "" {
 		c.must("", errors.New("the large message was not delivered"))
 	}
 }

@@ -94,7 +94,8 @@ func (s stub) send(kind v2.MessageType) (string, error) {
 	}
 	answer, err := s.SendMessage(s.ctx, &v2.SendMessageRequest{Messages: []*v2.Message{{Topic: s.resource, SystemProperties: system, Body: []byte(s.body())}}})
 	for _, sent := range answer.GetEntries() {
-		if s.handle = sent.GetTransactionId(); kind == v2.MessageType_DELAY {
+		s.handle = sent.GetTransactionId()
+		if kind == v2.MessageType_DELAY {
 			s.handle = sent.GetRecallHandle()
 		}
 	}

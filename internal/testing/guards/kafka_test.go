@@ -115,7 +115,8 @@ func (c *cell) partition() (int32, error) {
 // overKafka calls f with a new connection.
 func (c *cell) overKafka(address string, as credential, f func(kafkaConn) (string, error)) (string, error) {
 	partition, err := c.partition()
-	if c.must("", err); err != nil {
+	c.must("", err)
+	if err != nil {
 		return "", err
 	}
 	conn, err := dialKafka(address, as)

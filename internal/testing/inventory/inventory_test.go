@@ -31,7 +31,8 @@ func declaredParts(t *testing.T) (parts []string) {
 				parts = append(parts, prefix+string(match[1]))
 			}
 		}
-		if find(file, ""); path.Dir(name) == "storage/entry" {
+		find(file, "")
+		if path.Dir(name) == "storage/entry" {
 			find(command, "")
 		}
 		find(table, path.Base(path.Dir(name))+".")

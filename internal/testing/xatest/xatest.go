@@ -32,7 +32,8 @@ func Call(ctx context.Context, address string, as *protocol.Credentials, code in
 	if err != nil {
 		return "", err
 	}
-	if result, _ := answer.Ext.Get(protocol.FieldXACode); answer.Code != protocol.RespSuccess {
+	result, _ := answer.Ext.Get(protocol.FieldXACode)
+	if answer.Code != protocol.RespSuccess {
 		return "", fmt.Errorf("XA code [%s]: %s", result, answer.Remark)
 	}
 	return string(answer.Body), nil

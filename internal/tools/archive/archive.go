@@ -55,7 +55,8 @@ type Archive struct {
 func (a *Archive) advance(done, total int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.done, a.total = a.done+done, a.total+total; a.Progress != nil {
+	a.done, a.total = a.done+done, a.total+total
+	if a.Progress != nil {
 		a.Progress(a.done, max(a.done, a.total))
 	}
 }
@@ -173,7 +174,8 @@ func describe(frames []byte, each func(commitlog.Header)) (p Part, err error) {
 		if err != nil {
 			return p, fmt.Errorf("frame at byte %d: %w", at, err)
 		}
-		if p.Last, at = shard.MarkOf(h), at+h.Size; each != nil {
+		p.Last, at = shard.MarkOf(h), at+h.Size
+		if each != nil {
 			each(h)
 		}
 	}
@@ -187,7 +189,8 @@ func (a *Archive) getPart(ctx context.Context, p Part, each func(commitlog.Heade
 		return nil, err
 	}
 	found, err := describe(frames, each)
-	if found.Object = p.Object; err == nil && found != p {
+	found.Object = p.Object
+	if err == nil && found != p {
 		err = errors.New("it has other entries than the manifest says")
 	}
 	if err != nil {

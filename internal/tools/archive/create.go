@@ -82,7 +82,8 @@ func (c *creation) inherit(ctx context.Context, cut backup.Cut) error {
 		return fmt.Errorf("the server is a restored copy, and its original has made a backup in %s since, on %s: give the copy a place of its own. "+
 			"If it replaces the original, run `metaq backup release`", c.Place, last.Time.Format(time.RFC3339))
 	}
-	if c.Manifest = new(Manifest); last != nil {
+	c.Manifest = new(Manifest)
+	if last != nil {
 		c.earliest = last.Time.Add(time.Millisecond)
 	}
 	if begun := c.Unfinished(ctx); begun != nil && begun.Series == cut.Series && (last == nil || begun.Time.After(last.Time)) {
@@ -114,7 +115,8 @@ func (c *creation) newest(ctx context.Context) (*Manifest, error) {
 // adopt makes the manifest that of a cut.
 func (c *creation) adopt(cut backup.Cut) {
 	m := &Manifest{Series: cut.Series, Time: cut.Time, Cluster: cut.Cluster, Format: cut.Format, Names: cut.Names, ClusterID: cut.ClusterID, Copy: cut.Copy}
-	if c.cutTime = cut.Time; m.Time.Before(c.earliest) {
+	c.cutTime = cut.Time
+	if m.Time.Before(c.earliest) {
 		m.Time = c.earliest
 	}
 	for _, at := range cut.Shards {
@@ -207,7 +209,8 @@ func (c *creation) copyBase(ctx context.Context, s *Shard, at backup.ShardCut) (
 			return err
 		}
 	}
-	if s.Bases = append(s.Bases, b); len(s.Log) > 0 && s.Log[0].From > b.Start {
+	s.Bases = append(s.Bases, b)
+	if len(s.Log) > 0 && s.Log[0].From > b.Start {
 		s.Log, s.Bases = nil, []Base{b}
 	}
 	return nil
@@ -272,7 +275,8 @@ func (c *creation) put(ctx context.Context, content []byte) (Object, error) {
 	c.advance(o.Bytes, 0)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.Copied += o.Bytes; !known {
+	c.Copied += o.Bytes
+	if !known {
 		c.stored[o.name()], c.Uploaded = o.Stored, c.Uploaded+o.Stored
 	}
 	return o, nil

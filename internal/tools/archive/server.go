@@ -139,7 +139,8 @@ func (s *Server) base(ctx context.Context, name string, put func([]byte) (Object
 		b = Base{}
 		pieces := splitter{emit: func(piece []byte) error {
 			o, err := put(piece)
-			if b.Objects = append(b.Objects, o); err != nil {
+			b.Objects = append(b.Objects, o)
+			if err != nil {
 				return placeError{err}
 			}
 			return nil
@@ -151,7 +152,8 @@ func (s *Server) base(ctx context.Context, name string, put func([]byte) (Object
 			}
 			return n, err
 		}), func(_, _ []byte) error { return nil })
-		if b.Start, b.Position = h.Start, h.Position; err != nil {
+		b.Start, b.Position = h.Start, h.Position
+		if err != nil {
 			return err
 		}
 		return pieces.flush()

@@ -28,7 +28,8 @@ func (s *splitter) write(b []byte) error {
 
 func (s *splitter) flush() error {
 	piece := s.piece
-	if s.piece = piece[:0]; len(piece) == 0 {
+	s.piece = piece[:0]
+	if len(piece) == 0 {
 		return nil
 	}
 	return s.emit(piece)

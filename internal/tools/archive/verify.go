@@ -57,7 +57,8 @@ func (a *Archive) verify(ctx context.Context, id string, seen map[string]error) 
 		} else if !done {
 			_, err = a.get(ctx, o)
 		}
-		if seen[o.SHA256] = err; errors.Is(err, ErrDamaged) {
+		seen[o.SHA256] = err
+		if errors.Is(err, ErrDamaged) {
 			problems = append(problems, err.Error())
 		} else if err != nil {
 			return nil, fmt.Errorf("read %s: %w", o.name(), err)

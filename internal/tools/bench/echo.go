@@ -15,7 +15,8 @@ func ServeEcho(ctx context.Context, l net.Listener) error {
 	v2.RegisterMessagingServiceServer(s, echo{})
 	defer s.Stop()
 	defer context.AfterFunc(ctx, s.Stop)()
-	if err := s.Serve(l); ctx.Err() == nil {
+	err := s.Serve(l)
+	if ctx.Err() == nil {
 		return err
 	}
 	return nil

@@ -188,7 +188,8 @@ func (cs *grpcConsumer) acknowledge() {
 		cs.mu.Lock()
 		now := cs.now()
 		cs.consumed(int64(len(messages)), now)
-		if cs.tally.bytes.Add(bytes); cs.measured(now) {
+		cs.tally.bytes.Add(bytes)
+		if cs.measured(now) {
 			cs.bytes += bytes
 		}
 		cs.mu.Unlock()
@@ -200,7 +201,8 @@ func (cs *grpcConsumer) refused(err error) {
 	code, remark, fatal := classify(err)
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	if cs.fail(code, remark); fatal {
+	cs.fail(code, remark)
+	if fatal {
 		cs.broken = err
 	}
 }

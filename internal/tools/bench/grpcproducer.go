@@ -216,7 +216,8 @@ func (p *grpcProducer) send(r *v2.SendMessageRequest, job sendJob) {
 		p.open++
 	default:
 		code, remark, fatal := classify(err)
-		if p.fail(code, remark); fatal {
+		p.fail(code, remark)
+		if fatal {
 			p.broken = err
 			p.finish(0)
 		}

@@ -28,7 +28,8 @@ var signaturePlaceholder = strings.Repeat("=", len(protocol.Signature{}))
 
 // addCredentials gives a template the fields that its signer needs.
 func addCredentials(cmd *protocol.Command, c *protocol.Credentials) {
-	if c.Sign(cmd); c.AccessKey != "" {
+	c.Sign(cmd)
+	if c.AccessKey != "" {
 		cmd.Ext.Set(protocol.FieldSignature, signaturePlaceholder)
 	}
 }

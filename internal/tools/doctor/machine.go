@@ -38,7 +38,8 @@ func checkKernel(f *findings) {
 		return
 	}
 	found := fmt.Sprintf("%s %s, %d processors", runtime.GOOS, release, runtime.NumCPU())
-	if major, _, _ := strings.Cut(release, "."); runtime.GOOS == "linux" {
+	major, _, _ := strings.Cut(release, ".")
+	if runtime.GOOS == "linux" {
 		if n, err := strconv.Atoi(major); err == nil && n < 4 {
 			f.add(Warn, "kernel", found, "use Linux 4.18 or newer; older ones are not tested")
 			return

@@ -124,7 +124,8 @@ func keepCopy(dir string, from, to message.Position) (names []string, err error)
 func copyPart(path string, off, n int64, name string) (made string, err error) {
 	var to *os.File
 	for i := 1; ; i++ {
-		if made = name + ".damaged"; i > 1 {
+		made = name + ".damaged"
+		if i > 1 {
 			made = fmt.Sprintf("%s.%d.damaged", name, i)
 		}
 		if to, err = os.OpenFile(made, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640); !errors.Is(err, fs.ErrExist) {

@@ -131,7 +131,8 @@ func TestSeveralExportersWriteEachMessageOnce(t *testing.T) {
 	for i := range int64(3) {
 		running.Go(func() {
 			s, err := r.try(func(o *Options) { o.FileBytes, o.Group = 500+300*i, "lake" })
-			if exported.Add(s.Messages); err != nil {
+			exported.Add(s.Messages)
+			if err != nil {
 				t.Error(err)
 			}
 		})

@@ -44,7 +44,8 @@ func (f *file) add(r *message.Record, body []byte) (err error) {
 		}
 		f.table = table.NewWriter(f, f.shard.name, f.shard.Compression)
 	}
-	if f.rows++; r.StoreTime < f.tooEarly || r.StoreTime >= f.tooLate {
+	f.rows++
+	if r.StoreTime < f.tooEarly || r.StoreTime >= f.tooLate {
 		f.misdated++
 	}
 	return f.table.Add(r, body)

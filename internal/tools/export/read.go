@@ -99,7 +99,8 @@ func (s *shard) consume(ctx context.Context, c *cursor, pulled admin.Records, f 
 		}
 		rest = rest[n:]
 	}
-	if c.ask = c.next; f.rows == 0 {
+	c.ask = c.next
+	if f.rows == 0 {
 		return nil
 	}
 	return f.table.Flush()
@@ -116,7 +117,8 @@ func (s *shard) skip(c *cursor, to int64, before time.Time, f *file) {
 // take adds a record to the file, or makes it the cursor's head.
 func (s *shard) take(ctx context.Context, c *cursor, r *message.Record, f *file) error {
 	if offset := int64(r.QueueOffset); offset > c.next {
-		if s.skip(c, min(offset, c.end), time.UnixMilli(r.StoreTime), f); c.next == c.end {
+		s.skip(c, min(offset, c.end), time.UnixMilli(r.StoreTime), f)
+		if c.next == c.end {
 			return nil
 		}
 	}

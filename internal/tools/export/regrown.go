@@ -32,7 +32,8 @@ func (s *shard) followRegrowth(ctx context.Context, topic admin.Topic) error {
 			p.Queues[q.ID], regrown = span{}, regrown+1
 		}
 	}
-	if s.mismatch = false; regrown == 0 {
+	s.mismatch = false
+	if regrown == 0 {
 		return nil
 	}
 	if !s.fulfilled && s.plan.Rows > 0 { // the last plan's file cannot be made of the new queues

@@ -41,7 +41,8 @@ func (s *shard) tryResume(ctx context.Context) ([]*cursor, error) {
 	}
 	cursors := make([]*cursor, len(s.queues))
 	for i, q := range s.queues {
-		if cursors[i] = (&cursor{queue: q}); i < len(s.plan.Queues) {
+		cursors[i] = (&cursor{queue: q})
+		if i < len(s.plan.Queues) {
 			at := s.plan.Queues[i]
 			cursors[i].next, cursors[i].ask, cursors[i].last = at.To, at.To, at.Last
 		}

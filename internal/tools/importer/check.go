@@ -156,7 +156,8 @@ func (im *Importer) checkBroker(ctx context.Context, p *BrokerPlan, f *Findings)
 	if err != nil {
 		return err
 	}
-	if p.NewShard = state.Made && p.Phase == ""; why != "" {
+	p.NewShard = state.Made && p.Phase == ""
+	if why != "" {
 		f.block("%s: %s", p.Shard, why)
 	}
 	j := im.newJob(importing.Import{Source: p.Source, Phase: p.Phase}, nil)
@@ -187,7 +188,8 @@ func (im *Importer) checkDefinitions(ctx context.Context, plan *Plan) error {
 			groups[g.Name] = g
 		}
 	}
-	if slices.Sort(differing); len(differing) > 0 {
+	slices.Sort(differing)
+	if len(differing) > 0 {
 		plan.note("a group has one configuration in MetaQ, and gets that of any broker; they differ for %s", some(slices.Compact(differing)))
 	}
 	set := definitions.Set{Topics: slices.Collect(maps.Values(topics)), Groups: slices.Collect(maps.Values(groups))}

@@ -40,7 +40,8 @@ func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err erro
 	p.set = j.definitions()
 	p.Version, p.Topics, p.Groups, p.Bytes = j.runtime.Version, len(p.set.Topics), len(p.set.Groups), j.runtime.LogEnd-j.runtime.LogStart
 	for _, s := range unmoved {
-		if say := f.note; p.settings[s.name] == s.value {
+		say := f.note
+		if p.settings[s.name] == s.value {
 			if s.blocks {
 				say = f.block
 			}

@@ -74,7 +74,8 @@ func (j *job) follow(ctx context.Context, once bool) error {
 		}
 		pause := min(max(followPause, pauseFactor*time.Since(asked)), catalogPeriod)
 		if err == nil && (j.runtime.LogEnd != copiedTo || len(j.verified) == 0) {
-			if err = j.copyMessages(ctx, limit); j.runtime.Indexed {
+			err = j.copyMessages(ctx, limit)
+			if j.runtime.Indexed {
 				copiedTo = j.runtime.LogEnd
 			}
 		}

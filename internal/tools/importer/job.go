@@ -191,7 +191,8 @@ func (j *job) withOtherBrokers(ctx context.Context, groups []definitions.Group) 
 		}
 		other := stored.Groups[k]
 		g.Forbidden = append(slices.DeleteFunc(other.Forbidden, j.moves), g.Forbidden...)
-		if maps.DeleteFunc(other.Pop, func(topic string, _ int32) bool { return j.moves(topic) }); len(other.Pop) > 0 {
+		maps.DeleteFunc(other.Pop, func(topic string, _ int32) bool { return j.moves(topic) })
+		if len(other.Pop) > 0 {
 			maps.Copy(other.Pop, g.Pop)
 			g.Pop = other.Pop
 		}

@@ -56,7 +56,8 @@ func (r *reporter) start(ctx context.Context) (stop func()) {
 	running.Go(func() {
 		for sent := time.Now(); period.Sleep(ticking, showPeriod); {
 			due := time.Since(sent) >= reportPeriod
-			if r.report(ticking, due); due {
+			r.report(ticking, due)
+			if due {
 				sent = time.Now()
 			}
 		}
@@ -74,7 +75,8 @@ func (r *reporter) report(ctx context.Context, toServer bool) {
 	r.mu.Lock()
 	p, silent := r.progress, r.silent
 	r.mu.Unlock()
-	if r.Progress(r.shard, p); toServer && !silent {
+	r.Progress(r.shard, p)
+	if toServer && !silent {
 		_ = r.Target.Do(ctx, http.MethodPatch, Path(r.shard, ""), manage.ImportChange{Progress: &p}, nil) // the work meets the same error
 	}
 }

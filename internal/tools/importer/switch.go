@@ -47,7 +47,8 @@ func (im *Importer) PlanSwitch(ctx context.Context, shard string, ordered []stri
 	if err != nil {
 		return nil, err
 	}
-	if s.Slaves = slavesOf(now, &s.State); s.State.Phase.Serves() {
+	s.Slaves = slavesOf(now, &s.State)
+	if s.State.Phase.Serves() {
 		return s, nil
 	}
 	if now.Address == "" {
@@ -213,7 +214,8 @@ func (j *job) settledOffsets(ctx context.Context, settle time.Duration) (offsets
 		if err != nil {
 			return nil, err
 		}
-		if maps.DeleteFunc(now, func(s source.Subscription, _ map[int32]int64) bool { return definitions.IsSystemGroup(s.Group) }); !reflect.DeepEqual(now, offsets) {
+		maps.DeleteFunc(now, func(s source.Subscription, _ map[int32]int64) bool { return definitions.IsSystemGroup(s.Group) })
+		if !reflect.DeepEqual(now, offsets) {
 			offsets, changed = now, time.Now()
 		}
 		if time.Since(changed) >= settle || time.Since(began) >= settlePeriods*settle {

@@ -100,7 +100,8 @@ func (v *verifier) compare(ctx context.Context, fill func(*batcher) error) error
 		var page manage.Page[importing.Difference]
 		err := v.post(ctx, "/compare", apiclient.Query{Body: records}, &page)
 		for _, d := range page.Items {
-			if counts[source.Queue{Topic: d.Topic, ID: d.Queue}]++; len(found) < maxDifferences {
+			counts[source.Queue{Topic: d.Topic, ID: d.Queue}]++
+			if len(found) < maxDifferences {
 				found = append(found, d)
 			} else {
 				more++
@@ -130,7 +131,8 @@ func (v *verifier) compareQueues(ctx context.Context) error {
 	progress, ends := importing.Progress{}, map[source.Queue]int64{}
 	for _, r := range ranges {
 		taken := queues[r.Queue].End
-		if ends[r.Queue] = r.End; sealed {
+		ends[r.Queue] = r.End
+		if sealed {
 			taken = queues[r.Queue].Swept
 		}
 		if v.state.Phase != importing.Moved {

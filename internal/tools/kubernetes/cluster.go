@@ -39,7 +39,8 @@ func (c Cluster) connect(ctx context.Context) (operator.Client, health.Status, e
 		node := operator.Client{Address: fmt.Sprintf("%s-%d.%s:%d", c.Name, i, c.Domain, brokerPort), Secret: secret}
 		limited, cancel := context.WithTimeout(ctx, statusTime)
 		status, err := node.Status(limited)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return node, status, nil
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", node.Address, err))

@@ -135,7 +135,8 @@ func (r *restore) shard(ctx context.Context, name string, use func(*broker.Broke
 		return restored, err
 	}
 	o := r.options(name)
-	if restored.Name = name; source != nil {
+	restored.Name = name
+	if source != nil {
 		restored.Until, o.SegmentBytes = source.Until, source.SegmentBytes
 		if _, err = r.Disk.Stat(o.Dir); errors.Is(err, fs.ErrNotExist) {
 			err = copyShard(ctx, source, o, r.plan.Format >= entry.FormatCompressed)
@@ -213,7 +214,8 @@ func (r *restore) secede(restored []Shard) error {
 	for i, s := range r.layout.Shards {
 		record.Restored[s.Name] = restored[i].Until.UTC()
 		o := r.options(s.Name)
-		if o.ID = record.Self.ID; i > 0 {
+		o.ID = record.Self.ID
+		if i > 0 {
 			record.Shards[s.Name] = noderecord.Holding{Held: true, Epoch: s.Epoch, Fork: s.Fork}
 		}
 		if err := shard.Secede(o); err != nil {

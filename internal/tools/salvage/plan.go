@@ -73,7 +73,8 @@ func (f *Folder) plan(name string, fork takeover.Fork, done takeover.Salvaged) (
 		}
 		return nil
 	})
-	if s.Groups = slices.Sorted(maps.Keys(groups)); err != nil || s.Until.IsZero() {
+	s.Groups = slices.Sorted(maps.Keys(groups))
+	if err != nil || s.Until.IsZero() {
 		return s, err
 	}
 	if s.switched {
@@ -170,7 +171,8 @@ func (s *Shard) each(fn func(*salvaging.Message) error) error {
 		for i := range c.messages {
 			m := &c.messages[i]
 			committed, ended := s.ended[m.Record.Position]
-			if m.Committed = committed; ended && !committed || c.derives(m) || s.repeats(m) {
+			m.Committed = committed
+			if ended && !committed || c.derives(m) || s.repeats(m) {
 				continue
 			}
 			m.Command, m.Following = owner, len(c.messages)-1-i

@@ -48,7 +48,8 @@ func record(topic, id string, properties ...string) *message.Record {
 
 func (l *log) add(term uint64, r *message.Record, commands ...entry.Command) message.Position {
 	f := commitlog.Frame{Header: commitlog.Header{Kind: commitlog.KindMessages, Term: term, Index: uint64(len(*l) + 1), Time: 1}}
-	if f.Position = message.Position(1000 * f.Index); r != nil {
+	f.Position = message.Position(1000 * f.Index)
+	if r != nil {
 		r.Position = f.Position
 		f.Count, f.Payload = 1, message.AppendRecord(nil, r)
 	}

@@ -67,7 +67,8 @@ func (f *Folder) behind(fork takeover.Fork, from message.Position, fn func(c *co
 	var last uint64
 	return f.Walk(fork.Shard, from, func(frame commitlog.Frame) error {
 		previous := last
-		if last = frame.Index; entryOf(frame.Header).Compare(fork.Entry) <= 0 {
+		last = frame.Index
+		if entryOf(frame.Header).Compare(fork.Entry) <= 0 {
 			return nil
 		}
 		c, err := parse(frame)

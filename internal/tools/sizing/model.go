@@ -78,7 +78,8 @@ func (l Load) On(nodes, shards int) Usage {
 	commits, wakeUps := written*shared(requests/written, commitSpan), written*shared(requests/written, wakeUpSpan)
 	writes := log
 	if !l.Async {
-		if writes += commits * syncOverhead; log < commits*maxPrewritten {
+		writes += commits * syncOverhead
+		if log < commits*maxPrewritten {
 			writes += log
 		}
 	}

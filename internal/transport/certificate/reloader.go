@@ -36,7 +36,8 @@ func (r *reloader[T]) get() T {
 		return r.current
 	}
 	next, err := r.read()
-	if r.readAt = time.Now(); err != nil {
+	r.readAt = time.Now()
+	if err != nil {
 		if logged := r.problem; logged != err.Error() {
 			r.log.Warn("the certificate files cannot be used; the last certificate stays", "error", err)
 		}

@@ -54,7 +54,8 @@ func (c *directCall) prepare(number uintptr) {
 func (d *direct) do(op string, c *directCall, await func(func(uintptr) bool) error, b []byte) (int, error) {
 	c.b = b
 	err := await(c.try)
-	if c.b = nil; err != nil {
+	c.b = nil
+	if err != nil {
 		return 0, err
 	}
 	if c.errno != 0 {

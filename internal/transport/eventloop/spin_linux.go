@@ -38,7 +38,8 @@ func (s *spinner) note(events []Event, took time.Duration) {
 	if s.spins() {
 		s.penalty = min(2*s.penalty+minStreak, maxStreak-minStreak)
 	}
-	if s.streak = 0; len(events) > 0 {
+	s.streak = 0
+	if len(events) > 0 {
 		s.token = events[0].Token
 	}
 }

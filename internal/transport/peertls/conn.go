@@ -97,7 +97,8 @@ func (c *Conn) Read(b []byte) (int, error) {
 	for more := n; more > 0 && n < len(b); n += more {
 		more, _ = c.tls.Read(b[n:]) // crypto/tls repeats a lasting error in the next call
 	}
-	if c.transport.buffered = false; n > 0 {
+	c.transport.buffered = false
+	if n > 0 {
 		return n, nil
 	}
 	return 0, err
@@ -120,7 +121,8 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 			return n, err
 		}
 		_, err = c.Conn.Write(*records)
-		if recordBuffers.Put(records); err != nil {
+		recordBuffers.Put(records)
+		if err != nil {
 			return n, err
 		}
 		n += len(step)

@@ -59,7 +59,8 @@ func TestOfferedAndWrittenBytesArriveOnceAndInOrder(t *testing.T) {
 	var sent bytes.Buffer
 	piece := make([]byte, 50_001)
 	for offer := from.Offerer(); offer != nil; sent.Write(piece) { // until the socket is full
-		if rand.Read(piece); offer(piece) == 0 {
+		rand.Read(piece)
+		if offer(piece) == 0 {
 			require.Zero(t, offer(piece))
 			break
 		}

@@ -63,13 +63,15 @@ func (body *RegisterBrokerBody) inflate(b []byte) error {
 	}
 	p := pieces{from: bounded.Reader(z, maxInflated)}
 	wrapper := &body.TopicConfigSerializeWrapper
-	if text := p.next(); p.err == nil {
+	text := p.next()
+	if p.err == nil {
 		p.err = ParseJSON(text, &wrapper.DataVersion)
 	}
 	wrapper.TopicConfigTable = map[string]TopicConfig{}
 	for range p.count() {
 		text := p.next()
-		if p.charge(topicMemory); p.err != nil {
+		p.charge(topicMemory)
+		if p.err != nil {
 			return p.err
 		}
 		topic, err := parseTopicText(string(text))
@@ -78,7 +80,8 @@ func (body *RegisterBrokerBody) inflate(b []byte) error {
 		}
 		wrapper.TopicConfigTable[topic.TopicName] = topic
 	}
-	if text := p.next(); p.err == nil {
+	text = p.next()
+	if p.err == nil {
 		p.err = ParseJSON(text, &body.FilterServerList)
 	}
 	if p.err != nil || p.ended() { // before 5.0 that was all
@@ -87,10 +90,12 @@ func (body *RegisterBrokerBody) inflate(b []byte) error {
 	wrapper.TopicQueueMappingInfoMap = map[string]TopicQueueMappingInfo{}
 	for range p.count() {
 		var info TopicQueueMappingInfo
-		if text := p.next(); p.err == nil {
+		text := p.next()
+		if p.err == nil {
 			p.err = ParseJSON(text, &info)
 		}
-		if p.charge(topicMemory); p.err != nil {
+		p.charge(topicMemory)
+		if p.err != nil {
 			return p.err
 		}
 		wrapper.TopicQueueMappingInfoMap[info.Topic] = info

@@ -36,13 +36,15 @@ func ParseJSON(b []byte, v any) error {
 		return &BodyError{Why: "is longer than " + strconv.Itoa(maxBody) + " bytes"}
 	}
 	r := reader{b: b, budget: slackMemory + min(memoryPerByte*len(b), maxMemory)}
-	if r.space(); r.i == len(b) {
+	r.space()
+	if r.i == len(b) {
 		return r.fail("is empty")
 	}
 	if err := r.value(reflect.ValueOf(v).Elem(), 0); err != nil {
 		return err
 	}
-	if r.space(); r.i < len(b) {
+	r.space()
+	if r.i < len(b) {
 		return r.fail("goes on behind its end")
 	}
 	return nil

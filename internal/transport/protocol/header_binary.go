@@ -76,7 +76,8 @@ func (c *Command) scanBinaryExt(b []byte, at int) error {
 			return binaryError(at, "has a value that does not fit")
 		}
 		at += 4
-		if end := at + int(v); v > 0 && n > 0 {
+		end := at + int(v)
+		if v > 0 && n > 0 {
 			c.Ext.fields = append(c.Ext.fields, Field{Key: key, Value: b[at:end:end]})
 		}
 		at += int(v)

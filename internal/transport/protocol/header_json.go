@@ -45,7 +45,8 @@ func (c *Command) scanHeader(s *scanner) bool {
 
 // end demands that only white space follows.
 func (s *scanner) end() bool {
-	if s.space(); s.i < len(s.b) {
+	s.space()
+	if s.i < len(s.b) {
 		return s.fail("goes on behind the closing bracket")
 	}
 	return true
@@ -78,7 +79,8 @@ func (c *Command) scanMember(s *scanner, key []byte) bool {
 // like nothing.
 func (c *Command) scanExt(s *scanner) bool {
 	if s.peek() != '{' {
-		if c.Ext.Reset(); s.peek() == 'n' {
+		c.Ext.Reset()
+		if s.peek() == 'n' {
 			return s.skip(1)
 		}
 		return s.fail("has extFields that are not an object")
@@ -175,7 +177,8 @@ func (c *Command) scanLanguage(s *scanner) bool {
 	if !s.int32(&n) {
 		return false
 	}
-	if c.Language = LanguageUnknown; n >= 0 && int(n) < len(languageNames) {
+	c.Language = LanguageUnknown
+	if n >= 0 && int(n) < len(languageNames) {
 		c.Language = Language(n)
 	}
 	return true

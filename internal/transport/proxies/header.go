@@ -43,7 +43,8 @@ func headerSize(input []byte) (int, error) {
 	size, limit := len(input)+1, maxBinaryBytes
 	switch {
 	case bytes.HasPrefix(input, proxyproto.SIGV1):
-		if limit = maxTextBytes; bytes.IndexByte(input, '\n') >= 0 {
+		limit = maxTextBytes
+		if bytes.IndexByte(input, '\n') >= 0 {
 			size = bytes.IndexByte(input, '\n') + 1
 		}
 	case len(input) >= fixedBytes:

@@ -81,7 +81,8 @@ func (c *core) countAnonymousInput(s *Session) {
 	a.bytes = cap(s.in)
 	for e := set.all.Front(); set.bytes > set.maxBytes; {
 		oldest := e.Value.(*anonymousSession)
-		if e = e.Next(); oldest.bytes > 0 {
+		e = e.Next()
+		if oldest.bytes > 0 {
 			set.evict(oldest)
 		}
 	}

@@ -98,7 +98,8 @@ func TestClientTimeouts(t *testing.T) {
 				}
 				reply := cmd.Reply(0, "")
 				reply.Body = cmd.Body
-				if out = reply.Append(out); cmd.Code == codeEcho {
+				out = reply.Append(out)
+				if cmd.Code == codeEcho {
 					_, _ = far.Write(out) // a failure ends the next read
 					out = nil
 				}

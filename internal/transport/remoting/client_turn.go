@@ -87,7 +87,8 @@ func (in *incoming) frame(at int) (frame []byte, cmd *protocol.Command, err erro
 	}
 	frame = b[:size:size]
 	if cmd, err = in.answers.Decode(frame); err == nil {
-		if cmd.Given = nil; in.shared != nil {
+		cmd.Given = nil
+		if in.shared != nil {
 			cmd.Given = in.buf
 		}
 	}

@@ -34,7 +34,8 @@ func TestLentBodiesArriveAndGivenOnesStay(t *testing.T) {
 		for i := range kept {
 			c.Go(&lending{protocol.Command{Code: codeEcho, Body: bodyOf(i)}, &lent}, func(answer *protocol.Command, err error) {
 				if err == nil {
-					if kept[i] = bytes.Clone(answer.Body); answer.Given != nil {
+					kept[i] = bytes.Clone(answer.Body)
+					if answer.Given != nil {
 						kept[i] = answer.Body
 						given.Add(1)
 					}

@@ -79,7 +79,8 @@ func (a *AnonymousConns) Add(c net.Conn) {
 	if a.places == nil {
 		a.places = map[net.Conn]*list.Element{}
 	}
-	if a.places[c] = a.order.PushBack(c); a.order.Len() > MaxAnonymousConns {
+	a.places[c] = a.order.PushBack(c)
+	if a.order.Len() > MaxAnonymousConns {
 		oldest := a.order.Remove(a.order.Front()).(net.Conn)
 		delete(a.places, oldest)
 		oldest.SetWriteDeadline(time.Now()) // so that closing a TLS connection does not wait for a write

@@ -49,7 +49,8 @@ func (c *core) room(s *Session) (b []byte, kept int) {
 // grow gives s.in room for at least n bytes.
 func (c *core) grow(s *Session, n int) {
 	old := s.in
-	if s.in = append(c.bufs.get(n), old...); s.Anonymous() { // now, because the next read may never return
+	s.in = append(c.bufs.get(n), old...)
+	if s.Anonymous() { // now, because the next read may never return
 		c.countAnonymousInput(s)
 	}
 	c.partial(cap(s.in) - cap(old))
@@ -125,7 +126,8 @@ func (c *core) release(s *Session) {
 	c.releaseFrame(s)
 	c.partial(-cap(s.in))
 	c.bufs.put(s.in)
-	if s.in = nil; s.Anonymous() {
+	s.in = nil
+	if s.Anonymous() {
 		c.countAnonymousInput(s)
 	}
 }

@@ -69,7 +69,8 @@ func (f *largeFrame) resume() {
 // releaseFrame returns the memory of a large frame that was served or dropped.
 func (c *core) releaseFrame(s *Session) {
 	if f := s.large; f != nil {
-		if s.large = nil; f.granted {
+		s.large = nil
+		if f.granted {
 			c.srv.reserved.Add(-int64(f.size))
 		}
 		f.memory.Release()

@@ -88,10 +88,12 @@ func (l *loop) writeTLS(s *Session) (n int, errno syscall.Errno) {
 		var written int
 		written, errno = s.sock.Write(records)
 		moved = moved || written > 0 || !own
-		if t.out = nil; written == len(records) {
+		t.out = nil
+		if written == len(records) {
 			continue
 		}
-		if t.out = records[written:]; !own {
+		t.out = records[written:]
+		if !own {
 			t.out = slices.Clone(t.out)
 		}
 		break

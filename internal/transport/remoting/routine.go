@@ -324,7 +324,8 @@ func (r *routine) write() {
 	}
 	r.out, r.writing, r.busy = nil, false, 0
 	s := r.s
-	if s.kept = 0; !s.gone {
+	s.kept = 0
+	if !s.gone {
 		r.account(s)
 	}
 	if s.gone || r.wrErr == nil && !s.held && !s.over && !s.eof && !r.stop && len(s.later) == 0 {

@@ -33,7 +33,8 @@ func (l *loop) writeWithFiles(s *Session) (n, fileBytes int, errno syscall.Errno
 		f.Close()
 		*f = pendingRange{}
 	}
-	if s.files = nil; s.outAt+n < len(s.Out) {
+	s.files = nil
+	if s.outAt+n < len(s.Out) {
 		var written int
 		written, errno = s.sock.Write(s.Out[s.outAt+n:])
 		n += written
@@ -52,7 +53,8 @@ func (l *loop) load(s *Session) {
 	l.srv.wg.Go(func() {
 		f.Load()
 		resume := func() {
-			if r.loading, r.list[0].loaded = false, true; s.files != r {
+			r.loading, r.list[0].loaded = false, true
+			if s.files != r {
 				f.Close()
 			}
 		}

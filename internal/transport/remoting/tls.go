@@ -121,10 +121,12 @@ func (t *tlsState) decrypt(dst, records []byte) ([]byte, error) {
 	for t.transport.in = records; ; {
 		dst = slices.Grow(dst, maxRecord)
 		n, err := t.conn.Read(dst[len(dst):cap(dst)])
-		if dst = dst[:len(dst)+n]; err == nil {
+		dst = dst[:len(dst)+n]
+		if err == nil {
 			continue
 		}
-		if t.transport.in = nil; errors.Is(err, syscall.EAGAIN) {
+		t.transport.in = nil
+		if errors.Is(err, syscall.EAGAIN) {
 			return dst, nil
 		}
 		return dst, err

@@ -160,7 +160,8 @@ func (f *follower) put(ctx context.Context, u SourceUser) error {
 		brokers[f.shard] = digest[:]
 		*a = next
 		a.with = []records.Change{origins.Put(name, origin{a.Created, brokers}).If(row.Version)}
-		if event.After = a.summary(); same {
+		event.After = a.summary()
+		if same {
 			return nil, nil
 		}
 		return event, nil
@@ -211,7 +212,8 @@ func (f *follower) claimed() []records.Row[origin] {
 // without is the change that takes the broker out of an origin.
 func (f *follower) without(row records.Row[origin]) records.Change {
 	brokers := maps.Clone(row.Value.Brokers)
-	if delete(brokers, f.shard); len(brokers) == 0 {
+	delete(brokers, f.shard)
+	if len(brokers) == 0 {
 		return origins.Delete(row.Key)
 	}
 	return origins.Put(row.Key, origin{row.Value.Created, brokers})

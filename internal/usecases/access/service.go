@@ -45,7 +45,8 @@ type account struct {
 
 // setRole changes the role, and drops what the new role cannot have.
 func (a *account) setRole(role broker.Role) {
-	if a.Role = role; a.IsService() {
+	a.Role = role
+	if a.IsService() {
 		a.Password, a.Sessions, a.Tokens, a.SignOn, a.Subject = "", nil, nil, false, ""
 	} else {
 		a.Owner = ""

@@ -41,7 +41,8 @@ func (s *Service) SignOn(ctx context.Context, c *broker.Caller, p Person) (Sessi
 	case p.Role == "":
 		return Session{}, s.turnAway(ctx, by, known)
 	}
-	if u.Email = p.Email; u.check() != nil { // an unusable address must not keep the person out
+	u.Email = p.Email
+	if u.check() != nil { // an unusable address must not keep the person out
 		u.Email = ""
 	}
 	if err := s.broker.RequireFormat(ctx, DataFormat); err != nil { // an older node would drop the subject
@@ -110,7 +111,8 @@ func (s *Service) adopt(a *account, u User, subject string) (*audit.Change, erro
 		return nil, &refusal.Error{Reason: refusal.NoPermission, Text: "the user " + u.Name + " is disabled", Next: "Ask an administrator."}
 	}
 	before := a.User
-	if a.setRole(u.Role); u.Email != "" {
+	a.setRole(u.Role)
+	if u.Email != "" {
 		a.Email = u.Email
 	}
 	if a.User == before {

@@ -177,7 +177,8 @@ func (u User) audited() User {
 
 // UpdateUser changes a user, with effect on the next request. Users may change their own e-mail address.
 func (s *Service) UpdateUser(ctx context.Context, c *broker.Caller, name string, change UserChange) (u User, err error) {
-	if err = s.admitAccount(c, name); change.Role != nil || change.Disabled != nil || change.Owner != nil {
+	err = s.admitAccount(c, name)
+	if change.Role != nil || change.Disabled != nil || change.Owner != nil {
 		err = s.broker.Admit(c, admission.ManageUsers, admission.User.Named(name))
 	}
 	if err != nil {

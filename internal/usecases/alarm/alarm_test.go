@@ -163,7 +163,8 @@ func TestEachKindHasItsOwnSignal(t *testing.T) {
 		s.opts.Expiring = func() []Expiring { return make([]Expiring, int(oneIf(k.Kind == Expiry))) }
 		s.opts.Subscriptions = func() []Subscription { return make([]Subscription, int(oneIf(k.Kind == NewSubscription))) }
 		application := annsGroup(map[Kind]approval.State{ReviewPending: approval.Pending, DeclarationExceeded: approval.Approved}[k.Kind])
-		if s.setApplications(application); k.Kind == ApplicationDecided {
+		s.setApplications(application)
+		if k.Kind == ApplicationDecided {
 			application.Decided = time.Now()
 		}
 		if k.Kind == ReceiverFailing {

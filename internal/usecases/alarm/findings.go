@@ -67,7 +67,8 @@ func (fs *findings) examine(s *sample.Sample) {
 		}
 	}
 	for i := range s.Replicas {
-		if fs.node(&s.Replicas[i]); s.Replicas[i].Leads {
+		fs.node(&s.Replicas[i])
+		if s.Replicas[i].Leads {
 			fs.shard(&s.Replicas[i])
 		}
 	}
@@ -150,7 +151,8 @@ func (fs *findings) group(g *sample.Group, breakers []sample.Breaker) {
 		f.say("Group %s retries %.1f messages a second, of %.1f that it gets", name, g.RetryRate, g.OutRate)
 	}
 	for _, b := range breakers {
-		if f := check(Breaker, "", 1); b.State == sample.BreakerFailing {
+		f := check(Breaker, "", 1)
+		if b.State == sample.BreakerFailing {
 			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery goes on", b.Delivered, name, b.Shard, b.Failed)
 		} else {
 			f.say("Of %d first deliveries to group %s on shard %s, %d have failed. Delivery is held (%d failed probes)", b.Delivered, name, b.Shard, b.Failed, b.Probes)
@@ -212,7 +214,8 @@ func (fs *findings) node(r *sample.Replica) {
 	fs.check(DiskFull, r.Node, oneIf(r.DiskFull != "")).say("The disk of node %s takes no messages: %s", r.Node, r.DiskFull)
 	fs.check(RetainedSpace, r.Node, 100*r.Retained.Use()).
 		say("On node %s, the topics that outlive the log have %.1f %% of their %d MiB", r.Node, 100*r.Retained.Use(), r.Retained.Limit>>20)
-	if f := fs.check(SlowSync, r.Node, r.Sync.Seconds()); r.Hangs != "" {
+	f := fs.check(SlowSync, r.Node, r.Sync.Seconds())
+	if r.Hangs != "" {
 		f.say("The disk of node %s hangs: %s", r.Node, r.Hangs)
 	} else {
 		f.say("On node %s, 1 %% of the syncs take %v or longer", r.Node, r.Sync.Round(time.Millisecond))
@@ -227,7 +230,8 @@ func (fs *findings) node(r *sample.Replica) {
 
 func (fs *findings) imported(i *importing.Import, now time.Time) {
 	silence := i.Silence(now).Round(time.Second)
-	if f := fs.check(ImportStalled, i.Shard, silence.Seconds()); i.Progress.Problem == "" {
+	f := fs.check(ImportStalled, i.Shard, silence.Seconds())
+	if i.Progress.Problem == "" {
 		f.say("The importer of broker %s has not reported for %v (lag %d)", i.Shard, silence, i.Progress.Lag)
 	} else {
 		f.say("The import of broker %s has made no progress for %v: %s", i.Shard, silence, i.Progress.Problem)
@@ -236,7 +240,8 @@ func (fs *findings) imported(i *importing.Import, now time.Time) {
 
 // backup checks the age of the newest backup or, without one, of the first attempt.
 func (fs *findings) backup(control string, newest *backups.Backup, age time.Duration) {
-	if f := fs.check(BackupAge, control, age.Seconds()); newest == nil {
+	f := fs.check(BackupAge, control, age.Seconds())
+	if newest == nil {
 		f.say("No backup has been completed since the first attempt, %v ago", age.Round(time.Minute))
 	} else {
 		f.say("The newest backup is %v old: %s in %s", age.Round(time.Minute), newest.ID, newest.Place)

@@ -104,11 +104,13 @@ func (w *watch) deliver(ctx context.Context, name string, q *queue) {
 		if ctx.Err() != nil {
 			return
 		}
-		if w.settle(name, q, group, err); err == nil {
+		w.settle(name, q, group, err)
+		if err == nil {
 			backoff = firstPause
 			continue
 		}
-		if w.wait(ctx, q, r.target(), max(backoff, notify.RetryAfter(err))); ctx.Err() != nil {
+		w.wait(ctx, q, r.target(), max(backoff, notify.RetryAfter(err)))
+		if ctx.Err() != nil {
 			return
 		}
 		backoff = min(2*backoff, lastPause)
@@ -148,7 +150,8 @@ func (w *watch) send(ctx context.Context, r Receiver, group []*notice) error {
 	translate := w.translate(r, m)
 	for _, n := range group {
 		a := n.Alarm
-		if a.Labels = n.Labels; translate != nil && n.Finding.Format != "" {
+		a.Labels = n.Labels
+		if translate != nil && n.Finding.Format != "" {
 			a.Summary = notify.Line(n.Finding.In(translate), maxSummary)
 		}
 		m.Alarms = append(m.Alarms, a)
@@ -181,7 +184,8 @@ func (w *watch) settle(name string, q *queue, group []*notice, err error) {
 		}
 	}
 	q.regroup(group)
-	if q.failures = 0; !q.holdsRejected() { // else receiver-failing has to tell of it
+	q.failures = 0
+	if !q.holdsRejected() { // else receiver-failing has to tell of it
 		q.err = ""
 	}
 	if slices.ContainsFunc(group, func(n *notice) bool { return !n.refresh }) {

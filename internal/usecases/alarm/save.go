@@ -55,7 +55,8 @@ func (w *watch) runSaver(ctx context.Context) {
 		if err != nil && retry == nil && ctx.Err() == nil {
 			w.opts.Log.Warn("alarms cannot be stored: they are sent from memory until they can", "error", err)
 		}
-		if retry = nil; err != nil {
+		retry = nil
+		if err != nil {
 			retry = time.After(patience)
 		}
 		w.mu.Lock()

@@ -7,7 +7,8 @@ import (
 )
 
 func (fs *findings) spool(node string, s sample.Spool, now time.Time) {
-	if f := fs.check(Spooled, node, float64(s.Waiting)); s.Problem == "" {
+	f := fs.check(Spooled, node, float64(s.Waiting))
+	if s.Problem == "" {
 		f.say("Node %s keeps %d messages until it reaches a leader", node, s.Waiting)
 	} else {
 		f.say("Node %s keeps %d messages, and cannot deliver them: %s", node, s.Waiting, s.Problem)

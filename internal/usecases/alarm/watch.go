@@ -70,7 +70,8 @@ func (w *watch) run(ctx context.Context, take func(context.Context) *sample.Samp
 	tick := time.NewTicker(w.opts.Interval)
 	defer tick.Stop()
 	for {
-		if s := take(ctx); ctx.Err() == nil {
+		s := take(ctx)
+		if ctx.Err() == nil {
 			w.judge(s)
 			w.dispatch(ctx)
 		}
@@ -138,13 +139,15 @@ func (w *watch) judge(s *sample.Sample) {
 	for k, a := range w.alarms {
 		switch {
 		case a.State == Pending && a.misses >= calmSamples, a.State == Resolved && (now.Sub(a.ResolvedAt) > keepResolved || len(w.alarms) > crowded && a.Event == 0):
-			if delete(w.alarms, k); a.Revision != 0 {
+			delete(w.alarms, k)
+			if a.Revision != 0 {
 				w.change()
 			}
 		case a.State == Firing && a.misses >= calmSamples:
 			w.resolve(a, to.link, now)
 		case a.State == Firing && silencedUntil(quiet, &a.Alarm).IsZero():
-			if w.announce(a, to, now); a.Kind == ApplicationDecided { // news, not a condition: no resolution is sent
+			w.announce(a, to, now)
+			if a.Kind == ApplicationDecided { // news, not a condition: no resolution is sent
 				a.Told = nil
 				w.resolve(a, to.link, now)
 			}
@@ -228,7 +231,8 @@ func (w *watch) announce(a *tracked, to *audience, now time.Time) {
 			if !w.enqueue(r.Name, a, to.link, false) {
 				continue
 			}
-			if a.ToldAt, a.Revision = now, w.change(); !told {
+			a.ToldAt, a.Revision = now, w.change()
+			if !told {
 				a.Told = append(slices.Clip(a.Told), r.Name)
 			}
 		}

@@ -96,7 +96,8 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, old, a *Applicat
 		rights = Withheld
 	}
 	a.Decision, a.Decided = "", time.Time{}
-	if a.State, a.Reviewer, a.Comment = Pending, "", ""; len(a.Findings) > 0 {
+	a.State, a.Reviewer, a.Comment = Pending, "", ""
+	if len(a.Findings) > 0 {
 		return nil
 	}
 	return s.grant(ctx, c, a, rights)

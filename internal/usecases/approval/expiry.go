@@ -87,7 +87,8 @@ func (s *Service) trackTrials(ctx context.Context) error {
 			if !t.Warned && !t.Expires.After(horizon) {
 				t.Warned, t.Expires = true, horizon
 			}
-			if current[old.Key] = true; t != old.Value {
+			current[old.Key] = true
+			if t != old.Value {
 				changes = append(changes, trials.Put(old.Key, t))
 			}
 		}

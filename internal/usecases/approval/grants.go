@@ -30,7 +30,8 @@ func withRights(a Application) Application {
 		return a
 	}
 	reviewed := a.State == Approved && a.Reviewer != "" && len(a.Findings) > 0 // a rejected change leaves no findings
-	if a.Rights = Granted; (a.Adopted || a.Inherited) && !reviewed {
+	a.Rights = Granted
+	if (a.Adopted || a.Inherited) && !reviewed {
 		a.Rights = Withheld
 	}
 	return a

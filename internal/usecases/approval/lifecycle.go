@@ -22,7 +22,8 @@ func (s *Service) change(ctx context.Context, c *broker.Caller, action string, k
 		if err := f(&a); err != nil {
 			return err
 		}
-		if a.Superseded = nil; action != "approve" && action != "reject" {
+		a.Superseded = nil
+		if action != "approve" && action != "reject" {
 			a.noteSuperseded(&before)
 		}
 		return s.save(ctx, c, action, old, &a)
@@ -103,7 +104,8 @@ type Verdict struct {
 func (s *Service) Approve(ctx context.Context, c *broker.Caller, kind Kind, name string, v Verdict) (Application, error) {
 	name = kind.stored(name)
 	return s.review(ctx, c, "approve", kind, name, v, func(a *Application) error {
-		if a.Decision = Approved; a.AwaitsRights() {
+		a.Decision = Approved
+		if a.AwaitsRights() {
 			a.Rights = Granted
 			return nil
 		}
@@ -115,7 +117,8 @@ func (s *Service) Approve(ctx context.Context, c *broker.Caller, kind Kind, name
 func (s *Service) Reject(ctx context.Context, c *broker.Caller, kind Kind, name string, v Verdict) (Application, error) {
 	name = kind.stored(name)
 	return s.review(ctx, c, "reject", kind, name, v, func(a *Application) error {
-		if a.State, a.Decision = Rejected, Rejected; a.Previous != nil {
+		a.State, a.Decision = Rejected, Rejected
+		if a.Previous != nil {
 			a.Request, a.State, a.Previous, a.Findings = *a.Previous, Approved, nil, nil
 		}
 		return nil

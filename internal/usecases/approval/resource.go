@@ -180,13 +180,15 @@ func (s *Service) provided(r *Request, old *entry.Topic, exists bool) *entry.Top
 	n := cmp.Or(int32(r.Queues), s.b.Config().DefaultQueues)
 	t := entry.Topic{ReadQueues: n, WriteQueues: n, Perm: config.PermReadWrite}
 	if old != nil {
-		if t = *old; r.Queues > 0 {
+		t = *old
+		if r.Queues > 0 {
 			t.ReadQueues, t.WriteQueues = max(t.ReadQueues, n), n // what is in the others stays readable
 		}
 	} else if exists {
 		return nil
 	}
-	if t.Attributes = map[string]string{}; r.RetentionHours > 0 {
+	t.Attributes = map[string]string{}
+	if r.RetentionHours > 0 {
 		t.Attributes["+"+retentionAttribute] = fmt.Sprintf("%dh", r.RetentionHours)
 	}
 	if limit := s.limitOf(r); limit > 0 {

@@ -48,7 +48,8 @@ func measure(r *Request, s *sample.Sample) (rate, size float64, members int, fou
 		}
 	case Group:
 		if g := s.Group(r.Name); g != nil {
-			if rate, size = consumed(s, g, ""); r.Broadcast { // the declared rate is that of one member
+			rate, size = consumed(s, g, "")
+			if r.Broadcast { // the declared rate is that of one member
 				rate /= float64(max(g.Members, 1))
 			}
 			return rate, size, g.Members, true

@@ -55,7 +55,8 @@ var (
 
 // mark says where the committed log ends now. A deposed leader may lack the end, so a replica has to write first.
 func (s *Service) mark(ctx context.Context, at leader.Shard, _ struct{}) (m moment, err error) {
-	if m.Position = at.Shard().Applied(); s.router.Clustered() {
+	m.Position = at.Shard().Applied()
+	if s.router.Clustered() {
 		m.Position, err = at.Fence(ctx)
 	}
 	m.Time = at.Records.Now().UnixMilli()

@@ -112,7 +112,8 @@ func ReadMetadata(text []byte, shards int32) (set Set, summed bool, err error) {
 	share := func(queues int32) int32 { return (queues + shards - 1) / shards }
 	own := ownNames(file.Topics)
 	for _, name := range slices.Sorted(maps.Keys(file.Topics)) {
-		if c := file.Topics[name]; !IsSystemTopic(name, own...) && !message.IsRetryTopic(name) && !message.IsDLQTopic(name) {
+		c := file.Topics[name]
+		if !IsSystemTopic(name, own...) && !message.IsRetryTopic(name) && !message.IsDLQTopic(name) {
 			c.ReadQueueNums, c.WriteQueueNums = share(c.ReadQueueNums), share(c.WriteQueueNums)
 			set.Topics = append(set.Topics, Topic{Name: name, TopicSettings: FromTopicConfig(&c)})
 		}

@@ -112,7 +112,8 @@ func decode(b []byte) (d decoded, err error) {
 	}
 	for subject := ""; ok && len(b) > 0; b = b[4:] {
 		head := b[0]
-		if b = b[1:]; head&newSubject != 0 {
+		b = b[1:]
+		if head&newSubject != 0 {
 			subject, b, ok = cutText(b)
 		}
 		if len(b) < 4 || int(head&^newSubject) >= len(named) {

@@ -173,7 +173,8 @@ func (in *inquiry) state(group string, r *message.Record) Step {
 	a := in.shard.Admin(in.shard.Caller)
 	if string(r.Topic) != destination(r) {
 		waiting, err := a.Timer(r.Position)
-		if in.err = cmp.Or(in.err, err); len(waiting.Timers) == 0 {
+		in.err = cmp.Or(in.err, err)
+		if len(waiting.Timers) == 0 {
 			return Step{Kind: Recalled}
 		}
 		return Step{Kind: RetryPending, Time: moment(waiting.Timers[0].Due)}

@@ -56,7 +56,8 @@ func (s *Service) Degradation(ctx context.Context, c *broker.Caller) (Degradatio
 		d.Setting = settings[i].Value
 	}
 	for _, r := range latest.Replicas {
-		if x := r.Degradation; r.Failure == "" && !slices.ContainsFunc(d.Nodes, func(n NodeStep) bool { return n.Node == r.Node }) {
+		x := r.Degradation
+		if r.Failure == "" && !slices.ContainsFunc(d.Nodes, func(n NodeStep) bool { return n.Node == r.Node }) {
 			d.Nodes = append(d.Nodes, NodeStep{r.Node, x.Step, limitconfig.StepText(x.Step), x.Pinned, x.Since.UTC(), 1000 * x.Wait.Seconds(), x.Pace, r.HeldBytes})
 		}
 	}

@@ -129,7 +129,8 @@ func (m *Service) topicSpaces(shards []shardSpace) []TopicSpace {
 		for _, t := range shards[i].Topics {
 			sum := sums[t.Topic]
 			sum.Topic, sum.Archived, sum.Inherited = t.Topic, sum.Archived || t.Archived, sum.Inherited+t.Inherited
-			if sum.add(t.Space); sum.Oldest.IsZero() || !t.Oldest.IsZero() && t.Oldest.Before(sum.Oldest) {
+			sum.add(t.Space)
+			if sum.Oldest.IsZero() || !t.Oldest.IsZero() && t.Oldest.Before(sum.Oldest) {
 				sum.Oldest = t.Oldest
 			}
 			sums[t.Topic] = sum
@@ -139,7 +140,8 @@ func (m *Service) topicSpaces(shards []shardSpace) []TopicSpace {
 	for i := range list {
 		t, _ := m.catalog.CatalogTopic(list[i].Topic)
 		t = t.Any()
-		if list[i].Retention, list[i].Compacted = t.Attributes[entry.AttributeRetentionTime], t.Compacted(); m.opts.Owner != nil {
+		list[i].Retention, list[i].Compacted = t.Attributes[entry.AttributeRetentionTime], t.Compacted()
+		if m.opts.Owner != nil {
 			list[i].Owner = m.opts.Owner(list[i].Topic)
 		}
 	}
@@ -248,7 +250,8 @@ func (m *Service) VerifyArchive(ctx context.Context, c *broker.Caller, r VerifyR
 	}
 	v, err := verifyOp.On(ctx, m, c, shard, named[archiving.Cursor]{r.Topic, from})
 	step = VerifyStep{v.Objects, v.Messages, v.Bytes, append([]archiving.Broken{}, v.Broken...), ""}
-	if next := slices.Index(shards, shard) + 1; v.Next != nil {
+	next := slices.Index(shards, shard) + 1
+	if v.Next != nil {
 		step.Next = fmt.Sprintf("%d.%d.%s", v.Next.Series, v.Next.Number, shard)
 	} else if next < len(shards) {
 		step.Next = "0.0." + shards[next]

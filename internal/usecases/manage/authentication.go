@@ -160,7 +160,8 @@ func (m *Service) checkClientsPass(ctx context.Context, c *broker.Caller) error 
 				addresses[strings.Trim(client.Address[:max(strings.LastIndexByte(client.Address, ':'), 0)], "[]")] = true
 			}
 		}
-		if missing, q.Cursor = append(missing, page.Missing...), page.Next; page.Next == "" {
+		missing, q.Cursor = append(missing, page.Missing...), page.Next
+		if page.Next == "" {
 			break
 		}
 	}

@@ -156,7 +156,8 @@ func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic stri
 		}
 	}
 	op := searchBodiesOp
-	if found.Items = []Message{}; q.Field != "" {
+	found.Items = []Message{}
+	if q.Field != "" {
 		op = searchFieldsOp
 	}
 	for began, bound, size := time.Now(), cmp.Or(q.Bound, defaultSearchBound), 0; ; {

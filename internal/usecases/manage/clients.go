@@ -116,7 +116,8 @@ func (m *Service) Clients(ctx context.Context, c *broker.Caller, q ClientQuery) 
 	}
 	page := pageOfClients(all, q.Paging)
 	for _, p := range parts {
-		if page.Total = max(page.Total, p.Total); p.Next != "" && len(page.Items) > 0 {
+		page.Total = max(page.Total, p.Total)
+		if p.Next != "" && len(page.Items) > 0 {
 			page.Next = page.Items[len(page.Items)-1].key()
 		}
 	}

@@ -65,7 +65,8 @@ func merge[T any](parts []part[T], missing []string, at cursor, limit int, place
 	}
 	more := false
 	for _, p := range parts {
-		if at[p.Shard] = p.Next; len(p.Items) > 0 {
+		at[p.Shard] = p.Next
+		if len(p.Items) > 0 {
 			_, at[p.Shard] = place(&p.Items[0])
 		}
 		page.Total, more = page.Total+p.Total, more || p.More || len(p.Items) > 0

@@ -254,7 +254,8 @@ func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*
 	})
 	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: m.StoredTopic(q.Topic), message.PropertyErrorKind: q.ErrorKind}
 	var errs [2]error
-	if s.State, errs[0] = stateOrNew(q.State); q.AsOf != "" {
+	s.State, errs[0] = stateOrNew(q.State)
+	if q.AsOf != "" {
 		if s.Before, errs[1] = parseCursor(q.AsOf); errs[1] != nil {
 			errs[1] = invalid("as_of %.40q is not the field as_of of an earlier answer", q.AsOf)
 		}
@@ -295,7 +296,8 @@ func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f
 	parts, missing, err := deadCountsOp.All(ctx, m, c, []string{group})
 	ends, total := cursor{}, int64(0)
 	for _, p := range parts {
-		if total += p.Count[0]; s.Before != nil {
+		total += p.Count[0]
+		if s.Before != nil {
 			p.End = min(p.End, s.Before[p.Shard][0])
 		}
 		if p.End > 0 && p.States[0].Of(s.onlyState()) > 0 {
@@ -335,7 +337,8 @@ func (m *Service) selectDead(ctx context.Context, c *broker.Caller, group string
 
 // pinned returns the selection of a scan in a form that means the same letters at any later time.
 func (q *scan) pinned(sel DeadLetterSelection) DeadLetterSelection {
-	if sel.AsOf, sel.Letters = q.Before.String(), q.Letters; q.Begin.Kind == atTime {
+	sel.AsOf, sel.Letters = q.Before.String(), q.Letters
+	if q.Begin.Kind == atTime {
 		sel.From = moment(q.Begin.At).Format(time.RFC3339Nano)
 	}
 	if q.End.Kind == atTime {
@@ -363,7 +366,8 @@ func (m *Service) walk(ctx context.Context, c *broker.Caller, s *scan, each func
 			if err == nil {
 				err = each(p)
 			}
-			if release(); err != nil {
+			release()
+			if err != nil {
 				return err
 			}
 			s.At[name], more = p.Next, p.More

@@ -152,7 +152,8 @@ func (d *definer) planTopics() {
 		row, exists := d.catalog.CatalogTopic(t.Name)
 		for _, shard := range slices.Sorted(maps.Keys(byShard)) {
 			var before any
-			if config, there := row.On(shard); exists && shard == "" {
+			config, there := row.On(shard)
+			if exists && shard == "" {
 				before = definitions.TopicOf(&row)
 			} else if exists && there {
 				before = definitions.Topic{Name: t.Name, TopicSettings: definitions.SettingsOf(&config)}

@@ -54,7 +54,8 @@ func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, grou
 	if err != nil {
 		return done, err
 	}
-	if done.AsOf = s.Before.String(); r.DryRun {
+	done.AsOf = s.Before.String()
+	if r.DryRun {
 		done.Dismissed, err = m.countDead(ctx, c, s, r.DeadLetterSelection, total)
 		return done, err
 	}
@@ -79,7 +80,8 @@ func (m *Service) dismiss(ctx context.Context, c *broker.Caller, group string, s
 	for _, name := range slices.Sorted(maps.Keys(s.Before)) {
 		for more := true; more; {
 			p, err := dismissOp.On(ctx, m, c, name, named[*scan]{group, s})
-			if dismissed += int64(p.Total); err != nil {
+			dismissed += int64(p.Total)
+			if err != nil {
 				return dismissed, err
 			}
 			s.At[name], more = p.Next, p.More

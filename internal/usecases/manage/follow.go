@@ -88,7 +88,8 @@ func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string
 		if err != nil {
 			return err
 		}
-		if s.At[name] = p.Next; len(p.Items) > 0 {
+		s.At[name] = p.Next
+		if len(p.Items) > 0 {
 			select {
 			case parts <- followedPart{p, release}:
 			case <-ctx.Done():

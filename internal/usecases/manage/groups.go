@@ -66,7 +66,8 @@ func (s Shard) progress(name string, topics ...string) (list []Progress) {
 			if p.Lag > 0 {
 				p.LagMillis = max(a.Now()-cmp.Or(a.StoredAt(topic, b.Queue, b.Oldest), math.MaxInt64), 0)
 			}
-			if queue := p.Queue; p.InFlight > 0 {
+			queue := p.Queue
+			if p.InFlight > 0 {
 				if p.Oldest < p.Offset {
 					queue = collector.PoppedMessages
 				}

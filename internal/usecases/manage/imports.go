@@ -89,7 +89,8 @@ func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport
 			return next, err
 		}
 	}
-	if next.Source = r.Source; r.DryRun {
+	next.Source = r.Source
+	if r.DryRun {
 		return next, nil
 	}
 	if err := m.catalog.RequireFormat(ctx, entry.FormatImport); err != nil {
@@ -105,7 +106,8 @@ func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport
 	if err := m.catalog.Audit.Record(ctx, c, audit.Change{Action: "begin import", Kind: "shard", Name: r.Shard, After: r.Source}, change); err != nil {
 		return next, err
 	}
-	if m.settle(ctx); next.Made {
+	m.settle(ctx)
+	if next.Made {
 		return next, m.addShard(ctx, c, r.Shard)
 	}
 	if err := m.checkShard(ctx, c, r.Shard); err != nil { // a message came before the shard refused it
@@ -205,7 +207,8 @@ func (m *Service) ChangeImport(ctx context.Context, c *broker.Caller, shard stri
 	}
 	for {
 		next := row.Value
-		if set(&next.Held, ch.Held); ch.Progress != nil {
+		set(&next.Held, ch.Held)
+		if ch.Progress != nil {
 			if next.Progress = *ch.Progress; next.Progress.Problem == "" {
 				next.Reported = m.catalog.Records.Now()
 			}

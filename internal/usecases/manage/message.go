@@ -146,7 +146,8 @@ func (d *reader) message(r *message.Record) Message {
 	if !d.meter.Use(bodyCopies*len(body) + propertyCopies*len(r.Properties)) {
 		return m
 	}
-	if d.size += len(body) + len(r.Properties); utf8.Valid(body) {
+	d.size += len(body) + len(r.Properties)
+	if utf8.Valid(body) {
 		m.Body = string(body)
 	} else {
 		m.BodyBase64 = bytes.Clone(body)

@@ -172,7 +172,8 @@ func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, r
 		}
 	}
 	return m.operate(ctx, c, "rebalance", "", dryRun, func(o operator.Client) (string, error) {
-		if o.Discard = discard; remove != "" {
+		o.Discard = discard
+		if remove != "" {
 			return o.RemoveShard(ctx, remove, dryRun)
 		}
 		return o.Rebalance(ctx, shards, dryRun)

@@ -75,7 +75,8 @@ var pendingOp = DefineRead("topic-pending", func(ctx context.Context, s Shard, r
 		return p.list, err
 	}
 	if r.Quick {
-		if p.countStored(); len(p.list) > 0 {
+		p.countStored()
+		if len(p.list) > 0 {
 			return p.list, nil
 		}
 	}

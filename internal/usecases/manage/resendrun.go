@@ -81,7 +81,8 @@ func (m *Service) leadResends(ctx context.Context, deposed <-chan struct{}) {
 			if row.Value.State != ResendRunning {
 				continue
 			}
-			if now[row.Key] = true; !started[row.Key] {
+			now[row.Key] = true
+			if !started[row.Key] {
 				running.Go(func() { m.runResend(ctx, row.Key) })
 			}
 		}
@@ -114,7 +115,8 @@ func (m *Service) runResend(ctx context.Context, id string) {
 			err = errors.Join(err, m.changeResend(ctx, id, change))
 		}
 		pause := time.Duration(job.Sent-sent)*time.Second/time.Duration(job.Request.Rate) - time.Since(began)
-		if stalled++; err == nil {
+		stalled++
+		if err == nil {
 			stalled = 0
 		} else if stalled >= pending {
 			pause, stalled = resendPause, 0
@@ -146,7 +148,8 @@ func (m *Service) stepResend(ctx context.Context, job *resendJob, turn int) (cha
 	switch {
 	case err == nil:
 		return func(j *resendJob) {
-			if j.record(shard, progress); progress.Done && len(shards) == 1 {
+			j.record(shard, progress)
+			if progress.Done && len(shards) == 1 {
 				j.finish()
 			}
 		}, len(shards), nil
@@ -168,7 +171,8 @@ func failResend(err error) func(*resendJob) {
 }
 
 func (j *resendJob) finish() {
-	if j.end(ResendDone); j.State == ResendDone {
+	j.end(ResendDone)
+	if j.State == ResendDone {
 		j.Examined = j.Total
 	}
 }

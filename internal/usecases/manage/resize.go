@@ -60,7 +60,8 @@ var resizeOp = defineChange("resize-topic", func(ctx context.Context, s Shard, i
 	}
 	t, _ := s.CatalogTopic(in.Name)
 	r := s.m.resizeOf(&t, routes)
-	if r.KeepsOrder, r.Drain = keepsOrder, in.Request.Drain; !in.Request.DryRun {
+	r.KeepsOrder, r.Drain = keepsOrder, in.Request.Drain
+	if !in.Request.DryRun {
 		r.Step = len(routes) - 1
 	}
 	if begun != nil && !in.Request.DryRun {

@@ -100,7 +100,8 @@ func (m *Service) unwritten(t *entry.Topic, route resizing.Route) map[string]sha
 
 // plan counts what some cuts take. See [pendingRequest] for quick.
 func (m *Service) plan(ctx context.Context, t *entry.Topic, cuts map[string]shardCut, quick bool) (p Plan, _ error) {
-	if p.Pending = m.routesCut(t, cuts); len(cuts) == 0 {
+	p.Pending = m.routesCut(t, cuts)
+	if len(cuts) == 0 {
 		return p, nil
 	}
 	groups, err := m.groupsOf(ctx, t.Name)

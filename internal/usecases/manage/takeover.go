@@ -110,7 +110,8 @@ func (m *Service) CompleteTakeovers(ctx context.Context, failed func(error)) {
 	for _, t := range m.takeovers() {
 		for !t.Complete {
 			err := m.completeTakeover(ctx, &t)
-			if t.Complete = err == nil; err != nil && !period.Sleep(ctx, takeoverRetry) {
+			t.Complete = err == nil
+			if err != nil && !period.Sleep(ctx, takeoverRetry) {
 				return
 			} else if err != nil {
 				failed(err)
@@ -216,7 +217,8 @@ func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, log strin
 	}
 	return done, m.changeTakeover(ctx, from, func(t *takeover.Takeover) {
 		all := map[string]takeover.Salvaged{log: done}
-		if maps.Copy(all, t.Salvaged); done.After(all[log]) {
+		maps.Copy(all, t.Salvaged)
+		if done.After(all[log]) {
 			all[log] = done
 		}
 		t.Salvaged = all

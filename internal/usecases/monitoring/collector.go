@@ -39,7 +39,8 @@ type scrape struct {
 func (e *Exporter) Gather() ([]*dto.MetricFamily, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.scraped = time.Now(); e.process == nil {
+	e.scraped = time.Now()
+	if e.process == nil {
 		e.process = prometheus.NewRegistry()
 		e.process.MustRegister(
 			collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(collectors.MetricsGC, collectors.MetricsScheduler)),
@@ -48,7 +49,8 @@ func (e *Exporter) Gather() ([]*dto.MetricFamily, error) {
 	}
 	all, err := e.process.Gather()
 	for i, series := range e.collect() {
-		if f := &families[i]; len(series) > 0 {
+		f := &families[i]
+		if len(series) > 0 {
 			all = append(all, &dto.MetricFamily{Name: &f.name, Help: &f.help, Type: f.kind.metricType(), Metric: series})
 			if f.alias != "" {
 				all = append(all, &dto.MetricFamily{Name: &f.alias, Help: &f.help, Type: f.kind.metricType(), Metric: series})
@@ -162,7 +164,8 @@ func (f *family) appendSeries(series []*dto.Metric, s *scrape, common ...*dto.La
 func cumulative(counts []int64, sum float64, bound func(i int) float64) *dto.Histogram {
 	h := &dto.Histogram{SampleSum: &sum, SampleCount: new(uint64), Bucket: make([]*dto.Bucket, len(counts)-1)}
 	for i, n := range counts {
-		if *h.SampleCount += uint64(n); i < len(h.Bucket) {
+		*h.SampleCount += uint64(n)
+		if i < len(h.Bucket) {
 			h.Bucket[i] = &dto.Bucket{UpperBound: new(bound(i)), CumulativeCount: new(*h.SampleCount)}
 		}
 	}

@@ -212,7 +212,8 @@ func TestDashboardAndRulesNameMetricsAndTheirLabels(t *testing.T) {
 		if f.kind == histogram {
 			name, own = name+"_bucket", append(own, "le")
 		}
-		if labels[name] = own; f.rocketMQ() {
+		labels[name] = own
+		if f.rocketMQ() {
 			labels[name] = append(own, "cluster", "node_id")
 		} else if f.shard {
 			labels[name] = append(own, "shard")
@@ -240,7 +241,8 @@ func BenchmarkMetrics(b *testing.B) {
 	br := openBroker(b, vfs.NewMem())
 	defer br.Close()
 	for i := range 10_000 {
-		if fill(b, br, fmt.Sprint("topic-", i), 2+rand.N(20)); i%2 == 0 {
+		fill(b, br, fmt.Sprint("topic-", i), 2+rand.N(20))
+		if i%2 == 0 {
 			consumeOne(b, br, fmt.Sprint("group-", i), fmt.Sprint("topic-", i), "JAVA")
 		}
 	}

@@ -81,7 +81,8 @@ func (r *ranking) rank(n int) {
 		}
 		x.summed = place >= n
 	}
-	if r.shown = slices.Clone(r.seen[:n]); r.rest != nil {
+	r.shown = slices.Clone(r.seen[:n])
+	if r.rest != nil {
 		r.shown = append(r.shown, &ranked{subject: subject{group: others, topic: others}, counts: r.rest})
 	}
 	if len(r.all) > len(r.seen) {
@@ -203,7 +204,8 @@ func (s *scrape) rankLags() {
 	slices.SortFunc(s.lags, func(a, b lag) int { return a.order - b.order })
 
 	n = best(live, s.conf.Top, func(a, b lag) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), a.order-b.order) })
-	if s.worst = live; n < len(live) {
+	s.worst = live
+	if n < len(live) {
 		rest := lag{Subscription: &sample.Subscription{Topic: others}, group: &sample.Group{Name: others}}
 		for _, l := range live[n:] {
 			rest.Add(l.Subscription)

@@ -45,7 +45,8 @@ func (s *Service) Shrink(ctx context.Context, r cluster.Shrinking) (report strin
 		c := s.lastCheck(&going[i])
 		lines, blocked = append(lines, describe(going[i].Name+" is being removed", c.left)), blocked || c.blocked
 	}
-	if report = strings.Join(lines, "\n"); blocked && r.Again {
+	report = strings.Join(lines, "\n")
+	if blocked && r.Again {
 		return "", false, fmt.Errorf("%s\nThe removal goes on: a shard takes no new messages, and is dropped when nothing is left. "+
 			"`metaq cluster rebalance --shards %d` calls the removal off", report, len(l.Shards))
 	}

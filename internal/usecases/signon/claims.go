@@ -104,7 +104,8 @@ func (p *Provider) person(subject string, c claims) (access.Person, error) {
 		}
 	}
 	groups, unknown, err := p.groups(c)
-	if person.GroupsUnknown = unknown; err != nil {
+	person.GroupsUnknown = unknown
+	if err != nil {
 		return person, err
 	}
 	for _, group := range append(groups, "*") {

@@ -64,14 +64,16 @@ func (s *Service) update(shard string, change func(*drain)) {
 func (s *Service) drain(ctx context.Context, shard string) {
 	s.opts.Log.Warn("messages of available topics wait on this node's disk for a leader", "shard", shard)
 	for pause := time.Duration(0); period.Sleep(ctx, pause); {
-		if pause = lookPause; s.router.Leader(s.destination(shard)).ID == 0 {
+		pause = lookPause
+		if s.router.Leader(s.destination(shard)).ID == 0 {
 			continue
 		}
 		left, err := s.deliverOldest(ctx, shard)
 		if ctx.Err() != nil || !left {
 			break
 		}
-		if pause = 0; err != nil {
+		pause = 0
+		if err != nil {
 			pause = errorPause
 			s.noteProblem(shard, err)
 		}

@@ -173,7 +173,8 @@ func (s *Service) flush(shard string, f *frame) {
 
 func (s *Service) answer(one send, sent *sending.Sent, err error) {
 	s.mu.Lock()
-	if s.queued -= one.size(); err != nil {
+	s.queued -= one.size()
+	if err != nil {
 		s.totals.Rejected++
 	}
 	s.mu.Unlock()

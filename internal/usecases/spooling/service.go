@@ -132,7 +132,8 @@ func (s *Service) Sample() sample.Spool {
 	for _, f := range files {
 		all.Waiting, all.Bytes = all.Waiting+f.Messages, all.Bytes+f.Bytes
 		if d := s.drains[f.Shard]; d != nil {
-			if all.Problem = cmp.Or(all.Problem, d.problem); d.id == f.ID {
+			all.Problem = cmp.Or(all.Problem, d.problem)
+			if d.id == f.ID {
 				all.Waiting -= min(d.next, f.Messages)
 			}
 		}

@@ -74,7 +74,8 @@ func TestRetryAfterADeadlock(t *testing.T) {
 				calls.Add(1)
 				return d.Within(t.Context(), db, func(tx *sql.Tx) error {
 					_, err := d.Exec(t.Context(), tx, "UPDATE counter SET n = n + 1 WHERE id = ?", i)
-					if meet(); err == nil {
+					meet()
+					if err == nil {
 						_, err = d.Exec(t.Context(), tx, "UPDATE counter SET n = n + 1 WHERE id = ?", 1-i)
 					}
 					return err
@@ -113,7 +114,8 @@ func TestSerializableDepositsAreNotLost(t *testing.T) {
 				return d.WithinAt(t.Context(), db, sql.LevelSerializable, func(tx *sql.Tx) error {
 					var n int
 					err := tx.QueryRow("SELECT n FROM account").Scan(&n)
-					if meet(); err == nil {
+					meet()
+					if err == nil {
 						_, err = d.Exec(t.Context(), tx, "UPDATE account SET n = ?", n+1)
 					}
 					return err

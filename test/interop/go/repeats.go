@@ -22,7 +22,8 @@ func lostAndRegained(r *rig) {
 	finish := sync.OnceFunc(func() { close(busy) })
 	defer finish()
 	member := r.push(group, topic, all, func(_ context.Context, messages ...*primitive.MessageExt) (consumer.ConsumeResult, error) {
-		if in.add(messages...); string(messages[0].Body) == "at work" {
+		in.add(messages...)
+		if string(messages[0].Body) == "at work" {
 			<-busy
 		}
 		return consumer.ConsumeSuccess, nil

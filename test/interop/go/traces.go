@@ -29,7 +29,8 @@ func traceOfAll(r *rig) {
 	r.until("records of the sending and of the consumption", func() bool {
 		for _, text := range told.texts() {
 			for record := range strings.SplitSeq(text, "\x02") {
-				if fields := strings.Split(record, "\x01"); strings.Contains(record, sent.MsgID) {
+				fields := strings.Split(record, "\x01")
+				if strings.Contains(record, sent.MsgID) {
 					records[fields[0]] = fields
 				}
 			}

@@ -95,7 +95,8 @@ func (f *aclFile) dropRepeats() {
 	f.accounts = slices.DeleteFunc(f.accounts, func(a *aclAccount) bool {
 		name := strings.ToLower(a.Name)
 		other := cmp.Or(first[name], a)
-		if first[name] = other; other == a || !a.agreesWith(other) {
+		first[name] = other
+		if other == a || !a.agreesWith(other) {
 			return false
 		}
 		for _, l := range a.lines {

@@ -23,7 +23,8 @@ func NewContext() *cobra.Command {
 			noteOverrides(use, name, saved.ByName[name])
 		}),
 		changingContext(remove, "is deleted", func(saved *cli.Contexts, name string) {
-			if delete(saved.ByName, name); saved.Current == name {
+			delete(saved.ByName, name)
+			if saved.Current == name {
 				saved.Current = ""
 			}
 		}),

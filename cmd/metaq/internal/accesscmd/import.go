@@ -74,7 +74,8 @@ func printImport(c cli.Call, f *aclFile, dryRun bool) error {
 	lines, g := f.report(), cli.Grid{Header: []any{"LINE", "ENTRY", "STATUS", "RESULT"}}
 	var omitted, done int
 	for _, l := range lines {
-		if g.Add(l.Line, cell(l.Entry), l.Status, oneLine(l.Result)); l.Status == leftOut {
+		g.Add(l.Line, cell(l.Entry), l.Status, oneLine(l.Result))
+		if l.Status == leftOut {
 			omitted++
 		}
 	}

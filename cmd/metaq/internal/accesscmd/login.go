@@ -46,7 +46,8 @@ func (s *signIn) run(user string) error {
 		return err
 	}
 	name, c, err := s.api.Select(s.cmd, saved)
-	if name = cmp.Or(name, c.Server); err != nil {
+	name = cmp.Or(name, c.Server)
+	if err != nil {
 		return err
 	}
 	if user, c.Login, err = s.choose(user, name, c); err != nil {

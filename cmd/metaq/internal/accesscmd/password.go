@@ -31,7 +31,8 @@ func newPassword() *cobra.Command {
 			return errors.New("you are not signed in: run `metaq login`")
 		}
 		name, change := append(c.Args, me.User)[0], map[string]string{}
-		if p := newPrompter(c.Cmd); strings.EqualFold(name, me.User) {
+		p := newPrompter(c.Cmd)
+		if strings.EqualFold(name, me.User) {
 			change["old"], err = p.ask(ctx, "old password")
 			if _, empty := errors.AsType[*cli.UsageError](err); err != nil && (!empty || c.AccessKey == "") { // a user with a key may have no password yet
 				return err

@@ -70,7 +70,8 @@ func newUserUpdate() *cobra.Command {
 		"disabled": f.Bool("disabled", false, "end the user's sessions and suspend the tokens and keys; --disabled=false undoes it"),
 	}
 	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
-		if maps.DeleteFunc(change, func(name string, _ any) bool { return !f.Changed(name) }); len(change) == 0 {
+		maps.DeleteFunc(change, func(name string, _ any) bool { return !f.Changed(name) })
+		if len(change) == 0 {
 			return cli.Usagef("nothing to change: give --role, --email, --owner or --disabled")
 		}
 		return c.Change(ctx, http.MethodPatch, userPath(c.Args[0]), change, "user "+c.Args[0]+" updated")

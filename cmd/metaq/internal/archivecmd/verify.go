@@ -54,7 +54,8 @@ func verify(ctx context.Context, cmd *cobra.Command, c *apiclient.Client, topic 
 			return sum, fmt.Errorf("after %s: %w", cli.Counted(sum.Objects, "object"), err)
 		}
 		sum.Objects, sum.Messages, sum.Bytes, sum.Broken = sum.Objects+step.Objects, sum.Messages+step.Messages, sum.Bytes+step.Bytes, append(sum.Broken, step.Broken...)
-		if r.Cursor, total = step.Next, max(total, sum.Bytes, 1); step.Next == "" {
+		r.Cursor, total = step.Next, max(total, sum.Bytes, 1)
+		if step.Next == "" {
 			return sum, nil
 		}
 		progress.show(sum.Bytes, total)

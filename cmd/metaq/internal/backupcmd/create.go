@@ -33,7 +33,8 @@ func newCreate() *cobra.Command {
 				timeout := c.Timeout
 				c.Timeout, c.DialTimeout = 0, timeout/2 // a base may take long
 				made, err := a.Create(ctx, archive.NewServer(c, rate, timeout))
-				if line.Clear(); err != nil {
+				line.Clear()
+				if err != nil {
 					return explain(ctx, err, made)
 				}
 				return finish(ctx, cmd, *format, a, made, keep)

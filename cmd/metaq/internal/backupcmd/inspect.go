@@ -33,7 +33,8 @@ func newList() *cobra.Command {
 					return err
 				}
 				s, since := summarize(m), any("the beginning")
-				if list = append(list, s); !s.Since.IsZero() {
+				list = append(list, s)
+				if !s.Since.IsZero() {
 					since = moment(s.Since)
 				}
 				g.Add(id, since, moment(s.Time), s.Shards, cli.Size(s.Bytes), cli.Size(s.StoredBytes), "-")
@@ -57,12 +58,14 @@ func newVerify() *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return in(func(ctx context.Context, a *archive.Archive, line *cli.StatusLine) error {
 			verdicts, err := a.Verify(ctx, *ids...)
-			if line.Clear(); err != nil {
+			line.Clear()
+			if err != nil {
 				return err
 			}
 			damaged, g := 0, cli.Grid{Header: []any{"BACKUP", "RESULT"}}
 			for _, v := range verdicts {
-				if damaged += min(len(v.Problems), 1); len(v.Problems) == 0 {
+				damaged += min(len(v.Problems), 1)
+				if len(v.Problems) == 0 {
 					g.Add(v.ID, "whole")
 				}
 				for _, problem := range v.Problems {

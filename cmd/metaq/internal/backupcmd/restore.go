@@ -29,7 +29,8 @@ func newRestore() *cobra.Command {
 		var at time.Time
 		if *when != "" {
 			ms, err := cli.ParseMoment(*when, time.Now())
-			if at = time.UnixMilli(ms); err != nil {
+			at = time.UnixMilli(ms)
+			if err != nil {
 				return err
 			}
 		}
@@ -42,7 +43,8 @@ func newRestore() *cobra.Command {
 				return err
 			}
 			result, err := restore.Run(ctx, plan, restore.Options{Folder: *folder, Release: *release, Step: func(text string) { line.Set("%s", text) }})
-			if line.Clear(); err == nil {
+			line.Clear()
+			if err == nil {
 				report(cmd, plan, result, *folder)
 			}
 			return err

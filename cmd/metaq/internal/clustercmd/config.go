@@ -80,7 +80,8 @@ func showConfig(ctx context.Context, cmd *cobra.Command, c *admin.Client, broker
 		for _, r := range settingRows(list) {
 			g.Add(b.Name, r.name, cli.OrDash(r.value), r.source, cli.OrDash(r.otherName))
 		}
-		if all[b.Name] = values; sources {
+		all[b.Name] = values
+		if sources {
 			all[b.Name] = list
 		}
 	}

@@ -111,7 +111,8 @@ func (f *operatorFlags) run(cmd *cobra.Command, fn func(context.Context, cluster
 			if errors.Is(err, handshake.ErrSecret) {
 				err = explainSecret(ctx, address.HostPort, secret)
 			}
-			if errs = append(errs, fmt.Errorf("server %s: %w", address.HostPort, err)); ctx.Err() != nil {
+			errs = append(errs, fmt.Errorf("server %s: %w", address.HostPort, err))
+			if ctx.Err() != nil {
 				break
 			}
 		}

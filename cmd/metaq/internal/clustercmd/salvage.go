@@ -50,7 +50,8 @@ func newSalvage() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if describeSalvage(cmd, plan); *dryRun {
+			describeSalvage(cmd, plan)
+			if *dryRun {
 				return listSalvage(cmd, *output, plan, *limit)
 			}
 			if err := plan.CheckGaps(); err != nil && !*skipGaps {
@@ -118,7 +119,8 @@ func listSalvage(cmd *cobra.Command, output cli.Format, plan *salvage.Plan, limi
 func runSalvage(ctx context.Context, cmd *cobra.Command, output cli.Format, plan *salvage.Plan) error {
 	result, told := salvageResult{Plan: plan, Stored: map[string]int64{}}, time.Now()
 	err := plan.Run(ctx, func(shard string, stored int64) {
-		if result.Stored[shard] = stored; time.Since(told) > 5*time.Second {
+		result.Stored[shard] = stored
+		if time.Since(told) > 5*time.Second {
 			told = time.Now()
 			cli.Done(cmd, "%s: %s so far", shard, cli.Counted(stored, "message"))
 		}
@@ -135,7 +137,8 @@ func runSalvage(ctx context.Context, cmd *cobra.Command, output cli.Format, plan
 	if refused := result.Stored[salvage.RefusedSpoolName]; refused > 0 {
 		cli.Done(cmd, "%s of the spool did not enter their topics: see `metaq cluster spools`", cli.Counted(refused, "message"))
 	}
-	if cli.Done(cmd, "salvaged %s", cli.Counted(total, "message")); err != nil {
+	cli.Done(cmd, "salvaged %s", cli.Counted(total, "message"))
+	if err != nil {
 		return err
 	}
 	return cli.Print(cmd, output, result, g)

@@ -39,7 +39,8 @@ func newStatus() *cobra.Command {
 			}
 			led := status.Leader != ""
 			for _, s := range status.Shards {
-				if led = led && s.Leader != ""; summarized {
+				led = led && s.Leader != ""
+				if summarized {
 					continue
 				} else if s.Lost {
 					cli.Done(cmd, "no node has %s any more: `metaq cluster rebalance` begins it anew, empty", s.Name)
@@ -64,7 +65,8 @@ func newStatus() *cobra.Command {
 			for _, l := range status.Losses {
 				cli.Done(cmd, "%s", l)
 			}
-			if cli.Done(cmd, "%s", status.Summary); !led {
+			cli.Done(cmd, "%s", status.Summary)
+			if !led {
 				return errors.New("there is no leader: one is elected as soon as a majority of the voters is ready and connected")
 			}
 			return nil

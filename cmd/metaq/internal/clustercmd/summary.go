@@ -43,7 +43,8 @@ func summarizeNodes(status health.Status) []*nodeSummary {
 				n.leads++
 			}
 			n.Failed, n.CatchingUp, n.CutOff = n.Failed || r.Failed, n.CatchingUp || r.CatchingUp, n.CutOff || r.CutOff
-			if n.BehindBytes = max(n.BehindBytes, r.BehindBytes); n.Problem == "" && r.Problem != "" {
+			n.BehindBytes = max(n.BehindBytes, r.BehindBytes)
+			if n.Problem == "" && r.Problem != "" {
 				n.Problem = s.Name + ": " + r.Problem
 			}
 		}

@@ -33,7 +33,8 @@ func newTakeover() *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if cli.DoneLines(cmd, statement); *dryRun {
+				cli.DoneLines(cmd, statement)
+				if *dryRun {
 					return nil
 				}
 			}

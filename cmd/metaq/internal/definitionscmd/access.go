@@ -115,7 +115,8 @@ func omit[T comparable](usual, value T) (zero T) {
 
 func (p *plan) planAccount(a account) {
 	kind, name := "service", strings.ToLower(cmp.Or(a.Service, a.Person))
-	if a.Owner = strings.ToLower(a.Owner); a.Service == "" {
+	a.Owner = strings.ToLower(a.Owner)
+	if a.Service == "" {
 		kind = "person"
 	}
 	rules, err := normalized(a.Rules)

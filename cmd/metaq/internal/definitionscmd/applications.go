@@ -95,7 +95,8 @@ func (p *plan) planApplications(f *file, environment *approval.Environment) {
 		exists := old != nil && old.InForce() != nil
 		var differences []string
 		if exists {
-			if differences = definitions.Differences(applicationOf(old.InForce()), applicationOf(&r)); old.Rights == approval.Withheld {
+			differences = definitions.Differences(applicationOf(old.InForce()), applicationOf(&r))
+			if old.Rights == approval.Withheld {
 				differences = append(differences, "rights: withheld → granted")
 			}
 		}

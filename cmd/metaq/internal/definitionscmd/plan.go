@@ -102,7 +102,8 @@ func (p *plan) accept(kind, name string, err error) bool {
 	if err == nil && p.named[key] {
 		err = errors.New("it is defined twice")
 	}
-	if p.named[key] = true; err != nil {
+	p.named[key] = true
+	if err != nil {
 		p.changes = append(p.changes, definitions.Change{Action: definitions.Refuse, Kind: kind, Name: name, Details: []string{err.Error()}})
 	}
 	return err == nil

@@ -79,7 +79,8 @@ func (f *parquetFlags) resolve(cmd *cobra.Command) (target objectstore.Place, er
 			return nil, cli.Usagef("--%s is empty", name)
 		}
 	}
-	if f.Now, f.Filter = time.Now, strings.TrimSpace(f.Filter); f.follow {
+	f.Now, f.Filter = time.Now, strings.TrimSpace(f.Filter)
+	if f.follow {
 		f.Group = cmp.Or(f.Group, "export-"+f.Topic)
 	}
 	if err := cmp.Or(parseTime("from", f.from, &f.From), parseTime("until", f.until, &f.Until), f.check(cmd)); err != nil {

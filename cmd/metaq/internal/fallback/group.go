@@ -80,7 +80,8 @@ func DeleteGroup(ctx context.Context, c *admin.Client, name string, d manage.Gro
 	all, err := c.Topics(ctx)
 	for _, t := range all {
 		if err == nil && manage.BelongsToGroup(t.Name, name) {
-			if topics = append(topics, t.Name); d.Topics {
+			topics = append(topics, t.Name)
+			if d.Topics {
 				err = c.DeleteTopic(ctx, t.Name)
 			}
 		}

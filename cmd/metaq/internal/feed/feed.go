@@ -77,7 +77,8 @@ func Send(ctx context.Context, c *admin.Client, source *Source, o Options) (int,
 		}
 		select {
 		case b, ok := <-input:
-			if ended = !ok; ok {
+			ended = !ok
+			if ok {
 				stopped = s.start(ctx, b)
 			} else {
 				stopped = context.Cause(ctx)
@@ -100,7 +101,8 @@ func Send(ctx context.Context, c *admin.Client, source *Source, o Options) (int,
 }
 
 func (s *sender) start(ctx context.Context, b batch) error {
-	if s.next = b.items[0].number; b.err != nil {
+	s.next = b.items[0].number
+	if b.err != nil {
 		return fmt.Errorf("read the input: %w", b.err)
 	}
 	if s.pace != nil {
@@ -110,7 +112,8 @@ func (s *sender) start(ctx context.Context, b batch) error {
 	}
 	messages, queue := make([]admin.Outgoing, len(b.items)), s.started%len(s.Queues)
 	for i, it := range b.items {
-		if messages[i] = s.Message; it.message != nil {
+		messages[i] = s.Message
+		if it.message != nil {
 			messages[i], queue = *it.message, it.queue
 		}
 		messages[i].Body = it.body
@@ -121,7 +124,8 @@ func (s *sender) start(ctx context.Context, b batch) error {
 	}
 	s.pending, s.pendingBytes, s.started = append(s.pending, request{b, send}), s.pendingBytes+b.bytes, s.started+1
 	last := b.items[len(b.items)-1]
-	if s.next = last.number; last.last {
+	s.next = last.number
+	if last.last {
 		s.next++
 	}
 	// Size is the only cause for which a server refuses one line and not the next. Nothing follows a new largest request until that is stored.

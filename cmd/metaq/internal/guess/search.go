@@ -153,7 +153,8 @@ func rate(cmd *cobra.Command, terms []term, l line) (m match) {
 	}
 	m.score -= 2*len(unnamed) + 4*m.lost + m.lacking
 	if m.named = !slices.Contains(unnamed, cmd.Name()); !m.named {
-		if m.score -= 6; !slices.Contains(looking, cmd.Name()) {
+		m.score -= 6
+		if !slices.Contains(looking, cmd.Name()) {
 			m.score -= 3
 		}
 	}

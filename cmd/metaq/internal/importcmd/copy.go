@@ -72,7 +72,8 @@ func newFollow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if printNotes(cmd, plan.Notes); plan.Err() != nil {
+			printNotes(cmd, plan.Notes)
+			if plan.Err() != nil {
 				return plan.Err()
 			}
 			switch err := im.Follow(ctx, plan, *once); {

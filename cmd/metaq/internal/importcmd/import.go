@@ -163,7 +163,8 @@ func (t *terminal) show(shard string, p importing.Progress) {
 	if all.Adopted > 0 {
 		text += "; " + number(all.Adopted) + " taken over since the switch"
 	}
-	if t.line.Set("%s %s", cli.Bar(1-float64(all.Lag)/float64(max(all.Messages, 1))), text); !t.line.Live() && time.Since(t.printed) >= printPeriod {
+	t.line.Set("%s %s", cli.Bar(1-float64(all.Lag)/float64(max(all.Messages, 1))), text)
+	if !t.line.Live() && time.Since(t.printed) >= printPeriod {
 		t.printed = time.Now()
 		fmt.Fprintf(t.cmd.ErrOrStderr(), "%s: %s\n", strings.Join(slices.Sorted(maps.Keys(t.progress)), ", "), text)
 	}

@@ -49,7 +49,8 @@ func choose(ctx context.Context, c apiclient.Doer, only string, fits func(import
 	imports, err = importer.Select(ctx, c, only)
 	var list []string
 	for _, i := range imports {
-		if list = append(list, i.Shard); !fits(i.Phase) {
+		list = append(list, i.Shard)
+		if !fits(i.Phase) {
 			return nil, "", fmt.Errorf("%s is %s: %s", i.Shard, i.Phase, otherwise)
 		}
 	}

@@ -43,14 +43,16 @@ func newSwitch() *cobra.Command {
 			s.Settle, s.Quiet = settle, quiet
 			if s.State.Phase != importing.Moved {
 				printNotes(cmd, s.Notes)
-				if cli.PrintStatement(cmd, describe(s)); *dryRun {
+				cli.PrintStatement(cmd, describe(s))
+				if *dryRun {
 					cli.Done(cmd, "nothing was changed")
 					return nil
 				}
 				if err := cli.Confirm(cmd, *yes || s.State.Phase.Serves(), "switch "+*shard); err != nil {
 					return err
 				}
-				if err := im.Run(ctx, s); ctx.Err() != nil {
+				err := im.Run(ctx, s)
+				if ctx.Err() != nil {
 					return errors.New("the switch is not complete, and clients may be waiting: run the command again")
 				} else if err != nil {
 					return err

@@ -103,7 +103,8 @@ func (st *step) attempt(ctx context.Context, keepLeases bool, fill func(*step) e
 	}
 	st.tx = st.src.Store.Begin()
 	st.send, st.pop = st.src.Sending.In(st.tx), st.src.Popping.In(st.tx, nil)
-	if err = refusal.ErrFollower; st.tx.Term != 0 {
+	err = refusal.ErrFollower
+	if st.tx.Term != 0 {
 		err = fill(st)
 	}
 	batch := st.tx.Batch

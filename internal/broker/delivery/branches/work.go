@@ -147,7 +147,8 @@ func (st *step) stage(w *Work) (leases []entry.Lease, err error) {
 			return nil, err
 		}
 		key := l
-		if key.Time = 0; own[key] {
+		key.Time = 0
+		if own[key] {
 			continue
 		}
 		if !st.leases.TryLock(key) {

@@ -70,7 +70,8 @@ func (s *Service) Receive(ctx context.Context, c *clients.Caller, r *popping.Req
 		case <-ctx.Done():
 		case <-s.src.Closed:
 		}
-		if s.waiting.Add(-1); !woken {
+		s.waiting.Add(-1)
+		if !woken {
 			return result, context.Cause(ctx)
 		}
 	}
@@ -106,7 +107,8 @@ func (r *receive) begin(ctx context.Context) error {
 	r.table.mu.Lock()
 	defer r.table.mu.Unlock()
 	sub, err := r.join(string(r.request.Group), subscriberID{r.request.Subscriber, r.caller.User, string(r.request.Topic)})
-	if r.subscriber = sub; err == nil && sub.attempt != "" && sub.attempt == string(r.request.Attempt) { // the last answer was lost
+	r.subscriber = sub
+	if err == nil && sub.attempt != "" && sub.attempt == string(r.request.Attempt) { // the last answer was lost
 		for _, name := range sub.attempted {
 			if subscription := sub.subscriptions[name]; subscription != nil {
 				subscription.feed.markReady()
@@ -171,7 +173,8 @@ func (r *receive) round(ctx context.Context) (_ Result, exhausted bool, err erro
 	stored := tx.Commit(context.WithoutCancel(ctx)) // the claims need the outcome
 	n.settle(stored == nil)
 	exhausted = exhausted && len(n.cold)+len(n.spent) == 0
-	if err = cmp.Or(stored, err, n.prepare(ctx)); len(n.result.Popped) > 0 { // the error concerns another lite topic
+	err = cmp.Or(stored, err, n.prepare(ctx))
+	if len(n.result.Popped) > 0 { // the error concerns another lite topic
 		err = nil
 	}
 	return n.result, exhausted, err

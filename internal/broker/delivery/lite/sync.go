@@ -229,7 +229,8 @@ func (c *change) add(sub *subscriber, name string) {
 
 // evict tells a subscriber that it does not have a light queue.
 func (s *subscriber) evict(lightQueue string) {
-	if _, name, _ := queue.SplitLite(lightQueue); s.peer != nil {
+	_, name, _ := queue.SplitLite(lightQueue)
+	if s.peer != nil {
 		s.peer.LiteEvicted(Eviction{s.client, s.group, s.parent, name})
 	}
 }

@@ -78,7 +78,8 @@ func (t *table) removeSubscriber(s *subscriber) {
 	s.removed = true
 	s.wakeReceives()
 	delete(t.subscribers[s.group], s.subscriberID)
-	if t.clients--; len(t.subscribers[s.group]) == 0 {
+	t.clients--
+	if len(t.subscribers[s.group]) == 0 {
 		delete(t.subscribers, s.group)
 	}
 }
@@ -127,7 +128,8 @@ func (t *table) unsubscribe(sub *subscription) {
 
 // markReady has the subscribers of a feed look at it. For a claimed feed, release does that.
 func (f *feed) markReady() {
-	if f.ready = true; f.claimed {
+	f.ready = true
+	if f.claimed {
 		return
 	}
 	for _, m := range f.members {
@@ -164,14 +166,16 @@ func (t *table) claim(s *subscriber) *feed {
 func (t *table) release(f *feed, ready bool, wait time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if f.claimed = false; ready || f.ready {
+	f.claimed = false
+	if ready || f.ready {
 		f.markReady()
 	}
 	due := time.Now().Add(wait)
 	if wait <= 0 || len(f.members) == 0 || !f.due.IsZero() && f.due.Before(due) { // after an earlier timer, the next receive sets this one
 		return
 	}
-	if f.due = due; f.timer != nil {
+	f.due = due
+	if f.timer != nil {
 		f.timer.Reset(wait)
 		return
 	}
@@ -190,7 +194,8 @@ func (t *table) wakeChannel(s *subscriber) (wake <-chan struct{}, ok bool) {
 	if s.wake == nil {
 		s.wake = make(chan struct{})
 	}
-	if wake, s.seen = s.wake, time.Now(); s.ready.Len() > 0 {
+	wake, s.seen = s.wake, time.Now()
+	if s.ready.Len() > 0 {
 		s.wakeReceives()
 	}
 	return wake, !s.removed

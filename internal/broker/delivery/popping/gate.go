@@ -29,11 +29,13 @@ func (p *Pass) passes(q *attempt) bool {
 
 // beforeBarrier reports whether a pop may read a queue from an offset on, and notes up to where.
 func (p *Pass) beforeBarrier(q *attempt, kind Kind, from *queue.Queue, start message.QueueOffset) bool {
-	if q.end = 0; kind != PopTopic || !q.Order && !q.ByMessageGroup {
+	q.end = 0
+	if kind != PopTopic || !q.Order && !q.ByMessageGroup {
 		return true
 	}
 	end, bounded := p.store.Gates.End(readgate.Reader{Group: q.group, Topic: q.dest.Config, Queue: from, Offset: int64(start)}, true)
-	if q.end = end; bounded && end <= start {
+	q.end = end
+	if bounded && end <= start {
 		q.until(q.got.Time + readgate.BarrierPause.Milliseconds())
 		return false
 	}

@@ -77,7 +77,8 @@ func (s *Service) giveBack(ctx context.Context, receipts []Receipt, mark func(*r
 // endReturning releases the lock Service.returning, but only once the outcome of the holder's last entry is known.
 func (s *Service) endReturning() {
 	inFlight := s.inFlight
-	if s.inFlight = nil; inFlight == nil {
+	s.inFlight = nil
+	if inFlight == nil {
 		s.returning.Release(exclusively)
 		return
 	}

@@ -45,7 +45,8 @@ func (w *popper) inUse(now int64, toldToPull bool) bool {
 
 // noteUse records a request for inUse, unless it takes no retries. It rarely writes, because the pops of all loops share the cache line.
 func (w *popper) noteUse(r *Request, now int64) {
-	if now -= now % 1000; r.Only == Peek || r.Order {
+	now -= now % 1000
+	if r.Only == Peek || r.Order {
 		return
 	}
 	if w.poppedAt.Load() != now {
@@ -115,7 +116,8 @@ func (s *Service) movePullRetries(ctx context.Context, term uint64) (more bool, 
 		} else {
 			stepped, err = s.searchRetries(&u, scan)
 		}
-		if more = more || stepped; err != nil {
+		more = more || stepped
+		if err != nil {
 			problems = errors.Join(problems, fmt.Errorf("move the retries of group %s from queue %d of %s: %w", u.group, u.queue.ID(), u.retry, err))
 		}
 	}

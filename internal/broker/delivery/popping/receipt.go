@@ -91,7 +91,8 @@ func ParseReceipt(group, topic, text string) (Receipt, error) {
 	}
 	matches := true
 	if count >= receiptFields {
-		if r.Flags = Flags(in.number(16)); count == liteReceiptFields {
+		r.Flags = Flags(in.number(16))
+		if count == liteReceiptFields {
 			r.Lite = string(in.next())
 		}
 		want := r.checkValue(raw[:len(raw)-len(in.rest)])

@@ -8,7 +8,8 @@ import "github.com/metaqio/metaq/internal/filter"
 // rivals are the filters of the other members that pop a topic; none where the group is not split, or a pop wants everything.
 func (p *Pass) rivals(q *attempt) (list []*filter.Filter) {
 	role := p.clients.Role(q.Client, q.group.Name)
-	if q.split = role.Split; q.filter.All() || q.Only != Take {
+	q.split = role.Split
+	if q.filter.All() || q.Only != Take {
 		return nil
 	}
 	for _, g := range role.Split.All() {

@@ -65,7 +65,8 @@ func (p *Pass) Hold(w *Waiting, got *Popped) {
 		return
 	}
 	w.held.Store(got.Held)
-	if w.atGates.Leave(); got.Held {
+	w.atGates.Leave()
+	if got.Held {
 		w.atGates.Notify = w.Notify
 		p.store.Gates.Hold(&w.atGates)
 	}

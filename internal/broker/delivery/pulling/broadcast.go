@@ -64,7 +64,8 @@ func (p *Pass) followMemberReset(q *pull, r *Request) (res Result, moved bool) {
 		q.client.Pulls.Set(o.group, o.topic, o.queue, at)
 		return res, false
 	}
-	if res = p.redirect(q, at); p.toldBefore(q, member, t) {
+	res = p.redirect(q, at)
+	if p.toldBefore(q, member, t) {
 		q.soften(&res)
 	}
 	return res, true

@@ -73,7 +73,8 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 	if m != "" {
 		asked := r.Offset
 		r.Offset = p.before.Load().credible(o, q, r.Client, asked, p.store.Offsets.Of([]byte(m), r.Topic).At(o.queue))
-		if outcome := p.commitOwn(r, m, o); r.Offset == asked {
+		outcome := p.commitOwn(r, m, o)
+		if r.Offset == asked {
 			return outcome, nil
 		}
 		return CommitLate, nil

@@ -90,7 +90,8 @@ func (s *Service) Broadcasters(group, topic string) []Broadcaster {
 		return list
 	}
 	for _, name := range s.store.BroadcastersOf(group) {
-		if _, id, _ := store.SplitMember(name); s.store.Offsets.Named(name, topic) != nil {
+		_, id, _ := store.SplitMember(name)
+		if s.store.Offsets.Named(name, topic) != nil {
 			list = append(list, s.Broadcaster(group, topic, id, nil))
 		}
 	}

@@ -156,7 +156,8 @@ func (p *Pass) checkPull(admitted admission.AdmittedRead, q *pull, r *Request) e
 	}
 	q.asked, q.Offset = r.Offset, r.Offset
 	q.admitted, q.barriers, q.wanted = admitted, p.store.Gates.Barriers, min(max(int(r.Max), 1), p.tx.Config.MaxPullMessages)
-	if q.MaxBytes = r.MaxBytes; r.Groupless {
+	q.MaxBytes = r.MaxBytes
+	if r.Groupless {
 		return nil
 	}
 	q.reader = p.before.Load().find(q.key(), r.Client)

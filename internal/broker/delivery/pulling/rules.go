@@ -277,7 +277,8 @@ func (r *reading) saved(queue int32) *entry.Fence {
 
 // load takes the fence from the log, which may have none.
 func (r *reading) load(f *entry.Fence) {
-	if r.loaded = true; f != nil {
+	r.loaded = true
+	if f != nil {
 		r.fence = *f
 		r.fence.Members = slices.Clone(f.Members)
 	}

@@ -158,7 +158,8 @@ func (x *explorer) expand(i int, events func(from *world, done func(event))) {
 		if x.problem != "" && story == "" {
 			story = x.story(i, e)
 		}
-		if x.w.simplify(); x.w != from {
+		x.w.simplify()
+		if x.w != from {
 			x.add(i, e)
 		}
 		x.w = from
@@ -364,7 +365,8 @@ func (x *explorer) seek(i, to int8, pulls, late bool) {
 	}
 	answered := slices.ContainsFunc(w.leader.cursors[:w.leader.count], func(c cursorState) bool { return c.member == i && c.next == was.next })
 	x.jump(m, to)
-	if x.commit(i, to); w.log.at[m.subscription] == to {
+	x.commit(i, to)
+	if w.log.at[m.subscription] == to {
 		w.owe(m.subscription, span(to, was.done))
 	}
 	if pulls {

@@ -84,7 +84,8 @@ func (t *reports) remove(group string, e *list.Element) {
 	g := t.groups[group]
 	delete(g.byID, reportOf(e).id)
 	g.order.Remove(e)
-	if t.count--; g.order.Len() == 0 {
+	t.count--
+	if g.order.Len() == 0 {
 		delete(t.groups, group)
 	}
 }

@@ -100,7 +100,8 @@ func (s *Service) addCopies(tx *store.Tx, u *letters.Update, copies []letterCopy
 		case c.problem == nil && c.send == nil:
 		case c.problem == nil:
 			// A client may have set the property that names the topic to anything.
-			if p.Sent++; len(p.Routes) < MaxRoutes && message.ValidTopic(c.route.Topic) == nil && !slices.Contains(p.Routes, c.route) {
+			p.Sent++
+			if len(p.Routes) < MaxRoutes && message.ValidTopic(c.route.Topic) == nil && !slices.Contains(p.Routes, c.route) {
 				p.Routes = append(p.Routes, c.route)
 			}
 		case concernsLetter(c.problem):

@@ -40,7 +40,8 @@ func (p *Pass) Find(r *Request, e *Earlier) *Found {
 			continue
 		}
 		f.Sent.Offsets = append(f.Sent.Offsets, c.offset)
-		if f.Sent.Positions = append(f.Sent.Positions, c.at); first == nil {
+		f.Sent.Positions = append(f.Sent.Positions, c.at)
+		if first == nil {
 			first = c
 		}
 	}

@@ -77,7 +77,8 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 		elected = s.store.Shard.StatusChanged()
 		pause, err := t.tend(ctx, asked)
-		if done.Done(); t.term != 0 {
+		done.Done()
+		if t.term != 0 {
 			elected = nil
 		}
 		switch {

@@ -53,7 +53,8 @@ func (s *Service) List(q Query) (l List, err error) {
 	l.Pending = s.timers.Len()
 	s.store.Shard.RUnlock()
 	pending, next, err := m.From(q.From, look)
-	if e := m.Close(); err == nil {
+	e := m.Close()
+	if err == nil {
 		err = e
 	}
 	if err != nil {

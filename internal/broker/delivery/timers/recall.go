@@ -88,7 +88,8 @@ func (s *Service) pendingAt(places []timer.Place) (map[timer.Place]timer.Parked,
 	m := s.timers.Now()
 	s.store.Shard.RUnlock()
 	found, err := m.Pending(places)
-	if e := m.Close(); err == nil {
+	e := m.Close()
+	if err == nil {
 		err = e
 	}
 	return found, err

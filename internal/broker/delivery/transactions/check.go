@@ -143,7 +143,8 @@ func (s *Service) giveUpOld(ctx context.Context) error {
 			}
 			given++
 			if err := s.giveUpOne(ctx, o); err != nil {
-				if problems = errors.Join(problems, err); ctx.Err() != nil || store.ConcernsAll(err) {
+				problems = errors.Join(problems, err)
+				if ctx.Err() != nil || store.ConcernsAll(err) {
 					return problems
 				}
 			}
@@ -331,7 +332,8 @@ func (s *Service) nameSenders(ctx context.Context) error {
 		}
 		batch := shard.Batch{Lazy: true}
 		for _, o := range list {
-			if behind = o.Position; o.Sender != 0 {
+			behind = o.Position
+			if o.Sender != 0 {
 				continue
 			}
 			rec, err := s.store.Record(queue.Entry{Position: o.Position, Size: o.Size}) // its check tells of an error

@@ -133,7 +133,8 @@ func (c *circuit) fail(now int64, f Failure) {
 		return
 	}
 	if failed, delivered := c.window.fail(now, f.Delivered); delivered >= minDeliveries && 2*failed > delivered {
-		if c.lastBad = now; c.Trip == nil {
+		c.lastBad = now
+		if c.Trip == nil {
 			c.trip(now, failed, delivered)
 		}
 	}

@@ -23,7 +23,8 @@ func (s *Service) TakeOver() {
 		if _, exists := s.store.Group(row.Key); !exists {
 			c = &circuit{changed: true}
 		}
-		if circuits[row.Key] = c; c.Trip != nil || c.changed {
+		circuits[row.Key] = c
+		if c.Trip != nil || c.changed {
 			active[row.Key] = c
 		}
 	}

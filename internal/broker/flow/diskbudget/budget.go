@@ -67,7 +67,8 @@ func (b *Budget) SetReduced(reduced bool) {
 		return
 	}
 	now := time.Now()
-	if b.reducedRate = 0; reduced {
+	b.reducedRate = 0
+	if reduced {
 		b.reducedRate = max(b.recent.rate(now)/reducedPart, leastReducedBPS)
 	}
 	b.apply(now)

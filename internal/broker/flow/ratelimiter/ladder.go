@@ -123,7 +123,8 @@ func (n *Node) tick() {
 	defer n.mu.Unlock()
 	if now := n.now(); now >= time.Duration(n.next.Load()) {
 		n.next.Store(int64(now + interval))
-		if r := n.read(now); n.settings.Step == Auto {
+		r := n.read(now)
+		if n.settings.Step == Auto {
 			n.adjust(now, &r)
 		}
 	}
@@ -268,7 +269,8 @@ func (n *Node) pin() {
 
 func (n *Node) setStep(step int) {
 	before := int(n.step.Swap(int32(step)))
-	if n.slow, n.calmSince = 0, n.now(); step < limitconfig.StepLow {
+	n.slow, n.calmSince = 0, n.now()
+	if step < limitconfig.StepLow {
 		n.limit = 0
 	}
 	n.publishPace()

@@ -59,7 +59,8 @@ func (n *Node) Configure(s Settings) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	before := n.settings
-	if n.settings = s; s.Step != before.Step {
+	n.settings = s
+	if s.Step != before.Step {
 		n.pin()
 	}
 }
@@ -68,7 +69,8 @@ func (n *Node) Configure(s Settings) {
 func (n *Node) Close() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.closed = true; n.timer != nil {
+	n.closed = true
+	if n.timer != nil {
 		n.timer.Stop()
 	}
 }

@@ -256,7 +256,8 @@ func largeOnly(propertyBytes int) int {
 
 func (p *Pass) countRefusal(load *admission.Load, d *delays) {
 	d.note(p.now)
-	if d.refused++; load.OneWay {
+	d.refused++
+	if load.OneWay {
 		d.dropped++
 	}
 }

@@ -118,7 +118,8 @@ func (s *Service) limiter(of subject, now time.Duration) *limiter {
 	l := s.limiters[of]
 	if l == nil {
 		l = &limiter{subject: of, used: now, buckets: [...]bucket{newBucket(burst), newBucket(burst), newBucket(paceTick)}}
-		if s.limiters[of] = l; of.reads {
+		s.limiters[of] = l
+		if of.reads {
 			s.readers.Add(1)
 		}
 	}
@@ -152,7 +153,8 @@ func (s *Service) Tidy() {
 			continue
 		}
 		delete(s.limiters, of)
-		if s.generation.Add(1); of.reads {
+		s.generation.Add(1)
+		if of.reads {
 			s.readers.Add(-1)
 		}
 	}

@@ -135,7 +135,8 @@ func (r *Reader) failed(o *entry.Object, cause error) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.problem, r.problemAt = err, time.Now(); time.Since(r.loggedAt) > time.Minute {
+	r.problem, r.problemAt = err, time.Now()
+	if time.Since(r.loggedAt) > time.Minute {
 		r.loggedAt = r.problemAt
 		r.log.Error("messages cannot be read from the archive", "object", o.Name, "error", cause)
 	}

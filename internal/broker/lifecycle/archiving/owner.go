@@ -149,7 +149,8 @@ func (s *Service) addToken(ctx context.Context, record markRecord, found string)
 		record.Tokens = append(record.Tokens, found)
 	}
 	record.Tokens = append(record.Tokens[max(len(record.Tokens)-maxTokens+1, 0):], token)
-	if record.Folder = s.folderID; s.store.Replicated() { // each node has a folder of its own
+	record.Folder = s.folderID
+	if s.store.Replicated() { // each node has a folder of its own
 		record.Folder = 0
 	}
 	if err := s.records.WriteSynced(ctx, marks.Put(markKey, record)); err != nil { // a shard that lost the token would take itself for a copy
@@ -198,7 +199,8 @@ func (s *Service) Settle(ctx context.Context, disown bool) (settled bool, _ erro
 		if !isUnowned(err) || errors.Is(err, ErrElsewhere) && !disown {
 			return err
 		}
-		if settled = true; disown {
+		settled = true
+		if disown {
 			return s.Disown(ctx)
 		}
 		token, err := s.addToken(ctx, record, "")

@@ -36,7 +36,8 @@ func (u *uploader) probeObjects(ctx context.Context) error {
 			if !p.all && n > series.Live {
 				n = series.Next - 1
 			}
-			if p.next.Number = n; time.Now().After(deadline) && p.all {
+			p.next.Number = n
+			if time.Now().After(deadline) && p.all {
 				return errProbing
 			} else if time.Now().After(deadline) {
 				return nil

@@ -58,7 +58,8 @@ func (s *Service) Recover(ctx context.Context, topic string) (state Recovered, _
 	state.Shard = s.store.Config().Name
 	err := s.alone(ctx, func() error {
 		t, exists := s.store.Topic(topic)
-		if state.Done = !exists; !exists {
+		state.Done = !exists
+		if !exists {
 			return nil
 		}
 		if err := s.checkRecoverable(&t); err != nil {
@@ -121,7 +122,8 @@ func (s *Service) listObjects(ctx context.Context, topic string) (files []object
 func (s *Service) readObjects(ctx context.Context, r *recovery, files []objectstore.File, state *Recovered) error {
 	deadline, listed := time.Now().Add(recoverTime), map[string]bool{}
 	for _, f := range files {
-		if listed[f.Name], state.Total = true, state.Total+f.Size; !r.seen[f.Name] && time.Now().Before(deadline) {
+		listed[f.Name], state.Total = true, state.Total+f.Size
+		if !r.seen[f.Name] && time.Now().Before(deadline) {
 			if err := s.readObject(ctx, r, f.Name); errors.Is(err, object.ErrDamaged) {
 				r.damaged = append(r.damaged, f.Name)
 			} else if err != nil && !errors.Is(err, fs.ErrNotExist) {

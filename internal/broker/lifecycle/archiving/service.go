@@ -75,7 +75,8 @@ func (s *Service) Lead(ctx context.Context) error {
 		if s.recheck.Swap(false) || time.Since(cleaned) >= min(s.store.Config().ArchiveGrace/8, time.Minute) {
 			cleaned, u.uncleaned = time.Now(), s.alone(ctx, func() error { return cmp.Or(u.clean(ctx), u.probeObjects(ctx)) })
 		}
-		if pause = min(2*pause+s.store.Config().RetentionPeriod, lastPause); err == nil {
+		pause = min(2*pause+s.store.Config().RetentionPeriod, lastPause)
+		if err == nil {
 			pause, err = 0, u.uncleaned
 		}
 		if ctx.Err() == nil {

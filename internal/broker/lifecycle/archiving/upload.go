@@ -202,7 +202,8 @@ func (u *uploader) addRecords(turn *diskbudget.Turn, w *object.Writer, q *queue.
 
 // send uploads and records the object that waits, if there is one.
 func (u *uploader) send(ctx context.Context) error {
-	if u.dropGivenUp(); u.unsent == nil {
+	u.dropGivenUp()
+	if u.unsent == nil {
 		return nil
 	}
 	bucket, o := u.store.Config().Archive, &u.unsent.add.Object
@@ -216,7 +217,8 @@ func (u *uploader) send(ctx context.Context) error {
 	}
 	u.Uploads.Add(1)
 	u.UploadedBytes.Add(o.Bytes)
-	if u.dropGivenUp(); u.unsent == nil {
+	u.dropGivenUp()
+	if u.unsent == nil {
 		return nil
 	}
 	if err := u.store.Do(ctx, &u.unsent.add); err != nil {

@@ -81,7 +81,8 @@ func (s *Service) verifyObject(ctx context.Context, series *archive.Series, numb
 	if err = s.readWhole(ctx, o); err != nil && !archiveread.Broken(err) {
 		return err
 	}
-	if v.Objects, v.Messages, v.Bytes = v.Objects+1, v.Messages+o.Messages, v.Bytes+o.Bytes; err == nil {
+	v.Objects, v.Messages, v.Bytes = v.Objects+1, v.Messages+o.Messages, v.Bytes+o.Bytes
+	if err == nil {
 		return nil
 	}
 	broken := Broken{Object: o.Name, Shard: s.store.Config().Name, Topic: series.Topic, Problem: err.Error()}

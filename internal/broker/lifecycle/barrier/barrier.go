@@ -207,7 +207,8 @@ func (s *Service) Ends(topic string, ids []int32) Offsets {
 	defer s.store.Shard.RUnlock()
 	ends, queues := Offsets{}, s.store.Queues.Topic([]byte(topic))
 	for _, id := range ids {
-		if ends[id] = 0; queues != nil && id >= 0 && int(id) < len(queues.Queues) {
+		ends[id] = 0
+		if queues != nil && id >= 0 && int(id) < len(queues.Queues) {
 			ends[id] = queues.Queues[id].End()
 		}
 	}

@@ -172,8 +172,11 @@ func (c *compaction) run(ctx context.Context, end message.QueueOffset) error {
 			if len(c.command.Gone) == compactionBatch {
 				err = c.commit(ctx)
 			}
-		} else if c.left++; ok && deletesKey(r) {
-			c.tombstones = e.Offset + 1
+		} else {
+			c.left++
+			if ok && deletesKey(r) {
+				c.tombstones = e.Offset + 1
+			}
 		}
 		return err == nil, err
 	})

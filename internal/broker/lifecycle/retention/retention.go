@@ -63,7 +63,8 @@ func (r *retention) tend(ctx context.Context) {
 	forDisk := s.largestDrop(use, own)
 	before, why := s.expired(forDisk.before)
 	if s.store.Replicated() {
-		if r.follow(); s.store.Term() == 0 {
+		r.follow()
+		if s.store.Term() == 0 {
 			clear(r.laggards)
 			s.held.Store(false)
 			r.report(use, own)
@@ -165,7 +166,8 @@ func (s *Service) expired(forDisk message.Position) (before message.Position, wh
 // sizes is how many bytes segments take on the disk, and how many of them retention can give up.
 func sizes(segments []commitlog.SegmentInfo) (total, most int64) {
 	for i, s := range segments {
-		if total += s.DiskBytes; i < len(segments)-1 {
+		total += s.DiskBytes
+		if i < len(segments)-1 {
 			most = total
 		}
 	}

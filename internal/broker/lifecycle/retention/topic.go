@@ -57,7 +57,8 @@ func (s *Service) runTopicRetention(ctx context.Context) error {
 		s.store.Shard.RUnlock()
 		if now != known || s.moving.Load() {
 			err := s.UpdateRetained(ctx)
-			if topics = s.keptTopics(topics); err == nil {
+			topics = s.keptTopics(topics)
+			if err == nil {
 				known = now
 			}
 			if failed(err) {
@@ -148,7 +149,8 @@ func (s *Service) finishedRetries(w *store.Window) (message.QueueOffset, error) 
 	start, groups := st.Queues.Start(), st.Offsets.GroupsOf(name)
 	done := w.High
 	for _, group := range groups {
-		if done = min(done, st.Offsets.Named(group, name).At(w.Queue.ID())); s.Leased != nil && s.Leased(group, name, w.Queue.ID()) {
+		done = min(done, st.Offsets.Named(group, name).At(w.Queue.ID()))
+		if s.Leased != nil && s.Leased(group, name, w.Queue.ID()) {
 			done = 0
 		}
 	}

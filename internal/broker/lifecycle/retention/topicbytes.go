@@ -99,7 +99,8 @@ func (s *Service) spread(topic string, queues int, from message.Position, to mar
 	}
 	bytes := to.bytes
 	for i, sum := range slices.Backward(sums) {
-		if bytes -= sum; sum > 0 || i > 0 && sums[i-1] > 0 { // where something begins or ends
+		bytes -= sum
+		if sum > 0 || i > 0 && sums[i-1] > 0 { // where something begins or ends
 			marks = append(marks, mark{from + message.Position(i)*step, bytes})
 		}
 	}

@@ -50,7 +50,8 @@ func (s *Service) Purge(ctx context.Context, topics []string, actor string) (mes
 		if len(trim.Items) == 0 {
 			continue
 		}
-		if trims = append(trims, trim); t.Compacted() { // older releases do not trim such a topic
+		trims = append(trims, trim)
+		if t.Compacted() { // older releases do not trim such a topic
 			if err := s.store.RequireFormat(ctx, entry.FormatRetention); err != nil {
 				return 0, err
 			}

@@ -106,7 +106,8 @@ func (t *Trail) withDetails(e entry, personal bool) Event {
 	if d.After != nil {
 		e.After = string(d.After)
 	}
-	if e.Cut = false; personal {
+	e.Cut = false
+	if personal {
 		e.Personal = string(d.Personal)
 	}
 	return e.Event

@@ -27,7 +27,8 @@ func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
 			for _, e := range list {
 				all += e.Name
 			}
-			if q.Cursor = next; next == "" {
+			q.Cursor = next
+			if next == "" {
 				return all
 			}
 		}

@@ -150,7 +150,8 @@ func (c *census) readGroup(g *sample.Group) {
 		if !c.readLag(g.Name, &s, counts, counts && len(members) > 0) {
 			continue
 		}
-		if s.Dropped = !counts; counts {
+		s.Dropped = !counts
+		if counts {
 			s.LagAge, s.ReadyAge = c.ages.found()
 			g.Lag, g.InFlight, g.LagAge = g.Lag+s.Lag, g.InFlight+s.InFlight, max(g.LagAge, s.LagAge)
 		}
@@ -171,7 +172,8 @@ func byParent(list []sample.Subscription) []sample.Subscription {
 	var merged []sample.Subscription
 	for _, s := range list {
 		if parent, _, lite := queue.SplitLite(s.Topic); lite {
-			if s.Topic = parent; s.Dropped {
+			s.Topic = parent
+			if s.Dropped {
 				continue
 			}
 		}
@@ -237,7 +239,8 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 		if at != offset.None {
 			s.Lost, s.Done = s.Lost+lost, s.Done+int64(at)
 		}
-		if at = max(at, q.Min()); stored == 0 {
+		at = max(at, q.Min())
+		if stored == 0 {
 			continue
 		}
 		pulled := max(at, delivered)

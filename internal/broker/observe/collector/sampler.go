@@ -174,7 +174,8 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 
 // readFloods fills in who is slowed or held.
 func (s *Sampler) readFloods(r *sample.Replica) {
-	if r.Degradation, r.HeldBytes = s.src.Node.Degradation(), s.src.Node.HeldBytes(); s.leads() {
+	r.Degradation, r.HeldBytes = s.src.Node.Degradation(), s.src.Node.HeldBytes()
+	if s.leads() {
 		r.Slowed, r.Breakers, r.DiskDelays = s.src.Throttle.Slowed(), s.src.Breakers.Tripped(), s.diskDelays()
 	}
 }

@@ -140,7 +140,8 @@ func (z *sizes) readOlder(q *queueSize, s queueState, spacing message.QueueOffse
 	if !complete {
 		return false
 	}
-	if older := (mark{from, first.appended - bytes}); len(q.marks) > 1 && q.marks[1].offset-first.offset < spacing {
+	older := (mark{from, first.appended - bytes})
+	if len(q.marks) > 1 && q.marks[1].offset-first.offset < spacing {
 		q.marks[0] = older
 	} else {
 		q.marks = slices.Insert(q.marks, 0, older)
@@ -203,7 +204,8 @@ func (c *census) readUsage(r *sample.Reading) {
 	c.sizes.forgetDeleted()
 	b := budget{firstReads: 1 << 13, entries: 1 << 20}
 	for i, t := range c.topics {
-		if r.Topics[i].Warnings = c.Meters.Warnings(t.queues); r.Topics[i].Stored > 0 {
+		r.Topics[i].Warnings = c.Meters.Warnings(t.queues)
+		if r.Topics[i].Stored > 0 {
 			r.Topics[i].Size = c.sizes.measure(t.queues, &b)
 		}
 		if series := c.Store.Archive.Of(r.Topics[i].Name); series != nil {

@@ -36,7 +36,8 @@ func (s *stalls) last(key stallKey) (stall, bool) {
 func (s *stalls) note(key stallKey, message int64) {
 	now := time.Now()
 	found, ok := s.last(key)
-	if found.seen = now; !ok || found.message != message {
+	found.seen = now
+	if !ok || found.message != message {
 		found.message, found.since = message, now
 	}
 	if s.next == nil {

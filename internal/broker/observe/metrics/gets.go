@@ -73,7 +73,8 @@ func (m *Meters) Delivered() map[store.Pair]Delivered {
 	defer m.mu.Unlock()
 	all := make(map[store.Pair]Delivered, len(m.tallies))
 	for k, t := range m.tallies {
-		if topic, group, _ := strings.Cut(k.key, "@"); k.set == StatGroupGets && t.count.Load() > 0 {
+		topic, group, _ := strings.Cut(k.key, "@")
+		if k.set == StatGroupGets && t.count.Load() > 0 {
 			all[store.Pair{Group: group, Topic: topic}] = Delivered{Count: t.count.Load(), Bytes: t.bytes.Load(), ByCommits: t.committed.Load()}
 		}
 	}

@@ -24,7 +24,8 @@ func (m *Meters) Jumped(group, topic string, messages int64, cause string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	j := m.jumps[group]
-	if j.at = time.Now(); messages >= j.Messages {
+	j.at = time.Now()
+	if messages >= j.Messages {
 		j.Jump = sample.Jump{Topic: topic, Messages: messages, Cause: cause}
 	}
 	m.jumps[group] = j

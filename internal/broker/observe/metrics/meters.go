@@ -155,7 +155,8 @@ func (m *Meters) takePuts(puts map[string]stats.Reading) {
 			before = stats.Reading{}
 			delete(m.meters, k)
 		}
-		if before.At = m.ticked; m.last != nil && (before.Count != r.Count || m.meters[k] != nil) {
+		before.At = m.ticked
+		if m.last != nil && (before.Count != r.Count || m.meters[k] != nil) {
 			m.take(k, before, r)
 		}
 	}
@@ -274,7 +275,8 @@ func (m *Meters) Rates(name, key string) (Rates, error) {
 		if set != StatTopicPuts {
 			before = stats.Reading{}
 		}
-		if before.At = m.ticked; known && m.ticked > 0 && before.Count < now.Count {
+		before.At = m.ticked
+		if known && m.ticked > 0 && before.Count < now.Count {
 			meter.Take(before)
 		} else {
 			return Rates{}, refusal.New(refusal.Internal, "The stats <%s> <%s> not exist", name, key)

@@ -50,14 +50,16 @@ func (t *Table) arbitrate(c *Client, h *Heartbeat) (changed []string, accepted b
 		switch {
 		case !c.mayReplace(other):
 		case h.IfAbsent:
-			if accepted = false; c.seen.After(other.seen) { // the heartbeat still shows that the client lives
+			accepted = false
+			if c.seen.After(other.seen) { // the heartbeat still shows that the client lives
 				other.seen = c.seen
 			}
 		case other.provisional:
 			changed = append(changed, t.leaveLocked(other, "", "", true)...)
 		}
 	}
-	if c.provisional = h.IfAbsent; !accepted {
+	c.provisional = h.IfAbsent
+	if !accepted {
 		changed = t.leaveLocked(c, "", "", true)
 	}
 	return changed, accepted

@@ -54,7 +54,8 @@ func (t *Table) addMember(c *Client, n *Consumer) {
 // removeMember takes a member out of a group. REQUIRES: mu.
 func (t *Table) removeMember(c *Client, group string) {
 	r := t.rosters[group]
-	if r.remove(c, c.consumers[group]); r.members == 0 {
+	r.remove(c, c.consumers[group])
+	if r.members == 0 {
 		delete(t.rosters, group)
 	}
 	delete(c.consumers, group)
@@ -76,7 +77,8 @@ var emptyRoster roster
 func (r *roster) add(c *Client, n *Consumer) {
 	defer r.update(c.ID, r.shape())
 	r.byID[c.ID] = append(r.byID[c.ID], c)
-	if r.members++; n.Model == Broadcasting {
+	r.members++
+	if n.Model == Broadcasting {
 		r.broadcast++
 	}
 	if n.subgroup != "" {
@@ -85,7 +87,8 @@ func (r *roster) add(c *Client, n *Consumer) {
 	if c.grpc() {
 		return
 	}
-	if put(&r.classic, c); n.Type != ConsumePop {
+	put(&r.classic, c)
+	if n.Type != ConsumePop {
 		put(&r.pullers, c)
 	}
 }
@@ -95,7 +98,8 @@ func (r *roster) remove(c *Client, n *Consumer) {
 	if r.byID[c.ID] = slices.DeleteFunc(r.byID[c.ID], func(other *Client) bool { return other == c }); len(r.byID[c.ID]) == 0 {
 		delete(r.byID, c.ID)
 	}
-	if r.members--; n.Model == Broadcasting {
+	r.members--
+	if n.Model == Broadcasting {
 		r.broadcast--
 	}
 	unlink(r.subgroups, n.subgroup, c)

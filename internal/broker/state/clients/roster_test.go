@@ -55,7 +55,8 @@ func TestTheRosterAgreesWithTheMembers(t *testing.T) {
 	}
 	var reported shape
 	for range 2000 {
-		if c := all[random.IntN(len(all))]; random.IntN(2) == 0 {
+		c := all[random.IntN(len(all))]
+		if random.IntN(2) == 0 {
 			table.leave(c, "", "G", false)
 		} else {
 			table.beat(c, &Heartbeat{Consumers: []*Consumer{{

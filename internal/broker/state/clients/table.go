@@ -196,7 +196,8 @@ func (t *Table) Consumer(c *Client, group string) *Consumer {
 // Unregister takes a client out of the groups it names (UNREGISTER_CLIENT), and gives its queue locks back. c is the client as far as the connection
 // has said in a heartbeat that it is the one; else nil.
 func (t *Table) Unregister(c *Client, id, producer, consumer string) {
-	if t.noteLeft(consumer, id); c != nil {
+	t.noteLeft(consumer, id)
+	if c != nil {
 		for _, g := range t.leave(c, producer, consumer, false) {
 			t.changed(g)
 		}

@@ -66,7 +66,8 @@ func (t Table[T]) walk(s *Store, from string, next func(*record.Table, string, i
 			rows := next(s.store.Records.Table(string(t)), key, page)
 			s.store.Shard.RUnlock()
 			for _, r := range rows {
-				if key = r.Key; !yield(t.decode(s, r)) {
+				key = r.Key
+				if !yield(t.decode(s, r)) {
 					return
 				}
 			}

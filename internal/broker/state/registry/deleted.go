@@ -17,7 +17,8 @@ type Deleted struct {
 // Remember keeps a deleted group for as long as it is in use. REQUIRES: Changing.
 func (reg *Registry) Remember(d Deleted) {
 	maps.DeleteFunc(reg.deleted, func(_ string, old Deleted) bool { return !old.InUse() })
-	if reg.deleted[d.Group.Name] = d; !d.InUse() {
+	reg.deleted[d.Group.Name] = d
+	if !d.InUse() {
 		delete(reg.deleted, d.Group.Name)
 	}
 }

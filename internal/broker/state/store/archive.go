@@ -76,7 +76,8 @@ func (s *Store) ArchivedSince(q *queue.Queue, offset message.QueueOffset) (ms in
 func (w *Window) Around(ms int64) (from, until message.QueueOffset) {
 	view, id := w.s.Archive, w.Queue.ID()
 	series := view.Of(w.Queue.Topic().Name)
-	if from, until = w.Low, w.High; series == nil {
+	from, until = w.Low, w.High
+	if series == nil {
 		return from, until
 	}
 	if n, _, err := view.Search(series, series.Live, func(o *entry.Object) bool { return o.Newest >= ms }); err == nil && n > series.Live {

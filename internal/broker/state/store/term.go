@@ -39,7 +39,8 @@ func (s *Store) Following() <-chan struct{} {
 	if !s.Replicated() {
 		return nil
 	}
-	if changed := s.Shard.StatusChanged(); !s.Shard.Leads() {
+	changed := s.Shard.StatusChanged()
+	if !s.Shard.Leads() {
 		return changed
 	}
 	return nil

@@ -127,7 +127,8 @@ func (l *line) at(wall, real int64) (now, jumped int64) {
 		return wall, c.jumped
 	}
 	n := c.next(wall-real, real, l.hold)
-	if n.jumped = c.jumped; n.ahead-c.ahead > clockStep.Milliseconds() || c.ahead-n.ahead > clockStep.Milliseconds() {
+	n.jumped = c.jumped
+	if n.ahead-c.ahead > clockStep.Milliseconds() || c.ahead-n.ahead > clockStep.Milliseconds() {
 		n.jumped += n.ahead - c.ahead
 	}
 	if n.ahead != c.ahead || n.since != c.since || n.doubt != c.doubt || c.other-n.other > clockDrift.Milliseconds() {

@@ -219,7 +219,8 @@ func (l *List) Serve() {
 
 // Resume ends a pause, and retries the request if it still waits.
 func (p *Poll) Resume() {
-	if p.Paused = false; p.Parked() {
+	p.Paused = false
+	if p.Parked() {
 		p.request.Retry(false)
 	}
 }

@@ -42,7 +42,8 @@ func (s *Service) Adopt(ctx context.Context, raw []byte, host netip.AddrPort) (A
 			return Adopted{}, err
 		}
 		rec = new(*rec)
-		if all = append(all, rec); isParked(rec) || wasParked(rec) {
+		all = append(all, rec)
+		if isParked(rec) || wasParked(rec) {
 			doubtful = append(doubtful, rec)
 		}
 	}
@@ -180,7 +181,8 @@ func (a *adopter) adoptArrival(ctx context.Context, rec *message.Record, has *co
 		if err := a.send(r); err != nil {
 			return err
 		}
-		if a.counts.Arrivals++; has != nil {
+		a.counts.Arrivals++
+		if has != nil {
 			a.note(rec)
 		}
 	}

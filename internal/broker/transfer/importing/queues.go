@@ -62,7 +62,8 @@ func (s *Service) Contents() (c Contents) {
 	}
 	for row := range cursors.Ascend(s.Records, "") {
 		topic, number, isQueue := strings.Cut(row.Key, "/")
-		if c.Sealed = c.Sealed || !isQueue; !isQueue {
+		c.Sealed = c.Sealed || !isQueue
+		if !isQueue {
 			continue
 		}
 		i, ok := known[row.Key]
@@ -215,7 +216,8 @@ func (s *Service) differingOffsets(offsets []Offset) (changes []OffsetChange, er
 			return nil, refusal.New(refusal.GroupNotFound, "shard %s has no group %.255s", st.Config().Name, o.Group)
 		}
 		stored := st.Offsets.Named(o.Group, o.Topic).At(o.Queue)
-		if o.Offset = min(o.Offset, int64(q.End())); stored == offset.None {
+		o.Offset = min(o.Offset, int64(q.End()))
+		if stored == offset.None {
 			changes = append(changes, OffsetChange{o, -1})
 		} else if int64(stored) != o.Offset {
 			changes = append(changes, OffsetChange{o, int64(stored)})

@@ -62,7 +62,8 @@ func parse(raw []byte) iter.Seq2[*message.Record, error] {
 				yield(nil, refusal.New(refusal.MessageIllegal, "%s cannot be read: %v", describe(rec), err))
 				return
 			}
-			if raw = raw[n:]; !yield(rec, nil) {
+			raw = raw[n:]
+			if !yield(rec, nil) {
 				return
 			}
 		}

@@ -66,7 +66,8 @@ func (m *Message) parse(b []byte) (rest []byte, err error) {
 	}
 	be, flags := binary.BigEndian, b[headerBytes-1]
 	*m = Message{Entry: takeover.Entry{Term: be.Uint64(b), Index: be.Uint64(b[8:])}, Number: int(be.Uint32(b[16:])), Committed: flags&isCommitted != 0}
-	if rest = b[headerBytes:]; flags&hasCommand != 0 {
+	rest = b[headerBytes:]
+	if flags&hasCommand != 0 {
 		rest, err = m.parseCommand(rest)
 	}
 	if err == nil && flags&noRecord == 0 {

@@ -113,7 +113,8 @@ type writer struct {
 // resume reads the progress. The control shard has that of an earlier shard of this name.
 func (w *writer) resume(r Request) {
 	inheritedKey := r.Cluster + "/" + w.Store.Config().Name
-	if w.key = r.Cluster; r.Log != "" {
+	w.key = r.Cluster
+	if r.Log != "" {
 		w.key += "/" + r.Log
 		inheritedKey = w.key
 	}
@@ -141,7 +142,8 @@ func (w *writer) add(ctx context.Context, m *Message) (err error) {
 		return err
 	}
 	_, fromSpool := m.Command.(*entry.PutRecord)
-	if w.done.Entry, w.done.Record = m.Entry, m.Number; m.HasRecord() && (!known || !fromSpool) {
+	w.done.Entry, w.done.Record = m.Entry, m.Number
+	if m.HasRecord() && (!known || !fromSpool) {
 		w.done.Messages++
 	}
 	if len(changes) > 0 {
@@ -209,7 +211,8 @@ func (w *writer) store(ctx context.Context, m *Message) error {
 			err = w.send(ctx, m)
 		}
 	}
-	if topic, _ := m.Destination(); errors.Is(err, store.ErrCold) || err != nil && refusal.Of(err).Reason == refusal.TopicNotFound {
+	topic, _ := m.Destination()
+	if errors.Is(err, store.ErrCold) || err != nil && refusal.Of(err).Reason == refusal.TopicNotFound {
 		err = refusal.New(refusal.TopicNotFound, "shard %s has no topic %s: create it there, and repeat the command", w.Store.Config().Name, topic)
 	}
 	return err

@@ -181,7 +181,8 @@ func haStatus(ctx context.Context, r *request) *protocol.Command {
 		for _, f := range r.opts.Followers(ctx) {
 			f.SlaveAckOffset = max(info.MasterCommitLogMaxOffset-f.Diff, 0)
 			f.TransferFromWhere = f.SlaveAckOffset
-			if info.HaConnectionInfo = append(info.HaConnectionInfo, f); f.InSync {
+			info.HaConnectionInfo = append(info.HaConnectionInfo, f)
+			if f.InSync {
 				info.InSyncSlaveNums++
 			}
 		}

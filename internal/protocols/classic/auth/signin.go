@@ -43,7 +43,8 @@ func (g *Guard) Screen(s *remoting.Session, c *protocol.Command, in *SignIn) (se
 	err := admission.Authenticated(g.loop.Admission(), &id)
 	switch {
 	case err == nil:
-		if s.SignIn(); signed {
+		s.SignIn()
+		if signed {
 			in.accessKey, in.key, in.changes = bytes.Clone(accessKey), id.Key, state.Records.Changes()
 		}
 		return true, nil
@@ -77,7 +78,8 @@ func (in *SignIn) proves(state *admission.State, accessKey []byte) bool {
 
 // delay has the request at hand served again after admission.GuessDelay.
 func (in *SignIn) delay(s *remoting.Session) {
-	if s.Hold(); in.delayed {
+	s.Hold()
+	if in.delayed {
 		return
 	}
 	in.delayed = true

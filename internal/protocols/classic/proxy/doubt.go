@@ -40,12 +40,14 @@ func (p *proxy) bound() bound {
 // stored notes the positions in an answer for the client.
 func (p *proxy) stored(positions []message.Position) {
 	t := &p.told
-	if t.add(positions); len(t.positions) <= t.limit {
+	t.add(positions)
+	if len(t.positions) <= t.limit {
 		return
 	}
 	oldest, requests := t.newest, len(p.queue)
 	for r := range p.sent.all {
-		if requests++; r.isSend() {
+		requests++
+		if r.isSend() {
 			oldest = min(oldest, r.bound.after)
 		}
 	}

@@ -12,7 +12,8 @@ import (
 func TestToldPositionsAreBounded(t *testing.T) {
 	var told told
 	for at := range message.Position(3 * maxTold) {
-		if told.add([]message.Position{at + 1}); len(told.positions) > told.limit {
+		told.add([]message.Position{at + 1})
+		if len(told.positions) > told.limit {
 			told.forget(0, 1)
 		}
 		require.LessOrEqual(t, len(told.positions), 2*maxTold)

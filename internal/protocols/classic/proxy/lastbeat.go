@@ -33,10 +33,12 @@ func (p *proxy) note(code int32, frame []byte) {
 		if err != nil || data.ClientID == "" {
 			return
 		}
-		if l.signed = nil; c.Ext.Text(protocol.FieldAccessKey) != "" || c.Ext.Text(protocol.FieldSecurityToken) != "" {
+		l.signed = nil
+		if c.Ext.Text(protocol.FieldAccessKey) != "" || c.Ext.Text(protocol.FieldSecurityToken) != "" {
 			l.signed = slices.Clone(frame)
 		}
-		if l.at = time.Now(); !data.WithoutSub || data.HeartbeatFingerprint == 0 {
+		l.at = time.Now()
+		if !data.WithoutSub || data.HeartbeatFingerprint == 0 {
 			l.data, l.language, l.version, l.flag = data, c.Language, c.Version, c.Flag
 		}
 	case protocol.ReqUnregisterClient:

@@ -110,7 +110,8 @@ func (p *proxy) serve(c *protocol.Command) {
 		p.direct().Serve(&silent)
 	}
 	if p.local == nil || !p.leaving.IsZero() || w.loop.Term() != p.to.Term {
-		if p.enqueue(p.keep(c, false)); p.leaving.IsZero() || !p.timed { // leaving looks at all that is unanswered: not for each request
+		p.enqueue(p.keep(c, false))
+		if p.leaving.IsZero() || !p.timed { // leaving looks at all that is unanswered: not for each request
 			p.advance()
 		} else {
 			p.serveCutOff()
@@ -183,10 +184,12 @@ func (p *proxy) answered(opaque int32, v Verdict) (final bool) {
 		p.takeBack(r)
 		p.spend()
 	default:
-		if final = true; r.isSend() {
+		final = true
+		if r.isSend() {
 			p.stored(v.Stored)
 		}
-		if p.account(-r.size()); r.direct {
+		p.account(-r.size())
+		if r.direct {
 			p.copies.free(r)
 		}
 	}
@@ -198,7 +201,8 @@ func (p *proxy) answered(opaque int32, v Verdict) (final bool) {
 
 // spend says that the way to the leader is of no more use.
 func (p *proxy) spend() {
-	if p.spent = true; p.leaving.IsZero() {
+	p.spent = true
+	if p.leaving.IsZero() {
 		p.leaving = time.Now()
 		p.soon()
 	}
@@ -274,7 +278,8 @@ func (p *proxy) attach(leader broker.Leader, in *inquiry) {
 	p.to = leader
 	beat, user := p.replay()
 	if !leader.Here {
-		if p.hop = p.dial(in, user); beat != nil {
+		p.hop = p.dial(in, user)
+		if beat != nil {
 			p.hop.send(beat.Append(nil), 0)
 		}
 		return
@@ -282,7 +287,8 @@ func (p *proxy) attach(leader broker.Leader, in *inquiry) {
 	p.local = &Link{p: p}
 	p.local.conn = p.w.handler.NewConn(p.s, p.local)
 	caller := p.local.conn.Caller()
-	if caller.Relay = p.localRelay(p.local); beat != nil {
+	caller.Relay = p.localRelay(p.local)
+	if beat != nil {
 		p.local.conn.ServeAs(cmp.Or(user, &caller.Identity), beat)
 	}
 }
@@ -343,7 +349,8 @@ func (p *proxy) leave(next broker.Leader) {
 	if time.Since(p.leaving) < wait {
 		return
 	}
-	if p.detach(); unsafe {
+	p.detach()
+	if unsafe {
 		p.giveUp(errFateUnknown)
 		return
 	}

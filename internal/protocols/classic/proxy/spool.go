@@ -76,7 +76,8 @@ func (p *proxy) answerRoute(r *pending) bool {
 		return false
 	}
 	available := false
-	if w.loop.Unlocked(func() { available = w.node.opts.RefreshRoute(c.Ext.Text("topic")) }); !available {
+	w.loop.Unlocked(func() { available = w.node.opts.RefreshRoute(c.Ext.Text("topic")) })
+	if !available {
 		return false
 	}
 	p.direct().ServeRoute(c)

@@ -10,7 +10,8 @@ type unanswered struct {
 type pendingList struct{ first, last *pending }
 
 func (l *pendingList) push(r *pending) {
-	if r.next = nil; l.first == nil {
+	r.next = nil
+	if l.first == nil {
 		l.first = r
 	} else {
 		l.last.next = r

@@ -12,7 +12,8 @@ func With(address string, pairs ...string) string {
 	path, query, _ := strings.Cut(address, "?")
 	values, _ := url.ParseQuery(query) // what cannot be read is dropped
 	for i := 0; i < len(pairs); i += 2 {
-		if values.Del(pairs[i]); pairs[i+1] != "" {
+		values.Del(pairs[i])
+		if pairs[i+1] != "" {
 			values.Set(pairs[i], shownParam(pairs[i], pairs[i+1]))
 		}
 	}

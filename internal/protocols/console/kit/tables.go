@@ -109,7 +109,8 @@ func Sorted[T any](k *Kit, t *ui.Table, items []T, orders []Order[T]) []T {
 		} else {
 			column.URL = k.Here("sort", "-"+o.Name, "page", "")
 		}
-		if column.Sorted = "descending"; (o.Value == nil) != reverse {
+		column.Sorted = "descending"
+		if (o.Value == nil) != reverse {
 			column.Sorted = "ascending"
 		}
 	}

@@ -247,7 +247,8 @@ func Cut(limit int, text string) (_ string, cut bool) {
 		case 0, '"', '\'', '&', '+', '<', '>':
 			limit -= len("&#34;")
 		default:
-			if limit -= utf8.RuneLen(r); hidden(r) {
+			limit -= utf8.RuneLen(r)
+			if hidden(r) {
 				limit -= markBytes
 			}
 		}

@@ -73,7 +73,8 @@ func (r *Record) appendProperties(dst []byte, fifo bool) []byte {
 			continue
 		}
 		dst = append(strconv.AppendInt(append(dst, encodedHeader...), int64(i), 10), 1)
-		if dst = append(b64.AppendEncode(dst, h.Name), ':'); h.Value == nil {
+		dst = append(b64.AppendEncode(dst, h.Name), ':')
+		if h.Value == nil {
 			dst = append(dst, '-')
 		}
 		dst = append(b64.AppendEncode(dst, h.Value), 2)
@@ -82,7 +83,8 @@ func (r *Record) appendProperties(dst []byte, fifo bool) []byte {
 }
 
 func appendKey(dst, key []byte, fifo bool) []byte {
-	if dst = appendProperty(dst, message.PropertyKeys, key); fifo {
+	dst = appendProperty(dst, message.PropertyKeys, key)
+	if fifo {
 		dst = appendProperty(dst, message.PropertyShardingKey, key)
 	}
 	return dst

@@ -74,7 +74,8 @@ func unpackSnappy(m *memory.Meter, packed []byte, limit int) (plain []byte, size
 	defer func() { m.Drop(len(plain)) }() // the caller counts the result
 	for len(packed) > 0 {
 		block := packed
-		if packed = nil; framed {
+		packed = nil
+		if framed {
 			if len(block) < 4 || int64(binary.BigEndian.Uint32(block)) > int64(len(block)-4) {
 				return plain, size, errBlock
 			}

@@ -108,7 +108,8 @@ func (c *Coordinator) lock(name string) *group {
 			c.groups[name] = g
 		}
 		c.mu.Unlock()
-		if g.mu.Lock(); !g.dropped {
+		g.mu.Lock()
+		if !g.dropped {
 			return g
 		}
 		g.mu.Unlock()

@@ -38,7 +38,8 @@ func (r *rig) Save(_ context.Context, group string, members []Stored) error {
 	if r.broken != nil {
 		return r.broken
 	}
-	if r.stored[group] = members; len(members) == 0 {
+	r.stored[group] = members
+	if len(members) == 0 {
 		delete(r.stored, group)
 	}
 	return nil

@@ -166,7 +166,8 @@ func (g *group) current(r Ref) (*member, error) {
 func (g *group) add(said Member, p Presence) *member {
 	m := &member{presence: p}
 	g.set(m, said)
-	if g.members[m.ID] = m; m.InstanceID != "" {
+	g.members[m.ID] = m
+	if m.InstanceID != "" {
 		g.instances[m.InstanceID] = m
 	}
 	g.c.members.Add(1)
@@ -255,7 +256,8 @@ func (g *group) restore(stored []Stored) {
 		return
 	}
 	for _, s := range stored {
-		if g.touch(g.add(s.Member, g.c.attach(g.name, &s.Member))); s.Leads {
+		g.touch(g.add(s.Member, g.c.attach(g.name, &s.Member)))
+		if s.Leads {
 			g.leader = s.ID
 		}
 	}

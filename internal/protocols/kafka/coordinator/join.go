@@ -144,7 +144,8 @@ func (g *group) checkJoin(r *JoinRequest, fresh bool) (old *member, err error) {
 	if g.c.life.Err() != nil {
 		return nil, code.NotCoordinator
 	}
-	if old = g.instances[r.InstanceID]; !fresh {
+	old = g.instances[r.InstanceID]
+	if !fresh {
 		if old, err = g.find(Ref{MemberID: r.ID, InstanceID: r.InstanceID}); err != nil {
 			return nil, err
 		}
@@ -175,7 +176,8 @@ func (g *group) supports(protocol string, except *member) bool {
 // replace adds a member in the place of an earlier process with its instance ID, which may be nil.
 func (g *group) replace(old *member, said Member, p Presence) *member {
 	if old != nil {
-		if g.remove(old, code.FencedInstanceID); g.leader == old.ID {
+		g.remove(old, code.FencedInstanceID)
+		if g.leader == old.ID {
 			g.leader = said.ID
 		}
 	}
@@ -212,7 +214,8 @@ func (g *group) rebalanceTimeout() (longest time.Duration) {
 func (g *group) endJoins() {
 	joined := false
 	for _, m := range g.members {
-		if joined = joined || m.joining != nil; m.joining == nil && m.InstanceID == "" {
+		joined = joined || m.joining != nil
+		if m.joining == nil && m.InstanceID == "" {
 			g.remove(m, code.UnknownMemberID)
 		}
 	}

@@ -75,7 +75,8 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	return func(batch *kv.Batch) {
 		be := binary.BigEndian
 		for xid, b := range branches {
-			if key := []byte(openPrefix + xid); b == nil {
+			key := []byte(openPrefix + xid)
+			if b == nil {
 				batch.Delete(key)
 			} else {
 				batch.Set(key, b.AppendBody(append(be.AppendUint64(nil, uint64(b.Time)), byte(b.Heuristic))))

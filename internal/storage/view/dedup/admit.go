@@ -109,7 +109,8 @@ func (v *View) FoldBatch(at shard.At, term uint64, b *shard.Batch) bool {
 		if !ok || b.Msgs[c.Msg].Omitted {
 			continue
 		}
-		if number := w.arrivals.take(term); known && !b.Msgs[c.Msg].Gone {
+		number := w.arrivals.take(term)
+		if known && !b.Msgs[c.Msg].Gone {
 			at.Position = b.Position(int(c.Msg))
 			w.append(c.Value, at, number)
 		}

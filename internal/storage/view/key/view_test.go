@@ -421,7 +421,8 @@ func BenchmarkAppend(b *testing.B) {
 	v := New(slog.New(slog.DiscardHandler))
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		if v.Append(uint64(i)<<20, shard.At{Position: message.Position(i), Time: 1}); len(v.fresh) == 32 {
+		v.Append(uint64(i)<<20, shard.At{Position: message.Position(i), Time: 1})
+		if len(v.fresh) == 32 {
 			v.fresh = nil
 		}
 	}

@@ -174,7 +174,8 @@ func (f *FIFO) block(m *Queued, attempt string) {
 	if g.index >= 0 {
 		heap.Remove(&f.ready, g.index)
 	}
-	if g.attempt = attempt; attempt != "" {
+	g.attempt = attempt
+	if attempt != "" {
 		f.attempts[attempt] = append(f.attempts[attempt], g)
 	}
 }
@@ -258,7 +259,8 @@ func (f *FIFO) remove(m *Queued) {
 	case g.index >= 0:
 		heap.Fix(&f.ready, g.index)
 	}
-	if delete(f.messages, m.Offset); len(f.messages) == 0 {
+	delete(f.messages, m.Offset)
+	if len(f.messages) == 0 {
 		q.fifo = nil
 		if v.fifos[q.table]--; v.fifos[q.table] == 0 {
 			delete(v.fifos, q.table)

@@ -11,7 +11,8 @@ import (
 // Oldest is the first of the messages of a queue that a group has popped and not acknowledged, and how many there are, in order or not.
 func (v *View) Oldest(group, topic string, queue int32) (first message.QueueOffset, out int) {
 	q := v.groups[group][topic].queue(queue)
-	if first = math.MaxInt64; q == nil {
+	first = math.MaxInt64
+	if q == nil {
 		return first, 0
 	}
 	if i := slices.IndexFunc(q.runs, func(l *lease) bool { return l.left != 0 }); i >= 0 {

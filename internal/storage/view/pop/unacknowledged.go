@@ -15,7 +15,8 @@ func (v *View) Unacknowledged(group, topic string) (leased, inOrder int, oldest 
 	}
 	oldest = math.MaxInt64
 	for _, q := range t.queues {
-		if leased += q.out; q.order != nil {
+		leased += q.out
+		if q.order != nil {
 			inOrder += bits.OnesCount64(q.order.left)
 		}
 		for _, l := range q.runs {

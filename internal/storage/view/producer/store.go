@@ -73,7 +73,8 @@ func (v *View) Load(s *kv.Store) error {
 func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	changes := make(map[Key][]byte, len(v.dirty)) // nil: removed
 	for k := range v.dirty {
-		if changes[k] = nil; v.find(k) != nil {
+		changes[k] = nil
+		if v.find(k) != nil {
 			changes[k] = v.find(k).bytes()
 		}
 	}

@@ -165,7 +165,8 @@ func (v *View) add(r *row) {
 
 func (v *View) remove(k Key) {
 	v.order.Remove(v.rows[k.Topic][k])
-	if delete(v.rows[k.Topic], k); len(v.rows[k.Topic]) == 0 {
+	delete(v.rows[k.Topic], k)
+	if len(v.rows[k.Topic]) == 0 {
 		delete(v.rows, k.Topic)
 	}
 	v.dirty[k] = struct{}{}

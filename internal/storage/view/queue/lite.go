@@ -54,7 +54,8 @@ func (x *liteIndex) remove(t *Topic) {
 		return
 	}
 	delete(x.byParent[parent], t)
-	if x.count--; len(x.byParent[parent]) == 0 {
+	x.count--
+	if len(x.byParent[parent]) == 0 {
 		delete(x.byParent, parent)
 	}
 }

@@ -163,7 +163,8 @@ func (c *cursor) fill() error {
 		if err != nil {
 			return err
 		}
-		if c.next, c.entries = no+1, chunk[:0]; len(chunk) == 0 || chunk[len(chunk)-1].Position >= c.to {
+		c.next, c.entries = no+1, chunk[:0]
+		if len(chunk) == 0 || chunk[len(chunk)-1].Position >= c.to {
 			c.next = c.end
 		}
 		for i, e := range chunk {

@@ -52,7 +52,8 @@ func parseTopicRow(b []byte) topicRow {
 	if len(b) > 12 {
 		r.kind = kind(b[12])
 	}
-	if r.retained = r.kind == newest; len(b) >= 30 {
+	r.retained = r.kind == newest
+	if len(b) >= 30 {
 		r.retained, r.thinned = b[13]&flagRetained != 0, b[13]&flagThinned != 0
 		r.floor, r.retainedAt = message.Position(binary.BigEndian.Uint64(b[14:])), message.Position(binary.BigEndian.Uint64(b[22:]))
 	}

@@ -85,7 +85,8 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	clear(v.dirty)
 	return func(b *kv.Batch) {
 		for k, value := range changes {
-			if key := []byte(prefix + k.Scope + "\x00" + k.Name); value == nil {
+			key := []byte(prefix + k.Scope + "\x00" + k.Name)
+			if value == nil {
 				b.Delete(key)
 			} else {
 				b.Set(key, []byte(*value))

@@ -117,7 +117,8 @@ func (a *Agenda) look() error {
 	a.view.news.until = end
 	a.state.RUnlock()
 	list, next, err := m.From(a.until, a.low)
-	if e := m.Close(); err == nil {
+	e := m.Close()
+	if err == nil {
 		err = e
 	}
 	if err != nil {

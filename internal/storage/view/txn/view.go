@@ -214,7 +214,8 @@ func (v *View) add(it *item) {
 func (v *View) end(it *item) {
 	delete(v.open, it.Position)
 	g := v.groups[it.Group]
-	if g.remove(it); g.empty() {
+	g.remove(it)
+	if g.empty() {
 		delete(v.groups, it.Group)
 	}
 	delete(v.changed, it.Position)

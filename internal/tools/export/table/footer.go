@@ -125,7 +125,8 @@ func (w *thriftWalker) list(depth int) error {
 	if n == 15 {
 		n, err = binary.ReadUvarint(w)
 	}
-	if w.items += int64(min(n, maxMetadataItems+1)); err == nil {
+	w.items += int64(min(n, maxMetadataItems+1))
+	if err == nil {
 		err = bounded.Check(w.items, maxMetadataItems, "items in its metadata")
 	}
 	for ; err == nil && n > 0; n-- {

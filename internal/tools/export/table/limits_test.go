@@ -145,7 +145,8 @@ func TestEachEncodingOfOtherProgramsPassesTheChecks(t *testing.T) {
 	var want []Message
 	for i := range 700 {
 		rows, want = append(rows, other{Flag: int32(i * i)}), append(want, Message{Flag: int32(i * i)})
-		if body := fmt.Sprint("order ", i*i); i%5 > 0 {
+		body := fmt.Sprint("order ", i*i)
+		if i%5 > 0 {
 			keys := strings.Fields(strings.Repeat(body+" ", i%5))
 			rows[i].Body, rows[i].Keys, want[i].Body, want[i].Keys = &body, keys, []byte(body), keys
 		}

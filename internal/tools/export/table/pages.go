@@ -162,7 +162,8 @@ func decompress(codec format.CompressionCodec, packed []byte, size int) (plain [
 		return nil, err
 	}
 	buffer := bytes.NewBuffer(make([]byte, 0, size+1+bytes.MinRead))
-	if _, err = buffer.ReadFrom(io.LimitReader(stream, int64(size)+1)); buffer.Len() > size {
+	_, err = buffer.ReadFrom(io.LimitReader(stream, int64(size)+1))
+	if buffer.Len() > size {
 		err = errPage
 	}
 	return buffer.Bytes(), err

@@ -211,7 +211,8 @@ func (c *column) readInto(row *partialRow) error {
 		if err := row.add(c.role, c.pending[0]); err != nil {
 			return err
 		}
-		if c.pending = c.pending[1:]; c.leaf.MaxRepetitionLevel == 0 {
+		c.pending = c.pending[1:]
+		if c.leaf.MaxRepetitionLevel == 0 {
 			return nil
 		}
 	}
@@ -222,7 +223,8 @@ func (row *partialRow) add(role int, v parquet.Value) error {
 	if v.Kind() == parquet.ByteArray {
 		content = v.ByteArray()
 	}
-	if row.values++; role == columnBody {
+	row.values++
+	if role == columnBody {
 		row.body += len(content)
 	} else {
 		row.text += len(content)

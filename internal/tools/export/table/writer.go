@@ -159,7 +159,8 @@ func (w *Writer) Flush() error {
 		clear(w.pending[i]) // the values would keep their records in memory
 		w.pending[i] = w.pending[i][:0]
 	}
-	if w.flushed = w.size; w.size-w.grouped < groupBytes {
+	w.flushed = w.size
+	if w.size-w.grouped < groupBytes {
 		return nil
 	}
 	w.grouped = w.size

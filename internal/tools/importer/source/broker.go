@@ -160,7 +160,8 @@ func (b *Broker) DrainedBounds(ctx context.Context, t *protocol.TopicConfig) (ra
 			if err == nil {
 				err = h.Decode(&answer.Ext)
 			}
-			if *into = max(h.Offset, 0); err != nil {
+			*into = max(h.Offset, 0)
+			if err != nil {
 				return nil, err
 			}
 		}

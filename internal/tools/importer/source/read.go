@@ -90,7 +90,8 @@ func (b *Broker) Read(ctx context.Context, ranges []*Range, v Visitor) error {
 // pull begins one, whose outcome goes into p and then to results, which has room. Pulls that begin together leave in one write.
 func (b *Broker) pull(ctx context.Context, r *Range, p *pulled, results chan<- *pulled) {
 	conn, err := b.c.conn(ctx, b.Address)
-	if p.r, p.records, p.err = r, p.records[:0], err; err != nil {
+	p.r, p.records, p.err = r, p.records[:0], err
+	if err != nil {
 		results <- p
 		return
 	}

@@ -89,7 +89,8 @@ func (p *parser) line(line string) error {
 		return nil
 	}
 	doc := strings.Join(p.doc, " ")
-	if p.doc = nil; doc == "" {
+	p.doc = nil
+	if doc == "" {
 		doc = comment
 	}
 	if body[0] == ' ' || body[0] == '\t' {

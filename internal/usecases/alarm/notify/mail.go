@@ -162,7 +162,8 @@ func (a *passwordAuth) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	offers := func(name string) bool {
 		return slices.ContainsFunc(server.Auth, func(offered string) bool { return strings.EqualFold(offered, name) })
 	}
-	if a.Auth = smtp.PlainAuth("", a.user, a.password, server.Name, false); offers("LOGIN") && !offers("PLAIN") {
+	a.Auth = smtp.PlainAuth("", a.user, a.password, server.Name, false)
+	if offers("LOGIN") && !offers("PLAIN") {
 		a.Auth = smtp.LoginAuth(a.user, a.password, server.Name, false)
 	}
 	return a.Auth.Start(server)

@@ -104,7 +104,8 @@ func (m *mailServer) serve(conn net.Conn) {
 		case verb == "AUTH" && !strings.Contains(m.mechanisms, mechanism):
 			answer = "504 5.7.4 Unrecognized authentication type"
 		case verb == "AUTH":
-			if answer = "235 welcome"; mechanism == "LOGIN" {
+			answer = "235 welcome"
+			if mechanism == "LOGIN" {
 				m.ask(c, "Username:")
 				m.ask(c, "Password:")
 			}

@@ -48,7 +48,8 @@ func payload(t Target, m *Message, now time.Time) any {
 		return object{"msgtype": "text", "text": object{"content": m.text(chatBytes, chatMarkup.Replace)}}
 	case Feishu:
 		body := object{"msg_type": "text", "content": object{"text": m.text(chatBytes, chatMarkup.Replace)}}
-		if stamp := strconv.FormatInt(now.Unix(), 10); t.Secret != "" {
+		stamp := strconv.FormatInt(now.Unix(), 10)
+		if t.Secret != "" {
 			body["timestamp"], body["sign"] = stamp, base64.StdEncoding.EncodeToString(mac(stamp+"\n"+t.Secret, nil))
 		}
 		return body

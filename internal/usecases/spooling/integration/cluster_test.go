@@ -107,7 +107,8 @@ func sendByClassic(t *testing.T, address, topic, properties, body string, sign *
 	defer conn.Close()
 	request := &protocol.Command{Code: protocol.ReqSendMessageV2, Version: protocol.ServerVersion, Body: []byte(body)}
 	(&protocol.SendMessageRequest{ProducerGroup: []byte("P"), Topic: []byte(topic), DefaultTopic: []byte("TBW102")}).EncodeShort(&request.Ext)
-	if request.Ext.Set("i", properties); sign != nil {
+	request.Ext.Set("i", properties)
+	if sign != nil {
 		sign.Sign(request)
 	}
 	a, err := conn.Call(t.Context(), request)
