@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -79,7 +80,7 @@ func send(ctx context.Context, b *broker.Broker, host string, now time.Time, m M
 		props = message.AppendProperty(props, name, all[name])
 	}
 	at := netip.MustParseAddrPort(host)
-	_, err := b.Send(ctx, &broker.Caller{Identity: broker.Identity{Addr: at}, Host: at}, &sending.Request{
+	_, err := b.Send(ctx, &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: at}, Host: at}, &sending.Request{
 		Topic: []byte(m.Topic), DefaultTopic: []byte(message.TopicAutoCreate), DefaultQueues: int32(m.Queue) + 1, QueueID: int32(m.Queue),
 		BornTime: now.UnixMilli(), MaxReconsume: -1, Properties: props, Body: m.Body,
 	})
@@ -208,4 +209,4 @@ func (s *Server) RefuseConnections(refuse bool) {
 }
 
 // caller is how the log names the test.
-var caller = &broker.Caller{Identity: broker.Identity{User: "metaqtest"}}
+var caller = &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "metaqtest"}}

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/broker/support/config"
@@ -137,7 +138,7 @@ func TestACallThatWaitsEndsWithItsContextOrTheBroker(t *testing.T) {
 
 func TestTheLogNamesTheCaller(t *testing.T) {
 	b := benchBroker(t)
-	c := &Caller{Identity: Identity{Protocol: "toy", Addr: tester.Addr}, Peer: quiet{}}
+	c := &Caller{Identity: Identity{Protocol: admission.Classic, Addr: tester.Addr}, Peer: quiet{}}
 	require.Equal(t, "10.0.0.1:5000", c.Actor())
 	require.NoError(t, b.Heartbeat(t.Context(), c, &clients.Heartbeat{ClientID: "c"}))
 	require.Equal(t, "c at 10.0.0.1:5000", c.Actor())

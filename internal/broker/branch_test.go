@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/branches"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
@@ -19,7 +20,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-var operator = &Caller{Identity: Identity{User: "ada", Role: Operator}}
+var operator = &Caller{Identity: Identity{Protocol: admission.Server, User: "ada", Role: Operator}}
 
 // branchRig has a message in T, and the empty topic Out.
 type branchRig struct{ *keeping }

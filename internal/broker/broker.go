@@ -416,3 +416,6 @@ func (b *Broker) Close() error {
 	}
 	return errors.Join(err, b.keys.Close())
 }
+
+// ServerCaller returns a caller with which the server acts by itself.
+func ServerCaller() *Caller { return &Caller{Identity: admission.ServerIdentity()} }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/transactions"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
@@ -275,7 +276,7 @@ func (p *dayProducer) step(traffic bool) {
 	if p.conn == nil {
 		if d.rng.IntN(2) == 0 {
 			p.peer = d.connect()
-			p.conn = &Caller{Identity: Identity{Addr: p.peer.addr}, Peer: p.peer}
+			p.conn = &Caller{Identity: Identity{Protocol: admission.Classic, Addr: p.peer.addr}, Peer: p.peer}
 			require.NoError(d.t, d.b.Heartbeat(d.t.Context(), p.conn, &clients.Heartbeat{ClientID: p.id, Producers: []string{"P"}}))
 		}
 		return

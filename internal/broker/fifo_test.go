@@ -165,7 +165,7 @@ func TestAFailingMessageHoldsUpOnlyItsMessageGroup(t *testing.T) {
 
 func TestTheLeaderKnowsThatAGRPCReceiveIsForAFIFOGroup(t *testing.T) {
 	f := newFIFO(t)
-	f.caller = &Caller{}
+	f.caller = ServerCaller()
 	f.caller.Protocol = admission.GRPC
 	f.produce("a1 a2 b1")
 	f.expect("a1", atMost(1))
@@ -359,7 +359,7 @@ func TestNothingIsLeftBehindWhenAGroupChangesItsKind(t *testing.T) {
 	f.expire()
 	require.Equal(t, 2, f.b.Gauges().Queued, "nobody pulls yet")
 	c := &clients.Consumer{Group: "G", Type: "CONSUME_PASSIVELY", Model: clients.Clustering, Subscriptions: []clients.Subscription{{Topic: "T"}}}
-	require.NoError(t, f.b.Heartbeat(t.Context(), &Caller{Peer: quiet{}}, &clients.Heartbeat{ClientID: "puller", Consumers: []*clients.Consumer{c}}))
+	require.NoError(t, f.b.Heartbeat(t.Context(), &Caller{Identity: Identity{Protocol: admission.Classic}, Peer: quiet{}}, &clients.Heartbeat{ClientID: "puller", Consumers: []*clients.Consumer{c}}))
 	f.expire()
 	require.EqualValues(t, 2, f.b.end(message.RetryTopic("G"), 0), "b3 and b4, for the members that pull")
 	require.Zero(t, f.backlog().Messages)

@@ -24,7 +24,7 @@ func testContext(t *testing.T) (context.Context, context.CancelFunc) {
 // hour is one in ms.
 const hour = int64(time.Hour / time.Millisecond)
 
-var tester = &Caller{Identity: Identity{User: "test", Addr: netip.MustParseAddrPort("10.0.0.1:5000")}, Host: netip.MustParseAddrPort("10.0.0.2:10911")}
+var tester = &Caller{Identity: Identity{Protocol: admission.Classic, User: "test", Addr: netip.MustParseAddrPort("10.0.0.1:5000")}, Host: netip.MustParseAddrPort("10.0.0.2:10911")}
 
 // admittedSend lets a test call the features below Loop.
 var admittedSend, _ = admission.CheckSend(new(admission.State), nil, &tester.Identity, new(admission.Load))

@@ -28,7 +28,7 @@ func (b *Broker) RecallAsOperator(ctx context.Context, c *Caller, r *timers.Reca
 
 // isAdminTool reports whether a request that producers make too has to be audited as an operator's. The classic protocol has one request code for both.
 func (l *Loop) isAdminTool(c *Caller) bool {
-	return c.Protocol == admission.Classic && l.Admission().Policy.Audited() && c.IsTool() &&
+	return c.Traits().ServesTools && l.Admission().Policy.Audited() && c.IsTool() &&
 		admission.Permits(l.Admission(), &c.Identity, admission.Intervene, admission.Topic.Any())
 }
 

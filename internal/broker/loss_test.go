@@ -47,13 +47,13 @@ func startSoleVoter(t *testing.T, disk vfs.FS, replicated bool) soleVoter {
 	for leader := b.Leader(); !leader.Here; leader = b.Leader() {
 		<-leader.Changed
 	}
-	require.NoError(t, b.Admin(&Caller{}).PutTopic(ctx, entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}))
+	require.NoError(t, b.Admin(ServerCaller()).PutTopic(ctx, entry.Topic{Name: "T", ReadQueues: 1, WriteQueues: 1, Perm: 6}))
 	return v
 }
 
 func (v soleVoter) send(n int) {
 	for range n {
-		_, err := v.Send(v.t.Context(), &Caller{}, &sending.Request{Topic: []byte("T"), Body: []byte("x"), MaxReconsume: -1})
+		_, err := v.Send(v.t.Context(), ServerCaller(), &sending.Request{Topic: []byte("T"), Body: []byte("x"), MaxReconsume: -1})
 		require.NoError(v.t, err)
 	}
 }
@@ -68,7 +68,7 @@ func (v soleVoter) crashAfter(n int, disk *vfs.MemFS) *vfs.MemFS {
 
 // seek is where a new group reads that asks for an offset.
 func (v soleVoter) seek(group string, at message.QueueOffset) message.QueueOffset {
-	res, records, err := v.Pull(v.t.Context(), &Caller{}, &pulling.Request{
+	res, records, err := v.Pull(v.t.Context(), ServerCaller(), &pulling.Request{
 		Group: []byte(group), Topic: []byte("T"), Offset: at, Max: 1, Commit: -1, HasExpression: true, Expression: []byte("*"),
 	})
 	require.NoError(v.t, err)
@@ -103,7 +103,7 @@ func TestACommitThatTheGuardShortensIsNotAcknowledged(t *testing.T) {
 		v := startSoleVoter(t, startSoleVoter(t, disk, true).crashAfter(4, disk), true)
 		v.send(10)
 		commit := func(at message.QueueOffset) pulling.Committed {
-			outcome, err := v.Commit(t.Context(), &Caller{}, &pulling.CommitRequest{Group: []byte("A"), Topic: []byte("T"), Offset: at})
+			outcome, err := v.Commit(t.Context(), ServerCaller(), &pulling.CommitRequest{Group: []byte("A"), Topic: []byte("T"), Offset: at})
 			require.NoError(t, err)
 			return outcome
 		}
@@ -118,14 +118,14 @@ func TestAConsumerThatPullsBeforeItsHeartbeatIsSentBackToWhatItHasConsumed(t *te
 		disk := vfs.NewCrashableMem()
 		v := startSoleVoter(t, startSoleVoter(t, disk, true).crashAfter(6, disk), true)
 		v.send(10)
-		res, _, err := v.Pull(t.Context(), &Caller{}, &pulling.Request{
+		res, _, err := v.Pull(t.Context(), ServerCaller(), &pulling.Request{
 			Group: []byte("A"), Topic: []byte("T"), Offset: 9, Max: 1, Commit: 2, HasExpression: true, Expression: []byte("*"),
 		})
 		require.NoError(t, err)
 		require.Equal(t, pulling.OffsetReset, res.Status)
 		require.EqualValues(t, 2, res.Next)
 
-		_, err = v.Commit(t.Context(), &Caller{}, &pulling.CommitRequest{Group: []byte("B"), Topic: []byte("T"), Offset: 3})
+		_, err = v.Commit(t.Context(), ServerCaller(), &pulling.CommitRequest{Group: []byte("B"), Topic: []byte("T"), Offset: 3})
 		require.NoError(t, err)
 		require.EqualValues(t, 3, v.seek("B", 9), "the pull carries no commit")
 	})

@@ -46,7 +46,7 @@ func (l *Loop) park(w waiter, c *Caller, to Reply) {
 		l.parked[to.Conn] = among
 	}
 	*w.seat() = place{loop: l, caller: c, to: to, among: among, index: len(among.list), mode: l.Admission().Authentication}
-	if c.Role != "" && c.Protocol == admission.Classic {
+	if c.Role != "" && c.Traits().ServesTools {
 		w.seat().expiry = time.Now().Add(loginTime)
 	}
 	among.list = append(among.list, w)

@@ -25,7 +25,7 @@ func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
 	if r.Only == popping.Take {
 		l.b.Stats.Pops.Add(1)
 	}
-	if c.Protocol == admission.HTTP { // such a consumer is no member
+	if c.Traits().Memberless {
 		l.b.Clients.ForgetKafkaCommits(string(r.Group))
 	}
 	r.Wait = min(r.Wait, maxWait)
@@ -75,7 +75,7 @@ func (l *Loop) receive(admitted admission.AdmittedRead, c *Caller, r *popping.Re
 		l.Go(to, prepare(l.b.noteLook(c, own.Topic), func() { l.receiveAgain(c, own, to) }))
 		return
 	}
-	r.Client, r.Exclusive = c.Client(), c.Protocol == admission.GRPC
+	r.Client, r.Exclusive = c.Client(), c.Traits().PopsOnly
 	got, err := l.pass.pop.Pop(admitted, r)
 	switch {
 	case err != nil:

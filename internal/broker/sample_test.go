@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/retries"
@@ -57,7 +58,7 @@ func (s *sampled) send(topic string, n int) {
 }
 
 func (s *sampled) join(topic string) *Caller {
-	c := &Caller{Peer: quiet{}}
+	c := &Caller{Identity: Identity{Protocol: admission.Classic}, Peer: quiet{}}
 	consumer := &clients.Consumer{Group: "G", Model: clients.Clustering, Subscriptions: []clients.Subscription{{Topic: topic}}}
 	require.NoError(s.t, s.Heartbeat(s.t.Context(), c, &clients.Heartbeat{ClientID: topic, Consumers: []*clients.Consumer{consumer}}))
 	return c

@@ -29,7 +29,7 @@ func TestAmbiguousTagsAreCountedForTheirTopic(t *testing.T) {
 	for _, r := range []*sending.Request{one("paid"), one("caf\xe9 noir"), batch("a", "b"), batch("a||b", "c", "*"), retry, one("a b\x02DELAY\x013")} {
 		s.mustSend(t, r)
 	}
-	_, err := s.Send(t.Context(), &Caller{}, batch("a||b", "c\x02TRAN_MSG\x01true"))
+	_, err := s.Send(t.Context(), ServerCaller(), batch("a||b", "c\x02TRAN_MSG\x01true"))
 	require.ErrorContains(t, err, "half message")
 
 	want, reading := sample.SendWarnings{AmbiguousTags: 4, ExampleTag: "caf\ufffd noir"}, s.Sampler.Count(t.Context())

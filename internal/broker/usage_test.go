@@ -122,7 +122,7 @@ func TestLargeBodiesAreCountedForTheirTopic(t *testing.T) {
 	for _, r := range []*sending.Request{one(limit, ""), batchOf(limit, limit), one(limit+1, ""), batchOf(1, limit+9, limit+2), one(limit+3, "DELAY\x013\x02")} {
 		s.mustSend(t, r)
 	}
-	_, err := s.Send(t.Context(), &Caller{}, one(2*limit, "DELAY\x01soon\x02"))
+	_, err := s.Send(t.Context(), ServerCaller(), one(2*limit, "DELAY\x01soon\x02"))
 	require.Error(t, err)
 
 	want, reading := sample.SendWarnings{LargeBodies: 4, LargestBody: limit + 9}, s.Sampler.Count(t.Context())

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/message"
@@ -48,7 +47,7 @@ func (g *Gateway) handleAttempts() {
 
 // attemptOf returns the key of a request whose answer is remembered.
 func (s *Session) attemptOf(r *popping.Request) (key attemptKey, ok bool) {
-	if s.identity.Protocol != admission.GRPC || r.Order || r.ByMessageGroup || r.Subscriber != "" || len(r.Attempt) == 0 || len(r.Attempt) > maxAttemptID {
+	if !s.identity.Traits().SpreadsCalls || r.Order || r.ByMessageGroup || r.Subscriber != "" || len(r.Attempt) == 0 || len(r.Attempt) > maxAttemptID {
 		return key, false
 	}
 	return attemptKey{s.identity.User, string(r.Group), string(r.Topic), string(r.Attempt)}, true

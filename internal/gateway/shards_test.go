@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -24,7 +25,7 @@ func TestASessionWhoseShardsAreGoneUsesTheControlShard(t *testing.T) {
 	defer func() { require.NoError(t, control.Close()) }()
 	control.Registry.Sharing.Placer = narrowPlacer{}
 
-	s := New(Options{Router: leader.New(leader.Options{Control: control})}).Open(broker.Identity{}, nil)
+	s := New(Options{Router: leader.New(leader.Options{Control: control})}).Open(admission.ServerIdentity(), nil)
 	s.shards = []string{"dropped"}
 	require.Equal(t, []string{"broker-a"}, s.presentShards(nil))
 }

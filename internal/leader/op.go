@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
@@ -112,6 +113,9 @@ func Each[K, Out any](keys []K, f func(K) (Out, error)) ([]Out, []error) {
 
 // serve runs a call of another node. It believes the identity in the header.
 func (r *Router) serve(ctx context.Context, h *header, decode decoder) (any, error) {
+	if h.Identity.Protocol == "" && !h.Identity.Addr.IsValid() { // nodes of 29aaa797 and before name no protocol when they act by themselves
+		h.Identity.Protocol = admission.Server
+	}
 	op, ok := r.handlers[h.Op]
 	if !ok {
 		return nil, refusal.New(refusal.Unsupported, "a node does not know the operation %s: run the same release of metaq everywhere", h.Op)

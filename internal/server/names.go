@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/nameserver"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -49,7 +50,7 @@ const noteTime = 5 * time.Second
 func (n *Server) noteNames(what, detail, by string) {
 	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
 	defer cancel()
-	if err := n.broker.Admin(&broker.Caller{Identity: broker.Identity{User: by}}).Note(ctx, what, detail); err != nil && n.broker.Leader().Here {
+	if err := n.broker.Admin(&broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: by}}).Note(ctx, what, detail); err != nil && n.broker.Leader().Here {
 		n.log.Warn("a change of the name server is not in the log", "change", what, "error", err)
 	}
 }

@@ -159,7 +159,7 @@ func (o *oldFolder) read(topic string, queue int) (found []string) {
 // delayed lists what waits for its time, in the order of delivery.
 func (o *oldFolder) delayed() (found []string) {
 	o.t.Helper()
-	l, err := o.n.Broker().Admin(&broker.Caller{}).Timers(timers.Query{Limit: 100})
+	l, err := o.n.Broker().Admin(broker.ServerCaller()).Timers(timers.Query{Limit: 100})
 	require.NoError(o.t, err)
 	for _, p := range l.Timers {
 		found = append(found, p.Topic+" after "+time.Duration((p.Due-endOfStory)*1e6).Round(time.Second).String())
@@ -264,7 +264,7 @@ func (o *oldFolder) requireMessages() {
 	require.Equal(o.t, []string{"0 first"}, o.read("once", 1))
 	require.Empty(o.t, o.read("once", 0))
 	for _, key := range []string{"order-0", "order-39"} {
-		found, err := o.n.Broker().Admin(&broker.Caller{}).Query(o.t.Context(), &search.Query{Topic: "orders", Key: key, End: endOfStory * 2, Max: 10})
+		found, err := o.n.Broker().Admin(broker.ServerCaller()).Query(o.t.Context(), &search.Query{Topic: "orders", Key: key, End: endOfStory * 2, Max: 10})
 		require.NoError(o.t, err)
 		require.Equal(o.t, 1, found.Count, key)
 	}
@@ -294,7 +294,7 @@ func (o *oldFolder) requireNames() {
 	_, topic := b.Topic("gone")
 	_, group := b.Group("gone")
 	require.False(o.t, topic || group, "what was deleted stays deleted")
-	require.Equal(o.t, []entry.PopMode{{Group: "audit", Topic: "orders", Pop: true, Share: 2}}, b.Admin(&broker.Caller{}).PopModes())
+	require.Equal(o.t, []entry.PopMode{{Group: "audit", Topic: "orders", Pop: true, Share: 2}}, b.Admin(broker.ServerCaller()).PopModes())
 	require.Equal(o.t, "broker-a:4", field(o.call(protocol.ReqGetKvConfig, "", "namespace", "ORDER_TOPIC_CONFIG", "key", "orders"), "value"))
 	require.Contains(o.t, string(o.call(protocol.ReqGetNamesrvConfig, "").Body), "orderMessageEnable=true")
 }
@@ -309,7 +309,7 @@ func (o *oldFolder) requireProgress() {
 	}
 	require.Equal(o.t, 7, o.committed("last", "orders", 0))
 	require.Equal(o.t, 6, o.committed("poppers", "pops", 0))
-	open := o.n.Broker().Admin(&broker.Caller{}).Transactions(0, "", 10).Transactions
+	open := o.n.Broker().Admin(broker.ServerCaller()).Transactions(0, "", 10).Transactions
 	require.Len(o.t, open, 2)
 	require.Equal(o.t, []string{"X1", "X3"}, []string{open[0].Key, open[1].Key})
 }
@@ -320,7 +320,7 @@ func (o *oldFolder) goOn() {
 	require.Equal(o.t, "1:0", o.send("once", 0, "first", "UNIQ_KEY", "K1"), "it is stored already")
 	require.Equal(o.t, "0:0", o.send("once", 0, "second", "UNIQ_KEY", "K2"))
 	require.Equal(o.t, "2:10", o.send("orders", 2, "a new one"))
-	for _, x := range o.n.Broker().Admin(&broker.Caller{}).Transactions(0, "", 10).Transactions {
+	for _, x := range o.n.Broker().Admin(broker.ServerCaller()).Transactions(0, "", 10).Transactions {
 		a := o.call(protocol.ReqEndTransaction, "", "producerGroup", "PG", "tranStateTableOffset", x.Offset, "commitLogOffset", int64(x.Position), "commitOrRollback", 8,
 			"fromTransactionCheck", false, "msgId", x.Key, "transactionId", x.Key)
 		require.Zero(o.t, a.Code, a.Remark)

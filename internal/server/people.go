@@ -39,7 +39,7 @@ var producerGroupsOp = manage.DefineRead("connected-producer-groups", func(_ con
 
 // producerGroups lists those that are connected. It fails rather than leave one out, which would then be refused.
 func (n *Server) producerGroups(ctx context.Context) ([]string, error) {
-	names, missing, err := producerGroupsOp.All(ctx, n.manage, &broker.Caller{}, struct{}{})
+	names, missing, err := producerGroupsOp.All(ctx, n.manage, broker.ServerCaller(), struct{}{})
 	if len(missing) > 0 {
 		err = refusal.New(refusal.Unavailable, "the producers of shard %s are unknown, because it does not answer: see metaq cluster status", strings.Join(missing, ", "))
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -142,7 +143,7 @@ func (n *Server) setNames(values map[string]string, actor string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
 	defer cancel()
 	from, _ := netip.ParseAddrPort(actor) // the name server knows no more of it
-	return n.overrideFor(ctx, values, &broker.Caller{Identity: broker.Identity{Protocol: "remoting", Addr: from}})
+	return n.overrideFor(ctx, values, &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: from}})
 }
 
 // override puts values into force and stores them. A disk that takes no writes is no error: the change may be what makes room on it.

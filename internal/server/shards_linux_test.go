@@ -243,7 +243,7 @@ func TestTopicsGroupsAndSettingsAreTheSameOnAllShards(t *testing.T) {
 		g, _ := b.Group("G")
 		_, used := b.Topic("%RETRY%ByUse")
 		return topic.ReadQueues == 3 && len(topic.Attributes) == 1 && g.RetryMaxTimes == 5 && used && b.Config().MaxMessageBytes == 30000 &&
-			len(b.Admin(&broker.Caller{}).PopModes()) == 1 && permits.Len(b.Records) == 1
+			len(b.Admin(broker.ServerCaller()).PopModes()) == 1 && permits.Len(b.Records) == 1
 	})
 
 	c.sends(t, "T")

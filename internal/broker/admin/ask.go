@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -26,16 +25,17 @@ func (a *Admin) member(group, clientID string) (*clients.Client, error) {
 	switch {
 	case found == nil:
 		return nil, refusal.New(refusal.Internal, "The Consumer <%s> <%s> not online", group, clientID)
-	case found.Protocol() == admission.Kafka:
-		return nil, answersNothing(group, clientID)
+	case found.Traits().Coordinated:
+		return nil, answersNothing(group, found)
 	case found.Version < versionRelay:
 		return nil, refusal.New(refusal.Internal, "The Consumer <%s> Version <%d> too low to finish, please upgrade it to V3_1_8_SNAPSHOT", clientID, found.Version)
 	}
 	return found, nil
 }
 
-func answersNothing(group, clientID string) error {
-	return refusal.New(refusal.Unsupported, "member %s of group %s is a Kafka consumer, which answers no questions of the server", clientID, group)
+func answersNothing(group string, c *clients.Client) error {
+	return refusal.New(refusal.Unsupported, "member %s of group %s is a %s consumer, which answers no questions of the server",
+		c.ID, group, c.Traits().Title)
 }
 
 // silent is the refusal when a client does not answer.
@@ -102,8 +102,8 @@ func (a *Admin) AskOffsets(ctx context.Context, group, topic, clientID string) (
 		switch {
 		case clientID != "" && c.ID != clientID:
 			continue
-		case c.Protocol() == admission.Kafka:
-			return nil, answersNothing(group, c.ID)
+		case c.Traits().Coordinated:
+			return nil, answersNothing(group, c)
 		case c.Version < versionReset:
 			return nil, refusal.New(refusal.Internal, "the client does not support this feature. version=%d", c.Version)
 		}

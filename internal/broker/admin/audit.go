@@ -57,7 +57,7 @@ func (a *Admin) reset(ctx context.Context, f func(context.Context, ...*entry.Res
 		return err
 	}
 	for _, m := range a.f.Clients.Members(name) {
-		if m.Client.Protocol() == admission.Kafka { // its fetches name no group, so they cannot be redirected
+		if m.Client.Traits().Coordinated { // its fetches name no group, so they cannot be redirected
 			m.Client.Peer.OffsetsReset(&clients.ClientReset{Group: name})
 		}
 	}

@@ -34,7 +34,7 @@ func (s *State) object(id *Identity, action Action, on *Resource) (o objection, 
 	case id.Failure != "":
 		return objection{cause: WrongCredentials}, true
 	default:
-		firstUser := action == ManageUsers && !s.Policy.Secured && id.Protocol == HTTP && id.Role == Administrator
+		firstUser := action == ManageUsers && !s.Policy.Secured && id.Traits().RequiresRole && id.Role == Administrator
 		return objection{cause: NoCredentials}, !firstUser
 	}
 	p := s.principal([]byte(id.User))

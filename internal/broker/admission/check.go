@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/flow/readgate"
 	"github.com/metaqio/metaq/internal/broker/support/config"
@@ -46,6 +47,8 @@ func Check(s *State, id *Identity, action Action, on Resource) error {
 			return s.checkPermit(&on)
 		}
 		return nil
+	case id.Traits() == &unknownProtocol:
+		return refusal.New(refusal.NoPermission, "this node does not know the protocol %q: run the same release of metaq everywhere", strings.Clone(id.Protocol))
 	case action != 0 && (s.Authenticates() || id.isStrict()) && !id.isServer():
 		return s.checkAuthenticated(id, action, &on)
 	case need.client && !needsRole(id, action):

@@ -6,7 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/storage/view/record"
 )
 
 var (
@@ -73,7 +75,17 @@ func TestAdministrationWithoutALoginIsAdmittedByAddress(t *testing.T) {
 			require.NoError(t, Check(secured, id, Send, Topic.Any()))
 		}
 	}
-	require.Error(t, Check(new(State), &Identity{Protocol: "other"}, View, Topic.Any()), "only known protocols administer without a role")
+}
+
+func TestOnlyAnExplicitIdentityIsTheServer(t *testing.T) {
+	required := &State{Authentication: config.AuthenticationRequired, Records: record.New(), Denials: new(Denials)}
+	require.NoError(t, Check(required, new(ServerIdentity()), Send, Topic.Any()))
+	require.Error(t, Check(required, &Identity{Protocol: Server, Addr: remote}, Send, Topic.Any()))
+	for _, s := range []*State{new(State), required} {
+		for _, id := range []Identity{{}, {Protocol: "other"}, {Protocol: "other", Addr: remote, Role: Administrator}} {
+			require.ErrorContains(t, Check(s, &id, Send, Topic.Any()), "does not know the protocol", "%+v", id)
+		}
+	}
 }
 
 // allowedChecks pass, each by another branch.

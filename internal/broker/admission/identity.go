@@ -7,7 +7,7 @@ import (
 
 // Identity is who makes a request. Nodes forward it as one value with every request.
 type Identity struct {
-	Protocol string         // by which the request has come
+	Protocol string         // by which the request has come; see [Traits]
 	User     string         // "": anonymous
 	Role     Role           // what the caller may do
 	Token    string         // the ID of the API token that authenticated the caller, if any
@@ -22,14 +22,8 @@ type Identity struct {
 	Strict bool `json:",omitempty"`
 }
 
-// The protocols that admission tells apart.
-const (
-	HTTP       = "http"       // the API and the console; every caller needs a role
-	Classic    = "remoting"   // unless authentication is required, administration without a token is admitted by address
-	GRPC       = "grpc"       // has only the actions of producers and consumers
-	Kafka      = "kafka"      // administers like Classic, and reads without a group
-	Monitoring = "monitoring" // the pages beside the metrics; admitted like Classic
-)
+// ServerIdentity is the identity with which the server acts by itself.
+func ServerIdentity() Identity { return Identity{Protocol: Server} }
 
 // ConnectionIdentity is the identity of a connection without the credentials of a request. certified is the name in the client's verified
 // certificate, and problem says why a certificate does not count.
@@ -45,17 +39,13 @@ func ConnectionIdentity(protocol string, from netip.AddrPort, certified string, 
 }
 
 // hasNoLogin reports whether the identity has come by a protocol that needs no role, and has none.
-func (id *Identity) hasNoLogin() bool {
-	return id.Role == "" && (id.Protocol == Classic || id.Protocol == Kafka || id.Protocol == Monitoring)
-}
+func (id *Identity) hasNoLogin() bool { return id.Role == "" && id.Traits().AdministersByAddress }
 
 // isStrict reports whether rules apply in every mode. A key on HTTP has no other rights.
-func (id *Identity) isStrict() bool { return id.Strict || id.Key != "" && id.Protocol == HTTP }
+func (id *Identity) isStrict() bool { return id.Strict || id.Key != "" && id.Traits().RequiresRole }
 
 // isServer reports whether the server acts by itself.
-func (id *Identity) isServer() bool {
-	return !id.Addr.IsValid() && id.Protocol != HTTP && id.Protocol != Classic && id.Protocol != GRPC && id.Protocol != Kafka && id.Protocol != Monitoring
-}
+func (id *Identity) isServer() bool { return !id.Addr.IsValid() && id.Traits().Internal }
 
 // looksAtMessages reports whether a person pulls as the group of command-line tools, which only shows what a viewer may see.
 func (id *Identity) looksAtMessages(action Action, on *Resource) bool {
@@ -66,5 +56,5 @@ func (id *Identity) looksAtMessages(action Action, on *Resource) bool {
 const toolsGroup = "TOOLS_CONSUMER"
 
 func (id *Identity) readsAsTool(action Action, on *Resource) bool {
-	return action == Consume && id.Protocol == Classic && on.Kind == Group && string(on.Name) == toolsGroup
+	return action == Consume && id.Traits().ServesTools && on.Kind == Group && string(on.Name) == toolsGroup
 }

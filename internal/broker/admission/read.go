@@ -15,7 +15,7 @@ type AdmittedRead struct {
 // CheckRead applies the rights to a group and a topic that it wants to consume. It keeps id.
 func CheckRead(s *State, id *Identity, group, topic []byte) (AdmittedRead, error) {
 	on := Consumption(group, topic)
-	if id.Protocol == Kafka { // its fetches name no group; that right is checked when a member joins or commits
+	if id.Traits().Coordinated { // its fetches name no group; that right is checked when a member joins or commits
 		on = Resource{Kind: Topic, Name: topic}
 	}
 	if err := Check(s, id, Consume, on); err != nil {

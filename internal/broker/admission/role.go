@@ -45,10 +45,10 @@ func RoleWithoutUsers(from netip.AddrPort) Role {
 	return Viewer
 }
 
-// needsRole reports whether the role table applies. Only HTTP requires a role of producers and consumers.
+// needsRole reports whether the role table applies. Most protocols require no role of producers and consumers.
 func needsRole(id *Identity, action Action) bool {
 	need := &requirements[action]
-	return !need.open && (!need.client || id.Role != "" || id.Protocol == HTTP)
+	return !need.open && (!need.client || id.Role != "" || id.Traits().RequiresRole)
 }
 
 // checkRole applies the role table. It leaves identities without a login to checkAddress.

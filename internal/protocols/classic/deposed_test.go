@@ -84,7 +84,7 @@ func TestADeposedLeaderCorrectsNoFetch(t *testing.T) {
 		fetch := func(n *testNode, offset message.QueueOffset) ([]broker.Fetched, error) {
 			topic, _ := n.b.CatalogTopic("T")
 			read := broker.QueueRead{QueueRef: broker.QueueRef{Topic: "T", TopicID: topic.ID}, Offset: offset}
-			return n.b.Fetch(t.Context(), &broker.Caller{}, &broker.FetchRequest{Reads: []broker.QueueRead{read}, MaxBytes: 1})
+			return n.b.Fetch(t.Context(), broker.ServerCaller(), &broker.FetchRequest{Reads: []broker.QueueRead{read}, MaxBytes: 1})
 		}
 		old := c.depose()
 		time.AfterFunc(time.Second, func() { old.cut(false) })

@@ -62,7 +62,7 @@ func TestOffsetsSurviveAFailover(t *testing.T) {
 			require.Equal(t, body, string(got[0].Body))
 		}
 		committed := func() int {
-			at, err := c.leader().b.Offset(t.Context(), &broker.Caller{}, &broker.OffsetRequest{Group: []byte("G"), Topic: []byte("T")})
+			at, err := c.leader().b.Offset(t.Context(), broker.ServerCaller(), &broker.OffsetRequest{Group: []byte("G"), Topic: []byte("T")})
 			require.NoError(t, err)
 			return int(at)
 		}
@@ -294,9 +294,9 @@ func TestAMinoritySaysThatItCannotServe(t *testing.T) {
 		require.NoError(t, c.follower().b.Ready())
 		old.cut(true)
 		answers := []<-chan *protocol.Command{r.later(longPoll()), r.later(command(protocol.ReqLockBatchMq, lockOf("a")))}
-		_, _, err := old.b.Pull(t.Context(), &broker.Caller{}, everything("T", time.Minute))
+		_, _, err := old.b.Pull(t.Context(), broker.ServerCaller(), everything("T", time.Minute))
 		require.ErrorIs(t, err, refusal.ErrFollower)
-		_, err = old.b.Bound(t.Context(), &broker.Caller{}, "T", 0, true)
+		_, err = old.b.Bound(t.Context(), broker.ServerCaller(), "T", 0, true)
 		require.ErrorIs(t, err, refusal.ErrFollower)
 		routes := c.raw(old)
 		for _, answer := range append(answers, r.later(sendOf("T", "no")), routes.later(command(protocol.ReqGetRouteinfoByTopic, "", "topic", "T"))) {
@@ -351,7 +351,7 @@ func TestFollowersFreeWhatTheLeaderGivesUp(t *testing.T) {
 		}
 		c.moveTo(c.follower())
 		c.until("queues are trimmed", func() bool {
-			low, err := c.leader().b.Bound(t.Context(), &broker.Caller{}, "T", 0, false)
+			low, err := c.leader().b.Bound(t.Context(), broker.ServerCaller(), "T", 0, false)
 			return err == nil && low > 0
 		})
 	})

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/classic"
 	"github.com/metaqio/metaq/internal/protocols/classic/administration"
 	"github.com/metaqio/metaq/internal/protocols/classic/proxy"
@@ -292,4 +293,4 @@ func (c *settableClock) now() int64   { return c.at.Load() }
 func (c *settableClock) set(ms int64) { c.at.Store(ms) }
 
 // tester is who calls the broker past the door.
-var tester = &broker.Caller{Identity: broker.Identity{User: "test"}}
+var tester = &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "test"}}

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/transport/protocol"
@@ -77,7 +78,7 @@ func TestC009AddressesOfVersionSixAreStoredWhole(t *testing.T) {
 	c.makeTopic("T", 1)
 	six := netip.MustParseAddrPort("[2001:db8::7]:10911")
 	req := sending.Request{Topic: []byte("T"), BornTime: 1, BornHost: netip.MustParseAddrPort("[2001:db8::1]:1"), StoreHost: six, MaxReconsume: -1, Body: []byte("six")}
-	_, err := r.b.Send(t.Context(), &broker.Caller{Identity: broker.Identity{Addr: req.BornHost}, Host: six}, &req)
+	_, err := r.b.Send(t.Context(), &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: req.BornHost}, Host: six}, &req)
 	require.NoError(t, err)
 	rs := c.read("T", 0, 0)
 	require.Len(t, rs, 1)

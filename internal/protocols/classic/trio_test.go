@@ -304,7 +304,7 @@ func (c *trio) topic(name string, attributes map[string]string) {
 
 // records are all of a topic, as the leader has them.
 func (c *trio) records(topic string) []message.Record {
-	_, records, err := c.leader().b.Pull(c.t.Context(), &broker.Caller{}, everything(topic, 0))
+	_, records, err := c.leader().b.Pull(c.t.Context(), broker.ServerCaller(), everything(topic, 0))
 	require.NoError(c.t, err)
 	return records
 }

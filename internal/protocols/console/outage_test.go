@@ -18,6 +18,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/leader"
@@ -44,7 +45,7 @@ func startWithout(t *testing.T, down string) *browser {
 	require.NoError(t, err)
 	var running sync.WaitGroup
 	running.Go(func() { b.Run(t.Context()) })
-	alone, operator := manage.New(leader.New(leader.Options{Control: b}), manage.Options{}), &broker.Caller{Identity: broker.Identity{Role: broker.Administrator}}
+	alone, operator := manage.New(leader.New(leader.Options{Control: b}), manage.Options{}), &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, Role: broker.Administrator}}
 	router := leader.New(leader.Options{Control: b, Cluster: &leader.Cluster{
 		Shards: func() []string { return []string{"broker-a", "broker-b"} },
 		Leader: func(name string) broker.Leader { return map[bool]broker.Leader{true: b.Leader()}[name != down] },

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
@@ -106,7 +107,7 @@ func TestMembersThatAreLeftOutAreCounted(t *testing.T) {
 
 func TestNumbersThatMoveHaveCharts(t *testing.T) {
 	v := viewOf(nil)
-	v.Options, v.caller = &Options{History: new(history.History)}, &broker.Caller{Identity: broker.Identity{User: "support", Role: broker.Viewer}}
+	v.Options, v.caller = &Options{History: new(history.History)}, &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "support", Role: broker.Viewer}}
 	for second := range int64(2) {
 		v.sample = &sample.Sample{
 			At:       time.Unix(1e9+second, 0),

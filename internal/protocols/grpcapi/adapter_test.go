@@ -25,6 +25,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/retries"
@@ -95,7 +96,7 @@ func dialOverGRPC(t *testing.T, addr net.Addr, g *gateway.Gateway, p conformance
 	local := addrPort(raw.LocalAddr())
 	return &overGRPC{
 		MessagingServiceClient: v2.NewMessagingServiceClient(conn), conn: conn, addr: local, catalog: g.Catalog(),
-		classic: g.Open(broker.Identity{Protocol: "classic", Addr: local}, nil), peer: p, answered: make(chan struct{}, 64),
+		classic: g.Open(broker.Identity{Protocol: admission.Classic, Addr: local}, nil), peer: p, answered: make(chan struct{}, 64),
 	}
 }
 
@@ -179,9 +180,9 @@ func (c *overGRPC) messageFor(r *sending.Request, body, properties []byte) *v2.M
 		case name == message.PropertyTimerDeliverMs:
 			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(n))
 		case name == message.PropertyTimerDelayMs:
-			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(c.catalog.Admin(&broker.Caller{}).Now() + n))
+			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(c.catalog.Admin(broker.ServerCaller()).Now() + n))
 		case name == message.PropertyTimerDelaySec:
-			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(c.catalog.Admin(&broker.Caller{}).Now() + 1000*n))
+			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(c.catalog.Admin(broker.ServerCaller()).Now() + 1000*n))
 		default:
 			return nil
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -120,7 +121,7 @@ func TestTimersAreListedAndRecalled(t *testing.T) {
 
 // classic stores a message in topic T as a classic producer can.
 func (r *rig) classic(body []byte, sysFlag int32, properties string) {
-	_, err := r.b.Send(r.t.Context(), &broker.Caller{}, &sending.Request{
+	_, err := r.b.Send(r.t.Context(), broker.ServerCaller(), &sending.Request{
 		Topic: []byte("T"), DefaultTopic: []byte(message.TopicAutoCreate), Body: body, SysFlag: sysFlag, Properties: []byte(properties), BornTime: math.MaxInt64,
 	})
 	require.NoError(r.t, err)
@@ -158,7 +159,7 @@ func (member) ConsumeNow(_ context.Context, m *clients.DirectMessage) (clients.T
 func TestClientsAreListedAndAsked(t *testing.T) {
 	r := start(t)
 	sent := r.fill(2)
-	require.NoError(t, r.b.Heartbeat(t.Context(), &broker.Caller{Peer: member{}}, &clients.Heartbeat{
+	require.NoError(t, r.b.Heartbeat(t.Context(), &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic}, Peer: member{}}, &clients.Heartbeat{
 		ClientID: "host@1#2/3", Version: 513, Producers: []string{"P"},
 		Consumers: []*clients.Consumer{{Group: "G", Model: clients.Clustering, Subscriptions: []clients.Subscription{{Topic: "T", Type: "TAG", Expression: "*"}}}},
 	}))

@@ -38,7 +38,7 @@ func TestCopiesStayInTheirTopic(t *testing.T) {
 	require.Equal(t, own, resent[0].Properties[message.PropertyMultiDispatch])
 	requireInOwn(1)
 
-	_, err := r.api.opts.Messaging.SendCopy(ctx, &broker.Caller{Identity: broker.Identity{Role: admission.Administrator}}, first.Ref)
+	_, err := r.api.opts.Messaging.SendCopy(ctx, &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, Role: admission.Administrator}}, first.Ref)
 	require.NoError(t, err)
 	requireInOwn(2)
 
@@ -47,7 +47,7 @@ func TestCopiesStayInTheirTopic(t *testing.T) {
 		Properties: message.AppendProperty(message.AppendProperty(nil, message.PropertyMultiDispatch, all), message.PropertyRetryTopic, "U"),
 	}
 	salvaged := salvaging.Message{Entry: takeover.Entry{Term: 1, Index: 1}, Record: record}
-	_, err = r.b.Salvager.Store(ctx, new(broker.Caller), r.b.Salvager, salvaging.Request{Cluster: "former", Messages: salvaged.Append(nil)}, conformance.StoreHost)
+	_, err = r.b.Salvager.Store(ctx, broker.ServerCaller(), r.b.Salvager, salvaging.Request{Cluster: "former", Messages: salvaged.Append(nil)}, conformance.StoreHost)
 	require.NoError(t, err)
 	requireInOwn(3)
 

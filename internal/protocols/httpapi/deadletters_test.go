@@ -38,7 +38,7 @@ func TestDeadLettersAreCountedFilteredAndSentAgain(t *testing.T) {
 	r := start(t)
 	sent := r.fill(6)
 	r.kill()
-	require.NoError(t, r.b.SendBack(t.Context(), &broker.Caller{}, &retries.Request{Group: "G", Position: message.Position(sent[0].Position), DelayLevel: -1}))
+	require.NoError(t, r.b.SendBack(t.Context(), broker.ServerCaller(), &retries.Request{Group: "G", Position: message.Position(sent[0].Position), DelayLevel: -1}))
 	require.EqualValues(t, 7, items[manage.DeadLetterCount](r, "GET /dead-letters")[0].Count)
 	want := []manage.ReasonCount{{Reason: sending.MaxAttempts, Topic: "T", Count: 6}, {Reason: sending.GivenUp, Topic: "T", Count: 1}}
 	require.Equal(t, want, ask[manage.Reasons](r, "GET /dead-letters/G/reasons", "").Reasons)

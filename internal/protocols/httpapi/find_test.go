@@ -62,7 +62,7 @@ func TestBodiesAreSearchedWithABound(t *testing.T) {
 	w := zlib.NewWriter(&packed)
 	fmt.Fprint(w, "packed 订单")
 	require.NoError(t, w.Close())
-	_, err := r.b.Send(t.Context(), &broker.Caller{}, &sending.Request{Topic: []byte("T"), SysFlag: message.FlagCompressed, Body: packed.Bytes()})
+	_, err := r.b.Send(t.Context(), broker.ServerCaller(), &sending.Request{Topic: []byte("T"), SysFlag: message.FlagCompressed, Body: packed.Bytes()})
 	require.NoError(t, err)
 
 	search := "/topics/T/search?text=" + url.QueryEscape("订单")

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
@@ -26,7 +27,7 @@ func (a *API) servedHere(rule routeRule) bool {
 // forward has the leader of the control shard answer a request. It is false if that is this node.
 func (a *API) forward(w http.ResponseWriter, r *http.Request, rule routeRule) bool {
 	router, here, client := a.opts.Router, false, &relay{w: longAnswer{w}, body: r.Body}
-	to := leader.Target{Shard: router.Control(), Callback: leader.NewCallback(client.take)}
+	to := leader.Target{Shard: router.Control(), Identity: admission.ServerIdentity(), Callback: leader.NewCallback(client.take)}
 	request := ForwardedRequest{r.Method, r.URL.RequestURI(), r.Host, r.RemoteAddr, r.Header, r.ContentLength, certificateOf(r)}
 	err := router.Do(r.Context(), to.Shard, rule.repeatable, func(ctx context.Context, l broker.Leader) error {
 		if here = l.Here; here || a.dropAbandoned(w, r, rule) {

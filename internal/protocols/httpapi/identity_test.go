@@ -31,11 +31,11 @@ func TestWhatRetentionHasDeletedIsLostAndNoLag(t *testing.T) {
 	r.do("POST /topics", `{"name":"T","queues":1,"attributes":{"retention.time":"1h"}}`)
 	r.do("POST /groups", `{"name":"G"}`)
 	r.do("POST /topics/T/batch", `{"messages":[{"body":"a"},{"body":"b"},{"body":"c"}]}`)
-	_, err := r.b.Commit(t.Context(), &broker.Caller{}, &pulling.CommitRequest{Group: []byte("G"), Topic: []byte("T"), Offset: 1})
+	_, err := r.b.Commit(t.Context(), broker.ServerCaller(), &pulling.CommitRequest{Group: []byte("G"), Topic: []byte("T"), Offset: 1})
 	require.NoError(t, err)
 	r.pass(2 * time.Hour)
 	r.do("POST /topics/T/messages", "d")
-	require.Eventually(t, func() bool { return r.b.Admin(&broker.Caller{}).Bounds("T")[0].Min == 3 }, time.Minute, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return r.b.Admin(broker.ServerCaller()).Bounds("T")[0].Min == 3 }, time.Minute, 10*time.Millisecond)
 
 	g, queue := ask[manage.Group](r, "GET /groups/G", ""), items[manage.Progress](r, "GET /groups/G/offsets/T")[0]
 	require.Equal(t, []int64{2, 1, 2, 1}, []int64{g.Lost, g.Lag, queue.Lost, queue.Lag})

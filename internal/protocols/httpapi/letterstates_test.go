@@ -88,7 +88,7 @@ func TestAChangeLeavesOutLettersThatCameAfterItsPreview(t *testing.T) {
 	sent := r.fill(3)
 	r.kill()
 	seen := fmt.Sprintf(`{"as_of":%q}`, ask[manage.Reasons](r, "GET /dead-letters/G/reasons", "").AsOf)
-	require.NoError(t, r.b.SendBack(t.Context(), &broker.Caller{}, &retries.Request{Group: "G", Position: message.Position(sent[0].Position), DelayLevel: -1}))
+	require.NoError(t, r.b.SendBack(t.Context(), broker.ServerCaller(), &retries.Request{Group: "G", Position: message.Position(sent[0].Position), DelayLevel: -1}))
 	require.EqualValues(t, 3, ask[manage.Dismissal](r, "POST /dead-letters/G/dismiss", seen).Dismissed)
 	require.Zero(t, r.resend(seen).Sent)
 	r.requireStates(letters.Counts{New: 1, Dismissed: 3})
@@ -123,7 +123,7 @@ func TestAStepThatIsRepeatedSendsNothingTwice(t *testing.T) {
 			for p := (letters.Progress{Resend: "1"}); !p.Done; {
 				step := retries.Step{After: p, Positions: positions[p.Sent:], Next: positions[19] + 1, Done: true}
 				var err error
-				if p, err = r.b.Admin(&broker.Caller{}).ResendStep(t.Context(), "G", step); err != nil {
+				if p, err = r.b.Admin(broker.ServerCaller()).ResendStep(t.Context(), "G", step); err != nil {
 					t.Error(err)
 					return
 				}

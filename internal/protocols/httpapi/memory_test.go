@@ -49,7 +49,7 @@ func (r *rig) sendZeros(size int) string {
 	w.Close()
 	request := messaging.SendRequest("Z", 0, false, message.AppendProperty(nil, message.PropertyKeys, "k"), packed.Bytes())
 	request.SysFlag = message.FlagCompressed
-	sent, err := r.b.Send(r.t.Context(), &broker.Caller{}, request)
+	sent, err := r.b.Send(r.t.Context(), broker.ServerCaller(), request)
 	require.NoError(r.t, err)
 	return fmt.Sprintf("/messages/%s/%d", r.b.Config().Name, sent.Positions[0])
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
@@ -189,7 +190,7 @@ func TestAKeyWithSpacesFindsExactlyItsMessages(t *testing.T) {
 	require.Equal(t, []string{"John Smith"}, bodies(items[manage.Message](r, "GET /topics/T/messages?limit=1&key=John+Smith")))
 	require.Equal(t, []string{"John Smith"}, bodies(items[manage.Message](r, "GET /messages?limit=1&key=John+Smith")))
 	require.Len(t, items[manage.Message](r, "GET /topics/T/messages?key=John"), 4)
-	found, err := r.api.opts.Manage.FindIDOrKey(t.Context(), &broker.Caller{Identity: broker.Identity{Role: broker.Viewer}}, "John Smith")
+	found, err := r.api.opts.Manage.FindIDOrKey(t.Context(), &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, Role: broker.Viewer}}, "John Smith")
 	require.NoError(t, err)
 	require.Len(t, found.Items, 1)
 }

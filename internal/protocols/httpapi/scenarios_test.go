@@ -58,11 +58,11 @@ type overHTTP struct {
 func (*overHTTP) Disconnect() {}
 
 func (c *overHTTP) Pull(ctx context.Context, r *pulling.Request) (pulling.Result, []message.Record, error) {
-	return c.b.Pull(ctx, &broker.Caller{}, r)
+	return c.b.Pull(ctx, broker.ServerCaller(), r)
 }
 
 func (c *overHTTP) SendBack(ctx context.Context, r *retries.Request) error {
-	return c.b.SendBack(ctx, &broker.Caller{}, r)
+	return c.b.SendBack(ctx, broker.ServerCaller(), r)
 }
 
 type coded struct{ *problem.Problem }

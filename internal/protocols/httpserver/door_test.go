@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/testing/doctest"
@@ -214,7 +215,7 @@ func TestConnectionsOfOthersAreServedUntilTheEnd(t *testing.T) {
 }
 
 // tester is who calls the broker past the door.
-var tester = &broker.Caller{Identity: broker.Identity{User: "test"}}
+var tester = &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "test"}}
 
 func TestManualNamesThePaths(t *testing.T) {
 	var spans []string

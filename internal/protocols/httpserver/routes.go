@@ -183,5 +183,5 @@ func local(r *http.Request) bool {
 // callerOf is who makes a request.
 func callerOf(r *http.Request) *broker.Caller {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // none where the listener is not TCP
-	return &broker.Caller{Identity: broker.Identity{Protocol: "http", Addr: from}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: admission.HTTP, Addr: from}}
 }

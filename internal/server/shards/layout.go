@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/state/partitions"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/cluster"
@@ -108,5 +109,5 @@ func sharingShards(l placement.Layout) []string {
 }
 
 func rebalancer() *broker.Caller {
-	return &broker.Caller{Identity: broker.Identity{Protocol: "rebalance"}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: admission.Rebalance}}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/leader"
@@ -64,7 +65,7 @@ func callControl[In, Out any](ctx context.Context, h *Host, op leader.Op[In, Out
 func (h *Host) request(ctx context.Context, catalog *broker.CatalogSync, m registry.Missing) error {
 	ctx, cancel := context.WithTimeout(ctx, leader.CallTime)
 	defer cancel()
-	at, err := callControl(ctx, h, provideOp, broker.Identity{}, m)
+	at, err := callControl(ctx, h, provideOp, admission.ServerIdentity(), m)
 	if err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (h *Host) request(ctx context.Context, catalog *broker.CatalogSync, m regis
 }
 
 func (h *Host) fence(ctx context.Context) (message.Position, error) {
-	return callControl(ctx, h, fenceOp, broker.Identity{}, struct{}{})
+	return callControl(ctx, h, fenceOp, admission.ServerIdentity(), struct{}{})
 }
 
 // askControl is classic.Options.Admin.Control.

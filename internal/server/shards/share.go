@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/state/registry"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -42,7 +43,7 @@ func (h *Host) checkUnused(ctx context.Context, topic, only string) error {
 	defer cancel()
 	names := slices.DeleteFunc(Layout(h.opts.Control).Names(), func(name string) bool { return only != "" && name != only })
 	_, errs := leader.Each(names, func(name string) (struct{}, error) {
-		return unusedOp.Call(ctx, h.opts.Router, leader.Target{Shard: name}, topic)
+		return unusedOp.Call(ctx, h.opts.Router, leader.Target{Shard: name, Identity: admission.ServerIdentity()}, topic)
 	})
 	for _, err := range errs {
 		if err != nil && refusal.Of(err).Reason == refusal.Conflict {
@@ -82,7 +83,7 @@ func (h *Host) settle(ctx context.Context) error {
 			h.Spread(ctx)
 			return struct{}{}, nil
 		}
-		return syncOp.Call(ctx, h.opts.Router, leader.Target{Shard: name}, at)
+		return syncOp.Call(ctx, h.opts.Router, leader.Target{Shard: name, Identity: admission.ServerIdentity()}, at)
 	})
 	err := errors.Join(errs...)
 	var seen []records.Change

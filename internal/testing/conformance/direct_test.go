@@ -9,6 +9,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/retries"
@@ -32,7 +33,7 @@ func direct(_ *testing.T, b *broker.Broker) (dial func(Peer) Client, stop func()
 	return func(p Peer) Client {
 		port++
 		addr := netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), port)
-		return caller{b, &broker.Caller{Identity: broker.Identity{Protocol: "direct", Addr: addr}, Host: StoreHost, Peer: peer{to: p, addr: addr}}}
+		return caller{b, &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: addr}, Host: StoreHost, Peer: peer{to: p, addr: addr}}}
 	}, func() {}
 }
 

@@ -225,7 +225,7 @@ func (s gatewaySuite) TestAReceiveDrainsAllShards(t *testing.T) {
 	r, _ := s.start(t, options{queues: 8})
 	shards := r.leaders()
 	for _, b := range shards[1:] {
-		require.NoError(t, b.Admin(&broker.Caller{}).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 8, WriteQueues: 8, Perm: 6}))
+		require.NoError(t, b.Admin(broker.ServerCaller()).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 8, WriteQueues: 8, Perm: 6}))
 	}
 	member := r.receiver(2)
 	send := func(i int) string {
@@ -250,7 +250,7 @@ func (s gatewaySuite) TestAReceiveDrainsAllShards(t *testing.T) {
 			got, err := member.Receive(t.Context(), "", receiveRequest(popWait(5*patience)))
 			answer <- popped{got, err}
 		}()
-		eventually(t, func() bool { return b.Admin(&broker.Caller{}).PopsWaiting("G", "T", -1) > 0 }, "the receive waits")
+		eventually(t, func() bool { return b.Admin(broker.ServerCaller()).PopsWaiting("G", "T", -1) > 0 }, "the receive waits")
 		require.Equal(t, []string{send(i)}, deliveries(poppedOf(t, wait(t, answer))))
 	}
 }

@@ -89,7 +89,7 @@ func (s gatewaySuite) TestClassicPopsShareAGroupWithGRPC(t *testing.T) {
 	member.beat("a-grpc", false)
 	queues := []popping.QueueOf{{Broker: Shard, ID: 0}, {Broker: Shard, ID: 1}}
 	retry := message.RetryTopic("G")
-	own, _, known, err := r.b.Assign(&broker.Caller{}, &popping.AssignRequest{Group: "G", Topic: retry, Client: "classic", Strategy: "AVG", Queues: queues})
+	own, _, known, err := r.b.Assign(broker.ServerCaller(), &popping.AssignRequest{Group: "G", Topic: retry, Client: "classic", Strategy: "AVG", Queues: queues})
 	require.NoError(t, err)
 	require.True(t, known)
 	require.Equal(t, queues, own)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
@@ -151,7 +152,7 @@ func (r *rig) restartOn(disk *vfs.MemFS) *client {
 }
 
 func (r *rig) admin() *admin.Admin {
-	return r.b.Admin(&broker.Caller{Identity: broker.Identity{User: "test"}})
+	return r.b.Admin(&broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "test"}})
 }
 
 func (r *rig) configure(change func(*broker.Config)) {

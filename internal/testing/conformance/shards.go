@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
@@ -43,7 +44,7 @@ func (answeringPeer) PushReply(_ context.Context, r *clients.PushedReply) error 
 func (s gatewaySuite) TestASessionIsPresentAtEveryShard(t *testing.T) {
 	r, _ := s.start(t, options{shard: killable})
 	peer, addr := answeringPeer{resets: make(chan *clients.ClientReset)}, netip.MustParseAddrPort("192.0.2.1:7")
-	session := r.nodes[2].gateway.Open(broker.Identity{Addr: addr}, peer)
+	session := r.nodes[2].gateway.Open(broker.Identity{Protocol: admission.Classic, Addr: addr}, peer)
 	defer session.Close()
 	require.NoError(t, session.Heartbeat(t.Context(), &clients.Heartbeat{ClientID: "c1", Consumers: []*clients.Consumer{consumer("G")}}))
 	r.killLeader()

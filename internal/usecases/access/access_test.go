@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -36,7 +37,7 @@ type rig struct {
 }
 
 func from(ip string) *broker.Caller {
-	return &broker.Caller{Identity: broker.Identity{Addr: netip.AddrPortFrom(netip.MustParseAddr(ip), 1)}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: netip.AddrPortFrom(netip.MustParseAddr(ip), 1)}}
 }
 
 func newRig(t *testing.T) *rig {

@@ -49,7 +49,7 @@ func (s *Service) PutAccount(ctx context.Context, c *broker.Caller, change Accou
 // InitWithKey makes the first administrator, with a key and without a password. It does nothing if there are users. It is for the server itself, and
 // checks no role.
 func (s *Service) InitWithKey(ctx context.Context, name, secret string) (created bool, err error) {
-	err = s.upsert(ctx, &broker.Caller{}, name, func(a *account) (*audit.Change, error) {
+	err = s.upsert(ctx, broker.ServerCaller(), name, func(a *account) (*audit.Change, error) {
 		if s.Enabled() {
 			return nil, errHasUsers
 		}

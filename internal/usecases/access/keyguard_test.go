@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
@@ -21,7 +22,7 @@ func TestGuessingKeysIsLimitedWithoutLockingOutTheirUser(t *testing.T) {
 		return nil
 	}}
 	try := func(from, user, secret string) error {
-		return g.Authenticate(&broker.Caller{Identity: broker.Identity{Addr: netip.MustParseAddrPort(from + ":1")}}, user, secret)
+		return g.Authenticate(&broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: netip.MustParseAddrPort(from + ":1")}}, user, secret)
 	}
 	for range 100 {
 		require.Equal(t, wrong, try("192.0.2.1", "shop", "outdated"), "one secret is one guess")

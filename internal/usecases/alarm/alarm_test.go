@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -46,7 +47,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 }
 
 func person(name string, role broker.Role) *broker.Caller {
-	return &broker.Caller{Identity: broker.Identity{User: name, Role: role, Addr: netip.MustParseAddrPort("127.0.0.1:1")}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, User: name, Role: role, Addr: netip.MustParseAddrPort("127.0.0.1:1")}}
 }
 
 var operator = person("olga", broker.Operator)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
@@ -23,7 +24,7 @@ import (
 
 func person(name string, role broker.Role) *broker.Caller {
 	at := netip.MustParseAddrPort("127.0.0.1:1")
-	return &broker.Caller{Identity: broker.Identity{User: name, Role: role, Addr: at}, Host: at}
+	return &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, User: name, Role: role, Addr: at}, Host: at}
 }
 
 var root, ada, bob = person("root", broker.Administrator), person("ada", broker.Developer), person("bob", broker.Developer)

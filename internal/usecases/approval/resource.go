@@ -153,7 +153,7 @@ func (s *Service) MayAdopt(c *broker.Caller, kind Kind, name string) bool {
 
 // onBehalfOf is the server as it acts for a user, or by itself. It has no address, and therefore needs no permit.
 func onBehalfOf(user string) *broker.Caller {
-	return &broker.Caller{Identity: broker.Identity{Protocol: "approval", User: cmp.Or(user, audit.Server), Role: admission.Operator}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: admission.Approval, User: cmp.Or(user, audit.Server), Role: admission.Operator}}
 }
 
 // provide makes a topic or a consumer group as it was applied for, or changes it.

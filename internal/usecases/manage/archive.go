@@ -200,7 +200,7 @@ type ArchiveUse struct {
 
 // ArchiveInUse asks all shards what depends on the archive. It is for the server itself.
 func (m *Service) ArchiveInUse(ctx context.Context) (use ArchiveUse, err error) {
-	shards, missing, err := spaceOp.All(ctx, m, new(broker.Caller), struct{}{})
+	shards, missing, err := spaceOp.All(ctx, m, broker.ServerCaller(), struct{}{})
 	if err == nil && len(missing) > 0 {
 		err = fmt.Errorf("shard %s does not answer, so its objects cannot be checked", missing[0])
 	}

@@ -15,7 +15,7 @@ var topicConsumersOp = DefineRead("topic-consumers", func(_ context.Context, s S
 // not answer before ctx ends, are left out. It is for the server itself, and checks no role.
 func (m *Service) ConsumersOf(ctx context.Context, except string, topics []string) map[string][]string {
 	shards := slices.DeleteFunc(slices.Clone(m.shards()), func(name string) bool { return name == except || m.router.Leader(name).ID == 0 })
-	parts, _ := topicConsumersOp.each(ctx, m, &broker.Caller{}, shards, topics)
+	parts, _ := topicConsumersOp.each(ctx, m, broker.ServerCaller(), shards, topics)
 	found := map[string][]string{}
 	for _, part := range parts {
 		for topic, names := range part {

@@ -115,7 +115,7 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 
 // AuditCommand records a change of the cluster that was authorised by its secret, as operate records those of users.
 func (m *Service) AuditCommand(ctx context.Context, c cluster.Command) error {
-	return m.audit(ctx, &broker.Caller{Identity: broker.Identity{Protocol: "cluster", Addr: c.From}}, audit.Change{Action: c.Action, Kind: "node", Name: c.Node, After: c.Outcome})
+	return m.audit(ctx, &broker.Caller{Identity: broker.Identity{Protocol: admission.ClusterTask, Addr: c.From}}, audit.Change{Action: c.Action, Kind: "node", Name: c.Node, After: c.Outcome})
 }
 
 // MoveLeader gives the lead of a shard ("": the control shard) to the node at an address ("": any other).

@@ -11,6 +11,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/delivery/retries"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -129,7 +130,7 @@ func (m *Service) runResend(ctx context.Context, id string) {
 
 // stepResend takes a step in one of the pending shards. It returns the change for the resend's record, and an error if the step has to be tried again.
 func (m *Service) stepResend(ctx context.Context, job *resendJob, turn int) (change func(*resendJob), pending int, _ error) {
-	itself := &broker.Caller{Identity: broker.Identity{Role: broker.Operator}} // the request was admitted at its start
+	itself := &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, Role: broker.Operator}} // the request was admitted at its start
 	selection := job.shown().Request.DeadLetterSelection
 	selection.From, selection.Until, selection.AsOf = job.From, job.Until, job.AsOf
 	s, err := m.deadScan(itself, job.Group, DeadLetterQuery{DeadLetterFilter: selection.DeadLetterFilter})

@@ -114,7 +114,7 @@ func (m *Service) resizing(name string) *Resize {
 }
 
 // resizer is the caller of the work in the background.
-var resizer = &broker.Caller{Identity: broker.Identity{Protocol: "resize"}}
+var resizer = &broker.Caller{Identity: broker.Identity{Protocol: admission.Resize}}
 
 // barrierRequest is for the barrier of one step at one shard.
 type barrierRequest struct {

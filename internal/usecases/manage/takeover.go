@@ -48,7 +48,7 @@ var (
 
 // clusterCaller is who acts for the cluster itself.
 func clusterCaller() *broker.Caller {
-	return &broker.Caller{Identity: broker.Identity{Protocol: "cluster"}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: admission.ClusterTask}}
 }
 
 // Takeover has the nodes in reach form a new cluster. It returns when that has begun; the new cluster writes the audit event.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
@@ -84,7 +85,7 @@ func (deaf) ConsumersChanged(string) {}
 // differ connects two members of a group with a topic each, and returns one of them.
 func differ(t *testing.T, b *broker.Broker, group string) (last *broker.Caller) {
 	for _, topic := range []string{"T", "U"} {
-		last = &broker.Caller{Peer: deaf{}}
+		last = &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic}, Peer: deaf{}}
 		err := b.Heartbeat(t.Context(), last, &clients.Heartbeat{ClientID: topic, Consumers: []*clients.Consumer{{Group: group, Subscriptions: []clients.Subscription{{Topic: topic}}}}})
 		require.NoError(t, err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/stats"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -24,7 +25,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-var tester = &broker.Caller{Identity: broker.Identity{User: "test"}}
+var tester = &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "test"}}
 
 func openBroker(t testing.TB, fs vfs.FS) *broker.Broker {
 	t.Helper()

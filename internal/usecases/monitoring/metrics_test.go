@@ -23,6 +23,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/delivery/retries"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
@@ -48,7 +49,7 @@ func fill(t testing.TB, b *broker.Broker, topic string, messages int) {
 
 // consumeOne connects a member, which consumes the first message of a topic.
 func consumeOne(t testing.TB, b *broker.Broker, group, topic, language string) message.Position {
-	c := &broker.Caller{Peer: deaf{}}
+	c := &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic}, Peer: deaf{}}
 	require.NoError(t, b.Heartbeat(t.Context(), c, &clients.Heartbeat{
 		ClientID: group, Language: language, Version: 475, Producers: []string{"P"},
 		Consumers: []*clients.Consumer{{Group: group, Subscriptions: []clients.Subscription{{Topic: topic}}}},
@@ -90,7 +91,7 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 		fetchOne(t, b, "B")
 		differ(t, b, "Split")
 		fill(t, b, "News", 0)
-		require.NoError(t, b.Heartbeat(t.Context(), &broker.Caller{Peer: deaf{}}, &clients.Heartbeat{
+		require.NoError(t, b.Heartbeat(t.Context(), &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic}, Peer: deaf{}}, &clients.Heartbeat{
 			ClientID: "reader", Consumers: []*clients.Consumer{{Group: "Readers", Model: clients.Broadcasting, Subscriptions: []clients.Subscription{{Topic: "News"}}}},
 		}))
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/cluster/operator"
@@ -27,7 +28,7 @@ const (
 )
 
 // server is the caller of the work in the background.
-var server = &broker.Caller{Identity: broker.Identity{Protocol: "rebalance"}}
+var server = &broker.Caller{Identity: broker.Identity{Protocol: admission.Rebalance}}
 
 // Options are what the service needs of its node.
 type Options struct {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/broker/transfer/spooled"
 	"github.com/metaqio/metaq/internal/leader"
@@ -119,7 +120,7 @@ func (s *Service) deliverOldest(ctx context.Context, shard string) (left bool, e
 }
 
 func (s *Service) deliver(ctx context.Context, d *spooled.Delivery) (spooled.Spool, error) {
-	return deliverOp.Call(ctx, s.router, leader.Target{Shard: s.destination(d.Spool.Shard)}, d)
+	return deliverOp.Call(ctx, s.router, leader.Target{Shard: s.destination(d.Spool.Shard), Identity: admission.ServerIdentity()}, d)
 }
 
 // Deliver hands the messages of a node's sealed file to a leader, from wherever that asks, and returns the leader's last record.

@@ -96,7 +96,7 @@ func (s *Service) Report(ctx context.Context, c *broker.Caller) (r Report, err e
 		if s.CutOff(shard) {
 			return nil, leader.NotSent(nil)
 		}
-		return recordsOp.Call(ctx, s.router, leader.Target{Shard: shard}, struct{}{})
+		return recordsOp.Call(ctx, s.router, leader.Target{Shard: shard, Identity: admission.ServerIdentity()}, struct{}{})
 	})
 	r.Partitions, r.Discarded = partitions(slices.Collect(maps.Values(byID))), s.discarded()
 	return r, nil

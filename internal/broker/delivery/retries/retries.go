@@ -102,7 +102,7 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	if err != nil {
 		return refusal.New(refusal.Internal, "look message by offset failed, %d", r.Position)
 	}
-	consumer := cmp.Or(r.Consumer, new(admission.Identity))
+	consumer := cmp.Or(r.Consumer, new(admission.ServerIdentity()))
 	if err := s.store.Admit(consumer, admission.Consume, admission.Resource{Kind: admission.Group, Name: []byte(r.Group), Topic: rec.Topic}); err != nil {
 		return err
 	}

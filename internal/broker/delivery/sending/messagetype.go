@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -95,7 +94,7 @@ func (p *Pass) obey(r *Request, d *destination, body, props []byte, info *scanne
 	switch {
 	case d.rules.kind == "" || kind == d.rules.kind:
 		return nil
-	case r.Caller != nil && r.Caller.Protocol == admission.GRPC: // as at RocketMQ's proxy
+	case r.Caller != nil && r.Caller.Traits().ChecksMessageTypes: // as at RocketMQ's proxy
 		next = fmt.Sprintf("send it to a topic of that type, or remove the topic's type with `metaq topic update %s --attribute message.type=`", d.topic.Name)
 	case p.tx.Config.CheckTypes:
 		next = "check-message-types looks at it"

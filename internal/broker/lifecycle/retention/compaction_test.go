@@ -22,7 +22,7 @@ func TestCompactionSparesATopicThatWasMadeAgain(t *testing.T) {
 	b := New(st, registry.New(st), nil, metrics.New(st))
 	producer := sending.New(st, b.registry, nil, nil, b.meters, nil, nil, dedup.New())
 	put.Topic.Attributes = map[string]string{entry.AttributeCleanup: entry.Compaction}
-	admitted, err := admission.CheckSend(new(admission.State), nil, new(admission.Identity), new(admission.Load))
+	admitted, err := admission.CheckSend(new(admission.State), nil, new(admission.ServerIdentity()), new(admission.Load))
 	require.NoError(t, err)
 	fill := func() {
 		require.NoError(t, st.Do(ctx, put))

@@ -16,7 +16,7 @@ import (
 )
 
 func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
-	st, ctx, ada := storetest.Open(t), t.Context(), &clients.Caller{Identity: clients.Identity{User: "ada"}}
+	st, ctx, ada := storetest.Open(t), t.Context(), &clients.Caller{Identity: clients.Identity{Protocol: admission.Server, User: "ada"}}
 	conf := *st.Config()
 	conf.MaxAuditEvents = 5
 	st.Configure(conf)
@@ -34,7 +34,7 @@ func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
 		}
 	}
 	trail.Note(ctx, ada, Change{Name: "a"})
-	trail.Note(ctx, &clients.Caller{}, Change{Name: "the server's own"})
+	trail.Note(ctx, &clients.Caller{Identity: admission.ServerIdentity()}, Change{Name: "the server's own"})
 	require.Equal(t, "a", names(trail))
 	require.Zero(t, events.Len(trail.records))
 
@@ -58,7 +58,7 @@ func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
 }
 
 func TestASingleEventHasItsWholeStates(t *testing.T) {
-	st, ctx, ada := storetest.Open(t), t.Context(), &clients.Caller{Identity: clients.Identity{User: "ada"}}
+	st, ctx, ada := storetest.Open(t), t.Context(), &clients.Caller{Identity: clients.Identity{Protocol: admission.Server, User: "ada"}}
 	conf := *st.Config()
 	conf.MaxAuditEvents = 3
 	st.Configure(conf)
@@ -100,7 +100,7 @@ func TestASingleEventHasItsWholeStates(t *testing.T) {
 }
 
 func TestAClusterStoresTheTrailUnlessThatRaisesItsFormat(t *testing.T) {
-	st, ada, format := storetest.Open(t), &clients.Caller{Identity: clients.Identity{User: "ada"}}, 4
+	st, ada, format := storetest.Open(t), &clients.Caller{Identity: clients.Identity{Protocol: admission.Server, User: "ada"}}, 4
 	conf := *st.Config()
 	conf.MaxAuditEvents = 5
 	st.Configure(conf)

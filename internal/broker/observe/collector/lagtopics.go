@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/broker/state/store"
@@ -48,7 +47,7 @@ func (l LagTopics) Of(group string, members []clients.Member) []string {
 		if c := m.Consumer; c.Model != clients.Broadcasting {
 			clustering, pulls, assigns = true, pulls || c.Type == clients.ConsumeActively, assigns || len(c.Subscriptions) == 0
 			for i := range c.Subscriptions {
-				if topic := c.Subscriptions[i].Topic; m.Client.Protocol() != admission.GRPC || l.hosts(topic) {
+				if topic := c.Subscriptions[i].Topic; !m.Client.Traits().PopsOnly || l.hosts(topic) {
 					topics[topic] = true
 				}
 			}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/filter"
 )
 
@@ -59,12 +60,15 @@ func (c *Client) Identity() *Identity {
 	if id := c.identity.Load(); id != nil {
 		return id
 	}
-	return new(Identity)
+	return &Identity{Protocol: admission.Classic}
 }
+
+// Traits returns those of the client's protocol.
+func (c *Client) Traits() *admission.Traits { return c.Identity().Traits() }
 
 // IsAlso reports whether two connections are known to be one process. A gRPC client has a random ID, and a connection to each of its endpoints.
 func (c *Client) IsAlso(other *Client) bool {
-	return c.ID == other.ID && c.grpc() && other.grpc()
+	return c.ID == other.ID && c.Traits().SpreadsCalls && other.Traits().SpreadsCalls
 }
 
 // mayReplace reports whether a client may take over the memberships of a connection with the same client ID.

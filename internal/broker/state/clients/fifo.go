@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
@@ -24,7 +23,7 @@ func OrdersTopic(g *entry.Group, t *entry.Topic) bool {
 
 // NewGroupAttributes returns the attributes of a group that the first use by a caller creates.
 func NewGroupAttributes(c *Caller) map[string]string {
-	if c.Protocol != admission.GRPC {
+	if !c.Traits().FollowsFIFOTopics {
 		return nil
 	}
 	return map[string]string{AttributeFIFOTopics: Ordered}
@@ -33,7 +32,7 @@ func NewGroupAttributes(c *Caller) map[string]string {
 // unorderedTopics lists the FIFO topics that a gRPC member gets in parallel, unless its group asks for that. REQUIRES: the state lock.
 func (t *Table) unorderedTopics(c *Client, n *Consumer) (names []string) {
 	g := t.store.GroupOf([]byte(n.Group))
-	if !c.grpc() || g == nil || g.Orderly || g.Attributes[AttributeFIFOTopics] != "" {
+	if !c.Traits().FollowsFIFOTopics || g == nil || g.Orderly || g.Attributes[AttributeFIFOTopics] != "" {
 		return nil
 	}
 	for i := range n.Subscriptions {

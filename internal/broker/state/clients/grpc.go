@@ -3,15 +3,10 @@ package clients
 import (
 	"maps"
 	"slices"
-
-	"github.com/metaqio/metaq/internal/broker/admission"
 )
 
 // ConsumePop is the type of a consumer that only pops.
 const ConsumePop = "CONSUME_POP"
-
-// grpc reports whether the client speaks gRPC. Such members always pop all queues, and take no part in the division of queues.
-func (c *Client) grpc() bool { return c.Identity().Protocol == admission.GRPC }
 
 // Puller finds a connected member that pulls a topic. popMode says that members pop the topic if they let the server assign their queues.
 func (t *Table) Puller(group, topic string, popMode bool) (m Member, found bool) {
@@ -42,7 +37,7 @@ func (t *Table) NoteDivides(c *Client, group string) {
 // arbitrate chooses between the connections of a gRPC client: one with a telemetry stream replaces those without. It returns the groups that
 // have changed, and whether the heartbeat is to be taken in. REQUIRES: mu.
 func (t *Table) arbitrate(c *Client, h *Heartbeat) (changed []string, accepted bool) {
-	if !h.IfAbsent && !c.grpc() {
+	if !h.IfAbsent && !c.Traits().SpreadsCalls {
 		return nil, true
 	}
 	accepted = true

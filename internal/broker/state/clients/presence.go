@@ -30,7 +30,7 @@ type lastHeard struct {
 
 // noteHeard records the heartbeat of a gRPC client. REQUIRES: mu.
 func (t *Table) noteHeard(c *Client, h *Heartbeat) {
-	if !c.grpc() {
+	if !c.Traits().SpreadsCalls {
 		return
 	}
 	for _, n := range h.Consumers {

@@ -5,17 +5,15 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-func (c *Client) kafka() bool { return c.Identity().Protocol == admission.Kafka }
-
 // CheckProtocol keeps Kafka's consumers and RocketMQ's out of each other's groups, because neither would leave queues to the other.
 func (t *Table) CheckProtocol(group, protocol string) error {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for member := range t.groups[group] {
-		if kafka := member.kafka(); kafka != (protocol == admission.Kafka) {
+		if traits := member.Traits(); traits.Coordinated != admission.TraitsOf(protocol).Coordinated {
 			theirs := "RocketMQ"
-			if kafka {
-				theirs = "Kafka"
+			if traits.Coordinated {
+				theirs = traits.Title
 			}
 			return refusal.New(refusal.Conflict, "group %s has members that use %s's protocol, and a group uses one protocol at a time: stop them, or use another group", group, theirs)
 		}
@@ -30,7 +28,7 @@ func (t *Table) UsesKafka(group string) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for member := range t.groups[group] {
-		return member.kafka() // the others are of the same kind
+		return member.Traits().Coordinated // the others are of the same kind
 	}
 	_, committed := t.kafkaCommitted[group]
 	return committed

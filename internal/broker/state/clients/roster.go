@@ -44,7 +44,7 @@ func (t *Table) addMember(c *Client, n *Consumer) {
 	default:
 		r.remove(c, old)
 	}
-	if !c.kafka() {
+	if !c.Traits().Coordinated {
 		delete(t.kafkaCommitted, n.Group)
 	}
 	link(t.groups, n.Group, c)
@@ -84,7 +84,7 @@ func (r *roster) add(c *Client, n *Consumer) {
 	if n.subgroup != "" {
 		link(r.subgroups, n.subgroup, c)
 	}
-	if c.grpc() {
+	if c.Traits().PopsOnly {
 		return
 	}
 	put(&r.classic, c)
@@ -109,7 +109,7 @@ func (r *roster) remove(c *Client, n *Consumer) {
 
 // update follows a change of the connections with an ID.
 func (r *roster) update(id string, before shape) {
-	if same := r.byID[id]; len(same) > 1 && slices.ContainsFunc(same, func(c *Client) bool { return !c.grpc() }) {
+	if same := r.byID[id]; len(same) > 1 && slices.ContainsFunc(same, func(c *Client) bool { return !c.Traits().SpreadsCalls }) {
 		put(&r.twins, id)
 	} else {
 		delete(r.twins, id)

@@ -74,7 +74,7 @@ func TestTheRosterAgreesWithTheMembers(t *testing.T) {
 				subgroups[m.Consumer.subgroup]++
 			}
 			_, pulls := r.pullers[m.Client]
-			require.Equal(t, !m.Client.grpc() && m.Consumer.Type != ConsumePop, pulls)
+			require.Equal(t, !m.Client.Traits().PopsOnly && m.Consumer.Type != ConsumePop, pulls)
 			require.Contains(t, r.byID[m.Client.ID], m.Client)
 		}
 		want.subgroups = len(subgroups)

@@ -155,7 +155,7 @@ func (t *Table) Partners(group string, c *Client) (ids []string) {
 	}
 	for _, m := range t.Members(group) {
 		switch {
-		case m.Client.grpc():
+		case m.Client.Traits().PopsOnly:
 		case own.Name != group && m.Consumer.subgroup != own.Name:
 		case own.Consumer != nil && own.Consumer.subgroup != "" && m.Consumer.subgroup == "": // it would not read its share
 		default:

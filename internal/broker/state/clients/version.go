@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"cmp"
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -11,7 +10,7 @@ import (
 const first4, first5, perMinor, perPatch = 213, 413, 20, 2
 
 // Protocol names the protocol of the client's connection.
-func (c *Client) Protocol() string { return cmp.Or(c.Identity().Protocol, admission.Classic) }
+func (c *Client) Protocol() string { return c.Identity().Protocol }
 
 // VersionName is the version that the client says it has.
 func (c *Client) VersionName() string {
@@ -32,11 +31,8 @@ func (c *Client) ShownVersion() int32 {
 
 // WithProtocol adds the protocol to the name of a version, unless it is the classic one.
 func WithProtocol(version, protocol string) string {
-	switch protocol {
-	case admission.GRPC:
-		return version + " (gRPC)"
-	case admission.Kafka:
-		return version + " (Kafka)"
+	if title := admission.TraitsOf(protocol).Title; title != "" {
+		return version + " (" + title + ")"
 	}
 	return version
 }

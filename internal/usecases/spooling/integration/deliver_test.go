@@ -50,13 +50,13 @@ func (s shardWithTopic) do(c entry.Command) {
 
 // accept encodes a message as a spool has it.
 func (s shardWithTopic) accept() []byte {
-	accepted, err := s.Spooled.Accept(new(broker.Caller), &sending.Request{Topic: []byte("T"), Body: []byte("x")}, s.Config().Name)
+	accepted, err := s.Spooled.Accept(broker.ServerCaller(), &sending.Request{Topic: []byte("T"), Body: []byte("x")}, s.Config().Name)
 	require.NoError(s.t, err)
 	return accepted.Messages[0]
 }
 
 func (s shardWithTopic) stored() int64 {
-	end, err := s.Bound(s.t.Context(), new(broker.Caller), "T", 0, true)
+	end, err := s.Bound(s.t.Context(), broker.ServerCaller(), "T", 0, true)
 	require.NoError(s.t, err)
 	return int64(end)
 }
@@ -83,7 +83,7 @@ func (s shardWithTopic) salvage(catalog shardWithTopic, index uint64, messages i
 		}
 		r.Messages = m.Append(r.Messages)
 	}
-	_, err := s.Salvager.Store(s.t.Context(), new(broker.Caller), catalog.Salvager, r, host)
+	_, err := s.Salvager.Store(s.t.Context(), broker.ServerCaller(), catalog.Salvager, r, host)
 	require.NoError(s.t, err)
 }
 
@@ -134,7 +134,7 @@ func TestASalvagedBranchEndsAsInTheFormerClusterAndStoresItsMessageOnce(t *testi
 		s.salvage(s, 1, 0, &entry.PrepareBranch{XID: "1:aa:", Digest: 7, Messages: work})
 		require.Len(t, s.Branches.List(), 1)
 		if c.here != 0 {
-			require.NoError(t, s.Branches.End(t.Context(), new(broker.Caller), "1:aa:", c.here))
+			require.NoError(t, s.Branches.End(t.Context(), broker.ServerCaller(), "1:aa:", c.here))
 		}
 		for range 2 {
 			s.salvage(s, 2, c.stored, &entry.EndBranch{XID: "1:aa:", Digest: 7, Decision: c.former})
@@ -149,7 +149,7 @@ func TestTheLogSaysWhichMessagesBelongToASpoolOrABranch(t *testing.T) {
 	s.drain(s, s.accept())
 	work := message.AppendRecord(nil, &message.Record{Topic: []byte("T"), Body: []byte("x"), BornHost: host, StoreHost: host})
 	s.do(&entry.PrepareBranch{XID: "1:aa:", Messages: [][]byte{work}})
-	require.NoError(t, s.Branches.End(t.Context(), new(broker.Caller), "1:aa:", entry.Commit))
+	require.NoError(t, s.Branches.End(t.Context(), broker.ServerCaller(), "1:aa:", entry.Commit))
 	s.salvage(s, 1, 1, &entry.PutRecord{Table: "spools", Key: "B", Value: `{"id":"B","kept":1,"delivered":1}`})
 	var exclusive []bool
 	require.NoError(t, commitlog.Walk("shard/log", s.disk, 0, func(_ string, f commitlog.Frame) error {
@@ -167,17 +167,17 @@ func TestACopyMakesItsLiteTopic(t *testing.T) {
 	for name, store := range map[string]func(shardWithTopic) error{
 		"salvaged message": func(s shardWithTopic) error {
 			m := salvaging.Message{Entry: takeover.Entry{Term: 1, Index: 1}, Record: r}
-			_, err := s.Salvager.Store(t.Context(), new(broker.Caller), s.Salvager, salvaging.Request{Cluster: "former", Messages: m.Append(nil)}, host)
+			_, err := s.Salvager.Store(t.Context(), broker.ServerCaller(), s.Salvager, salvaging.Request{Cluster: "former", Messages: m.Append(nil)}, host)
 			return err
 		},
 		"salvaged branch": func(s shardWithTopic) error {
 			s.salvage(s, 1, 0, &entry.PrepareBranch{XID: "1:aa:", Messages: [][]byte{message.AppendRecord(nil, &r)}})
-			return s.Branches.End(t.Context(), new(broker.Caller), "1:aa:", entry.Commit)
+			return s.Branches.End(t.Context(), broker.ServerCaller(), "1:aa:", entry.Commit)
 		},
 	} {
 		s := openShard(t)
 		require.NoError(t, store(s), name)
-		end, err := s.Bound(t.Context(), new(broker.Caller), room, 0, true)
+		end, err := s.Bound(t.Context(), broker.ServerCaller(), room, 0, true)
 		require.NoError(t, err, name)
 		require.EqualValues(t, 1, end, name)
 	}
