@@ -66,6 +66,7 @@ linters:
         - (net.Conn).SetReadDeadline
         - (net.Conn).SetWriteDeadline
         - (net.Listener).Close
+        - (*github.com/metaqio/metaq/internal/protocols/frontend.Conn).Close
         - (*github.com/metaqio/metaq/internal/transport/remoting.Client).Close
         # Of what was only read, or has its changes on the disk already.
         - (*database/sql.Conn).Close

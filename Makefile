@@ -45,7 +45,7 @@ HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCu
 # These play the scenarios of package conformance again in further set-ups.
 SETUPS := TestScenarios$$/goroutines|TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor
 # These try each guard, control, route, command or reader.
-MATRICES := TheMatrixOfGuards|EachControlActsOrSaysThatItCannot|EveryRouteIsGuarded|NothingShowsASecret|AGuessGetsTheRightForm|EveryKeywordIsChecked|EveryReaderGetsThePacked
+MATRICES := TheMatrixOfGuards|TheMatrixOfConnections|EachControlActsOrSaysThatItCannot|EveryRouteIsGuarded|NothingShowsASecret|AGuessGetsTheRightForm|EveryKeywordIsChecked|EveryReaderGetsThePacked
 MATRICES := $(MATRICES)|CommandsNeedOnlyTheDocumentedRules|CommandsAndTheAPIGiveTheSame|DocumentedCommandsParse|EachChangeOfShape
 # These try every state, byte, write or button.
 EXHAUSTIVE := TheRulesNeverSkip|AnyDamagedByteIsSurvived|ViewsAreFoldedAgainAsTheyWere|TheViewIsAListOfMessages|NoButtonCanOnlyRefuse|C002FramesCutAtEveryByte|PowerCutAtAnyPoint

@@ -2,6 +2,8 @@ package broker
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/binary"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
@@ -37,6 +39,8 @@ type AppendRequest struct {
 	Sequence  *Sequence // nil: a repeated request is stored again
 	// LargeProperties says that those of a member exceed a record.
 	LargeProperties bool `cbor:",omitempty"`
+	// Merged says that the members were sent as single messages. A topic that would treat them otherwise in a batch refuses the request.
+	Merged bool `cbor:",omitempty"`
 }
 
 // Sequence identifies the batch of an idempotent producer.
@@ -46,6 +50,13 @@ type Sequence struct {
 	First    int32 // the number of the first message
 	// AfterFailure says that an earlier batch was refused, so this one must not be the producer's first in the queue.
 	AfterFailure bool
+}
+
+// NewProducerID returns a random ID, so that the cluster needs no counter and nobody can guess another producer's.
+func NewProducerID() int64 {
+	var random [8]byte
+	rand.Read(random[:])
+	return int64(binary.BigEndian.Uint64(random[:]) >> 1)
 }
 
 // Appended says where a batch is.
@@ -58,6 +69,7 @@ type Appended struct {
 var (
 	errOutOfSequence = &refusal.Error{Reason: refusal.Conflict, Detail: refusal.OutOfSequence, Text: "the batch does not follow the producer's last one in this queue"}
 	errFenced        = &refusal.Error{Reason: refusal.Conflict, Detail: refusal.Fenced, Text: "the producer has sent to this queue with a newer epoch"}
+	errNotMergeable  = refusal.New(refusal.Unsupported, "the topic takes no merged sends")
 	errInFlight      = &refusal.Error{Reason: refusal.Busy, RetryAfter: 5 * time.Millisecond, Text: "an earlier batch of the producer is still being stored"}
 )
 
@@ -67,15 +79,21 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 	if r.LargeProperties {
 		format = sending.OverflowFormat
 	}
-	if err := b.RequireFormat(ctx, format); err != nil {
-		return Appended{}, err
+	if !r.Merged || r.Sequence != nil {
+		if err := b.RequireFormat(ctx, format); err != nil {
+			return Appended{}, err
+		}
 	}
 	if err := b.awaitRoom(ctx, true); err != nil {
 		return Appended{}, err
 	}
 	var out Appended
 	a, err := b.call(ctx, func(l *Loop, to Reply) {
-		if err := l.append(c, r, &out, to); err != nil {
+		switch err := l.append(c, r, &out, to); {
+		case err == nil:
+		case r.Merged: // the messages come again one by one, and their refusals are counted then
+			to.refuse(refusal.Of(err))
+		default:
 			b.answerSend(to, nil, err)
 		}
 	})
@@ -86,7 +104,10 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 // append answers the request unless it returns an error.
 func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) error {
 	send := &sending.Request{Topic: []byte(r.Topic), QueueID: r.Queue, MaxReconsume: -1, Batch: true, Body: r.Members, BornTimes: r.BornTimes}
-	send.LargeProperties = r.LargeProperties
+	send.LargeProperties, send.Merged = r.LargeProperties, r.Merged
+	if r.Merged && !l.pass.send.TakesMerged(send.Topic) {
+		return errNotMergeable
+	}
 	admitted, err := l.pass.tx.AdmitSend(&c.Identity, new(send.Load()))
 	if err != nil {
 		return err

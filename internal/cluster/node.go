@@ -28,11 +28,12 @@ type Options struct {
 	Resolver  discovery.Resolver // default the machine's
 	Secret    string             // empty: only loopback is reached and served
 	TLS       handshake.TLSMode
-	Advertise string             // see noderecord.Member
-	Kafka     noderecord.Holding // the port of Kafka's clients; zero if there is none
-	Version   string             // of the program
-	Shared    Shared
-	Dial      wire.DialFunc // default a net.Dialer's
+	Advertise string // see noderecord.Member
+	// Ports are the open dedicated ports, by protocol.
+	Ports   map[string]noderecord.Holding
+	Version string // of the program
+	Shared  Shared
+	Dial    wire.DialFunc // default a net.Dialer's
 
 	Shard  string // the name of the control shard
 	Shards int    // how many a cluster gets that empty nodes found; 0: one for each node

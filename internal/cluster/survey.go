@@ -30,6 +30,8 @@ var (
 	errReplaced  = errors.New("a node with another data folder has its address now")
 )
 
+const kafkaPort = "kafka"
+
 // state is what a node says of itself.
 type state struct {
 	noderecord.Record
@@ -40,7 +42,8 @@ type state struct {
 	HasData bool      `json:"hasData"`
 	Clock   time.Time `json:"clock"`
 
-	Kafka noderecord.Holding `json:"kafka,omitzero"` // Options.Kafka
+	Ports map[string]noderecord.Holding `json:"ports,omitempty"` // Options.Ports
+	Kafka noderecord.Holding            `json:"kafka,omitzero"`  // repeats one of Ports for nodes of 29aaa797, which have only this field
 
 	WantedShards int `json:"wantedShards,omitempty"` // Options.Shards
 
@@ -84,7 +87,7 @@ func (n *Node) state() *state {
 	o := &n.opts
 	s := &state{
 		Record: *n.record.Load(), Process: n.process, Version: o.Version, Join: n.named(), Shared: n.shared(), HasData: o.HasData, Clock: time.Now(),
-		replicaState: n.control.state(), Stopping: n.stopping.Load(), WantedShards: o.Shards, Kafka: o.Kafka,
+		replicaState: n.control.state(), Stopping: n.stopping.Load(), WantedShards: o.Shards, Ports: o.Ports, Kafka: o.Ports[kafkaPort],
 	}
 	s.Replicas = map[string]replicaState{n.control.name: s.replicaState}
 	for _, r := range n.attached() {

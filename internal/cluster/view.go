@@ -166,12 +166,16 @@ func (v *view) endpoint(shard string) Endpoint {
 	return Endpoint{}
 }
 
-// KafkaEndpoints returns, by node, where the nodes that this one hears serve Kafka's clients.
-func (n *Node) KafkaEndpoints() map[uint64]Endpoint {
+// Endpoints returns, by node, where the nodes that this one hears serve a protocol with a dedicated port.
+func (n *Node) Endpoints(protocol string) map[uint64]Endpoint {
 	endpoints := map[uint64]Endpoint{}
 	for id, p := range n.view.Load().peers {
-		if p.Kafka.Port != 0 {
-			endpoints[id] = Endpoint{p.Kafka, p.ip}
+		port := p.Ports[protocol]
+		if protocol == kafkaPort {
+			port = p.Kafka
+		}
+		if port.Port != 0 {
+			endpoints[id] = Endpoint{port, p.ip}
 		}
 	}
 	return endpoints

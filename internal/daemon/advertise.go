@@ -14,19 +14,6 @@ import (
 	"github.com/metaqio/metaq/internal/base/units"
 )
 
-// Names of the listeners.
-const (
-	ListenerNameserver = "nameserver"
-	ListenerBroker     = "broker"
-	ListenerVIP        = "vip"
-	ListenerGRPC       = "grpc"
-	ListenerHTTP       = "http"
-	ListenerKafka      = "kafka"
-)
-
-// Listeners names all listeners, in the order of their settings.
-var Listeners = []string{ListenerNameserver, ListenerBroker, ListenerVIP, ListenerGRPC, ListenerHTTP, ListenerKafka}
-
 // Advertise are the addresses told to clients, by listener: "host" or "host:port". The key "" stands for all listeners.
 // What it does not name is advertised as the address by which the client reached us.
 type Advertise map[string]string

@@ -3,8 +3,11 @@ package daemon
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 )
 
@@ -14,36 +17,46 @@ type Listening struct {
 	net.Listener
 }
 
+// External reports whether the listener is one of external-ports.
+func (l Listening) External() bool { return strings.HasSuffix(l.Name, externalSuffix) }
+
 // A ListenerSet holds the open listeners of a process.
 type ListenerSet []Listening
 
 // Listen opens every listener that is not off. When one cannot be opened, none is, and the error says which, why and what to do.
 func Listen(s Settings, listen func(network, address string) (net.Listener, error)) (ListenerSet, error) {
 	var set ListenerSet
-	for _, name := range Listeners {
-		port := s.Port(name)
+	names := slices.Clone(Listeners)
+	for _, name := range slices.Sorted(maps.Keys(s.ExternalPorts)) {
+		names = append(names, name+externalSuffix)
+	}
+	for _, name := range names {
+		port, flag := s.Port(name), "--"+name+"-port"
+		if listener, external := strings.CutSuffix(name, externalSuffix); external {
+			port, flag = s.ExternalPorts[listener], "the setting external-ports"
+		}
 		if port == Off {
 			continue
 		}
 		addr := net.JoinHostPort(s.Bind, strconv.Itoa(port))
 		ln, err := listen("tcp", addr)
 		if err != nil {
-			return nil, errors.Join(listenError(name, addr, err), set.Close())
+			return nil, errors.Join(listenError(name, addr, flag, err), set.Close())
 		}
 		set = append(set, Listening{Name: name, Listener: ln})
 	}
 	return set, nil
 }
 
-func listenError(name, addr string, err error) error {
+func listenError(name, addr, flag string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("%s address %s is in use: stop the program that has it, or choose another port with --%s-port (0 takes any free one)",
-			name, addr, name)
+		return fmt.Errorf("%s address %s is in use: stop the program that has it, or choose another port with %s (0 takes any free one)",
+			name, addr, flag)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
 		return fmt.Errorf("%s address %s is not an address of this machine: correct --bind", name, addr)
 	case errors.Is(err, syscall.EACCES):
-		return fmt.Errorf("%s address %s may not be opened by this user: choose a port above 1023 with --%s-port", name, addr, name)
+		return fmt.Errorf("%s address %s may not be opened by this user: choose a port above 1023 with %s", name, addr, flag)
 	}
 	return fmt.Errorf("listen on %s address %s: %w", name, addr, err)
 }

@@ -34,8 +34,9 @@ type Settings struct {
 	BrokerPort       int
 	VIPPort          int
 	GRPCPort         int
-	KafkaPort        int
 	HTTPPort         int
+	DedicatedPorts   map[string]int // by the name of the protocol
+	ExternalPorts    ExternalPorts
 	Advertise        Advertise
 	ClassicAdminFrom []netip.Prefix
 	TrustedProxies   []netip.Prefix
@@ -168,10 +169,11 @@ func (s Settings) Port(listener string) int {
 		return s.VIPPort
 	case ListenerGRPC:
 		return s.GRPCPort
-	case ListenerKafka:
-		return s.KafkaPort
 	case ListenerHTTP:
 		return s.HTTPPort
+	}
+	if port, ok := s.DedicatedPorts[listener]; ok {
+		return port
 	}
 	return Off
 }

@@ -73,15 +73,18 @@ var Table = slices.Concat([]Setting{
 		Name: "http-port", Group: "Listeners", Default: "8080", Unit: portUnit,
 		Help:    "Port for HTTP: the API, the console, `/metrics`, `/healthz`, `/readyz`.",
 		binding: port(func(s *Settings) *int { return &s.HTTPPort }),
-	}, {
-		Name: "kafka-port", Group: "Listeners", Default: "-1", Unit: portUnit,
-		Help:    "Port of [Kafka's clients](../guides/kafka.md), usually 9092. Set it on all nodes of a cluster.",
-		binding: port(func(s *Settings) *int { return &s.KafkaPort }),
-	}, {
+	},
+	dedicatedPort(ListenerKafka, "Port of [Kafka's clients](../guides/kafka.md), usually 9092. Set it on all nodes of a cluster."),
+	{
 		Name: "advertise", Group: "Listeners", Unit: "`listener=host[:port],…` or `host`", RocketMQ: []string{"brokerIP1"},
 		Help: "Broker address to give to clients and to put into offset IDs, for NAT and port mapping. By default a client gets the address it connected to. " +
 			"gRPC clients follow only a rule for `grpc`; Kafka's follow one for `kafka` or for all listeners. Rules for nameserver, vip and http are accepted but have no effect.",
 		binding: advertise(func(s *Settings) *Advertise { return &s.Advertise }),
+	}, {
+		Name: "external-ports", Group: "Listeners", Unit: "`listener=port,…`",
+		Help: "Second ports for [clients outside a container or behind a balancer](../operations/running.md#clients-on-both-sides), for example `nameserver=19876,kafka=19092`. " +
+			"Only clients that connect there are told `advertise`; all others get the nodes' own addresses.",
+		binding: bind("rules", func(s *Settings) *ExternalPorts { return &s.ExternalPorts }, parseExternalPorts, ExternalPorts.String),
 	}, {
 		Name: "classic-admin-from", Group: "Listeners", Unit: "addresses or networks", Reloadable: true,
 		Help:    "Who may administer by the classic protocol without a login once there are [users](access.md), besides loopback, unless authentication is required; for example `10.0.0.7,10.1.0.0/16`.",
@@ -286,7 +289,7 @@ var Table = slices.Concat([]Setting{
 		binding: integer(func(s *Settings) *int { return &s.MaxConnections }, 1, 10_000_000),
 	}, {
 		Name: "idle-timeout", Group: "Limits", Default: "2m", RocketMQ: []string{"serverChannelMaxIdleTimeSeconds"},
-		Help:    "Idle time after which a connection is closed.",
+		Help:    "Idle time after which a connection is closed. Those of HTTP get at least 2 minutes, and those of gRPC and Kafka at least 10.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.IdleTimeout }, time.Second, 24*time.Hour),
 	}, {
 		Name: "client-expiry", Group: "Limits", Default: "2m", Reloadable: true, RocketMQ: []string{"channelExpiredTimeout"},
@@ -408,13 +411,15 @@ var Table = slices.Concat([]Setting{
 }, slices.Concat(accessSettings, signOnSettings, tlsSettings, registrationSettings, monitoring))
 
 // byName finds rows of Table.
-var byName = func() map[string]*Setting {
+var byName = indexTable()
+
+func indexTable() map[string]*Setting {
 	m := make(map[string]*Setting, len(Table))
 	for i := range Table {
 		m[Table[i].Name] = &Table[i]
 	}
 	return m
-}()
+}
 
 // Lookup returns the row of a setting.
 func Lookup(name string) (Setting, bool) {

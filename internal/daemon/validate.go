@@ -30,6 +30,7 @@ func (s Settings) Validate() (problems []string) {
 		}
 		used[p] = listener
 	}
+	s.validateExternalPorts(used, fail)
 	if !slices.ContainsFunc(Listeners, func(l string) bool { return s.Port(l) != Off }) {
 		fail("broker-port: all ports are off, so nobody could connect")
 	}

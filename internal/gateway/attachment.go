@@ -3,11 +3,13 @@ package gateway
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/lite"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
@@ -68,7 +70,8 @@ type attachment struct {
 	callback *leader.Callback
 	detach   context.CancelFunc
 	life     context.Context
-	delivery sync.WaitGroup
+	delivery panics.Tasks
+	log      *slog.Logger
 
 	mu         sync.Mutex // guards the following
 	notices    []notice
@@ -112,7 +115,7 @@ func (g *Gateway) callerAt(ctx context.Context, s leader.Shard) (*broker.Caller,
 // serveAttach is the leader's side of a session. It ends with the session, the connection between the nodes, or the leadership.
 func (g *Gateway) serveAttach(ctx context.Context, s leader.Shard, r attachRequest) (none, error) {
 	ctx, detach := context.WithCancel(ctx)
-	a := &attachment{caller: s.Caller, term: s.Leader().Term, callback: s.Callback, detach: detach, life: ctx}
+	a := &attachment{caller: s.Caller, term: s.Leader().Term, callback: s.Callback, detach: detach, life: ctx, log: g.opts.Log}
 	a.caller.Host, a.caller.Peer = g.opts.Host(s.Name), a
 	if g.router.Clustered() {
 		a.caller.Relay = &clients.Relay{Entry: r.Entry, Forwarded: true, Unregister: func(clientID, producer, consumer string) {
@@ -168,7 +171,7 @@ func (a *attachment) notify(n notice, size int) {
 	}
 	if !a.delivering && a.life.Err() == nil {
 		a.delivering = true
-		a.delivery.Go(a.deliver)
+		a.delivery.Go(a.log, a.deliver)
 	}
 }
 

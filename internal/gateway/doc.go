@@ -9,7 +9,12 @@
 // A session is present at a leader through one long-running operation, which carries transaction checks and other questions to the client.
 // After a change of leader, the session starts that operation again with the client's last heartbeat.
 //
+// A protocol needs no knowledge of RocketMQ's: a consumer calls [Session.Join], and a [Peer] implements only the notifications that it can
+// express. A [Publisher] keeps many sends of a connection in flight, and [Session.Push] delivers messages against a [Credit].
+//
 // # Sends in doubt
+//
+// A batch has a producer's sequence number, by which a new leader recognizes it. A single message has none, so that it costs no further entry.
 //
 // Once a second, the gateway asks a leader where its log ends. If the leader dies during a send, the gateway gives the message and that
 // position to the next leader. The new leader searches its log from there, and stores the message only if it is missing. It recognizes the

@@ -1,7 +1,9 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"net/netip"
 	"sync"
 
@@ -20,6 +22,9 @@ type Options struct {
 	Settle func(context.Context)
 	// Spool takes the sends to available topics while no leader is in reach. It may be nil.
 	Spool spooled.Keeper
+	// MayUseSequences reports whether the cluster has the data format for producers' sequences. Default: it has.
+	MayUseSequences func() bool
+	Log             *slog.Logger // default: nothing is logged
 }
 
 // Gateway opens sessions, and serves those of all nodes at the shards that this node leads. Any goroutine may use it.
@@ -27,10 +32,11 @@ type Gateway struct {
 	opts   Options
 	router *leader.Router
 
-	marks    sync.Map // *mark by shard
-	sending  identicalSends
-	attempts attempts
-	windows  windows
+	marks     sync.Map // *mark by shard
+	sending   identicalSends
+	attempts  attempts
+	windows   windows
+	producers producerIDs
 
 	mu         sync.Mutex // guards the following
 	attached   map[attachmentKey]*attachment
@@ -45,8 +51,13 @@ func New(o Options) *Gateway {
 	if o.Settle == nil {
 		o.Settle = func(context.Context) {}
 	}
+	if o.MayUseSequences == nil {
+		o.MayUseSequences = func() bool { return true }
+	}
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	g := &Gateway{opts: o, router: o.Router, attached: map[attachmentKey]*attachment{}, registered: make(chan struct{})}
 	leader.Handle(g.router, attachOp, g.serveAttach)
+	handle(g, appendMergedOp, serveAppend)
 	handle(g, seekOp, serveSeek)
 	handle(g, onePhaseOp, serveOnePhase)
 	g.handleTopics()
@@ -58,9 +69,6 @@ func New(o Options) *Gateway {
 	g.handlePartitions()
 	return g
 }
-
-// Catalog is this node's broker of the control shard, which knows all topics and groups. It may be a follower.
-func (g *Gateway) Catalog() *broker.Broker { return g.router.Catalog() }
 
 // Memory is the budget of this node's requests.
 func (g *Gateway) Memory() *memory.Budget { return g.router.Memory() }

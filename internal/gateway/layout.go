@@ -26,8 +26,8 @@ func (g *Gateway) HasShard(name string) bool { return slices.Contains(g.router.S
 // Layout lists the parts of a topic in a stable order, also those whose shard is down. For a topic that its first use would create, it lists the
 // parts that the topic would get, and creates nothing.
 func (g *Gateway) Layout(topic string) (parts []Part, err error) {
-	conf := g.Catalog().Config()
-	t, ok := g.Catalog().CatalogTopic(topic)
+	conf := g.router.Catalog().Config()
+	t, ok := g.router.Catalog().CatalogTopic(topic)
 	switch {
 	case ok:
 	case message.IsDLQTopic(topic) || message.IsRetryTopic(topic):
@@ -39,8 +39,8 @@ func (g *Gateway) Layout(topic string) (parts []Part, err error) {
 		}
 	default:
 		t = entry.Topic{Name: topic, ReadQueues: conf.DefaultQueues, WriteQueues: conf.DefaultQueues, Perm: config.PermRead | config.PermWrite}
-		if shards := g.Catalog().Registry.TemplateShards(); shards != nil {
-			t = g.Catalog().Registry.On(t, shards...)
+		if shards := g.router.Catalog().Registry.TemplateShards(); shards != nil {
+			t = g.router.Catalog().Registry.On(t, shards...)
 		}
 	}
 	for _, shard := range g.router.Shards() {

@@ -58,6 +58,31 @@ func cloneHeartbeat(h *clients.Heartbeat) *clients.Heartbeat {
 	return &own
 }
 
+// Member describes a consumer that wants all messages of some topics, and shares them with the other members of its group.
+type Member struct {
+	ID, Group string
+	Topics    []string
+	// Language and Software describe the client library in lists of clients. They may be empty.
+	Language, Software string
+	// Leases means that the member receives and acknowledges single messages. Otherwise it reads queues and commits offsets.
+	Leases bool
+}
+
+// Join admits a member's subscriptions, and shows the member in lag, alarms and lists of clients. It replaces an earlier Join, and must be
+// repeated within client-expiry. The session needs a peer.
+func (s *Session) Join(ctx context.Context, m Member) error {
+	c := &clients.Consumer{Group: m.Group, Type: clients.ConsumeActively, Model: clients.Clustering, From: "CONSUME_FROM_LAST_OFFSET"}
+	if m.Leases {
+		c.Type = clients.ConsumePop
+	}
+	for _, topic := range m.Topics {
+		c.Subscriptions = append(c.Subscriptions, clients.Subscription{Topic: topic, Type: "TAG", Expression: "*"})
+	}
+	return s.Heartbeat(ctx, &clients.Heartbeat{
+		ClientID: m.ID, Language: cmp.Or(m.Language, "OTHER"), Release: cmp.Or(m.Software, "unknown"), Consumers: []*clients.Consumer{c},
+	})
+}
+
 // Heartbeat tells the shards who the client is and what it subscribes. A shard that is down learns it when it has a leader again.
 func (s *Session) Heartbeat(ctx context.Context, h *clients.Heartbeat) error {
 	if s.peer != nil && h.ClientID != "" {

@@ -46,9 +46,7 @@ func (g *Gateway) handlePartitions() {
 		}
 		return rows, nil
 	})
-	handle(g, appendOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, r *broker.AppendRequest) (broker.Appended, error) {
-		return b.Append(ctx, c, r)
-	})
+	handle(g, appendOp, serveAppend)
 	handle(g, fetchOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, r *broker.FetchRequest) ([]broker.Fetched, error) {
 		return b.Fetch(ctx, c, r)
 	})
@@ -78,6 +76,10 @@ func (g *Gateway) handlePartitions() {
 	handle(g, endResetsOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, group string) (none, error) {
 		return none{}, b.EndResets(ctx, c, group)
 	})
+}
+
+func serveAppend(ctx context.Context, b *broker.Broker, c *broker.Caller, r *broker.AppendRequest) (broker.Appended, error) {
+	return b.Append(ctx, c, r)
 }
 
 // Shards names all shards, the control shard first.

@@ -5,9 +5,9 @@ import (
 	"context"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
@@ -197,7 +197,7 @@ func (s *Session) awaitAny(ctx context.Context, shards []string, r popping.Reque
 		places, asks = append(places, where...), append(asks, slices.Repeat([]popping.Request{ask}, len(where))...)
 	}
 	more := make([]bool, len(asks))
-	var waits sync.WaitGroup
+	var waits panics.Group
 	for i := range more {
 		waits.Go(func() {
 			defer stop()

@@ -115,7 +115,7 @@ func (s *Session) keep(r *popping.Request, got *broker.Received, left *atomic.Bo
 	s.leases.length, s.leases.member = time.Duration(r.Invisible)*time.Millisecond, r.Member
 	if s.leases.all == nil {
 		s.leases.all = map[leaseKey]lease{}
-		s.running.Go(func() { s.RenewLeases(s.life) })
+		s.running.Go(s.gateway.opts.Log, func() { s.RenewLeases(s.life) })
 	}
 	now := time.Now()
 	for i := range got.Messages {

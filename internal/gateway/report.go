@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 )
 
@@ -23,7 +23,7 @@ func (s *Session) ReportFailure(ctx context.Context, r *sending.Request) error {
 		shards = s.presentShards(nil)
 	}
 	errs := make([]error, len(shards))
-	var calls sync.WaitGroup
+	var calls panics.Group
 	for i, shard := range shards {
 		calls.Go(func() { _, errs[i] = call(ctx, s, sendOp, shard, r) })
 	}

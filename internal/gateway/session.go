@@ -3,11 +3,11 @@ package gateway
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/leader"
@@ -25,10 +25,10 @@ type Session struct {
 
 	// These are set if the session has a peer.
 	id      string
-	peer    clients.Peer
+	peer    Peer
 	life    context.Context
 	end     context.CancelFunc
-	running sync.WaitGroup
+	running panics.Tasks
 
 	mu     sync.Mutex // guards the following
 	shards []string   // those that have a goroutine that keeps the session attached
@@ -41,7 +41,7 @@ type Session struct {
 }
 
 // Open begins a session. With a peer, the client can be a member of groups and be asked questions, and the session has to be closed.
-func (g *Gateway) Open(id broker.Identity, peer clients.Peer) *Session {
+func (g *Gateway) Open(id broker.Identity, peer Peer) *Session {
 	s := &Session{gateway: g, router: g.router, identity: id, peer: peer}
 	if peer != nil {
 		s.id = rand.Text()
@@ -80,16 +80,16 @@ func (s *Session) attach(needed ...string) {
 	for _, shard := range needed {
 		if !slices.Contains(s.shards, shard) && s.life.Err() == nil {
 			s.shards = append(s.shards, shard)
-			s.running.Go(func() { s.stayAttached(shard) })
+			s.running.Go(s.gateway.opts.Log, func() { s.stayAttached(shard) })
 		}
 	}
 }
 
-// stayAttached keeps the session at each leader of a shard, until the session is closed.
+// stayAttached keeps the session at each leader of a shard, until the session is closed or the shard is removed.
 func (s *Session) stayAttached(shard string) {
 	to := leader.Target{Shard: shard, Identity: s.identity, Session: s.id, Callback: leader.NewCallback(
 		func(ctx context.Context, q question) (answer, error) { return s.answer(ctx, shard, q) })}
-	for s.life.Err() == nil {
+	for s.life.Err() == nil && !s.leaveIfRemoved(shard) {
 		changed := s.router.Leader(shard).Changed
 		_ = s.router.Do(s.life, shard, true, func(ctx context.Context, l broker.Leader) error { // requests report a shard that is down
 			return errorOf(attachOp.Attempt(ctx, s.router, to, l, s.replay(shard)))
@@ -102,6 +102,17 @@ func (s *Session) stayAttached(shard string) {
 	}
 }
 
+// leaveIfRemoved forgets a shard that the cluster no longer has. The session attaches anew to a later shard of that name.
+func (s *Session) leaveIfRemoved(shard string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.gateway.HasShard(shard) {
+		return false
+	}
+	s.shards = slices.DeleteFunc(s.shards, func(name string) bool { return name == shard })
+	return true
+}
+
 // replay is what a new leader learns of the client: its lite subscriptions, and its last heartbeat unless it has missed more than one.
 func (s *Session) replay(shard string) attachRequest {
 	r := attachRequest{Entry: s.gateway.opts.Host(s.router.Control())}
@@ -112,39 +123,4 @@ func (s *Session) replay(shard string) attachRequest {
 	}
 	r.Lite = s.lite.replay(shard)
 	return r
-}
-
-var errInterrupted = errors.New("the shard's leader has changed or the client has disconnected before it answered: ask again")
-
-// answer passes what the leader of a shard says on to the peer.
-func (s *Session) answer(ctx context.Context, shard string, q question) (a answer, err error) {
-	for _, n := range q.Notices {
-		switch {
-		case n.Check != nil:
-			s.peer.CheckTransaction(n.Check)
-		case n.Reset != nil:
-			s.peer.OffsetsReset(n.Reset)
-		case n.Evicted != nil:
-			s.evicted(shard, n.Evicted)
-		case n.Revoke != nil:
-			s.forget(*n.Revoke, true)
-			_ = s.Release(ctx, s.leaveGroup(n.Revoke.Consumer)...) // the client has left through another node; see releaseTime
-		case n.Changed != "" && shard == s.membersShard(n.Changed):
-			s.peer.ConsumersChanged(n.Changed)
-		}
-	}
-	switch {
-	case q.Reply != nil:
-		err = s.peer.PushReply(ctx, q.Reply)
-	case q.Consume != nil:
-		a.Told, err = s.peer.ConsumeNow(ctx, q.Consume)
-	case q.Running != nil:
-		a.Told, err = s.peer.RunningInfo(ctx, q.Running.Group, q.Running.ClientID, q.Running.Stacks)
-	case q.Offsets != nil:
-		a.Offsets, err = s.peer.ConsumerOffsets(ctx, q.Offsets.Group, q.Offsets.Topic)
-	}
-	if errors.Is(err, context.Canceled) {
-		err = errInterrupted
-	}
-	return a, err
 }

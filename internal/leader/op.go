@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
-	"sync"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -99,7 +99,7 @@ func (op Op[In, Out]) Attempt(ctx context.Context, r *Router, to Target, l broke
 // Each calls f for some shards or nodes at once, and returns the results in their order.
 func Each[K, Out any](keys []K, f func(K) (Out, error)) ([]Out, []error) {
 	outs, errs := make([]Out, len(keys)), make([]error, len(keys))
-	var running sync.WaitGroup
+	var running panics.Group
 	defer running.Wait()
 	for i, key := range slices.Backward(keys) {
 		if i == 0 {

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
@@ -26,6 +28,7 @@ const (
 type addresses struct {
 	bound      netip.AddrPort // of the broker's listener
 	advertised string         // host:port; "" if nothing is
+	external   []uint16       // the ports of external-ports
 	machine    func() []netip.Addr
 	lookup     func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	log        *slog.Logger
@@ -39,6 +42,11 @@ func (n *Server) findAddresses() {
 	port := n.port(daemon.ListenerBroker)
 	if len(n.listeners) > 0 { // all have the same address
 		a.bound = netip.AddrPortFrom(n.listeners[0].Addr().(*net.TCPAddr).AddrPort().Addr(), uint16(port))
+	}
+	for _, l := range n.listeners {
+		if l.External() {
+			a.external = append(a.external, uint16(n.port(l.Name)))
+		}
 	}
 	a.advertised, _ = n.opts.Settings.Advertise.Address(daemon.ListenerBroker, port)
 	a.refresh(context.Background())
@@ -54,6 +62,24 @@ func (a *addresses) route(reached netip.Addr) string {
 		return a.advertised
 	}
 	return netip.AddrPortFrom(reached, a.bound.Port()).String()
+}
+
+// advertisesAt reports whether a client that has connected to an address is told the addresses in the setting advertise.
+func (a *addresses) advertisesAt(local netip.AddrPort) bool {
+	return len(a.external) == 0 || slices.Contains(a.external, local.Port())
+}
+
+// routeFor is route for a client that has connected to local.
+func (a *addresses) routeFor(local netip.AddrPort, reached netip.Addr) string {
+	return a.endpointFor(local, cluster.Endpoint{Holding: noderecord.Holding{Port: int(a.bound.Port()), Advertise: a.advertised}}, reached)
+}
+
+// endpointFor is endpoint for a client that has connected to local.
+func (a *addresses) endpointFor(local netip.AddrPort, e cluster.Endpoint, reached netip.Addr) string {
+	if !a.advertisesAt(local) {
+		e.Advertise = ""
+	}
+	return endpoint(e, reached)
 }
 
 // public is route for those who pass the address on or compare it with store hosts: loopback would be of no use to them.

@@ -1,7 +1,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -12,10 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/leader"
-	"github.com/metaqio/metaq/internal/protocols/grpcapi"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
 	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/usecases/access"
@@ -56,12 +56,8 @@ func (n *Server) openAPI() {
 	leader.Handle(n.router, sampleOp, n.serveSample)
 	n.openPeople()
 	n.openSpool()
-	gate := gateway.New(gateway.Options{Router: n.router, Host: n.storeHostOf, Settle: n.Settle, Spool: n.spool})
-	n.grpc = grpcapi.New(grpcapi.Options{
-		Gateway: gate, Advertise: n.advertisedGRPC(), RequireTLS: n.requiresTLS(), Proxies: n.opts.Settings.TrustedProxies, Log: log,
-	})
-	n.closers = append(n.closers, n.grpc.Close)
-	n.openKafka(gate)
+	gate := gateway.New(gateway.Options{Router: n.router, Host: n.storeHostOf, Settle: n.Settle, Spool: n.spool, MayUseSequences: n.mayUseSequences, Log: n.log})
+	n.openProtocols(gate)
 	messages := messaging.New(gate, n.manage)
 	limits := &limiting.Service{Catalog: n.broker, Manage: n.manage, Access: n.access, Samples: &n.samples}
 	n.backups = n.openBackups()
@@ -69,7 +65,7 @@ func (n *Server) openAPI() {
 	n.api = httpapi.New(httpapi.Options{
 		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits, Backups: n.backups, Spool: n.spool,
 		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
-		AuthenticateKey: (&access.KeyGuard{Check: n.broker.AuthenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
+		AuthenticateKey: (&access.KeyGuard{Check: n.authenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
 		AuthenticateCertificate: n.broker.AuthenticateCertificate,
 		Current:                 func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() || n.spool.Isolated() }, Console: pages, History: past,
 
@@ -80,12 +76,13 @@ func (n *Server) openAPI() {
 	}
 }
 
-// advertisedGRPC ignores a rule for all listeners: the endpoints that a gRPC client has named are known to work, and may stand for several nodes.
-func (n *Server) advertisedGRPC() (address string) {
-	if rules := n.opts.Settings.Advertise; rules[daemon.ListenerGRPC] != "" {
-		address, _ = rules.Address(daemon.ListenerGRPC, cmp.Or(n.port(daemon.ListenerGRPC), n.port(daemon.ListenerBroker)))
+// authenticateSecret also counts a wrong secret of HTTP against the sign-ins of the other protocols.
+func (n *Server) authenticateSecret(c *broker.Caller, user, secret string) error {
+	err := n.broker.AuthenticateSecret(c, user, secret)
+	if err != nil {
+		n.frontends.failures.Add(admission.HTTP, c.Addr.Addr())
 	}
-	return address
+	return err
 }
 
 // storeHostOf is the address in the records of a shard.

@@ -147,7 +147,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	return cluster.New(cluster.Options{
 		Join: s.Join, Secret: secret, TLS: handshake.TLSMode(s.ClusterTLSMode), Advertise: advertise, Version: n.opts.Version, Record: n.place,
 		HasData: len(files) > 0 || shard.Discarded(n.controlFolder(folder)), Format: daemon.FormatVersion, DataFormat: format, Raise: n.raise,
-		Kafka: n.kafkaPort(), Zone: s.Zone, Region: s.Region, Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
+		Ports: n.dedicatedPorts(), Zone: s.Zone, Region: s.Region, Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
 		Dial: n.opts.Dial, Save: func(r noderecord.Record) error { return n.savePlace(folder, r) },
 		Scaling: n.scaling, Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return layouts.Get(n.broker) },
 		SaveLayout: n.saveLayout,

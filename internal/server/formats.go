@@ -69,6 +69,11 @@ func (n *Server) expiresOnTime(setting daemon.Switch) bool {
 	return n.data == nil || n.data.Node.First >= entry.FormatRetention
 }
 
+// mayUseSequences keeps an ordinary send from raising the data format, after which the cluster could not go back to its earlier release.
+func (n *Server) mayUseSequences() bool {
+	return n.cluster == nil || n.cluster.DataFormat() >= entry.FormatProducers
+}
+
 // dataFormat is what the node's data need; 0 if there is no folder to say so.
 func (n *Server) dataFormat() int {
 	switch {

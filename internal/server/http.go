@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
 	"github.com/metaqio/metaq/internal/usecases/monitoring"
@@ -26,14 +27,14 @@ func (n *Server) openHTTP() {
 	n.metrics = monitoring.New(monitoring.Options{
 		CertificateExpires: n.certificate.Expires, Links: n.links, Standby: n.standby, GRPC: n.grpc, Kafka: n.kafka, Memory: n.memory, Control: n.broker,
 		Brokers: n.eachBroker, Connections: n.connections, Ready: func() error { return n.http.Readiness() }, Failures: n.failures,
-		Spool: n.spool.Sample, Takeover: n.lastTakeover,
+		Protocols: n.frontends.stats, Spool: n.spool.Sample, Takeover: n.lastTakeover,
 		History: func() (diskBytes, errors int64) { return n.history.DiskBytes(), n.history.Errors.Load() },
 		Version: n.opts.Version, Started: n.started, Config: metricsConfig(n.opts.Settings), Log: log,
 	})
 	n.http = httpserver.New(httpserver.Options{
 		Broker: n.broker, Metrics: n.metrics, Version: n.opts.Version, Address: address, Config: httpConfig(n.opts.Settings), Log: log,
 		Ready: func() error { return n.host.Ready() }, BrokerAt: n.borrowAt,
-		RequireTLS: n.requiresTLS(), API: n.api.ServeHTTP, Console: n.api.HasConsole(), Identify: n.api.Identify, Proxies: n.opts.Settings.TrustedProxies,
+		Listener: n.frontends.listeners[admission.HTTP], API: n.api.ServeHTTP, Console: n.api.HasConsole(), Identify: n.api.Identify, Proxies: n.opts.Settings.TrustedProxies,
 	})
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/pagecache"
 	"github.com/metaqio/metaq/internal/base/usage"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 	"github.com/metaqio/metaq/internal/broker/flow/ratelimiter"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/archiveread"
@@ -120,6 +121,7 @@ type Server struct {
 	registrar   *nameserver.Registrar // nil without other name servers
 	handovers   sync.WaitGroup        // registrations that wait for those of the next leaders
 	http        *httpserver.Door
+	frontends   frontends
 	grpc        *grpcapi.Server
 	kafka       *kafka.Server
 	router      *leader.Router
@@ -323,7 +325,7 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 
 // doorOptions are those that the doors of all shards have.
 func (n *Server) doorOptions(shard string) classic.Options {
-	o := classic.Options{NameServer: nameDoor{n.names}, Log: n.log}
+	o := classic.Options{NameServer: nameDoor{n.names}, Failures: &n.frontends.failures, Log: n.log}
 	o.Admin.SetOnShard, o.Admin.Started = n.setOnShard, n.started
 	o.Proxy.Memory = n.memory
 	o.Access = func() *access.Service { return n.access } // the door is made first
@@ -338,8 +340,8 @@ func (n *Server) doorOptions(shard string) classic.Options {
 func (n *Server) connectionOptions() remoting.Options {
 	s := n.opts.Settings
 	return remoting.Options{
-		NewWorker: n.door.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.grpc.ServeConn, Peer: n.peers(),
-		Dedicated: map[string]func(net.Conn){daemon.ListenerKafka: n.kafka.ServeConn},
+		NewWorker: n.door.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.frontends.listeners[admission.GRPC].Put, Peer: n.peers(),
+		Dedicated: n.dedicatedListeners(),
 		MaxConns:  s.MaxConnections, MaxTotalOut: s.MaxAnswerBytes, IdleTimeout: s.IdleTimeout, NoLoop: n.opts.NoLoop, Log: n.log,
 		SignInRequired: n.broker.RequiresAuthentication, Memory: n.memory, ReadProxyHeader: proxies.Trusted(s.TrustedProxies).ReadHeader,
 		ShareThreads: n.cluster != nil, TLS: n.certificate.Config(), VerifyClient: n.certificate.VerifyClient, RequireTLS: n.requiresTLS(),
@@ -425,7 +427,7 @@ func (n *Server) run(ctx context.Context) error {
 		g.Add("shards", n.host.Run)
 		g.Add("spool", n.spool.Run)
 	}
-	g.Add("grpc and kafka", n.runGateways) // they stop while the shards still serve their last calls
+	g.Add("protocols", n.frontends.run) // they stop while the shards still serve their last calls
 	if n.cluster != nil {
 		g.Add("readiness", n.attend)
 	}

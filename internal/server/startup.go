@@ -9,6 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/httpserver"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/internal/usecases/monitoring"
@@ -40,7 +41,8 @@ func (s *startup) acceptPeer(c net.Conn) {
 // serveStartup answers probes and other nodes until stop is called.
 func (n *Server) serveStartup() (stop func()) {
 	metrics := monitoring.New(monitoring.Options{Version: n.opts.Version, Started: n.started, Ready: n.startup.why})
-	door := httpserver.NewStartup(httpserver.Options{Metrics: metrics, RequireTLS: n.requiresTLS(), Ready: n.startup.why})
+	conns := frontend.NewListener(httpserver.Protocol, frontend.Options{RequireTLS: n.requiresTLS()})
+	door := httpserver.NewStartup(httpserver.Options{Listener: conns, Metrics: metrics, Ready: n.startup.why})
 	var accepting, answering sync.WaitGroup
 	ports, closePorts := context.WithCancel(context.Background())
 	requests, closeDoor := context.WithCancel(context.Background())
@@ -52,7 +54,7 @@ func (n *Server) serveStartup() (stop func()) {
 		}
 		ln, o := remoting.NewStartupListener(plain), remoting.StartupOptions{HTTP: door.ServeConn}
 		if len(n.opts.Settings.Join) > 0 {
-			o.Peer, o.RefuseClients = n.startup.acceptPeer, l.Name == daemon.ListenerBroker || l.Name == daemon.ListenerKafka
+			o.Peer, o.RefuseClients = n.startup.acceptPeer, l.Name == daemon.ListenerBroker || daemon.DedicatedProtocol(l.Name) != ""
 		}
 		n.listeners[i].Listener = ln
 		accepting.Go(func() { ln.Serve(ports, o) })

@@ -5,10 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/metaqio/metaq/internal/base/period"
-	"github.com/metaqio/metaq/internal/daemon"
 )
 
 // stopRequestsTime is how long a stop waits for requests in all. The rest of daemon.GracePeriod is for the last checkpoints.
@@ -33,14 +30,4 @@ func (n *Server) limitStop(ctx context.Context) (done func()) {
 		n.endRequests()
 		waiting.Wait()
 	}
-}
-
-// runGateways serves the clients of gRPC and Kafka until ctx ends. Both finish their requests at the same time.
-func (n *Server) runGateways(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return n.grpc.Run(ctx) })
-	if n.port(daemon.ListenerKafka) != 0 {
-		g.Go(func() error { return n.kafka.Run(ctx) })
-	}
-	return g.Wait()
 }

@@ -48,6 +48,15 @@ func TestBalancers(t *testing.T) {
 			require.ErrorContains(t, err, stranger.host.address)
 			require.Len(t, messagesByShard(t, admin.metaq("topic", "stats", "orders", "--output", "json")), 3)
 
+			// Each side is told addresses of its own, at which the leader takes a record.
+			sendByKafka(t, balancer.address+":9092", "the-first-secret", func(host string) string {
+				require.Equal(t, outsideDomain, host)
+				return balancer.address
+			})
+			sendByKafka(t, nodes[0].host.address+":9092", "the-first-secret", insideAddress(t, nodes))
+			nodes[1].env = append(nodes[1].env, strings.Fields(adminKeys)...)
+			nodes[1].metaq("message", "send", "--topic", "orders", "--body", "inside", "--count", "3")
+
 			// The test's own address is neither allowed nor trusted, whatever it claims.
 			for _, address := range []string{balancer.address, nodes[0].host.address} {
 				request, err := http.NewRequest(http.MethodPost, "http://"+address+":8080/api/v1/topics/orders/messages", strings.NewReader(`{"body": "forged"}`))
@@ -83,7 +92,8 @@ func startNodesBehind(t *testing.T, i *image, n *network, balancer host) (nodes 
 			"METAQ_REQUIRE_AUTHENTICATION=true", `METAQ_INITIAL_USER={"username":"admin","password":"the-first-secret"}`,
 			"METAQ_SEGMENT_BYTES=16MiB", "METAQ_DISK_STOP_USE=100", "METAQ_DISK_MAX_USE=99",
 			"METAQ_TRUSTED_PROXIES=" + balancer.address, "METAQ_HTTP_HOSTS=" + outsideDomain,
-			fmt.Sprint("METAQ_ADVERTISE=broker=", outsideDomain, ":", 20911+2000*number),
+			"METAQ_KAFKA_PORT=9092", "METAQ_EXTERNAL_PORTS=nameserver=19876,kafka=19092",
+			fmt.Sprintf("METAQ_ADVERTISE=broker=%s:%d,kafka=%[1]s:%[3]d", outsideDomain, 20911+2000*number, 29092+number),
 		}
 		nodes = append(nodes, c)
 	}

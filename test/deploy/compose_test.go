@@ -76,6 +76,7 @@ func TestComposeOneNode(t *testing.T) {
 	c.start()
 	require.Eventually(t, c.healthy, patience, poll)
 	i.onHost(t, "message", "send", "--topic", "Greetings", "--body", "hello")
+	requireBothSides(t, i, containers)
 	require.NoError(t, c.signal(syscall.SIGTERM))
 	c.start()
 	require.Eventually(t, c.healthy, patience, poll)
@@ -150,6 +151,9 @@ func TestComposeThreeNodes(t *testing.T) {
 	require.NoError(t, nodes[0].signal(syscall.SIGTERM))
 	metaq("message", "send", "--topic", "orders", "--body", "after", "--count", "3")
 	require.Equal(t, map[string]int{"broker-a": 2, "broker-b": 2, "broker-c": 2}, messagesByShard(t, metaq("topic", "stats", "orders", "--output", "json")))
+	nodes[0].start()
+	require.Eventually(t, func() bool { return survivesAFailure(nodes[0]) }, patience, poll)
+	requireBothSides(t, i, nodes)
 }
 
 // survivesAFailure reports whether all three shards have all their replicas.

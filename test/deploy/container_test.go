@@ -52,6 +52,7 @@ type container struct {
 	name     string
 	root     string
 	host     host
+	network  *network
 	env      []string
 	server   *exec.Cmd
 	finished chan error
@@ -63,7 +64,7 @@ func (i *image) newContainer(t *testing.T, n *network, name string, dnsNames ...
 
 // containerOn makes a container that shares the network of a host.
 func (i *image) containerOn(t *testing.T, n *network, h host, name string) *container {
-	c := &container{t: t, image: i, name: name, root: filepath.Join(t.TempDir(), "root"), host: h}
+	c := &container{t: t, image: i, name: name, root: filepath.Join(t.TempDir(), "root"), host: h, network: n}
 	output(t, "cp", "-al", i.root, c.root)
 	c.mount("/etc/resolv.conf", "nameserver "+gateway+"\n"+n.search, 0o644)
 	c.mount("/etc/hosts", "127.0.0.1 localhost\n", 0o644)

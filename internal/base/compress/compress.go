@@ -129,3 +129,15 @@ func Name(sysFlag int32) string {
 	}
 	return "zlib"
 }
+
+// zstdWindow is the window that the first frame of a body asks for; 0 if the frame is damaged.
+func zstdWindow(body []byte) uint64 {
+	var h zstd.Header
+	switch {
+	case h.Decode(body) != nil:
+		return 0
+	case h.SingleSegment:
+		return h.FrameContentSize
+	}
+	return h.WindowSize
+}

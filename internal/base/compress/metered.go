@@ -40,7 +40,9 @@ func UnpackStart(m *memory.Meter, body []byte, sysFlag int32, limit, maxWindow i
 	case message.FlagCompressionZSTD:
 		d := zstdReaders.Get().(*zstd.Decoder) //nolint:forcetypeassert // nothing else is in the pool
 		defer zstdReaders.Put(d)
-		if window := min(zstdWindow(body), uint64(maxWindow)); window > usualWindow {
+		body, window := withSmallWindows(body, limit)
+		packed.Reset(body)
+		if window = min(window, uint64(maxWindow)); window > usualWindow {
 			if !m.Use(int(window)) {
 				return nil, 0, memory.ErrShort
 			}
@@ -58,16 +60,4 @@ func UnpackStart(m *memory.Meter, body []byte, sysFlag int32, limit, maxWindow i
 		return nil, read, fmt.Errorf("unpack body: %w", err)
 	}
 	return plain, read, nil
-}
-
-// zstdWindow is the window that the first frame of a body asks for; 0 if the frame is damaged.
-func zstdWindow(body []byte) uint64 {
-	var h zstd.Header
-	switch {
-	case h.Decode(body) != nil:
-		return 0
-	case h.SingleSegment:
-		return h.FrameContentSize
-	}
-	return h.WindowSize
 }

@@ -246,7 +246,7 @@ func (w *waiter) precedes(other *waiter) bool {
 	return own < others || own == others && w.since.Before(other.since)
 }
 
-// interruptStalled interrupts the overdue transfers whose memory a waiter could get.
+// interruptStalled interrupts the overdue transfers and the long waits whose memory a waiter could get.
 func (b *Budget) interruptStalled() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -261,6 +261,9 @@ func (b *Budget) interruptStalled() {
 			continue
 		}
 		for r := range c.requests {
+			if endWait := r.endWait.Swap(nil); endWait != nil {
+				(*endWait)()
+			}
 			if due := r.due.Load(); due != 0 && due < now() && r.bytes > Free && r.due.CompareAndSwap(due, 0) {
 				b.stats.Interrupted++
 				r.peer.Interrupt()

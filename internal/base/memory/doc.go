@@ -7,7 +7,7 @@
 //   - A client, which is an IP address, gets at most half of the budget. The client that holds least goes next.
 //   - A request may exceed that half if its client has no other request running, and the budget if no request is running at all. So a request of any
 //     size is served, and requests that hold memory while they wait for more cannot deadlock.
-//   - While others wait, a request whose client has stopped sending or reading is interrupted.
+//   - While others wait, a request whose client has stopped sending or reading is interrupted, and a long poll that has memory ends early.
 //
 // Work that has its turn at the disk never waits for memory: it stops, waits, and runs again. A leader asks the calling node for memory
 // before it sends a large result. A send is counted only at the node that has the client's connection, so nodes do not wait for each other.

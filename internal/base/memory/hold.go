@@ -42,6 +42,8 @@ type request struct {
 	over   atomic.Bool  // it was released
 	due    atomic.Int64 // of the transfer that is under way, or 0
 
+	endWait atomic.Pointer[context.CancelFunc] // see UntilNeeded
+
 	client  *client // nil unless it is counted or waits
 	bytes   int64
 	waiters int
@@ -258,4 +260,15 @@ func (h *Hold) Transferred() {
 	if h != nil {
 		h.request.due.Store(0)
 	}
+}
+
+// UntilNeeded returns a context for a long wait, such as that for new messages. It ends early if other requests wait for this request's memory.
+// A request has one such wait at a time.
+func (h *Hold) UntilNeeded(ctx context.Context) (context.Context, context.CancelFunc) {
+	if h.Bytes() <= Free {
+		return ctx, func() {}
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	h.request.endWait.Store(&cancel)
+	return ctx, cancel
 }

@@ -19,11 +19,12 @@ const (
 	maxFailingAddresses = 10_000
 )
 
-// Failures has a token bucket of wrong signatures for each IPv4 address and each IPv6 /64.
+// Failures has a token bucket of wrong secrets and signatures for each IPv4 address and each IPv6 /64. All ports and protocols of a node share one.
 type Failures struct {
 	mu      sync.Mutex
 	began   time.Time // of the buckets' clock
 	buckets map[netip.Prefix]tokenbucket.Bucket
+	counts  map[string]int64 // by protocol
 }
 
 func hostOf(a netip.Addr) netip.Prefix {
@@ -39,10 +40,21 @@ func (f *Failures) Exceeded(from netip.Addr) bool {
 	return ok && b.Wait(time.Since(f.began)) > 0
 }
 
-// Add counts a wrong signature.
-func (f *Failures) Add(from netip.Addr) {
+// Counts returns the number of failures so far, by protocol.
+func (f *Failures) Counts() map[string]int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	return maps.Clone(f.counts)
+}
+
+// Add counts a wrong secret or signature.
+func (f *Failures) Add(protocol string, from netip.Addr) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.counts == nil {
+		f.counts = map[string]int64{}
+	}
+	f.counts[protocol]++
 	now := time.Since(f.began)
 	if len(f.buckets) >= maxFailingAddresses {
 		maps.DeleteFunc(f.buckets, func(_ netip.Prefix, b tokenbucket.Bucket) bool { return b.Wait(now) == 0 })

@@ -14,15 +14,15 @@ func TestWrongSignaturesAreLimitedForEachAddress(t *testing.T) {
 		var f Failures
 		from := netip.MustParseAddr("192.0.2.1")
 		for range FailureBurst {
-			f.Add(from)
+			f.Add(Classic, from)
 		}
 		require.False(t, f.Exceeded(from))
-		f.Add(from)
+		f.Add(Classic, from)
 		require.True(t, f.Exceeded(from))
 		require.False(t, f.Exceeded(netip.MustParseAddr("192.0.2.2")))
 
 		for range 10 * FailureBurst {
-			f.Add(from)
+			f.Add(Classic, from)
 		}
 		<-time.After(FailureBurst*FailurePeriod - time.Millisecond)
 		require.True(t, f.Exceeded(from))

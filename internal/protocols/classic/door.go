@@ -32,7 +32,9 @@ type Options struct {
 	StoreHost func(s *remoting.Session) netip.AddrPort
 	// Access returns the use cases of users on this node's replica of the control shard; may be nil.
 	Access func() *access.Service
-	Admin  administration.Options
+	// Failures are the node's failed sign-ins. Default: those of this port alone.
+	Failures *admission.Failures
+	Admin    administration.Options
 	// Proxy is used only if its Dial is set.
 	Proxy proxy.Options
 	Log   *slog.Logger
@@ -50,14 +52,13 @@ type Door struct {
 	parsers sync.WaitGroup // of large heartbeats
 	parsing chan struct{}  // taken by the one that runs
 
-	failures admission.Failures
-
 	admin *administration.Service
 	node  *proxy.Node // nil: the node is alone
 }
 
 // New makes a door.
 func New(o Options) *Door {
+	o.Failures = cmp.Or(o.Failures, new(admission.Failures))
 	d := &Door{opts: o, b: o.Broker, parsing: make(chan struct{}, 1)}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.admin = administration.New(o.Broker, o.NameServer, o.StoreHost, o.Access, o.Admin)

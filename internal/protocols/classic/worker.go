@@ -38,7 +38,7 @@ type worker struct {
 func (d *Door) NewWorker(driver remoting.Driver) remoting.Worker {
 	w := &worker{d: d, driver: driver, loop: d.b.NewLoop(d.ctx, broker.Driver{Wake: driver.Wake, Stuck: driver.Replace})}
 	driver.Store(w.loop.Submit)
-	w.guard = auth.NewGuard(w.loop, d.opts.Access, &d.failures)
+	w.guard = auth.NewGuard(w.loop, d.opts.Access, d.opts.Failures)
 	if d.node != nil {
 		w.proxies = d.node.NewWorker(w.loop, w.guard, w)
 	}

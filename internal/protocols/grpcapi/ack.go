@@ -16,7 +16,7 @@ const maxAckEntries = 1024
 // receipt reads a receipt handle.
 func (c call) receipt(sub subscription, handle string) (popping.Receipt, error) {
 	r, err := popping.ParseReceipt(sub.group, sub.topic, handle)
-	if err == nil && !c.server.opts.Gateway.HasShard(string(r.Broker)) {
+	if err == nil && !c.server.gateway.HasShard(string(r.Broker)) {
 		err = refusal.New(refusal.BadReceipt, "the receipt is from shard %.100q, which this cluster does not have", r.Broker)
 	}
 	return r, err

@@ -35,6 +35,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/testing/conformance"
 	"github.com/metaqio/metaq/message"
@@ -44,17 +45,18 @@ import (
 func scenarioDoor(t *testing.T, g *gateway.Gateway) (func(conformance.Peer) conformance.Client, func()) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s := New(Options{Gateway: g})
+	conns := frontend.NewListener(frontend.Protocol{Name: admission.GRPC, IdleTime: IdleTime}, frontend.Options{Gateway: g})
+	s := New(Options{Listener: conns})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(ctx) })
 	running.Go(func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			s.ServeConn(conn)
+			conns.Put(conn)
 		}
 	})
 	return func(p conformance.Peer) conformance.Client { return dialOverGRPC(t, l.Addr(), g, p) },
-		func() { l.Close(); cancel(); running.Wait(); s.Close() }
+		func() { l.Close(); cancel(); running.Wait() }
 }
 
 // overGRPC is the client of the scenarios. Where they prepare or inspect a queue in a way that gRPC lacks, it acts as a classic client would,
@@ -63,7 +65,7 @@ type overGRPC struct {
 	v2.MessagingServiceClient
 	conn    *grpc.ClientConn
 	addr    netip.AddrPort
-	catalog *broker.Broker
+	catalog gateway.Catalog
 	classic *gateway.Session
 	peer    conformance.Peer
 	reading sync.WaitGroup
@@ -93,7 +95,7 @@ func dialOverGRPC(t *testing.T, addr net.Addr, g *gateway.Gateway, p conformance
 	require.NoError(t, err)
 	conn.Connect()
 	t.Cleanup(func() { raw.Close() })
-	local := addrPort(raw.LocalAddr())
+	local := frontend.AddrPort(raw.LocalAddr())
 	return &overGRPC{
 		MessagingServiceClient: v2.NewMessagingServiceClient(conn), conn: conn, addr: local, catalog: g.Catalog(),
 		classic: g.Open(broker.Identity{Protocol: admission.Classic, Addr: local}, nil), peer: p, answered: make(chan struct{}, 64),
@@ -180,9 +182,9 @@ func (c *overGRPC) messageFor(r *sending.Request, body, properties []byte) *v2.M
 		case name == message.PropertyTimerDeliverMs:
 			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(n))
 		case name == message.PropertyTimerDelayMs:
-			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(c.catalog.Admin(broker.ServerCaller()).Now() + n))
+			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(c.catalog.Now() + n))
 		case name == message.PropertyTimerDelaySec:
-			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(c.catalog.Admin(broker.ServerCaller()).Now() + 1000*n))
+			s.DeliveryTimestamp = timestamppb.New(time.UnixMilli(c.catalog.Now() + 1000*n))
 		default:
 			return nil
 		}

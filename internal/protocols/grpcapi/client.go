@@ -2,7 +2,6 @@ package grpcapi
 
 import (
 	"context"
-	"net/netip"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -10,6 +9,7 @@ import (
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
@@ -26,14 +26,13 @@ const (
 // clientKey has the user, so that nobody takes over a client by naming its ID.
 type clientKey struct{ id, user string }
 
-// client is one producer or consumer on a connection. It implements [clients.Peer].
+// client is one producer or consumer on a connection. It implements [gateway.Peer].
 type client struct {
 	conn      *connection
 	server    *Server
 	key       clientKey
-	namespace string         // for resources that name none: the Node.js client leaves it out of most
-	language  string         // as the classic protocol spells it
-	addr      netip.AddrPort // at its first call
+	namespace string // for resources that name none: the Node.js client leaves it out of most
+	language  string // as the classic protocol spells it
 	began     time.Time
 
 	current    atomic.Pointer[signedSession]
@@ -69,7 +68,7 @@ type call struct {
 // begin finds the client of a call, or registers it.
 func (s *Server) begin(ctx context.Context) (call, error) {
 	conn := connectionOf(ctx)
-	if s.opts.RequireTLS && !conn.secure {
+	if conn.LacksTLS() {
 		return call{}, refuse(v2.Code_FORBIDDEN, "%s: switch TLS on in the client, with the same port", remoting.PlainTextRefusal)
 	}
 	identity, err := conn.identify(ctx)
@@ -104,12 +103,12 @@ func (c *connection) client(ctx context.Context, key clientKey, identity broker.
 		return nil, refuse(v2.Code_TOO_MANY_REQUESTS, "this connection has %d clients, which is the limit: use another connection", maxClients)
 	}
 	n := &client{conn: c, server: c.server, key: key, namespace: validText(header(ctx, headerNamespace)), language: languageOfHeader(header(ctx, headerLanguage))}
-	n.addr, n.began = identity.Addr, time.Now()
+	n.began = time.Now()
 	n.heartbeat = clients.Heartbeat{ClientID: validText(key.id), Language: n.language, Version: protocol.ServerVersion, Release: releaseOf(header(ctx, headerVersion))}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.current.Store(n.openSession(identity))
-	n.timer = time.AfterFunc(n.checkPeriod(), n.check)
+	n.timer = panics.AfterFunc(c.server.log, n.checkPeriod(), n.check)
 	c.clients[key] = n
 	return n, nil
 }
@@ -124,7 +123,7 @@ func releaseOf(text string) string {
 }
 
 func (c *client) openSession(identity broker.Identity) *signedSession {
-	return &signedSession{Session: c.server.opts.Gateway.Open(identity, c), caller: broker.Caller{Identity: identity}}
+	return &signedSession{Session: c.server.gateway.Open(identity, c), caller: broker.Caller{Identity: identity}}
 }
 
 // changeKey replaces the session of a client that signs with another key of its user, so that the first key can be revoked.
@@ -205,6 +204,6 @@ func (c *client) close(keepLeases bool) {
 func (s *Server) closeSession(session *signedSession, keepLeases bool) {
 	session.Close()
 	if keepLeases && session.HasLeases() {
-		s.tasks.Go(func() { session.RenewLeases(s.stopping) })
+		s.tasks.Go(s.log, func() { session.RenewLeases(s.stopping) })
 	}
 }

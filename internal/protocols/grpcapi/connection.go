@@ -2,45 +2,28 @@ package grpcapi
 
 import (
 	"context"
-	"errors"
 	"net"
-	"net/netip"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/tap"
 
-	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 )
-
-// Bounds of a connection that has not shown valid credentials, while require-authentication is true.
-const (
-	signInTime        = 20 * time.Second
-	maxAnonymousBytes = 64 << 10
-)
-
-var errNotSignedIn = errors.New("the connection has sent too much without valid credentials")
 
 // connection is a client's connection. Calls find it as the AuthInfo of their peer.
 type connection struct {
-	net.Conn
-	server   *Server
-	identity broker.Identity // without the credentials of a call
-	secure   bool
-	proxy    bool // its peer is a trusted proxy
+	*frontend.Conn
+	server *Server
+	proxy  bool // its peer is a trusted proxy
 
 	calls       atomic.Int32 // that are open
 	multiplexed atomic.Bool  // several have been open at a time
 
-	anonymous      atomic.Bool
-	anonymousBytes int // only for the reading goroutine
-	signInTimer    *time.Timer
+	anonymousBytes int                    // only for the reading goroutine
 	proven         atomic.Pointer[string] // the user of the last valid signature
 
 	mu      sync.Mutex // guards the following
@@ -57,30 +40,10 @@ type handshaker struct {
 // ServerHandshake implements [credentials.TransportCredentials].
 func (h handshaker) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	s := h.server
-	c := &connection{Conn: raw, server: s, secure: remoting.Encrypted(raw), clients: map[clientKey]*client{}}
-	name, problem := remoting.CertifiedName(remoting.WithConn(context.Background(), raw))
-	c.identity = admission.ConnectionIdentity(admission.GRPC, addrPort(raw.RemoteAddr()), name, problem)
-	c.proxy = s.opts.Proxies.Has(c.identity.Addr.Addr())
+	c := &connection{Conn: s.opts.Listener.Open(raw), server: s, clients: map[clientKey]*client{}}
+	c.proxy = s.opts.Proxies.Has(c.Identity().Addr.Addr())
 	s.tasks.Add(1)
-	s.connections.Add(1)
-	if s.catalog.RequiresAuthentication() {
-		c.anonymous.Store(true)
-		s.anonymous.Add(raw)
-		c.signInTimer = time.AfterFunc(signInTime, func() {
-			if c.anonymous.Load() && s.catalog.RequiresAuthentication() {
-				raw.Close()
-			}
-		})
-	}
 	return c, c, nil
-}
-
-// addrPort is never the zero value, which admission would take for the server itself.
-func addrPort(a net.Addr) netip.AddrPort {
-	if tcp, ok := a.(*net.TCPAddr); ok && tcp.AddrPort().IsValid() {
-		return netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
-	}
-	return netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
 }
 
 func connectionOf(ctx context.Context) *connection {
@@ -93,23 +56,15 @@ func (*connection) AuthType() string { return "metaq" }
 
 // Read implements [net.Conn].
 func (c *connection) Read(b []byte) (int, error) {
-	if !c.anonymous.Load() {
+	if !c.MustSignIn() {
 		return c.Conn.Read(b)
 	}
-	if c.anonymousBytes > maxAnonymousBytes && c.server.catalog.RequiresAuthentication() {
-		return 0, errNotSignedIn
+	if c.anonymousBytes > frontend.MaxAnonymousBytes {
+		c.Abort(frontend.ErrNotSignedIn)
 	}
 	n, err := c.Conn.Read(b)
 	c.anonymousBytes += n
 	return n, err
-}
-
-// liftBounds ends the bounds of an anonymous connection.
-func (c *connection) liftBounds() {
-	if c.anonymous.Swap(false) {
-		c.signInTimer.Stop()
-		c.server.anonymous.Remove(c.Conn)
-	}
 }
 
 // enterCall counts a call until leaveCall.
@@ -132,24 +87,24 @@ func (c *connection) Close() error {
 	c.clients, c.closed = nil, true
 	c.mu.Unlock()
 	if first {
-		c.liftBounds()
-		c.server.connections.Add(-1)
+		defer c.server.tasks.Done()
 		broken := c.broken()
-		go func() { // closing a session waits for the leaders
-			defer c.server.tasks.Done()
+		c.server.tasks.Go(c.server.log, func() { // closing a session waits for the leaders
 			for _, client := range clients {
 				client.close(!broken)
 			}
-		}()
+		})
 	}
 	return c.Conn.Close()
 }
 
 // beginCall runs when the headers of a call have arrived, before its body is read. It must not block.
-func (s *Server) beginCall(ctx context.Context, info *tap.Info) (context.Context, error) {
-	if c := connectionOf(ctx); c.anonymous.Load() {
-		if id := c.authenticate(c.identity, first(info.Header[headerAuthorization]), first(info.Header[headerDateTime])); s.catalog.Authenticated(&id) {
-			c.liftBounds()
+func (s *Server) beginCall(ctx context.Context, info *tap.Info) (_ context.Context, err error) {
+	defer s.recoverCall(&err)
+	if c := connectionOf(ctx); c.MustSignIn() {
+		id := c.authenticate(c.Identity(), first(info.Header[headerAuthorization]), first(info.Header[headerDateTime]))
+		if s.catalog.Authenticated(&id) {
+			c.SignedIn()
 		}
 	}
 	if info.FullMethodName == v2.MessagingService_Telemetry_FullMethodName { // only its context interrupts a read of the stream

@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/config"
@@ -52,11 +51,11 @@ func parseAuthorization(value string) (accessKey string, signature []byte) {
 // unsigned returns the identity of a call without its signature. The certificate of a trusted proxy does not count for that proxy's clients.
 func (c *connection) unsigned(ctx context.Context) broker.Identity {
 	if !c.proxy {
-		return c.identity
+		return c.Identity()
 	}
 	hops := metadata.ValueFromIncomingContext(ctx, headerForwardedFor)
 	if hops == nil {
-		return c.identity
+		return c.Identity()
 	}
 	return broker.Identity{Protocol: admission.GRPC, Addr: c.server.opts.Proxies.Client(hops)}
 }
@@ -92,12 +91,10 @@ func (c *connection) identify(ctx context.Context) (broker.Identity, error) {
 	if proven := c.proven.Load(); proven != nil && *proven == id.User && id.Key != admission.CertificateKey {
 		return id, nil
 	}
-	if authorization != "" && s.failures.Exceeded(from) { // also for a right guess, or else the delay would tell the result
-		period.Sleep(ctx, admission.GuessDelay)
+	if authorization != "" {
+		s.opts.Listener.SlowGuessing(ctx, from, id.Failure == admission.WrongKey)
 	}
-	if id.Failure == admission.WrongKey {
-		s.failures.Add(from)
-	} else if id.User != "" {
+	if id.User != "" {
 		c.proven.Store(new(id.User))
 	}
 	return id, s.catalog.Admit(&broker.Caller{Identity: id}, admission.Connect, admission.Client.Any())

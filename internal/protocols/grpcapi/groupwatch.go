@@ -63,7 +63,7 @@ func (w *groupWatch) outdated(current func(name string) entry.Group) (members []
 // pushGroupChanges sends new settings to the members of a group that changes, until the server stops.
 func (s *Server) pushGroupChanges() {
 	for {
-		changed := s.catalog.CatalogChanged()
+		changed := s.catalog.Changed()
 		for _, c := range s.groups.outdated(s.groupOrDefault) {
 			c.sendSettings()
 		}

@@ -93,7 +93,7 @@ func (c call) receivesLite(ctx context.Context, sub subscription) (bool, error) 
 	if kind != v2.ClientType_CLIENT_TYPE_UNSPECIFIED {
 		return isLiteType(kind), nil
 	}
-	topic, _ := c.server.catalog.CatalogTopic(sub.topic)
+	topic, _ := c.server.catalog.Topic(sub.topic)
 	if plain && !entry.Remade(held, topic.ID) {
 		return false, nil
 	}

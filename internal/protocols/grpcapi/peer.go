@@ -5,43 +5,37 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net/netip"
 	"strconv"
 	"time"
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
 
 	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
 // Administrators read a client's answers in the form of the classic protocol, so the methods here answer in that form.
 
-// Addr implements [clients.Peer].
-func (c *client) Addr() netip.AddrPort { return c.addr }
+var (
+	_ gateway.TransactionChecker = (*client)(nil)
+	_ gateway.Inspectable        = (*client)(nil)
+)
 
-// ConsumersChanged implements [clients.Peer]. gRPC consumers do not divide queues.
-func (*client) ConsumersChanged(string) {}
-
-// OffsetsReset implements [clients.Peer]. gRPC consumers keep no offsets.
+// OffsetsReset implements [gateway.Peer]. gRPC consumers keep no offsets.
 func (*client) OffsetsReset(*clients.ClientReset) {}
 
-// ConsumerOffsets implements [clients.Peer].
+// ConsumerOffsets implements [gateway.Inspectable].
 func (*client) ConsumerOffsets(context.Context, string, string) (map[int32]message.QueueOffset, error) {
 	return nil, errors.New("a gRPC consumer keeps no offsets: those of its group are on the server")
 }
 
-// PushReply implements [clients.Peer].
-func (*client) PushReply(context.Context, *clients.PushedReply) error {
-	return errors.New("the gRPC protocol has no replies")
-}
-
-// CheckTransaction implements [clients.Peer].
+// CheckTransaction implements [gateway.TransactionChecker].
 func (c *client) CheckTransaction(check *clients.TransactionCheck) {
 	m, err := c.storedMessage(check.Record)
 	if err != nil {
-		c.server.opts.Log.Error("a half message cannot be read for a check", "shard", check.Broker, "position", int64(check.Half), "error", err)
+		c.server.log.Error("a half message cannot be read for a check", "shard", check.Broker, "position", int64(check.Half), "error", err)
 		return
 	}
 	id := transactionID{shard: check.Broker, half: check.Half, offset: check.Offset, check: true}
@@ -59,7 +53,7 @@ func (c *client) storedMessage(stored []byte) (*v2.Message, error) {
 	return messageOf(nil, c.resource(validText(r.Topic)), &r), nil
 }
 
-// RunningInfo implements [clients.Peer]. Only the stacks are asked for; the rest is known from the settings.
+// RunningInfo implements [gateway.Inspectable]. Only the stacks are asked for; the rest is known from the settings.
 func (c *client) RunningInfo(ctx context.Context, _, _ string, stacks bool) (clients.Told, error) {
 	c.mu.Lock()
 	s, release, consumers := c.settings, c.heartbeat.Release, c.heartbeat.Consumers
@@ -93,7 +87,7 @@ func (c *client) RunningInfo(ctx context.Context, _, _ string, stacks bool) (cli
 	return clients.Told{Body: protocol.AppendJSON(nil, &info)}, nil
 }
 
-// ConsumeNow implements [clients.Peer].
+// ConsumeNow implements [gateway.Inspectable].
 func (c *client) ConsumeNow(ctx context.Context, direct *clients.DirectMessage) (clients.Told, error) {
 	m, err := c.storedMessage(direct.Record)
 	if err != nil {
@@ -151,5 +145,5 @@ func unsupported(what string, answer *v2.TelemetryCommand) clients.Told {
 	if s := answer.GetStatus(); s.GetCode() > v2.Code_OK {
 		remark += ": " + s.GetCode().String() + " " + s.GetMessage()
 	}
-	return clients.Told{Code: protocol.RespRequestCodeNotSupported, Remark: remark}
+	return clients.Unsupported(remark)
 }

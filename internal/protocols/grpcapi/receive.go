@@ -109,7 +109,7 @@ func (c call) receive(ctx context.Context, r *v2.ReceiveMessageRequest) ([]broke
 		return nil, err
 	}
 	group, _ := c.server.catalog.Group(sub.group)
-	topic, _ := c.server.catalog.CatalogTopic(sub.topic)
+	topic, _ := c.server.catalog.Topic(sub.topic)
 	request.ByMessageGroup, request.Member = group.Orderly || clients.OrdersTopic(&group, &topic), c.memberID()
 	if isLite, err := c.receivesLite(ctx, sub); err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (c call) receive(ctx context.Context, r *v2.ReceiveMessageRequest) ([]broke
 	}
 	// A push consumer has a receive for each shard. A simple consumer names the queues in turn, and would wait at an empty one while others have messages.
 	shard := r.GetMessageQueue().GetBroker().GetName()
-	if !r.GetAutoRenew() || !c.server.opts.Gateway.HasShard(shard) {
+	if !r.GetAutoRenew() || !c.server.gateway.HasShard(shard) {
 		shard = ""
 	}
 	got, err := c.session.Receive(ctx, shard, request)
@@ -130,7 +130,7 @@ func (c call) receive(ctx context.Context, r *v2.ReceiveMessageRequest) ([]broke
 
 // ensureTopic creates the topic of a consumer that has started before its producers, if that is allowed.
 func (c call) ensureTopic(ctx context.Context, sub subscription) error {
-	if _, exists := c.server.catalog.CatalogTopic(sub.topic); exists || strings.HasPrefix(sub.topic, "%") {
+	if _, exists := c.server.catalog.Topic(sub.topic); exists || strings.HasPrefix(sub.topic, "%") {
 		return nil
 	}
 	if err := c.admitConsumer(sub); err != nil {

@@ -43,6 +43,10 @@ type requestReader struct {
 	header   [5]byte
 	memory   *memory.Hold    // of the last request, if that was large
 	decode   func(any) error // read, bound once
+
+	polls    bool            // the call may wait for messages
+	waits    context.Context // of such a call with a large request; otherwise nil
+	endWaits context.CancelFunc
 }
 
 var requestReaders sync.Pool
@@ -63,6 +67,9 @@ func (s *Server) newRequestReader(ctx context.Context, streamed bool) *requestRe
 }
 
 func (r *requestReader) close() {
+	if r.endWaits != nil {
+		r.endWaits()
+	}
 	r.memory.Release()
 	*r = requestReader{decode: r.decode}
 	requestReaders.Put(r)
@@ -143,6 +150,9 @@ func (r *requestReader) readLarge(request proto.Message, size int) error {
 	if err := r.memory.Take(r.ctx, fieldBytes*int64(fields)); err != nil {
 		return err
 	}
+	if r.polls {
+		r.waits, r.endWaits = r.memory.UntilNeeded(r.ctx)
+	}
 	return undecodable(proto.Unmarshal(whole, request))
 }
 
@@ -173,8 +183,5 @@ func countFields(encoded []byte, of protoreflect.MessageDescriptor) (count int) 
 // hold begins to count the memory of a call.
 func (s *Server) hold(ctx context.Context) *memory.Hold {
 	c := connectionOf(ctx)
-	return s.opts.Gateway.Memory().Begin(ctx, c.unsigned(ctx).Addr.Addr(), c)
+	return s.gateway.Memory().Begin(ctx, c.unsigned(ctx).Addr.Addr(), c)
 }
-
-// Interrupt implements [memory.Peer].
-func (c *connection) Interrupt() { go c.Conn.Close() } // TLS writes before it closes

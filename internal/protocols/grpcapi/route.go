@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -40,7 +41,7 @@ func (c call) route(resource *v2.Resource, asked *v2.Endpoints) (queues []*v2.Me
 	if err := c.admit(admission.Lookup, admission.Topic.Named(topic)); err != nil {
 		return nil, err
 	}
-	parts, err := c.server.opts.Gateway.Layout(topic)
+	parts, err := c.server.gateway.Layout(topic)
 	endpoints := c.endpoints(asked)
 	for _, part := range parts {
 		shard, types := &v2.Broker{Name: part.Shard, Endpoints: endpoints}, acceptedTypes(part.Attributes[sending.AttributeMessageType])
@@ -75,12 +76,15 @@ func acceptedTypes(topicType string) []v2.MessageType {
 
 // endpoints is where a client is to send its calls.
 func (c *client) endpoints(asked *v2.Endpoints) *v2.Endpoints {
-	address := c.server.opts.Advertise
+	address, local := "", frontend.AddrPort(c.conn.LocalAddr())
+	if advertise := c.server.opts.Advertise; advertise != nil {
+		address = advertise(local)
+	}
 	if address == "" && len(asked.GetAddresses()) > 0 {
 		return asked
 	}
 	if address == "" {
-		address = addrPort(c.conn.LocalAddr()).String()
+		address = local.String()
 	}
 	host, text, _ := net.SplitHostPort(address) // checked with the settings
 	port, _ := strconv.ParseUint(text, 10, 16)

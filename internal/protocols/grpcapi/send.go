@@ -12,10 +12,14 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/timers"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/message"
 )
 
-// maxSendMessages bounds one call, whose messages are stored one after the other.
-const maxSendMessages = 1024
+const (
+	maxSendMessages = 1024 // of one call
+	// maxPendingBytes is the size at which the messages that are translated so far are stored, because decompressed bodies are not counted.
+	maxPendingBytes = 1 << 20
+)
 
 // SendMessage stores messages of one topic in their order. It answers with an entry for each.
 func (s *Server) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v2.SendMessageResponse, error) {
@@ -30,27 +34,87 @@ func (s *Server) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v2
 	if len(messages) == 0 || len(messages) > maxSendMessages {
 		return &v2.SendMessageResponse{Status: c.status(err)}, nil
 	}
+	b := sendCall{call: c, route: route, room: compress.MaxSize}
 	entries := make([]*v2.SendResultEntry, len(messages))
-	var broken map[string]error // message groups in which a message has failed
-	room := compress.MaxSize
 	for i, m := range messages {
-		group, failure := m.GetSystemProperties().GetMessageGroup(), err
 		entries[i] = &v2.SendResultEntry{MessageId: messageID(m)}
-		if failure == nil {
-			failure = broken[group]
-		}
-		if failure == nil {
-			failure = c.send(ctx, route, m, entries[i], &room)
-		}
-		entries[i].Status = c.status(failure)
-		if failure != nil && group != "" && broken[group] == nil {
-			if broken == nil {
-				broken = map[string]error{}
-			}
-			broken[group] = refuse(entries[i].GetStatus().GetCode(), "an earlier message of this message group has failed: %v", failure)
+		if err != nil {
+			entries[i].Status = c.status(err)
+		} else {
+			b.add(ctx, m, entries[i])
 		}
 	}
+	b.flush(ctx)
 	return &v2.SendMessageResponse{Status: commonStatus(entries), Entries: entries}, nil
+}
+
+// sendCall collects the messages of one call.
+type sendCall struct {
+	call
+	route  *gateway.Route
+	room   int              // see sendRequestWithin
+	broken map[string]error // by the message groups in which a message has failed
+
+	pending      []*gateway.Outgoing
+	entries      []*v2.SendResultEntry // of pending
+	pendingBytes int
+}
+
+// add translates a message. Its entry has a status after the next flush at the latest.
+func (b *sendCall) add(ctx context.Context, m *v2.Message, entry *v2.SendResultEntry) {
+	topic, group := b.route.Topic.Name, m.GetSystemProperties().GetMessageGroup()
+	if cause := b.broken[group]; cause != nil {
+		b.finish(entry, group, gateway.EarlierFailedError{Cause: cause})
+		return
+	}
+	if isReport(topic, m) {
+		b.finish(entry, group, b.report(ctx, topic, m))
+		return
+	}
+	out, err := b.translate(ctx, m)
+	if err != nil {
+		b.flush(ctx) // the earlier messages of its group do not depend on it
+		b.finish(entry, group, err)
+		return
+	}
+	b.pending, b.entries = append(b.pending, out), append(b.entries, entry)
+	if b.pendingBytes += len(out.Request.Body); b.pendingBytes >= maxPendingBytes {
+		b.flush(ctx)
+	}
+}
+
+// flush stores the pending messages, and fills their entries.
+func (b *sendCall) flush(ctx context.Context) {
+	if len(b.pending) == 0 {
+		return
+	}
+	b.session.SendAll(ctx, b.pending)
+	for i, m := range b.pending {
+		entry := b.entries[i]
+		b.finish(entry, m.OrderKey, m.Err)
+		if m.Err != nil {
+			continue
+		}
+		entry.Offset, entry.RecallHandle = int64(m.Sent.Offset), string(m.Sent.Handle)
+		if m.Request.SysFlag&message.FlagTransactionMask == message.FlagTransactionPrepared {
+			entry.TransactionId = transactionID{shard: m.To.Shard, half: m.Sent.Positions[0], offset: m.Sent.Offset}.String()
+		}
+	}
+	b.pending, b.entries, b.pendingBytes = nil, nil, 0
+}
+
+// finish sets the status of an entry. A message that follows a failed one of its message group gets the code of that one.
+func (b *sendCall) finish(entry *v2.SendResultEntry, group string, err error) {
+	if earlier, ok := errors.AsType[gateway.EarlierFailedError](err); ok {
+		err = refuse(b.status(earlier.Cause).GetCode(), "an earlier message of this message group has failed: %v", earlier.Cause)
+	}
+	entry.Status = b.status(err)
+	if err != nil && group != "" && b.broken[group] == nil {
+		if b.broken == nil {
+			b.broken = map[string]error{}
+		}
+		b.broken[group] = err
+	}
 }
 
 // reportRefused counts a send that reaches no shard.
@@ -79,7 +143,7 @@ func (c call) routeFor(ctx context.Context, messages []*v2.Message) (*gateway.Ro
 			return nil, refuse(v2.Code_MESSAGE_CORRUPTED, "the messages of a request need one topic, these have %s and %.255q", topic, other)
 		}
 	}
-	if _, exists := c.server.catalog.CatalogTopic(topic); !exists {
+	if _, exists := c.server.catalog.Topic(topic); !exists {
 		if err := c.admit(admission.Send, admission.Topic.Named(topic)); err != nil {
 			return nil, err
 		}
@@ -87,21 +151,17 @@ func (c call) routeFor(ctx context.Context, messages []*v2.Message) (*gateway.Ro
 	return c.session.Route(ctx, topic)
 }
 
-// send stores one message, and fills its entry. room is as in sendRequestWithin.
-func (c call) send(ctx context.Context, route *gateway.Route, m *v2.Message, result *v2.SendResultEntry, room *int) error {
-	topic, system := route.Topic.Name, m.GetSystemProperties()
-	if isReport(topic, m) {
-		return c.report(ctx, topic, m)
-	}
-	request, err := sendRequestWithin(room, topic, m, c.server.catalog.Config().MaxMessageBytes)
+// translate checks a message, and chooses its queue.
+func (b *sendCall) translate(ctx context.Context, m *v2.Message) (*gateway.Outgoing, error) {
+	route, system := b.route, m.GetSystemProperties()
+	request, err := sendRequestWithin(&b.room, route.Topic.Name, m, b.server.catalog.Config().MaxMessageBytes)
 	if err != nil {
-		c.reportRefused(ctx, err)
-		return err
+		b.reportRefused(ctx, err)
+		return nil, err
 	}
-	half := system.GetMessageType() == v2.MessageType_TRANSACTION
-	if half && c.telemetry() != nil { // a producer that cannot be asked would use up the checks
-		if err := c.registerProducer(ctx, topic); err != nil {
-			return err
+	if system.GetMessageType() == v2.MessageType_TRANSACTION && b.telemetry() != nil { // a producer that cannot be asked would use up the checks
+		if err := b.registerProducer(ctx, route.Topic.Name); err != nil {
+			return nil, err
 		}
 	}
 	var to gateway.Queue
@@ -113,19 +173,7 @@ func (c call) send(ctx context.Context, route *gateway.Route, m *v2.Message, res
 	default: // each shard deduplicates by itself, so an ID of the producer's choice always leads to the same one
 		to, err = route.Choose(gateway.Queue{ID: anyQueue}, cmp.Or(system.GetMessageGroup(), m.GetUserProperties()[propertyID]))
 	}
-	if err != nil {
-		return err
-	}
-	request.QueueID = to.ID
-	sent, err := c.session.Send(ctx, to.Shard, request)
-	if err != nil {
-		return err
-	}
-	result.Offset, result.RecallHandle = int64(sent.Offset), string(sent.Handle)
-	if half {
-		result.TransactionId = transactionID{shard: to.Shard, half: sent.Positions[0], offset: sent.Offset}.String()
-	}
-	return nil
+	return &gateway.Outgoing{To: to, Request: request, OrderKey: system.GetMessageGroup()}, err
 }
 
 // RecallMessage cancels a delayed message.

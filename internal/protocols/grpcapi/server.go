@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"net"
-	"runtime/debug"
-	"sync"
-	"sync/atomic"
+	"net/netip"
 	"time"
 
 	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
@@ -17,11 +14,10 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/metaqio/metaq/internal/base/memory"
-	"github.com/metaqio/metaq/internal/broker"
-	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/transport/proxies"
-	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
 const (
@@ -34,20 +30,17 @@ const (
 
 	// A silent connection is pinged after pingTime, and closed after twice that. Clients may ping as often as they like.
 	pingTime = time.Minute
-	// idleTime is how long a connection may have no call. The telemetry stream of a client is one.
-	idleTime = 10 * time.Minute
-	// drainTime is how long a stop waits for calls that are under way.
-	drainTime = 2 * time.Second
+	// IdleTime is how long a connection may have no call. The telemetry stream of a client is one.
+	IdleTime = 10 * time.Minute
 )
 
 // Options configure a Server.
 type Options struct {
-	Gateway *gateway.Gateway
-	// Advertise is the host:port in routes. If it is empty, a route names the endpoints by which the client has asked.
-	Advertise  string
-	RequireTLS bool
-	Proxies    proxies.Trusted // may name their clients in x-forwarded-for
-	Log        *slog.Logger    // default: nothing is logged
+	Listener *frontend.Listener
+	// Advertise returns the host:port in the routes of a client that has connected to an address. If Advertise is nil or returns "", a route names
+	// the endpoints by which the client has asked.
+	Advertise func(local netip.AddrPort) string
+	Proxies   proxies.Trusted // may name their clients in x-forwarded-for
 }
 
 // Server serves the HTTP/2 connections of all ports of a node.
@@ -55,29 +48,25 @@ type Server struct {
 	v2.UnimplementedMessagingServiceServer
 
 	opts       Options
-	catalog    *broker.Broker
+	catalog    gateway.Catalog
 	maxRequest int64 // bytes
 	grpc       *grpc.Server
-	incoming   *remoting.Handoff
+	gateway    *gateway.Gateway
+	log        *slog.Logger
 
 	stopping context.Context // ends when the stop begins
 	stop     context.CancelFunc
-	tasks    sync.WaitGroup // connections, until their sessions are closed
+	tasks    panics.Tasks // connections, until their sessions are closed
 
-	anonymous remoting.AnonymousConns
-	failures  admission.Failures
-	groups    groupWatch
+	groups groupWatch
 
-	methods     map[string]*methodCounts
-	connections atomic.Int64
+	methods map[string]*methodCounts
 }
 
 // New makes a server. Connections are served once Run runs.
 func New(o Options) *Server {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
-	s := &Server{opts: o, catalog: o.Gateway.Catalog(), incoming: remoting.NewHandoff("grpc"), methods: newMethodCounts()}
+	l := o.Listener
+	s := &Server{opts: o, catalog: l.Gateway.Catalog(), gateway: l.Gateway, log: l.Log, methods: newMethodCounts()}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	s.maxRequest = int64(max(maxRequestBytes, 2*s.catalog.Config().MaxMessageBytes))
 	s.grpc = grpc.NewServer(
@@ -85,37 +74,30 @@ func New(o Options) *Server {
 		grpc.UnaryInterceptor(s.interceptUnary), grpc.StreamInterceptor(s.interceptStream),
 		grpc.MaxRecvMsgSize(int(s.maxRequest)), grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxCalls),
 		grpc.ReadBufferSize(readBufferBytes), grpc.StaticStreamWindowSize(callWindowBytes), grpc.StaticConnWindowSize(windowBytes),
-		grpc.ConnectionTimeout(signInTime),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingTime, Timeout: pingTime, MaxConnectionIdle: idleTime}),
+		grpc.ConnectionTimeout(frontend.SignInTime),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingTime, Timeout: pingTime, MaxConnectionIdle: l.IdleTime()}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Millisecond, PermitWithoutStream: true}),
 	)
 	s.grpc.RegisterService(s.withGrownStacks(v2.MessagingService_ServiceDesc), s)
 	return s
 }
 
-// ServeConn takes a connection that begins with the HTTP/2 preface, and closes it in the end.
-func (s *Server) ServeConn(c net.Conn) { s.incoming.Put(c) }
-
 // Run serves until ctx ends. Then it sends GOAWAY, ends long polls and telemetry streams, and lets other calls finish. It is called once.
 func (s *Server) Run(ctx context.Context) error {
 	defer s.tasks.Wait()
-	s.tasks.Go(s.pushGroupChanges)
-	ended := make(chan error, 1)
-	go func() { ended <- s.grpc.Serve(s.incoming) }()
+	s.tasks.Go(s.log, s.pushGroupChanges)
+	var serving panics.Group
+	var err error
+	serving.Go(func() { err = s.grpc.Serve(s.opts.Listener) })
 	<-ctx.Done()
 	s.stop()
-	defer time.AfterFunc(drainTime, s.grpc.Stop).Stop()
+	defer panics.AfterFunc(s.log, frontend.DrainTime, s.grpc.Stop).Stop()
 	s.grpc.GracefulStop()
-	if err := <-ended; !errors.Is(err, grpc.ErrServerStopped) {
-		return err
+	serving.Wait()
+	if errors.Is(err, grpc.ErrServerStopped) {
+		return nil
 	}
-	return nil
-}
-
-// Close releases the connections that wait for a Run which has not come.
-func (s *Server) Close() error {
-	s.stop()
-	return s.incoming.Close()
+	return err
 }
 
 // untilStop returns a context that also ends when the server stops.
@@ -127,7 +109,7 @@ func (s *Server) untilStop(ctx context.Context) (context.Context, context.Cancel
 
 func (s *Server) interceptUnary(ctx context.Context, request any, info *grpc.UnaryServerInfo, serve grpc.UnaryHandler) (response any, err error) {
 	defer func() { s.methods[info.FullMethod].count(statusIn(response), err) }()
-	defer s.recoverCall(info.FullMethod, &err)
+	defer s.recoverCall(&err)
 	defer connectionOf(ctx).enterCall().leaveCall()
 	return serve(ctx, request)
 }
@@ -136,18 +118,18 @@ func (s *Server) interceptStream(service any, stream grpc.ServerStream, info *gr
 	counted := &countedStream{ServerStream: stream, counts: s.methods[info.FullMethod], decode: stream.RecvMsg}
 	if r := s.newRequestReader(stream.Context(), info.IsClientStream); r != nil {
 		defer r.close()
-		counted.decode = r.decode
+		r.polls = !info.IsClientStream
+		counted.decode, counted.reader = r.decode, r
 	}
 	defer func() { counted.end(err) }()
-	defer s.recoverCall(info.FullMethod, &err)
+	defer s.recoverCall(&err)
 	defer connectionOf(stream.Context()).enterCall().leaveCall()
 	return serve(service, counted)
 }
 
 // recoverCall confines a panic to its call.
-func (s *Server) recoverCall(method string, err *error) {
-	if cause := recover(); cause != nil {
-		s.opts.Log.Error("a gRPC call has panicked", "method", method, "cause", cause, "stack", string(debug.Stack()))
+func (s *Server) recoverCall(err *error) {
+	if s.opts.Listener.Panicked(recover()) {
 		*err = status.Error(codes.Internal, "the server has failed at this call: see its log")
 	}
 }

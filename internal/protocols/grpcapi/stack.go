@@ -3,9 +3,10 @@ package grpcapi
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"google.golang.org/grpc"
+
+	"github.com/metaqio/metaq/internal/base/panics"
 )
 
 // Each call starts on a new goroutine. Doubling its stack twice, deep in the call, takes a quarter of the time of a send, so the stack grows once at
@@ -27,8 +28,9 @@ func growStack(index int) byte {
 func (s *Server) withGrownStacks(service grpc.ServiceDesc) *grpc.ServiceDesc {
 	service.Methods = slices.Clone(service.Methods)
 	for i, method := range service.Methods {
-		service.Methods[i].Handler = func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) { //nolint:revive // gRPC's signature
+		service.Methods[i].Handler = func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (_ any, err error) { //nolint:revive // gRPC's signature
 			growStack(0)
+			defer s.recoverCall(&err) // the request is decoded before the interceptor runs
 			if r := s.newRequestReader(ctx, false); r != nil {
 				defer r.close()
 				decode = r.decode
@@ -41,9 +43,9 @@ func (s *Server) withGrownStacks(service grpc.ServiceDesc) *grpc.ServiceDesc {
 
 // onOwnStack runs f on another goroutine and waits for it, so that the goroutine of an idle stream keeps a small stack.
 func (s *Server) onOwnStack(f func() error) (err error) {
-	var running sync.WaitGroup
+	var running panics.Group
 	running.Go(func() {
-		defer s.recoverCall("Telemetry", &err)
+		defer s.recoverCall(&err)
 		err = f()
 	})
 	running.Wait()

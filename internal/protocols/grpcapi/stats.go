@@ -1,6 +1,7 @@
 package grpcapi
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -64,6 +65,15 @@ type countedStream struct {
 	counts  *methodCounts
 	counted bool
 	decode  func(any) error
+	reader  *requestReader // nil if gRPC reads the requests
+}
+
+// Context implements [grpc.ServerStream]. The long poll of a large request ends when other requests need its memory.
+func (c *countedStream) Context() context.Context {
+	if c.reader != nil && c.reader.waits != nil {
+		return c.reader.waits
+	}
+	return c.ServerStream.Context()
 }
 
 // RecvMsg implements [grpc.ServerStream].
@@ -102,4 +112,4 @@ func (s *Server) Requests(f func(method, status string, calls int64)) {
 }
 
 // Connections is the number of open connections.
-func (s *Server) Connections() int64 { return s.connections.Load() }
+func (s *Server) Connections() int64 { return s.opts.Listener.Stats().Open }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
@@ -25,7 +27,8 @@ const (
 // telemetryStream is the stream on which the server speaks first. It has a writing goroutine only while commands wait.
 type telemetryStream struct {
 	grpc    v2.MessagingService_TelemetryServer
-	writing sync.WaitGroup
+	log     *slog.Logger
+	writing panics.Tasks
 
 	mu      sync.Mutex // guards the following
 	queue   []*v2.TelemetryCommand
@@ -44,7 +47,7 @@ func (s *Server) Telemetry(stream v2.MessagingService_TelemetryServer) error {
 	if c.terminated.Load() {
 		return nil // the Java client may reopen a failed stream while it closes, and then waits for that stream without a time limit
 	}
-	t := &telemetryStream{grpc: stream}
+	t := &telemetryStream{grpc: stream, log: s.log}
 	defer c.endStream(t)
 	for {
 		command, err := stream.Recv()
@@ -133,7 +136,7 @@ func (t *telemetryStream) send(command *v2.TelemetryCommand) bool {
 		return false
 	}
 	if t.bytes == 0 {
-		t.writing.Go(t.write)
+		t.writing.Go(t.log, t.write)
 	}
 	t.queue, t.bytes = append(t.queue, command), t.bytes+proto.Size(command)
 	return true

@@ -66,7 +66,7 @@ func (c call) endTransaction(ctx context.Context, r *v2.EndTransactionRequest) e
 	default:
 		return refuse(v2.Code_BAD_REQUEST, "the resolution %d is neither COMMIT nor ROLLBACK", r.GetResolution())
 	}
-	if !c.server.opts.Gateway.HasShard(id.shard) {
+	if !c.server.gateway.HasShard(id.shard) {
 		return refusal.New(refusal.NoTransaction, "the transaction ID names shard %.100q, which this cluster does not have", id.shard)
 	}
 	return c.session.End(ctx, id.shard, &end)

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
+
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 )
 
 // anonymousBodyTime bounds a connection that has not authenticated, while require-authentication is true. Such a connection also gets only one answer.
@@ -13,7 +15,7 @@ const anonymousBodyTime = 5 * time.Second
 
 // connInfo is in the context of a connection's requests.
 type connInfo struct {
-	conn          net.Conn
+	conn          *frontend.Conn
 	authenticated atomic.Bool
 }
 
@@ -25,16 +27,17 @@ func (d *Door) requiresAuthentication() bool {
 
 // trackConn is part of [http.Server.ConnContext].
 func (d *Door) trackConn(ctx context.Context, c net.Conn) context.Context {
-	if d.requiresAuthentication() {
-		d.anonymous.Add(c)
-	}
-	return context.WithValue(ctx, connInfoKey{}, &connInfo{conn: c})
+	conn := d.conns.Open(c)
+	d.open.Store(c, conn)
+	return context.WithValue(ctx, connInfoKey{}, &connInfo{conn: conn})
 }
 
 // connChanged is [http.Server.ConnState].
 func (d *Door) connChanged(c net.Conn, state http.ConnState) {
 	if state == http.StateClosed || state == http.StateHijacked {
-		d.anonymous.Remove(c)
+		if conn, ok := d.open.LoadAndDelete(c); ok {
+			conn.(*frontend.Conn).Release()
+		}
 	}
 }
 
@@ -48,7 +51,7 @@ func (d *Door) boundAnonymous(next http.Handler) http.Handler {
 		}
 		if c, err := d.identify(r); err == nil && c.User != "" {
 			info.authenticated.Store(true)
-			d.anonymous.Remove(info.conn)
+			info.conn.SignedIn()
 		} else {
 			w.Header().Set("Connection", "close")
 			if r.ContentLength != 0 { // without a body the deadline would end the request's context

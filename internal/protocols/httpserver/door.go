@@ -6,11 +6,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/transport/proxies"
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
@@ -20,17 +23,20 @@ const (
 	headerTime  = 5 * time.Second  // until the request's header is there
 	requestTime = 30 * time.Second // until all of the request is there
 	answerTime  = 30 * time.Second // until the answer is taken; profiles get their own duration on top
-	idleTime    = 2 * time.Minute  // between requests
 	maxHeader   = 16 << 10
-	endTime     = 2 * time.Second        // for requests under way when the server stops
-	waitTime    = 250 * time.Millisecond // of that, until their contexts end: streams and long polls would go on
+	waitTime    = 250 * time.Millisecond // after which a stop ends the contexts of requests: streams and long polls would go on
 )
+
+// Protocol is the row of HTTP in the table of protocols.
+var Protocol = frontend.Protocol{Name: admission.HTTP, IdleTime: 2 * time.Minute, OwnSignInTime: true}
 
 var errStopping = refusal.New(refusal.Unavailable, "the server is shutting down")
 
 // Options say what a door tells about.
 type Options struct {
-	Broker *broker.Broker
+	// Listener has the connections. Default: one without a sign-in and without TLS being required.
+	Listener *frontend.Listener
+	Broker   *broker.Broker
 	// Metrics serves /metrics.
 	Metrics http.Handler
 	// BrokerAt lends the broker of the shard that has a port; nil if that has no replica here. Default: Broker has all ports.
@@ -41,8 +47,6 @@ type Options struct {
 	Version string
 	// Address is where HTTP is served by convention, named in errors; empty when that port is off.
 	Address string
-	// RequireTLS refuses requests in plain text.
-	RequireTLS bool
 	// Proxies may name their clients in X-Forwarded-For.
 	Proxies proxies.Trusted
 	// API serves /api/ and, if Console is set, /console/. It may be nil.
@@ -64,21 +68,24 @@ type Door struct {
 	opts   Options
 	log    *slog.Logger
 	conf   atomic.Pointer[Config]
-	conns  *remoting.Handoff
+	conns  *frontend.Listener
 	server *http.Server
 
-	anonymous remoting.AnonymousConns
+	open sync.Map // *frontend.Conn by net.Conn
 }
 
 // New makes a door. Connections are served once Run runs.
 func New(o Options) *Door {
-	d := &Door{opts: o, log: o.Log, conns: remoting.NewHandoff(o.Address)}
+	d := &Door{opts: o, log: o.Log, conns: o.Listener}
 	if d.log == nil {
 		d.log = slog.New(slog.DiscardHandler)
 	}
+	if d.conns == nil {
+		d.conns = frontend.NewListener(Protocol, frontend.Options{Log: d.log})
+	}
 	d.Configure(o.Config)
 	d.server = &http.Server{
-		Handler: d.routes(), ReadHeaderTimeout: headerTime, ReadTimeout: requestTime, WriteTimeout: answerTime, IdleTimeout: idleTime,
+		Handler: d.routes(), ReadHeaderTimeout: headerTime, ReadTimeout: requestTime, WriteTimeout: answerTime, IdleTimeout: d.conns.IdleTime(),
 		MaxHeaderBytes: maxHeader, ConnState: d.connChanged,
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return d.trackConn(remoting.WithConn(ctx, c), c)
@@ -108,7 +115,7 @@ func (d *Door) Run(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	defer time.AfterFunc(waitTime, func() { interrupt(errStopping) }).Stop()
-	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), endTime)
+	stop, cancel := context.WithTimeout(context.WithoutCancel(ctx), frontend.DrainTime)
 	defer cancel()
 	if d.server.Shutdown(stop) != nil {
 		_ = d.server.Close() // who has not taken its answer by now does not get it

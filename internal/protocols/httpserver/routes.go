@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"net/http/pprof"
 	"net/netip"
-	"runtime/debug"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -58,7 +57,7 @@ func (d *Door) safely(next http.Handler) http.Handler {
 			case http.ErrAbortHandler:
 				panic(p)
 			default:
-				d.log.Error("serving an HTTP request panicked", "path", r.URL.Path, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+				d.conns.Panicked(p)
 				fail(w, http.StatusInternalServerError, "internal", "serving the request failed; the server's log says why")
 			}
 		}()

@@ -7,7 +7,7 @@ import (
 )
 
 // NewStartup makes the door that answers probes while a server has no broker yet. Options.Ready says what it waits for.
-// The door has no TLS, so it tells that in plain text whatever Options.RequireTLS says.
+// The door has no TLS, so it tells that in plain text whatever tls-mode says.
 func NewStartup(o Options) *Door {
 	d, mux := New(o), http.NewServeMux()
 	mux.Handle("/metrics", d.requireTLS(reading(o.Metrics.ServeHTTP)))

@@ -9,7 +9,7 @@ import (
 
 // requireTLS refuses requests in plain text, if the options say so. Probes of health are exempt, because many cannot speak TLS.
 func (d *Door) requireTLS(next http.Handler) http.Handler {
-	if !d.opts.RequireTLS {
+	if !d.conns.RequireTLS {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -1,10 +1,8 @@
 package kafka
 
 import (
-	"cmp"
 	"context"
-	"errors"
-	"net/netip"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +15,6 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/protocols/kafka/coordinator"
-	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -33,7 +30,7 @@ type backend struct{ *Server }
 // Load implements [coordinator.Backend].
 func (b backend) Load() map[string][]coordinator.Stored {
 	groups := map[string][]coordinator.Stored{}
-	for row := range storedMembers.Ascend(b.catalog.Records, "") {
+	for row := range storedMembers.Ascend(b.opts.Records, "") {
 		group, _, _ := strings.Cut(row.Key, "/")
 		groups[group] = append(groups[group], row.Value)
 	}
@@ -49,23 +46,23 @@ func (b backend) Save(ctx context.Context, group string, members []coordinator.S
 			changes, saved[group+"/"+m.ID] = append(changes, change), true
 		}
 	}
-	for _, row := range storedMembers.WithPrefix(b.catalog.Records, group+"/") {
+	for _, row := range storedMembers.WithPrefix(b.opts.Records, group+"/") {
 		if !saved[row.Key] {
 			changes = append(changes, storedMembers.Delete(row.Key))
 		}
 	}
-	return b.catalog.Records.WriteAll(ctx, changes...)
+	return b.opts.Records.WriteAll(ctx, changes...)
 }
 
 // Begin implements [coordinator.Backend].
 func (b backend) Begin(ctx context.Context, group string, first *coordinator.Client) {
-	_ = b.opts.Gateway.Open(first.Identity, nil).EndResets(ctx, group) // otherwise the first commit has the members read the offsets again
+	_ = b.gateway.Open(first.Identity, nil).EndResets(ctx, group) // otherwise the first commit has the members read the offsets again
 }
 
 // Attach implements [coordinator.Backend].
 func (b backend) Attach(group, memberID string, c *coordinator.Client, evict func()) coordinator.Presence {
 	p := &presence{group: group, id: memberID, client: *c, evict: evict}
-	p.Session = b.opts.Gateway.Open(c.Identity, p)
+	p.Session = b.gateway.Open(c.Identity, p)
 	return p
 }
 
@@ -73,7 +70,7 @@ func (b backend) Attach(group, memberID string, c *coordinator.Client, evict fun
 func (b backend) Shards(protocolType string, metadata []byte) coordinator.TopicShards {
 	byTopic, shards := coordinator.TopicShards{}, b.opts.Incarnations()
 	for _, name := range subscribedTopics(protocolType, metadata) {
-		t, exists := b.catalog.CatalogTopic(name)
+		t, exists := b.catalog.Topic(name)
 		if !exists {
 			continue
 		}
@@ -85,6 +82,19 @@ func (b backend) Shards(protocolType string, metadata []byte) coordinator.TopicS
 		}
 	}
 	return byTopic
+}
+
+// Watch implements [coordinator.Backend].
+func (b backend) Watch() (changed func() bool) {
+	topics, shards := b.catalog.Changed(), b.opts.Incarnations()
+	return func() bool {
+		select {
+		case <-topics:
+			return true
+		default:
+			return !maps.Equal(shards, b.opts.Incarnations())
+		}
+	}
 }
 
 // Held implements [coordinator.Backend].
@@ -103,14 +113,11 @@ type presence struct {
 
 // Announce implements [coordinator.Presence].
 func (p *presence) Announce(ctx context.Context, protocolType string, metadata []byte) error {
-	consumer := &clients.Consumer{Group: p.group, Type: clients.ConsumeActively, Model: clients.Clustering, From: "CONSUME_FROM_LAST_OFFSET"}
-	for _, topic := range subscribedTopics(protocolType, metadata) {
-		consumer.Subscriptions = append(consumer.Subscriptions, clients.Subscription{Topic: topic, Type: "TAG", Expression: "*"})
-	}
 	ctx, cancel := context.WithTimeout(ctx, announceTime)
 	defer cancel()
-	return p.Heartbeat(ctx, &clients.Heartbeat{
-		ClientID: p.id, Language: languageOf(p.client.Software), Release: cmp.Or(p.client.Software, "unknown"), Consumers: []*clients.Consumer{consumer},
+	software := p.client.Software
+	return p.Join(ctx, gateway.Member{
+		ID: p.id, Group: p.group, Topics: subscribedTopics(protocolType, metadata), Language: languageOf(software), Software: software,
 	})
 }
 
@@ -143,39 +150,5 @@ func languageOf(software string) string {
 	return "OTHER"
 }
 
-var errNoQuestions = errors.New("a Kafka consumer answers no questions of the server")
-
-// Addr implements [clients.Peer].
-func (p *presence) Addr() netip.AddrPort { return p.client.Identity.Addr }
-
-// OffsetsReset implements [clients.Peer].
+// OffsetsReset implements [gateway.Peer].
 func (p *presence) OffsetsReset(*clients.ClientReset) { p.evict() }
-
-// ConsumersChanged implements [clients.Peer]. The coordinator knows that first.
-func (*presence) ConsumersChanged(string) {}
-
-// CheckTransaction implements [clients.Peer]. A member is no producer.
-func (*presence) CheckTransaction(*clients.TransactionCheck) {}
-
-// PushReply implements [clients.Peer].
-func (*presence) PushReply(context.Context, *clients.PushedReply) error { return errNoQuestions }
-
-// RunningInfo implements [clients.Peer].
-func (*presence) RunningInfo(context.Context, string, string, bool) (clients.Told, error) {
-	return unanswerable(), nil
-}
-
-// ConsumeNow implements [clients.Peer].
-func (*presence) ConsumeNow(context.Context, *clients.DirectMessage) (clients.Told, error) {
-	return unanswerable(), nil
-}
-
-// ConsumerOffsets implements [clients.Peer].
-func (*presence) ConsumerOffsets(context.Context, string, string) (map[int32]message.QueueOffset, error) {
-	return nil, errNoQuestions
-}
-
-// unanswerable is the client's own result, because asking through another shard would not help.
-func unanswerable() clients.Told {
-	return clients.Told{Code: protocol.RespRequestCodeNotSupported, Remark: errNoQuestions.Error()}
-}

@@ -98,7 +98,7 @@ func (c *call) fail(d dialect, err error) int16 {
 	case code.None, code.UnknownTopicOrPartition, code.OffsetOutOfRange, code.GroupIDNotFound, d.unavailable:
 	default:
 		if text != nil {
-			c.server.opts.Log.Warn("a request of a Kafka client is refused", "remote", c.RemoteAddr().String(), "client", shortText(c.clientID), "code", result, "error", *text)
+			c.server.log.Warn("a request of a Kafka client is refused", "remote", c.RemoteAddr().String(), "client", shortText(c.clientID), "code", result, "error", *text)
 		}
 	}
 	return result

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/compress"
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/base/overflow"
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -48,6 +48,7 @@ type fetching struct {
 	size, maxBytes int
 	held           bool // a limit has kept records back
 	full           bool // a partition takes no more, which ends the wait for fetch.min.bytes
+	failed         bool // a partition has an error, which ends the wait too
 	record         batch.Record
 }
 
@@ -56,27 +57,31 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 		out.ErrorCode = c.fail(ofPartition, code.FetchSessionIDNotFound)
 		return
 	}
-	ctx, cancel := c.waiting()
+	ctx, cancel := c.frame.Waiting()
 	defer cancel()
 	f := &fetching{call: c, maxBytes: min(max(int(in.MaxBytes), 1), maxFetchBytes)}
 	f.plan(in, out)
-	until := time.Now().Add(min(time.Duration(in.MaxWaitMillis)*time.Millisecond, maxFetchWait))
+	until, minBytes := time.Now().Add(min(millis(in.MaxWaitMillis), maxFetchWait)), min(int(in.MinBytes), f.maxBytes)
+	elements := len(in.Topics)
+	for _, t := range in.Topics {
+		elements += len(t.Partitions)
+		c.sizeHint += len(t.Topic) + partitionBytes*(1+len(t.Partitions))
+	}
+	*in = kmsg.FetchRequest{Version: in.Version} // its unknown fields may be large
+	c.keepMemory(elements)
 	for {
 		for _, s := range f.shards {
 			f.read(ctx, s)
 		}
 		left := time.Until(until)
-		if f.size >= min(int(in.MinBytes), f.maxBytes) || left <= 0 || c.code != code.None || f.held || f.full || !f.await(ctx, left) {
+		if f.size >= minBytes || left <= 0 || c.code != code.None || f.failed || f.held || f.full || !f.await(ctx, left) {
 			break
 		}
 	}
 	if f.held && f.size == 0 {
 		c.slowDown(heldPause)
 	}
-	out.ThrottleMillis, c.sizeHint = c.throttleMillis(), f.size
-	for _, t := range in.Topics {
-		c.sizeHint += len(t.Topic) + partitionBytes*(1+len(t.Partitions))
-	}
+	out.ThrottleMillis, c.sizeHint = c.throttleMillis(), c.sizeHint+f.size
 }
 
 // plan makes the response without records, and groups its partitions by shard.
@@ -116,6 +121,7 @@ func (f *fetching) read(ctx context.Context, s *shardFetch) {
 			failure = f.add(ctx, &s.reads[i], &all[i], out)
 			all[i].Buffers.Release()
 		}
+		f.failed = f.failed || failure != nil
 		if len(out.RecordBatches) == 0 { // otherwise the next fetch finds the error
 			out.ErrorCode = f.fail(ofPartition, failure)
 		}
@@ -210,6 +216,8 @@ func (f *fetching) setRecord(ctx context.Context, r *message.Record) error {
 
 // await returns when a partition may have more, or after a time. It returns false if the fetch has to end.
 func (f *fetching) await(ctx context.Context, wait time.Duration) bool {
+	ctx, cancel := f.memory.UntilNeeded(ctx)
+	defer cancel()
 	switch len(f.shards) {
 	case 0:
 		period.Sleep(ctx, wait)
@@ -219,7 +227,7 @@ func (f *fetching) await(ctx context.Context, wait time.Duration) bool {
 	}
 	anyShard, stop := context.WithCancel(ctx)
 	defer stop()
-	var waits sync.WaitGroup
+	var waits panics.Group
 	for _, s := range f.shards {
 		waits.Go(func() {
 			defer stop()
@@ -232,7 +240,7 @@ func (f *fetching) await(ctx context.Context, wait time.Duration) bool {
 
 func (f *fetching) leadsAll() bool {
 	for _, s := range f.shards {
-		if !f.server.opts.Gateway.Leader(s.shard).Here {
+		if !f.server.gateway.Leader(s.shard).Here {
 			return false
 		}
 	}
@@ -243,24 +251,37 @@ func (f *fetching) leadsAll() bool {
 const latest, earliest = -1, -2
 
 func (c *call) listOffsets(in *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResponse) {
+	ctx, cancel := c.frame.Waiting() // a search by time may take long
+	defer cancel()
+	mentions := map[partitionKey]int{}
+	for _, t := range in.Topics {
+		for _, p := range t.Partitions {
+			mentions[partitionKey{t.Topic, p.Partition}]++
+		}
+	}
 	for _, t := range in.Topics {
 		answer, found := extend(&out.Topics), c.findTopic(t.Topic, admission.Lookup)
 		answer.Topic = t.Topic
 		for _, p := range t.Partitions {
-			part := extend(&answer.Partitions)
+			part, err := extend(&answer.Partitions), errRepeatedPartition
 			part.Partition = p.Partition
-			part.ErrorCode = c.fail(ofPartition, c.findOffset(found, p.Timestamp, part))
+			if mentions[partitionKey{t.Topic, p.Partition}] == 1 {
+				err = c.findOffset(ctx, found, p.Timestamp, part)
+			}
+			part.ErrorCode = c.fail(ofPartition, err)
 		}
 	}
 }
 
-func (c *call) findOffset(t *topic, ms int64, out *kmsg.ListOffsetsResponseTopicPartition) error {
+var errRepeatedPartition = refuse(code.InvalidRequest, "the request names the partition more than once")
+
+func (c *call) findOffset(ctx context.Context, t *topic, ms int64, out *kmsg.ListOffsetsResponseTopicPartition) error {
 	at, err := c.locateHere(t, out.Partition)
 	switch {
 	case err != nil:
 		return err
 	case ms == latest || ms == earliest:
-		offset, err := c.session.Seek(c.ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, End: ms == latest})
+		offset, err := c.session.Seek(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, End: ms == latest})
 		if err == nil {
 			out.Offset = int64(offset)
 		}
@@ -268,7 +289,7 @@ func (c *call) findOffset(t *topic, ms int64, out *kmsg.ListOffsetsResponseTopic
 	case ms < 0:
 		return code.UnsupportedVersion
 	}
-	born, err := c.session.FindBorn(c.ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, Time: ms})
+	born, err := c.session.FindBorn(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, Time: ms})
 	if err == nil && born.Offset >= 0 {
 		out.Offset, out.Timestamp = int64(born.Offset), born.Time
 	}

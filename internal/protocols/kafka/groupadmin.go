@@ -27,7 +27,7 @@ func (c *call) describe(groups *coordinator.Coordinator, name string) coordinato
 	case d.State != coordinator.Empty:
 	case !exists:
 		d.State = ""
-	case c.server.catalog.Clients.CheckProtocol(name, admission.Kafka) != nil:
+	case c.server.catalog.CheckProtocol(name, admission.Kafka) != nil:
 		d.State, d.ProtocolType = coordinator.Stable, rocketProtocol
 	default:
 		d.ProtocolType = coordinator.ConsumerProtocol
@@ -47,7 +47,7 @@ func (c *call) listGroups(in *kmsg.ListGroupsRequest, out *kmsg.ListGroupsRespon
 	if groups == nil || !passes(in.TypesFilter, classicType) {
 		return
 	}
-	rows, _, _ := catalog.Registry.Groups()
+	rows := catalog.Groups()
 	for _, row := range rows {
 		kafka, ok := kafkaGroup(row.Name)
 		if !ok || !catalog.Permits(c.caller, admission.ReadProgress, admission.Group.Named(row.Name)) {
@@ -113,7 +113,7 @@ func (c *call) offsetDelete(in *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDelete
 		case d.ProtocolType != coordinator.ConsumerProtocol:
 			err = code.NonEmptyGroup
 		default:
-			all, err = c.committedIn(name, c.server.opts.Gateway.Shards())
+			all, err = c.committedIn(name, c.server.gateway.Shards())
 		}
 	}
 	out.ErrorCode = c.fail(ofGroup, err)
@@ -135,7 +135,7 @@ func (c *call) deleteOffsets(group string, in *kmsg.OffsetDeleteRequestTopic, al
 	if t.err != nil {
 		return t.err
 	}
-	if c.server.catalog.Clients.SubscriptionOf(group, t.Name) != nil {
+	if c.server.catalog.Subscribes(group, t.Name) {
 		return code.GroupSubscribedToTopic
 	}
 	rest := all[t.Name]

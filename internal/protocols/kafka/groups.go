@@ -134,8 +134,7 @@ func (c *call) join(in *kmsg.JoinGroupRequest) (coordinator.Joined, error) {
 		r.Protocols = append(r.Protocols, coordinator.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
 	}
 	r.Queues = c.countQueues(in)
-	c.memory.Give(c.memory.Bytes()) // the coordinator counts what it keeps, and the wait may be long
-	ctx, cancel := c.waiting()
+	ctx, cancel := c.waitingForGroup(len(in.Protocols))
 	defer cancel()
 	return groups.Join(ctx, r)
 }
@@ -146,8 +145,8 @@ func (c *call) countQueues(in *kmsg.JoinGroupRequest) (count int) {
 		return 0
 	}
 	for _, name := range subscribedTopics(in.ProtocolType, in.Protocols[0].Metadata) {
-		t, _ := c.server.catalog.CatalogTopic(name)
-		for _, config := range t.Configs(c.server.opts.Gateway.Shards()) {
+		t, _ := c.server.catalog.Topic(name)
+		for _, config := range t.Configs(c.server.gateway.Shards()) {
 			count += int(config.ReadQueues)
 		}
 	}
@@ -177,7 +176,7 @@ func (c *call) syncGroup(in *kmsg.SyncGroupRequest, out *kmsg.SyncGroupResponse)
 		for _, a := range in.GroupAssignment {
 			r.Assignments[a.MemberID] = a.MemberAssignment
 		}
-		ctx, cancel := c.waiting()
+		ctx, cancel := c.waitingForGroup(len(in.GroupAssignment))
 		defer cancel()
 		synced, err = groups.Sync(ctx, r)
 	}

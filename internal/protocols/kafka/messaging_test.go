@@ -3,6 +3,7 @@ package kafka_test
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -19,6 +20,7 @@ import (
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
 
 func TestBothProtocolsShareATopic(t *testing.T) {
@@ -241,4 +243,23 @@ func FuzzRequests(f *testing.F) {
 		require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
 		require.Zero(t, r.errors.Load(), "the server has logged an error")
 	})
+}
+
+func TestAFetchWithRecordsEndsWhenItsTopicIsDeleted(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, nil)
+	c := r.dial().create("gone", 1)
+	c.send("gone", 0, kafkatest.Values("x"))
+	fetch := kafkatest.Fetch("gone", 0, 0)
+	fetch.MinBytes, fetch.MaxWaitMillis = 1<<20, 300_000
+	require.NoError(t, c.Send(fetch))
+	testcluster.Until(t, func() error {
+		if r.servers[0].Broker().Gauges().Waiting == 0 {
+			return errors.New("the fetch does not wait")
+		}
+		return nil
+	})
+	require.NoError(t, r.api(http.MethodDelete, "/topics/gone", nil, nil))
+	_, err := c.Receive(fetch) // it gives up long before the wait would end
+	require.NoError(t, err)
 }

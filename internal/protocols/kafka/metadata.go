@@ -31,7 +31,7 @@ type brokers map[int32]kmsg.MetadataResponseBroker
 
 func (c *call) brokers() brokers {
 	all := brokers{}
-	for node, address := range c.server.opts.Brokers(c.reached) {
+	for node, address := range c.Endpoints() {
 		host, text, _ := net.SplitHostPort(address) // the server has made it
 		port, _ := strconv.Atoi(text)
 		all[brokerID(node)] = kmsg.MetadataResponseBroker{NodeID: brokerID(node), Host: host, Port: int32(port)}
@@ -45,12 +45,12 @@ func (all brokers) sorted() []kmsg.MetadataResponseBroker {
 
 // leaderOf returns the broker that leads a shard, or -1.
 func (c *call) leaderOf(shard string, all brokers) int32 {
-	node := c.server.opts.Gateway.Leader(shard).ID
+	node := c.server.gateway.Leader(shard).ID
 	if _, serves := all[brokerID(node)]; serves && node != 0 {
 		return brokerID(node)
 	}
 	if node != 0 && len(all) > 0 {
-		c.server.opts.Log.Debug("the leader of a shard is not known to serve Kafka's clients: set kafka-port on all nodes", "shard", shard)
+		c.server.log.Debug("the leader of a shard is not known to serve Kafka's clients: set kafka-port on all nodes", "shard", shard)
 	}
 	return -1
 }
@@ -119,7 +119,7 @@ func (c *call) requestedTopics(in *kmsg.MetadataRequest) (names []string, unknow
 // visibleTopics returns Kafka's names of the topics that the caller may see, by their IDs.
 func (c *call) visibleTopics() map[[16]byte]string {
 	visible, system := map[[16]byte]string{}, c.server.opts.Manage.SystemTopics()
-	rows, _, _ := c.server.catalog.Registry.Topics()
+	rows := c.server.catalog.Topics()
 	for _, row := range rows {
 		if name, ok := kafkaTopic(row.Name); ok && !system(row.Name) && c.server.catalog.Permits(c.caller, admission.Lookup, admission.Topic.Named(row.Name)) {
 			visible[(&topic{Topic: row}).id()] = name
@@ -170,7 +170,7 @@ func (c *call) confirmMissing(topics []*topic) {
 // describeShards returns what all partitions of a shard have in common.
 func (c *call) describeShards(all brokers) map[string]kmsg.MetadataResponseTopicPartition {
 	shards := map[string]kmsg.MetadataResponseTopicPartition{}
-	for _, shard := range c.server.opts.Gateway.Shards() {
+	for _, shard := range c.server.gateway.Shards() {
 		p := leaderless
 		if leader := c.leaderOf(shard, all); leader >= 0 {
 			voters, inSync := c.server.opts.Voters(shard)

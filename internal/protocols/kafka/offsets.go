@@ -153,7 +153,7 @@ func addOffset(t *kmsg.OffsetFetchResponseTopic, partition int32, offset message
 }
 
 func (c *call) allOffsets(group string, out *kmsg.OffsetFetchResponse) error {
-	all, err := c.committedIn(group, c.server.opts.Gateway.Shards())
+	all, err := c.committedIn(group, c.server.gateway.Shards())
 	if err != nil {
 		return err
 	}

@@ -2,21 +2,19 @@ package kafka
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/metaqio/metaq/internal/base/memory"
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/kafka/batch"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
@@ -41,26 +39,8 @@ func (c *call) initProducerID(in *kmsg.InitProducerIDRequest, out *kmsg.InitProd
 	}
 	out.ErrorCode = c.fail(ofCluster, err)
 	if err == nil {
-		var random [8]byte // so the cluster needs no counter, and nobody can guess another's
-		rand.Read(random[:])
-		out.ProducerID, out.ProducerEpoch = int64(binary.BigEndian.Uint64(random[:])>>1), 0
+		out.ProducerID, out.ProducerEpoch = broker.NewProducerID(), 0
 	}
-}
-
-// parallel calls f with the numbers below n, for several at a time.
-func parallel(n int, f func(i int)) {
-	var next atomic.Int64
-	work := func() {
-		for i := int(next.Add(1)) - 1; i < n; i = int(next.Add(1)) - 1 {
-			f(i)
-		}
-	}
-	var workers sync.WaitGroup
-	defer workers.Wait()
-	for range min(n, maxParallel) - 1 {
-		workers.Go(work)
-	}
-	work()
 }
 
 func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
@@ -82,7 +62,7 @@ func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 		}
 	}
 	until := time.Now().Add(min(time.Duration(in.TimeoutMillis)*time.Millisecond, maxProduceWait))
-	parallel(len(parts), func(i int) {
+	panics.Parallel(len(parts), maxParallel, func(i int) {
 		p := parts[i]
 		p.out.Default()
 		stored, err := c.store(p.topic, p.in, until)
@@ -95,7 +75,7 @@ func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 	})
 	out.ThrottleMillis = c.throttleMillis()
 	if c.silent = in.Acks == 0; c.silent && c.code != code.None { // nothing else tells the client
-		c.closing = badRequestError{fmt.Errorf("a send without acknowledgement was refused with %w", c.code)}
+		c.closing = frontend.BadRequest(fmt.Errorf("a send without acknowledgement was refused with %w", c.code))
 	}
 }
 
@@ -180,7 +160,7 @@ func (c *call) append(ctx context.Context, shard string, r *broker.AppendRequest
 			err = refuse(code.MessageTooLarge, "%v", err)
 		case why.Reason == refusal.Busy:
 			pause := max(why.RetryAfter, minRetryPause)
-			if time.Until(until) > pause && period.Sleep(c.waits, pause) {
+			if time.Until(until) > pause && period.Sleep(c.Waits(), pause) {
 				continue
 			}
 			c.slowDown(min(pause, maxProduceWait))
@@ -219,7 +199,7 @@ func (c *call) noteOutcome(key partitionKey, n batch.Numbering, err error) {
 		delete(c.failed, key)
 	case n.Producer < 0 || ok && n.Follows(failed):
 	case len(c.failed) >= maxFailedBatches:
-		c.closing = badRequestError{fmt.Errorf("its batches for %d partitions were refused", len(c.failed))}
+		c.closing = frontend.BadRequest(fmt.Errorf("its batches for %d partitions were refused", len(c.failed)))
 	default:
 		if c.failed == nil {
 			c.failed = map[partitionKey]batch.Numbering{}

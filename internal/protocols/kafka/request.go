@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
@@ -77,6 +78,7 @@ type call struct {
 	*connection
 	ctx      context.Context // with the request's memory
 	memory   *memory.Hold
+	frame    *frontend.Frame
 	caller   *broker.Caller
 	session  *gateway.Session
 	clientID string
@@ -91,38 +93,44 @@ type call struct {
 	throttle time.Duration
 }
 
-func (c *connection) newCall(hold *memory.Hold) *call {
+func (c *connection) newCall(f *frontend.Frame) *call {
 	id := c.identity()
-	return &call{connection: c, ctx: hold, memory: hold, caller: &broker.Caller{Identity: id}, session: c.server.opts.Gateway.Open(id, nil)}
+	return &call{connection: c, ctx: f.Memory, memory: f.Memory, frame: f, caller: &broker.Caller{Identity: id}, session: c.server.gateway.Open(id, nil)}
 }
 
-// waiting returns a context with the request's memory that ends when the client disconnects or the server stops.
-func (c *call) waiting() (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(c.ctx)
-	release := context.AfterFunc(c.waits, cancel)
-	return ctx, func() { release(); cancel() }
+// keepMemory gives back what the request has taken for decoding and does not need during a long wait.
+func (c *call) keepMemory(elements int) {
+	c.memory.Give(c.memory.Bytes() - int64(len(c.frame.Bytes)) - int64(elements)*elementBytes)
+}
+
+// waitingForGroup is [frontend.Frame.Waiting] for a request that waits for the other members. It also ends if other requests need this one's memory.
+func (c *call) waitingForGroup(elements int) (context.Context, context.CancelFunc) {
+	c.keepMemory(elements)
+	ctx, cancel := c.frame.Waiting()
+	ctx, stop := c.memory.UntilNeeded(ctx)
+	return ctx, func() { stop(); cancel() }
 }
 
 // serve returns the frame of the response, if there is one. After an error the connection ends.
-func (c *call) serve(frame []byte) ([]byte, error) {
-	in := wire{rest: frame}
+func (c *call) serve() ([]byte, error) {
+	in := wire{rest: c.frame.Bytes[sizeBytes:]}
 	key, version, correlation := kmsg.Key(in.int16()), in.int16(), in.int32()
 	c.clientID = string(in.take(max(int(in.int16()), 0)))
 	a, known := apis[key]
 	switch {
 	case in.bad:
-		return nil, badRequestError{errors.New("the head of a request is cut off")}
+		return nil, frontend.BadRequest(errors.New("the head of a request is cut off"))
 	case key == kmsg.ApiVersions && (version < a.min || version > a.max): // the client asks again with a version from the list
 		response := kmsg.NewPtrApiVersionsResponse()
 		response.ErrorCode, response.ApiKeys = int16(code.UnsupportedVersion), versions()
 		return c.encode(correlation, response), nil
 	case !known || version < a.min || version > a.max:
-		return nil, badRequestError{fmt.Errorf("version %d of the request %s (%d) is not served", version, key.Name(), key)}
+		return nil, frontend.BadRequest(fmt.Errorf("version %d of the request %s (%d) is not served", version, key.Name(), key))
 	}
 	request := key.Request()
 	request.SetVersion(version)
 	if err := c.decode(request, &in); err != nil {
-		return nil, badRequestError{fmt.Errorf("read the request %s: %w", key.Name(), err)}
+		return nil, frontend.BadRequest(fmt.Errorf("read the request %s: %w", key.Name(), err))
 	}
 	response := request.ResponseKind()
 	a.serve(c, request, response)

@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/base/scram"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -36,7 +35,7 @@ type signIn struct {
 // identity is who makes the connection's requests. SASL counts before a certificate.
 func (c *connection) identity() broker.Identity {
 	if c.server.catalog.Config().Authentication == config.AuthenticationOff || c.signIn.done == nil {
-		return c.plain
+		return c.Identity()
 	}
 	return *c.signIn.done
 }
@@ -85,30 +84,11 @@ func (c *call) signInPlain(text string) error {
 	if len(fields) != 3 || fields[0] != "" && fields[0] != fields[1] {
 		return errMalformedSASL
 	}
-	user, key := c.server.catalog.KeyWith(fields[1], fields[2])
-	c.accept(user, key)
-	if key == "" && c.server.catalog.RequiresAuthentication() {
+	c.signIn.done = new(c.SignInWithSecret(fields[1], fields[2]))
+	if c.signIn.done.Key == "" && c.server.catalog.RequiresAuthentication() {
 		return refuse(code.SASLAuthenticationFailed, admission.WrongKey)
 	}
 	return nil
-}
-
-// accept ends the sign-in; key is empty if it has failed. It slows down guessing.
-func (c *call) accept(user, key string) {
-	s, id := c.server, broker.Identity{Protocol: admission.Kafka, Addr: c.plain.Addr}
-	if s.failures.Exceeded(id.Addr.Addr()) { // also for a right guess, or else the delay would tell the result
-		period.Sleep(c.waits, admission.GuessDelay)
-	}
-	c.signIn.done = &id
-	if key == "" {
-		id.Failure, id.Claimed = admission.WrongKey, user
-		s.failures.Add(id.Addr.Addr())
-		_ = s.catalog.Admit(&broker.Caller{Identity: id}, admission.Connect, admission.Client.Any()) // it lists the denial
-		return
-	}
-	id.User, id.Key = user, key
-	c.anonymous.Store(false)
-	s.anonymous.Remove(c.Conn)
 }
 
 var unescapeName = strings.NewReplacer("=2C", ",", "=3D", "=")
@@ -141,7 +121,7 @@ func (c *call) finishSCRAM(text string) (string, error) {
 		return "", errMalformedSASL
 	}
 	user, key, signature := c.server.catalog.KeyThatProved(s.user, s.mechanism, s.transcript+signed, proof)
-	c.accept(user, key)
+	s.done = new(c.SignIn(user, key))
 	if key == "" {
 		return "", refuse(code.SASLAuthenticationFailed, "%s. A key from before the server had Kafka's protocol works only with PLAIN", admission.WrongKey)
 	}

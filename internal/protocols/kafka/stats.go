@@ -17,8 +17,7 @@ type outcome struct {
 }
 
 type counts struct {
-	connections atomic.Int64
-	rebalances  atomic.Int64 // of earlier terms
+	rebalances atomic.Int64 // of earlier terms
 
 	mu       sync.Mutex // guards requests
 	requests map[outcome]int64
@@ -44,7 +43,7 @@ func (s *Server) Requests(f func(request, code string, calls int64)) {
 }
 
 // Connections is the number of open connections.
-func (s *Server) Connections() int64 { return s.counts.connections.Load() }
+func (s *Server) Connections() int64 { return s.opts.Listener.Stats().Open }
 
 // Groups returns the number of members that this node coordinates now, and of the rebalances that it has begun.
 func (s *Server) Groups() (members, rebalances int64) {

@@ -30,7 +30,7 @@ func (c *call) admittedTopic(kafka string, action admission.Action) (t topic) {
 		return topic{err: err}
 	}
 	var exists bool
-	if t.Topic, exists = c.server.catalog.CatalogTopic(name); !exists {
+	if t.Topic, exists = c.server.catalog.Topic(name); !exists {
 		t.Name, t.err = name, refusal.New(refusal.TopicNotFound, "there is no topic %s", kafka)
 	}
 	return t
@@ -88,7 +88,7 @@ func (c *call) locate(t *topic, partition int32) (place, error) {
 		return place{}, t.err
 	case !ok:
 		return place{}, refusal.New(refusal.TopicNotFound, "topic %s has no partition %d", t.Name, partition)
-	case !t.has(q, c.server.opts.Gateway.Shards()):
+	case !t.has(q, c.server.gateway.Shards()):
 		return place{}, refusal.New(refusal.TopicNotFound, "partition %d of topic %s has no queue: %s", partition, t.Name, vacantCure)
 	}
 	return place{q.Shard, broker.QueueRef{Topic: t.Name, TopicID: t.ID, Queue: q.ID}}, nil
@@ -99,7 +99,7 @@ const vacantCure = "its shard was removed, or the topic has fewer read queues th
 // locateHere is locate for a request that only the partition's leader serves.
 func (c *call) locateHere(t *topic, partition int32) (place, error) {
 	p, err := c.locate(t, partition)
-	if err == nil && !c.server.opts.Gateway.Leader(p.shard).Here {
+	if err == nil && !c.server.gateway.Leader(p.shard).Here {
 		err = code.NotLeaderOrFollower
 	}
 	return p, err

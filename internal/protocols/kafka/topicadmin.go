@@ -29,7 +29,7 @@ func (c *call) createTopics(in *kmsg.CreateTopicsRequest, out *kmsg.CreateTopics
 			continue
 		}
 		created := topic{Topic: entry.Topic{Name: r.Topic, Attributes: r.Attributes}}
-		if row, ok := c.server.catalog.CatalogTopic(r.Topic); ok {
+		if row, ok := c.server.catalog.Topic(r.Topic); ok {
 			created.Topic = row
 			answer.TopicID = created.id()
 		}

@@ -38,6 +38,7 @@ var layers = []layerRule{
 	{path: "internal/transport/proxies", layer: 0},
 	{path: "internal/base/jsonout", layer: 0},
 	{path: "internal/base/memory", layer: 0},
+	{path: "internal/base/panics", layer: 0},
 	{path: "internal/base/buffers", layer: 0},
 	{path: "internal/base/blocks", layer: 0},
 	{path: "internal/base/stats", layer: 0},
@@ -64,9 +65,10 @@ var layers = []layerRule{
 	{path: "internal/testing/testenv", layer: 0, onlyBy: "nobody"},   // tests only
 	{path: "internal/testing/fuzzinput", layer: 0, onlyBy: "nobody"}, // tests only
 	{path: "internal/testing/archtest", layer: 0, onlyBy: "nobody"},
-	{path: "internal/testing/doctest", layer: 0, onlyBy: "nobody"},   // tests only
-	{path: "internal/testing/inventory", layer: 7, onlyBy: "nobody"}, // tests only
-	{path: "internal/testing/guards", layer: 9, onlyBy: "nobody"},    // tests only
+	{path: "internal/testing/doctest", layer: 0, onlyBy: "nobody"},     // tests only
+	{path: "internal/testing/inventory", layer: 7, onlyBy: "nobody"},   // tests only
+	{path: "internal/testing/connections", layer: 9, onlyBy: "nobody"}, // tests only
+	{path: "internal/testing/guards", layer: 9, onlyBy: "nobody"},      // tests only
 
 	{path: "internal/base/compress", layer: 1},
 	{path: "internal/base/packed", layer: 0},
@@ -195,6 +197,7 @@ var layers = []layerRule{
 	{path: "internal/protocols/classic/administration", layer: 6, sublayer: 2},
 	{path: "internal/protocols/classic/proxy", layer: 6, sublayer: 3, onlyBy: "internal/protocols/classic"},
 	{path: "internal/protocols/classic", layer: 6, sublayer: 4},
+	{path: "internal/protocols/frontend", layer: 6, sublayer: 1},
 	{path: "internal/protocols/httpserver", layer: 6, sublayer: 12},
 	{path: "internal/usecases/monitoring", layer: 6},
 	{path: "internal/protocols/grpcapi", layer: 6, sublayer: 14},
@@ -202,7 +205,8 @@ var layers = []layerRule{
 	{path: "internal/protocols/kafka/batch", layer: 6, sublayer: 1, onlyBy: "internal/protocols/kafka internal/protocols/console"},
 	{path: "internal/protocols/kafka/coordinator", layer: 6, sublayer: 11, onlyBy: "internal/protocols/kafka"},
 	{path: "internal/protocols/kafka", layer: 6, sublayer: 14},
-	{path: "internal/testing/conformance", layer: 6, onlyBy: "nobody"}, // tests only
+	{path: "internal/testing/toy", layer: 6, sublayer: 2, onlyBy: "nobody"}, // tests only
+	{path: "internal/testing/conformance", layer: 6, onlyBy: "nobody"},      // tests only
 
 	{path: "internal/usecases/problem", layer: 6, sublayer: 11},
 	{path: "internal/protocols/apiclient", layer: 6, sublayer: 12},

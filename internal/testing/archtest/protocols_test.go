@@ -24,6 +24,11 @@ var bannedForProtocols = []bannedCode{
 		pattern: regexp.MustCompile(`Protocol(\(\))? [!=]= (admission\.|[A-Z]|"\w)|switch \S*[pP]rotocol(\(\))? \{`),
 		remedy:  "decide by a field of admission.Traits, not by the name of a protocol",
 	},
+	{
+		in:      []string{"internal/gateway", "internal/protocols/frontend", "internal/protocols/grpcapi", "internal/protocols/kafka/..."},
+		pattern: regexp.MustCompile(`sync\.WaitGroup|errgroup\.|time\.AfterFunc|(?m:^\s+go \w)`),
+		remedy:  "start goroutines with package panics, so that a client's input cannot end the process",
+	},
 }
 
 func checkBanned(rel, file string, src []byte) (problems []string) {

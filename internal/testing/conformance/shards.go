@@ -17,7 +17,6 @@ import (
 
 // answeringPeer is a client that takes the questions for which [Peer] has no methods.
 type answeringPeer struct {
-	clients.Peer
 	resets chan *clients.ClientReset
 }
 

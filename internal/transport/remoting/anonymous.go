@@ -9,7 +9,7 @@ import (
 // The bounds of connections that have not signed in. When one is reached, the oldest connection is closed rather than the newest refused: a client
 // with credentials signs in with its first request, and so is never the oldest.
 const (
-	defaultSignInTime = 20 * time.Second // less than the period in which clients ask for routes
+	DefaultSignInTime = 20 * time.Second // less than the period in which clients ask for routes
 	maxAnonymous      = 4096
 	maxAnonymousInput = 64 << 20 // of the unfinished frames of all; the signature of a first request covers its body
 	anonymousOut      = 16 << 10 // takes the place of MaxOut

@@ -1,45 +1,14 @@
 package remoting
 
 import (
-	"io"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
-
-// lateClose is a connection whose reader runs before Close takes effect.
-type lateClose struct {
-	net.Conn
-}
-
-func (c lateClose) Close() error {
-	synctest.Wait()
-	return c.Conn.Close()
-}
-
-// After a timeout, an HTTP handler would still answer, and with a wrong cause.
-func TestTheReaderOfAnEvictedConnectionGetsNoTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		oldest, _ := net.Pipe()
-		read := make(chan error)
-		go func() {
-			_, err := oldest.Read(make([]byte, 1))
-			read <- err
-		}()
-		var conns AnonymousConns
-		conns.Add(lateClose{oldest})
-		for range MaxAnonymousConns {
-			c, _ := net.Pipe()
-			conns.Add(c)
-		}
-		require.ErrorIs(t, <-read, io.ErrClosedPipe)
-	})
-}
 
 // startWithSignIn starts a server at which a request with codeEcho signs in.
 func startWithSignIn(t *testing.T, d driverCase, limit time.Duration) *testServer {

@@ -37,8 +37,8 @@ type Options struct {
 	HTTP func(net.Conn)
 	// HTTP2, when set, gets connections that begin with the HTTP/2 preface. It owns them, and has a goroutine of its own.
 	HTTP2 func(net.Conn)
-	// Dedicated has, by the name of a listener, who gets its connections in place of the classic protocol. That is for a protocol whose frames
-	// begin alike. The function owns the connection, and has a goroutine of its own.
+	// Dedicated has, by the name of a listener, who gets those of its connections that are not TLS, HTTP or from another node. Such a
+	// port does not serve the classic protocol. The function owns the connection, and has a goroutine of its own.
 	Dedicated map[string]func(net.Conn)
 	// Peer, when set, gets connections that begin with PeerPreface. It owns them, and must not block.
 	Peer func(net.Conn)
@@ -116,7 +116,7 @@ const maxLater = 1024
 func (o Options) withDefaults() Options {
 	setDefault(&o.Loops, max(1, runtime.GOMAXPROCS(0)/2))
 	setDefault(&o.MaxFrame, 16<<20+4)
-	setDefault(&o.SignInTime, defaultSignInTime)
+	setDefault(&o.SignInTime, DefaultSignInTime)
 	setDefault(&o.MaxConns, 100_000)
 	setDefault(&o.IdleTimeout, 120*time.Second)
 	setDefault(&o.PartialTime, 30*time.Second)

@@ -89,7 +89,7 @@ func sniff(b []byte) protocolKind {
 // connection goes elsewhere; if it is too early to tell, b is kept. rest is b without a header of the PROXY protocol.
 func (c *core) recognise(s *Session, b []byte) (rest []byte, classic bool) {
 	switch kind := sniff(b); {
-	case kind == kindClassic && s.listener != nil && c.srv.opts.Dedicated[s.listener.name] != nil:
+	case (kind == kindClassic || kind == kindOther) && s.listener != nil && c.srv.opts.Dedicated[s.listener.name] != nil:
 		c.io.handOver(s, kindDedicated, b)
 	case kind == kindClassic && (!c.srv.opts.RequireTLS || s.tls != nil || s.adopted):
 		s.known = true

@@ -15,7 +15,7 @@ import (
 type Service struct {
 	gateway *gateway.Gateway
 	manage  *manage.Service
-	catalog *broker.Broker
+	catalog gateway.Catalog
 }
 
 // New makes a service. m finds the messages that are copied.
@@ -39,7 +39,7 @@ func (s *Service) consumer(c *broker.Caller, group, topic string) (*gateway.Sess
 
 // MaySend reports whether the caller's rights, the environment and the topic's configuration allow a send. It creates nothing.
 func (s *Service) MaySend(c *broker.Caller, topic string) bool {
-	t, exists := s.catalog.CatalogTopic(topic)
+	t, exists := s.catalog.Topic(topic)
 	return s.catalog.Permits(c, admission.Send, admission.Topic.Named(topic)) && s.catalog.Permits(c, admission.Use, admission.Topic.Named(topic)) &&
 		(!exists || s.gateway.Open(c.Identity, nil).Writable(t))
 }

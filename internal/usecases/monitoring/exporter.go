@@ -32,6 +32,8 @@ type Options struct {
 	Control *broker.Broker
 	// Connections counts the connections of all ports.
 	Connections func() remoting.Stats
+	// Protocols counts the connections and sign-ins of each protocol. It may be nil.
+	Protocols func() []Protocol
 	// GRPC counts the calls and connections of gRPC. It may be nil.
 	GRPC GRPC
 	// Kafka counts the requests, connections and groups of Kafka's protocol. It may be nil.

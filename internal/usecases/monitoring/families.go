@@ -63,7 +63,7 @@ const (
 
 // families are all metrics, in the order of the documentation.
 var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), transactionFamilies(), logFamilies(), removalFamilies(), groupFamilies(), topicFamilies(), latencyFamilies(),
-	connectionFamilies(), grpcFamilies(), kafkaFamilies(), floodFamilies(), standbyFamilies(), takeoverFamilies(), importFamilies(), backupFamilies(), archiveFamilies(), processFamilies(), historyFamilies(), spoolFamilies(),
+	connectionFamilies(), protocolFamilies(), grpcFamilies(), kafkaFamilies(), floodFamilies(), standbyFamilies(), takeoverFamilies(), importFamilies(), backupFamilies(), archiveFamilies(), processFamilies(), historyFamilies(), spoolFamilies(),
 	memoryFamilies(), rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 
 // count is a counter that a broker keeps.

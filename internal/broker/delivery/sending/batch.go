@@ -147,3 +147,24 @@ func badMember(n int, err error) error {
 	}
 	return refusal.New(refusal.MessageIllegal, "message %d of the batch: %v", n, err)
 }
+
+// CanMerge reports whether a member of a merged batch would be stored as this single message is.
+func (r *Request) CanMerge() bool {
+	if r.Batch || r.SysFlag != 0 || r.Reconsumed != 0 || len(r.Producer) > 0 || len(r.Body) == 0 || len(r.Body)+len(r.Properties) > message.MaxProperties {
+		return false
+	}
+	info := scan(r.Properties)
+	return !info.half && !info.timed() && !info.oddDelay && !info.priority && !info.receipt && !info.lite && info.lightsLen == 0
+}
+
+// MemberBytes is the size of the message as a member of a batch.
+func (r *Request) MemberBytes() int { return memberMin + len(r.Body) + len(r.Properties) }
+
+// TakesMerged reports whether a topic takes the members of a batch as it would take each alone.
+func (p *Pass) TakesMerged(topic []byte) bool {
+	if p.version != p.tx.Version {
+		p.refresh()
+	}
+	d := p.find(topic)
+	return d != nil && d.mergeable
+}

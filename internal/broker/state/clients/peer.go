@@ -5,6 +5,7 @@ import (
 	"net/netip"
 
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -26,6 +27,11 @@ type Told struct {
 	Code   int32
 	Remark string
 	Body   []byte
+}
+
+// Unsupported is the answer of a client that cannot do what it is asked.
+func Unsupported(why string) Told {
+	return Told{Code: protocol.RespRequestCodeNotSupported, Remark: why}
 }
 
 // DirectMessage is a message that one client is to consume.

@@ -18,7 +18,7 @@ type Guard struct {
 	lastKey int // the index of the key that last matched
 }
 
-// NewGuard makes the guard of a loop. If users is nil, tokens are ignored. All guards of a port share failures.
+// NewGuard makes the guard of a loop. If users is nil, tokens are ignored. All guards of a node share failures.
 func NewGuard(loop *broker.Loop, users func() *access.Service, failures *admission.Failures) *Guard {
 	return &Guard{loop: loop, users: users, failures: failures}
 }

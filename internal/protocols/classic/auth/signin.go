@@ -49,7 +49,7 @@ func (g *Guard) Screen(s *remoting.Session, c *protocol.Command, in *SignIn) (se
 		}
 		return true, nil
 	case signed:
-		g.failures.Add(from)
+		g.failures.Add(admission.Classic, from)
 	}
 	if len(c.Body) > MaxAnonymousBody {
 		return false, err

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
@@ -29,6 +30,8 @@ type Backend interface {
 	Attach(group, memberID string, c *Client, evict func()) Presence
 	// Shards returns where the topics in a member's metadata are now. It leaves out the topics that do not exist.
 	Shards(protocolType string, metadata []byte) TopicShards
+	// Watch returns a function that reports whether Shards may have another result than at the time of this call.
+	Watch() (changed func() bool)
 	// Held reports whether an operator has stopped the delivery to a group.
 	Held(group string) bool
 }
@@ -46,7 +49,7 @@ type Coordinator struct {
 	log     *slog.Logger
 	life    context.Context
 	end     context.CancelFunc
-	tasks   sync.WaitGroup // timers that run, and calls to the presences
+	tasks   panics.Tasks // timers that run, and calls to the presences
 
 	members, bytes, rebalances atomic.Int64
 
@@ -94,7 +97,7 @@ func (c *Coordinator) spawn(f func()) bool {
 	if c.life.Err() != nil {
 		return false
 	}
-	c.tasks.Go(f)
+	c.tasks.Go(c.log, f)
 	return true
 }
 

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"sync"
@@ -19,6 +20,7 @@ const session, rebalanceTime = 10 * time.Second, time.Minute
 
 // rig is a coordinator with a backend in memory.
 type rig struct {
+	lookups atomic.Int64 // calls of Shards
 	*Coordinator
 	t               *testing.T
 	present, begins atomic.Int32
@@ -52,7 +54,12 @@ func (r *rig) Attach(string, string, *Client, func()) Presence {
 	return presence{r}
 }
 
-func (r *rig) Shards(string, []byte) TopicShards { return r.shards }
+func (r *rig) Shards(string, []byte) TopicShards { r.lookups.Add(1); return r.shards }
+
+func (r *rig) Watch() func() bool {
+	before := fmt.Sprint(r.shards)
+	return func() bool { return fmt.Sprint(r.shards) != before }
+}
 
 func (r *rig) Held(string) bool { return r.held.Load() }
 

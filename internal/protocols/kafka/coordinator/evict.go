@@ -54,6 +54,10 @@ func (g *group) shardsOf(m *Member) TopicShards {
 // checkShards evicts the group if a topic has left a shard. New queues will take the numbers of those partitions, and a member that
 // kept its positions would skip their first messages.
 func (g *group) checkShards(caller *member) error {
+	if caller.shardsChanged != nil && !caller.shardsChanged() { // each heartbeat comes here, and a subscription may be long
+		return nil
+	}
+	caller.shardsChanged = g.c.backend.Watch()
 	if maps.EqualFunc(caller.Shards, g.shardsOf(&caller.Member), maps.Equal) {
 		return nil
 	}

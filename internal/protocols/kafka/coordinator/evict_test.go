@@ -36,3 +36,17 @@ func TestMembersAreEvictedWhenATopicLeavesAShard(t *testing.T) {
 		}
 	}
 }
+
+func TestHeartbeatsDoNotReadTheSubscriptionAgain(t *testing.T) {
+	play(t, func(t *testing.T, r *rig) {
+		r.shards = TopicShards{"t": {"a": 0}}
+		a, _ := r.pair(r.consumer(""), r.consumer(""))
+		require.NoError(t, r.Heartbeat(a.ref))
+		require.NoError(t, r.Heartbeat(a.ref))
+		before := r.lookups.Load()
+		for range 10 {
+			require.NoError(t, r.Heartbeat(a.ref))
+		}
+		require.Equal(t, before, r.lookups.Load())
+	})
+}

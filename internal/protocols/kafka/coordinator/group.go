@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
@@ -85,7 +86,8 @@ type member struct {
 	joining   chan outcome[Joined] // not nil while it waits for the others
 	syncing   chan outcome[[]byte] // not nil while it waits for its assignment
 
-	cancelCommit context.CancelFunc // of the latest commit; may be nil
+	shardsChanged func() bool        // since checkShards has last looked; nil before that
+	cancelCommit  context.CancelFunc // of the latest commit; may be nil
 }
 
 type outcome[T any] struct {
@@ -130,7 +132,7 @@ func (t *timer) stop() {
 func (g *group) after(t *timer, d time.Duration, f func()) {
 	t.stop()
 	own := new(*time.Timer) // it is read only with the lock, which the caller holds
-	*own = time.AfterFunc(d, func() {
+	*own = panics.AfterFunc(g.c.log, d, func() {
 		g.c.spawn(func() {
 			g.mu.Lock()
 			defer g.unlock()
@@ -177,7 +179,7 @@ func (g *group) add(said Member, p Presence) *member {
 // set changes a member, and counts its memory.
 func (g *group) set(m *member, to Member) {
 	g.c.bytes.Add(to.size() - m.size())
-	m.Member = to
+	m.Member, m.shardsChanged = to, nil
 }
 
 // remove ends the waits of a member with an error. Call afterRemoval then.

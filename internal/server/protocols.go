@@ -1,0 +1,151 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/cluster"
+	"github.com/metaqio/metaq/internal/cluster/noderecord"
+	"github.com/metaqio/metaq/internal/daemon"
+	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/protocols/frontend"
+	"github.com/metaqio/metaq/internal/protocols/grpcapi"
+	"github.com/metaqio/metaq/internal/protocols/httpserver"
+	"github.com/metaqio/metaq/internal/protocols/kafka"
+	"github.com/metaqio/metaq/internal/usecases/monitoring"
+)
+
+// protocols is the table of the client protocols that stand on package frontend. The classic protocol has its own event loops.
+func (n *Server) protocols() []frontend.Protocol {
+	return append([]frontend.Protocol{
+		httpserver.Protocol, // openHTTP makes its server last, because that shows all others
+		{Name: admission.GRPC, IdleTime: grpcapi.IdleTime, Open: n.openGRPC},
+		{Name: admission.Kafka, IdleTime: kafka.IdleTime, Open: n.openKafka},
+	}, registered...)
+}
+
+var registered []frontend.Protocol
+
+// Register adds a protocol with a dedicated port to the table, with its traits and its setting NAME-port. It may only be called while the
+// program is initialized.
+func Register(p frontend.Protocol) {
+	admission.DeclareProtocol(p.Name, p.Traits)
+	daemon.DeclareListener(p.Name, p.PortHelp)
+	registered = append(registered, p)
+}
+
+// ProtocolNames lists the classic protocol and those of the table.
+func ProtocolNames() []string {
+	names := []string{admission.Classic}
+	for _, p := range new(Server).protocols() {
+		names = append(names, p.Name)
+	}
+	return names
+}
+
+// frontends are the open protocols of the table.
+type frontends struct {
+	listeners map[string]*frontend.Listener // by protocol
+	servers   []frontend.Server             // of the protocols that have a port, except HTTP
+	failures  admission.Failures            // also of the classic protocol
+}
+
+func (n *Server) openProtocols(g *gateway.Gateway) {
+	o := frontend.Options{
+		Gateway: g, Failures: &n.frontends.failures, RequireTLS: n.requiresTLS(), IdleTimeout: n.opts.Settings.IdleTimeout,
+		Endpoints: n.endpoints, Log: daemon.Throttle(n.log, refusedEvery),
+	}
+	n.frontends.listeners = map[string]*frontend.Listener{}
+	for _, p := range n.protocols() {
+		l := frontend.NewListener(p, o)
+		n.frontends.listeners[p.Name], n.closers = l, append(n.closers, l.Close)
+		if p.Open == nil {
+			continue
+		}
+		s := p.Open(l)
+		if daemon.DedicatedProtocol(p.Name) == "" || n.port(p.Name) != 0 {
+			n.frontends.servers = append(n.frontends.servers, s)
+		}
+	}
+}
+
+// run serves until ctx ends. All protocols finish their requests at the same time.
+func (f *frontends) run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	for _, s := range f.servers {
+		g.Go(func() error { return s.Run(ctx) })
+	}
+	return g.Wait()
+}
+
+// stats is [monitoring.Options.Protocols].
+func (f *frontends) stats() []monitoring.Protocol {
+	failures := f.failures.Counts()
+	list := []monitoring.Protocol{{Name: admission.Classic, SignInFailures: failures[admission.Classic]}}
+	for _, name := range slices.Sorted(maps.Keys(f.listeners)) {
+		s := f.listeners[name].Stats()
+		list = append(list, monitoring.Protocol{Name: name, SignInFailures: failures[name], Open: s.Open, Closed: s.Closed, Panics: s.Panics})
+	}
+	return list
+}
+
+// dedicatedListeners is [remoting.Options.Dedicated].
+func (n *Server) dedicatedListeners() map[string]func(net.Conn) {
+	all := map[string]func(net.Conn){}
+	for _, l := range n.listeners {
+		if protocol := daemon.DedicatedProtocol(l.Name); protocol != "" {
+			all[l.Name] = n.frontends.listeners[protocol].Put
+		}
+	}
+	return all
+}
+
+// dedicatedPorts is [cluster.Options.Ports].
+func (n *Server) dedicatedPorts() map[string]noderecord.Holding {
+	ports := map[string]noderecord.Holding{}
+	for _, l := range n.listeners {
+		if daemon.DedicatedProtocol(l.Name) == l.Name {
+			own := noderecord.Holding{Port: n.port(l.Name)}
+			own.Advertise, _ = n.opts.Settings.Advertise.Address(l.Name, own.Port)
+			ports[l.Name] = own
+		}
+	}
+	return ports
+}
+
+// endpoints is [frontend.Options.Endpoints].
+func (n *Server) endpoints(protocol string, local netip.AddrPort) map[uint64]string {
+	if n.cluster == nil {
+		own := cluster.Endpoint{Holding: n.dedicatedPorts()[protocol]}
+		return map[uint64]string{n.broker.Leader().ID: n.addresses.endpointFor(local, own, local.Addr())}
+	}
+	addresses := map[uint64]string{}
+	for id, e := range n.cluster.Endpoints(protocol) {
+		addresses[id] = n.addresses.endpointFor(local, e, local.Addr())
+	}
+	return addresses
+}
+
+// openGRPC makes the server of gRPC, which all ports serve.
+func (n *Server) openGRPC(l *frontend.Listener) frontend.Server {
+	o := grpcapi.Options{Listener: l, Proxies: n.opts.Settings.TrustedProxies}
+	// A rule for all listeners does not count: the endpoints that a gRPC client has named are known to work, and may stand for several nodes.
+	if rules := n.opts.Settings.Advertise; rules[daemon.ListenerGRPC] != "" {
+		address, _ := rules.Address(daemon.ListenerGRPC, cmp.Or(n.port(daemon.ListenerGRPC), n.port(daemon.ListenerBroker)))
+		o.Advertise = func(local netip.AddrPort) string {
+			if !n.addresses.advertisesAt(local) {
+				return ""
+			}
+			return address
+		}
+	}
+	n.grpc = grpcapi.New(o)
+	return n.grpc
+}
