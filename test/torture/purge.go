@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 
@@ -34,7 +35,8 @@ func checkPurge(c *checker, m *message) {
 		switch at := send.place; {
 		case !at.known():
 		case send.end < last.start:
-			if c.breaks("purge", slices.Contains(m.copies, at), announcedLoss.when(c.losses.on(at.shard).overlaps(last.start, last.end))) {
+			why := cmp.Or(announcedLoss.when(c.losses.on(at.shard).overlaps(last.start, last.end)), salvagedCopy.when(c.salvagedAfter(send, last)))
+			if c.breaks("purge", slices.Contains(m.copies, at), why) {
 				c.violate("purge", nil, []*message{m}, "%s is still at %s", m, at)
 			}
 		case m.events[0].start > last.end:
@@ -43,4 +45,12 @@ func checkPurge(c *checker, m *message) {
 			}
 		}
 	}
+}
+
+// salvagedAfter reports whether a takeover has lost a send, and had not finished its salvage when a purge began. The salvage then stores a new
+// message, which may get the offset of the lost one.
+func (c *checker) salvagedAfter(send, purge *event) bool {
+	return c.forks.on(send.place.shard).overlaps(send.start, send.end) && slices.ContainsFunc(c.disturbances, func(e *event) bool {
+		return e.kind == operation && e.traits&Forks != 0 && e.start < send.end && e.end > purge.start
+	})
 }
