@@ -128,7 +128,7 @@ func FuzzParseTrace(f *testing.F) {
 		}
 		require.Equal(t, records, len(events)+bad)
 		for _, e := range events {
-			require.Contains(t, traceLayouts, e.Kind)
+			require.Contains(t, []string{TraceSent, TraceGiven, TraceConsumed, TraceTransaction, TraceRecalled}, e.Kind)
 		}
 		completeTrace(events)
 	})

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/transport/tracedata"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -53,7 +54,7 @@ func (a *API) messageRoutes(r routes) {
 			return listed(m.Track(ctx, c, *at))
 		})
 	route(r, "GET /traces/{id}", "trace-message", "Show what clients have recorded about a message",
-		func(ctx context.Context, c *broker.Caller, in *byID) (manage.Page[manage.TraceEvent], error) {
+		func(ctx context.Context, c *broker.Caller, in *byID) (manage.Page[tracedata.TraceEvent], error) {
 			return listed(m.Trace(ctx, c, in.ID, in.Topic))
 		})
 }

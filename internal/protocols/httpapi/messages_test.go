@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/transport/tracedata"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -42,7 +43,7 @@ func TestMessagesAreFound(t *testing.T) {
 	require.Equal(t, m, ask[manage.Message](r, "GET /messages/"+m.ID+"?topic=T", ""))
 
 	r.do("POST /topics/"+message.TopicTrace+"/messages?key="+m.ID, strings.ReplaceAll("SubBefore 7 region G request "+m.ID+" 0\x02", " ", "\x01"))
-	require.Equal(t, "G", items[manage.TraceEvent](r, "GET /traces/"+m.ID)[0].Group)
+	require.Equal(t, "G", items[tracedata.TraceEvent](r, "GET /traces/"+m.ID)[0].Group)
 }
 
 func TestPagesOfUnevenQueuesHaveEachMessageOnceAndInOrder(t *testing.T) {

@@ -36,6 +36,7 @@ var layers = []layerRule{
 	{path: "internal/base/units", layer: 0},
 	{path: "internal/transport/certificate", layer: 0},
 	{path: "internal/transport/proxies", layer: 0},
+	{path: "internal/transport/tracedata", layer: 0},
 	{path: "internal/base/jsonout", layer: 0},
 	{path: "internal/base/memory", layer: 0},
 	{path: "internal/base/buffers", layer: 0},
@@ -248,7 +249,7 @@ var layers = []layerRule{
 var extra = map[string][]string{
 	"client":            {"message", "internal/base/buffers", "internal/base/packed", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/overflow", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
 	"client/internal/*": {"message", "internal/base/buffers", "internal/base/packed", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
-	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/base/overflow", "internal/filter", "internal/filter/sql"},
+	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "internal/transport/tracedata", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/base/overflow", "internal/filter", "internal/filter/sql"},
 }
 
 // covers reports whether pattern (a layerRule.path) stands for the package at rel.

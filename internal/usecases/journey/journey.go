@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/transport/tracedata"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -105,14 +105,14 @@ func Of(ctx context.Context, m *manage.Service, c *broker.Caller, q Query) (Jour
 }
 
 // addTraces sorts what the group's consumers have reported in before the last step.
-func (p *Path) addTraces(events []manage.TraceEvent) {
+func (p *Path) addTraces(events []tracedata.TraceEvent) {
 	requests := map[string]bool{} // older clients name the group only before they consume
 	for _, e := range events[max(len(events)-2*maxCopies, 0):] {
 		step := Step{Kind: HandlerFailed, Time: moment(e.Time), Client: e.Client, Reason: e.Outcome}
 		switch {
-		case e.Kind == admin.TraceGiven && e.Group == p.Group:
+		case e.Kind == tracedata.Given && e.Group == p.Group:
 			step.Kind, step.Attempt, requests[e.RequestID] = Delivered, int32(e.Retries)+1, true
-		case e.Kind != admin.TraceConsumed || e.Group != p.Group && !requests[e.RequestID]:
+		case e.Kind != tracedata.Consumed || e.Group != p.Group && !requests[e.RequestID]:
 			continue
 		case e.Success != nil && *e.Success:
 			step.Kind, step.Reason = Handled, ""

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
@@ -18,9 +17,9 @@ const (
 	searchBytes = 8 << 20
 )
 
-var states = map[admin.TrackState]Kind{
-	admin.TrackConsumed: Passed, admin.TrackFiltered: Filtered, admin.TrackPulled: InFlight, admin.TrackNotYet: Waiting,
-	admin.TrackOffline: NoConsumer, admin.TrackBroadcasting: Broadcast, admin.TrackUncommitted: Uncommitted,
+var states = map[manage.TrackState]Kind{
+	manage.TrackConsumed: Passed, manage.TrackFiltered: Filtered, manage.TrackPulled: InFlight, manage.TrackNotYet: Waiting,
+	manage.TrackOffline: NoConsumer, manage.TrackBroadcasting: Broadcast, manage.TrackUncommitted: Uncommitted,
 }
 
 // inquiry collects a journey at a shard's leader.

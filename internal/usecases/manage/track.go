@@ -5,12 +5,26 @@ import (
 	"context"
 	"slices"
 
-	clientadmin "github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/transport/tracedata"
 	"github.com/metaqio/metaq/message"
+)
+
+// TrackState says what has become of a message in a group. The values are those of the type of this name in client/admin.
+type TrackState string
+
+// The states.
+const (
+	TrackConsumed     TrackState = "consumed"     // the group's offset is beyond the message
+	TrackFiltered     TrackState = "filtered"     // the group does not want the message
+	TrackPulled       TrackState = "pulled"       // a member has got it, and the group has not committed it
+	TrackNotYet       TrackState = "not-yet"      // nobody has got it
+	TrackOffline      TrackState = "offline"      // the group's offset is not beyond it, and no member is connected
+	TrackBroadcasting TrackState = "broadcasting" // each member gets it, and only the members know
+	TrackUncommitted  TrackState = "uncommitted"  // a Kafka group has not committed it
 )
 
 // Consumption is what has become of a message in a group.
@@ -58,30 +72,30 @@ func (s Shard) consumption(group string, r *message.Record) Consumption {
 }
 
 // Track says what has become of a message in a group.
-func (s Shard) Track(group string, r *message.Record) clientadmin.TrackState {
+func (s Shard) Track(group string, r *message.Record) TrackState {
 	r, subscribed := s.asConsumed(group, r)
 	if !subscribed {
-		return clientadmin.TrackFiltered
+		return TrackFiltered
 	}
 	b := s.backlogAt(group, r)
 	members, wanted := s.Clients.Members(group), s.Clients.SubscriptionOf(group, string(r.Topic))
 	switch passed := r.QueueOffset < b.Offset && !s.admin().Waits(group, r); {
 	case len(members) > 0 && members[0].Consumer.Model == clients.Broadcasting:
-		return clientadmin.TrackBroadcasting
+		return TrackBroadcasting
 	case s.admin().Lent(group, r):
-		return clientadmin.TrackPulled
+		return TrackPulled
 	case passed && wanted != nil && !wanted.Filter.MatchProperties(r.Properties):
-		return clientadmin.TrackFiltered
+		return TrackFiltered
 	case passed:
-		return clientadmin.TrackConsumed
+		return TrackConsumed
 	case s.Clients.UsesKafka(group):
-		return clientadmin.TrackUncommitted
+		return TrackUncommitted
 	case len(members) == 0:
-		return clientadmin.TrackOffline
+		return TrackOffline
 	case b.Client != "" && int64(r.QueueOffset-b.Oldest) < b.Given:
-		return clientadmin.TrackPulled
+		return TrackPulled
 	}
-	return clientadmin.TrackNotYet
+	return TrackNotYet
 }
 
 // Track tells whether each group of its topic has got past a message.
@@ -89,12 +103,9 @@ func (m *Service) Track(ctx context.Context, c *broker.Caller, at Ref) ([]Consum
 	return trackOp.admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
 }
 
-// TraceEvent is something that a client has recorded about a message.
-type TraceEvent = clientadmin.TraceEvent
-
 // Trace lists by time what clients have recorded about the message with a unique key, in a topic or, for "", in the usual ones.
-func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic string) ([]TraceEvent, error) {
-	topics, events := []string{traceTopic}, []TraceEvent{}
+func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic string) ([]tracedata.TraceEvent, error) {
+	topics, events := []string{traceTopic}, []tracedata.TraceEvent{}
 	if traceTopic == "" {
 		topics = []string{message.TopicTrace, message.SystemTopicPrefix + "TRACE_DATA_" + m.catalog.Config().Region}
 	}
@@ -104,7 +115,7 @@ func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic st
 			return nil, err
 		}
 		for _, found := range page.Items {
-			all, _ := clientadmin.ParseTrace(found.Bytes())
+			all, _ := tracedata.Parse(found.Bytes())
 			for _, e := range all {
 				if e.MessageID == id {
 					e.Client, e.Time = cmp.Or(e.Client, found.BornHost), cmp.Or(e.Time, found.Stored.UnixMilli())
@@ -113,6 +124,6 @@ func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic st
 			}
 		}
 	}
-	slices.SortStableFunc(events, func(a, b TraceEvent) int { return cmp.Compare(a.Time, b.Time) })
+	slices.SortStableFunc(events, func(a, b tracedata.TraceEvent) int { return cmp.Compare(a.Time, b.Time) })
 	return events, nil
 }
