@@ -231,7 +231,7 @@ type VerifyStep struct {
 	Next     string             `json:"next,omitempty" doc:"Absent after the last step."`
 }
 
-var verifyOp = DefineRead("verify-archive", func(ctx context.Context, s Shard, in named[archiving.Cursor]) (archiving.Verified, error) {
+var verifyOp = DefineRead("verify-archive", func(ctx context.Context, s Shard, in Named[archiving.Cursor]) (archiving.Verified, error) {
 	return s.Archive.Verify(ctx, in.Name, in.Request)
 })
 
@@ -246,9 +246,9 @@ func (m *Service) VerifyArchive(ctx context.Context, c *broker.Caller, r VerifyR
 	}
 	r.Topic = m.StoredTopic(r.Topic)
 	if _, ok := m.catalog.CatalogTopic(r.Topic); r.Topic != "" && !ok {
-		return step, noTopic(r.Topic)
+		return step, NoTopic(r.Topic)
 	}
-	v, err := verifyOp.On(ctx, m, c, shard, named[archiving.Cursor]{r.Topic, from})
+	v, err := verifyOp.On(ctx, m, c, shard, Named[archiving.Cursor]{r.Topic, from})
 	step = VerifyStep{v.Objects, v.Messages, v.Bytes, append([]archiving.Broken{}, v.Broken...), ""}
 	next := slices.Index(shards, shard) + 1
 	if v.Next != nil {
@@ -339,7 +339,7 @@ func (m *Service) RecoverArchive(ctx context.Context, c *broker.Caller, r Recove
 	}
 	topic := m.StoredTopic(r.Topic)
 	if _, ok := m.catalog.CatalogTopic(topic); !ok {
-		missing := refusal.Of(noTopic(topic))
+		missing := refusal.Of(NoTopic(topic))
 		missing.Next = "if it is lost too, first create it with its queues, its retention.time and --perm r"
 		return ArchiveRecovery{}, missing
 	}

@@ -9,14 +9,14 @@ import (
 )
 
 var auditOp = Define("audit", func(ctx context.Context, s Shard, change audit.Change) (done struct{}, _ error) {
-	if s.m.router.Clustered() && !s.Shard().Leads() { // after a move of the lead, its event comes before the broker has noticed
+	if s.Clustered() && !s.Shard().Leads() { // after a move of the lead, its event comes before the broker has noticed
 		return done, refusal.ErrFollower
 	}
 	return done, s.Audit.Record(ctx, s.Caller, change)
 })
 
-// audit records a change that no broker has made.
-func (m *Service) audit(ctx context.Context, c *broker.Caller, change audit.Change) error {
+// Audit records a change that no broker has made.
+func (m *Service) Audit(ctx context.Context, c *broker.Caller, change audit.Change) error {
 	_, err := auditOp.On(ctx, m, c, m.Control(), change)
 	return err
 }

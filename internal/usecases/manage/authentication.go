@@ -41,8 +41,8 @@ type Denials struct {
 
 var denialsOp = DefineRead("denials", func(_ context.Context, s Shard, _ struct{}) (list []Denial, _ error) {
 	rows := s.Broker.Denials()
-	if s.Broker != s.m.catalog { // a node refuses HTTP messaging by its own replica of the control shard, and no leader sees that
-		rows = append(rows, slices.DeleteFunc(s.m.catalog.Denials(), func(d admission.Denial) bool { return !d.Enforced })...)
+	if s.Broker != s.Catalog() { // a node refuses HTTP messaging by its own replica of the control shard, and no leader sees that
+		rows = append(rows, slices.DeleteFunc(s.Catalog().Denials(), func(d admission.Denial) bool { return !d.Enforced })...)
 	}
 	for _, d := range rows {
 		list = append(list, Denial{d.Address.String(), d.User, d.Protocol, d.Reason, d.Enforced, d.Count, d.First.UTC(), d.Last.UTC()})
@@ -58,7 +58,7 @@ func (m *Service) Denials(ctx context.Context, c *broker.Caller) (out Denials, e
 	shards := m.shards()
 	parts, errs := denialsOp.each(ctx, m, c, shards, struct{}{})
 	for i, err := range errs {
-		if is(err, refusal.Unavailable, refusal.NotLeading) {
+		if refusal.Is(err, refusal.Unavailable, refusal.NotLeading) {
 			out.Missing = append(out.Missing, shards[i])
 		} else if err != nil {
 			return Denials{}, err

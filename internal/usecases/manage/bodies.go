@@ -52,7 +52,7 @@ func (m *Service) noteLook(ctx context.Context, c *broker.Caller, messages ...Me
 		}
 	}
 	for topic, names := range shown {
-		if err := m.audit(ctx, c, audit.Look(topic, names)); err != nil {
+		if err := m.Audit(ctx, c, audit.Look(topic, names)); err != nil {
 			return err
 		}
 	}
@@ -65,5 +65,5 @@ func (m *Service) noteReading(ctx context.Context, c *broker.Caller, topic strin
 	if !shown || !m.catalog.Config().RestrictBodies || !m.catalog.Audit.LookIsDue(c, topic) {
 		return nil
 	}
-	return m.audit(ctx, c, audit.Look(topic, nil))
+	return m.Audit(ctx, c, audit.Look(topic, nil))
 }

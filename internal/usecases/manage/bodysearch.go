@@ -100,7 +100,7 @@ var searchFieldsOp = DefineRead("search-fields", scanShard)
 // aheadOp counts the messages that a scan has still to examine: from its beginning, and from its cursor.
 var aheadOp = DefineRead("scan-ahead", func(ctx context.Context, s Shard, q *scan) (counts [2]int64, _ error) {
 	var until int64
-	if q.End.Kind == atTime {
+	if q.End.Kind == AtTime {
 		until = q.End.At
 	}
 	fromStart := *q
@@ -122,15 +122,15 @@ var logStartOp = DefineRead("log-start", func(_ context.Context, s Shard, _ stru
 })
 
 // logStarts returns where the logs begin. It fails if a shard does not answer, whose old messages would be left out.
-func (m *Service) logStarts(ctx context.Context, c *broker.Caller, only string) (cursor, error) {
-	parts, missing, err := logStartOp.some(ctx, m, c, only, struct{}{})
-	starts := cursor{}
+func (m *Service) logStarts(ctx context.Context, c *broker.Caller, only string) (Cursor, error) {
+	parts, missing, err := logStartOp.Some(ctx, m, c, only, struct{}{})
+	starts := Cursor{}
 	for _, p := range parts {
 		for shard, start := range p {
-			starts[shard] = mark{start}
+			starts[shard] = Mark{start}
 		}
 	}
-	return starts, whole(missing, err)
+	return starts, RequireAll(missing, err)
 }
 
 // OutlivesLog reports whether a topic is kept for longer than the log, so that the index of keys lacks its older messages.
@@ -141,7 +141,7 @@ func (m *Service) OutlivesLog(topic string) bool {
 
 // SearchBodies reads a topic from the oldest message on, or from q.From, until it has a page of matches or has reached a bound. The page's cursor continues.
 func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic string, q BodyQuery) (found BodyMatches, _ error) {
-	q.From = cmp.Or(q.From, earliest)
+	q.From = cmp.Or(q.From, Earliest)
 	s, err := m.parseScan(topic, q.MessageQuery)
 	s.Body, s.BodyField = q.Text, q.Field
 	if err := cmp.Or(m.admitScan(c, s), err); err != nil {
@@ -161,24 +161,24 @@ func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic stri
 		op = searchFieldsOp
 	}
 	for began, bound, size := time.Now(), cmp.Or(q.Bound, defaultSearchBound), 0; ; {
-		s.Limit = q.limit() - len(found.Items)
-		parts, missing, err := op.some(ctx, m, c, s.Shard, s)
+		s.Limit = q.PageSize() - len(found.Items)
+		parts, missing, err := op.Some(ctx, m, c, s.Shard, s)
 		if err != nil {
 			return found, err
 		}
-		page := merge(parts, missing, s.At, s.Limit, (*Message).place)
+		page := Merge(parts, missing, s.At, s.Limit, (*Message).place)
 		for i := range page.Items {
 			size += len(page.Items[i].Body) + len(page.Items[i].BodyBase64)
 		}
 		found.Items, found.Next, found.Missing, bound = append(found.Items, page.Items...), page.Next, missing, bound-page.Total
-		if page.Next == "" || len(missing) > 0 || len(found.Items) == q.limit() || bound <= 0 || size >= maxUnpacked || time.Since(began) > searchTime {
+		if page.Next == "" || len(missing) > 0 || len(found.Items) == q.PageSize() || bound <= 0 || size >= maxUnpacked || time.Since(began) > searchTime {
 			break
 		}
 	}
 	if err := m.noteLook(ctx, c, found.Items...); err != nil {
 		return found, err
 	}
-	counts, _, err := aheadOp.some(ctx, m, c, s.Shard, s)
+	counts, _, err := aheadOp.Some(ctx, m, c, s.Shard, s)
 	for _, n := range counts {
 		found.Searched, found.Remaining = found.Searched+max(n[0]-n[1], 0), found.Remaining+n[1]
 	}

@@ -40,19 +40,19 @@ func (m *Service) Branches(ctx context.Context, c *broker.Caller, p Paging) (pag
 
 // Branch shows one.
 func (m *Service) Branch(ctx context.Context, c *broker.Caller, at BranchRef) (branches.Branch, error) {
-	all, err := branchesOp.admitted(ctx, m, c, admission.View, admission.Producer.Any(), at.Shard, struct{}{})
+	all, err := branchesOp.Admitted(ctx, m, c, admission.View, admission.Producer.Any(), at.Shard, struct{}{})
 	if i := slices.IndexFunc(all, func(b branches.Branch) bool { return b.XID == at.XID }); i >= 0 {
 		return all[i], nil
 	}
 	return branches.Branch{}, cmp.Or(err, refusal.New(refusal.NoTransaction, "shard %s has no branch %s", at.Shard, at.XID))
 }
 
-var endBranchOp = Define("end-branch", func(ctx context.Context, s Shard, in named[entry.Decision]) (done struct{}, _ error) {
+var endBranchOp = Define("end-branch", func(ctx context.Context, s Shard, in Named[entry.Decision]) (done struct{}, _ error) {
 	return done, s.Branches.Intervene(ctx, s.Caller, in.Name, in.Request)
 })
 
 // EndBranch is [branches.Service.Intervene].
 func (m *Service) EndBranch(ctx context.Context, c *broker.Caller, at BranchRef, d entry.Decision) error {
-	_, err := endBranchOp.admitted(ctx, m, c, admission.Intervene, admission.Producer.Any(), at.Shard, named[entry.Decision]{at.XID, d})
+	_, err := endBranchOp.Admitted(ctx, m, c, admission.Intervene, admission.Producer.Any(), at.Shard, Named[entry.Decision]{at.XID, d})
 	return err
 }

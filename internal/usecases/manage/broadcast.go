@@ -66,10 +66,10 @@ func (m *Service) Broadcasters(ctx context.Context, c *broker.Caller, group, top
 		return nil, nil, err
 	}
 	if _, ok := m.catalog.Group(group); !ok {
-		return nil, nil, noGroup(group)
+		return nil, nil, NoGroup(group)
 	}
 	if _, ok := m.catalog.Topic(topic); !ok && topic != "" {
-		return nil, nil, noTopic(topic)
+		return nil, nil, NoTopic(topic)
 	}
 	parts, missing, err := broadcastersOp.All(ctx, m, c, offsetsOf{Group: group, Topic: topic})
 	sums := map[string]Broadcaster{}

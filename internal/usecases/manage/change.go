@@ -10,8 +10,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// named is a request about a topic or a group.
-type named[T any] struct {
+// Named is a request about a topic or a group.
+type Named[T any] struct {
 	Name    string
 	Request T
 }
@@ -21,7 +21,7 @@ func defineChange[In, Out any](name string, run func(context.Context, Shard, In)
 	return Define(name, func(ctx context.Context, s Shard, in In) (out Out, err error) {
 		defer func() {
 			if err == nil {
-				s.m.settle(ctx)
+				s.m.Settle(ctx)
 			}
 		}()
 		select {
@@ -49,7 +49,7 @@ func (m *Service) CatchUp(ctx context.Context, c *broker.Caller) error {
 		return nil
 	}
 	at, err := committedOp.On(ctx, m, c, m.Control(), struct{}{})
-	if is(err, refusal.Unsupported) { // a node of an older release has taken the lead
+	if refusal.Is(err, refusal.Unsupported) { // a node of an older release has taken the lead
 		return refusal.ErrFollower
 	} else if err != nil {
 		return err
@@ -62,8 +62,8 @@ func (m *Service) CatchUp(ctx context.Context, c *broker.Caller) error {
 	return nil
 }
 
-// blame gives a refusal of an [admin.Admin] a reason if it has none: the classic protocol answers many mistakes with "system error". Limits keep theirs.
-func blame(err error, reason refusal.Reason) error {
+// Blame gives a refusal of an [admin.Admin] a reason if it has none: the classic protocol answers many mistakes with "system error". Limits keep theirs.
+func Blame(err error, reason refusal.Reason) error {
 	if why, ok := errors.AsType[*refusal.Error](err); ok && why.Reason == refusal.Internal && why.Setting == "" {
 		return &refusal.Error{Reason: reason, Text: why.Text}
 	}

@@ -10,14 +10,15 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// mark is a place in what one shard has of a list.
-type mark [2]int64
+// Mark is a place in what one shard has of a list.
+type Mark [2]int64
 
-// cursor is a place in a list that several shards contribute to.
-type cursor map[string]mark
+// Cursor is a place in a list that several shards contribute to.
+type Cursor map[string]Mark
 
-func parseCursor(text string) (cursor, error) {
-	at := cursor{}
+// ParseCursor reads the field Next of a page. The empty text is the beginning of a list.
+func ParseCursor(text string) (Cursor, error) {
+	at := Cursor{}
 	raw, err := base64.RawURLEncoding.DecodeString(text)
 	valid := text == "" || err == nil && json.Unmarshal(raw, &at) == nil && at != nil
 	for _, m := range at {
@@ -29,25 +30,25 @@ func parseCursor(text string) (cursor, error) {
 	return at, nil
 }
 
-func (at cursor) String() string {
+func (at Cursor) String() string {
 	raw, _ := json.Marshal(at) // strings and numbers do not fail
 	return base64.RawURLEncoding.EncodeToString(raw)
 }
 
-// part is what one shard contributes to a page.
-type part[T any] struct {
+// Part is what one shard contributes to a page.
+type Part[T any] struct {
 	Shard string
 	Items []T
-	Next  mark // behind them
+	Next  Mark // behind them
 	More  bool
 	Total int
 }
 
-// merge makes a page of parts, and moves a cursor behind it. place gives the time by which items are ordered, and the mark in front of an item.
-func merge[T any](parts []part[T], missing []string, at cursor, limit int, place func(*T) (time.Time, mark)) Page[T] {
+// Merge makes a page of parts, and moves a cursor behind it. place gives the time by which items are ordered, and the mark in front of an item.
+func Merge[T any](parts []Part[T], missing []string, at Cursor, limit int, place func(*T) (time.Time, Mark)) Page[T] {
 	page := Page[T]{Items: []T{}, Missing: missing}
 	for len(page.Items) < limit {
-		var first *part[T]
+		var first *Part[T]
 		var least time.Time
 		for i := range parts {
 			if p := &parts[i]; len(p.Items) > 0 {
@@ -77,8 +78,8 @@ func merge[T any](parts []part[T], missing []string, at cursor, limit int, place
 	return page
 }
 
-// convert makes a page of other items.
-func convert[T, U any](p Page[T], f func(T) U) Page[U] {
+// ConvertPage makes a page of other items.
+func ConvertPage[T, U any](p Page[T], f func(T) U) Page[U] {
 	out := Page[U]{Items: make([]U, len(p.Items)), Next: p.Next, Total: p.Total, Missing: p.Missing}
 	for i, item := range p.Items {
 		out.Items[i] = f(item)
@@ -86,8 +87,8 @@ func convert[T, U any](p Page[T], f func(T) U) Page[U] {
 	return out
 }
 
-// whole is the error of something that needs all shards, if some are missing.
-func whole(missing []string, err error) error {
+// RequireAll is the error of something that needs all shards, if some are missing.
+func RequireAll(missing []string, err error) error {
 	if err != nil || len(missing) == 0 {
 		return err
 	}
@@ -96,8 +97,8 @@ func whole(missing []string, err error) error {
 	}
 }
 
-// distinct sorts names, and drops repeats.
-func distinct(names []string) []string {
+// Distinct sorts names, and drops repeats.
+func Distinct(names []string) []string {
 	slices.Sort(names)
 	return append([]string{}, slices.Compact(names)...)
 }

@@ -100,15 +100,15 @@ func (m *Service) DeadLetterGroups(ctx context.Context, c *broker.Caller, q Dead
 		return page, err
 	}
 	q.System = true
-	names := q.page(distinct(slices.Concat(groups...)), nil)
-	page = convert(names, func(name string) DeadLetterCount { return DeadLetterCount{Group: name} })
+	names := q.Select(Distinct(slices.Concat(groups...)), nil)
+	page = ConvertPage(names, func(name string) DeadLetterCount { return DeadLetterCount{Group: name} })
 	var parts []deadCounts
 	parts, page.Missing, err = deadCountsOp.All(ctx, m, c, names.Items)
 	for _, p := range parts {
 		for i := range page.Items {
 			d, n := &page.Items[i], p.States[i]
 			d.Count, d.Resent, d.Dismissed = d.Count+n.New, d.Resent+n.Resent, d.Dismissed+n.Dismissed
-			d.Newest = moment(max(d.Newest.UnixMilli(), p.Newest[i]))
+			d.Newest = Moment(max(d.Newest.UnixMilli(), p.Newest[i]))
 		}
 	}
 	return page, err
@@ -145,7 +145,7 @@ func (r *Reasons) add(n ReasonCount) {
 }
 
 var reasonsOp = DefineRead("dead-letter-reasons", func(ctx context.Context, s Shard, topic string) (Reasons, error) {
-	end := cursor{s.Name: {int64(s.Broker.Shard().Applied())}}
+	end := Cursor{s.Name: {int64(s.Broker.Shard().Applied())}}
 	set, err := s.admin().Letters().Read(strings.TrimPrefix(topic, message.DLQPrefix))
 	if err != nil {
 		return Reasons{}, err
@@ -154,7 +154,7 @@ var reasonsOp = DefineRead("dead-letter-reasons", func(ctx context.Context, s Sh
 	found := Reasons{Total: counts.New, Resent: counts.Resent, Dismissed: counts.Dismissed, AsOf: end.String()}
 	scan := admin.Scan{Topic: topic, Backward: true, UntilOffset: math.MaxInt64, State: letters.New, Letters: set, Max: maxExamined}
 	_, err = s.admin().Scan(ctx, &scan, func(r *message.Record) bool {
-		found.add(ReasonCount{property(r, message.PropertyDLQReason), property(r, message.PropertyRetryTopic), property(r, message.PropertyErrorKind), 1})
+		found.add(ReasonCount{Property(r, message.PropertyDLQReason), Property(r, message.PropertyRetryTopic), Property(r, message.PropertyErrorKind), 1})
 		return len(found.Reasons) < MaxLimit
 	})
 	return found, err
@@ -166,10 +166,10 @@ func (m *Service) DeadLetterReasons(ctx context.Context, c *broker.Caller, group
 		return Reasons{}, err
 	}
 	parts, missing, err := reasonsOp.All(ctx, m, c, message.DLQTopic(group))
-	all, ends := Reasons{Reasons: []ReasonCount{}, Missing: missing}, cursor{}
+	all, ends := Reasons{Reasons: []ReasonCount{}, Missing: missing}, Cursor{}
 	for _, p := range parts {
 		all.Total, all.Resent, all.Dismissed = all.Total+p.Total, all.Resent+p.Resent, all.Dismissed+p.Dismissed
-		end, _ := parseCursor(p.AsOf) // the shard has made it
+		end, _ := ParseCursor(p.AsOf) // the shard has made it
 		maps.Copy(ends, end)
 		for _, n := range p.Reasons {
 			all.add(n)
@@ -180,19 +180,13 @@ func (m *Service) DeadLetterReasons(ctx context.Context, c *broker.Caller, group
 	return all, m.unlessNoneDied(group, err)
 }
 
-// HasGroup reports whether a group exists. Its dead letters can outlast it.
-func (m *Service) HasGroup(name string) bool {
-	_, ok := m.catalog.Group(name)
-	return ok
-}
-
 // unlessNoneDied drops the error that a group has no topic of dead letters.
 func (m *Service) unlessNoneDied(group string, err error) error {
-	if !is(err, refusal.TopicNotFound) {
+	if !refusal.Is(err, refusal.TopicNotFound) {
 		return err
 	}
 	if _, ok := m.catalog.Group(group); !ok {
-		return noGroup(group)
+		return NoGroup(group)
 	}
 	return nil
 }
@@ -250,13 +244,13 @@ type DeadLetterQuery struct {
 
 func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*scan, error) {
 	s, err := m.parseScan(message.DLQTopic(group), MessageQuery{
-		Paging: q.Paging, ID: q.ID, Key: q.Key, Tag: q.Tag, From: cmp.Or(q.From, earliest), Until: q.Until, BodyLimit: q.BodyLimit,
+		Paging: q.Paging, ID: q.ID, Key: q.Key, Tag: q.Tag, From: cmp.Or(q.From, Earliest), Until: q.Until, BodyLimit: q.BodyLimit,
 	})
 	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: m.StoredTopic(q.Topic), message.PropertyErrorKind: q.ErrorKind}
 	var errs [2]error
 	s.State, errs[0] = stateOrNew(q.State)
 	if q.AsOf != "" {
-		if s.Before, errs[1] = parseCursor(q.AsOf); errs[1] != nil {
+		if s.Before, errs[1] = ParseCursor(q.AsOf); errs[1] != nil {
 			errs[1] = invalid("as_of %.40q is not the field as_of of an earlier answer", q.AsOf)
 		}
 	}
@@ -294,21 +288,21 @@ func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f
 		return nil, nil, err
 	}
 	parts, missing, err := deadCountsOp.All(ctx, m, c, []string{group})
-	ends, total := cursor{}, int64(0)
+	ends, total := Cursor{}, int64(0)
 	for _, p := range parts {
 		total += p.Count[0]
 		if s.Before != nil {
 			p.End = min(p.End, s.Before[p.Shard][0])
 		}
 		if p.End > 0 && p.States[0].Of(s.onlyState()) > 0 {
-			ends[p.Shard] = mark{p.End}
+			ends[p.Shard] = Mark{p.End}
 		}
 	}
 	if _, ok := m.catalog.Group(group); !ok && total == 0 {
-		err = cmp.Or(err, noGroup(group))
+		err = cmp.Or(err, NoGroup(group))
 	}
 	s.Before = ends
-	return s, parts, whole(missing, err)
+	return s, parts, RequireAll(missing, err)
 }
 
 // selectDead is allDead for a change of states. total is how many letters the walk examines at most.
@@ -338,11 +332,11 @@ func (m *Service) selectDead(ctx context.Context, c *broker.Caller, group string
 // pinned returns the selection of a scan in a form that means the same letters at any later time.
 func (q *scan) pinned(sel DeadLetterSelection) DeadLetterSelection {
 	sel.AsOf, sel.Letters = q.Before.String(), q.Letters
-	if q.Begin.Kind == atTime {
-		sel.From = moment(q.Begin.At).Format(time.RFC3339Nano)
+	if q.Begin.Kind == AtTime {
+		sel.From = Moment(q.Begin.At).Format(time.RFC3339Nano)
 	}
-	if q.End.Kind == atTime {
-		sel.Until = moment(q.End.At).Format(time.RFC3339Nano)
+	if q.End.Kind == AtTime {
+		sel.Until = Moment(q.End.At).Format(time.RFC3339Nano)
 	}
 	return sel
 }
@@ -353,12 +347,12 @@ func (m *Service) countDead(ctx context.Context, c *broker.Caller, s *scan, sel 
 		return total, nil
 	}
 	s.Limit, s.BodyLimit = MaxLimit, 1
-	err := m.walk(ctx, c, s, func(p part[Message]) error { n += int64(len(p.Items)); return nil })
+	err := m.walk(ctx, c, s, func(p Part[Message]) error { n += int64(len(p.Items)); return nil })
 	return n, err
 }
 
 // walk calls each with all that such a scan finds, shard by shard.
-func (m *Service) walk(ctx context.Context, c *broker.Caller, s *scan, each func(part[Message]) error) error {
+func (m *Service) walk(ctx context.Context, c *broker.Caller, s *scan, each func(Part[Message]) error) error {
 	for _, name := range slices.Sorted(maps.Keys(s.Before)) {
 		for more := true; more; {
 			step, release := memory.Part(ctx)

@@ -88,15 +88,8 @@ func (m *Service) Define(ctx context.Context, c *broker.Caller, r definitions.Re
 		return nil, invalid("nothing was changed, because %s %.255s is refused: %s", c.Kind, c.Name, c.Details[0])
 	}
 	err := d.store(ctx)
-	m.settle(ctx)
-	return d.changes, blame(err, refusal.InvalidParameter)
-}
-
-// settle waits a moment for all shards to have what the control shard has.
-func (m *Service) settle(ctx context.Context) {
-	if m.opts.Settle != nil {
-		m.opts.Settle(ctx)
-	}
+	m.Settle(ctx)
+	return d.changes, Blame(err, refusal.InvalidParameter)
 }
 
 // definer plans and stores the changes of one request.
@@ -195,7 +188,7 @@ func (d *definer) planGroups() {
 		err := cmp.Or(d.checkOnce("group", g.Name), g.CheckRetryPolicy(), d.admin.CheckGroup(next, created))
 		for _, topic := range slices.AppendSeq(slices.Clone(g.Forbidden), maps.Keys(g.Pop)) {
 			if _, ok := d.catalog.CatalogTopic(topic); !ok && !d.named["topic/"+topic] {
-				err = cmp.Or(err, noTopic(topic))
+				err = cmp.Or(err, NoTopic(topic))
 			}
 			if g.Pop[topic] < 0 {
 				err = cmp.Or(err, invalid("pop of %.255s is %d: write 0 to share a queue with all members", topic, g.Pop[topic]))
@@ -249,7 +242,7 @@ func (d *definer) store(ctx context.Context) error {
 func (d *definer) storeTopicsOf(ctx context.Context, g *definitions.Group) error {
 	stored, _ := d.catalog.Group(g.Name)
 	for _, topic := range slices.Concat(stored.Forbidden, g.Forbidden) {
-		if err := d.admin.ForbidTopic(ctx, g.Name, topic, slices.Contains(g.Forbidden, topic)); err != nil && !is(err, refusal.TopicNotFound) {
+		if err := d.admin.ForbidTopic(ctx, g.Name, topic, slices.Contains(g.Forbidden, topic)); err != nil && !refusal.Is(err, refusal.TopicNotFound) {
 			return err
 		}
 	}

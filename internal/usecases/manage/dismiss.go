@@ -28,17 +28,17 @@ type Dismissal struct {
 }
 
 // dismissOp dismisses the next letters of a scan. The Total of its result is how many.
-var dismissOp = Define("dismiss", func(ctx context.Context, s Shard, in named[*scan]) (part[struct{}], error) {
+var dismissOp = Define("dismiss", func(ctx context.Context, s Shard, in Named[*scan]) (Part[struct{}], error) {
 	var list []letters.Letter
 	res, err := in.Request.read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
 		list = append(list, letters.LetterOf(r))
 		return true
 	})
 	if err != nil {
-		return part[struct{}]{}, err
+		return Part[struct{}]{}, err
 	}
 	n, err := s.admin().Dismiss(ctx, in.Name, list)
-	return part[struct{}]{Next: mark{int64(res.Next)}, More: res.More, Total: int(n)}, err
+	return Part[struct{}]{Next: Mark{int64(res.Next)}, More: res.More, Total: int(n)}, err
 })
 
 // DismissDeadLetters takes new dead letters out of lists, counts and the alarm. They stay stored, and can still be sent again.
@@ -65,7 +65,7 @@ func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, grou
 			Dismissed int64 `json:"dismissed"`
 			DeadLetterSelection
 		}{done.Dismissed, s.pinned(r.DeadLetterSelection)}
-		err = cmp.Or(err, m.audit(context.WithoutCancel(ctx), c, audit.Change{Action: "dismiss dead letters", Kind: "group", Name: group, After: after}))
+		err = cmp.Or(err, m.Audit(context.WithoutCancel(ctx), c, audit.Change{Action: "dismiss dead letters", Kind: "group", Name: group, After: after}))
 	}
 	if err != nil && done.Dismissed > 0 {
 		return done, &refusal.Error{
@@ -79,7 +79,7 @@ func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, grou
 func (m *Service) dismiss(ctx context.Context, c *broker.Caller, group string, s *scan) (dismissed int64, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(s.Before)) {
 		for more := true; more; {
-			p, err := dismissOp.On(ctx, m, c, name, named[*scan]{group, s})
+			p, err := dismissOp.On(ctx, m, c, name, Named[*scan]{group, s})
 			dismissed += int64(p.Total)
 			if err != nil {
 				return dismissed, err

@@ -85,6 +85,6 @@ func (m *Service) drain(ctx context.Context, t *entry.Topic, version uint64) err
 			return err
 		}
 	}
-	m.settle(ctx)
+	m.Settle(ctx)
 	return m.catalog.Records.Write(ctx, resizing.Resizes.Delete(t.Name).If(version))
 }

@@ -42,7 +42,7 @@ func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group
 	default:
 		return invalid("format is %.20q: it is jsonl or csv", format)
 	}
-	err = m.walk(ctx, c, s, func(p part[Message]) error {
+	err = m.walk(ctx, c, s, func(p Part[Message]) error {
 		if err := m.noteLook(ctx, c, p.Items...); err != nil {
 			return err
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -26,7 +25,7 @@ type FindQuery struct {
 
 // findOp asks the index of keys for the newest messages in all topics.
 var findOp = DefineRead("find", func(ctx context.Context, s Shard, q *scan) ([]Message, error) {
-	query := search.Query{Key: cmp.Or(q.ID, q.Key), Kind: search.KindOfKey(q.Key), Begin: q.Begin.At, Max: q.limit()}
+	query := search.Query{Key: cmp.Or(q.ID, q.Key), Kind: search.KindOfKey(q.Key), Begin: q.Begin.At, Max: q.PageSize()}
 	switch {
 	case q.OrKey && search.KindOfKey(q.ID) == search.AllKeys:
 		query.Kind = search.AllKeys
@@ -35,7 +34,7 @@ var findOp = DefineRead("find", func(ctx context.Context, s Shard, q *scan) ([]M
 	case q.ID != "":
 		query.Kind = search.UniqueKey
 	}
-	if q.End.Kind == atTime {
+	if q.End.Kind == AtTime {
 		query.End = max(q.End.At-1, 1)
 	}
 	return reading(ctx, q.reader(s), func(d *reader) (found []Message, _ error) {
@@ -67,18 +66,18 @@ func (m *Service) findInAll(ctx context.Context, c *broker.Caller, q FindQuery, 
 	s := &scan{MessageQuery: MessageQuery{Paging: Paging{Limit: q.Limit}, ID: q.ID, Key: q.Key, BodyLimit: q.BodyLimit}, OrKey: orKey}
 	var errs [3]error
 	errs[2] = checkKey(q.Key)
-	s.Begin, errs[0] = m.parsePlace("from", q.From)
-	s.End, errs[1] = m.parsePlace("until", q.Until)
+	s.Begin, errs[0] = m.ParsePlace("from", q.From)
+	s.End, errs[1] = m.ParsePlace("until", q.Until)
 	switch err := cmp.Or(errs[:]...); {
 	case err != nil:
 		return page, err
 	case q.ID+q.Key == "":
 		return page, invalid("an id or a key is needed to find messages without their topic")
-	case s.Begin.Kind == atOffset || s.Begin.Kind == latest || s.End.Kind == atOffset || s.End.Kind == earliest:
+	case s.Begin.Kind == AtOffset || s.Begin.Kind == Latest || s.End.Kind == AtOffset || s.End.Kind == Earliest:
 		return page, invalid("without a topic, from and until are times or ages")
 	}
 	parts, missing, err := findOp.All(ctx, m, c, s)
-	return Page[Message]{Items: newest(slices.Concat(parts...), s.limit()), Missing: missing}, err
+	return Page[Message]{Items: newest(slices.Concat(parts...), s.PageSize()), Missing: missing}, err
 }
 
 // newest returns the last messages in the order of their times.
@@ -100,7 +99,7 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 	if len(page.Items) > 0 {
 		return page.Items[0], nil
 	}
-	if err := whole(page.Missing, err); err != nil && !is(err, refusal.NoMessage) {
+	if err := RequireAll(page.Missing, err); err != nil && !refusal.Is(err, refusal.NoMessage) {
 		return Message{}, err
 	}
 	absent := &refusal.Error{Reason: refusal.NoMessage, Text: fmt.Sprintf("no message has the ID %.100q", id), Next: "check the ID, and how long its topic keeps messages"}
@@ -119,7 +118,7 @@ func (m *Service) FindIDOrKey(ctx context.Context, c *broker.Caller, text string
 		found.Body, found.BodyBase64, found.BodyGBK = "", nil, ""
 	}
 	if len(page.Items) == 0 { // a shard that did not answer may have it
-		err = whole(page.Missing, err)
+		err = RequireAll(page.Missing, err)
 	}
 	return page, err
 }
@@ -152,26 +151,4 @@ func Original(found []Message) Message {
 		}
 	}
 	return found[0]
-}
-
-// SuggestTopics returns some names of topics that contain a text, those that begin with it first. The server's own topics are offered only for their prefix.
-func (m *Service) SuggestTopics(c *broker.Caller, part string, limit int) ([]string, error) {
-	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
-		return nil, err
-	}
-	system := m.SystemTopics()
-	var first, others []string
-	dotted := strings.NewReplacer("|", ".")
-	part = dotted.Replace(strings.ToLower(part))
-	for _, name := range m.catalog.Admin(c).TopicNames() {
-		switch at := strings.Index(dotted.Replace(strings.ToLower(name)), part); {
-		case at < 0, system(name) && (at > 0 || part == ""):
-		case at == 0:
-			first = append(first, name)
-		default:
-			others = append(others, name)
-		}
-	}
-	names := append(distinct(first), distinct(others)...)
-	return names[:min(len(names), limit)], nil
 }

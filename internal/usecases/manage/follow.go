@@ -23,16 +23,16 @@ const (
 // page has a cursor at which Follow can go on. Without one, and without a place, it begins at the end.
 func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q MessageQuery, each func(Page[Message]) error) error {
 	if q.From == "" && q.Cursor == "" {
-		q.From = latest
+		q.From = Latest
 	}
-	q.From = cmp.Or(q.From, earliest) // for a shard that the cursor does not know
+	q.From = cmp.Or(q.From, Earliest) // for a shard that the cursor does not know
 	s, err := m.newScan(c, topic, q)
 	if err != nil {
 		return err
 	}
 	step, release := memory.Part(ctx)
 	page, err := m.nextPage(step, c, s)
-	if err := whole(page.Missing, err); err != nil {
+	if err := RequireAll(page.Missing, err); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancelCause(ctx)
@@ -41,10 +41,10 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 	defer stop(nil)
 	parts, followed := make(chan followedPart), map[string]bool{}
 	for {
-		for _, name := range m.choose(q.Shard) {
+		for _, name := range m.ChooseShards(q.Shard) {
 			if !followed[name] {
 				own := *s
-				own.At, own.Wait, followed[name] = cursor{name: s.At[name]}, followWait, true
+				own.At, own.Wait, followed[name] = Cursor{name: s.At[name]}, followWait, true
 				readers.Go(func() { stop(m.followShard(ctx, c, name, &own, parts)) })
 			}
 		}
@@ -69,7 +69,7 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 
 // followedPart is a part with the function that releases its memory.
 type followedPart struct {
-	part[Message]
+	Part[Message]
 	release func()
 }
 
@@ -81,7 +81,7 @@ func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string
 		if err != nil || len(p.Items) == 0 {
 			release()
 		}
-		if _, exists := m.catalog.CatalogTopic(s.Topic); is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy) || isAbsent(err) && (exists || message.IsLight(s.Topic)) {
+		if _, exists := m.catalog.CatalogTopic(s.Topic); refusal.Is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy) || IsAbsent(err) && (exists || message.IsLight(s.Topic)) {
 			period.Sleep(ctx, time.Second)
 			continue
 		}

@@ -81,10 +81,10 @@ func (ch *GroupChange) store(ctx context.Context, s Shard, g entry.Group) (Group
 	g.Attributes = signed(g.Attributes, ch.Attributes)
 	err := s.admin().PutGroup(ctx, g)
 	g, _ = s.Group(g.Name)
-	return groupConfig(&g), blame(err, refusal.InvalidParameter)
+	return groupConfig(&g), Blame(err, refusal.InvalidParameter)
 }
 
-var createGroupOp = defineChange("create-group", func(ctx context.Context, s Shard, in named[GroupChange]) (GroupConfig, error) {
+var createGroupOp = defineChange("create-group", func(ctx context.Context, s Shard, in Named[GroupChange]) (GroupConfig, error) {
 	if _, ok := s.Group(in.Name); ok {
 		return GroupConfig{}, &refusal.Error{Reason: refusal.Conflict, Text: "group " + in.Name + " exists already", Next: "change it, or choose another name"}
 	}
@@ -94,13 +94,13 @@ var createGroupOp = defineChange("create-group", func(ctx context.Context, s Sha
 // CreateGroup creates a consumer group. The reason Conflict says that it exists.
 func (m *Service) CreateGroup(ctx context.Context, c *broker.Caller, name string, ch GroupChange) (GroupConfig, error) {
 	name, ch.Attributes = names.StoredGroup(name), definitions.StoredAttributes(ch.Attributes)
-	return createGroupOp.admitted(ctx, m, c, admission.Create, admission.Group.Named(name), m.Control(), named[GroupChange]{name, ch})
+	return createGroupOp.Admitted(ctx, m, c, admission.Create, admission.Group.Named(name), m.Control(), Named[GroupChange]{name, ch})
 }
 
-var updateGroupOp = defineChange("update-group", func(ctx context.Context, s Shard, in named[GroupChange]) (GroupConfig, error) {
+var updateGroupOp = defineChange("update-group", func(ctx context.Context, s Shard, in Named[GroupChange]) (GroupConfig, error) {
 	g, ok := s.Group(in.Name)
 	if !ok {
-		return GroupConfig{}, noGroup(in.Name)
+		return GroupConfig{}, NoGroup(in.Name)
 	}
 	return in.Request.store(ctx, s, g)
 })
@@ -108,7 +108,7 @@ var updateGroupOp = defineChange("update-group", func(ctx context.Context, s Sha
 // UpdateGroup changes a consumer group.
 func (m *Service) UpdateGroup(ctx context.Context, c *broker.Caller, name string, ch GroupChange) (GroupConfig, error) {
 	ch.Attributes = definitions.StoredAttributes(ch.Attributes)
-	config, err := updateGroupOp.admitted(ctx, m, c, admission.Change, admission.Group.Named(name), m.Control(), named[GroupChange]{name, ch})
+	config, err := updateGroupOp.Admitted(ctx, m, c, admission.Change, admission.Group.Named(name), m.Control(), Named[GroupChange]{name, ch})
 	if err == nil {
 		caveats := m.Caveats(ctx, c, name)
 		config.Warnings = caveats.Of(&config)
@@ -127,9 +127,9 @@ func BelongsToGroup(topic, group string) bool {
 	return topic == message.RetryTopic(group) || topic == message.DLQTopic(group) || strings.HasPrefix(topic, message.PopRetryTopicV2(group, ""))
 }
 
-var deleteGroupOp = defineChange("delete-group", func(ctx context.Context, s Shard, in named[GroupDeletion]) (done struct{}, _ error) {
+var deleteGroupOp = defineChange("delete-group", func(ctx context.Context, s Shard, in Named[GroupDeletion]) (done struct{}, _ error) {
 	if _, ok := s.Group(in.Name); !ok {
-		return done, noGroup(in.Name)
+		return done, NoGroup(in.Name)
 	}
 	for _, t := range s.admin().TopicNames() { // first, so that the request can be repeated if one fails
 		if in.Request.Topics && BelongsToGroup(t, in.Name) {
@@ -143,6 +143,6 @@ var deleteGroupOp = defineChange("delete-group", func(ctx context.Context, s Sha
 
 // DeleteGroup deletes a consumer group.
 func (m *Service) DeleteGroup(ctx context.Context, c *broker.Caller, name string, d GroupDeletion) error {
-	_, err := deleteGroupOp.admitted(ctx, m, c, admission.Delete, admission.Group.Named(name), m.Control(), named[GroupDeletion]{name, d})
+	_, err := deleteGroupOp.Admitted(ctx, m, c, admission.Delete, admission.Group.Named(name), m.Control(), Named[GroupDeletion]{name, d})
 	return err
 }

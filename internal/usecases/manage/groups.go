@@ -102,7 +102,7 @@ func (m *Service) consumers(ctx context.Context, c *broker.Caller, groups ...str
 		for _, p := range parts {
 			topics = append(topics, p[i]...)
 		}
-		list[i] = consumer{name, distinct(topics)}
+		list[i] = consumer{name, Distinct(topics)}
 	}
 	return list, err
 }
@@ -128,12 +128,12 @@ func (m *Service) Groups(ctx context.Context, c *broker.Caller, q NameQuery) (pa
 	if err := m.Admit(c, admission.View, admission.Group.Any()); err != nil {
 		return page, err
 	}
-	names := q.page(m.catalog.Admin(c).GroupNames(), systemGroup)
+	names := q.Select(m.catalog.Admin(c).GroupNames(), systemGroup)
 	groups, err := m.consumers(ctx, c, names.Items...)
 	if err != nil {
 		return page, err
 	}
-	page = convert(names, func(name string) GroupSummary { return GroupSummary{Name: name, System: systemGroup(name)} })
+	page = ConvertPage(names, func(name string) GroupSummary { return GroupSummary{Name: name, System: systemGroup(name)} })
 	var parts [][]GroupSummary
 	parts, page.Missing, err = lagsOp.All(ctx, m, c, groups)
 	for _, list := range parts {
@@ -190,7 +190,7 @@ func (m *Service) Group(ctx context.Context, c *broker.Caller, name string) (Gro
 	}
 	found, ok := m.catalog.Group(name)
 	if !ok {
-		return Group{}, noGroup(name)
+		return Group{}, NoGroup(name)
 	}
 	groups, err := m.consumers(ctx, c, name)
 	if err != nil {
@@ -206,7 +206,7 @@ func (m *Service) Group(ctx context.Context, c *broker.Caller, name string) (Gro
 		g.Caveats.add(p.Caveats)
 		g.Rate, g.QueuesOmitted, g.Kafka = g.Rate+p.Rate, g.QueuesOmitted+p.QueuesOmitted, g.Kafka || p.Kafka
 		g.Queues, g.Clients = append(g.Queues, p.Queues...), append(g.Clients, p.Clients...)
-		g.Broadcasters = distinct(append(g.Broadcasters, p.Broadcasters...))
+		g.Broadcasters = Distinct(append(g.Broadcasters, p.Broadcasters...))
 	}
 	slices.SortStableFunc(g.Queues, func(a, b Progress) int { return cmp.Compare(a.Topic, b.Topic) })
 	g.shorten()

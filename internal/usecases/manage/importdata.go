@@ -44,10 +44,10 @@ var (
 		return s.Importer.SetOffsets(ctx, o.Offsets, o.DryRun)
 	})
 	ImportCopy = defineImport("import-copy", func(ctx context.Context, s Shard, records []byte) (struct{}, error) {
-		return struct{}{}, s.Importer.Copy(ctx, records, s.m.opts.Host(s.Name))
+		return struct{}{}, s.Importer.Copy(ctx, records, s.StoreHost())
 	})
 	ImportAdopt = defineImport("import-adopt", func(ctx context.Context, s Shard, records []byte) (importing.Adopted, error) {
-		return s.Importer.Adopt(ctx, records, s.m.opts.Host(s.Name))
+		return s.Importer.Adopt(ctx, records, s.StoreHost())
 	})
 	ImportCompare = defineImportRead("import-compare", func(ctx context.Context, s Shard, records []byte) ([]importing.Difference, error) {
 		return s.Importer.Compare(ctx, records)

@@ -106,12 +106,12 @@ func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport
 	if err := m.catalog.Audit.Record(ctx, c, audit.Change{Action: "begin import", Kind: "shard", Name: r.Shard, After: r.Source}, change); err != nil {
 		return next, err
 	}
-	m.settle(ctx)
+	m.Settle(ctx)
 	if next.Made {
 		return next, m.addShard(ctx, c, r.Shard)
 	}
 	if err := m.checkShard(ctx, c, r.Shard); err != nil { // a message came before the shard refused it
-		defer m.settle(ctx)
+		defer m.Settle(ctx)
 		return next, cmp.Or(m.catalog.Records.Write(context.WithoutCancel(ctx), importing.Imports.Delete(r.Shard)), err)
 	}
 	return next, nil
@@ -182,7 +182,7 @@ func (m *Service) addShard(ctx context.Context, c *broker.Caller, shard string) 
 	if err := m.opts.Operator().AddShard(ctx, shard, m.opts.Dropped(shard)); err != nil {
 		return refusal.New(refusal.Unavailable, "add shard %s: %v", shard, err)
 	}
-	m.settle(ctx)
+	m.Settle(ctx)
 	return nil
 }
 
@@ -222,9 +222,9 @@ func (m *Service) ChangeImport(ctx context.Context, c *broker.Caller, shard stri
 		} else {
 			err = m.catalog.Records.Write(ctx, importing.Imports.Put(shard, next).If(row.Version))
 		}
-		if !is(err, refusal.Conflict) {
+		if !refusal.Is(err, refusal.Conflict) {
 			if ch.Phase != "" || ch.Held != nil {
-				m.settle(ctx)
+				m.Settle(ctx)
 			}
 			return next, err
 		}
@@ -294,7 +294,7 @@ func (m *Service) emptyShard(ctx context.Context, c *broker.Caller, shard string
 			}
 		}
 	}
-	m.settle(ctx)
+	m.Settle(ctx)
 	_, err := forgetOp.On(ctx, m, c, shard, struct{}{})
 	return err
 }
@@ -315,6 +315,6 @@ func (m *Service) FinishImport(ctx context.Context, c *broker.Caller, shard stri
 }
 
 func (m *Service) endImport(ctx context.Context, c *broker.Caller, action string, row records.Row[importing.Import]) error {
-	defer m.settle(ctx)
+	defer m.Settle(ctx)
 	return m.catalog.Audit.Record(ctx, c, audit.Change{Action: action, Kind: "shard", Name: row.Key, Before: row.Value}, importing.Imports.Delete(row.Key))
 }

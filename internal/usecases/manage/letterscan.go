@@ -49,7 +49,7 @@ func (q *scan) read(ctx context.Context, s Shard, meter *memory.Meter, visit fun
 	}
 	ended, body := false, bodyFilter{text: []byte(q.Body), field: q.BodyField, meter: meter}
 	each := func(r *message.Record) bool {
-		if ended = q.End.Kind == atTime && r.StoreTime >= q.End.At; ended || !q.wants(s, r) || !body.matches(r) {
+		if ended = q.End.Kind == AtTime && r.StoreTime >= q.End.At; ended || !q.wants(s, r) || !body.matches(r) {
 			return !ended && !body.spent()
 		}
 		var state letters.State
@@ -72,7 +72,7 @@ func (q *scan) read(ctx context.Context, s Shard, meter *memory.Meter, visit fun
 func (q *scan) readNamed(ctx context.Context, s Shard, a *admin.Scan, visit func(*message.Record) bool) (admin.Scanned, error) {
 	res := admin.Scanned{Next: max(a.From, s.Broker.Shard().Applied())}
 	if len(a.Letters) == 0 {
-		return res, noTopic(q.Topic)
+		return res, NoTopic(q.Topic)
 	}
 	positions, err := q.namedPositions(ctx, s)
 	if err != nil {
@@ -89,7 +89,7 @@ func (q *scan) readNamed(ctx context.Context, s Shard, a *admin.Scan, visit func
 		}
 		res.Examined++
 		r, err := s.Record(int64(pos))
-		if is(err, refusal.NoMessage) || err == nil && string(r.Topic) != q.Topic {
+		if refusal.Is(err, refusal.NoMessage) || err == nil && string(r.Topic) != q.Topic {
 			continue
 		}
 		if err != nil {

@@ -12,8 +12,8 @@ import (
 
 // A lite consumer has its offsets in the light queues of its lite topics, and none in their parent.
 
-// liteQueues lists the light queues through which a group consumes a parent topic. It is empty if the group consumes the parent itself.
-func (s Shard) liteQueues(group, parent string) []string {
+// ConsumedLiteQueues lists the light queues through which a group consumes a parent topic. It is empty if the group consumes the parent itself.
+func (s Shard) ConsumedLiteQueues(group, parent string) []string {
 	topics := s.admin().Consumes(group)
 	if slices.Contains(topics, parent) {
 		return nil
@@ -26,7 +26,7 @@ func (s Shard) liteQueues(group, parent string) []string {
 
 // checkNotLite refuses a reset in a parent topic, which would move no lite consumer.
 func (s Shard) checkNotLite(group, topic string) error {
-	if queues := s.liteQueues(group, topic); len(queues) > 0 {
+	if queues := s.ConsumedLiteQueues(group, topic); len(queues) > 0 {
 		return &refusal.Error{
 			Reason: refusal.Conflict, Text: "group " + group + " consumes lite topics, and has its offsets in those and not in topic " + topic,
 			Next: "Name a lite topic as the topic, such as " + queues[0] + ".",
@@ -37,12 +37,12 @@ func (s Shard) checkNotLite(group, topic string) error {
 
 // asConsumed returns a message with the place at which a group reads it. ok is false if the group's lite topics do not have the message.
 func (s Shard) asConsumed(group string, r *message.Record) (_ *message.Record, ok bool) {
-	queues := s.liteQueues(group, string(r.Topic))
+	queues := s.ConsumedLiteQueues(group, string(r.Topic))
 	if len(queues) == 0 {
 		return r, true
 	}
-	offsets := strings.Split(property(r, message.PropertyMultiQueueOffset), string(message.LightSeparator))
-	for i, name := range strings.Split(property(r, message.PropertyMultiDispatch), string(message.LightSeparator)) {
+	offsets := strings.Split(Property(r, message.PropertyMultiQueueOffset), string(message.LightSeparator))
+	for i, name := range strings.Split(Property(r, message.PropertyMultiDispatch), string(message.LightSeparator)) {
 		if i >= len(offsets) || !slices.Contains(queues, name) {
 			continue
 		}

@@ -19,12 +19,6 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Ref names a stored message.
-type Ref struct {
-	Shard    string `json:"shard" path:"shard"`
-	Position int64  `json:"position" path:"position" minimum:"0" doc:"In the shard's log."`
-}
-
 // Message is a stored message.
 type Message struct {
 	Ref
@@ -59,7 +53,7 @@ func (m Message) Bytes() []byte {
 	return []byte(m.Body)
 }
 
-func (m *Message) place() (time.Time, mark) { return m.Stored, mark{m.Position} }
+func (m *Message) place() (time.Time, Mark) { return m.Stored, Mark{m.Position} }
 
 // maxUnpacked bounds the bytes of a decompressed body, and about those of an answer's messages from one shard.
 const maxUnpacked = 16 << 20
@@ -123,7 +117,7 @@ func (d *reader) message(r *message.Record) Message {
 		Ref: Ref{d.shard, int64(r.Position)}, ID: p[message.PropertyUniqueKey], OffsetID: string(message.AppendOffsetID(nil, r.StoreHost, r.Position)),
 		Topic: string(r.Topic), Queue: r.QueueID, Offset: int64(r.QueueOffset), Tag: p[message.PropertyTags], OrderKey: p[message.PropertyShardingKey],
 		Keys: strings.FieldsFunc(p[message.PropertyKeys], func(c rune) bool { return c == ' ' }), Properties: p,
-		Born: moment(r.BornTime), Stored: moment(r.StoreTime), BornHost: r.BornHost.String(), Attempts: r.ReconsumeTimes, Size: len(r.Body),
+		Born: Moment(r.BornTime), Stored: Moment(r.StoreTime), BornHost: r.BornHost.String(), Attempts: r.ReconsumeTimes, Size: len(r.Body),
 	}
 	if d.viewer != nil && d.viewer.CheckBody(r) != nil {
 		m.hide()
@@ -173,17 +167,6 @@ func (d *reader) unpack(r *message.Record) (body []byte, compression string) {
 	return body, ""
 }
 
-// Record reads the message at a position.
-func (s Shard) Record(position int64) (*message.Record, error) {
-	raw, err := s.admin().Record(message.Position(position))
-	if err != nil {
-		return nil, err
-	}
-	r := new(message.Record)
-	_, err = r.Parse(raw)
-	return r, err
-}
-
 var messageOp = DefineRead("message", func(ctx context.Context, s Shard, position int64) (Message, error) {
 	return reading(ctx, reader{shard: s.Name, decodes: true, viewer: s.admin()}, func(d *reader) (Message, error) {
 		r, err := s.Record(position)
@@ -198,7 +181,7 @@ var messageOp = DefineRead("message", func(ctx context.Context, s Shard, positio
 
 // Message reads a message.
 func (m *Service) Message(ctx context.Context, c *broker.Caller, at Ref) (Message, error) {
-	found, err := messageOp.admitted(ctx, m, c, admission.Browse, anyMessage, at.Shard, at.Position)
+	found, err := messageOp.Admitted(ctx, m, c, admission.Browse, anyMessage, at.Shard, at.Position)
 	if err == nil {
 		err = m.noteLook(ctx, c, found)
 	}

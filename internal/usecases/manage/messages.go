@@ -37,9 +37,9 @@ type MessageQuery struct {
 type scan struct {
 	MessageQuery
 	Topic      string
-	Begin, End place
-	At         cursor
-	Before     cursor            // where the logs ended when a long piece of work began
+	Begin, End Place
+	At         Cursor
+	Before     Cursor            // where the logs ended when a long piece of work began
 	Equal      map[string]string // properties that a message has to have, unless they are empty here
 	Wait       time.Duration
 	Body       string // a text that the body has to contain
@@ -67,11 +67,11 @@ func (m *Service) parseScan(topic string, q MessageQuery) (*scan, error) {
 	s := &scan{MessageQuery: q, Topic: topic}
 	var errs [4]error
 	errs[3] = checkKey(q.Key)
-	s.Begin, errs[0] = m.parsePlace("from", q.From)
-	s.End, errs[1] = m.parsePlace("until", q.Until)
-	s.At, errs[2] = parseCursor(q.Cursor)
-	if q.From == "" && q.ID+q.Key == "" && (q.Cursor != "" || s.End.Kind == atTime) {
-		s.Begin.Kind = earliest
+	s.Begin, errs[0] = m.ParsePlace("from", q.From)
+	s.End, errs[1] = m.ParsePlace("until", q.Until)
+	s.At, errs[2] = ParseCursor(q.Cursor)
+	if q.From == "" && q.ID+q.Key == "" && (q.Cursor != "" || s.End.Kind == AtTime) {
+		s.Begin.Kind = Earliest
 	}
 	return s, cmp.Or(errs[:]...)
 }
@@ -89,23 +89,23 @@ func Expression(tag, sql string) (kind, text []byte, err error) {
 
 // at is the scan in a shard.
 func (q *scan) at(s Shard) (*admin.Scan, error) {
-	a := &admin.Scan{Topic: q.Topic, Queues: q.Queue, Until: math.MaxInt64, UntilOffset: math.MaxInt64, Max: q.limit(), Wait: q.Wait}
+	a := &admin.Scan{Topic: q.Topic, Queues: q.Queue, Until: math.MaxInt64, UntilOffset: math.MaxInt64, Max: q.PageSize(), Wait: q.Wait}
 	if q.ID+q.Key+q.Tag+q.SQL+q.Body != "" || len(q.Equal) > 0 {
 		a.Max = maxExamined
 	}
 	from, resumed := q.At[s.Name]
 	switch a.From = message.Position(from[0]); {
-	case q.Begin.Kind == atOffset:
+	case q.Begin.Kind == AtOffset:
 		a.FromOffset = message.QueueOffset(q.Begin.At)
 	case resumed:
-	case q.Begin.Kind == atTime:
+	case q.Begin.Kind == AtTime:
 		a.FromTime = q.Begin.At
-	case q.Begin.Kind == latest:
+	case q.Begin.Kind == Latest:
 		a.From = s.Broker.Shard().Applied()
 	case q.Begin.Kind == "":
 		a.Backward = true
 	}
-	if q.End.Kind == atOffset || q.End.Kind == earliest {
+	if q.End.Kind == AtOffset || q.End.Kind == Earliest {
 		a.UntilOffset = message.QueueOffset(q.End.At)
 	}
 	if q.Before != nil {
@@ -120,12 +120,12 @@ func (q *scan) at(s Shard) (*admin.Scan, error) {
 
 func (q *scan) wants(s Shard, r *message.Record) bool {
 	for name, want := range q.Equal {
-		if want != "" && property(r, name) != want {
+		if want != "" && Property(r, name) != want {
 			return false
 		}
 	}
-	return (q.Key == "" || hasKey(property(r, message.PropertyKeys), q.Key)) &&
-		(q.ID == "" || q.ID == property(r, message.PropertyUniqueKey) || search.SameOffsetID(q.ID, r.StoreHost, r.Position, s.m.router.Clustered()))
+	return (q.Key == "" || hasKey(Property(r, message.PropertyKeys), q.Key)) &&
+		(q.ID == "" || q.ID == Property(r, message.PropertyUniqueKey) || search.SameOffsetID(q.ID, r.StoreHost, r.Position, s.Clustered()))
 }
 
 // hasKey reports whether a key is one word of a message's keys or, as Kafka's keys with spaces are, all of them.
@@ -140,46 +140,41 @@ func checkKey(key string) error {
 	return nil
 }
 
-func property(r *message.Record, name string) string {
-	value, _ := message.Property(r.Properties, name)
-	return string(value)
-}
-
 // scanOp reads queues. The Total of its result is how many messages it has examined.
 var scanOp = DefineRead("scan", scanShard)
 
-func scanShard(ctx context.Context, s Shard, q *scan) (part[Message], error) {
-	return reading(ctx, q.reader(s), func(d *reader) (part[Message], error) {
-		p := part[Message]{Shard: s.Name}
+func scanShard(ctx context.Context, s Shard, q *scan) (Part[Message], error) {
+	return reading(ctx, q.reader(s), func(d *reader) (Part[Message], error) {
+		p := Part[Message]{Shard: s.Name}
 		res, err := q.read(ctx, s, d.meter, func(r *message.Record, state letters.State) bool {
 			m := d.message(r)
 			m.State = state
 			p.Items = append(p.Items, m)
-			return len(p.Items) < q.limit() && !d.full()
+			return len(p.Items) < q.PageSize() && !d.full()
 		})
-		p.Next, p.More, p.Total = mark{int64(res.Next)}, res.More, res.Examined
+		p.Next, p.More, p.Total = Mark{int64(res.Next)}, res.More, res.Examined
 		return p, err
 	})
 }
 
 // lookUpOp asks the index of keys for the newest messages.
-var lookUpOp = DefineRead("look-up", func(ctx context.Context, s Shard, q *scan) (part[Message], error) {
-	return reading(ctx, q.reader(s), func(d *reader) (part[Message], error) { return q.lookUp(ctx, s, d) })
+var lookUpOp = DefineRead("look-up", func(ctx context.Context, s Shard, q *scan) (Part[Message], error) {
+	return reading(ctx, q.reader(s), func(d *reader) (Part[Message], error) { return q.lookUp(ctx, s, d) })
 })
 
-func (q *scan) lookUp(ctx context.Context, s Shard, d *reader) (p part[Message], _ error) {
+func (q *scan) lookUp(ctx context.Context, s Shard, d *reader) (p Part[Message], _ error) {
 	if _, ok := s.Topic(q.Topic); !ok {
-		return p, noTopic(q.Topic)
+		return p, NoTopic(q.Topic)
 	}
 	a, err := q.at(s)
 	if err != nil {
 		return p, err
 	}
-	query := search.Query{Topic: q.Topic, Key: cmp.Or(q.ID, q.Key), Kind: search.KindOfKey(q.Key), Begin: a.FromTime, Max: q.limit()}
+	query := search.Query{Topic: q.Topic, Key: cmp.Or(q.ID, q.Key), Kind: search.KindOfKey(q.Key), Begin: a.FromTime, Max: q.PageSize()}
 	if q.ID != "" {
 		query.Kind = search.UniqueKey
 	}
-	if q.End.Kind == atTime {
+	if q.End.Kind == AtTime {
 		query.End = max(q.End.At-1, 1)
 	}
 	found, err := s.admin().Query(ctx, &query)
@@ -228,20 +223,20 @@ func (m *Service) search(ctx context.Context, c *broker.Caller, topic string, q 
 		found.Page, err = m.nextPage(ctx, c, s)
 		return found, err
 	}
-	parts, missing, err := op.some(ctx, m, c, q.Shard, s)
+	parts, missing, err := op.Some(ctx, m, c, q.Shard, s)
 	var all []Message
 	for _, p := range parts {
 		all = append(all, p.Items...)
-		found.Examined, found.GaveUp = found.Examined+p.Total, found.GaveUp || p.More && len(p.Items) < q.limit()
+		found.Examined, found.GaveUp = found.Examined+p.Total, found.GaveUp || p.More && len(p.Items) < q.PageSize()
 	}
-	found.Items, found.Missing = newest(all, q.limit()), missing
+	found.Items, found.Missing = newest(all, q.PageSize()), missing
 	return found, err
 }
 
 // nextPage reads on in all shards, and moves the cursor of the scan.
 func (m *Service) nextPage(ctx context.Context, c *broker.Caller, s *scan) (Page[Message], error) {
-	parts, missing, err := scanOp.some(ctx, m, c, s.Shard, s)
-	page := merge(parts, missing, s.At, s.limit(), (*Message).place)
+	parts, missing, err := scanOp.Some(ctx, m, c, s.Shard, s)
+	page := Merge(parts, missing, s.At, s.PageSize(), (*Message).place)
 	page.Total = 0
 	return page, err
 }

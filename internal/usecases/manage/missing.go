@@ -11,18 +11,20 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-func noTopic(name string) error {
+// NoTopic is the refusal for a topic that does not exist.
+func NoTopic(name string) error {
 	return refusal.Missing(refusal.TopicNotFound, "there is no topic %.255q", name)
 }
 
-func noGroup(name string) error {
+// NoGroup is the refusal for a group that does not exist.
+func NoGroup(name string) error {
 	return refusal.Missing(refusal.GroupNotFound, "there is no group %.255q", name)
 }
 
 // Suggest adds the nearest name that the caller may see to the refusal of a missing topic or group. It returns other errors as they are.
 // The API and the console call it for the errors that they show, because use cases pass over many such refusals.
 func (m *Service) Suggest(c *broker.Caller, err error) error {
-	if !is(err, refusal.TopicNotFound, refusal.GroupNotFound) {
+	if !refusal.Is(err, refusal.TopicNotFound, refusal.GroupNotFound) {
 		return err
 	}
 	why, kind := *refusal.Of(err), "topic"

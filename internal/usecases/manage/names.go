@@ -20,8 +20,8 @@ type NameQuery struct {
 	System bool   `query:"system" doc:"Include the server's own, with retries and dead letters."`
 }
 
-// page chooses among names, which it may reorder.
-func (q NameQuery) page(all []string, system func(string) bool) Page[string] {
+// Select chooses among names, which it may reorder.
+func (q NameQuery) Select(all []string, system func(string) bool) Page[string] {
 	part := strings.ToLower(q.Search)
 	all = slices.DeleteFunc(all, func(name string) bool {
 		return !q.System && system(name) || part != "" && !containsPart(name, part)
@@ -51,6 +51,12 @@ func (m *Service) HasTopic(name string) bool {
 	return ok || message.IsLight(name)
 }
 
+// HasGroup reports whether a group exists. Its dead letters can outlast it.
+func (m *Service) HasGroup(name string) bool {
+	_, ok := m.catalog.Group(name)
+	return ok
+}
+
 func systemGroup(name string) bool {
 	return message.IsSystemGroup(name) || message.IsPredefinedGroup(name)
 }
@@ -70,10 +76,32 @@ func (m *Service) Names(ctx context.Context, c *broker.Caller) (Names, error) {
 	producers, _, err := producersOp.All(ctx, m, c, struct{}{})
 	a := m.catalog.Admin(c)
 	return Names{
-		Topics:    distinct(slices.DeleteFunc(a.TopicNames(), m.SystemTopics())),
-		Groups:    distinct(slices.DeleteFunc(a.GroupNames(), systemGroup)),
-		Producers: distinct(slices.DeleteFunc(slices.Concat(producers...), systemGroup)),
+		Topics:    Distinct(slices.DeleteFunc(a.TopicNames(), m.SystemTopics())),
+		Groups:    Distinct(slices.DeleteFunc(a.GroupNames(), systemGroup)),
+		Producers: Distinct(slices.DeleteFunc(slices.Concat(producers...), systemGroup)),
 	}, err
+}
+
+// SuggestTopics returns some names of topics that contain a text, those that begin with it first. The server's own topics are offered only for their prefix.
+func (m *Service) SuggestTopics(c *broker.Caller, part string, limit int) ([]string, error) {
+	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
+		return nil, err
+	}
+	system := m.SystemTopics()
+	var first, others []string
+	dotted := strings.NewReplacer("|", ".")
+	part = dotted.Replace(strings.ToLower(part))
+	for _, name := range m.catalog.Admin(c).TopicNames() {
+		switch at := strings.Index(dotted.Replace(strings.ToLower(name)), part); {
+		case at < 0, system(name) && (at > 0 || part == ""):
+		case at == 0:
+			first = append(first, name)
+		default:
+			others = append(others, name)
+		}
+	}
+	names := append(Distinct(first), Distinct(others)...)
+	return names[:min(len(names), limit)], nil
 }
 
 // StoredTopic is [names.StoredTopic], except for the server's own topics that have the dots of the cluster's or a shard's name.

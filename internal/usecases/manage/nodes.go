@@ -3,7 +3,6 @@ package manage
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -36,7 +35,7 @@ type ShardInfo struct {
 var shardOp = DefineRead("shard", func(_ context.Context, s Shard, _ struct{}) (ShardInfo, error) {
 	i, g := s.Info(), s.Gauges()
 	info := ShardInfo{
-		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: moment(i.Earliest), DiskSize: i.DiskTotal, DiskFree: i.DiskFree, DiskUse: i.DiskUse,
+		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: Moment(i.Earliest), DiskSize: i.DiskTotal, DiskFree: i.DiskFree, DiskUse: i.DiskUse,
 		InRate: i.PutTPS[0], OutRate: i.GetTPS[0], Clients: g.Clients, Timers: g.Timers, Transactions: g.Transactions,
 	}
 	if err := s.Ready(); err != nil {
@@ -56,6 +55,14 @@ func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page Page[Shard
 	return page, err
 }
 
+// ShardNames lists all shards, also those without a leader.
+func (m *Service) ShardNames(c *broker.Caller) ([]string, error) {
+	if err := m.Admit(c, admission.View, admission.Shard.Any()); err != nil {
+		return nil, err
+	}
+	return m.shards(), nil
+}
+
 // Removals lists what each shard that is being removed waits for; nothing to a caller who may not see the cluster.
 func (m *Service) Removals(c *broker.Caller) map[string][]string {
 	if m.opts.Remaining == nil || m.Admit(c, admission.View, admission.Cluster.Any()) != nil {
@@ -68,14 +75,6 @@ func (m *Service) Removals(c *broker.Caller) map[string][]string {
 		}
 	}
 	return waiting
-}
-
-// ForgetShard deletes what topics and settings say of a shard that is dropped.
-func (m *Service) ForgetShard(ctx context.Context, c *broker.Caller, shard string) error {
-	if err := m.opts.ForgetShard(ctx, shard); err != nil {
-		return err
-	}
-	return m.catalog.Admin(c).ForgetShards(ctx, slices.DeleteFunc(slices.Clone(m.shards()), func(s string) bool { return s == shard }))
 }
 
 // Cluster is the cluster as this node sees it. A single server has no nodes.
@@ -106,7 +105,7 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 		return "", &refusal.Error{Reason: refusal.Conflict, Text: err.Error(), Next: "see `metaq cluster status`"}
 	}
 	if !dryRun {
-		if err := m.audit(context.WithoutCancel(ctx), c, audit.Change{Action: action, Kind: "node", Name: node, After: outcome}); err != nil {
+		if err := m.Audit(context.WithoutCancel(ctx), c, audit.Change{Action: action, Kind: "node", Name: node, After: outcome}); err != nil {
 			outcome += "; that is not in the audit log: " + err.Error()
 		}
 	}
@@ -115,7 +114,7 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 
 // AuditCommand records a change of the cluster that was authorised by its secret, as operate records those of users.
 func (m *Service) AuditCommand(ctx context.Context, c cluster.Command) error {
-	return m.audit(ctx, &broker.Caller{Identity: broker.Identity{Protocol: "cluster", Addr: c.From}}, audit.Change{Action: c.Action, Kind: "node", Name: c.Node, After: c.Outcome})
+	return m.Audit(ctx, &broker.Caller{Identity: broker.Identity{Protocol: "cluster", Addr: c.From}}, audit.Change{Action: c.Action, Kind: "node", Name: c.Node, After: c.Outcome})
 }
 
 // MoveLeader gives the lead of a shard ("": the control shard) to the node at an address ("": any other).

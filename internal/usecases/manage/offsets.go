@@ -22,10 +22,10 @@ func (o offsetsOf) name() string {
 
 func (o offsetsOf) check(s Shard) error {
 	if _, ok := s.Group(o.Group); !ok {
-		return noGroup(o.Group)
+		return NoGroup(o.Group)
 	}
 	if _, ok := s.hosted(o.Topic); !ok {
-		return noTopic(o.Topic)
+		return NoTopic(o.Topic)
 	}
 	return nil
 }
@@ -58,5 +58,5 @@ func (m *Service) DeleteOffsets(ctx context.Context, c *broker.Caller, group, to
 		return err
 	}
 	_, missing, err := deleteOffsetsOp.All(ctx, m, c, offsetsOf{group, topic, member})
-	return whole(missing, err)
+	return RequireAll(missing, err)
 }

@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -20,6 +21,15 @@ type Shard struct {
 }
 
 func (s Shard) admin() *admin.Admin { return s.Admin(s.Caller) }
+
+// Catalog is this node's broker of the control shard.
+func (s Shard) Catalog() *broker.Broker { return s.m.catalog }
+
+// Clustered reports whether this node belongs to a cluster.
+func (s Shard) Clustered() bool { return s.m.router.Clustered() }
+
+// StoreHost is the address in the shard's messages.
+func (s Shard) StoreHost() netip.AddrPort { return s.m.opts.Host(s.Name) }
 
 // Op is the part of a use case that runs at the leader of a shard. The use case has admitted the caller.
 type Op[In, Out any] struct{ op leader.Op[In, Out] }
@@ -62,12 +72,12 @@ func (op Op[In, Out]) On(ctx context.Context, m *Service, c *broker.Caller, shar
 // All runs the operation at all shards at once, and names those that cannot answer. Shards that do not have the topic or group are left out. It
 // fails if no shard answers, or if one refuses for another reason.
 func (op Op[In, Out]) All(ctx context.Context, m *Service, c *broker.Caller, in In) (outs []Out, missing []string, err error) {
-	return op.some(ctx, m, c, "", in)
+	return op.Some(ctx, m, c, "", in)
 }
 
-// some is All, or the same for one shard if that is named.
-func (op Op[In, Out]) some(ctx context.Context, m *Service, c *broker.Caller, only string, in In) (outs []Out, missing []string, err error) {
-	return op.among(ctx, m, c, m.choose(only), in)
+// Some is All, or the same for one shard if that is named.
+func (op Op[In, Out]) Some(ctx context.Context, m *Service, c *broker.Caller, only string, in In) (outs []Out, missing []string, err error) {
+	return op.among(ctx, m, c, m.ChooseShards(only), in)
 }
 
 // ofTopic is All, but in a large cluster it asks only the shards that have a topic.
@@ -88,9 +98,9 @@ func (op Op[In, Out]) among(ctx context.Context, m *Service, c *broker.Caller, s
 		switch {
 		case err == nil:
 			outs = append(outs, results[i])
-		case isAbsent(err):
+		case IsAbsent(err):
 			absent = err
-		case is(err, refusal.Unavailable, refusal.NotLeading):
+		case refusal.Is(err, refusal.Unavailable, refusal.NotLeading):
 			missing, silent = append(missing, shards[i]), err
 		default:
 			return nil, nil, err
@@ -102,12 +112,13 @@ func (op Op[In, Out]) among(ctx context.Context, m *Service, c *broker.Caller, s
 	return outs, missing, nil
 }
 
-func isAbsent(err error) bool {
-	return is(err, refusal.TopicNotFound, refusal.GroupNotFound, refusal.NoOffset, refusal.NoMessage)
+// IsAbsent reports whether an error says that a shard lacks the topic, group, offset or message.
+func IsAbsent(err error) bool {
+	return refusal.Is(err, refusal.TopicNotFound, refusal.GroupNotFound, refusal.NoOffset, refusal.NoMessage)
 }
 
-// choose names one shard or, for "", all.
-func (m *Service) choose(only string) []string {
+// ChooseShards names one shard or, for "", all.
+func (m *Service) ChooseShards(only string) []string {
 	if only != "" {
 		return []string{only}
 	}

@@ -17,7 +17,8 @@ type Paging struct {
 	Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 }
 
-func (p Paging) limit() int { return min(cmp.Or(max(p.Limit, 0), DefaultLimit), MaxLimit) }
+// PageSize is Limit within its bounds, or the default.
+func (p Paging) PageSize() int { return min(cmp.Or(max(p.Limit, 0), DefaultLimit), MaxLimit) }
 
 // Page is a part of a list.
 type Page[T any] struct {
@@ -30,7 +31,7 @@ type Page[T any] struct {
 // PageOf cuts a page out of a list that is sorted by a unique key. The cursor is the last key, so changes of the list skip and repeat nothing.
 func PageOf[T any](sorted []T, p Paging, key func(T) string) Page[T] {
 	rest := sorted[sort.Search(len(sorted), func(i int) bool { return key(sorted[i]) > p.Cursor }):]
-	n := min(len(rest), p.limit())
+	n := min(len(rest), p.PageSize())
 	page := Page[T]{Items: append([]T{}, rest[:n]...), Total: len(sorted)}
 	if n < len(rest) {
 		page.Next = key(rest[n-1])

@@ -15,12 +15,12 @@ var createPartitionedOp = defineChange("create-partitioned-topic", func(ctx cont
 	if _, exists := s.CatalogTopic(r.Topic); exists {
 		return done, refusal.New(refusal.Conflict, "topic %s exists already", r.Topic)
 	}
-	return done, blame(s.admin().SetPartitions(ctx, &r), refusal.InvalidParameter)
+	return done, Blame(s.admin().SetPartitions(ctx, &r), refusal.InvalidParameter)
 })
 
 // CreatePartitionedTopic creates a topic with a number of queues in all shards together. The reason Conflict says that it exists.
 func (m *Service) CreatePartitionedTopic(ctx context.Context, c *broker.Caller, r admin.PartitionRequest) error {
-	_, err := createPartitionedOp.admitted(ctx, m, c, admission.Create, admission.Topic.Named(r.Topic), m.Control(), r)
+	_, err := createPartitionedOp.Admitted(ctx, m, c, admission.Create, admission.Topic.Named(r.Topic), m.Control(), r)
 	return err
 }
 
@@ -28,22 +28,22 @@ var addPartitionsOp = defineChange("add-partitions", func(ctx context.Context, s
 	if _, err := s.topicOn(r.Topic, ""); err != nil {
 		return done, err
 	}
-	return done, blame(s.admin().SetPartitions(ctx, &r), refusal.InvalidParameter)
+	return done, Blame(s.admin().SetPartitions(ctx, &r), refusal.InvalidParameter)
 })
 
 // AddPartitions adds queues to a topic until it has a number of partitions.
 func (m *Service) AddPartitions(ctx context.Context, c *broker.Caller, r admin.PartitionRequest) error {
-	_, err := addPartitionsOp.admitted(ctx, m, c, admission.Change, admission.Topic.Named(r.Topic), m.Control(), r)
+	_, err := addPartitionsOp.Admitted(ctx, m, c, admission.Change, admission.Topic.Named(r.Topic), m.Control(), r)
 	return err
 }
 
-var deleteMessagesOp = Define("delete-messages", func(ctx context.Context, s Shard, in named[QueueOffset]) (message.QueueOffset, error) {
+var deleteMessagesOp = Define("delete-messages", func(ctx context.Context, s Shard, in Named[QueueOffset]) (message.QueueOffset, error) {
 	return s.admin().DeleteMessages(ctx, in.Name, in.Request.Queue, message.QueueOffset(in.Request.Offset))
 })
 
 // DeleteMessages deletes the messages of a queue before an offset, or all for -1, and returns the queue's first offset.
 func (m *Service) DeleteMessages(ctx context.Context, c *broker.Caller, topic string, before QueueOffset) (message.QueueOffset, error) {
-	return deleteMessagesOp.admitted(ctx, m, c, admission.Delete, admission.Topic.Named(topic), before.Shard, named[QueueOffset]{topic, before})
+	return deleteMessagesOp.Admitted(ctx, m, c, admission.Delete, admission.Topic.Named(topic), before.Shard, Named[QueueOffset]{topic, before})
 }
 
 // numberQueues adds the partition numbers that Kafka's clients know.

@@ -195,7 +195,7 @@ func (p *pendingCount) countDead(ctx context.Context) error {
 		scan := admin.Scan{Topic: message.DLQTopic(group), Until: math.MaxInt64, UntilOffset: math.MaxInt64, State: letters.New, Letters: set, Max: maxCounted}
 		for more && n < maxCounted {
 			scanned, err := p.admin().Scan(ctx, &scan, func(r *message.Record) bool {
-				if property(r, message.PropertyRetryTopic) == p.topic.Name {
+				if Property(r, message.PropertyRetryTopic) == p.topic.Name {
 					n++
 				}
 				return true

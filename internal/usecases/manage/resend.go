@@ -97,13 +97,13 @@ func (j *resendJob) shown() Resend {
 // resendTable has the resends that run, and the last ones that have ended, by ID.
 const resendTable records.Table[resendJob] = "resends"
 
-var resendOp = Define("resend", func(ctx context.Context, s Shard, in named[int64]) (topic string, _ error) {
+var resendOp = Define("resend", func(ctx context.Context, s Shard, in Named[int64]) (topic string, _ error) {
 	return s.admin().Resend(ctx, in.Name, message.Position(in.Request))
 })
 
 // ResendDeadLetter gives a group one of its dead letters again, whatever its state is.
 func (m *Service) ResendDeadLetter(ctx context.Context, c *broker.Caller, group string, at Ref) error {
-	_, err := resendOp.admitted(ctx, m, c, admission.Redeliver, admission.Group.Named(group), at.Shard, named[int64]{group, at.Position})
+	_, err := resendOp.Admitted(ctx, m, c, admission.Redeliver, admission.Group.Named(group), at.Shard, Named[int64]{group, at.Position})
 	return err
 }
 
@@ -133,7 +133,7 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 		return begun, err
 	}
 	if !m.CanResend(c, group) {
-		return Resend{}, noGroup(group)
+		return Resend{}, NoGroup(group)
 	}
 	begun.ID, begun.State = fmt.Sprintf("%016x", rand.Uint64()), ResendRunning
 	r.DeadLetterSelection = s.pinned(r.DeadLetterSelection)
@@ -142,7 +142,7 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 	defer m.startingResend.Unlock()
 	changes, err := m.admitResend(group)
 	if err == nil {
-		err = m.audit(ctx, c, audit.Change{Action: "resend dead letters", Kind: "group", Name: group, After: r})
+		err = m.Audit(ctx, c, audit.Change{Action: "resend dead letters", Kind: "group", Name: group, After: r})
 	}
 	if err == nil {
 		err = m.catalog.Records.Write(ctx, append(changes, resendTable.Put(begun.ID, job))...)
@@ -233,7 +233,7 @@ func (m *Service) CancelResend(ctx context.Context, c *broker.Caller, id string)
 	if err := m.changeResend(ctx, id, func(j *resendJob) { j.end(ResendCancelled) }); err != nil {
 		return err
 	}
-	return m.audit(ctx, c, audit.Change{Action: "cancel resend", Kind: "group", Name: r.Group, Before: r})
+	return m.Audit(ctx, c, audit.Change{Action: "cancel resend", Kind: "group", Name: r.Group, Before: r})
 }
 
 // end gives a running resend its final state.

@@ -41,11 +41,11 @@ var resendStepOp = Define("resend-step", func(ctx context.Context, s Shard, in r
 	}
 	q, size := *in.Scan, 0
 	if step.After.Next > 0 {
-		q.At = cursor{s.Name: {int64(step.After.Next)}}
+		q.At = Cursor{s.Name: {int64(step.After.Next)}}
 	}
 	res, err := q.read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
 		step.Positions, size = append(step.Positions, r.Position), size+len(r.Body)
-		return len(step.Positions) < q.limit() && size < stepBytes
+		return len(step.Positions) < q.PageSize() && size < stepBytes
 	})
 	if err != nil {
 		return step.After, err
@@ -153,7 +153,7 @@ func (m *Service) stepResend(ctx context.Context, job *resendJob, turn int) (cha
 				j.finish()
 			}
 		}, len(shards), nil
-	case is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy), errors.Is(err, context.DeadlineExceeded):
+	case refusal.Is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy), errors.Is(err, context.DeadlineExceeded):
 		return func(j *resendJob) {
 			if j.State == ResendRunning && j.Waiting == "" {
 				j.Waiting = shard + ": " + err.Error()

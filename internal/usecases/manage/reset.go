@@ -94,7 +94,7 @@ type Move struct {
 type reset struct {
 	Reset
 	Of           offsetsOf
-	Place        place
+	Place        Place
 	Broadcasters []string // the members that any shard knows, in a reset of a whole group
 }
 
@@ -104,7 +104,7 @@ func (r *reset) check(s Shard) error {
 		return cmp.Or(r.Of.check(s), s.admin().CheckReset(r.Of.name()), s.checkNotLite(r.Of.Group, r.Topic))
 	}
 	if _, ok := s.hosted(r.Topic); !ok {
-		return noTopic(r.Topic)
+		return NoTopic(r.Topic)
 	}
 	return checkName(message.ValidGroup(r.Of.Group))
 }
@@ -131,7 +131,7 @@ func (r *reset) plan(ctx context.Context, s Shard, queues []admin.Backlog) (item
 	if r.LikeGroup != "" {
 		queues = slices.DeleteFunc(s.admin().Backlog(r.LikeGroup, r.Topic), func(b admin.Backlog) bool { return b.Offset < 0 })
 		if _, ok := s.Group(r.LikeGroup); !ok && len(queues) == 0 { // a deleted group may have kept its offsets
-			return nil, noGroup(r.LikeGroup)
+			return nil, NoGroup(r.LikeGroup)
 		}
 	}
 	for _, q := range queues {
@@ -140,15 +140,15 @@ func (r *reset) plan(ctx context.Context, s Shard, queues []admin.Backlog) (item
 		}
 		to := q.Resume
 		switch r.Place.Kind {
-		case earliest:
+		case Earliest:
 			to = q.Min
-		case latest:
+		case Latest:
 			to = q.Max
-		case atOffset:
+		case AtOffset:
 			if to = message.QueueOffset(r.Place.At); to < q.Min || to > q.Max {
 				return nil, invalid("queue %d of topic %s on %s has offsets %d to %d, not %d", q.Queue, r.Topic, s.Name, q.Min, q.Max, to)
 			}
-		case atTime:
+		case AtTime:
 			if to, err = s.admin().SearchOffset(ctx, r.Topic, q.Queue, r.Place.At, false); err != nil {
 				return nil, err
 			}
@@ -235,7 +235,7 @@ func resetShard(ctx context.Context, s Shard, r reset) (moves shardMoves, _ erro
 	if err == nil && !r.DryRun && len(items) > 0 {
 		err = r.apply(ctx, s, items)
 	}
-	return moves, blame(err, refusal.Conflict)
+	return moves, Blame(err, refusal.Conflict)
 }
 
 var (
@@ -250,7 +250,7 @@ func (r *reset) op() Op[reset, shardMoves] {
 	switch {
 	case len(r.Broadcasters) > 0:
 		return broadcastResetOp
-	case r.CreateGroup || len(r.Offsets) > 0 || r.Place.Kind == atOffset && r.Queue == nil || r.LikeGroup != "" && (r.Member != "" || r.Queue != nil):
+	case r.CreateGroup || len(r.Offsets) > 0 || r.Place.Kind == AtOffset && r.Queue == nil || r.LikeGroup != "" && (r.Member != "" || r.Queue != nil):
 		return extendedResetOp
 	}
 	return resetOp
@@ -258,8 +258,8 @@ func (r *reset) op() Op[reset, shardMoves] {
 
 // run makes the reset, or its dry run, in all shards that it concerns.
 func (r *reset) run(ctx context.Context, m *Service, c *broker.Caller) (Moves, error) {
-	parts, missing, err := r.op().some(ctx, m, c, r.Shard, *r)
-	if err := whole(missing, err); err != nil {
+	parts, missing, err := r.op().Some(ctx, m, c, r.Shard, *r)
+	if err := RequireAll(missing, err); err != nil {
 		return Moves{}, err
 	}
 	moves, ineffective := Moves{Queues: []Move{}}, r.DryRun
@@ -280,8 +280,8 @@ func (r *reset) run(ctx context.Context, m *Service, c *broker.Caller) (Moves, e
 			Next: "Start the members first, or name a member to set where it starts.",
 		}
 	}
-	if moves.Future = r.Place.Kind == atTime && r.Place.At > m.catalog.Admin(nil).Now(); moves.Future {
-		moves.Note = moment(r.Place.At).Format(time.RFC3339) + " is in the future: the group skips all stored messages, and gets new ones at once"
+	if moves.Future = r.Place.Kind == AtTime && r.Place.At > m.catalog.Admin(nil).Now(); moves.Future {
+		moves.Note = Moment(r.Place.At).Format(time.RFC3339) + " is in the future: the group skips all stored messages, and gets new ones at once"
 	}
 	return moves, nil
 }
@@ -293,7 +293,7 @@ func (m *Service) ResetOffsets(ctx context.Context, c *broker.Caller, group stri
 		action = admission.View
 	}
 	r.Topic, r.LikeGroup = m.StoredTopic(r.Topic), names.StoredGroup(r.LikeGroup)
-	to, err := m.parsePlace("to", r.To)
+	to, err := m.ParsePlace("to", r.To)
 	if err = cmp.Or(m.admitReset(c, action, group, &r), err, r.validate(group)); err != nil {
 		return Moves{}, err
 	}

@@ -46,7 +46,7 @@ func (m *Service) resizeOf(t *entry.Topic, routes []resizing.Route) (r Resize) {
 	return r
 }
 
-var resizeOp = defineChange("resize-topic", func(ctx context.Context, s Shard, in named[ResizeRequest]) (Resize, error) {
+var resizeOp = defineChange("resize-topic", func(ctx context.Context, s Shard, in Named[ResizeRequest]) (Resize, error) {
 	if in.Request.Shards == 0 && in.Request.Queues == 0 {
 		return Resize{}, invalid("give a number of shards, of queues, or both")
 	}
@@ -73,7 +73,7 @@ var resizeOp = defineChange("resize-topic", func(ctx context.Context, s Shard, i
 // ResizeTopic gives a topic other write queues. If that keeps the order of keys it only begins, and [Topic.Resize] shows how far it is.
 func (m *Service) ResizeTopic(ctx context.Context, c *broker.Caller, name string, r ResizeRequest) (Resize, error) {
 	run := func(r ResizeRequest) (Resize, error) {
-		return resizeOp.admitted(ctx, m, c, admission.Change, admission.Topic.Named(name), m.Control(), named[ResizeRequest]{name, r})
+		return resizeOp.Admitted(ctx, m, c, admission.Change, admission.Topic.Named(name), m.Control(), Named[ResizeRequest]{name, r})
 	}
 	if !r.Drain {
 		return run(r)
@@ -109,7 +109,7 @@ func (m *Service) resizing(name string) *Resize {
 		return nil
 	}
 	r := m.resizeOf(&t, stored.Routes)
-	r.Step, r.KeepsOrder, r.Drain, r.Begun = stored.Step, !stored.Draining(), stored.Drain, moment(stored.Begun)
+	r.Step, r.KeepsOrder, r.Drain, r.Begun = stored.Step, !stored.Draining(), stored.Drain, Moment(stored.Begun)
 	return &r
 }
 
@@ -237,7 +237,7 @@ func (m *Service) advanceResize(ctx context.Context, name string) error {
 		if err := m.catalog.Admin(resizer).SetRoute(ctx, name, &r, r.Step); err != nil {
 			return err
 		}
-		m.settle(ctx)
+		m.Settle(ctx)
 		next = resizing.Resizes.Put(name, r)
 	} else if r.Drain {
 		next = resizing.Resizes.Put(name, resizing.Resize{TopicID: r.TopicID, Begun: r.Begun, Routes: r.Routes[len(r.Routes)-1:], Drain: true})
@@ -262,7 +262,7 @@ func onQueues[Out any](ctx context.Context, m *Service, op Op[barrierRequest, Ou
 		own := r
 		own.Queues = queues[shard]
 		out, err := op.On(ctx, m, resizer, shard, own)
-		if is(err, refusal.NotFound) {
+		if refusal.Is(err, refusal.NotFound) {
 			err = nil
 		}
 		return out, err

@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
-	"slices"
 	"sync"
 	"time"
 
@@ -70,11 +69,13 @@ func (m *Service) shards() []string { return m.router.Shards() }
 // Control names the shard whose log has what concerns the whole cluster.
 func (m *Service) Control() string { return m.router.Control() }
 
-func invalid(format string, args ...any) error {
-	return refusal.New(refusal.InvalidParameter, format, args...)
+// Settle waits a moment for all shards to have what the control shard has.
+func (m *Service) Settle(ctx context.Context) {
+	if m.opts.Settle != nil {
+		m.opts.Settle(ctx)
+	}
 }
 
-// is says whether an error is a refusal for one of some reasons.
-func is(err error, reasons ...refusal.Reason) bool {
-	return err != nil && slices.Contains(reasons, refusal.Of(err).Reason)
+func invalid(format string, args ...any) error {
+	return refusal.New(refusal.InvalidParameter, format, args...)
 }

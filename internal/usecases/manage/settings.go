@@ -35,7 +35,7 @@ var settingsOp = defineChange("change-settings", func(ctx context.Context, s Sha
 
 // ChangeSettings changes settings on all nodes: all of them, or none.
 func (m *Service) ChangeSettings(ctx context.Context, c *broker.Caller, values map[string]string) error {
-	_, err := settingsOp.admitted(ctx, m, c, admission.Configure, admission.Cluster.Any(), m.Control(), values)
+	_, err := settingsOp.Admitted(ctx, m, c, admission.Configure, admission.Cluster.Any(), m.Control(), values)
 	return err
 }
 
@@ -44,6 +44,6 @@ const DegradationStep = "degradation-step"
 
 // PinDegradation changes the one setting that operators may change too.
 func (m *Service) PinDegradation(ctx context.Context, c *broker.Caller, step string) error {
-	_, err := settingsOp.admitted(ctx, m, c, admission.Operate, admission.Cluster.Any(), m.Control(), map[string]string{DegradationStep: step})
+	_, err := settingsOp.Admitted(ctx, m, c, admission.Operate, admission.Cluster.Any(), m.Control(), map[string]string{DegradationStep: step})
 	return err
 }

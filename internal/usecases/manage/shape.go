@@ -73,7 +73,7 @@ func (m *Service) PlanChange(ctx context.Context, c *broker.Caller, name string,
 	}
 	t, exists := m.catalog.CatalogTopic(name)
 	if !exists {
-		return Plan{}, noTopic(name)
+		return Plan{}, NoTopic(name)
 	}
 	return m.plan(ctx, &t, m.cutsOf(&t, q.Shard, shardCut{From: q.Queues, Whole: q.Queues == 0}), false)
 }
@@ -153,7 +153,7 @@ func (m *Service) groupsOf(ctx context.Context, topic string) (groups []string, 
 	for i := range parts {
 		groups = append(groups, parts[i].Groups...)
 	}
-	groups = slices.DeleteFunc(distinct(groups), func(name string) bool {
+	groups = slices.DeleteFunc(Distinct(groups), func(name string) bool {
 		_, exists := m.catalog.Group(name)
 		return !exists || definitions.IsSystemGroup(name)
 	})
@@ -174,7 +174,7 @@ func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, c
 	for _, some := range cuts {
 		p, err := m.plan(ctx, t, some, false)
 		switch {
-		case is(err, refusal.Unsupported): // a leader of an older release cannot count
+		case refusal.Is(err, refusal.Unsupported): // a leader of an older release cannot count
 		case err != nil && discard:
 			lines = append(lines, "not counted: "+err.Error())
 		case err != nil:
@@ -199,7 +199,7 @@ func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, c
 	}
 	err := change()
 	if err == nil {
-		_, noteErr := noteDiscardOp.On(ctx, m, c, m.Control(), named[[]string]{t.Name, lines})
+		_, noteErr := noteDiscardOp.On(ctx, m, c, m.Control(), Named[[]string]{t.Name, lines})
 		if noteErr != nil {
 			m.opts.Throttled.Warn("the audit trail lacks what a change has discarded", "topic", t.Name, "pending", lines, "error", noteErr)
 		}
@@ -207,7 +207,7 @@ func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, c
 	return err
 }
 
-var noteDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, in named[[]string]) (none struct{}, _ error) {
+var noteDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, in Named[[]string]) (none struct{}, _ error) {
 	s.Audit.Note(ctx, s.Caller, audit.Change{Action: "discard pending", Kind: "topic", Name: in.Name, After: map[string]any{"pending": in.Request}})
 	return none, nil
 })
@@ -253,5 +253,5 @@ func (m *Service) PurgeTopic(ctx context.Context, c *broker.Caller, name string)
 	for _, n := range counts {
 		p.Messages += n
 	}
-	return p, whole(missing, err)
+	return p, RequireAll(missing, err)
 }

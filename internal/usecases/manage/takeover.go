@@ -33,7 +33,7 @@ type fencedNode struct{ Cluster, Address string }
 
 var (
 	orphansOp = DefineRead("orphans", func(_ context.Context, s Shard, _ struct{}) (broker.Orphans, error) {
-		return s.Orphans(s.m.catalog), nil
+		return s.Orphans(s.Catalog()), nil
 	})
 	guardOp = Define("renew-guard", func(ctx context.Context, s Shard, lost int64) (done struct{}, _ error) {
 		return done, s.ExpectConsumersFrom(ctx, message.Position(lost))
@@ -42,7 +42,7 @@ var (
 		return done, s.m.noteFenced(ctx, n)
 	})
 	salvageOp = Define("salvage", func(ctx context.Context, s Shard, r salvaging.Request) (takeover.Salvaged, error) {
-		return s.Salvager.Store(ctx, s.Caller, s.m.catalog.Salvager, r, s.m.opts.Host(s.Name))
+		return s.Salvager.Store(ctx, s.Caller, s.Catalog().Salvager, r, s.StoreHost())
 	})
 )
 
@@ -134,7 +134,7 @@ func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) er
 			return err
 		}
 	}
-	m.settle(ctx)
+	m.Settle(ctx)
 	status, err := m.opts.Operator().Status(ctx)
 	if err == nil && slices.ContainsFunc(status.Shards, func(s health.ShardStatus) bool { return s.Lost }) {
 		_, err = m.opts.Operator().Rebalance(ctx, 0, false)
@@ -142,7 +142,7 @@ func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) er
 	if err != nil {
 		return err
 	}
-	if err := m.audit(ctx, clusterCaller(), audit.Change{Action: "takeover", Kind: "node", After: t}); err != nil {
+	if err := m.Audit(ctx, clusterCaller(), audit.Change{Action: "takeover", Kind: "node", After: t}); err != nil {
 		return err
 	}
 	return m.changeTakeover(ctx, t.From, func(stored *takeover.Takeover) { stored.Complete = true })
@@ -212,7 +212,7 @@ func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, log strin
 	if done, err = salvageOp.On(ctx, m, c, shard, r); err != nil || noted && !done.After(before) {
 		return done, err
 	}
-	if err := m.audit(ctx, c, audit.Change{Action: "salvage", Kind: "shard", Name: log, Before: before, After: done}); err != nil {
+	if err := m.Audit(ctx, c, audit.Change{Action: "salvage", Kind: "shard", Name: log, Before: before, After: done}); err != nil {
 		return done, err
 	}
 	return done, m.changeTakeover(ctx, from, func(t *takeover.Takeover) {

@@ -28,7 +28,7 @@ type Timer struct {
 
 func (s Shard) timers(l timers.List) (list []Timer) {
 	for _, t := range l.Timers {
-		list = append(list, Timer{Ref{s.Name, int64(t.Position)}, moment(t.Due), moment(t.Stored), t.Topic, t.Key, t.Keys, t.Size, t.Handle, t.Problem})
+		list = append(list, Timer{Ref{s.Name, int64(t.Position)}, Moment(t.Due), Moment(t.Stored), t.Topic, t.Key, t.Keys, t.Size, t.Handle, t.Problem})
 	}
 	return list
 }
@@ -41,34 +41,34 @@ type TimerQuery struct {
 
 // listing asks the shards for their parts of a page.
 type listing struct {
-	At    cursor
+	At    Cursor
 	Limit int
 	Of    string // a topic or a group; "": all
 }
 
 // list makes such a page.
-func list[T any](ctx context.Context, m *Service, c *broker.Caller, op Op[listing, part[T]], p Paging, kind admission.Kind, of string, place func(*T) (time.Time, mark)) (Page[T], error) {
-	at, err := parseCursor(p.Cursor)
+func list[T any](ctx context.Context, m *Service, c *broker.Caller, op Op[listing, Part[T]], p Paging, kind admission.Kind, of string, place func(*T) (time.Time, Mark)) (Page[T], error) {
+	at, err := ParseCursor(p.Cursor)
 	if err := cmp.Or(m.Admit(c, admission.View, kind.Named(of)), err); err != nil {
 		return Page[T]{}, err
 	}
-	parts, missing, err := op.All(ctx, m, c, listing{at, p.limit(), of})
-	page := merge(parts, missing, at, p.limit(), place)
+	parts, missing, err := op.All(ctx, m, c, listing{at, p.PageSize(), of})
+	page := Merge(parts, missing, at, p.PageSize(), place)
 	if of != "" { // the shards count all
 		page.Total = 0
 	}
 	return page, err
 }
 
-var timersOp = DefineRead("timers", func(_ context.Context, s Shard, in listing) (part[Timer], error) {
+var timersOp = DefineRead("timers", func(_ context.Context, s Shard, in listing) (Part[Timer], error) {
 	at := in.At[s.Name]
 	l, err := s.admin().Timers(timers.Query{From: timer.Place{Due: at[0], Position: message.Position(at[1])}, Topic: in.Of, Limit: in.Limit})
-	return part[Timer]{s.Name, s.timers(l), mark{l.Next.Due, int64(l.Next.Position)}, l.More, l.Pending}, err
+	return Part[Timer]{s.Name, s.timers(l), Mark{l.Next.Due, int64(l.Next.Position)}, l.More, l.Pending}, err
 })
 
 // Timers lists delayed messages, the next one first.
 func (m *Service) Timers(ctx context.Context, c *broker.Caller, q TimerQuery) (Page[Timer], error) {
-	return list(ctx, m, c, timersOp, q.Paging, admission.Topic, q.Topic, func(t *Timer) (time.Time, mark) { return t.Due, mark{t.Due.UnixMilli(), t.Position} })
+	return list(ctx, m, c, timersOp, q.Paging, admission.Topic, q.Topic, func(t *Timer) (time.Time, Mark) { return t.Due, Mark{t.Due.UnixMilli(), t.Position} })
 }
 
 var timerOp = DefineRead("timer", func(_ context.Context, s Shard, position int64) (Timer, error) {
@@ -81,7 +81,7 @@ var timerOp = DefineRead("timer", func(_ context.Context, s Shard, position int6
 
 // Timer shows a delayed message, while it waits.
 func (m *Service) Timer(ctx context.Context, c *broker.Caller, at Ref) (Timer, error) {
-	return timerOp.admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
+	return timerOp.Admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
 }
 
 var recallOp = Define("recall", func(ctx context.Context, s Shard, r timers.RecallRequest) (id string, _ error) {
@@ -90,7 +90,7 @@ var recallOp = Define("recall", func(ctx context.Context, s Shard, r timers.Reca
 
 // RecallTimer cancels a delayed message.
 func (m *Service) RecallTimer(ctx context.Context, c *broker.Caller, at Ref) error {
-	t, err := timerOp.admitted(ctx, m, c, admission.Intervene, admission.Topic.Any(), at.Shard, at.Position)
+	t, err := timerOp.Admitted(ctx, m, c, admission.Intervene, admission.Topic.Any(), at.Shard, at.Position)
 	if err == nil {
 		_, err = recallOp.On(ctx, m, c, t.Shard, timers.RecallRequest{Topic: t.Topic, Handle: t.Handle})
 	}

@@ -76,7 +76,7 @@ func (ch *TopicChange) apply(t entry.Topic) (*entry.Topic, error) {
 func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit admin.TopicEdit) (TopicConfig, error) {
 	note, err := s.admin().EditTopic(ctx, name, ch.Shard, edit)
 	if err != nil {
-		return TopicConfig{}, blame(err, refusal.InvalidParameter)
+		return TopicConfig{}, Blame(err, refusal.InvalidParameter)
 	}
 	t, _ := s.CatalogTopic(name)
 	changed, ok := t.On(ch.Shard)
@@ -92,7 +92,7 @@ func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit adm
 func (s Shard) topicOn(name, only string) (entry.Topic, error) {
 	t, ok := s.CatalogTopic(name)
 	if !ok {
-		return t, noTopic(name)
+		return t, NoTopic(name)
 	}
 	if _, there := t.On(only); only != "" && !there {
 		return t, refusal.New(refusal.TopicNotFound, "topic %s is not on shard %s", name, only)
@@ -100,7 +100,7 @@ func (s Shard) topicOn(name, only string) (entry.Topic, error) {
 	return t, nil
 }
 
-var createTopicOp = defineChange("create-topic", func(ctx context.Context, s Shard, in named[TopicChange]) (TopicConfig, error) {
+var createTopicOp = defineChange("create-topic", func(ctx context.Context, s Shard, in Named[TopicChange]) (TopicConfig, error) {
 	only := in.Request.Shard
 	switch t, err := s.topicOn(in.Name, only); {
 	case err == nil:
@@ -117,10 +117,10 @@ var createTopicOp = defineChange("create-topic", func(ctx context.Context, s Sha
 // CreateTopic creates a topic in all shards, or in the one that is named. The reason Conflict says that it exists.
 func (m *Service) CreateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (TopicConfig, error) {
 	name = m.StoredTopic(name)
-	return createTopicOp.admitted(ctx, m, c, admission.Create, admission.Topic.Named(name), m.Control(), named[TopicChange]{name, ch})
+	return createTopicOp.Admitted(ctx, m, c, admission.Create, admission.Topic.Named(name), m.Control(), Named[TopicChange]{name, ch})
 }
 
-var updateTopicOp = defineChange("update-topic", func(ctx context.Context, s Shard, in named[TopicChange]) (TopicConfig, error) {
+var updateTopicOp = defineChange("update-topic", func(ctx context.Context, s Shard, in Named[TopicChange]) (TopicConfig, error) {
 	if _, err := s.topicOn(in.Name, in.Request.Shard); err != nil {
 		return TopicConfig{}, err
 	}
@@ -143,7 +143,7 @@ func (m *Service) UpdateTopic(ctx context.Context, c *broker.Caller, name string
 		cuts = ch.cuts(m, &t)
 	}
 	err := m.guard(ctx, c, &t, cuts, ch.Discard, func() (err error) {
-		result, err = updateTopicOp.On(ctx, m, c, m.Control(), named[TopicChange]{name, ch})
+		result, err = updateTopicOp.On(ctx, m, c, m.Control(), Named[TopicChange]{name, ch})
 		return err
 	})
 	return result, err
@@ -151,12 +151,12 @@ func (m *Service) UpdateTopic(ctx context.Context, c *broker.Caller, name string
 
 var deleteTopicOp = defineChange("delete-topic", func(ctx context.Context, s Shard, name string) (done struct{}, _ error) {
 	if _, ok := s.CatalogTopic(name); !ok {
-		return done, noTopic(name)
+		return done, NoTopic(name)
 	}
 	return done, s.admin().DeleteTopic(ctx, name)
 })
 
-var removeTopicOp = defineChange("delete-topic-on-shard", func(ctx context.Context, s Shard, in named[string]) (done struct{}, _ error) {
+var removeTopicOp = defineChange("delete-topic-on-shard", func(ctx context.Context, s Shard, in Named[string]) (done struct{}, _ error) {
 	t, err := s.topicOn(in.Name, in.Request)
 	if err == nil {
 		err = s.admin().CheckNotResizing(&t)
@@ -186,12 +186,20 @@ func (m *Service) DeleteTopicOn(ctx context.Context, c *broker.Caller, name, onl
 			cuts = append(cuts, m.cutsOf(&t, only, shardCut{Whole: true}))
 		}
 		return m.guard(ctx, c, &t, cuts, discard, func() error {
-			_, err := removeTopicOp.On(ctx, m, c, m.Control(), named[string]{name, only})
+			_, err := removeTopicOp.On(ctx, m, c, m.Control(), Named[string]{name, only})
 			return err
 		})
 	default:
 		only = m.Control()
 	}
-	_, missing, err := deleteTopicOp.some(ctx, m, c, only, name)
-	return whole(missing, err)
+	_, missing, err := deleteTopicOp.Some(ctx, m, c, only, name)
+	return RequireAll(missing, err)
+}
+
+// ForgetShard deletes what topics and settings say of a shard that is dropped.
+func (m *Service) ForgetShard(ctx context.Context, c *broker.Caller, shard string) error {
+	if err := m.opts.ForgetShard(ctx, shard); err != nil {
+		return err
+	}
+	return m.catalog.Admin(c).ForgetShards(ctx, slices.DeleteFunc(slices.Clone(m.shards()), func(s string) bool { return s == shard }))
 }

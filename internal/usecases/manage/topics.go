@@ -83,8 +83,8 @@ func (m *Service) Topics(ctx context.Context, c *broker.Caller, q NameQuery) (pa
 		return page, err
 	}
 	system := m.SystemTopics()
-	names := q.page(m.catalog.Admin(c).TopicNames(), system)
-	page = convert(names, func(name string) TopicSummary { return TopicSummary{Name: name, System: system(name)} })
+	names := q.Select(m.catalog.Admin(c).TopicNames(), system)
+	page = ConvertPage(names, func(name string) TopicSummary { return TopicSummary{Name: name, System: system(name)} })
 	var parts [][]TopicSummary
 	parts, page.Missing, err = topicSizesOp.All(ctx, m, c, names.Items)
 	for _, list := range parts {
@@ -138,7 +138,7 @@ type Queue struct {
 var topicOp = DefineRead("topic", func(ctx context.Context, s Shard, name string) (Topic, error) {
 	found, ok := s.hosted(name)
 	if !ok {
-		return Topic{}, noTopic(name)
+		return Topic{}, NoTopic(name)
 	}
 	a := s.admin()
 	bounds := a.Bounds(name)
@@ -147,7 +147,7 @@ var topicOp = DefineRead("topic", func(ctx context.Context, s Shard, name string
 		TopicUsage: s.topicUsage(s.Sampler.Usage(name)[0]),
 	}
 	for _, q := range cut(bounds, &t.QueuesOmitted) {
-		t.Queues = append(t.Queues, Queue{s.Name, q.Queue, int64(q.Min), int64(q.Max), moment(a.StoredAt(name, q.Queue, q.Max-1)), nil})
+		t.Queues = append(t.Queues, Queue{s.Name, q.Queue, int64(q.Min), int64(q.Max), Moment(a.StoredAt(name, q.Queue, q.Max-1)), nil})
 	}
 	read := 0
 	_, err := a.Scan(ctx, &admin.Scan{Topic: name, Backward: true, UntilOffset: math.MaxInt64, Max: 32}, func(r *message.Record) bool {
@@ -194,15 +194,7 @@ func (m *Service) Topic(ctx context.Context, c *broker.Caller, name string) (Top
 		t.Groups, t.Senders = append(t.Groups, p.Groups...), append(t.Senders, p.Senders...)
 		t.Messages, t.Rate, t.QueuesOmitted = t.Messages+p.Messages, t.Rate+p.Rate, t.QueuesOmitted+p.QueuesOmitted
 	}
-	t.Queues, t.Groups, t.Senders, t.Missing = cut(t.Queues, &t.QueuesOmitted), distinct(t.Groups), distinct(t.Senders), missing
+	t.Queues, t.Groups, t.Senders, t.Missing = cut(t.Queues, &t.QueuesOmitted), Distinct(t.Groups), Distinct(t.Senders), missing
 	numberQueues(t.Queues, partitions.Of(m.catalog.Records, &listed))
 	return t, nil
-}
-
-// ShardNames lists all shards, also those without a leader.
-func (m *Service) ShardNames(c *broker.Caller) ([]string, error) {
-	if err := m.Admit(c, admission.View, admission.Shard.Any()); err != nil {
-		return nil, err
-	}
-	return m.shards(), nil
 }

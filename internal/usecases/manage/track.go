@@ -100,7 +100,7 @@ func (s Shard) Track(group string, r *message.Record) TrackState {
 
 // Track tells whether each group of its topic has got past a message.
 func (m *Service) Track(ctx context.Context, c *broker.Caller, at Ref) ([]Consumption, error) {
-	return trackOp.admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
+	return trackOp.Admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
 }
 
 // Trace lists by time what clients have recorded about the message with a unique key, in a topic or, for "", in the usual ones.
@@ -111,7 +111,7 @@ func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic st
 	}
 	for _, topic := range topics {
 		page, err := m.Messages(ctx, c, topic, MessageQuery{Key: id})
-		if err := cmp.Or(whole(page.Missing, err), m.catalog.AdmitBodies(c, topic)); err != nil {
+		if err := cmp.Or(RequireAll(page.Missing, err), m.catalog.AdmitBodies(c, topic)); err != nil {
 			return nil, err
 		}
 		for _, found := range page.Items {

@@ -33,26 +33,26 @@ type TransactionQuery struct {
 	Group string `query:"group" doc:"Of producers."`
 }
 
-func (s Shard) transactions(from int64, group string, limit int) part[Transaction] {
+func (s Shard) transactions(from int64, group string, limit int) Part[Transaction] {
 	l := s.admin().Transactions(message.Position(from-1), group, limit)
-	p := part[Transaction]{Shard: s.Name, Next: mark{max(from, int64(l.Next)+1)}, More: l.Next != 0, Total: l.Open}
+	p := Part[Transaction]{Shard: s.Name, Next: Mark{max(from, int64(l.Next)+1)}, More: l.Next != 0, Total: l.Open}
 	for _, t := range l.Transactions {
 		p.Next[0] = max(p.Next[0], int64(t.Position)+1)
 		p.Items = append(p.Items, Transaction{
 			Ref: Ref{s.Name, int64(t.Position)}, Group: t.Group, Topic: t.Topic, ID: t.Key, Keys: t.Keys, Offset: int64(t.Offset), Online: t.Online,
-			Checks: t.Checks, Stored: moment(t.Stored), NextCheck: moment(t.NextCheck), Problem: t.Problem,
+			Checks: t.Checks, Stored: Moment(t.Stored), NextCheck: Moment(t.NextCheck), Problem: t.Problem,
 		})
 	}
 	return p
 }
 
-var transactionsOp = DefineRead("transactions", func(_ context.Context, s Shard, in listing) (part[Transaction], error) {
+var transactionsOp = DefineRead("transactions", func(_ context.Context, s Shard, in listing) (Part[Transaction], error) {
 	return s.transactions(in.At[s.Name][0], in.Of, in.Limit), nil
 })
 
 // Transactions lists open transactions, the oldest first.
 func (m *Service) Transactions(ctx context.Context, c *broker.Caller, q TransactionQuery) (Page[Transaction], error) {
-	return list(ctx, m, c, transactionsOp, q.Paging, admission.Producer, q.Group, func(t *Transaction) (time.Time, mark) { return t.Stored, mark{t.Position} })
+	return list(ctx, m, c, transactionsOp, q.Paging, admission.Producer, q.Group, func(t *Transaction) (time.Time, Mark) { return t.Stored, Mark{t.Position} })
 }
 
 var transactionOp = DefineRead("transaction", func(_ context.Context, s Shard, position int64) (Transaction, error) {
@@ -64,7 +64,7 @@ var transactionOp = DefineRead("transaction", func(_ context.Context, s Shard, p
 
 // Transaction shows one, while it is open.
 func (m *Service) Transaction(ctx context.Context, c *broker.Caller, at Ref) (Transaction, error) {
-	return transactionOp.admitted(ctx, m, c, admission.View, admission.Producer.Any(), at.Shard, at.Position)
+	return transactionOp.Admitted(ctx, m, c, admission.View, admission.Producer.Any(), at.Shard, at.Position)
 }
 
 var endOp = Define("end-transaction", func(ctx context.Context, s Shard, r transactions.EndRequest) (done struct{}, _ error) {
@@ -73,7 +73,7 @@ var endOp = Define("end-transaction", func(ctx context.Context, s Shard, r trans
 
 // EndTransaction commits an open transaction, or rolls it back, in place of its producer.
 func (m *Service) EndTransaction(ctx context.Context, c *broker.Caller, at Ref, commit bool) error {
-	t, err := transactionOp.admitted(ctx, m, c, admission.Intervene, admission.Producer.Any(), at.Shard, at.Position)
+	t, err := transactionOp.Admitted(ctx, m, c, admission.Intervene, admission.Producer.Any(), at.Shard, at.Position)
 	if err != nil {
 		return err
 	}
@@ -86,11 +86,11 @@ func (m *Service) EndTransaction(ctx context.Context, c *broker.Caller, at Ref, 
 }
 
 var resumeOp = Define("resume-transaction", func(ctx context.Context, s Shard, position int64) (done struct{}, _ error) {
-	return done, blame(s.admin().ResumeTransaction(ctx, message.Position(position)), refusal.NoTransaction)
+	return done, Blame(s.admin().ResumeTransaction(ctx, message.Position(position)), refusal.NoTransaction)
 })
 
 // ResumeTransaction has producers asked again about a message in [message.TopicTransactionStale].
 func (m *Service) ResumeTransaction(ctx context.Context, c *broker.Caller, at Ref) error {
-	_, err := resumeOp.admitted(ctx, m, c, admission.Intervene, admission.Producer.Any(), at.Shard, at.Position)
+	_, err := resumeOp.Admitted(ctx, m, c, admission.Intervene, admission.Producer.Any(), at.Shard, at.Position)
 	return err
 }

@@ -3,6 +3,7 @@ package refusal
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"syscall"
 	"time"
 
@@ -98,6 +99,11 @@ const (
 	WasReset                        // a commit is from before a reset of the offset
 	Absent                          // the text says no more than that Name does not exist, often in RocketMQ's words
 )
+
+// Is says whether an error is a refusal for one of some reasons.
+func Is(err error, reasons ...Reason) bool {
+	return err != nil && slices.Contains(reasons, Of(err).Reason)
+}
 
 // NotExecuted says whether an error is a refusal after which the request may be repeated, because no leader has carried it out.
 func NotExecuted(err error) bool {
