@@ -27,6 +27,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -231,9 +232,9 @@ func (c *cell) send(bodies ...string) {
 	require.NoError(c, grpcError(c.grpc.SendMessage(c.grpcContext(c.Context(), "producer"), request)))
 }
 
-func (c *cell) find(body string) manage.Message {
+func (c *cell) find(body string) browse.Message {
 	c.Helper()
-	var found manage.Page[manage.Message]
+	var found manage.Page[browse.Message]
 	require.NoError(c, c.api.Do(c.Context(), http.MethodGet, "/topics/"+c.name+"/messages?key="+body, nil, &found))
 	require.Len(c, found.Items, 1)
 	return found.Items[0]

@@ -9,7 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/client/admin"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 )
 
 func TestDeadLettersAreListedDismissedAndSentOnce(t *testing.T) {
@@ -43,7 +43,7 @@ func TestDeadLettersAreListedDismissedAndSentOnce(t *testing.T) {
 	}
 	require.Equal(t, "x\nx\nx\n", l.ok("message get --raw -t %RETRY%billing"))
 	require.JSONEq(t, "[]", l.ok("dead-letter list -o json"))
-	var dismissed []manage.DeadLetter
+	var dismissed []deadletters.DeadLetter
 	l.json("dead-letter list -g billing --state dismissed", &dismissed)
 	require.Len(t, dismissed, 1)
 	require.Contains(t, l.ok("dead-letter resend -g billing --state dismissed --from earliest --key k0 -y"), ids[0])

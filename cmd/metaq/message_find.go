@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -55,7 +56,7 @@ func (f finder) byID(ctx context.Context, topic, id string) (admin.Message, erro
 	case len(found) == 0:
 		return m, fmt.Errorf("no message has the id %s, in any topic that you may read; for the messages of a topic, also those in the archive, give --topic", id)
 	}
-	original := manage.Original(found)
+	original := browse.Original(found)
 	return f.client.ByID(ctx, original.Topic, original.OffsetID)
 }
 
@@ -75,17 +76,17 @@ func (f finder) byKey(ctx context.Context, flags *getFlags) ([]admin.Message, er
 	return f.whole(ctx, found)
 }
 
-func (f finder) anywhere(ctx context.Context, query url.Values) ([]manage.Message, error) {
+func (f finder) anywhere(ctx context.Context, query url.Values) ([]browse.Message, error) {
 	api, err := f.server.AnyBroker(ctx, f.client)
 	if err != nil {
 		return nil, err
 	}
 	query.Set("body_limit", "1")
-	return apiclient.All[manage.Message](ctx, api, "/messages?"+query.Encode(), 0)
+	return apiclient.All[browse.Message](ctx, api, "/messages?"+query.Encode(), 0)
 }
 
 // whole reads the messages that a search has named, with all that the classic protocol tells of them.
-func (f finder) whole(ctx context.Context, found []manage.Message) (list []admin.Message, _ error) {
+func (f finder) whole(ctx context.Context, found []browse.Message) (list []admin.Message, _ error) {
 	for _, ref := range found {
 		m, err := f.client.ByID(ctx, ref.Topic, ref.OffsetID)
 		if err != nil {
@@ -147,13 +148,13 @@ func (f finder) scan(ctx context.Context, cmd *cobra.Command, flags *getFlags, c
 	maps.Copy(query, condition)
 	status := cli.NewStatusLine(cmd)
 	defer status.Clear()
-	var found []manage.Message
-	var page manage.BodyMatches
+	var found []browse.Message
+	var page browse.BodyMatches
 	for more := true; more; more = page.Next != "" && len(found) < flags.count && page.Searched < flags.maxSearch {
 		query.Set("limit", strconv.Itoa(min(flags.count-len(found), manage.MaxLimit)))
 		query.Set("bound", strconv.FormatInt(min(flags.maxSearch-page.Searched, 50_000), 10))
 		query.Set("cursor", page.Next)
-		page = manage.BodyMatches{}
+		page = browse.BodyMatches{}
 		switch err := api.Do(ctx, http.MethodGet, cli.Path("topics", flags.topic, "search")+"?"+query.Encode(), nil, &page); {
 		case err != nil:
 			return nil, err
@@ -181,12 +182,12 @@ func (f finder) inTopic(ctx context.Context, cmd *cobra.Command, flags *getFlags
 		return nil, err
 	}
 	query.Set("limit", strconv.Itoa(min(flags.count, manage.MaxLimit)))
-	var found []manage.Message
+	var found []browse.Message
 	api, err := f.server.AnyBroker(ctx, f.client)
 	if err == nil {
 		overHTTP := api.Client // the classic protocol does not carry this route
 		overHTTP.Classic = false
-		found, err = apiclient.All[manage.Message](ctx, &overHTTP, cli.Path("topics", flags.topic, "messages")+"?"+query.Encode(), flags.count)
+		found, err = apiclient.All[browse.Message](ctx, &overHTTP, cli.Path("topics", flags.topic, "messages")+"?"+query.Encode(), flags.count)
 	}
 	switch {
 	case cli.Unserved(err):

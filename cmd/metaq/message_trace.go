@@ -11,8 +11,8 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/journey"
-	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/message"
 )
@@ -93,7 +93,7 @@ func journeyOf(ctx context.Context, server *cli.Admin, c *admin.Client, id strin
 	if err != nil || api == nil {
 		return way, err
 	}
-	var m manage.Message
+	var m browse.Message
 	if err := api.Do(ctx, http.MethodGet, cli.Path("messages", id), nil, &m); err != nil {
 		return way, err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 )
 
 func newMessageTrack() *cobra.Command {
@@ -61,7 +61,7 @@ func track(ctx context.Context, server *cli.Admin, c *admin.Client, m admin.Mess
 	if api == nil {
 		return c.Track(ctx, m)
 	}
-	groups, err := apiclient.All[manage.Consumption](ctx, api, cli.Path("messages", m.Broker, m.Position, "groups"), 0)
+	groups, err := apiclient.All[browse.Consumption](ctx, api, cli.Path("messages", m.Broker, m.Position, "groups"), 0)
 	if cli.Forbidden(err) { // RocketMQ's requests need rights only on the topic and its groups
 		return c.Track(ctx, m)
 	}

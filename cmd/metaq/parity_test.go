@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/metaqtest"
@@ -151,7 +152,7 @@ func (l *live) comparePops() {
 	require.NoError(t, l.request(fmt.Sprintf(`POST /topics/Tcli/ack?group=Gcli {"receipts":[%q]}`, got.Items[1].Receipt), nil))
 	for i, want := range []string{"pulled", "consumed"} {
 		var byCommand []admin.Track
-		var byAPI manage.Page[manage.Consumption]
+		var byAPI manage.Page[browse.Consumption]
 		l.json("message track "+got.Items[i].OffsetID, &byCommand)
 		require.NoError(t, l.request(fmt.Sprintf("GET /messages/broker-c/%d/groups", got.Items[i].Position), &byAPI))
 		require.Equal(t, admin.Track{Group: "Gcli", State: admin.TrackState(want), Committed: 2, Pulled: 2}, byCommand[0])

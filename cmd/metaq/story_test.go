@@ -23,7 +23,7 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/approval"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 )
 
 // inbox has the texts that reach a party of the story.
@@ -141,7 +141,7 @@ func TestTheStoryFromAnApplicationToADeadLetterAndBack(t *testing.T) {
 	// She mends it, and the dead letter is sent again.
 	goOn()
 	shop.await(t, "mended")
-	dead, err := apiclient.All[manage.DeadLetter](t.Context(), api, "/dead-letters/billing", 1)
+	dead, err := apiclient.All[deadletters.DeadLetter](t.Context(), api, "/dead-letters/billing", 1)
 	require.NoError(t, err)
 	require.Len(t, dead, 1)
 	require.NoError(t, api.Do(t.Context(), "POST", fmt.Sprintf("/dead-letters/billing/%s/%d/resend", dead[0].Shard, dead[0].Position), nil, nil))

@@ -49,6 +49,7 @@ func (n *Server) openAPI() {
 	admin.RouteAge, admin.Throttled = func() time.Duration { return n.settings().ShardDrainTime }, daemon.Throttle(n.log, refusedEvery)
 	admin.Assignment = func(group string) manage.Assignment { return n.kafka.Assignment(group) }
 	n.manage = manage.New(n.router, admin)
+	n.openUseCases()
 	if n.cluster != nil {
 		n.openRemoval()
 	}
@@ -62,12 +63,13 @@ func (n *Server) openAPI() {
 	})
 	n.closers = append(n.closers, n.grpc.Close)
 	n.openKafka(gate)
-	messages := messaging.New(gate, n.manage)
+	messages := messaging.New(gate, n.manage, n.browse)
 	limits := &limiting.Service{Catalog: n.broker, Manage: n.manage, Access: n.access, Samples: &n.samples}
 	n.backups = n.openBackups()
 	pages, past := n.openConsole(messages, limits)
 	n.api = httpapi.New(httpapi.Options{
 		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits, Backups: n.backups, Spool: n.spool,
+		Browse: n.browse, DeadLetters: n.deadLetters,
 		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 		AuthenticateKey: (&access.KeyGuard{Check: n.broker.AuthenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
 		AuthenticateCertificate: n.broker.AuthenticateCertificate,

@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -57,7 +58,7 @@ func TestEveryNodeServesTheAPIOfEveryShard(t *testing.T) {
 	t.Log("a request and an answer of several parts are forwarded whole")
 	for _, m := range all {
 		var sent messaging.Sent
-		var shown manage.Message
+		var shown browse.Message
 		body := strings.Repeat(`"`, 30_000) // JSON doubles it on each way
 		user.do(m, "POST /topics/T/messages", body, &sent)
 		user.do(m, fmt.Sprintf("GET /messages/%s/%d", sent.Shard, sent.Position), nil, &shown)

@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
@@ -120,15 +121,15 @@ func (r importRig) differences(records ...*message.Record) (found []string) {
 }
 
 // messages lists those of a topic in the shard, by offset.
-func (r importRig) messages(topic, query string) []manage.Message {
+func (r importRig) messages(topic, query string) []browse.Message {
 	r.t.Helper()
-	var page manage.Page[manage.Message]
+	var page manage.Page[browse.Message]
 	until(r.t, func() error {
-		page = manage.Page[manage.Message]{}
+		page = manage.Page[browse.Message]{}
 		err := r.try("GET /topics/"+topic+"/messages?shard="+r.shard+"&"+cmp.Or(query, "from=earliest"), nil, &page)
 		return cmp.Or(err, unless(len(page.Missing) == 0, page.Missing))
 	})
-	slices.SortFunc(page.Items, func(a, b manage.Message) int { return cmp.Compare(a.Offset, b.Offset) })
+	slices.SortFunc(page.Items, func(a, b browse.Message) int { return cmp.Compare(a.Offset, b.Offset) })
 	return page.Items
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/message"
@@ -105,7 +106,7 @@ func requireToolsSeeTheLeader(t *testing.T, all []*member) {
 	})
 	derived := message.AppendOffsetID(nil, netip.AddrPortFrom(netip.MustParseAddr("192.0.2.9"), host.Port()), position)
 	until(t, func() error {
-		var page manage.Page[manage.Message]
+		var page manage.Page[browse.Message]
 		err := (&apiclient.Client{Address: next.addr, Timeout: time.Minute}).Do(t.Context(), "GET", "/topics/T/messages?id="+string(derived), nil, &page)
 		return unless(err == nil && len(page.Items) == 1 && page.Items[0].OffsetID == id, page, err)
 	})

@@ -132,6 +132,7 @@ type Server struct {
 	api         *httpapi.API
 	spoolFiles  *spool.Spool
 	spool       *spooling.Service
+	useCases
 	monitor
 
 	requests    context.Context // see limitStop
@@ -407,7 +408,7 @@ func (n *Server) run(ctx context.Context) error {
 	g.Add("settings", n.runOverrides)
 	g.Add("formats", n.runFormats)
 	g.Add("expiry", n.approval.Run)
-	g.Add("resends", n.manage.RunResends)
+	g.Add("resends", n.deadLetters.RunResends)
 	g.Add("resizes", n.manage.RunResizes)
 	g.Add("store host", n.addresses.run)
 	g.Add("name server", n.names.Run)

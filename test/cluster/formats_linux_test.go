@@ -28,6 +28,7 @@ import (
 	"github.com/metaqio/metaq/internal/tools/localcluster"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -232,7 +233,7 @@ func (n *node) requireImports(format int) {
 		get("/imports/"+shard+"/queues", &contents)
 		require.Contains(t, contents.Queues, want)
 		require.Equal(t, shard == "sealed", contents.Sealed)
-		var found manage.Page[manage.Message]
+		var found manage.Page[browse.Message]
 		get("/topics/imported/messages?key=second&from=2023-11-14T00:00:00Z&until=2023-11-15T00:00:00Z&shard="+shard, &found)
 		require.Len(t, found.Items, 1)
 		require.Equal(t, [2]int64{1001, 1_700_000_000_000}, [2]int64{found.Items[0].Offset, found.Items[0].Stored.UnixMilli()})

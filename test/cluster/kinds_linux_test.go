@@ -21,6 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 	"github.com/metaqio/metaq/message"
@@ -248,9 +249,9 @@ func (n *node) do(method, path string, in, out any) {
 }
 
 func (n *node) countLetters(group string) (count int64) {
-	var page manage.Page[manage.DeadLetterCount]
+	var page manage.Page[deadletters.DeadLetterCount]
 	eventually(n.t, func() error {
-		page = manage.Page[manage.DeadLetterCount]{}
+		page = manage.Page[deadletters.DeadLetterCount]{}
 		return errors.Join(n.api().Do(n.t.Context(), http.MethodGet, "/dead-letters", nil, &page), errorUnless(len(page.Missing) == 0, "a shard is missing"))
 	})
 	for _, c := range page.Items {

@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -198,7 +199,7 @@ func (a *actor) readDeadLetters(g *group) error {
 	ctx, cancel := a.call()
 	defer cancel()
 	began := a.now()
-	list, err := apiclient.All[manage.DeadLetter](ctx, a.api(), "/dead-letters/"+g.name+"?state=all", 0)
+	list, err := apiclient.All[deadletters.DeadLetter](ctx, a.api(), "/dead-letters/"+g.name+"?state=all", 0)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -88,7 +89,7 @@ func resendDeadLetters(a *actor) {
 }
 
 func (a *actor) resendAll(group string) error {
-	var all manage.ResendRequest
+	var all deadletters.ResendRequest
 	all.From = "earliest"
 	return a.administer(http.MethodPost, "/dead-letters/"+group+"/resend", all, nil)
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/backup"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -39,22 +41,24 @@ const (
 // Options are what the console shows. All are required, except those of single sign-on.
 type Options struct {
 	// Identify says who makes a request.
-	Identify  func(*http.Request) (*broker.Caller, error)
-	Manage    *manage.Service
-	Messaging *messaging.Service
-	Access    *access.Service
-	Approval  *approval.Service
-	Alarms    *alarm.Service
-	Limits    *limiting.Service
-	Spool     *spooling.Service // may be nil
-	Backups   *backup.Service   // may be nil
-	Samples   *sample.Feed
-	History   *history.History
-	Settings  func() []Setting
-	Cluster   string
-	Version   string
-	Now       func() time.Time // the broker's clock
-	Log       *slog.Logger
+	Identify    func(*http.Request) (*broker.Caller, error)
+	Manage      *manage.Service
+	Browse      *browse.Service
+	DeadLetters *deadletters.Service
+	Messaging   *messaging.Service
+	Access      *access.Service
+	Approval    *approval.Service
+	Alarms      *alarm.Service
+	Limits      *limiting.Service
+	Spool       *spooling.Service // may be nil
+	Backups     *backup.Service   // may be nil
+	Samples     *sample.Feed
+	History     *history.History
+	Settings    func() []Setting
+	Cluster     string
+	Version     string
+	Now         func() time.Time // the broker's clock
+	Log         *slog.Logger
 
 	SignOn      *signon.Provider
 	ExternalURL string // without a trailing slash

@@ -11,6 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -41,10 +43,10 @@ func (v *view) selectedLetters() (list []manage.Ref) {
 
 // changeLetters describes a change of the dead letters in the page's address. dryRun counts them, and change makes it. The change covers only the letters that
 // existed when the confirmation was shown.
-func (v *view) changeLetters(a *action, counted kit.Phrase, dryRun func(manage.DeadLetterSelection) (int64, error), change func(manage.DeadLetterSelection) error) (*action, error) {
-	sel := manage.DeadLetterSelection{DeadLetterFilter: v.deadLetterFilter(), Letters: v.selectedLetters()}
+func (v *view) changeLetters(a *action, counted kit.Phrase, dryRun func(deadletters.DeadLetterSelection) (int64, error), change func(deadletters.DeadLetterSelection) error) (*action, error) {
+	sel := deadletters.DeadLetterSelection{DeadLetterFilter: v.deadLetterFilter(), Letters: v.selectedLetters()}
 	a.subject, a.back = v.shownName(), kit.With(at("dead-letters", v.name()), "state", sel.State)
-	counts, err := v.Manage.DeadLetterReasons(v.ctx, v.caller, v.name())
+	counts, err := v.DeadLetters.DeadLetterReasons(v.ctx, v.caller, v.name())
 	if err != nil || v.BadInput != nil {
 		return a, err
 	}
@@ -88,20 +90,20 @@ func (v *view) resendDeadLetters() (*action, error) {
 	}
 	rate := int(v.Whole("rate"))
 	a.preview = []ui.Block{v.caveatNotice(v.Manage.Caveats(v.ctx, v.caller, v.name()).Resend)}
-	return v.changeLetters(a, "To be sent", func(sel manage.DeadLetterSelection) (int64, error) {
-		dry, err := v.Manage.StartResend(v.ctx, v.caller, v.name(), manage.ResendRequest{DeadLetterSelection: sel, DryRun: true})
+	return v.changeLetters(a, "To be sent", func(sel deadletters.DeadLetterSelection) (int64, error) {
+		dry, err := v.DeadLetters.StartResend(v.ctx, v.caller, v.name(), deadletters.ResendRequest{DeadLetterSelection: sel, DryRun: true})
 		return dry.Sent, err
-	}, func(sel manage.DeadLetterSelection) error {
-		return v.startResend(v.name(), manage.ResendRequest{DeadLetterSelection: sel, Rate: rate})
+	}, func(sel deadletters.DeadLetterSelection) error {
+		return v.startResend(v.name(), deadletters.ResendRequest{DeadLetterSelection: sel, Rate: rate})
 	})
 }
 
-func (v *view) startResend(group string, request manage.ResendRequest) error {
-	job, err := v.Manage.StartResend(v.ctx, v.caller, group, request)
+func (v *view) startResend(group string, request deadletters.ResendRequest) error {
+	job, err := v.DeadLetters.StartResend(v.ctx, v.caller, group, request)
 	if err != nil {
 		return err
 	}
-	if job, err = v.Manage.AwaitResend(v.ctx, v.caller, job.ID, resendWait); err == nil && job.State != manage.ResendRunning && job.Sent == 0 {
+	if job, err = v.DeadLetters.AwaitResend(v.ctx, v.caller, job.ID, resendWait); err == nil && job.State != deadletters.ResendRunning && job.Sent == 0 {
 		why := v.T("None of these dead letters is in that state. Somebody may have dealt with them already.")
 		err = &refusal.Error{Reason: refusal.Conflict, Text: cmp.Or(job.Problem, why)}
 	}
@@ -113,22 +115,22 @@ func (v *view) dismissDeadLetters() (*action, error) {
 		title: v.T("Dismiss"), effect: v.T("Takes these dead letters out of the list of new ones, the counts and the alarm. No consumer gets them."),
 		undo: v.T("They stay stored. You can still send them again from the tab Dismissed."),
 	}
-	dismiss := func(sel manage.DeadLetterSelection, dryRun bool) (int64, error) {
-		done, err := v.Manage.DismissDeadLetters(v.ctx, v.caller, v.name(), manage.DismissRequest{DeadLetterSelection: sel, DryRun: dryRun})
+	dismiss := func(sel deadletters.DeadLetterSelection, dryRun bool) (int64, error) {
+		done, err := v.DeadLetters.DismissDeadLetters(v.ctx, v.caller, v.name(), deadletters.DismissRequest{DeadLetterSelection: sel, DryRun: dryRun})
 		return done.Dismissed, err
 	}
-	return v.changeLetters(a, "To be dismissed", func(sel manage.DeadLetterSelection) (int64, error) { return dismiss(sel, true) },
-		func(sel manage.DeadLetterSelection) error { return errorOf(dismiss(sel, false)) })
+	return v.changeLetters(a, "To be dismissed", func(sel deadletters.DeadLetterSelection) (int64, error) { return dismiss(sel, true) },
+		func(sel deadletters.DeadLetterSelection) error { return errorOf(dismiss(sel, false)) })
 }
 
 // resendLetter describes the resend of one dead letter, from its own page. It counts only in the state that the confirmation has shown.
-func (v *view) resendLetter(a *action, group string, m *manage.Message) {
+func (v *view) resendLetter(a *action, group string, m *browse.Message) {
 	a.effect = v.T("Gives this message to group %s again, with all its retries. No other group gets it, and the dead letter stays.", names.ShownGroup(group))
 	if m.State == "" { // the queue does not list the letter any more
-		a.do = func() error { return v.Manage.ResendDeadLetter(v.ctx, v.caller, group, m.Ref) }
+		a.do = func() error { return v.DeadLetters.ResendDeadLetter(v.ctx, v.caller, group, m.Ref) }
 		return
 	}
-	request := manage.ResendRequest{}
+	request := deadletters.ResendRequest{}
 	request.Letters, request.State = []manage.Ref{m.Ref}, cmp.Or(v.Param("state"), string(m.State))
 	if request.State == string(letters.Resent) {
 		a.danger, a.effect = true, v.T("This includes dead letters that were sent again before. The group gets them once more.")
@@ -141,6 +143,6 @@ func (v *view) stopResend() (*action, error) {
 	return &action{
 		title: v.T("Stop sending"), subject: v.shownName(), back: at("dead-letters", v.name()),
 		effect: v.T("Sends no further dead letters of this run."), undo: v.T("Start again. What was sent is left out."),
-		do: func() error { return v.Manage.CancelResend(v.ctx, v.caller, v.Param("id")) },
+		do: func() error { return v.DeadLetters.CancelResend(v.ctx, v.caller, v.Param("id")) },
 	}, nil
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/internal/usecases/journey"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -25,7 +27,7 @@ var reasons = map[string]kit.Phrase{
 }
 
 var (
-	letterStates = map[string]kit.Phrase{"new": "New", "resent": "Sent again", "dismissed": "Dismissed", manage.AllStates: "All"}
+	letterStates = map[string]kit.Phrase{"new": "New", "resent": "Sent again", "dismissed": "Dismissed", browse.AllStates: "All"}
 	letterTones  = map[letters.State]ui.Tone{letters.New: ui.Warn, letters.Resent: ui.Good, letters.Dismissed: ui.Neutral}
 )
 
@@ -36,12 +38,12 @@ func (v *view) letterBadge(state letters.State) ui.Cell {
 // letterState is the state that the page is about.
 func (v *view) letterState() string { return cmp.Or(v.Param("state"), string(letters.New)) }
 
-func inState(r *manage.Reasons, state string) int64 {
+func inState(r *deadletters.Reasons, state string) int64 {
 	return letters.Counts{New: r.Total, Resent: r.Resent, Dismissed: r.Dismissed}.Of(letters.State(state))
 }
 
 func (v *view) deadLetterGroups() (*ui.Page, error) {
-	list, err := v.Manage.DeadLetterGroups(v.ctx, v.caller, manage.DeadLetterGroupQuery{
+	list, err := v.DeadLetters.DeadLetterGroups(v.ctx, v.caller, deadletters.DeadLetterGroupQuery{
 		NameQuery: manage.NameQuery{Paging: v.paging(), Search: names.StoredGroup(v.Param("q"))}, State: v.Param("state"),
 	})
 	if err != nil {
@@ -54,12 +56,12 @@ func (v *view) deadLetterGroups() (*ui.Page, error) {
 			v.trend(history.GroupDeadLetters, g.Group, float64(g.Count), kit.Amount), kit.Number(g.Resent), kit.Number(g.Dismissed))
 	}
 	p := v.LivePage("Dead letters", "Messages that a group could not consume.")
-	p.Tabs = []ui.Link{v.Variant("New", "state", ""), v.Variant("All", "state", manage.AllStates)}
+	p.Tabs = []ui.Link{v.Variant("New", "state", ""), v.Variant("All", "state", browse.AllStates)}
 	return p.Add(v.missing(list.Missing, t), kit.Panel(v.Filters(v.Field("Group", "q", ""), v.Hidden("state")), v.Continued(t, list.Next, list.Total))), nil
 }
 
-func (v *view) deadLetterFilter() manage.DeadLetterFilter {
-	return manage.DeadLetterFilter{
+func (v *view) deadLetterFilter() deadletters.DeadLetterFilter {
+	return deadletters.DeadLetterFilter{
 		State: v.Param("state"), Reason: v.Param("reason"), Topic: v.Param("topic"), ID: v.Param("id"), Key: v.Param("key"), Tag: v.Param("tag"),
 		ErrorKind: v.Param("error_kind"), From: v.Place("from"), Until: v.Place("until"),
 	}
@@ -72,7 +74,7 @@ func (v *view) deadLetterForm() ui.Form {
 
 func (v *view) deadLetters() (*ui.Page, error) {
 	group := v.name()
-	counts, err := v.Manage.DeadLetterReasons(v.ctx, v.caller, group)
+	counts, err := v.DeadLetters.DeadLetterReasons(v.ctx, v.caller, group)
 	if err != nil {
 		return nil, err
 	}
@@ -83,7 +85,7 @@ func (v *view) deadLetters() (*ui.Page, error) {
 	t := v.Table("Reason", "Kind of error", "Topic", "Dead letters")
 	t.Empty = v.Empty("There are no dead letters. A message becomes one when a group has used up its retries.", "metaq group update "+quoted(v.shownName())+" --retry-max 5")
 	p.Add(v.missing(counts.Missing, t))
-	if inState(&counts, manage.AllStates) == 0 {
+	if inState(&counts, browse.AllStates) == 0 {
 		return p.Add(kit.Panel(t)), nil
 	}
 	running := v.resending(group)
@@ -102,7 +104,7 @@ func (v *view) deadLetters() (*ui.Page, error) {
 		p.Add(v.Card("New ones by reason", t))
 	}
 	var tabs ui.Links
-	for _, state := range []string{string(letters.New), string(letters.Resent), string(letters.Dismissed), manage.AllStates} {
+	for _, state := range []string{string(letters.New), string(letters.Resent), string(letters.Dismissed), browse.AllStates} {
 		address := v.Here("state", strings.TrimPrefix(state, string(letters.New)), "cursor", "")
 		tabs = append(tabs, ui.Link{Text: v.Named(letterStates, state) + " · " + kit.Count(inState(&counts, state)), URL: address, Current: state == v.letterState()})
 	}
@@ -111,7 +113,7 @@ func (v *view) deadLetters() (*ui.Page, error) {
 
 // deadLetterList shows a page of letters, and gives the page the buttons that can act on them.
 func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Block {
-	list, err := v.Manage.DeadLetters(v.ctx, v.caller, group, manage.DeadLetterQuery{Paging: v.paging(), DeadLetterFilter: v.deadLetterFilter(), BodyLimit: previewBytes})
+	list, err := v.DeadLetters.DeadLetters(v.ctx, v.caller, group, deadletters.DeadLetterQuery{Paging: v.paging(), DeadLetterFilter: v.deadLetterFilter(), BodyLimit: previewBytes})
 	if err != nil {
 		return []ui.Block{v.trouble(err)}
 	}
@@ -128,7 +130,7 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 		return kit.With(at("dead-letters", group, verb)+"?"+v.r.URL.RawQuery, "cursor", "", "reasons", "", "resends", "", "format", format)
 	}
 	if len(list.Items) > 0 || list.Next != "" {
-		if !slices.ContainsFunc(list.Items, func(d manage.DeadLetter) bool { return d.Hidden }) {
+		if !slices.ContainsFunc(list.Items, func(d deadletters.DeadLetter) bool { return d.Hidden }) {
 			p.Actions = append(p.Actions, v.Link("Export CSV", filtered("export", "csv")), v.Link("Export JSON", filtered("export", "jsonl")))
 		}
 		changes := v.may(admission.Redeliver) && len(list.Missing) == 0
@@ -136,7 +138,7 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 			p.Actions = append(p.Actions, v.Link("Dismiss", filtered("dismiss", "")))
 			t.Selection.Buttons = append(t.Selection.Buttons, v.Link("Dismiss selected", at("dead-letters", group, "dismiss")))
 		}
-		if changes && !resending && v.Manage.CanResend(v.caller, group) {
+		if changes && !resending && v.DeadLetters.CanResend(v.caller, group) {
 			p.Actions = append(p.Actions, v.button(admission.Redeliver, ui.Accent, "Send again", filtered("resend", "")))
 			t.Selection.Buttons = append(t.Selection.Buttons, v.Link("Send selected again", at("dead-letters", group, "resend")))
 		}
@@ -146,7 +148,7 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 
 // resends shows the progress of a group's latest resends.
 func (v *view) resends(group string) ui.Block {
-	jobs, err := v.Manage.Resends(v.ctx, v.caller, group)
+	jobs, err := v.DeadLetters.Resends(v.ctx, v.caller, group)
 	if err != nil {
 		return v.trouble(err)
 	}
@@ -157,11 +159,11 @@ func (v *view) resends(group string) ui.Block {
 	for _, j := range kit.Paged(v.Kit, t, "resends", kit.FewRows, jobs) {
 		share, state, stop := min(float64(j.Examined)/float64(max(j.Total, 1)), 1), v.Badge(ui.Bad, "Failed"), ui.Link{}
 		switch j.State {
-		case manage.ResendRunning:
+		case deadletters.ResendRunning:
 			state, stop = v.Badge(ui.Accent, "Running"), v.button(admission.Redeliver, "", "Stop sending", kit.With(at("dead-letters", group, "stop"), "id", j.ID))
-		case manage.ResendDone:
+		case deadletters.ResendDone:
 			share, state = 1, v.Badge(ui.Good, "Done")
-		case manage.ResendCancelled:
+		case deadletters.ResendCancelled:
 			state = v.Badge(ui.Neutral, "Stopped")
 		}
 		t.Add(kit.Text(v.Relative(j.Started)).Noting(j.By), state.Noting(cmp.Or(j.Waiting, j.Problem)), ui.Cell{Text: kit.Percent(share), Share: &share},
@@ -172,14 +174,14 @@ func (v *view) resends(group string) ui.Block {
 
 // resending reports whether a resend of a group runs, so that another one would be refused.
 func (v *view) resending(group string) bool {
-	jobs, _ := v.Manage.Resends(v.ctx, v.caller, group) // resends shows the error
-	return slices.ContainsFunc(jobs, func(j manage.Resend) bool { return j.State == manage.ResendRunning })
+	jobs, _ := v.DeadLetters.Resends(v.ctx, v.caller, group) // resends shows the error
+	return slices.ContainsFunc(jobs, func(j deadletters.Resend) bool { return j.State == deadletters.ResendRunning })
 }
 
 func (v *view) exportDeadLetters() (*ui.Page, error) {
 	format := cmp.Or(v.Param("format"), "csv")
 	file := v.download("dead-letters-" + dotted("group", v.name()) + "." + format)
-	err := v.Manage.ExportDeadLetters(v.r.Context(), v.caller, v.name(), v.deadLetterFilter(), format, file)
+	err := v.DeadLetters.ExportDeadLetters(v.r.Context(), v.caller, v.name(), v.deadLetterFilter(), format, file)
 	if err == nil {
 		_, err = file.Write(nil) // an empty export is a file too
 	}

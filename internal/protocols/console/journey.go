@@ -17,7 +17,7 @@ const (
 )
 
 func (v *view) journey(ref manage.Ref) ui.Block {
-	j, err := journey.Of(v.ctx, v.Manage, v.caller, journey.Query{Ref: ref, Group: v.Param("group"), Limit: journeyGroups})
+	j, err := journey.Of(v.ctx, v.Manage, v.Browse, v.caller, journey.Query{Ref: ref, Group: v.Param("group"), Limit: journeyGroups})
 	if err != nil {
 		return v.trouble(err)
 	}

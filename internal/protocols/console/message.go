@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -25,21 +25,21 @@ const (
 	hexBytes  = 4 << 10
 )
 
-func (v *view) chosenMessage() (manage.Message, error) {
+func (v *view) chosenMessage() (browse.Message, error) {
 	ref, err := v.ref()
 	if err != nil {
-		return manage.Message{}, err
+		return browse.Message{}, err
 	}
-	return v.Manage.Message(v.ctx, v.caller, ref)
+	return v.Browse.Message(v.ctx, v.caller, ref)
 }
 
 // wholeMessage is chosenMessage for a download, which needs the body.
-func (v *view) wholeMessage() (manage.Message, error) {
+func (v *view) wholeMessage() (browse.Message, error) {
 	ref, err := v.ref()
 	if err != nil {
-		return manage.Message{}, err
+		return browse.Message{}, err
 	}
-	return v.Manage.WholeMessage(v.ctx, v.caller, ref)
+	return v.Browse.WholeMessage(v.ctx, v.caller, ref)
 }
 
 func (v *view) message() (*ui.Page, error) {
@@ -53,7 +53,7 @@ func (v *view) message() (*ui.Page, error) {
 	if !message.IsSystemTopic(m.Topic) && !message.IsRetryTopic(m.Topic) {
 		again := m.Compression == "" && !m.Hidden && v.maySend(m.Topic)
 		if dead {
-			again = v.may(admission.Redeliver) && v.Manage.CanResend(v.caller, group) && !v.resending(group)
+			again = v.may(admission.Redeliver) && v.DeadLetters.CanResend(v.caller, group) && !v.resending(group)
 		}
 		p.Actions = []ui.Link{v.buttonIf(v.mayConsumeDirectly() && !m.Hidden, "", "Consume directly", address+"/consume"), v.buttonIf(again, "", "Send again", address+"/resend")}
 	}
@@ -76,7 +76,7 @@ func (v *view) message() (*ui.Page, error) {
 }
 
 // partition is the number under which Kafka's clients know the queue of a message; nil if it has none.
-func (v *view) partition(m *manage.Message) *int32 {
+func (v *view) partition(m *browse.Message) *int32 {
 	if v.Manage.SystemTopics()(m.Topic) {
 		return nil
 	}
@@ -90,7 +90,7 @@ func (v *view) partition(m *manage.Message) *int32 {
 }
 
 // contents returns the cards with the body and the properties of a message.
-func (v *view) contents(m *manage.Message) (body, properties ui.Block) {
+func (v *view) contents(m *browse.Message) (body, properties ui.Block) {
 	if m.Hidden {
 		return v.Card("Body", v.Note("The body is hidden. It needs the right to subscribe to the topic, or ownership of it (setting restrict-bodies).")),
 			v.Card("Properties", v.messageProperties(m.Properties), v.Note("User properties are hidden."))
@@ -106,7 +106,7 @@ func (v *view) contents(m *manage.Message) (body, properties ui.Block) {
 }
 
 // decoded returns a body as the chosen viewer wants it: converted from GBK if the reader asks for that, or if it looks like GBK. The remark may be nil.
-func (v *view) decoded(m *manage.Message) (body []byte, remark ui.Block) {
+func (v *view) decoded(m *browse.Message) (body []byte, remark ui.Block) {
 	converted := v.Note("Converted from GBK. The download has the bytes as they were sent.")
 	switch viewer := v.Param("as"); {
 	case viewer == "gbk":

@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/message"
@@ -38,7 +39,7 @@ func (v *view) messages() (*ui.Page, error) {
 		v.Field("In the JSON field", "field", ""), v.Field("Tag", "tag", ""), v.Field("SQL92 filter", "sql", ""), v.placeField("From time or offset", "from"), v.placeField("Until time or offset", "until"),
 		v.Field("Shard", "shard", ""), v.Field("Queue", "queue", "").As("number"))
 	p := v.messagesPage().Add(kit.Panel(form, ui.Note(v.PlaceHint())))
-	q := manage.MessageQuery{
+	q := browse.MessageQuery{
 		Paging: v.paging(), ID: v.Param("id"), Key: v.Param("key"), Tag: v.Param("tag"), SQL: v.Param("sql"),
 		From: v.Place("from"), Until: v.Place("until"), Shard: v.Param("shard"),
 	}
@@ -63,8 +64,8 @@ func (v *view) messages() (*ui.Page, error) {
 }
 
 // inAllTopics shows the messages with an ID or key, or leads to the only one with an ID.
-func (v *view) inAllTopics(p *ui.Page, q manage.MessageQuery) (*ui.Page, error) {
-	found, err := v.Manage.FindMessages(v.ctx, v.caller, manage.FindQuery{ID: q.ID, Key: q.Key, From: q.From, Until: q.Until, Limit: kit.PageRows, BodyLimit: previewBytes})
+func (v *view) inAllTopics(p *ui.Page, q browse.MessageQuery) (*ui.Page, error) {
+	found, err := v.Browse.FindMessages(v.ctx, v.caller, browse.FindQuery{ID: q.ID, Key: q.Key, From: q.From, Until: q.Until, Limit: kit.PageRows, BodyLimit: previewBytes})
 	if err != nil {
 		return p.Add(v.fail(err)), nil
 	}
@@ -84,9 +85,9 @@ func (v *view) inAllTopics(p *ui.Page, q manage.MessageQuery) (*ui.Page, error) 
 }
 
 // bodySearch shows the next messages that contain a text, or else those older than the log that have an ID or key, and how far the search has come.
-func (v *view) bodySearch(topic string, q manage.MessageQuery) []ui.Block {
+func (v *view) bodySearch(topic string, q browse.MessageQuery) []ui.Block {
 	q.BodyLimit = previewBytes
-	found, err := v.Manage.SearchBodies(v.ctx, v.caller, topic, manage.BodyQuery{MessageQuery: q, Text: v.Param("text"), Field: v.Param("field")})
+	found, err := v.Browse.SearchBodies(v.ctx, v.caller, topic, browse.BodyQuery{MessageQuery: q, Text: v.Param("text"), Field: v.Param("field")})
 	if err != nil {
 		return []ui.Block{v.fail(err)}
 	}
@@ -101,7 +102,7 @@ func (v *view) bodySearch(topic string, q manage.MessageQuery) []ui.Block {
 	return []ui.Block{v.missing(found.Missing, t), kit.Panel(ui.Facts{v.Fact("Searched", progress)}, v.Continued(t, found.Next, 0))}
 }
 
-func (v *view) messageTable(list []manage.Message) *ui.Table {
+func (v *view) messageTable(list []browse.Message) *ui.Table {
 	t := v.Table("Stored at", "Queue", "Tag", "Keys", "Body", "Size")
 	for i := range list {
 		m := &list[i]
@@ -114,7 +115,7 @@ func (v *view) messageTable(list []manage.Message) *ui.Table {
 func (v *view) tail() (*ui.Page, error) {
 	form := v.Filters(v.topicField().Needed(), v.Field("Tag", "tag", ""), v.Field("SQL92 filter", "sql", ""))
 	form.Submit.Text = v.T("Follow")
-	q := manage.MessageQuery{Paging: manage.Paging{Limit: kit.PageRows}, Tag: v.Param("tag"), SQL: v.Param("sql")}
+	q := browse.MessageQuery{Paging: manage.Paging{Limit: kit.PageRows}, Tag: v.Param("tag"), SQL: v.Param("sql")}
 	p := v.messagesPage().Add(kit.Panel(form)).Add(v.messageList(q)...)
 	if v.Param("topic") != "" && v.status == http.StatusOK {
 		p.Refresh = tailRefresh
@@ -123,7 +124,7 @@ func (v *view) tail() (*ui.Page, error) {
 }
 
 // messageList shows what a query finds in the chosen topic.
-func (v *view) messageList(q manage.MessageQuery) []ui.Block {
+func (v *view) messageList(q browse.MessageQuery) []ui.Block {
 	topic := v.Param("topic")
 	if v.BadInput != nil {
 		return []ui.Block{v.fail(v.BadInput)}
@@ -132,7 +133,7 @@ func (v *view) messageList(q manage.MessageQuery) []ui.Block {
 		return []ui.Block{kit.Panel(v.Empty("Name a topic to see its newest messages.", "metaq message tail --topic orders"))}
 	}
 	q.BodyLimit = previewBytes
-	found, err := v.Manage.Search(v.ctx, v.caller, topic, q)
+	found, err := v.Browse.Search(v.ctx, v.caller, topic, q)
 	if err != nil {
 		return []ui.Block{v.fail(err)}
 	}
@@ -151,7 +152,7 @@ func (v *view) messageList(q manage.MessageQuery) []ui.Block {
 		t.Summary = v.T("Only the newest %s messages were searched. Older ones are left out, even if they match.", kit.Count(found.Examined))
 		t.Pages = []ui.Link{v.Link("Search from the start", kit.With(at("messages")+"?"+v.r.URL.RawQuery, "from", "earliest"))}
 	}
-	if q.ID+q.Key != "" && v.Manage.OutlivesLog(topic) {
+	if q.ID+q.Key != "" && v.Browse.OutlivesLog(topic) {
 		t.Empty = v.Empty("No message in the log has this ID or key.", "")
 		t.Summary = v.T("Messages that are older than the log were not searched.")
 		t.Pages = []ui.Link{v.Link("Search them", kit.With(at("messages")+"?"+v.r.URL.RawQuery, "older", "1"))}
@@ -159,13 +160,13 @@ func (v *view) messageList(q manage.MessageQuery) []ui.Block {
 	return []ui.Block{v.missing(found.Missing, t), kit.Panel(t)}
 }
 
-func (v *view) messageLink(m *manage.Message) ui.Cell { return v.When(m.Stored).To(messageAt(m.Ref)) }
+func (v *view) messageLink(m *browse.Message) ui.Cell { return v.When(m.Stored).To(messageAt(m.Ref)) }
 
-func keysOf(m *manage.Message) ui.Cell {
+func keysOf(m *browse.Message) ui.Cell {
 	return kit.Text(ui.Clip(previewBytes, strings.Join(m.Keys, " ")))
 }
 
-func (v *view) preview(m *manage.Message) ui.Cell {
+func (v *view) preview(m *browse.Message) ui.Cell {
 	if m.Hidden {
 		return kit.Text(v.T("(hidden)"))
 	}

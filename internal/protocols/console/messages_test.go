@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/client"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/metaqtest"
 )
@@ -24,7 +25,7 @@ func TestMessagesAreFound(t *testing.T) {
 		b.api(http.MethodPost, fmt.Sprintf("/topics/orders/messages?queue=%d&key=k%d&tag=t%d", i%2, i, i%3), fmt.Sprintf(`"body-%d"`, i), nil)
 		b.server.Advance(time.Hour)
 	}
-	var all manage.Page[manage.Message]
+	var all manage.Page[browse.Message]
 	b.api(http.MethodGet, "/topics/orders/messages?from=earliest", "", &all)
 	when := func(i int) string { return url.QueryEscape(all.Items[i].Stored.Format(time.RFC3339Nano)) }
 	for query, want := range map[string]string{
@@ -74,7 +75,7 @@ func TestLongPropertiesCanBeDownloaded(t *testing.T) {
 	trace := strings.Repeat("at Billing.<init>(Billing.java:7) ", 200) + "the root cause"
 	page := b.act("messages/send", "topic", "orders", "body", "x", "properties", "trace="+trace)
 	require.NotContains(t, page.text(), "the root cause")
-	var m manage.Message
+	var m browse.Message
 	require.NoError(t, json.Unmarshal([]byte(b.get(page.links("/json")[0]).html), &m))
 	require.Equal(t, []string{"x", trace}, []string{m.Body, m.Properties["trace"]})
 }

@@ -27,6 +27,8 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -51,13 +53,20 @@ func startWithout(t *testing.T, down string) *browser {
 		Borrow: func(string) (*broker.Broker, func()) { return b, func() {} },
 	}})
 	m := manage.New(router, manage.Options{})
+	messages := browse.New(router, m)
 	var api *httpapi.API
-	api = httpapi.New(httpapi.Options{Router: router, Manage: m, Console: console.New(console.Options{
-		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) }, Manage: m,
-		Messaging: messaging.New(gateway.New(gateway.Options{Router: router}), m), Approval: approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),
+	o := console.Options{
+		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) },
+		Manage:   m, Browse: messages, DeadLetters: deadletters.New(router, m, messages),
+		Messaging: messaging.New(gateway.New(gateway.Options{Router: router}), m, messages),
+		Approval:  approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),
 		Limits: &limiting.Service{Catalog: b, Manage: m}, Samples: new(sample.Feed), History: new(history.History), Now: time.Now, Log: slog.New(slog.DiscardHandler),
 		Settings: func() []console.Setting { return nil },
-	})})
+	}
+	api = httpapi.New(httpapi.Options{
+		Router: router, Manage: m, Console: console.New(o),
+		Browse: o.Browse, DeadLetters: o.DeadLetters,
+	})
 	server := httptest.NewServer(api)
 	t.Cleanup(func() {
 		server.Close()

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 )
 
 // search looks for topics and groups by a part of their names, and for a message by its ID or key.
@@ -22,13 +22,13 @@ func (v *view) search() (*ui.Page, error) {
 	if len(topics)+len(groups) > 0 {
 		return p.Add(ui.Columns{v.Card("Topics", v.matches("topics", topics)), v.Card("Groups", v.matches("groups", groups))}), nil
 	}
-	found, err := v.Manage.FindIDOrKey(v.ctx, v.caller, q)
-	byID := slices.DeleteFunc(slices.Clone(found.Items), func(m manage.Message) bool { return m.ID != q && hasKey(&m, q) })
+	found, err := v.Browse.FindIDOrKey(v.ctx, v.caller, q)
+	byID := slices.DeleteFunc(slices.Clone(found.Items), func(m browse.Message) bool { return m.ID != q && hasKey(&m, q) })
 	switch {
 	case err != nil:
 		return p.Add(v.fail(err)), nil
 	case len(byID) > 0:
-		return v.redirect(messageAt(manage.Original(byID).Ref))
+		return v.redirect(messageAt(browse.Original(byID).Ref))
 	case len(found.Items) > 0:
 		return v.redirect(kit.With(at("messages"), "key", q))
 	}
@@ -39,7 +39,7 @@ func (v *view) search() (*ui.Page, error) {
 }
 
 // hasKey reports whether a message has each word of a key. Kafka's keys may have several.
-func hasKey(m *manage.Message, key string) bool {
+func hasKey(m *browse.Message, key string) bool {
 	return !slices.ContainsFunc(strings.Fields(key), func(word string) bool { return !slices.Contains(m.Keys, word) })
 }
 

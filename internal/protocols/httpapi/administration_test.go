@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/message"
@@ -73,7 +74,7 @@ func TestLagHasWhatIsInFlightAndItsAge(t *testing.T) {
 	require.Equal(t, []int64{4, 1, 1, 1, 3}, []int64{g.Lag, g.Queues[0].Lag, g.Queues[0].InFlight, g.Queues[0].Oldest, g.Queues[1].Lag})
 	require.InEpsilon(t, time.Hour.Milliseconds(), g.Queues[0].LagMillis, 0.2)
 	for i, state := range []string{"consumed", "offline", "pulled"} {
-		require.Equal(t, state, items[manage.Consumption](r, "GET /messages/"+at(sent[i].Ref)+"/groups")[0].State)
+		require.Equal(t, state, items[browse.Consumption](r, "GET /messages/"+at(sent[i].Ref)+"/groups")[0].State)
 	}
 	r.receive("queue=1&max=2&ordered=true")
 	r.pass(9 * time.Hour)

@@ -16,6 +16,8 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/backup"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
@@ -32,15 +34,17 @@ const (
 
 // Options are what the routes call.
 type Options struct {
-	Router    *leader.Router
-	Messaging *messaging.Service
-	Manage    *manage.Service
-	Access    *access.Service   // may be nil
-	Approval  *approval.Service // may be nil
-	Alarms    *alarm.Service    // may be nil
-	Limits    *limiting.Service // may be nil
-	Spool     *spooling.Service // may be nil
-	Backups   *backup.Service   // may be nil
+	Router      *leader.Router
+	Messaging   *messaging.Service
+	Manage      *manage.Service
+	Browse      *browse.Service
+	DeadLetters *deadletters.Service
+	Access      *access.Service   // may be nil
+	Approval    *approval.Service // may be nil
+	Alarms      *alarm.Service    // may be nil
+	Limits      *limiting.Service // may be nil
+	Spool       *spooling.Service // may be nil
+	Backups     *backup.Service   // may be nil
 
 	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
 	Authenticate func(c *broker.Caller, secret string) error

@@ -14,6 +14,8 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -84,8 +86,8 @@ func TestAFollowerAnswersForAllShards(t *testing.T) {
 	for _, target := range []string{"/topics/T/messages?from=earliest&limit=1", "/topics/T/messages?key=k", "/timers?limit=1", "/groups/G/offsets/T?limit=4"} {
 		require.Len(t, list[any](n, target), 6, target)
 	}
-	for _, m := range list[manage.Message](n, "/topics/T/messages") {
-		require.Equal(t, m, call[manage.Message](n, "GET /messages/"+m.OffsetID, nil))
+	for _, m := range list[browse.Message](n, "/topics/T/messages") {
+		require.Equal(t, m, call[browse.Message](n, "GET /messages/"+m.OffsetID, nil))
 	}
 	n.requireDeadLetters(c)
 	require.EqualValues(t, 6, call[manage.Moves](n, "POST /groups/G/reset", object{"topic": "T", "to": "earliest"}).Repeated)
@@ -120,7 +122,7 @@ func (n node) requireDeadLetters(c *metaqtest.Cluster) {
 	}
 	c.Advance(2 * time.Hour)
 	until(n.t, "all are dead", func() bool { return len(list[any](n, "/dead-letters/G?limit=4")) == 6 })
-	require.EqualValues(n.t, 6, call[manage.Reasons](n, "GET /dead-letters/G/reasons", nil).Reasons[0].Count)
+	require.EqualValues(n.t, 6, call[deadletters.Reasons](n, "GET /dead-letters/G/reasons", nil).Reasons[0].Count)
 	call[any](n, "POST /dead-letters/G/resend", object{})
 	n.take("G", 6)
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/transfer/salvaging"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/testing/conformance"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/message"
 )
@@ -32,7 +33,7 @@ func TestCopiesStayInTheirTopic(t *testing.T) {
 	requireInOwn(1)
 
 	r.kill()
-	r.awaitResend(ask[manage.Resend](r, "POST /dead-letters/G/resend", `{}`).ID)
+	r.awaitResend(ask[deadletters.Resend](r, "POST /dead-letters/G/resend", `{}`).ID)
 	resent := r.receive("wait=20s")
 	require.Len(t, resent, 1)
 	require.Equal(t, own, resent[0].Properties[message.PropertyMultiDispatch])
@@ -57,7 +58,7 @@ func TestCopiesStayInTheirTopic(t *testing.T) {
 	require.NoError(t, err)
 	requireInOwn(4)
 
-	stored := items[manage.Message](r, "GET /topics/T/messages?from=earliest")
+	stored := items[browse.Message](r, "GET /topics/T/messages?from=earliest")
 	require.Len(t, stored, 4)
 	for _, m := range stored {
 		require.NotContains(t, m.Properties, message.PropertyRetryTopic)

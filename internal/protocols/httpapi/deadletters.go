@@ -6,37 +6,38 @@ import (
 	"net/http"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 var exportTypes = map[string]string{"jsonl": "application/jsonl", "csv": "text/csv"}
 
 func (a *API) deadLetterRoutes(r routes) {
-	m := a.opts.Manage
+	m := a.opts.DeadLetters
 	type query struct {
 		GroupName
-		manage.DeadLetterQuery
+		deadletters.DeadLetterQuery
 	}
 	type export struct {
 		GroupName
-		manage.DeadLetterFilter
+		deadletters.DeadLetterFilter
 		Format string `query:"format" enum:"jsonl,csv" default:"jsonl"`
 	}
 	type dismissal struct {
 		GroupName
-		Body manage.DismissRequest
+		Body deadletters.DismissRequest
 	}
 	route(r, "POST /dead-letters/{group}/dismiss", "dismiss-dead-letters", "Dismiss new dead letters",
-		func(ctx context.Context, c *broker.Caller, in *dismissal) (manage.Dismissal, error) {
+		func(ctx context.Context, c *broker.Caller, in *dismissal) (deadletters.Dismissal, error) {
 			return m.DismissDeadLetters(ctx, c, in.Group, in.Body)
 		})
 	route(r, "GET /dead-letters", "count-dead-letters", "List the groups that have new dead letters", direct(m.DeadLetterGroups))
 	route(r, "GET /dead-letters/{group}", "list-dead-letters", "List a group's dead letters",
-		func(ctx context.Context, c *broker.Caller, in *query) (manage.Page[manage.DeadLetter], error) {
+		func(ctx context.Context, c *broker.Caller, in *query) (manage.Page[deadletters.DeadLetter], error) {
 			return m.DeadLetters(ctx, c, in.Group, in.DeadLetterQuery)
 		})
 	route(r, "GET /dead-letters/{group}/reasons", "count-reasons", "Count new dead letters by reason and topic",
-		func(ctx context.Context, c *broker.Caller, in *GroupName) (manage.Reasons, error) {
+		func(ctx context.Context, c *broker.Caller, in *GroupName) (deadletters.Reasons, error) {
 			return m.DeadLetterReasons(ctx, c, in.Group)
 		})
 	streamRoute(r, "GET /dead-letters/{group}/export", "export-dead-letters", "Download dead letters", func(ctx context.Context, s *stream, in *export) error {
@@ -47,14 +48,14 @@ func (a *API) deadLetterRoutes(r routes) {
 }
 
 func (a *API) resendRoutes(r routes) {
-	m := a.opts.Manage
+	m := a.opts.DeadLetters
 	type one struct {
 		GroupName
 		manage.Ref
 	}
 	type many struct {
 		GroupName
-		Body manage.ResendRequest
+		Body deadletters.ResendRequest
 	}
 	type query struct {
 		Group string `query:"group"`
@@ -71,22 +72,22 @@ func (a *API) resendRoutes(r routes) {
 			return none{}, m.ResendDeadLetter(ctx, c, in.Group, in.Ref)
 		})
 	route(r, "POST /dead-letters/{group}/resend", "start-resend", "Begin to send dead letters again",
-		func(ctx context.Context, c *broker.Caller, in *many) (manage.Resend, error) {
+		func(ctx context.Context, c *broker.Caller, in *many) (deadletters.Resend, error) {
 			return m.StartResend(ctx, c, in.Group, in.Body)
 		}, status(http.StatusAccepted))
-	route(r, "GET /resends", "list-resends", "List resends", func(ctx context.Context, c *broker.Caller, in *query) (manage.Page[manage.Resend], error) {
+	route(r, "GET /resends", "list-resends", "List resends", func(ctx context.Context, c *broker.Caller, in *query) (manage.Page[deadletters.Resend], error) {
 		return listed(m.Resends(ctx, c, in.Group))
 	})
-	route(r, "GET /resends/{id}", "get-resend", "Show a resend's progress", func(ctx context.Context, c *broker.Caller, in *byID) (manage.Resend, error) {
+	route(r, "GET /resends/{id}", "get-resend", "Show a resend's progress", func(ctx context.Context, c *broker.Caller, in *byID) (deadletters.Resend, error) {
 		return m.Resend(ctx, c, in.ID)
 	})
 	routeNoContent(r, "DELETE /resends/{id}", "cancel-resend", "Cancel a resend", func(ctx context.Context, c *broker.Caller, in *byID) (none, error) {
 		return none{}, m.CancelResend(ctx, c, in.ID)
 	})
 	streamRoute(r, "GET /resends/{id}/events", "watch-resend", "Watch a resend until it ends", func(ctx context.Context, s *stream, in *watching) error {
-		return watch(ctx, s, in.Lasting, "resend", func(ctx context.Context) (manage.Resend, error) {
+		return watch(ctx, s, in.Lasting, "resend", func(ctx context.Context) (deadletters.Resend, error) {
 			progress, err := m.Resend(ctx, s.caller, in.ID)
-			if err == nil && progress.State != manage.ResendRunning {
+			if err == nil && progress.State != deadletters.ResendRunning {
 				err = io.EOF
 			}
 			return progress, err

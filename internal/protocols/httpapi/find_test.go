@@ -13,12 +13,12 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/message"
 )
 
-func topicsOf(list []manage.Message) (topics []string) {
+func topicsOf(list []browse.Message) (topics []string) {
 	for _, m := range list {
 		topics = append(topics, m.Topic)
 	}
@@ -39,11 +39,11 @@ func TestMessagesAreFoundWithoutTheirTopic(t *testing.T) {
 		"key=k&until=30m": {"T", "%DLQ%G"}, "key=none": nil, "id=" + sent.ID: {"T", "%DLQ%G"}, "id=" + sent.ID + "&key=other": nil,
 		"id=" + sent.ID + "&from=30m": nil, "id=" + delayed.ID: {message.TopicTimer},
 	} {
-		require.Equal(t, want, topicsOf(items[manage.Message](r, "GET /messages?"+query)), query)
+		require.Equal(t, want, topicsOf(items[browse.Message](r, "GET /messages?"+query)), query)
 	}
-	original := ask[manage.Message](r, "GET /messages/"+sent.ID, "")
+	original := ask[browse.Message](r, "GET /messages/"+sent.ID, "")
 	require.Equal(t, sent.Ref, original.Ref, "not its dead letter")
-	require.Equal(t, []manage.Message{original}, items[manage.Message](r, "GET /messages?id="+original.OffsetID))
+	require.Equal(t, []browse.Message{original}, items[browse.Message](r, "GET /messages?id="+original.OffsetID))
 	for _, query := range []string{"", "key=k&from=7", "key=++"} {
 		r.refused("422 invalid-parameter", "GET /messages?"+query, "")
 	}
@@ -66,16 +66,16 @@ func TestBodiesAreSearchedWithABound(t *testing.T) {
 	require.NoError(t, err)
 
 	search := "/topics/T/search?text=" + url.QueryEscape("订单")
-	first := ask[manage.BodyMatches](r, "GET "+search+"&bound=1", "")
+	first := ask[browse.BodyMatches](r, "GET "+search+"&bound=1", "")
 	require.Equal(t, []any{[]string{"plain 订单"}, int64(4096), int64(907)}, []any{bodies(first.Items), first.Searched, first.Remaining})
-	rest := ask[manage.BodyMatches](r, "GET "+search+"&cursor="+first.Next, "")
+	rest := ask[browse.BodyMatches](r, "GET "+search+"&cursor="+first.Next, "")
 	require.Equal(t, []any{"", int64(5003), int64(0)}, []any{rest.Next, rest.Searched, rest.Remaining})
 	require.Equal(t, []string{"订单 in GBK", "packed 订单"}, []string{rest.Items[0].BodyGBK, rest.Items[1].Body})
 	require.Equal(t, "\xb6\xa9\xb5\xa5 in GBK", string(rest.Items[0].Bytes()))
 	for query, n := range map[string]int{"limit=1": 3, "tag=legacy": 1, "from=30m": 2, "until=30m": 1} {
-		require.Len(t, all[manage.Message](r, search+"&"+query), n, query)
+		require.Len(t, all[browse.Message](r, search+"&"+query), n, query)
 	}
-	require.EqualValues(t, 2, ask[manage.BodyMatches](r, "GET "+search+"&from=30m", "").Searched)
-	require.Equal(t, "订", items[manage.Message](r, "GET /topics/T/messages?tag=legacy&body_limit=3")[0].BodyGBK)
+	require.EqualValues(t, 2, ask[browse.BodyMatches](r, "GET "+search+"&from=30m", "").Searched)
+	require.Equal(t, "订", items[browse.Message](r, "GET /topics/T/messages?tag=legacy&body_limit=3")[0].BodyGBK)
 	r.refused("422 invalid-parameter", "GET /topics/T/search", "")
 }

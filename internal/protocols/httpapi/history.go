@@ -28,6 +28,6 @@ func (a *API) historyRoutes(r routes) {
 	})
 	route(r, "GET /messages/{shard}/{position}/journey", "get-journey", "Show the attempts of each group to consume a message",
 		func(ctx context.Context, c *broker.Caller, in *journey.Query) (journey.Journey, error) {
-			return journey.Of(ctx, a.opts.Manage, c, *in)
+			return journey.Of(ctx, a.opts.Manage, a.opts.Browse, c, *in)
 		})
 }

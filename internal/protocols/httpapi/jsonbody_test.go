@@ -9,7 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 )
 
 // normalizer returns normalizeJSON for the body of a batch.
@@ -46,7 +46,7 @@ func TestJSONAsProgramsWriteIt(t *testing.T) {
 	r.do("POST /topics/T/messages", "\ufeff1.0\r\n")
 	require.Contains(t, r.refused("400 malformed-request", "POST /topics/T/batch", `{"messages": [{"body": "caf`+"\xe9"+`"}]}`).Cause, "not UTF-8")
 	require.Contains(t, r.refused("422 invalid-parameter", "POST /topics/T/batch", `{"messages": [{"body": "x", "delay_ms": "1w"}]}`).Cause, `delay_ms: "1w" is not`)
-	require.Equal(t, []string{"one", "one", "one", "\ufeff1.0\r\n"}, bodies(items[manage.Message](r, "GET /topics/T/messages?from=earliest")))
+	require.Equal(t, []string{"one", "one", "one", "\ufeff1.0\r\n"}, bodies(items[browse.Message](r, "GET /topics/T/messages?from=earliest")))
 
 	require.Contains(t, r.do("POST /groups", `{"name": "G", "timeout_minutes": "2h"}`), `"timeout_minutes":120`)
 }
@@ -59,7 +59,7 @@ func TestABatchEntryNeedsABody(t *testing.T) {
 		require.Contains(t, p.Cause, "messages[1] has no body")
 	}
 	r.do("POST /topics/Stock/batch", `{"messages": [{"keys": ["a"], "body": ""}, {"keys": ["b"], "body_base64": "Mg=="}]}`)
-	require.Equal(t, []string{"", "2"}, bodies(items[manage.Message](r, "GET /topics/Stock/messages?from=earliest")))
+	require.Equal(t, []string{"", "2"}, bodies(items[browse.Message](r, "GET /topics/Stock/messages?from=earliest")))
 }
 
 func TestAKeyWithASpaceIsRefused(t *testing.T) {

@@ -12,11 +12,13 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/delivery/retries"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
-func selection(list ...manage.DeadLetter) string {
+func selection(list ...deadletters.DeadLetter) string {
 	var refs []manage.Ref
 	for _, d := range list {
 		refs = append(refs, d.Ref)
@@ -25,20 +27,20 @@ func selection(list ...manage.DeadLetter) string {
 	return string(encoded)
 }
 
-func (r *rig) resend(request string) manage.Resend {
-	return r.awaitResend(ask[manage.Resend](r, "POST /dead-letters/G/resend", request).ID)
+func (r *rig) resend(request string) deadletters.Resend {
+	return r.awaitResend(ask[deadletters.Resend](r, "POST /dead-letters/G/resend", request).ID)
 }
 
 // requireStates checks lists, counts and the sample.
 func (r *rig) requireStates(want letters.Counts) {
 	r.t.Helper()
-	for _, state := range []letters.State{letters.New, letters.Resent, letters.Dismissed, manage.AllStates} {
-		require.Len(r.t, all[manage.DeadLetter](r, "/dead-letters/G?limit=2&state="+string(state)), int(want.Of(state)), state)
+	for _, state := range []letters.State{letters.New, letters.Resent, letters.Dismissed, browse.AllStates} {
+		require.Len(r.t, all[deadletters.DeadLetter](r, "/dead-letters/G?limit=2&state="+string(state)), int(want.Of(state)), state)
 	}
-	reasons, group := ask[manage.Reasons](r, "GET /dead-letters/G/reasons", ""), items[manage.DeadLetterCount](r, "GET /dead-letters?state=all")[0]
+	reasons, group := ask[deadletters.Reasons](r, "GET /dead-letters/G/reasons", ""), items[deadletters.DeadLetterCount](r, "GET /dead-letters?state=all")[0]
 	require.Equal(r.t, want, letters.Counts{New: reasons.Examined, Resent: reasons.Resent, Dismissed: reasons.Dismissed})
 	require.Equal(r.t, want, letters.Counts{New: group.Count, Resent: group.Resent, Dismissed: group.Dismissed})
-	require.Len(r.t, items[manage.DeadLetterCount](r, "GET /dead-letters"), int(min(want.New, 1)))
+	require.Len(r.t, items[deadletters.DeadLetterCount](r, "GET /dead-letters"), int(min(want.New, 1)))
 	require.EqualValues(r.t, want.New, strings.Count(r.do("GET /dead-letters/G/export", ""), "\n"))
 	sampled := r.b.Sampler.Count(r.t.Context()).Group("G")
 	require.Equal(r.t, want.New, sampled.DeadLetters)
@@ -53,16 +55,16 @@ func TestDeadLettersHaveAState(t *testing.T) {
 	r := start(t)
 	r.fill(6)
 	r.kill()
-	dead := all[manage.DeadLetter](r, "/dead-letters/G")
+	dead := all[deadletters.DeadLetter](r, "/dead-letters/G")
 	r.requireStates(letters.Counts{New: 6})
 
 	require.EqualValues(t, 2, r.resend(selection(dead[4], dead[1], dead[1])).Sent)
 	require.Zero(t, r.resend(selection(dead[1])).Sent)
-	require.EqualValues(t, 2, ask[manage.Dismissal](r, "POST /dead-letters/G/dismiss", selection(dead[0], dead[1], dead[5])).Dismissed)
-	require.EqualValues(t, 2, ask[manage.Dismissal](r, "POST /dead-letters/G/dismiss", `{"dry_run":true}`).Dismissed)
+	require.EqualValues(t, 2, ask[deadletters.Dismissal](r, "POST /dead-letters/G/dismiss", selection(dead[0], dead[1], dead[5])).Dismissed)
+	require.EqualValues(t, 2, ask[deadletters.Dismissal](r, "POST /dead-letters/G/dismiss", `{"dry_run":true}`).Dismissed)
 	r.requireStates(letters.Counts{New: 2, Resent: 2, Dismissed: 2})
-	require.Equal(t, letters.Dismissed, ask[manage.Message](r, "GET /messages/"+at(dead[0].Ref), "").State)
-	require.Empty(t, items[manage.DeadLetter](r, "GET /dead-letters/G?id="+dead[0].ID))
+	require.Equal(t, letters.Dismissed, ask[browse.Message](r, "GET /messages/"+at(dead[0].Ref), "").State)
+	require.Empty(t, items[deadletters.DeadLetter](r, "GET /dead-letters/G?id="+dead[0].ID))
 
 	done := r.resend("{}")
 	require.Equal(t, []any{int64(2), int64(2), []letters.ResendRoute{{Topic: "T", To: "%RETRY%G+T"}}}, []any{done.Total, done.Sent, done.Routes})
@@ -87,9 +89,9 @@ func TestAChangeLeavesOutLettersThatCameAfterItsPreview(t *testing.T) {
 	r := start(t)
 	sent := r.fill(3)
 	r.kill()
-	seen := fmt.Sprintf(`{"as_of":%q}`, ask[manage.Reasons](r, "GET /dead-letters/G/reasons", "").AsOf)
+	seen := fmt.Sprintf(`{"as_of":%q}`, ask[deadletters.Reasons](r, "GET /dead-letters/G/reasons", "").AsOf)
 	require.NoError(t, r.b.SendBack(t.Context(), &broker.Caller{}, &retries.Request{Group: "G", Position: message.Position(sent[0].Position), DelayLevel: -1}))
-	require.EqualValues(t, 3, ask[manage.Dismissal](r, "POST /dead-letters/G/dismiss", seen).Dismissed)
+	require.EqualValues(t, 3, ask[deadletters.Dismissal](r, "POST /dead-letters/G/dismiss", seen).Dismissed)
 	require.Zero(t, r.resend(seen).Sent)
 	r.requireStates(letters.Counts{New: 1, Dismissed: 3})
 }
@@ -101,9 +103,9 @@ func TestALetterThatCannotBeSentStaysNew(t *testing.T) {
 	r.kill()
 	r.do("POST /topics/%25DLQ%25G/messages", "it names no topic")
 	done := r.resend("{}")
-	require.Equal(t, []any{manage.ResendDone, int64(2), int64(1)}, []any{done.State, done.Sent, done.Failed})
+	require.Equal(t, []any{deadletters.ResendDone, int64(2), int64(1)}, []any{done.State, done.Sent, done.Failed})
 	require.Contains(t, done.Problem, message.PropertyRetryTopic)
-	require.Equal(t, []string{"it names no topic"}, bodies(all[manage.DeadLetter](r, "/dead-letters/G")))
+	require.Equal(t, []string{"it names no topic"}, bodies(all[deadletters.DeadLetter](r, "/dead-letters/G")))
 }
 
 func TestAStepThatIsRepeatedSendsNothingTwice(t *testing.T) {
@@ -114,7 +116,7 @@ func TestAStepThatIsRepeatedSendsNothingTwice(t *testing.T) {
 	}
 	r.kill()
 	var positions []message.Position
-	for _, d := range all[manage.DeadLetter](r, "/dead-letters/G?body_limit=1") {
+	for _, d := range all[deadletters.DeadLetter](r, "/dead-letters/G?body_limit=1") {
 		positions = append(positions, message.Position(d.Position))
 	}
 	var running sync.WaitGroup
@@ -131,5 +133,5 @@ func TestAStepThatIsRepeatedSendsNothingTwice(t *testing.T) {
 		})
 	}
 	running.Wait()
-	require.Len(t, all[manage.Message](r, "/topics/%25RETRY%25G+T/messages?from=earliest&body_limit=1"), 20)
+	require.Len(t, all[browse.Message](r, "/topics/%25RETRY%25G+T/messages?from=earliest&body_limit=1"), 20)
 }

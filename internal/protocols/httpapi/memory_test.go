@@ -18,7 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/testing/testenv"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/message"
@@ -91,7 +91,7 @@ func TestLargeRequestsWaitForMemoryAndSmallOnesDoNot(t *testing.T) {
 		require.NoError(t, <-small)
 		r.awaitMemory(0, 0)
 	}
-	require.Equal(t, string(make([]byte, size)), ask[manage.Message](r, "GET "+at, "").Body)
+	require.Equal(t, string(make([]byte, size)), ask[browse.Message](r, "GET "+at, "").Body)
 }
 
 func TestAnnouncedBodyTakesNoMemory(t *testing.T) {

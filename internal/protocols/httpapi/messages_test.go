@@ -19,6 +19,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/transport/tracedata"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -35,12 +36,12 @@ func TestMessagesAreFound(t *testing.T) {
 		"from=1&queue=1": "3 5", "from=30m": "new", "until=30m&limit=4": "0 1 2 3 4 5", "key=k3": "3", "key=all&limit=2": "4 5", "key=all&from=30m": "",
 		"key=all&tag=odd": "1 3 5", "id=" + sent[2].ID: "2", "from=0&limit=1&sql=n+>+3": "4 5",
 	} {
-		require.Equal(t, want, strings.Join(bodies(all[manage.Message](r, "/topics/T/messages?"+query)), " "), query)
+		require.Equal(t, want, strings.Join(bodies(all[browse.Message](r, "/topics/T/messages?"+query)), " "), query)
 	}
-	m := ask[manage.Message](r, "GET /messages/"+at(sent[3].Ref), "")
+	m := ask[browse.Message](r, "GET /messages/"+at(sent[3].Ref), "")
 	require.Equal(t, []any{"odd", []string{"all", "k3"}, "3"}, []any{m.Tag, m.Keys, m.Properties["n"]})
-	require.Equal(t, m, ask[manage.Message](r, "GET /messages/"+m.OffsetID, ""))
-	require.Equal(t, m, ask[manage.Message](r, "GET /messages/"+m.ID+"?topic=T", ""))
+	require.Equal(t, m, ask[browse.Message](r, "GET /messages/"+m.OffsetID, ""))
+	require.Equal(t, m, ask[browse.Message](r, "GET /messages/"+m.ID+"?topic=T", ""))
 
 	r.do("POST /topics/"+message.TopicTrace+"/messages?key="+m.ID, strings.ReplaceAll("SubBefore 7 region G request "+m.ID+" 0\x02", " ", "\x01"))
 	require.Equal(t, "G", items[tracedata.TraceEvent](r, "GET /traces/"+m.ID)[0].Group)
@@ -57,9 +58,9 @@ func TestPagesOfUnevenQueuesHaveEachMessageOnceAndInOrder(t *testing.T) {
 		}
 		r.do("POST /topics/T/batch", `{"messages":[`+strings.Join(messages, ",")+"]}")
 	}
-	require.Equal(t, want, bodies(all[manage.Message](r, "/topics/T/messages?from=earliest&limit=333")))
-	require.Equal(t, want[len(want)-200:], bodies(items[manage.Message](r, "GET /topics/T/messages?limit=200")))
-	require.Equal(t, want[len(want)-130:], bodies(all[manage.Message](r, "/topics/T/messages?from=earliest&tag=t8")), "behind an empty page")
+	require.Equal(t, want, bodies(all[browse.Message](r, "/topics/T/messages?from=earliest&limit=333")))
+	require.Equal(t, want[len(want)-200:], bodies(items[browse.Message](r, "GET /topics/T/messages?limit=200")))
+	require.Equal(t, want[len(want)-130:], bodies(all[browse.Message](r, "/topics/T/messages?from=earliest&tag=t8")), "behind an empty page")
 }
 
 func TestBodiesOfAllKindsAreShownSafely(t *testing.T) {
@@ -75,10 +76,10 @@ func TestBodiesOfAllKindsAreShownSafely(t *testing.T) {
 	pack(message.FlagCompressionZSTD, "<b>", func(w io.Writer) io.WriteCloser { z, _ := zstd.NewWriter(w); return z })
 	pack(message.FlagCompressionLZ4, strings.Repeat("x", 17<<20), func(w io.Writer) io.WriteCloser { return lz4.NewWriter(w) })
 	r.classic([]byte("\xff\x00"), message.FlagCompressed, "")
-	list := items[manage.Message](r, "GET /topics/T/messages?body_limit=4")
+	list := items[browse.Message](r, "GET /topics/T/messages?body_limit=4")
 	require.Equal(t, []string{"你", "<b>", "xxxx", "\xff\x00"}, bodies(list))
 	require.Equal(t, []any{true, "zlib"}, []any{list[0].Truncated, list[3].Compression})
-	require.Equal(t, "lz4", ask[manage.Message](r, "GET /messages/"+at(list[2].Ref), "").Compression)
+	require.Equal(t, "lz4", ask[browse.Message](r, "GET /messages/"+at(list[2].Ref), "").Compression)
 	require.Equal(t, "你好", r.do("GET /messages/"+at(list[0].Ref)+"/body", ""))
 	h := r.open("GET /messages/"+at(list[1].Ref)+"/body", "").Header
 	require.Equal(t, []string{bytesType, "nosniff"}, []string{h.Get("Content-Type"), h.Get("X-Content-Type-Options")})
@@ -89,7 +90,7 @@ func TestABatchKeepsTheOrderOfEachKeyAndTellsWhatIsStored(t *testing.T) {
 	page := ask[manage.Page[messaging.Outcome]](r, "POST /topics/T/batch",
 		`{"messages":[{"body":"0","order_key":"a"},{"body":"1","order_key":"b"},{"body_base64":"Mg==","order_key":"a"},{"body":"3","delay_ms":3600000}]}`)
 	for i, o := range page.Items {
-		m := ask[manage.Message](r, "GET /messages/"+at(o.Sent.Ref), "")
+		m := ask[browse.Message](r, "GET /messages/"+at(o.Sent.Ref), "")
 		require.Equal(t, []any{fmt.Sprint(i), o.Sent.ID, o.Sent.Offset}, []any{m.Body, m.ID, m.Offset})
 	}
 	require.Equal(t, 'a'%8, ask[messaging.Sent](r, "POST /topics/T/messages?order_key=a", "4").Queue, "as Java's SelectMessageQueueByHash")
@@ -137,9 +138,9 @@ func TestATopicIsFollowedAndResumed(t *testing.T) {
 	l := r.listen("/topics/T/events?tag=odd")
 	r.do("POST /topics/T/messages?tag=even", "other")
 	r.do("POST /topics/T/messages?tag=odd", "a\n\nevent: b")
-	require.Equal(t, "a\n\nevent: b", hear[manage.Message](l, "message").Body)
+	require.Equal(t, "a\n\nevent: b", hear[browse.Message](l, "message").Body)
 	r.do("POST /topics/T/messages?tag=odd", "missed")
-	require.Equal(t, "missed", hear[manage.Message](r.listen("/topics/T/events?tag=odd", "Last-Event-ID", l.last["id"]), "message").Body)
+	require.Equal(t, "missed", hear[browse.Message](r.listen("/topics/T/events?tag=odd", "Last-Event-ID", l.last["id"]), "message").Body)
 	require.Equal(t, 5, strings.Count(r.do("GET /topics/T/events?from=earliest&for=1ms", ""), "event: message"))
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -186,10 +187,10 @@ func TestAKeyWithSpacesFindsExactlyItsMessages(t *testing.T) {
 	for _, keys := range []string{"John Smith", "Smith John", "John Smith Junior", "Ann Smith", "John"} {
 		r.do("POST /topics/T/messages?key="+strings.ReplaceAll(keys, " ", "&key="), keys) // stored as Kafka's key is
 	}
-	require.Equal(t, []string{"John Smith"}, bodies(items[manage.Message](r, "GET /topics/T/messages?limit=1&key=John+Smith")))
-	require.Equal(t, []string{"John Smith"}, bodies(items[manage.Message](r, "GET /messages?limit=1&key=John+Smith")))
-	require.Len(t, items[manage.Message](r, "GET /topics/T/messages?key=John"), 4)
-	found, err := r.api.opts.Manage.FindIDOrKey(t.Context(), &broker.Caller{Identity: broker.Identity{Role: broker.Viewer}}, "John Smith")
+	require.Equal(t, []string{"John Smith"}, bodies(items[browse.Message](r, "GET /topics/T/messages?limit=1&key=John+Smith")))
+	require.Equal(t, []string{"John Smith"}, bodies(items[browse.Message](r, "GET /messages?limit=1&key=John+Smith")))
+	require.Len(t, items[browse.Message](r, "GET /topics/T/messages?key=John"), 4)
+	found, err := r.api.opts.Browse.FindIDOrKey(t.Context(), &broker.Caller{Identity: broker.Identity{Role: broker.Viewer}}, "John Smith")
 	require.NoError(t, err)
 	require.Len(t, found.Items, 1)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/metaqtest"
 )
 
@@ -31,10 +31,10 @@ func TestAResendSurvivesTheDeathOfItsLeaders(t *testing.T) {
 	require.Len(t, list[any](n, "/messages?key=k&limit=1000"), 6*each, "originals and dead letters of all shards")
 	require.Len(t, list[any](n, "/topics/T/search?text=5&limit=4"), 3*15)
 
-	job := call[manage.Resend](n, "POST /dead-letters/G/resend", object{"rate": 100})
+	job := call[deadletters.Resend](n, "POST /dead-letters/G/resend", object{"rate": 100})
 	reaches := func(sent int64) {
 		until(t, "the resend goes on", func() bool {
-			return n.Do(t.Context(), "GET", "/resends/"+job.ID, nil, &job) == nil && (job.Sent >= sent || job.State != manage.ResendRunning)
+			return n.Do(t.Context(), "GET", "/resends/"+job.ID, nil, &job) == nil && (job.Sent >= sent || job.State != deadletters.ResendRunning)
 		})
 	}
 	for _, sent := range []int64{10, 90} {
@@ -50,7 +50,7 @@ func TestAResendSurvivesTheDeathOfItsLeaders(t *testing.T) {
 		victim.Restart()
 	}
 	reaches(3*each + 1)
-	require.Equal(t, []any{manage.ResendDone, int64(3 * each), int64(0)}, []any{job.State, job.Sent, job.Failed})
+	require.Equal(t, []any{deadletters.ResendDone, int64(3 * each), int64(0)}, []any{job.State, job.Sent, job.Failed})
 	c.WaitHealthy()
 	copies := map[string]int{}
 	for _, m := range c.Messages("%RETRY%G+T") {
@@ -61,7 +61,7 @@ func TestAResendSurvivesTheDeathOfItsLeaders(t *testing.T) {
 		require.Equal(t, 1, count, body)
 	}
 	until(t, "none is new", func() bool {
-		groups, err := apiclient.All[manage.DeadLetterCount](t.Context(), &n.Client, "/dead-letters?state=all", 0)
-		return err == nil && groups[0] == manage.DeadLetterCount{Group: "G", Resent: 3 * each}
+		groups, err := apiclient.All[deadletters.DeadLetterCount](t.Context(), &n.Client, "/dead-letters?state=all", 0)
+		return err == nil && groups[0] == deadletters.DeadLetterCount{Group: "G", Resent: 3 * each}
 	})
 }

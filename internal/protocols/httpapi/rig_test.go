@@ -23,6 +23,8 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/testing/conformance"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -50,7 +52,7 @@ func start(t testing.TB, change ...func(*Options)) *rig {
 	for _, f := range change {
 		f(&o)
 	}
-	running.Go(func() { o.Manage.RunResends(t.Context()) })
+	running.Go(func() { o.DeadLetters.RunResends(t.Context()) })
 	r.b, r.api = b, New(o)
 	r.server = httptest.NewServer(r.api)
 	t.Cleanup(func() {
@@ -66,7 +68,11 @@ func optionsOn(shards leader.Options, maxMessageBytes int) Options {
 	router := leader.New(shards)
 	m := manage.New(router, manage.Options{})
 	g := gateway.New(gateway.Options{Router: router, Host: func(string) netip.AddrPort { return conformance.StoreHost }})
-	return Options{Router: router, Manage: m, Messaging: messaging.New(g, m), Config: Config{MaxMessageBytes: maxMessageBytes}}
+	b := browse.New(router, m)
+	return Options{
+		Router: router, Manage: m, Messaging: messaging.New(g, m, b), Config: Config{MaxMessageBytes: maxMessageBytes},
+		Browse: b, DeadLetters: deadletters.New(router, m, b),
+	}
 }
 
 // pass moves the broker's clock.

@@ -23,6 +23,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/testing/conformance"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -119,7 +120,7 @@ func (c *overHTTP) sendBatch(ctx context.Context, r *sending.Request) (sent send
 	var in batch
 	members := message.NewBatchReader(r.Body)
 	for _, body, properties, ok := members.Next(); ok; _, body, properties, ok = members.Next() {
-		o := messaging.Outgoing{BodyBase64: body, Queue: &r.QueueID, Properties: manage.MessageOf("", &message.Record{Properties: properties}, 0).Properties}
+		o := messaging.Outgoing{BodyBase64: body, Queue: &r.QueueID, Properties: browse.MessageOf("", &message.Record{Properties: properties}, 0).Properties}
 		in.Body.Messages = append(in.Body.Messages, o)
 	}
 	var page manage.Page[messaging.Outcome]

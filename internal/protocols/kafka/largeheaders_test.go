@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
 	"github.com/metaqio/metaq/internal/transport/protocol"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -103,7 +103,7 @@ func TestAClassicClientIsToldWhatWasLeftOut(t *testing.T) {
 	pulled, err := tool.Pull(t.Context(), admin.Queue{Topic: "t", Broker: "broker-a"}, 4, 1, "*", 0)
 	require.NoError(t, err)
 	require.Equal(t, string(trace), pulled.Messages[0].Properties["trace"])
-	var shown manage.Message
+	var shown browse.Message
 	require.NoError(t, r.api(http.MethodGet, fmt.Sprint("/messages/broker-a/", second.Position), nil, &shown))
 	require.Equal(t, []int{len(large), 40_000}, []int{shown.Size, len(shown.Properties["trace"])})
 

@@ -211,6 +211,8 @@ var layers = []layerRule{
 	{path: "internal/usecases/alarm/notify", layer: 6, sublayer: 11},
 	{path: "internal/usecases/backup", layer: 6, sublayer: 12},
 	{path: "internal/tools/archive", layer: 6, sublayer: 13, onlyBy: "cmd internal/tools/restore test/torture"},
+	{path: "internal/usecases/browse", layer: 6, sublayer: 13},
+	{path: "internal/usecases/deadletters", layer: 6, sublayer: 14},
 	{path: "internal/usecases/messaging", layer: 6, sublayer: 14},
 	{path: "internal/usecases/alarm", layer: 6, sublayer: 14},
 	{path: "internal/usecases/limiting", layer: 6, sublayer: 14},

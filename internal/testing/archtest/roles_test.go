@@ -17,14 +17,14 @@ var roleInCode = regexp.MustCompile(`\b(broker|admission)\.(Viewer|Developer|Ope
 
 // mayNameRoles are the files in which a role is data, and decides no request.
 var mayNameRoles = map[string]string{
-	"internal/broker/broker.go":              "aliases",
-	"internal/usecases/access/recover.go":    "makes an administrator",
-	"internal/usecases/access/service.go":    "keeps the last administrator",
-	"internal/usecases/access/signon.go":     "whether a sign-in lowers a role",
-	"internal/usecases/access/tokens.go":     "the default scope",
-	"internal/usecases/access/users.go":      "the first user",
-	"internal/usecases/approval/resource.go": "the server's own identity",
-	"internal/usecases/manage/resendrun.go":  "the server's own identity",
+	"internal/broker/broker.go":                  "aliases",
+	"internal/usecases/access/recover.go":        "makes an administrator",
+	"internal/usecases/access/service.go":        "keeps the last administrator",
+	"internal/usecases/access/signon.go":         "whether a sign-in lowers a role",
+	"internal/usecases/access/tokens.go":         "the default scope",
+	"internal/usecases/access/users.go":          "the first user",
+	"internal/usecases/approval/resource.go":     "the server's own identity",
+	"internal/usecases/deadletters/resendrun.go": "the server's own identity",
 }
 
 func checkRoles(shown string, src []byte) []string {

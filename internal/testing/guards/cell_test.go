@@ -12,6 +12,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -25,7 +26,7 @@ type cell struct {
 
 	wait   time.Duration // of a request that can wait for messages
 	began  chan struct{} // closed by a request that waits without the shard's gauge counting it
-	stored manage.Message
+	stored browse.Message
 	handle string // by which the way names the message: a receipt, a recall handle, a transaction's ID
 
 	answer  string
@@ -112,7 +113,7 @@ func answers(text string) func(*cell) bool {
 
 // find returns the newest copy of the cell's message in a topic.
 func (c *cell) find(topic string) (found bool) {
-	var page manage.Page[manage.Message]
+	var page manage.Page[browse.Message]
 	c.set("GET", "/messages?key={id}", nil, &page)
 	for _, m := range page.Items {
 		if m.Topic == topic && m.Shard == shard {

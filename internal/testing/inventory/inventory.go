@@ -51,7 +51,7 @@ var Kinds = []Kind{
 		"KindPop", "KindAckPops", "KindHidePop", "KindEndPops", "KindReturnPops", "KindPopFIFO", "KindRequeuePop", "KindFilterQueued", "KindRenewPops",
 		"KindPostponePop", "KindOwnQueues",
 	}},
-	{"Dead letters", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"letters.pageTable", "letters.progressTable", "manage.resendTable"}},
+	{"Dead letters", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"letters.pageTable", "letters.progressTable", "deadletters.resendTable"}},
 	{"Offsets", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindCommitOffsets", "KindResetOffsets", "KindDeleteOffsets"}},
 	{"Sequences", fates{Kept, Dropped, Kept, Dropped, Kept, Kept, Dropped}, []string{"KindProducerBatch"}},
 	{"Spools", fates{Blocks, Kept, Kept, Kept, Dropped, Held, Held}, []string{"node+spool", "spooled.spools", "spooling.discardedTable"}},

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -15,7 +16,7 @@ func (s *Step) isFailure() bool {
 }
 
 // addErrors gives failed steps the errors that their copies carry. It reads the copies as the caller, who may see only the kinds of errors.
-func (j *Journey) addErrors(ctx context.Context, m *manage.Service, c *broker.Caller, asked manage.Ref) {
+func (j *Journey) addErrors(ctx context.Context, b *browse.Service, c *broker.Caller, asked manage.Ref) {
 	failures := map[manage.Ref]*Step{}
 	for _, p := range j.Groups {
 		for i := range p.Steps {
@@ -27,12 +28,12 @@ func (j *Journey) addErrors(ctx context.Context, m *manage.Service, c *broker.Ca
 	if len(failures) == 0 {
 		return
 	}
-	var copies []manage.Message // a step whose copy cannot be read has no error, and still names the copy
-	if own, err := m.Message(ctx, c, asked); err == nil {
+	var copies []browse.Message // a step whose copy cannot be read has no error, and still names the copy
+	if own, err := b.Message(ctx, c, asked); err == nil {
 		copies = append(copies, own)
 	}
 	if j.ID != "" {
-		found, _ := m.FindMessages(ctx, c, manage.FindQuery{ID: j.ID, Limit: manage.MaxLimit, BodyLimit: 1})
+		found, _ := b.FindMessages(ctx, c, browse.FindQuery{ID: j.ID, Limit: manage.MaxLimit, BodyLimit: 1})
 		copies = append(copies, found.Items...)
 	}
 	for _, found := range copies {

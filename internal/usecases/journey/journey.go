@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/transport/tracedata"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -84,7 +85,7 @@ type Step struct {
 }
 
 // Of tells a viewer the journey of a message. It reads the disk, within the budget of searches.
-func Of(ctx context.Context, m *manage.Service, c *broker.Caller, q Query) (Journey, error) {
+func Of(ctx context.Context, m *manage.Service, b *browse.Service, c *broker.Caller, q Query) (Journey, error) {
 	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
 		return Journey{}, err
 	}
@@ -93,11 +94,11 @@ func Of(ctx context.Context, m *manage.Service, c *broker.Caller, q Query) (Jour
 	if err != nil {
 		return j, err
 	}
-	j.addErrors(ctx, m, c, q.Ref)
+	j.addErrors(ctx, b, c, q.Ref)
 	if j.ID == "" {
 		return j, nil
 	}
-	events, _ := m.Trace(ctx, c, j.ID, "") // traces are a bonus: clients drop them freely, too
+	events, _ := b.Trace(ctx, c, j.ID, "") // traces are a bonus: clients drop them freely, too
 	for i := range j.Groups {
 		j.Groups[i].addTraces(events)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker/observe/search"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -17,9 +18,9 @@ const (
 	searchBytes = 8 << 20
 )
 
-var states = map[manage.TrackState]Kind{
-	manage.TrackConsumed: Passed, manage.TrackFiltered: Filtered, manage.TrackPulled: InFlight, manage.TrackNotYet: Waiting,
-	manage.TrackOffline: NoConsumer, manage.TrackBroadcasting: Broadcast, manage.TrackUncommitted: Uncommitted,
+var states = map[browse.TrackState]Kind{
+	browse.TrackConsumed: Passed, browse.TrackFiltered: Filtered, browse.TrackPulled: InFlight, browse.TrackNotYet: Waiting,
+	browse.TrackOffline: NoConsumer, browse.TrackBroadcasting: Broadcast, browse.TrackUncommitted: Uncommitted,
 }
 
 // inquiry collects a journey at a shard's leader.
@@ -178,7 +179,7 @@ func (in *inquiry) state(group string, r *message.Record) Step {
 		}
 		return Step{Kind: RetryPending, Time: moment(waiting.Timers[0].Due)}
 	}
-	step := Step{Kind: states[in.shard.Track(group, r)]}
+	step := Step{Kind: states[browse.Track(in.shard, group, r)]}
 	if queues := a.Backlog(group, string(r.Topic)); step.Kind == InFlight && int(r.QueueID) < len(queues) {
 		step.Client = queues[r.QueueID].Client
 	}

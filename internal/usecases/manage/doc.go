@@ -4,6 +4,5 @@
 // The brokers audit the changes. Lists name the shards that did not answer; a change fails if one does not,
 // and can be repeated.
 //
-// Use cases run on the leader of the control shard, which has the alarms and samples in memory and runs the resends. Messages are listed in
-// the order of the log, so a cursor is one position for each shard, however many queues there are.
+// Use cases run on the leader of the control shard, which has the alarms and samples in memory.
 package manage

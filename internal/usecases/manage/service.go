@@ -48,8 +48,7 @@ type Service struct {
 	catalog  *broker.Broker // this node's broker of the control shard
 	changing chan struct{}  // taken by who reads a configuration to change it
 
-	startingResend sync.Mutex // held from checking the limits of resends until the new one is stored
-	importing      sync.Mutex // held while an import begins or is abandoned
+	importing sync.Mutex // held while an import begins or is abandoned
 
 	changingTakeover sync.Mutex
 }

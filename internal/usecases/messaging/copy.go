@@ -20,7 +20,7 @@ var ofFirstSend = []string{
 
 // SendCopy sends the body and properties of a stored message to its topic again, with a new id and without delay.
 func (s *Service) SendCopy(ctx context.Context, c *broker.Caller, at manage.Ref) (Sent, error) {
-	old, err := s.manage.WholeMessage(ctx, c, at)
+	old, err := s.browse.WholeMessage(ctx, c, at)
 	switch {
 	case err != nil:
 		return Sent{}, err

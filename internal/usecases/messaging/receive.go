@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -32,12 +32,12 @@ type Receive struct {
 // Delivery is a message that was received.
 type Delivery struct {
 	Receipt string `json:"receipt" doc:"By which it is acknowledged."`
-	manage.Message
+	browse.Message
 }
 
 // Request is the broker's form of the request.
 func (r *Receive) Request() (*popping.Request, error) {
-	kind, text, err := manage.Expression(r.Tag, r.SQL)
+	kind, text, err := browse.Expression(r.Tag, r.SQL)
 	return &popping.Request{
 		Group: []byte(r.Group), Topic: []byte(r.Topic), QueueID: queueOrAny(r.Queue), Max: r.Max, Invisible: r.Invisible.Milliseconds(), Wait: r.Wait,
 		FromEnd: r.FromLatest, ExpressionType: kind, Expression: text, Order: r.Ordered, Attempt: []byte(r.Attempt),
@@ -49,7 +49,7 @@ func Deliveries(ctx context.Context, got broker.Received, group string, conf *br
 	if err := got.Limit(group, conf); err != nil {
 		return nil, err
 	}
-	described, err := manage.Describe(ctx, len(got.Messages), func(i int) (string, *message.Record) {
+	described, err := browse.Describe(ctx, len(got.Messages), func(i int) (string, *message.Record) {
 		one := got.Messages[i]
 		one.Record.ReconsumeTimes = one.Attempts
 		return string(one.Receipt.Broker), &one.Record

@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/timers"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/gateway"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -15,11 +16,14 @@ import (
 type Service struct {
 	gateway *gateway.Gateway
 	manage  *manage.Service
+	browse  *browse.Service
 	catalog *broker.Broker
 }
 
-// New makes a service. m finds the messages that are copied.
-func New(g *gateway.Gateway, m *manage.Service) *Service { return &Service{g, m, g.Catalog()} }
+// New makes a service. b finds the messages that are copied.
+func New(g *gateway.Gateway, m *manage.Service, b *browse.Service) *Service {
+	return &Service{g, m, b, g.Catalog()}
+}
 
 // open admits a caller before its request is looked at. The leader of the shard decides again.
 func (s *Service) open(c *broker.Caller, action admission.Action, on admission.Resource) (*gateway.Session, error) {

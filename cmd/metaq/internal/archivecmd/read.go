@@ -24,7 +24,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/names"
 	"github.com/metaqio/metaq/internal/base/objectstore"
 	"github.com/metaqio/metaq/internal/storage/object"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -130,7 +130,7 @@ func (r *reader) read(ctx context.Context, from objectstore.Place, name string) 
 				continue
 			}
 			r.printed[hash] = record.Position
-			if err := cli.WriteJSONLine(r.out, manage.MessageOf(t.Shard, &record, math.MaxInt32)); err != nil {
+			if err := cli.WriteJSONLine(r.out, browse.MessageOf(t.Shard, &record, math.MaxInt32)); err != nil {
 				return err
 			}
 		}

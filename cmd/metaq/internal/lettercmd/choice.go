@@ -15,6 +15,8 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -24,7 +26,7 @@ var errNoStates = errors.New("this needs a MetaQ server that keeps the states of
 type choice struct {
 	group string
 	ids   []string
-	manage.DeadLetterFilter
+	deadletters.DeadLetterFilter
 }
 
 func choiceFlags(cmd *cobra.Command) *choice {
@@ -47,7 +49,7 @@ func (c *choice) stateFlag(cmd *cobra.Command) {
 // parse checks the flags, and turns ages into times.
 func (c *choice) parse(ids []string) (err error) {
 	c.ids, c.State = ids, cmp.Or(c.State, string(letters.New))
-	if !slices.Contains([]letters.State{letters.New, letters.Resent, letters.Dismissed, manage.AllStates}, letters.State(c.State)) {
+	if !slices.Contains([]letters.State{letters.New, letters.Resent, letters.Dismissed, browse.AllStates}, letters.State(c.State)) {
 		return cli.Usagef("--state is %q: it is new, resent, dismissed or all", c.State)
 	}
 	if slices.Contains(ids, "") {
@@ -78,7 +80,7 @@ func (c *choice) path(verb ...any) string {
 }
 
 // list gets up to limit letters (0: all) that pass a filter, with the start of their bodies.
-func (c *choice) list(ctx context.Context, api *cli.UseCases, f manage.DeadLetterFilter, bodyLimit, limit int) ([]manage.DeadLetter, error) {
+func (c *choice) list(ctx context.Context, api *cli.UseCases, f deadletters.DeadLetterFilter, bodyLimit, limit int) ([]deadletters.DeadLetter, error) {
 	query := url.Values{"limit": {fmt.Sprint(min(cmp.Or(limit, manage.MaxLimit), manage.MaxLimit))}, "body_limit": {fmt.Sprint(bodyLimit)}}
 	for name, value := range map[string]string{
 		"state": f.State, "as_of": f.AsOf, "id": f.ID, "from": f.From, "until": f.Until, "topic": f.Topic, "reason": f.Reason, "key": f.Key, "tag": f.Tag,
@@ -88,11 +90,11 @@ func (c *choice) list(ctx context.Context, api *cli.UseCases, f manage.DeadLette
 			query.Set(name, value)
 		}
 	}
-	return apiclient.All[manage.DeadLetter](ctx, api, c.path()+"?"+query.Encode(), limit)
+	return apiclient.All[deadletters.DeadLetter](ctx, api, c.path()+"?"+query.Encode(), limit)
 }
 
 // find gets the chosen letters. A message that has died several times has one ID: with onlyNewest, only its last letter is taken.
-func (c *choice) find(ctx context.Context, api *cli.UseCases, onlyNewest bool) (found []manage.DeadLetter, _ error) {
+func (c *choice) find(ctx context.Context, api *cli.UseCases, onlyNewest bool) (found []deadletters.DeadLetter, _ error) {
 	if len(c.ids) == 0 {
 		found, err := c.list(ctx, api, c.DeadLetterFilter, 1, 0)
 		if err == nil && len(found) == 0 {
@@ -102,7 +104,7 @@ func (c *choice) find(ctx context.Context, api *cli.UseCases, onlyNewest bool) (
 	}
 	for _, id := range c.ids {
 		f := c.DeadLetterFilter
-		f.ID, f.State, f.AsOf = id, manage.AllStates, ""
+		f.ID, f.State, f.AsOf = id, browse.AllStates, ""
 		all, err := c.list(ctx, api, f, 1, 0)
 		if err != nil {
 			return nil, err
@@ -114,11 +116,11 @@ func (c *choice) find(ctx context.Context, api *cli.UseCases, onlyNewest bool) (
 		if onlyNewest {
 			all = all[len(all)-1:]
 		}
-		if all = slices.DeleteFunc(all, func(d manage.DeadLetter) bool { return c.State != manage.AllStates && c.State != string(d.State) }); len(all) == 0 {
+		if all = slices.DeleteFunc(all, func(d deadletters.DeadLetter) bool { return c.State != browse.AllStates && c.State != string(d.State) }); len(all) == 0 {
 			return nil, fmt.Errorf("dead letter %s of group %s is %s, not %s; `metaq dead-letter resend --state %[3]s` sends it again", id, c.group, last.State, c.State)
 		}
 		for _, d := range all {
-			if !slices.ContainsFunc(found, func(o manage.DeadLetter) bool { return o.Ref == d.Ref }) {
+			if !slices.ContainsFunc(found, func(o deadletters.DeadLetter) bool { return o.Ref == d.Ref }) {
 				found = append(found, d)
 			}
 		}
@@ -127,12 +129,12 @@ func (c *choice) find(ctx context.Context, api *cli.UseCases, onlyNewest bool) (
 }
 
 // selections returns the requests that cover the letters which find has returned.
-func (c *choice) selections(found []manage.DeadLetter) (list []manage.DeadLetterSelection) {
+func (c *choice) selections(found []deadletters.DeadLetter) (list []deadletters.DeadLetterSelection) {
 	if len(c.ids) == 0 && len(found) > 0 {
-		return []manage.DeadLetterSelection{{DeadLetterFilter: c.DeadLetterFilter}}
+		return []deadletters.DeadLetterSelection{{DeadLetterFilter: c.DeadLetterFilter}}
 	}
 	for some := range slices.Chunk(found, manage.MaxLimit) {
-		sel := manage.DeadLetterSelection{DeadLetterFilter: manage.DeadLetterFilter{State: c.State}}
+		sel := deadletters.DeadLetterSelection{DeadLetterFilter: deadletters.DeadLetterFilter{State: c.State}}
 		for _, d := range some {
 			sel.Letters = append(sel.Letters, d.Ref)
 		}
@@ -146,9 +148,9 @@ func (c *choice) pin(ctx context.Context, api *cli.UseCases) error {
 	if api == nil {
 		return errNoStates
 	}
-	request := manage.ResendRequest{DryRun: true}
+	request := deadletters.ResendRequest{DryRun: true}
 	request.State = c.State
-	var dry manage.Resend
+	var dry deadletters.Resend
 	err := api.Do(ctx, http.MethodPost, c.path("resend"), request, &dry)
 	switch {
 	case cli.Unserved(err):
@@ -161,11 +163,11 @@ func (c *choice) pin(ctx context.Context, api *cli.UseCases) error {
 }
 
 // nowIn returns those of the letters from find that are now in a state. It asks only for their IDs or their span of time, not for all old letters.
-func (c *choice) nowIn(ctx context.Context, api *cli.UseCases, found []manage.DeadLetter, state letters.State) ([]manage.DeadLetter, error) {
+func (c *choice) nowIn(ctx context.Context, api *cli.UseCases, found []deadletters.DeadLetter, state letters.State) ([]deadletters.DeadLetter, error) {
 	if len(found) == 0 {
 		return nil, nil
 	}
-	byTime := func(a, b manage.DeadLetter) int { return a.Stored.Compare(b.Stored) }
+	byTime := func(a, b deadletters.DeadLetter) int { return a.Stored.Compare(b.Stored) }
 	f, ids := c.DeadLetterFilter, c.ids
 	f.State = string(state)
 	if len(ids) == 0 {
@@ -182,5 +184,5 @@ func (c *choice) nowIn(ctx context.Context, api *cli.UseCases, found []manage.De
 			has[d.Ref] = true
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(found), func(d manage.DeadLetter) bool { return !has[d.Ref] }), nil
+	return slices.DeleteFunc(slices.Clone(found), func(d deadletters.DeadLetter) bool { return !has[d.Ref] }), nil
 }

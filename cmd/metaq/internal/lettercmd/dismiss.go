@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 )
 
 func newDismiss() *cobra.Command {
@@ -59,11 +59,11 @@ func newDismiss() *cobra.Command {
 }
 
 // dismiss returns those of the letters that are dismissed afterwards.
-func (c *choice) dismiss(ctx context.Context, cmd *cobra.Command, api *cli.UseCases, found []manage.DeadLetter) (_ []manage.DeadLetter, err error) {
+func (c *choice) dismiss(ctx context.Context, cmd *cobra.Command, api *cli.UseCases, found []deadletters.DeadLetter) (_ []deadletters.DeadLetter, err error) {
 	var dismissed int64
 	for _, sel := range c.selections(found) {
-		var done manage.Dismissal
-		if err := api.Do(ctx, http.MethodPost, c.path("dismiss"), manage.DismissRequest{DeadLetterSelection: sel}, &done); err != nil {
+		var done deadletters.Dismissal
+		if err := api.Do(ctx, http.MethodPost, c.path("dismiss"), deadletters.DismissRequest{DeadLetterSelection: sel}, &done); err != nil {
 			return nil, err
 		}
 		dismissed += done.Dismissed

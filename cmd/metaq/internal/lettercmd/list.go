@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 )
 
 // previewBytes is how much of a body a table shows.
@@ -34,7 +34,7 @@ func newList() *cobra.Command {
 			return err
 		case *limit < 0:
 			return cli.Usagef("--limit must not be negative")
-		case c.group == "" && c.DeadLetterFilter != (manage.DeadLetterFilter{State: c.State}):
+		case c.group == "" && c.DeadLetterFilter != (deadletters.DeadLetterFilter{State: c.State}):
 			return cli.Usagef("filters other than --state need --group")
 		}
 		return run(cmd, server, func(ctx context.Context, _ *admin.Client, api *cli.UseCases) error {
@@ -63,7 +63,7 @@ func first[T any](cmd *cobra.Command, list []T, limit int) []T {
 }
 
 func listGroups(ctx context.Context, cmd *cobra.Command, api *cli.UseCases, output cli.Format, state string, limit int) error {
-	groups, err := apiclient.All[manage.DeadLetterCount](ctx, api, "/dead-letters?state="+state, oneMore(limit))
+	groups, err := apiclient.All[deadletters.DeadLetterCount](ctx, api, "/dead-letters?state="+state, oneMore(limit))
 	if err != nil {
 		return err
 	}

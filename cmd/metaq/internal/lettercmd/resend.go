@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -29,7 +29,7 @@ type row struct {
 	To     string `json:"to,omitempty"` // the retry topic that has the copy; empty in a dry run
 }
 
-func rowsOf(list []manage.DeadLetter, routes []letters.ResendRoute) []row {
+func rowsOf(list []deadletters.DeadLetter, routes []letters.ResendRoute) []row {
 	to := map[string][]string{}
 	for _, r := range routes {
 		if !slices.Contains(to[r.Topic], r.To) {
@@ -96,7 +96,7 @@ func (r *resend) run(ctx context.Context, c *admin.Client, api *cli.UseCases) er
 	if goOn, err := r.confirm(rowsOf(found, nil)); !goOn {
 		return err
 	}
-	var all manage.Resend
+	var all deadletters.Resend
 	for _, sel := range r.selections(found) {
 		job, err := r.runJob(ctx, api, sel)
 		if err != nil {
@@ -128,17 +128,17 @@ func (r *resend) confirm(rows []row) (goOn bool, _ error) {
 }
 
 // runJob starts a resend in the server, and follows it to its end.
-func (r *resend) runJob(ctx context.Context, api *cli.UseCases, sel manage.DeadLetterSelection) (job manage.Resend, _ error) {
+func (r *resend) runJob(ctx context.Context, api *cli.UseCases, sel deadletters.DeadLetterSelection) (job deadletters.Resend, _ error) {
 	// Not repeated: a second job for letters that are not new would send them again.
-	if err := api.Client.Do(ctx, http.MethodPost, r.path("resend"), manage.ResendRequest{DeadLetterSelection: sel, Rate: r.rate}, &job); err != nil {
+	if err := api.Client.Do(ctx, http.MethodPost, r.path("resend"), deadletters.ResendRequest{DeadLetterSelection: sel, Rate: r.rate}, &job); err != nil {
 		return job, err
 	}
 	status, path := cli.NewStatusLine(r.cmd), cli.Path("resends", job.ID)
 	defer status.Clear()
-	for pause := 10 * time.Millisecond; job.State == manage.ResendRunning; pause = min(2*pause, 250*time.Millisecond) {
+	for pause := 10 * time.Millisecond; job.State == deadletters.ResendRunning; pause = min(2*pause, 250*time.Millisecond) {
 		status.Set("%s %d sent %s", cli.Bar(float64(job.Examined)/float64(max(job.Total, 1))), job.Sent, cli.Escape(job.Waiting))
 		period.Sleep(ctx, pause)
-		var next manage.Resend
+		var next deadletters.Resend
 		err := api.Do(ctx, http.MethodGet, path, nil, &next)
 		if ctx.Err() != nil {
 			if err = api.Do(context.WithoutCancel(ctx), http.MethodDelete, path, nil, nil); err == nil {
@@ -150,7 +150,7 @@ func (r *resend) runJob(ctx context.Context, api *cli.UseCases, sel manage.DeadL
 		}
 		job = next
 	}
-	if job.State != manage.ResendDone {
+	if job.State != deadletters.ResendDone {
 		return job, fmt.Errorf("the resend has ended after %s: %s", cli.Counted(job.Sent, "dead letter"), cmp.Or(job.Problem, job.State))
 	}
 	return job, nil

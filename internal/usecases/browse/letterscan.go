@@ -1,4 +1,4 @@
-package manage
+package browse
 
 import (
 	"context"
@@ -9,22 +9,23 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
 // AllStates stands for any state of a dead letter.
 const AllStates = "all"
 
-// onlyState is the state that a scan of dead letters is limited to; empty if there is none.
-func (q *scan) onlyState() letters.State {
+// OnlyState is the state that a scan of dead letters is limited to; empty if there is none.
+func (q *Scan) OnlyState() letters.State {
 	if q.State == AllStates {
 		return ""
 	}
 	return letters.State(q.State)
 }
 
-// check refuses a malformed scan, which only another node can send. q may be nil.
-func (q *scan) check() error {
+// Check refuses a malformed scan, which only another node can send. q may be nil.
+func (q *Scan) Check() error {
 	switch {
 	case q == nil:
 		return invalid("the request has no scan")
@@ -34,22 +35,22 @@ func (q *scan) check() error {
 	return nil
 }
 
-// read calls visit with each message of a shard that the scan wants, until visit returns false. The state is empty unless the scan is for dead letters.
-func (q *scan) read(ctx context.Context, s Shard, meter *memory.Meter, visit func(*message.Record, letters.State) bool) (admin.Scanned, error) {
-	if err := q.check(); err != nil {
+// Read calls visit with each message of a shard that the scan wants, until visit returns false. The state is empty unless the scan is for dead letters.
+func (q *Scan) Read(ctx context.Context, s manage.Shard, meter *memory.Meter, visit func(*message.Record, letters.State) bool) (admin.Scanned, error) {
+	if err := q.Check(); err != nil {
 		return admin.Scanned{}, err
 	}
 	a, err := q.at(s)
 	if err == nil && q.State != "" {
-		a.State = q.onlyState()
-		a.Letters, err = s.admin().Letters().Read(q.Topic[len(message.DLQPrefix):])
+		a.State = q.OnlyState()
+		a.Letters, err = s.Admin(s.Caller).Letters().Read(q.Topic[len(message.DLQPrefix):])
 	}
 	if err != nil {
 		return admin.Scanned{}, err
 	}
 	ended, body := false, bodyFilter{text: []byte(q.Body), field: q.BodyField, meter: meter}
 	each := func(r *message.Record) bool {
-		if ended = q.End.Kind == AtTime && r.StoreTime >= q.End.At; ended || !q.wants(s, r) || !body.matches(r) {
+		if ended = q.End.Kind == manage.AtTime && r.StoreTime >= q.End.At; ended || !q.wants(s, r) || !body.matches(r) {
 			return !ended && !body.spent()
 		}
 		var state letters.State
@@ -62,17 +63,17 @@ func (q *scan) read(ctx context.Context, s Shard, meter *memory.Meter, visit fun
 	if q.State != "" && (q.ID != "" || len(q.Letters) > 0) {
 		res, err = q.readNamed(ctx, s, a, each)
 	} else {
-		res, err = s.admin().Scan(ctx, a, each)
+		res, err = s.Admin(s.Caller).Scan(ctx, a, each)
 	}
 	res.More = res.More && !ended
 	return res, err
 }
 
 // readNamed is [admin.Admin.Scan] for dead letters that are named by position or ID. It reads no others.
-func (q *scan) readNamed(ctx context.Context, s Shard, a *admin.Scan, visit func(*message.Record) bool) (admin.Scanned, error) {
+func (q *Scan) readNamed(ctx context.Context, s manage.Shard, a *admin.Scan, visit func(*message.Record) bool) (admin.Scanned, error) {
 	res := admin.Scanned{Next: max(a.From, s.Broker.Shard().Applied())}
 	if len(a.Letters) == 0 {
-		return res, NoTopic(q.Topic)
+		return res, manage.NoTopic(q.Topic)
 	}
 	positions, err := q.namedPositions(ctx, s)
 	if err != nil {
@@ -96,7 +97,7 @@ func (q *scan) readNamed(ctx context.Context, s Shard, a *admin.Scan, visit func
 			return res, err
 		}
 		letter := letters.LetterOf(r)
-		stored, err := s.admin().Letters().Has(a.Letters, letter)
+		stored, err := s.Admin(s.Caller).Letters().Has(a.Letters, letter)
 		if err != nil {
 			return res, err
 		}
@@ -109,7 +110,7 @@ func (q *scan) readNamed(ctx context.Context, s Shard, a *admin.Scan, visit func
 }
 
 // namedPositions returns the positions of the selected letters in a shard, or else of those with the ID, in ascending order.
-func (q *scan) namedPositions(ctx context.Context, s Shard) (positions []message.Position, _ error) {
+func (q *Scan) namedPositions(ctx context.Context, s manage.Shard) (positions []message.Position, _ error) {
 	for _, ref := range q.Letters {
 		if ref.Shard == s.Name {
 			positions = append(positions, message.Position(ref.Position))
@@ -119,7 +120,7 @@ func (q *scan) namedPositions(ctx context.Context, s Shard) (positions []message
 		slices.Sort(positions)
 		return slices.Compact(positions), nil
 	}
-	found, err := s.admin().Query(ctx, &search.Query{Topic: q.Topic, Key: q.ID, Kind: search.UniqueKey, Max: MaxLimit})
+	found, err := s.Admin(s.Caller).Query(ctx, &search.Query{Topic: q.Topic, Key: q.ID, Kind: search.UniqueKey, Max: manage.MaxLimit})
 	for rest, n := found.Records, 0; err == nil && len(rest) > 0; rest = rest[n:] {
 		var r message.Record
 		n, err = r.Parse(rest)
@@ -129,15 +130,15 @@ func (q *scan) namedPositions(ctx context.Context, s Shard) (positions []message
 }
 
 // stateOf returns the state of a dead letter, and "" for other messages.
-func (s Shard) stateOf(r *message.Record) (letters.State, error) {
+func stateOf(s manage.Shard, r *message.Record) (letters.State, error) {
 	if !message.IsDLQTopic(string(r.Topic)) {
 		return "", nil
 	}
-	set, err := s.admin().Letters().Read(string(r.Topic[len(message.DLQPrefix):]))
+	set, err := s.Admin(s.Caller).Letters().Read(string(r.Topic[len(message.DLQPrefix):]))
 	if err != nil {
 		return "", err
 	}
-	if stored, err := s.admin().Letters().Has(set, letters.LetterOf(r)); !stored {
+	if stored, err := s.Admin(s.Caller).Letters().Has(set, letters.LetterOf(r)); !stored {
 		return "", err
 	}
 	return set.StateOf(letters.LetterOf(r)), nil

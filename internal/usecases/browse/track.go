@@ -1,15 +1,18 @@
-package manage
+package browse
 
 import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/transport/tracedata"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -37,31 +40,31 @@ type Consumption struct {
 	Expression string `json:"expression,omitempty" doc:"What the members subscribe of the topic."`
 }
 
-var trackOp = DefineRead("track", func(_ context.Context, s Shard, position int64) ([]Consumption, error) {
+var trackOp = manage.DefineRead("track", func(_ context.Context, s manage.Shard, position int64) ([]Consumption, error) {
 	r, err := s.Record(position)
 	if err != nil {
 		return nil, err
 	}
 	list := []Consumption{}
-	for _, group := range s.admin().GroupsOf(string(r.Topic)) {
-		list = append(list, s.consumption(group, r))
+	for _, group := range s.Admin(s.Caller).GroupsOf(string(r.Topic)) {
+		list = append(list, consumption(s, group, r))
 	}
 	return list, nil
 })
 
 // backlogAt returns the backlog of a group in the queue of a message.
-func (s Shard) backlogAt(group string, r *message.Record) admin.Backlog {
-	if all := s.admin().Backlog(group, string(r.Topic)); int(r.QueueID) < len(all) {
+func backlogAt(s manage.Shard, group string, r *message.Record) admin.Backlog {
+	if all := s.Admin(s.Caller).Backlog(group, string(r.Topic)); int(r.QueueID) < len(all) {
 		return all[r.QueueID]
 	}
 	return admin.Backlog{}
 }
 
-func (s Shard) consumption(group string, r *message.Record) Consumption {
-	own, _ := s.asConsumed(group, r)
-	b := s.backlogAt(group, own)
+func consumption(s manage.Shard, group string, r *message.Record) Consumption {
+	own, _ := asConsumed(s, group, r)
+	b := backlogAt(s, group, own)
 	committed := int64(max(b.Offset, 0))
-	c := Consumption{Group: group, State: string(s.Track(group, r)), Members: s.Clients.Size(group), Committed: &committed, Pulled: committed}
+	c := Consumption{Group: group, State: string(Track(s, group, r)), Members: s.Clients.Size(group), Committed: &committed, Pulled: committed}
 	if b.Client != "" {
 		c.Pulled = max(committed, int64(b.Oldest)+b.Given)
 	}
@@ -72,17 +75,17 @@ func (s Shard) consumption(group string, r *message.Record) Consumption {
 }
 
 // Track says what has become of a message in a group.
-func (s Shard) Track(group string, r *message.Record) TrackState {
-	r, subscribed := s.asConsumed(group, r)
+func Track(s manage.Shard, group string, r *message.Record) TrackState {
+	r, subscribed := asConsumed(s, group, r)
 	if !subscribed {
 		return TrackFiltered
 	}
-	b := s.backlogAt(group, r)
+	b := backlogAt(s, group, r)
 	members, wanted := s.Clients.Members(group), s.Clients.SubscriptionOf(group, string(r.Topic))
-	switch passed := r.QueueOffset < b.Offset && !s.admin().Waits(group, r); {
+	switch passed := r.QueueOffset < b.Offset && !s.Admin(s.Caller).Waits(group, r); {
 	case len(members) > 0 && members[0].Consumer.Model == clients.Broadcasting:
 		return TrackBroadcasting
-	case s.admin().Lent(group, r):
+	case s.Admin(s.Caller).Lent(group, r):
 		return TrackPulled
 	case passed && wanted != nil && !wanted.Filter.MatchProperties(r.Properties):
 		return TrackFiltered
@@ -99,8 +102,8 @@ func (s Shard) Track(group string, r *message.Record) TrackState {
 }
 
 // Track tells whether each group of its topic has got past a message.
-func (m *Service) Track(ctx context.Context, c *broker.Caller, at Ref) ([]Consumption, error) {
-	return trackOp.Admitted(ctx, m, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
+func (m *Service) Track(ctx context.Context, c *broker.Caller, at manage.Ref) ([]Consumption, error) {
+	return trackOp.Admitted(ctx, m.manage, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
 }
 
 // Trace lists by time what clients have recorded about the message with a unique key, in a topic or, for "", in the usual ones.
@@ -111,7 +114,7 @@ func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic st
 	}
 	for _, topic := range topics {
 		page, err := m.Messages(ctx, c, topic, MessageQuery{Key: id})
-		if err := cmp.Or(RequireAll(page.Missing, err), m.catalog.AdmitBodies(c, topic)); err != nil {
+		if err := cmp.Or(manage.RequireAll(page.Missing, err), m.catalog.AdmitBodies(c, topic)); err != nil {
 			return nil, err
 		}
 		for _, found := range page.Items {
@@ -126,4 +129,23 @@ func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic st
 	}
 	slices.SortStableFunc(events, func(a, b tracedata.TraceEvent) int { return cmp.Compare(a.Time, b.Time) })
 	return events, nil
+}
+
+// asConsumed returns a message with the place at which a group reads it. ok is false if the group's lite topics do not have the message.
+func asConsumed(s manage.Shard, group string, r *message.Record) (_ *message.Record, ok bool) {
+	queues := s.ConsumedLiteQueues(group, string(r.Topic))
+	if len(queues) == 0 {
+		return r, true
+	}
+	offsets := strings.Split(manage.Property(r, message.PropertyMultiQueueOffset), string(message.LightSeparator))
+	for i, name := range strings.Split(manage.Property(r, message.PropertyMultiDispatch), string(message.LightSeparator)) {
+		if i >= len(offsets) || !slices.Contains(queues, name) {
+			continue
+		}
+		offset, err := strconv.ParseInt(offsets[i], 10, 64)
+		light := *r
+		light.Topic, light.QueueID, light.QueueOffset = []byte(name), 0, message.QueueOffset(offset)
+		return &light, err == nil
+	}
+	return r, false
 }

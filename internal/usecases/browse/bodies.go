@@ -1,4 +1,4 @@
-package manage
+package browse
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -32,7 +33,7 @@ func (m *Message) hide() {
 }
 
 // WholeMessage is [Service.Message] for a use that needs the body: it refuses a caller from whom that is hidden.
-func (m *Service) WholeMessage(ctx context.Context, c *broker.Caller, at Ref) (Message, error) {
+func (m *Service) WholeMessage(ctx context.Context, c *broker.Caller, at manage.Ref) (Message, error) {
 	found, err := m.Message(ctx, c, at)
 	if err != nil || !found.Hidden {
 		return found, err
@@ -40,8 +41,8 @@ func (m *Service) WholeMessage(ctx context.Context, c *broker.Caller, at Ref) (M
 	return Message{}, cmp.Or(m.catalog.AdmitBodies(c, found.Topic), refusal.New(refusal.Unavailable, "shard %s has not yet copied a change of rights", at.Shard))
 }
 
-// noteLook audits the bodies that a caller is about to get, with one event for each topic, if bodies are restricted.
-func (m *Service) noteLook(ctx context.Context, c *broker.Caller, messages ...Message) error {
+// NoteLook audits the bodies that a caller is about to get, with one event for each topic, if bodies are restricted.
+func (m *Service) NoteLook(ctx context.Context, c *broker.Caller, messages ...Message) error {
 	if !m.catalog.Config().RestrictBodies {
 		return nil
 	}
@@ -52,7 +53,7 @@ func (m *Service) noteLook(ctx context.Context, c *broker.Caller, messages ...Me
 		}
 	}
 	for topic, names := range shown {
-		if err := m.Audit(ctx, c, audit.Look(topic, names)); err != nil {
+		if err := m.manage.Audit(ctx, c, audit.Look(topic, names)); err != nil {
 			return err
 		}
 	}
@@ -65,5 +66,5 @@ func (m *Service) noteReading(ctx context.Context, c *broker.Caller, topic strin
 	if !shown || !m.catalog.Config().RestrictBodies || !m.catalog.Audit.LookIsDue(c, topic) {
 		return nil
 	}
-	return m.Audit(ctx, c, audit.Look(topic, nil))
+	return m.manage.Audit(ctx, c, audit.Look(topic, nil))
 }

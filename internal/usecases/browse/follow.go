@@ -1,4 +1,4 @@
-package manage
+package browse
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -21,18 +22,18 @@ const (
 
 // Follow calls each with the messages of a topic as they arrive, until ctx ends or either fails. It calls at once, and at least every 15 s. Every
 // page has a cursor at which Follow can go on. Without one, and without a place, it begins at the end.
-func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q MessageQuery, each func(Page[Message]) error) error {
+func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q MessageQuery, each func(manage.Page[Message]) error) error {
 	if q.From == "" && q.Cursor == "" {
-		q.From = Latest
+		q.From = manage.Latest
 	}
-	q.From = cmp.Or(q.From, Earliest) // for a shard that the cursor does not know
+	q.From = cmp.Or(q.From, manage.Earliest) // for a shard that the cursor does not know
 	s, err := m.newScan(c, topic, q)
 	if err != nil {
 		return err
 	}
 	step, release := memory.Part(ctx)
-	page, err := m.nextPage(step, c, s)
-	if err := RequireAll(page.Missing, err); err != nil {
+	page, err := m.NextPage(step, c, s)
+	if err := manage.RequireAll(page.Missing, err); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancelCause(ctx)
@@ -41,10 +42,10 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 	defer stop(nil)
 	parts, followed := make(chan followedPart), map[string]bool{}
 	for {
-		for _, name := range m.ChooseShards(q.Shard) {
+		for _, name := range m.manage.ChooseShards(q.Shard) {
 			if !followed[name] {
 				own := *s
-				own.At, own.Wait, followed[name] = Cursor{name: s.At[name]}, followWait, true
+				own.At, own.Wait, followed[name] = manage.Cursor{name: s.At[name]}, followWait, true
 				readers.Go(func() { stop(m.followShard(ctx, c, name, &own, parts)) })
 			}
 		}
@@ -69,19 +70,19 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 
 // followedPart is a part with the function that releases its memory.
 type followedPart struct {
-	Part[Message]
+	manage.Part[Message]
 	release func()
 }
 
 // followShard outlasts a shard's outage.
-func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string, s *scan, parts chan<- followedPart) error {
+func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string, s *Scan, parts chan<- followedPart) error {
 	for ctx.Err() == nil {
 		step, release := memory.Part(ctx)
-		p, err := scanOp.On(step, m, c, name, s)
+		p, err := scanOp.On(step, m.manage, c, name, s)
 		if err != nil || len(p.Items) == 0 {
 			release()
 		}
-		if _, exists := m.catalog.CatalogTopic(s.Topic); refusal.Is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy) || IsAbsent(err) && (exists || message.IsLight(s.Topic)) {
+		if _, exists := m.catalog.CatalogTopic(s.Topic); refusal.Is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy) || manage.IsAbsent(err) && (exists || message.IsLight(s.Topic)) {
 			period.Sleep(ctx, time.Second)
 			continue
 		}

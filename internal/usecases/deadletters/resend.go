@@ -1,4 +1,4 @@
-package manage
+package deadletters
 
 import (
 	"cmp"
@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -73,7 +74,7 @@ type resendJob struct {
 	Shards map[string]letters.Progress `json:"shards,omitempty"`
 }
 
-// newResendJob makes the record of a resend. pinned is its selection in the form of [scan.pinned].
+// newResendJob makes the record of a resend. pinned is its selection as [pin] returns it.
 func newResendJob(r Resend, pinned DeadLetterSelection) resendJob {
 	j := resendJob{Resend: r, From: pinned.From, Until: pinned.Until, Positions: map[string][]int64{}}
 	j.Request.Letters = nil
@@ -88,7 +89,7 @@ func (j *resendJob) shown() Resend {
 	r := j.Resend
 	for _, shard := range slices.Sorted(maps.Keys(j.Positions)) {
 		for _, position := range j.Positions[shard] {
-			r.Request.Letters = append(r.Request.Letters, Ref{Shard: shard, Position: position})
+			r.Request.Letters = append(r.Request.Letters, manage.Ref{Shard: shard, Position: position})
 		}
 	}
 	return r
@@ -97,25 +98,25 @@ func (j *resendJob) shown() Resend {
 // resendTable has the resends that run, and the last ones that have ended, by ID.
 const resendTable records.Table[resendJob] = "resends"
 
-var resendOp = Define("resend", func(ctx context.Context, s Shard, in Named[int64]) (topic string, _ error) {
-	return s.admin().Resend(ctx, in.Name, message.Position(in.Request))
+var resendOp = manage.Define("resend", func(ctx context.Context, s manage.Shard, in manage.Named[int64]) (topic string, _ error) {
+	return s.Admin(s.Caller).Resend(ctx, in.Name, message.Position(in.Request))
 })
 
 // ResendDeadLetter gives a group one of its dead letters again, whatever its state is.
-func (m *Service) ResendDeadLetter(ctx context.Context, c *broker.Caller, group string, at Ref) error {
-	_, err := resendOp.Admitted(ctx, m, c, admission.Redeliver, admission.Group.Named(group), at.Shard, Named[int64]{group, at.Position})
+func (m *Service) ResendDeadLetter(ctx context.Context, c *broker.Caller, group string, at manage.Ref) error {
+	_, err := resendOp.Admitted(ctx, m.manage, c, admission.Redeliver, admission.Group.Named(group), at.Shard, manage.Named[int64]{Name: group, Request: at.Position})
 	return err
 }
 
 // CanResend reports whether the dead letters of a group have a destination to which the caller may send them.
 func (m *Service) CanResend(c *broker.Caller, group string) bool {
-	return m.HasGroup(group) || group == letters.SpoolGroup && m.Permits(c, admission.RecoverShard, admission.Shard.Any())
+	return m.manage.HasGroup(group) || group == letters.SpoolGroup && m.manage.Permits(c, admission.RecoverShard, admission.Shard.Any())
 }
 
 // StartResend begins to give a group its dead letters again; [Service.RunResends] does the work. It is audited once, not for each message.
 func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group string, r ResendRequest) (Resend, error) {
-	r.Topic = m.StoredTopic(r.Topic)
-	if err := cmp.Or(m.Admit(c, admission.Redeliver, admission.Group.Named(group)), m.catalog.Admin(c).AdmitResend(group)); err != nil && !r.DryRun {
+	r.Topic = m.manage.StoredTopic(r.Topic)
+	if err := cmp.Or(m.manage.Admit(c, admission.Redeliver, admission.Group.Named(group)), m.catalog.Admin(c).AdmitResend(group)); err != nil && !r.DryRun {
 		return Resend{}, err
 	}
 	if r.Rate = cmp.Or(r.Rate, defaultResendRate); r.Rate < 1 || r.Rate > maxResendRate {
@@ -126,23 +127,23 @@ func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group strin
 		return Resend{}, err
 	}
 	begun := Resend{Group: group, State: ResendDone, By: c.Actor(), Request: r, AsOf: s.Before.String(), Total: total, Started: time.Now().UTC()}
-	warning := m.Caveats(ctx, c, group).Resend // it is not stored, because the consumers may change
+	warning := m.manage.Caveats(ctx, c, group).Resend // it is not stored, because the consumers may change
 	if r.DryRun {
 		begun.Examined, begun.Warning = total, warning
 		begun.Sent, err = m.countDead(ctx, c, s, r.DeadLetterSelection, total)
 		return begun, err
 	}
 	if !m.CanResend(c, group) {
-		return Resend{}, NoGroup(group)
+		return Resend{}, manage.NoGroup(group)
 	}
 	begun.ID, begun.State = fmt.Sprintf("%016x", rand.Uint64()), ResendRunning
-	r.DeadLetterSelection = s.pinned(r.DeadLetterSelection)
+	r.DeadLetterSelection = pin(s, r.DeadLetterSelection)
 	job := newResendJob(begun, r.DeadLetterSelection)
 	m.startingResend.Lock()
 	defer m.startingResend.Unlock()
 	changes, err := m.admitResend(group)
 	if err == nil {
-		err = m.Audit(ctx, c, audit.Change{Action: "resend dead letters", Kind: "group", Name: group, After: r})
+		err = m.manage.Audit(ctx, c, audit.Change{Action: "resend dead letters", Kind: "group", Name: group, After: r})
 	}
 	if err == nil {
 		err = m.catalog.Records.Write(ctx, append(changes, resendTable.Put(begun.ID, job))...)
@@ -185,7 +186,7 @@ func (m *Service) resends() []Resend {
 
 // Resends lists those of a group ("": of all), the newest first.
 func (m *Service) Resends(_ context.Context, c *broker.Caller, group string) ([]Resend, error) {
-	if err := m.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
+	if err := m.manage.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(m.resends(), func(r Resend) bool { return group != "" && group != r.Group }), nil
@@ -196,7 +197,7 @@ func (m *Service) Resend(_ context.Context, c *broker.Caller, id string) (Resend
 	row, ok := resendTable.Get(m.catalog.Records, id)
 	// A key may have the right to start a resend without the right to view the group.
 	if group := admission.Group.Named(row.Value.Group); c.Key == "" || !m.catalog.Permits(c, admission.Redeliver, group) {
-		if err := m.Admit(c, admission.View, group); err != nil {
+		if err := m.manage.Admit(c, admission.View, group); err != nil {
 			return Resend{}, err
 		}
 	}
@@ -227,13 +228,13 @@ func (m *Service) AwaitResend(ctx context.Context, c *broker.Caller, id string, 
 // CancelResend stops one, unless it has ended. A step that is under way is completed, and counted.
 func (m *Service) CancelResend(ctx context.Context, c *broker.Caller, id string) error {
 	r, err := m.Resend(ctx, c, id)
-	if err := cmp.Or(m.Admit(c, admission.Redeliver, admission.Group.Named(r.Group)), err); err != nil || r.State != ResendRunning {
+	if err := cmp.Or(m.manage.Admit(c, admission.Redeliver, admission.Group.Named(r.Group)), err); err != nil || r.State != ResendRunning {
 		return err
 	}
 	if err := m.changeResend(ctx, id, func(j *resendJob) { j.end(ResendCancelled) }); err != nil {
 		return err
 	}
-	return m.Audit(ctx, c, audit.Change{Action: "cancel resend", Kind: "group", Name: r.Group, Before: r})
+	return m.manage.Audit(ctx, c, audit.Change{Action: "cancel resend", Kind: "group", Name: r.Group, Before: r})
 }
 
 // end gives a running resend its final state.

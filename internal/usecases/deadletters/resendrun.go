@@ -1,4 +1,4 @@
-package manage
+package deadletters
 
 import (
 	"context"
@@ -14,6 +14,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/delivery/retries"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -26,24 +28,24 @@ const (
 // resendStep asks a shard for the next step of a resend.
 type resendStep struct {
 	Group string
-	Scan  *scan
+	Scan  *browse.Scan
 	Known letters.Progress
 }
 
 // resendStepOp may run any number of times: it continues from the progress in the shard's own log.
-var resendStepOp = Define("resend-step", func(ctx context.Context, s Shard, in resendStep) (letters.Progress, error) {
-	if err := in.Scan.check(); err != nil {
+var resendStepOp = manage.Define("resend-step", func(ctx context.Context, s manage.Shard, in resendStep) (letters.Progress, error) {
+	if err := in.Scan.Check(); err != nil {
 		return in.Known, err
 	}
-	step := retries.Step{After: s.admin().Letters().Progress(in.Group, in.Known), State: in.Scan.onlyState()}
+	step := retries.Step{After: s.Admin(s.Caller).Letters().Progress(in.Group, in.Known), State: in.Scan.OnlyState()}
 	if step.After.Done {
 		return step.After, nil
 	}
 	q, size := *in.Scan, 0
 	if step.After.Next > 0 {
-		q.At = Cursor{s.Name: {int64(step.After.Next)}}
+		q.At = manage.Cursor{s.Name: {int64(step.After.Next)}}
 	}
-	res, err := q.read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
+	res, err := q.Read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
 		step.Positions, size = append(step.Positions, r.Position), size+len(r.Body)
 		return len(step.Positions) < q.PageSize() && size < stepBytes
 	})
@@ -51,7 +53,7 @@ var resendStepOp = Define("resend-step", func(ctx context.Context, s Shard, in r
 		return step.After, err
 	}
 	step.Next, step.Done, step.Examined = res.Next, !res.More, int64(res.Examined)
-	return s.admin().ResendStep(ctx, in.Group, step)
+	return s.Admin(s.Caller).ResendStep(ctx, in.Group, step)
 })
 
 // RunResends runs the resends whenever this node leads the control shard, until ctx ends.
@@ -144,7 +146,7 @@ func (m *Service) stepResend(ctx context.Context, job *resendJob, turn int) (cha
 	shard := shards[turn%len(shards)]
 	known := job.Shards[shard]
 	known.Resend = job.ID
-	progress, err := resendStepOp.On(ctx, m, itself, shard, resendStep{job.Group, s, known})
+	progress, err := resendStepOp.On(ctx, m.manage, itself, shard, resendStep{job.Group, s, known})
 	switch {
 	case err == nil:
 		return func(j *resendJob) {

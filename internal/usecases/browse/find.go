@@ -1,4 +1,4 @@
-package manage
+package browse
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/observe/search"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -24,7 +25,7 @@ type FindQuery struct {
 }
 
 // findOp asks the index of keys for the newest messages in all topics.
-var findOp = DefineRead("find", func(ctx context.Context, s Shard, q *scan) ([]Message, error) {
+var findOp = manage.DefineRead("find", func(ctx context.Context, s manage.Shard, q *Scan) ([]Message, error) {
 	query := search.Query{Key: cmp.Or(q.ID, q.Key), Kind: search.KindOfKey(q.Key), Begin: q.Begin.At, Max: q.PageSize()}
 	switch {
 	case q.OrKey && search.KindOfKey(q.ID) == search.AllKeys:
@@ -34,11 +35,11 @@ var findOp = DefineRead("find", func(ctx context.Context, s Shard, q *scan) ([]M
 	case q.ID != "":
 		query.Kind = search.UniqueKey
 	}
-	if q.End.Kind == AtTime {
+	if q.End.Kind == manage.AtTime {
 		query.End = max(q.End.At-1, 1)
 	}
 	return reading(ctx, q.reader(s), func(d *reader) (found []Message, _ error) {
-		err := s.admin().QueryAll(ctx, &query, func(r *message.Record) bool {
+		err := s.Admin(s.Caller).QueryAll(ctx, &query, func(r *message.Record) bool {
 			if (q.OrKey || q.wants(s, r)) && r.StoreTime >= query.Begin && (query.End == 0 || r.StoreTime <= query.End) { // the index ignores times for an ID
 				found = append(found, d.message(r))
 			}
@@ -50,34 +51,34 @@ var findOp = DefineRead("find", func(ctx context.Context, s Shard, q *scan) ([]M
 
 // FindMessages lists the newest messages with an ID or key, the oldest first, in all topics that the caller may read. They include retries, dead letters and
 // delayed messages.
-func (m *Service) FindMessages(ctx context.Context, c *broker.Caller, q FindQuery) (Page[Message], error) {
+func (m *Service) FindMessages(ctx context.Context, c *broker.Caller, q FindQuery) (manage.Page[Message], error) {
 	page, err := m.findInAll(ctx, c, q, false)
 	if err == nil {
-		err = m.noteLook(ctx, c, page.Items...)
+		err = m.NoteLook(ctx, c, page.Items...)
 	}
 	return page, err
 }
 
 // findInAll takes q.ID for a key too, with orKey.
-func (m *Service) findInAll(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page Page[Message], err error) {
-	if err := m.Admit(c, admission.Browse, anyMessage); err != nil {
+func (m *Service) findInAll(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page manage.Page[Message], err error) {
+	if err := m.manage.Admit(c, admission.Browse, anyMessage); err != nil {
 		return page, err
 	}
-	s := &scan{MessageQuery: MessageQuery{Paging: Paging{Limit: q.Limit}, ID: q.ID, Key: q.Key, BodyLimit: q.BodyLimit}, OrKey: orKey}
+	s := &Scan{MessageQuery: MessageQuery{Paging: manage.Paging{Limit: q.Limit}, ID: q.ID, Key: q.Key, BodyLimit: q.BodyLimit}, OrKey: orKey}
 	var errs [3]error
 	errs[2] = checkKey(q.Key)
-	s.Begin, errs[0] = m.ParsePlace("from", q.From)
-	s.End, errs[1] = m.ParsePlace("until", q.Until)
+	s.Begin, errs[0] = m.manage.ParsePlace("from", q.From)
+	s.End, errs[1] = m.manage.ParsePlace("until", q.Until)
 	switch err := cmp.Or(errs[:]...); {
 	case err != nil:
 		return page, err
 	case q.ID+q.Key == "":
 		return page, invalid("an id or a key is needed to find messages without their topic")
-	case s.Begin.Kind == AtOffset || s.Begin.Kind == Latest || s.End.Kind == AtOffset || s.End.Kind == Earliest:
+	case s.Begin.Kind == manage.AtOffset || s.Begin.Kind == manage.Latest || s.End.Kind == manage.AtOffset || s.End.Kind == manage.Earliest:
 		return page, invalid("without a topic, from and until are times or ages")
 	}
-	parts, missing, err := findOp.All(ctx, m, c, s)
-	return Page[Message]{Items: newest(slices.Concat(parts...), s.PageSize()), Missing: missing}, err
+	parts, missing, err := findOp.All(ctx, m.manage, c, s)
+	return manage.Page[Message]{Items: newest(slices.Concat(parts...), s.PageSize()), Missing: missing}, err
 }
 
 // newest returns the last messages in the order of their times.
@@ -88,18 +89,18 @@ func newest(all []Message, limit int) []Message {
 
 // FindMessage finds the newest message with an ID in a topic. Without a topic, it prefers the message that a producer has sent to its copies.
 func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic string) (Message, error) {
-	var page Page[Message]
+	var page manage.Page[Message]
 	var err error
 	if topic != "" && id != "" {
-		page, err = m.Messages(ctx, c, topic, MessageQuery{ID: id, Paging: Paging{Limit: 1}})
+		page, err = m.Messages(ctx, c, topic, MessageQuery{ID: id, Paging: manage.Paging{Limit: 1}})
 	} else if page, err = m.findAnywhere(ctx, c, FindQuery{ID: id}, false); len(page.Items) > 0 {
 		found := Original(page.Items)
-		return found, m.noteLook(ctx, c, found)
+		return found, m.NoteLook(ctx, c, found)
 	}
 	if len(page.Items) > 0 {
 		return page.Items[0], nil
 	}
-	if err := RequireAll(page.Missing, err); err != nil && !refusal.Is(err, refusal.NoMessage) {
+	if err := manage.RequireAll(page.Missing, err); err != nil && !refusal.Is(err, refusal.NoMessage) {
 		return Message{}, err
 	}
 	absent := &refusal.Error{Reason: refusal.NoMessage, Text: fmt.Sprintf("no message has the ID %.100q", id), Next: "check the ID, and how long its topic keeps messages"}
@@ -110,7 +111,7 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 }
 
 // FindIDOrKey lists the newest messages that have a text as their ID or as a key, without their bodies. It reads the index once for both.
-func (m *Service) FindIDOrKey(ctx context.Context, c *broker.Caller, text string) (Page[Message], error) {
+func (m *Service) FindIDOrKey(ctx context.Context, c *broker.Caller, text string) (manage.Page[Message], error) {
 	page, err := m.findAnywhere(ctx, c, FindQuery{ID: text, BodyLimit: 1}, true)
 	for i := range page.Items {
 		found := &page.Items[i]
@@ -118,19 +119,19 @@ func (m *Service) FindIDOrKey(ctx context.Context, c *broker.Caller, text string
 		found.Body, found.BodyBase64, found.BodyGBK = "", nil, ""
 	}
 	if len(page.Items) == 0 { // a shard that did not answer may have it
-		err = RequireAll(page.Missing, err)
+		err = manage.RequireAll(page.Missing, err)
 	}
 	return page, err
 }
 
 // findAnywhere tries an ID as an offset ID first, which needs no index.
-func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page Page[Message], err error) {
+func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page manage.Page[Message], err error) {
 	id := q.ID
 	if id == "" {
-		return page, m.Admit(c, admission.Browse, anyMessage)
+		return page, m.manage.Admit(c, admission.Browse, anyMessage)
 	}
 	if _, position, err := message.ParseOffsetID(id); err == nil && m.catalog.Permits(c, admission.Browse, anyMessage) {
-		found, _, _ := messageOp.All(ctx, m, c, int64(position)) // the search by ID meets the same errors
+		found, _, _ := messageOp.All(ctx, m.manage, c, int64(position)) // the search by ID meets the same errors
 		page.Items = slices.DeleteFunc(found, func(found Message) bool {
 			stored, at, err := message.ParseOffsetID(found.OffsetID)
 			return err != nil || !search.SameOffsetID(id, stored, at, m.router.Clustered())
@@ -139,7 +140,7 @@ func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, q FindQuer
 			return page, nil
 		}
 	}
-	q.Limit = DefaultLimit
+	q.Limit = manage.DefaultLimit
 	return m.findInAll(ctx, c, q, orKey)
 }
 

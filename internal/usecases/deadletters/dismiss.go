@@ -1,4 +1,4 @@
-package manage
+package deadletters
 
 import (
 	"cmp"
@@ -12,6 +12,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -28,23 +30,23 @@ type Dismissal struct {
 }
 
 // dismissOp dismisses the next letters of a scan. The Total of its result is how many.
-var dismissOp = Define("dismiss", func(ctx context.Context, s Shard, in Named[*scan]) (Part[struct{}], error) {
+var dismissOp = manage.Define("dismiss", func(ctx context.Context, s manage.Shard, in manage.Named[*browse.Scan]) (manage.Part[struct{}], error) {
 	var list []letters.Letter
-	res, err := in.Request.read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
+	res, err := in.Request.Read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
 		list = append(list, letters.LetterOf(r))
 		return true
 	})
 	if err != nil {
-		return Part[struct{}]{}, err
+		return manage.Part[struct{}]{}, err
 	}
-	n, err := s.admin().Dismiss(ctx, in.Name, list)
-	return Part[struct{}]{Next: Mark{int64(res.Next)}, More: res.More, Total: int(n)}, err
+	n, err := s.Admin(s.Caller).Dismiss(ctx, in.Name, list)
+	return manage.Part[struct{}]{Next: manage.Mark{int64(res.Next)}, More: res.More, Total: int(n)}, err
 })
 
 // DismissDeadLetters takes new dead letters out of lists, counts and the alarm. They stay stored, and can still be sent again.
 func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, group string, r DismissRequest) (done Dismissal, _ error) {
-	r.Topic = m.StoredTopic(r.Topic)
-	if err := m.Admit(c, admission.Redeliver, admission.Group.Named(group)); err != nil && !r.DryRun {
+	r.Topic = m.manage.StoredTopic(r.Topic)
+	if err := m.manage.Admit(c, admission.Redeliver, admission.Group.Named(group)); err != nil && !r.DryRun {
 		return done, err
 	}
 	if r.State != "" && r.State != string(letters.New) {
@@ -64,8 +66,8 @@ func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, grou
 		after := struct {
 			Dismissed int64 `json:"dismissed"`
 			DeadLetterSelection
-		}{done.Dismissed, s.pinned(r.DeadLetterSelection)}
-		err = cmp.Or(err, m.Audit(context.WithoutCancel(ctx), c, audit.Change{Action: "dismiss dead letters", Kind: "group", Name: group, After: after}))
+		}{done.Dismissed, pin(s, r.DeadLetterSelection)}
+		err = cmp.Or(err, m.manage.Audit(context.WithoutCancel(ctx), c, audit.Change{Action: "dismiss dead letters", Kind: "group", Name: group, After: after}))
 	}
 	if err != nil && done.Dismissed > 0 {
 		return done, &refusal.Error{
@@ -76,10 +78,10 @@ func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, grou
 	return done, err
 }
 
-func (m *Service) dismiss(ctx context.Context, c *broker.Caller, group string, s *scan) (dismissed int64, _ error) {
+func (m *Service) dismiss(ctx context.Context, c *broker.Caller, group string, s *browse.Scan) (dismissed int64, _ error) {
 	for _, name := range slices.Sorted(maps.Keys(s.Before)) {
 		for more := true; more; {
-			p, err := dismissOp.On(ctx, m, c, name, Named[*scan]{group, s})
+			p, err := dismissOp.On(ctx, m.manage, c, name, manage.Named[*browse.Scan]{Name: group, Request: s})
 			dismissed += int64(p.Total)
 			if err != nil {
 				return dismissed, err

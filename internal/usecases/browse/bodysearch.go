@@ -1,4 +1,4 @@
-package manage
+package browse
 
 import (
 	"bytes"
@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/overflow"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -34,7 +35,7 @@ type BodyQuery struct {
 
 // BodyMatches is a page of such messages, with the progress of the search.
 type BodyMatches struct {
-	Page[Message]
+	manage.Page[Message]
 	Searched  int64 `json:"searched" doc:"Messages before the cursor, in all pages so far."`
 	Remaining int64 `json:"remaining" doc:"Messages after it."`
 }
@@ -92,23 +93,23 @@ func fieldEquals(value json.RawMessage, path string, text []byte) bool {
 func (f *bodyFilter) spent() bool { return f.unpacked >= 2*maxUnpacked || f.meter.Short() }
 
 // searchBodiesOp is scanOp for a search in bodies.
-var searchBodiesOp = DefineRead("search-bodies", scanShard)
+var searchBodiesOp = manage.DefineRead("search-bodies", scanShard)
 
 // searchFieldsOp has a name of its own, so that a node of an older release refuses it and does not ignore the field.
-var searchFieldsOp = DefineRead("search-fields", scanShard)
+var searchFieldsOp = manage.DefineRead("search-fields", scanShard)
 
 // aheadOp counts the messages that a scan has still to examine: from its beginning, and from its cursor.
-var aheadOp = DefineRead("scan-ahead", func(ctx context.Context, s Shard, q *scan) (counts [2]int64, _ error) {
+var aheadOp = manage.DefineRead("scan-ahead", func(ctx context.Context, s manage.Shard, q *Scan) (counts [2]int64, _ error) {
 	var until int64
-	if q.End.Kind == AtTime {
+	if q.End.Kind == manage.AtTime {
 		until = q.End.At
 	}
 	fromStart := *q
 	fromStart.At = nil
-	for i, q := range []*scan{&fromStart, q} {
+	for i, q := range []*Scan{&fromStart, q} {
 		a, err := q.at(s)
 		if err == nil {
-			counts[i], err = s.admin().Ahead(ctx, a, until)
+			counts[i], err = s.Admin(s.Caller).Ahead(ctx, a, until)
 		}
 		if err != nil {
 			return counts, err
@@ -117,20 +118,20 @@ var aheadOp = DefineRead("scan-ahead", func(ctx context.Context, s Shard, q *sca
 	return counts, nil
 })
 
-var logStartOp = DefineRead("log-start", func(_ context.Context, s Shard, _ struct{}) (map[string]int64, error) {
+var logStartOp = manage.DefineRead("log-start", func(_ context.Context, s manage.Shard, _ struct{}) (map[string]int64, error) {
 	return map[string]int64{s.Name: int64(s.Shard().Log().Start())}, nil
 })
 
 // logStarts returns where the logs begin. It fails if a shard does not answer, whose old messages would be left out.
-func (m *Service) logStarts(ctx context.Context, c *broker.Caller, only string) (Cursor, error) {
-	parts, missing, err := logStartOp.Some(ctx, m, c, only, struct{}{})
-	starts := Cursor{}
+func (m *Service) logStarts(ctx context.Context, c *broker.Caller, only string) (manage.Cursor, error) {
+	parts, missing, err := logStartOp.Some(ctx, m.manage, c, only, struct{}{})
+	starts := manage.Cursor{}
 	for _, p := range parts {
 		for shard, start := range p {
-			starts[shard] = Mark{start}
+			starts[shard] = manage.Mark{start}
 		}
 	}
-	return starts, RequireAll(missing, err)
+	return starts, manage.RequireAll(missing, err)
 }
 
 // OutlivesLog reports whether a topic is kept for longer than the log, so that the index of keys lacks its older messages.
@@ -141,10 +142,10 @@ func (m *Service) OutlivesLog(topic string) bool {
 
 // SearchBodies reads a topic from the oldest message on, or from q.From, until it has a page of matches or has reached a bound. The page's cursor continues.
 func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic string, q BodyQuery) (found BodyMatches, _ error) {
-	q.From = cmp.Or(q.From, Earliest)
-	s, err := m.parseScan(topic, q.MessageQuery)
+	q.From = cmp.Or(q.From, manage.Earliest)
+	s, err := m.ParseScan(topic, q.MessageQuery)
 	s.Body, s.BodyField = q.Text, q.Field
-	if err := cmp.Or(m.admitScan(c, s), err); err != nil {
+	if err := cmp.Or(m.AdmitScan(c, s), err); err != nil {
 		return found, err
 	}
 	if q.Text == "" && (q.ID+q.Key == "" || q.Field != "") {
@@ -162,11 +163,11 @@ func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic stri
 	}
 	for began, bound, size := time.Now(), cmp.Or(q.Bound, defaultSearchBound), 0; ; {
 		s.Limit = q.PageSize() - len(found.Items)
-		parts, missing, err := op.Some(ctx, m, c, s.Shard, s)
+		parts, missing, err := op.Some(ctx, m.manage, c, s.Shard, s)
 		if err != nil {
 			return found, err
 		}
-		page := Merge(parts, missing, s.At, s.Limit, (*Message).place)
+		page := manage.Merge(parts, missing, s.At, s.Limit, (*Message).place)
 		for i := range page.Items {
 			size += len(page.Items[i].Body) + len(page.Items[i].BodyBase64)
 		}
@@ -175,10 +176,10 @@ func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic stri
 			break
 		}
 	}
-	if err := m.noteLook(ctx, c, found.Items...); err != nil {
+	if err := m.NoteLook(ctx, c, found.Items...); err != nil {
 		return found, err
 	}
-	counts, _, err := aheadOp.Some(ctx, m, c, s.Shard, s)
+	counts, _, err := aheadOp.Some(ctx, m.manage, c, s.Shard, s)
 	for _, n := range counts {
 		found.Searched, found.Remaining = found.Searched+max(n[0]-n[1], 0), found.Remaining+n[1]
 	}

@@ -1,4 +1,4 @@
-package manage
+package browse
 
 import (
 	"bytes"
@@ -16,12 +16,13 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
 // Message is a stored message.
 type Message struct {
-	Ref
+	manage.Ref
 	ID          string            `json:"id" doc:"The unique key; retries keep it."`
 	OffsetID    string            `json:"offset_id"`
 	Topic       string            `json:"topic"`
@@ -53,7 +54,7 @@ func (m Message) Bytes() []byte {
 	return []byte(m.Body)
 }
 
-func (m *Message) place() (time.Time, Mark) { return m.Stored, Mark{m.Position} }
+func (m *Message) place() (time.Time, manage.Mark) { return m.Stored, manage.Mark{m.Position} }
 
 // maxUnpacked bounds the bytes of a decompressed body, and about those of an answer's messages from one shard.
 const maxUnpacked = 16 << 20
@@ -101,8 +102,8 @@ func reading[T any](ctx context.Context, d reader, work func(*reader) (T, error)
 }
 
 // reader is the reader of a scan's results.
-func (q *scan) reader(s Shard) reader {
-	return reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true, viewer: s.admin()}
+func (q *Scan) reader(s manage.Shard) reader {
+	return reader{shard: s.Name, bodyLimit: q.BodyLimit, decodes: true, viewer: s.Admin(s.Caller)}
 }
 
 func (d *reader) full() bool { return d.size >= maxUnpacked || d.meter.Short() }
@@ -114,10 +115,10 @@ func (d *reader) message(r *message.Record) Message {
 		p[string(name)] = string(value)
 	}
 	m := Message{
-		Ref: Ref{d.shard, int64(r.Position)}, ID: p[message.PropertyUniqueKey], OffsetID: string(message.AppendOffsetID(nil, r.StoreHost, r.Position)),
+		Ref: manage.Ref{Shard: d.shard, Position: int64(r.Position)}, ID: p[message.PropertyUniqueKey], OffsetID: string(message.AppendOffsetID(nil, r.StoreHost, r.Position)),
 		Topic: string(r.Topic), Queue: r.QueueID, Offset: int64(r.QueueOffset), Tag: p[message.PropertyTags], OrderKey: p[message.PropertyShardingKey],
 		Keys: strings.FieldsFunc(p[message.PropertyKeys], func(c rune) bool { return c == ' ' }), Properties: p,
-		Born: Moment(r.BornTime), Stored: Moment(r.StoreTime), BornHost: r.BornHost.String(), Attempts: r.ReconsumeTimes, Size: len(r.Body),
+		Born: manage.Moment(r.BornTime), Stored: manage.Moment(r.StoreTime), BornHost: r.BornHost.String(), Attempts: r.ReconsumeTimes, Size: len(r.Body),
 	}
 	if d.viewer != nil && d.viewer.CheckBody(r) != nil {
 		m.hide()
@@ -167,23 +168,23 @@ func (d *reader) unpack(r *message.Record) (body []byte, compression string) {
 	return body, ""
 }
 
-var messageOp = DefineRead("message", func(ctx context.Context, s Shard, position int64) (Message, error) {
-	return reading(ctx, reader{shard: s.Name, decodes: true, viewer: s.admin()}, func(d *reader) (Message, error) {
+var messageOp = manage.DefineRead("message", func(ctx context.Context, s manage.Shard, position int64) (Message, error) {
+	return reading(ctx, reader{shard: s.Name, decodes: true, viewer: s.Admin(s.Caller)}, func(d *reader) (Message, error) {
 		r, err := s.Record(position)
 		if err != nil {
 			return Message{}, err
 		}
 		m := d.message(r)
-		m.State, err = s.stateOf(r)
+		m.State, err = stateOf(s, r)
 		return m, err
 	})
 })
 
 // Message reads a message.
-func (m *Service) Message(ctx context.Context, c *broker.Caller, at Ref) (Message, error) {
-	found, err := messageOp.Admitted(ctx, m, c, admission.Browse, anyMessage, at.Shard, at.Position)
+func (m *Service) Message(ctx context.Context, c *broker.Caller, at manage.Ref) (Message, error) {
+	found, err := messageOp.Admitted(ctx, m.manage, c, admission.Browse, anyMessage, at.Shard, at.Position)
 	if err == nil {
-		err = m.noteLook(ctx, c, found)
+		err = m.NoteLook(ctx, c, found)
 	}
 	return found, err
 }

@@ -1,4 +1,4 @@
-package manage
+package deadletters
 
 import (
 	"cmp"
@@ -9,13 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -30,14 +31,14 @@ type DeadLetterCount struct {
 
 // DeadLetterGroupQuery asks for groups with dead letters.
 type DeadLetterGroupQuery struct {
-	NameQuery
+	manage.NameQuery
 	State string `query:"state" enum:"new,resent,dismissed,all" doc:"Groups that have dead letters in this state; new unless given."`
 }
 
 // stateOrNew checks the state in a request.
 func stateOrNew(state string) (string, error) {
 	switch letters.State(state) {
-	case "", letters.New, letters.Resent, letters.Dismissed, AllStates:
+	case "", letters.New, letters.Resent, letters.Dismissed, browse.AllStates:
 		return cmp.Or(state, string(letters.New)), nil
 	}
 	return "", invalid("state is %.20q: it is new, resent, dismissed or all", state)
@@ -46,13 +47,13 @@ func stateOrNew(state string) (string, error) {
 // inState is the input of deadGroupsOp.
 type inState struct{ State letters.State }
 
-var deadGroupsOp = DefineRead("dead-letter-groups", func(_ context.Context, s Shard, in inState) (groups []string, _ error) {
-	for _, topic := range s.admin().TopicNames() {
+var deadGroupsOp = manage.DefineRead("dead-letter-groups", func(_ context.Context, s manage.Shard, in inState) (groups []string, _ error) {
+	for _, topic := range s.Admin(s.Caller).TopicNames() {
 		group, ok := strings.CutPrefix(topic, message.DLQPrefix)
 		if !ok {
 			continue
 		}
-		set, err := s.admin().Letters().Read(group)
+		set, err := s.Admin(s.Caller).Letters().Read(group)
 		if err != nil {
 			return nil, err
 		}
@@ -71,44 +72,44 @@ type deadCounts struct {
 	States        []letters.Counts
 }
 
-var deadCountsOp = DefineRead("dead-letter-counts", func(_ context.Context, s Shard, groups []string) (deadCounts, error) {
+var deadCountsOp = manage.DefineRead("dead-letter-counts", func(_ context.Context, s manage.Shard, groups []string) (deadCounts, error) {
 	d := deadCounts{Shard: s.Name, End: int64(s.Broker.Shard().Applied())}
 	for _, group := range groups {
-		set, err := s.admin().Letters().Read(group)
+		set, err := s.Admin(s.Caller).Letters().Read(group)
 		if err != nil {
 			return d, err
 		}
 		counts, newest := set.Counts(), int64(0)
 		for id := range set {
 			if last, ok := set[id].Last(letters.New); ok {
-				newest = max(newest, s.admin().StoredAt(message.DLQTopic(group), int32(id), last))
+				newest = max(newest, s.Admin(s.Caller).StoredAt(message.DLQTopic(group), int32(id), last))
 			}
 		}
-		d.Count, d.Newest, d.States = append(d.Count, counts.Of(AllStates)), append(d.Newest, newest), append(d.States, counts)
+		d.Count, d.Newest, d.States = append(d.Count, counts.Of(browse.AllStates)), append(d.Newest, newest), append(d.States, counts)
 	}
 	return d, nil
 })
 
 // DeadLetterGroups lists the groups that have dead letters, by name.
-func (m *Service) DeadLetterGroups(ctx context.Context, c *broker.Caller, q DeadLetterGroupQuery) (page Page[DeadLetterCount], _ error) {
+func (m *Service) DeadLetterGroups(ctx context.Context, c *broker.Caller, q DeadLetterGroupQuery) (page manage.Page[DeadLetterCount], _ error) {
 	state, err := stateOrNew(q.State)
-	if err := cmp.Or(m.Admit(c, admission.View, admission.Group.Any()), err); err != nil {
+	if err := cmp.Or(m.manage.Admit(c, admission.View, admission.Group.Any()), err); err != nil {
 		return page, err
 	}
-	groups, _, err := deadGroupsOp.All(ctx, m, c, inState{letters.State(state)})
+	groups, _, err := deadGroupsOp.All(ctx, m.manage, c, inState{letters.State(state)})
 	if err != nil {
 		return page, err
 	}
 	q.System = true
-	names := q.Select(Distinct(slices.Concat(groups...)), nil)
-	page = ConvertPage(names, func(name string) DeadLetterCount { return DeadLetterCount{Group: name} })
+	names := q.Select(manage.Distinct(slices.Concat(groups...)), nil)
+	page = manage.ConvertPage(names, func(name string) DeadLetterCount { return DeadLetterCount{Group: name} })
 	var parts []deadCounts
-	parts, page.Missing, err = deadCountsOp.All(ctx, m, c, names.Items)
+	parts, page.Missing, err = deadCountsOp.All(ctx, m.manage, c, names.Items)
 	for _, p := range parts {
 		for i := range page.Items {
 			d, n := &page.Items[i], p.States[i]
 			d.Count, d.Resent, d.Dismissed = d.Count+n.New, d.Resent+n.Resent, d.Dismissed+n.Dismissed
-			d.Newest = Moment(max(d.Newest.UnixMilli(), p.Newest[i]))
+			d.Newest = manage.Moment(max(d.Newest.UnixMilli(), p.Newest[i]))
 		}
 	}
 	return page, err
@@ -144,32 +145,32 @@ func (r *Reasons) add(n ReasonCount) {
 	r.Reasons = append(r.Reasons, n)
 }
 
-var reasonsOp = DefineRead("dead-letter-reasons", func(ctx context.Context, s Shard, topic string) (Reasons, error) {
-	end := Cursor{s.Name: {int64(s.Broker.Shard().Applied())}}
-	set, err := s.admin().Letters().Read(strings.TrimPrefix(topic, message.DLQPrefix))
+var reasonsOp = manage.DefineRead("dead-letter-reasons", func(ctx context.Context, s manage.Shard, topic string) (Reasons, error) {
+	end := manage.Cursor{s.Name: {int64(s.Broker.Shard().Applied())}}
+	set, err := s.Admin(s.Caller).Letters().Read(strings.TrimPrefix(topic, message.DLQPrefix))
 	if err != nil {
 		return Reasons{}, err
 	}
 	counts := set.Counts()
 	found := Reasons{Total: counts.New, Resent: counts.Resent, Dismissed: counts.Dismissed, AsOf: end.String()}
-	scan := admin.Scan{Topic: topic, Backward: true, UntilOffset: math.MaxInt64, State: letters.New, Letters: set, Max: maxExamined}
-	_, err = s.admin().Scan(ctx, &scan, func(r *message.Record) bool {
-		found.add(ReasonCount{Property(r, message.PropertyDLQReason), Property(r, message.PropertyRetryTopic), Property(r, message.PropertyErrorKind), 1})
-		return len(found.Reasons) < MaxLimit
+	scan := admin.Scan{Topic: topic, Backward: true, UntilOffset: math.MaxInt64, State: letters.New, Letters: set, Max: browse.MaxExamined}
+	_, err = s.Admin(s.Caller).Scan(ctx, &scan, func(r *message.Record) bool {
+		found.add(ReasonCount{manage.Property(r, message.PropertyDLQReason), manage.Property(r, message.PropertyRetryTopic), manage.Property(r, message.PropertyErrorKind), 1})
+		return len(found.Reasons) < manage.MaxLimit
 	})
 	return found, err
 })
 
 // DeadLetterReasons counts a group's new dead letters by reason, topic and kind of error.
 func (m *Service) DeadLetterReasons(ctx context.Context, c *broker.Caller, group string) (Reasons, error) {
-	if err := m.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
+	if err := m.manage.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
 		return Reasons{}, err
 	}
-	parts, missing, err := reasonsOp.All(ctx, m, c, message.DLQTopic(group))
-	all, ends := Reasons{Reasons: []ReasonCount{}, Missing: missing}, Cursor{}
+	parts, missing, err := reasonsOp.All(ctx, m.manage, c, message.DLQTopic(group))
+	all, ends := Reasons{Reasons: []ReasonCount{}, Missing: missing}, manage.Cursor{}
 	for _, p := range parts {
 		all.Total, all.Resent, all.Dismissed = all.Total+p.Total, all.Resent+p.Resent, all.Dismissed+p.Dismissed
-		end, _ := ParseCursor(p.AsOf) // the shard has made it
+		end, _ := manage.ParseCursor(p.AsOf) // the shard has made it
 		maps.Copy(ends, end)
 		for _, n := range p.Reasons {
 			all.add(n)
@@ -186,14 +187,14 @@ func (m *Service) unlessNoneDied(group string, err error) error {
 		return err
 	}
 	if _, ok := m.catalog.Group(group); !ok {
-		return NoGroup(group)
+		return manage.NoGroup(group)
 	}
 	return nil
 }
 
 // DeadLetter is a message that a group has given up.
 type DeadLetter struct {
-	Message
+	browse.Message
 	Reason      string `json:"reason"`
 	OriginTopic string `json:"origin_topic"`
 	Client      string `json:"client,omitempty" doc:"Who had it last."`
@@ -201,10 +202,10 @@ type DeadLetter struct {
 }
 
 // deadLetters describes what a scan has found. A letter without a state counts as new.
-func (q *scan) deadLetters(found []Message) []DeadLetter {
+func deadLetters(q *browse.Scan, found []browse.Message) []DeadLetter {
 	list := make([]DeadLetter, 0, len(found))
 	for _, m := range found {
-		if m.State = cmp.Or(m.State, letters.New); q.onlyState() == "" || q.onlyState() == m.State {
+		if m.State = cmp.Or(m.State, letters.New); q.OnlyState() == "" || q.OnlyState() == m.State {
 			p := m.Properties
 			list = append(list, DeadLetter{
 				m, p[message.PropertyDLQReason], p[message.PropertyRetryTopic], p[message.PropertyDLQClient],
@@ -232,29 +233,29 @@ type DeadLetterFilter struct {
 // DeadLetterSelection chooses dead letters to change.
 type DeadLetterSelection struct {
 	DeadLetterFilter
-	Letters []Ref `json:"letters,omitempty" minItems:"1" maxItems:"1000" doc:"Only these, as far as they match the rest."`
+	Letters []manage.Ref `json:"letters,omitempty" minItems:"1" maxItems:"1000" doc:"Only these, as far as they match the rest."`
 }
 
 // DeadLetterQuery asks for dead letters.
 type DeadLetterQuery struct {
-	Paging
+	manage.Paging
 	DeadLetterFilter
 	BodyLimit int `query:"body_limit" minimum:"0" doc:"Cut bodies at so many bytes."`
 }
 
-func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*scan, error) {
-	s, err := m.parseScan(message.DLQTopic(group), MessageQuery{
-		Paging: q.Paging, ID: q.ID, Key: q.Key, Tag: q.Tag, From: cmp.Or(q.From, Earliest), Until: q.Until, BodyLimit: q.BodyLimit,
+func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*browse.Scan, error) {
+	s, err := m.browse.ParseScan(message.DLQTopic(group), browse.MessageQuery{
+		Paging: q.Paging, ID: q.ID, Key: q.Key, Tag: q.Tag, From: cmp.Or(q.From, manage.Earliest), Until: q.Until, BodyLimit: q.BodyLimit,
 	})
-	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: m.StoredTopic(q.Topic), message.PropertyErrorKind: q.ErrorKind}
+	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: m.manage.StoredTopic(q.Topic), message.PropertyErrorKind: q.ErrorKind}
 	var errs [2]error
 	s.State, errs[0] = stateOrNew(q.State)
 	if q.AsOf != "" {
-		if s.Before, errs[1] = ParseCursor(q.AsOf); errs[1] != nil {
+		if s.Before, errs[1] = manage.ParseCursor(q.AsOf); errs[1] != nil {
 			errs[1] = invalid("as_of %.40q is not the field as_of of an earlier answer", q.AsOf)
 		}
 	}
-	return s, cmp.Or(m.admitScan(c, s), err, errs[0], errs[1], checkReason(q.Reason))
+	return s, cmp.Or(m.browse.AdmitScan(c, s), err, errs[0], errs[1], checkReason(q.Reason))
 }
 
 func checkReason(reason string) error {
@@ -266,49 +267,49 @@ func checkReason(reason string) error {
 }
 
 // DeadLetters lists a group's dead letters, the oldest first.
-func (m *Service) DeadLetters(ctx context.Context, c *broker.Caller, group string, q DeadLetterQuery) (Page[DeadLetter], error) {
+func (m *Service) DeadLetters(ctx context.Context, c *broker.Caller, group string, q DeadLetterQuery) (manage.Page[DeadLetter], error) {
 	s, err := m.deadScan(c, group, q)
 	if err != nil {
-		return Page[DeadLetter]{}, err
+		return manage.Page[DeadLetter]{}, err
 	}
-	page, err := m.nextPage(ctx, c, s)
+	page, err := m.browse.NextPage(ctx, c, s)
 	if err == nil {
-		err = m.noteLook(ctx, c, page.Items...)
+		err = m.browse.NoteLook(ctx, c, page.Items...)
 	}
-	return Page[DeadLetter]{Items: s.deadLetters(page.Items), Next: page.Next, Missing: page.Missing}, m.unlessNoneDied(group, err)
+	return manage.Page[DeadLetter]{Items: deadLetters(s, page.Items), Next: page.Next, Missing: page.Missing}, m.unlessNoneDied(group, err)
 }
 
 // allDead prepares a walk through the dead letters that a group has now, and returns the counts of the shards. Those that die meanwhile are not among them.
-func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f DeadLetterFilter) (*scan, []deadCounts, error) {
+func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f DeadLetterFilter) (*browse.Scan, []deadCounts, error) {
 	s, err := m.deadScan(c, group, DeadLetterQuery{DeadLetterFilter: f})
 	if err != nil {
 		return nil, nil, err
 	}
-	if _, err := s.at(Shard{Broker: m.catalog}); err != nil { // its filter is wrong
+	if err := m.browse.CheckFilter(s); err != nil {
 		return nil, nil, err
 	}
-	parts, missing, err := deadCountsOp.All(ctx, m, c, []string{group})
-	ends, total := Cursor{}, int64(0)
+	parts, missing, err := deadCountsOp.All(ctx, m.manage, c, []string{group})
+	ends, total := manage.Cursor{}, int64(0)
 	for _, p := range parts {
 		total += p.Count[0]
 		if s.Before != nil {
 			p.End = min(p.End, s.Before[p.Shard][0])
 		}
-		if p.End > 0 && p.States[0].Of(s.onlyState()) > 0 {
-			ends[p.Shard] = Mark{p.End}
+		if p.End > 0 && p.States[0].Of(s.OnlyState()) > 0 {
+			ends[p.Shard] = manage.Mark{p.End}
 		}
 	}
 	if _, ok := m.catalog.Group(group); !ok && total == 0 {
-		err = cmp.Or(err, NoGroup(group))
+		err = cmp.Or(err, manage.NoGroup(group))
 	}
 	s.Before = ends
-	return s, parts, RequireAll(missing, err)
+	return s, parts, manage.RequireAll(missing, err)
 }
 
 // selectDead is allDead for a change of states. total is how many letters the walk examines at most.
-func (m *Service) selectDead(ctx context.Context, c *broker.Caller, group string, sel DeadLetterSelection) (_ *scan, total int64, _ error) {
-	if sel.Letters != nil && len(sel.Letters) == 0 || len(sel.Letters) > MaxLimit {
-		return nil, 0, invalid("%d dead letters are selected: it is at least 1, and the limit is %d", len(sel.Letters), MaxLimit)
+func (m *Service) selectDead(ctx context.Context, c *broker.Caller, group string, sel DeadLetterSelection) (_ *browse.Scan, total int64, _ error) {
+	if sel.Letters != nil && len(sel.Letters) == 0 || len(sel.Letters) > manage.MaxLimit {
+		return nil, 0, invalid("%d dead letters are selected: it is at least 1, and the limit is %d", len(sel.Letters), manage.MaxLimit)
 	}
 	s, parts, err := m.allDead(ctx, c, group, sel.DeadLetterFilter)
 	if err != nil {
@@ -321,7 +322,7 @@ func (m *Service) selectDead(ctx context.Context, c *broker.Caller, group string
 		s.Letters = append(s.Letters, ref)
 	}
 	for _, p := range parts {
-		total += p.States[0].Of(s.onlyState())
+		total += p.States[0].Of(s.OnlyState())
 	}
 	if len(s.Letters) > 0 {
 		total = int64(len(s.Letters))
@@ -329,43 +330,24 @@ func (m *Service) selectDead(ctx context.Context, c *broker.Caller, group string
 	return s, total, nil
 }
 
-// pinned returns the selection of a scan in a form that means the same letters at any later time.
-func (q *scan) pinned(sel DeadLetterSelection) DeadLetterSelection {
+// pin returns the selection of a scan in a form that means the same letters at any later time.
+func pin(q *browse.Scan, sel DeadLetterSelection) DeadLetterSelection {
 	sel.AsOf, sel.Letters = q.Before.String(), q.Letters
-	if q.Begin.Kind == AtTime {
-		sel.From = Moment(q.Begin.At).Format(time.RFC3339Nano)
+	if q.Begin.Kind == manage.AtTime {
+		sel.From = manage.Moment(q.Begin.At).Format(time.RFC3339Nano)
 	}
-	if q.End.Kind == AtTime {
-		sel.Until = Moment(q.End.At).Format(time.RFC3339Nano)
+	if q.End.Kind == manage.AtTime {
+		sel.Until = manage.Moment(q.End.At).Format(time.RFC3339Nano)
 	}
 	return sel
 }
 
 // countDead counts the letters of a selection, and reads them only if it has a filter.
-func (m *Service) countDead(ctx context.Context, c *broker.Caller, s *scan, sel DeadLetterSelection, total int64) (n int64, _ error) {
+func (m *Service) countDead(ctx context.Context, c *broker.Caller, s *browse.Scan, sel DeadLetterSelection, total int64) (n int64, _ error) {
 	if len(sel.Letters) == 0 && sel.DeadLetterFilter == (DeadLetterFilter{State: sel.State}) {
 		return total, nil
 	}
-	s.Limit, s.BodyLimit = MaxLimit, 1
-	err := m.walk(ctx, c, s, func(p Part[Message]) error { n += int64(len(p.Items)); return nil })
+	s.Limit, s.BodyLimit = manage.MaxLimit, 1
+	err := m.browse.Walk(ctx, c, s, func(p manage.Part[browse.Message]) error { n += int64(len(p.Items)); return nil })
 	return n, err
-}
-
-// walk calls each with all that such a scan finds, shard by shard.
-func (m *Service) walk(ctx context.Context, c *broker.Caller, s *scan, each func(Part[Message]) error) error {
-	for _, name := range slices.Sorted(maps.Keys(s.Before)) {
-		for more := true; more; {
-			step, release := memory.Part(ctx)
-			p, err := scanOp.On(step, m, c, name, s)
-			if err == nil {
-				err = each(p)
-			}
-			release()
-			if err != nil {
-				return err
-			}
-			s.At[name], more = p.Next, p.More
-		}
-	}
-	return nil
 }

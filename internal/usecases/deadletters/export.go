@@ -1,4 +1,4 @@
-package manage
+package deadletters
 
 import (
 	"bufio"
@@ -15,6 +15,8 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/jsonout"
 	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 var exportColumns = []string{"id", "shard", "position", "died", "reason", "topic", "attempts", "client", "tag", "keys", "body", "body_base64", "state", "error"}
@@ -42,11 +44,11 @@ func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group
 	default:
 		return invalid("format is %.20q: it is jsonl or csv", format)
 	}
-	err = m.walk(ctx, c, s, func(p Part[Message]) error {
-		if err := m.noteLook(ctx, c, p.Items...); err != nil {
+	err = m.browse.Walk(ctx, c, s, func(p manage.Part[browse.Message]) error {
+		if err := m.browse.NoteLook(ctx, c, p.Items...); err != nil {
 			return err
 		}
-		for _, letter := range s.deadLetters(p.Items) {
+		for _, letter := range deadLetters(s, p.Items) {
 			if err := write(letter); err != nil {
 				return err
 			}

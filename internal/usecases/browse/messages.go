@@ -1,27 +1,30 @@
-package manage
+package browse
 
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/delivery/letters"
 	"github.com/metaqio/metaq/internal/broker/observe/search"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
-// maxExamined is how many messages of a shard a filter is tried on for one page.
-const maxExamined = 4096
+// MaxExamined is how many messages of a shard a filter is tried on for one page.
+const MaxExamined = 4096
 
 // MessageQuery asks for messages of a topic.
 type MessageQuery struct {
-	Paging
+	manage.Paging
 	ID        string  `query:"id" doc:"A unique key or an offset ID."`
 	Key       string  `query:"key"`
 	Tag       string  `query:"tag" doc:"A tag, or several like a||b."`
@@ -33,47 +36,53 @@ type MessageQuery struct {
 	BodyLimit int     `query:"body_limit" minimum:"0" doc:"Cut bodies at so many bytes."`
 }
 
-// scan is a MessageQuery that was checked.
-type scan struct {
+// Scan is a MessageQuery that was checked.
+type Scan struct {
 	MessageQuery
 	Topic      string
-	Begin, End Place
-	At         Cursor
-	Before     Cursor            // where the logs ended when a long piece of work began
+	Begin, End manage.Place
+	At         manage.Cursor
+	Before     manage.Cursor     // where the logs ended when a long piece of work began
 	Equal      map[string]string // properties that a message has to have, unless they are empty here
 	Wait       time.Duration
-	Body       string // a text that the body has to contain
-	BodyField  string // see BodyQuery.Field
-	State      string // of dead letters, or AllStates; empty for other messages
-	OrKey      bool   // for findOp: ID may also be a key
-	Letters    []Ref  // if there are any, only these dead letters
+	Body       string       // a text that the body has to contain
+	BodyField  string       // see BodyQuery.Field
+	State      string       // of dead letters, or AllStates; empty for other messages
+	OrKey      bool         // for findOp: ID may also be a key
+	Letters    []manage.Ref // if there are any, only these dead letters
 }
 
-func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*scan, error) {
-	s, err := m.parseScan(topic, q)
-	return s, cmp.Or(m.admitScan(c, s), err)
+func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*Scan, error) {
+	s, err := m.ParseScan(topic, q)
+	return s, cmp.Or(m.AdmitScan(c, s), err)
 }
 
-// admitScan asks for the right to the messages of a scan. A condition on what is hidden from the caller would reveal that.
-func (m *Service) admitScan(c *broker.Caller, s *scan) error {
-	if err := m.Admit(c, admission.Browse, admission.Topic.Named(s.Topic)); err != nil || s.SQL+s.Body == "" {
+// AdmitScan asks for the right to the messages of a scan. A condition on what is hidden from the caller would reveal that.
+func (m *Service) AdmitScan(c *broker.Caller, s *Scan) error {
+	if err := m.manage.Admit(c, admission.Browse, admission.Topic.Named(s.Topic)); err != nil || s.SQL+s.Body == "" {
 		return err
 	}
 	return m.catalog.AdmitBodies(c, s.Topic)
 }
 
-// parseScan is newScan without admission.
-func (m *Service) parseScan(topic string, q MessageQuery) (*scan, error) {
-	s := &scan{MessageQuery: q, Topic: topic}
+// ParseScan checks a query, without admission. It returns a scan also with an error, so that [Service.AdmitScan] can refuse first.
+func (m *Service) ParseScan(topic string, q MessageQuery) (*Scan, error) {
+	s := &Scan{MessageQuery: q, Topic: topic}
 	var errs [4]error
 	errs[3] = checkKey(q.Key)
-	s.Begin, errs[0] = m.ParsePlace("from", q.From)
-	s.End, errs[1] = m.ParsePlace("until", q.Until)
-	s.At, errs[2] = ParseCursor(q.Cursor)
-	if q.From == "" && q.ID+q.Key == "" && (q.Cursor != "" || s.End.Kind == AtTime) {
-		s.Begin.Kind = Earliest
+	s.Begin, errs[0] = m.manage.ParsePlace("from", q.From)
+	s.End, errs[1] = m.manage.ParsePlace("until", q.Until)
+	s.At, errs[2] = manage.ParseCursor(q.Cursor)
+	if q.From == "" && q.ID+q.Key == "" && (q.Cursor != "" || s.End.Kind == manage.AtTime) {
+		s.Begin.Kind = manage.Earliest
 	}
 	return s, cmp.Or(errs[:]...)
+}
+
+// CheckFilter refuses a scan whose tag or SQL condition is wrong, without asking a shard.
+func (m *Service) CheckFilter(s *Scan) error {
+	_, err := s.at(manage.Shard{Broker: m.catalog})
+	return err
 }
 
 // Expression is a filter as the broker wants it.
@@ -88,24 +97,24 @@ func Expression(tag, sql string) (kind, text []byte, err error) {
 }
 
 // at is the scan in a shard.
-func (q *scan) at(s Shard) (*admin.Scan, error) {
+func (q *Scan) at(s manage.Shard) (*admin.Scan, error) {
 	a := &admin.Scan{Topic: q.Topic, Queues: q.Queue, Until: math.MaxInt64, UntilOffset: math.MaxInt64, Max: q.PageSize(), Wait: q.Wait}
 	if q.ID+q.Key+q.Tag+q.SQL+q.Body != "" || len(q.Equal) > 0 {
-		a.Max = maxExamined
+		a.Max = MaxExamined
 	}
 	from, resumed := q.At[s.Name]
 	switch a.From = message.Position(from[0]); {
-	case q.Begin.Kind == AtOffset:
+	case q.Begin.Kind == manage.AtOffset:
 		a.FromOffset = message.QueueOffset(q.Begin.At)
 	case resumed:
-	case q.Begin.Kind == AtTime:
+	case q.Begin.Kind == manage.AtTime:
 		a.FromTime = q.Begin.At
-	case q.Begin.Kind == Latest:
+	case q.Begin.Kind == manage.Latest:
 		a.From = s.Broker.Shard().Applied()
 	case q.Begin.Kind == "":
 		a.Backward = true
 	}
-	if q.End.Kind == AtOffset || q.End.Kind == Earliest {
+	if q.End.Kind == manage.AtOffset || q.End.Kind == manage.Earliest {
 		a.UntilOffset = message.QueueOffset(q.End.At)
 	}
 	if q.Before != nil {
@@ -118,14 +127,14 @@ func (q *scan) at(s Shard) (*admin.Scan, error) {
 	return a, err
 }
 
-func (q *scan) wants(s Shard, r *message.Record) bool {
+func (q *Scan) wants(s manage.Shard, r *message.Record) bool {
 	for name, want := range q.Equal {
-		if want != "" && Property(r, name) != want {
+		if want != "" && manage.Property(r, name) != want {
 			return false
 		}
 	}
-	return (q.Key == "" || hasKey(Property(r, message.PropertyKeys), q.Key)) &&
-		(q.ID == "" || q.ID == Property(r, message.PropertyUniqueKey) || search.SameOffsetID(q.ID, r.StoreHost, r.Position, s.Clustered()))
+	return (q.Key == "" || hasKey(manage.Property(r, message.PropertyKeys), q.Key)) &&
+		(q.ID == "" || q.ID == manage.Property(r, message.PropertyUniqueKey) || search.SameOffsetID(q.ID, r.StoreHost, r.Position, s.Clustered()))
 }
 
 // hasKey reports whether a key is one word of a message's keys or, as Kafka's keys with spaces are, all of them.
@@ -141,30 +150,30 @@ func checkKey(key string) error {
 }
 
 // scanOp reads queues. The Total of its result is how many messages it has examined.
-var scanOp = DefineRead("scan", scanShard)
+var scanOp = manage.DefineRead("scan", scanShard)
 
-func scanShard(ctx context.Context, s Shard, q *scan) (Part[Message], error) {
-	return reading(ctx, q.reader(s), func(d *reader) (Part[Message], error) {
-		p := Part[Message]{Shard: s.Name}
-		res, err := q.read(ctx, s, d.meter, func(r *message.Record, state letters.State) bool {
+func scanShard(ctx context.Context, s manage.Shard, q *Scan) (manage.Part[Message], error) {
+	return reading(ctx, q.reader(s), func(d *reader) (manage.Part[Message], error) {
+		p := manage.Part[Message]{Shard: s.Name}
+		res, err := q.Read(ctx, s, d.meter, func(r *message.Record, state letters.State) bool {
 			m := d.message(r)
 			m.State = state
 			p.Items = append(p.Items, m)
 			return len(p.Items) < q.PageSize() && !d.full()
 		})
-		p.Next, p.More, p.Total = Mark{int64(res.Next)}, res.More, res.Examined
+		p.Next, p.More, p.Total = manage.Mark{int64(res.Next)}, res.More, res.Examined
 		return p, err
 	})
 }
 
 // lookUpOp asks the index of keys for the newest messages.
-var lookUpOp = DefineRead("look-up", func(ctx context.Context, s Shard, q *scan) (Part[Message], error) {
-	return reading(ctx, q.reader(s), func(d *reader) (Part[Message], error) { return q.lookUp(ctx, s, d) })
+var lookUpOp = manage.DefineRead("look-up", func(ctx context.Context, s manage.Shard, q *Scan) (manage.Part[Message], error) {
+	return reading(ctx, q.reader(s), func(d *reader) (manage.Part[Message], error) { return q.lookUp(ctx, s, d) })
 })
 
-func (q *scan) lookUp(ctx context.Context, s Shard, d *reader) (p Part[Message], _ error) {
+func (q *Scan) lookUp(ctx context.Context, s manage.Shard, d *reader) (p manage.Part[Message], _ error) {
 	if _, ok := s.Topic(q.Topic); !ok {
-		return p, NoTopic(q.Topic)
+		return p, manage.NoTopic(q.Topic)
 	}
 	a, err := q.at(s)
 	if err != nil {
@@ -174,10 +183,10 @@ func (q *scan) lookUp(ctx context.Context, s Shard, d *reader) (p Part[Message],
 	if q.ID != "" {
 		query.Kind = search.UniqueKey
 	}
-	if q.End.Kind == AtTime {
+	if q.End.Kind == manage.AtTime {
 		query.End = max(q.End.At-1, 1)
 	}
-	found, err := s.admin().Query(ctx, &query)
+	found, err := s.Admin(s.Caller).Query(ctx, &query)
 	for rest, n := found.Records, 0; err == nil && len(rest) > 0; rest = rest[n:] {
 		var r message.Record
 		n, err = r.Parse(rest)
@@ -190,14 +199,14 @@ func (q *scan) lookUp(ctx context.Context, s Shard, d *reader) (p Part[Message],
 }
 
 // Messages lists messages, the oldest first. Those with an id or key, and those without a place to begin at, are the newest ones, in a single page.
-func (m *Service) Messages(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (Page[Message], error) {
+func (m *Service) Messages(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (manage.Page[Message], error) {
 	found, err := m.Search(ctx, c, topic, q)
 	return found.Page, err
 }
 
 // Found is a page of messages, and how far back a search for the newest ones has come.
 type Found struct {
-	Page[Message]
+	manage.Page[Message]
 	Examined int  // messages, in all shards
 	GaveUp   bool // a shard stopped before it had a full page, and has older messages
 }
@@ -206,7 +215,7 @@ type Found struct {
 func (m *Service) Search(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (Found, error) {
 	found, err := m.search(ctx, c, topic, q)
 	if err == nil {
-		err = m.noteLook(ctx, c, found.Items...)
+		err = m.NoteLook(ctx, c, found.Items...)
 	}
 	return found, err
 }
@@ -220,10 +229,10 @@ func (m *Service) search(ctx context.Context, c *broker.Caller, topic string, q 
 	case q.ID+q.Key != "":
 		op = lookUpOp
 	case s.Begin.Kind != "":
-		found.Page, err = m.nextPage(ctx, c, s)
+		found.Page, err = m.NextPage(ctx, c, s)
 		return found, err
 	}
-	parts, missing, err := op.Some(ctx, m, c, q.Shard, s)
+	parts, missing, err := op.Some(ctx, m.manage, c, q.Shard, s)
 	var all []Message
 	for _, p := range parts {
 		all = append(all, p.Items...)
@@ -233,10 +242,29 @@ func (m *Service) search(ctx context.Context, c *broker.Caller, topic string, q 
 	return found, err
 }
 
-// nextPage reads on in all shards, and moves the cursor of the scan.
-func (m *Service) nextPage(ctx context.Context, c *broker.Caller, s *scan) (Page[Message], error) {
-	parts, missing, err := scanOp.Some(ctx, m, c, s.Shard, s)
-	page := Merge(parts, missing, s.At, s.PageSize(), (*Message).place)
+// NextPage reads on in all shards, and moves the cursor of the scan.
+func (m *Service) NextPage(ctx context.Context, c *broker.Caller, s *Scan) (manage.Page[Message], error) {
+	parts, missing, err := scanOp.Some(ctx, m.manage, c, s.Shard, s)
+	page := manage.Merge(parts, missing, s.At, s.PageSize(), (*Message).place)
 	page.Total = 0
 	return page, err
+}
+
+// Walk calls each with all that a scan finds in the shards of s.Before, shard by shard.
+func (m *Service) Walk(ctx context.Context, c *broker.Caller, s *Scan, each func(manage.Part[Message]) error) error {
+	for _, name := range slices.Sorted(maps.Keys(s.Before)) {
+		for more := true; more; {
+			step, release := memory.Part(ctx)
+			p, err := scanOp.On(step, m.manage, c, name, s)
+			if err == nil {
+				err = each(p)
+			}
+			release()
+			if err != nil {
+				return err
+			}
+			s.At[name], more = p.Next, p.More
+		}
+	}
+	return nil
 }
