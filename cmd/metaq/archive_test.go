@@ -13,7 +13,7 @@ import (
 
 	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/daemon"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 // startArchiving has a topic audit with one queue, which is kept for ever, and a log that keeps two segments.
@@ -36,7 +36,7 @@ func (l *live) sendOld(body string) {
 func (l *live) awaitArchived(objects int) {
 	l.t.Helper()
 	require.Eventually(l.t, func() bool {
-		var status manage.ArchiveStatus
+		var status archival.ArchiveStatus
 		l.json("archive status", &status)
 		return int(status.Shards[0].Objects) >= objects
 	}, time.Minute, 20*time.Millisecond)
@@ -145,7 +145,7 @@ func TestTheArchiveStaysSetUntilItsExpiredObjectsAreDeleted(t *testing.T) {
 
 	l.ok("cluster config archive-grace=1s")
 	require.Eventually(t, func() bool {
-		var status manage.ArchiveStatus
+		var status archival.ArchiveStatus
 		l.json("archive status", &status)
 		return status.Shards[0].Expired == 0
 	}, time.Minute, 20*time.Millisecond)

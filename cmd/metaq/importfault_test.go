@@ -21,7 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -247,7 +247,7 @@ func TestImportFollowsAFailoverAndNamesLostMessages(t *testing.T) {
 	other.ok("group create billing")
 	l.says(exitDone, "has caught up", follow)
 	api := apiclient.Client{Address: l.server}
-	require.NoError(t, api.Do(t.Context(), http.MethodPatch, "/imports/broker-a", manage.ImportChange{Phase: importing.Switching}, nil))
+	require.NoError(t, api.Do(t.Context(), http.MethodPatch, "/imports/broker-a", imports.ImportChange{Phase: importing.Switching}, nil))
 	diverged.change(func(_, answer *protocol.Command) { answer.Code = protocol.RespSystemError })
 	next, enabled := newFakeSource(other), atomic.Bool{}
 	next.change(func(request, answer *protocol.Command) {

@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/testing/inventory"
 	"github.com/metaqio/metaq/internal/testing/testcluster"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/metaqtest"
 )
@@ -266,7 +267,7 @@ func TestATopicThatCeasesToOutliveTheLogSaysWhatTheLogLacks(t *testing.T) {
 	l.ok("topic create audit --queues 1 --attribute retention.time=forever")
 	l.sendOld("young")
 	require.Eventually(t, func() bool {
-		var status manage.ArchiveStatus
+		var status archival.ArchiveStatus
 		l.json("archive status", &status)
 		return status.RetainedBytes > 0
 	}, time.Minute, 20*time.Millisecond)

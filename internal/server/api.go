@@ -17,9 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/grpcapi"
 	"github.com/metaqio/metaq/internal/protocols/httpapi"
-	"github.com/metaqio/metaq/internal/server/shards"
 	"github.com/metaqio/metaq/internal/usecases/access"
-	"github.com/metaqio/metaq/internal/usecases/approval"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
@@ -31,12 +29,9 @@ const leaderStreams = "leader"
 // openAPI makes the way to all shards, the use cases and the HTTP API.
 func (n *Server) openAPI() {
 	o, log := leader.Options{Control: n.broker, Memory: n.memory, Log: n.log}, daemon.Throttle(n.log, refusedEvery)
-	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf, Reach: n.reachNameservers}
+	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf}
 	if n.cluster != nil {
 		admin.ForgetShard = n.forgetShard
-		admin.Dropped = func(shard string) int { return shards.Layout(n.broker).Dropped[shard] }
-		admin.Remaining = func(shard string) []string { return n.removal.Remaining(shard) }
-		admin.Operator, admin.Takeovers = n.cluster.Operator, n.cluster.Takeovers
 		o.Cluster = &leader.Cluster{
 			Shards: n.Shards, Leader: n.Leader, Borrow: n.Borrow,
 			Dial: func(ctx context.Context, node uint64) (net.Conn, error) {
@@ -45,7 +40,6 @@ func (n *Server) openAPI() {
 		}
 	}
 	n.router = leader.New(o)
-	admin.Owner = func(topic string) string { return n.approval.Owner(approval.Topic, topic) }
 	admin.RouteAge, admin.Throttled = func() time.Duration { return n.settings().ShardDrainTime }, daemon.Throttle(n.log, refusedEvery)
 	admin.Assignment = func(group string) manage.Assignment { return n.kafka.Assignment(group) }
 	n.manage = manage.New(n.router, admin)
@@ -69,8 +63,9 @@ func (n *Server) openAPI() {
 	pages, past := n.openConsole(messages, limits)
 	n.api = httpapi.New(httpapi.Options{
 		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits, Backups: n.backups, Spool: n.spool,
-		Browse: n.browse, DeadLetters: n.deadLetters,
-		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
+		Archival: n.archival, Browse: n.browse, DeadLetters: n.deadLetters, Deferred: n.deferred, Imports: n.importService,
+		Topology: n.topology,
+		Access:   n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 		AuthenticateKey: (&access.KeyGuard{Check: n.broker.AuthenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
 		AuthenticateCertificate: n.broker.AuthenticateCertificate,
 		Current:                 func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() || n.spool.Isolated() }, Console: pages, History: past,

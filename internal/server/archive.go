@@ -125,7 +125,7 @@ func (n *Server) prepareArchive(ctx context.Context, values map[string]string) e
 }
 
 func (n *Server) checkBucket(ctx context.Context, bucket config.Bucket) error {
-	use, err := n.manage.ArchiveInUse(ctx)
+	use, err := n.archival.ArchiveInUse(ctx)
 	switch {
 	case err != nil:
 		return err

@@ -154,7 +154,7 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		Shrink:     func(ctx context.Context, s cluster.Shrinking) (string, bool, error) { return n.removal.Shrink(ctx, s) },
 		Refusing:   func() bool { return n.broker.Refusing() },
 		Disk:       func() *diskspace.Disk { return n.diskOf(folder) },
-		Audit:      func(ctx context.Context, c cluster.Command) error { return n.manage.AuditCommand(ctx, c) },
+		Audit:      func(ctx context.Context, c cluster.Command) error { return n.topology.AuditCommand(ctx, c) },
 		Shared: cluster.Shared{
 			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": units.FormatSize(s.RingBytes),
 		},

@@ -14,6 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -47,7 +48,7 @@ func TestEveryNodeServesTheAPIOfEveryShard(t *testing.T) {
 	for _, shard := range threeShards {
 		all[0].at(shard).does(t, protocol.ReqSendMessage, "half", append(sendFields("T"), "properties", "TRAN_MSG\x01true\x02PGROUP\x01P\x02")...)
 	}
-	var open manage.Page[manage.Transaction]
+	var open manage.Page[deferred.Transaction]
 	user.do(all[1], "GET /transactions", nil, &open)
 	require.Len(t, open.Items, len(threeShards))
 	for i, half := range open.Items {

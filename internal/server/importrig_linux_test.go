@@ -19,6 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -101,8 +102,8 @@ func (r importRig) skip(topic string, to int64) {
 // open takes the import to the phase in which the shard serves.
 func (r importRig) open(held ...string) {
 	r.t.Helper()
-	r.do("PATCH ~", manage.ImportChange{Phase: importing.Switching}, nil)
-	r.do("PATCH ~", manage.ImportChange{Phase: importing.Sweeping, Held: new(append([]string{}, held...))}, nil)
+	r.do("PATCH ~", imports.ImportChange{Phase: importing.Switching}, nil)
+	r.do("PATCH ~", imports.ImportChange{Phase: importing.Sweeping, Held: new(append([]string{}, held...))}, nil)
 }
 
 func (r importRig) adopt(records ...*message.Record) {

@@ -22,8 +22,8 @@ import (
 
 // An import keeps clients away from its shard until the switch, and then has the shard register with the source's name servers.
 
-// imports is the state of that.
-type imports struct {
+// importState is the state of that.
+type importState struct {
 	mu         sync.Mutex                              // held while holds is replaced
 	holds      atomic.Pointer[map[string]*config.Hold] // in force, by shard
 	registrars sync.Map                                // *nameserver.Registrar by shard

@@ -20,7 +20,7 @@ import (
 	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/transport/protocol"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -46,7 +46,7 @@ func (r importRig) copySome() {
 	r.do("POST ~/copy", gaps, nil)
 
 	for _, step := range [][2]int64{{5000, 1003}, {1001, 1001}} { // not beyond the copy; also backwards
-		offsets := manage.ImportedOffsets{Offsets: []importing.Offset{{Group: "G", Place: importing.Place{Topic: "T", Offset: step[0]}}}}
+		offsets := imports.ImportedOffsets{Offsets: []importing.Offset{{Group: "G", Place: importing.Place{Topic: "T", Offset: step[0]}}}}
 		r.do("POST ~/offsets", offsets, nil)
 		require.Equal(t, strconv.FormatInt(step[1], 10), r.committed())
 	}
@@ -122,7 +122,7 @@ func TestAnImportedShardServesOnlyAfterItsSwitch(t *testing.T) {
 	}
 	added.names.awaitQueues(t, "T", map[string]string{"broker-a": "2/6", "east.1": "2/6"})
 	for _, r := range []importRig{added, taken} {
-		r.do("PATCH ~", manage.ImportChange{Phase: importing.Moved}, nil)
+		r.do("PATCH ~", imports.ImportChange{Phase: importing.Moved}, nil)
 		r.end("finish")
 	}
 	require.Zero(t, added.count("/imports"))
@@ -139,7 +139,7 @@ func TestAnImportedShardServesOnlyAfterItsSwitch(t *testing.T) {
 
 // requireSwitch opens a shard that has what copySome gives it.
 func (r importRig) requireSwitch() {
-	r.refused("cannot be sweeping next", "PATCH ~", manage.ImportChange{Phase: importing.Sweeping})
+	r.refused("cannot be sweeping next", "PATCH ~", imports.ImportChange{Phase: importing.Sweeping})
 	r.refused("still following", "POST ~/finish", nil)
 	r.open("T")
 	r.refused("no way back", "POST ~/abandon", nil)
@@ -149,7 +149,7 @@ func (r importRig) requireSwitch() {
 	r.adopt(sourceRecord("T", 1003, "late"), sourceRecord("T", 1004, "later"))
 	r.await("T", "1000 a", "1001 b", "1002 c", "1003 late", "1004 later")
 	require.Equal(r.t, []string{"1005: it was not taken over"}, r.differences(sourceRecord("T", 1002, "c"), sourceRecord("T", 1004, "later"), sourceRecord("T", 1005, "last")))
-	r.do("PATCH ~", manage.ImportChange{Held: &[]string{}}, nil)
+	r.do("PATCH ~", imports.ImportChange{Held: &[]string{}}, nil)
 	r.via.at(r.shard).sends(r.t, "T")
 	require.Equal(r.t, "body", r.messages("T", "")[5].Body)
 }

@@ -101,7 +101,7 @@ type Server struct {
 	place    noderecord.Record // in it, at the start
 	newcomer bool              // it has founded or joined it in this run
 	replica  replica
-	imports  imports
+	imports  importState
 	host     *shards.Host // nil without a cluster
 
 	registrationTLS *tls.Config // nil: other name servers are reached in plain text

@@ -36,9 +36,9 @@ func (n *Server) takeovers(folder string) cluster.Takeovers {
 				return err
 			}
 		},
-		Stored: func() []takeover.Takeover { return n.manage.StoredTakeovers() },
+		Stored: func() []takeover.Takeover { return n.topology.StoredTakeovers() },
 		Fenced: func(ctx context.Context, cluster, address string) error {
-			return n.manage.NoteFenced(ctx, cluster, address)
+			return n.topology.NoteFenced(ctx, cluster, address)
 		},
 	}
 }
@@ -58,7 +58,7 @@ func endOf(end shard.LogEnd) takeover.End {
 func (n *Server) completingTakeovers() broker.Duty {
 	log := daemon.Throttle(n.log, refusedEvery)
 	return broker.Duty{Begin: func(context.Context) error { return nil }, Run: func(ctx context.Context) error {
-		n.manage.CompleteTakeovers(ctx, func(err error) { log.Info("the takeover is not complete yet; it is tried again", "reason", err) })
+		n.topology.CompleteTakeovers(ctx, func(err error) { log.Info("the takeover is not complete yet; it is tried again", "reason", err) })
 		return nil
 	}}
 }

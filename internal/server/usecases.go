@@ -1,18 +1,40 @@
 package server
 
 import (
+	"github.com/metaqio/metaq/internal/server/shards"
+	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
+	"github.com/metaqio/metaq/internal/usecases/imports"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 // useCases are the services that build on package manage, one for each subject.
 type useCases struct {
-	browse      *browse.Service
-	deadLetters *deadletters.Service
+	archival      *archival.Service
+	browse        *browse.Service
+	deadLetters   *deadletters.Service
+	deferred      *deferred.Service
+	importService *imports.Service
+	topology      *topology.Service
 }
 
 // openUseCases needs n.router and n.manage.
 func (n *Server) openUseCases() {
+	importOptions, topologyOptions := imports.Options{Reach: n.reachNameservers}, topology.Options{}
+	if n.cluster != nil {
+		importOptions.Operator = n.cluster.Operator
+		importOptions.Dropped = func(shard string) int { return shards.Layout(n.broker).Dropped[shard] }
+		topologyOptions.Operator, topologyOptions.Takeovers = n.cluster.Operator, n.cluster.Takeovers
+		topologyOptions.Remaining = func(shard string) []string { return n.removal.Remaining(shard) }
+	}
+	owner := func(topic string) string { return n.approval.Owner(approval.Topic, topic) }
+	n.archival = archival.New(n.router, n.manage, archival.Options{Owner: owner})
 	n.browse = browse.New(n.router, n.manage)
 	n.deadLetters = deadletters.New(n.router, n.manage, n.browse)
+	n.deferred = deferred.New(n.manage)
+	n.importService = imports.New(n.router, n.manage, importOptions)
+	n.topology = topology.New(n.router, n.manage, topologyOptions)
 }

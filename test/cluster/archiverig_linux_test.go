@@ -23,7 +23,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/tools/localcluster"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 const archivedTopic = "orders"
@@ -149,16 +149,16 @@ func sendOrders(t testing.TB, g group, count, perSecond int, body func(number in
 	return sent
 }
 
-func (n *node) archiveStatus() (s manage.ArchiveStatus) {
+func (n *node) archiveStatus() (s archival.ArchiveStatus) {
 	eventually(n.t, func() error {
-		s = manage.ArchiveStatus{}
+		s = archival.ArchiveStatus{}
 		return errors.Join(n.api().Do(n.t.Context(), http.MethodGet, "/archive", nil, &s), errorUnless(s.Missing == nil, "a shard is missing"))
 	})
 	return s
 }
 
 // awaitOnlyArchived waits until each shard's log has nothing but its newest segment.
-func (n *node) awaitOnlyArchived(segmentBytes int64) manage.ArchiveStatus {
+func (n *node) awaitOnlyArchived(segmentBytes int64) archival.ArchiveStatus {
 	for deadline := time.Now().Add(5 * limit); ; <-time.After(time.Second) {
 		s, left := n.archiveStatus(), int64(0)
 		for _, shard := range s.Shards {

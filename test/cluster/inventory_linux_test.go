@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/testing/inventory"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
@@ -261,7 +261,7 @@ func (s *scenario) backUp() {
 	restored, _ := n.restoreBackup("--release")
 	s.requireThere(restored, inventory.Kept)
 	s.requireDropped(restored)
-	restored.do(http.MethodPatch, "/imports/"+importedShard, manage.ImportChange{}, nil)
+	restored.do(http.MethodPatch, "/imports/"+importedShard, imports.ImportChange{}, nil)
 }
 
 func (s *scenario) restore() {
@@ -279,11 +279,11 @@ func (s *scenario) restore() {
 	require.False(s.t, s.kinds["Spools"].has(restored))
 	require.Equal(s.t, 1, restored.salvage(learner))
 	eventually(s.t, func() error {
-		said := fmt.Sprint(restored.api().Do(s.t.Context(), http.MethodPatch, "/imports/"+importedShard, manage.ImportChange{}, nil))
+		said := fmt.Sprint(restored.api().Do(s.t.Context(), http.MethodPatch, "/imports/"+importedShard, imports.ImportChange{}, nil))
 		return errorUnless(strings.Contains(said, "belongs to the original"), said)
 	})
 	restored.runOwn("", "backup", "release", "--yes")
-	restored.do(http.MethodPatch, "/imports/"+importedShard, manage.ImportChange{}, nil)
+	restored.do(http.MethodPatch, "/imports/"+importedShard, imports.ImportChange{}, nil)
 	s.requireThere(restored, inventory.Held)
 }
 
@@ -315,7 +315,7 @@ func TestARestoredCopyRegistersWithTheNameServersOfAnImportOnlyAfterItsRelease(t
 	original.do(http.MethodPost, "/imports/"+importedShard+"/abandon", nil, nil)
 	original.beginImport(names.address)
 	for _, phase := range []importing.Phase{importing.Switching, importing.Sweeping} {
-		original.do(http.MethodPatch, "/imports/"+importedShard, manage.ImportChange{Phase: phase}, nil)
+		original.do(http.MethodPatch, "/imports/"+importedShard, imports.ImportChange{Phase: phase}, nil)
 	}
 	require.Empty(t, original.awaitStatus("any", func(health.Status) bool { return true }).Losses, "a second import has lost nothing")
 	awaitRegistered := func(want bool) {

@@ -21,6 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
@@ -86,7 +87,7 @@ func retainedKind() stateKind {
 			n.do(http.MethodDelete, "/topics/"+filler, nil, nil)
 			n.must("cluster", "config", "retention-bytes=32MiB", "--broker", stateShard)
 			eventually(n.t, func() error {
-				var s manage.ArchiveStatus
+				var s archival.ArchiveStatus
 				return errors.Join(n.api().Do(n.t.Context(), http.MethodGet, "/archive", nil, &s), errorUnless(s.RetainedBytes > 0, "nothing is retained"))
 			})
 			n.must("cluster", "config", "retention-bytes=0", "--broker", stateShard)
@@ -100,8 +101,8 @@ func retainedKind() stateKind {
 func archiveKind() stateKind {
 	const topic = "audit"
 	has := func(n *node) bool {
-		var step manage.VerifyStep
-		err := n.api().Do(n.t.Context(), http.MethodPost, "/archive/verify", manage.VerifyRequest{Cursor: "0.0." + stateShard}, &step)
+		var step archival.VerifyStep
+		err := n.api().Do(n.t.Context(), http.MethodPost, "/archive/verify", archival.VerifyRequest{Cursor: "0.0." + stateShard}, &step)
 		return err == nil && step.Messages > 0 && len(step.Broken) == 0
 	}
 	return stateKind{

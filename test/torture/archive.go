@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 const archiveName = "archive"
@@ -35,8 +35,8 @@ func tendArchive(a *actor) {
 		f.Traits |= SparesNodes
 		a.inject(f)
 	}
-	for r := (manage.VerifyRequest{}); ; {
-		var step manage.VerifyStep
+	for r := (archival.VerifyRequest{}); ; {
+		var step archival.VerifyStep
 		if a.administer(http.MethodPost, "/archive/verify", r, &step) != nil {
 			return
 		}
@@ -48,7 +48,7 @@ func tendArchive(a *actor) {
 }
 
 // checkObjects excuses only the objects of a topic whose deletion a disaster may have undone.
-func (c *checker) checkObjects(step manage.VerifyStep) {
+func (c *checker) checkObjects(step archival.VerifyStep) {
 	c.count("archive", noExcuse, Cases{All: max(int(step.Objects)-len(step.Broken), 0)})
 	for _, object := range step.Broken {
 		undone := slices.ContainsFunc(c.disturbances, func(e *event) bool {

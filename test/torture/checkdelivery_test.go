@@ -120,7 +120,7 @@ func committedAndHandledAgain(s *script) {
 	s.first().find(handled, s.group)[0].commit = &event{start: second(9), end: second(10)}
 }
 
-func imports(at int) act {
+func importsAt(at int) act {
 	return happens(event{kind: operation, feature: importName, traits: MovesKeys}, at, at)
 }
 
@@ -188,7 +188,7 @@ var repeatAnomalies = []anomaly{
 	},
 	{
 		name: "broadcast after an import", rule: "duplicate", kind: groupKind{broadcast: true}, play: both(handledAgain(1), func(s *script) { s.topic.name = importedTopic }),
-		why: replay, cause: imports(40), misses: misses{"earlier": imports(0), "no broadcast": both(imports(40), func(s *script) { s.group.broadcast = false })},
+		why: replay, cause: importsAt(40), misses: misses{"earlier": importsAt(0), "no broadcast": both(importsAt(40), func(s *script) { s.group.broadcast = false })},
 	},
 	{
 		name: "repeat of a second copy", rule: "duplicate", play: both(handledAgain(1), func(s *script) { s.record(sent, s.first(), unknown) }),

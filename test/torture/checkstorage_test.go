@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 func storedTwice(outcomes ...outcome) act {
@@ -194,7 +194,7 @@ var toolAnomalies = []anomaly{
 		name: "missing object", rule: "archive", play: func(s *script) {
 			happens(event{kind: operation, note: "deletes /topics/orders"}, 5, 6)(s)
 			s.inspect = func(c *checker) {
-				c.checkObjects(manage.VerifyStep{Objects: 1, Broken: []archiving.Broken{{Topic: "orders"}}})
+				c.checkObjects(archival.VerifyStep{Objects: 1, Broken: []archiving.Broken{{Topic: "orders"}}})
 			}
 		},
 		why: announcedLoss, cause: happens(event{kind: disaster}, 0, 9), misses: misses{"before the deletion": happens(event{kind: disaster}, 0, 4)},

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/tools/importer"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
 	classic "github.com/metaqio/metaq/internal/transport/protocol"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 )
 
 // The source of an import is a single MetaQ server. It lacks the settings by which a switch fences Apache's brokers, so its clients stop first.
@@ -101,11 +101,11 @@ func (a *actor) follow(im *importer.Importer) bool {
 // switchImport verifies the copy, and opens the shard.
 func (a *actor) switchImport(im *importer.Importer) bool {
 	done := a.until("verify the import", func() error {
-		imports, err := importer.Select(a.ctx, im.Target, importedShard)
+		selected, err := importer.Select(a.ctx, im.Target, importedShard)
 		if err != nil {
 			return err
 		}
-		report, err := im.Verify(a.ctx, imports)
+		report, err := im.Verify(a.ctx, selected)
 		if err == nil && a.breaks("import", len(report.Differences) > 0, noExcuse) {
 			a.fail("import", nil, "the copy differs: %q", report.Differences)
 		}
@@ -113,7 +113,7 @@ func (a *actor) switchImport(im *importer.Importer) bool {
 	})
 	for _, phase := range []importing.Phase{importing.Switching, importing.Sweeping, importing.Moved} {
 		done = done && a.until(fmt.Sprint("reach the phase ", phase), func() error {
-			return im.Target.Do(a.ctx, http.MethodPatch, importer.Path(importedShard, ""), manage.ImportChange{Phase: phase}, nil)
+			return im.Target.Do(a.ctx, http.MethodPatch, importer.Path(importedShard, ""), imports.ImportChange{Phase: phase}, nil)
 		})
 	}
 	return done

@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/access"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 // Patience is how long a cluster may take to become healthy after a fault, and how long its groups may take to drain after the last one.
@@ -197,7 +197,7 @@ func (r *run) statusAt(node string) (health.Status, error) {
 	if !r.single() {
 		return r.operatorAt(node).Status(ctx)
 	}
-	shards, err := apiclient.All[manage.ShardInfo](ctx, r.newActor("status", nil, nil).administratorAPI(), "/shards", 0)
+	shards, err := apiclient.All[topology.ShardInfo](ctx, r.newActor("status", nil, nil).administratorAPI(), "/shards", 0)
 	if err != nil {
 		return health.Status{}, err
 	}

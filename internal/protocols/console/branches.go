@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -17,7 +18,7 @@ var branchStates = map[string]kit.Phrase{
 
 // branchTable lists the oldest XA branches; nil if there are none.
 func (v *view) branchTable() (ui.Block, error) {
-	list, err := v.Manage.Branches(v.ctx, v.caller, manage.Paging{Limit: kit.PageRows})
+	list, err := v.Deferred.Branches(v.ctx, v.caller, manage.Paging{Limit: kit.PageRows})
 	if err != nil || len(list.Items) == 0 {
 		return nil, err
 	}
@@ -47,10 +48,10 @@ func (v *view) forgetBranch() (*action, error) {
 }
 
 func (v *view) endBranch(d entry.Decision, title, effect kit.Phrase) (*action, error) {
-	ref := manage.BranchRef{Shard: v.r.PathValue("shard"), XID: v.r.PathValue("xid")}
-	b, err := v.Manage.Branch(v.ctx, v.caller, ref)
+	ref := deferred.BranchRef{Shard: v.r.PathValue("shard"), XID: v.r.PathValue("xid")}
+	b, err := v.Deferred.Branch(v.ctx, v.caller, ref)
 	return &action{
 		title: v.T(title), subject: b.XID, back: at("transactions"), danger: true, effect: v.T(effect), undo: v.T("This cannot be undone."),
-		do: func() error { return v.Manage.EndBranch(v.ctx, v.caller, ref, d) },
+		do: func() error { return v.Deferred.EndBranch(v.ctx, v.caller, ref, d) },
 	}, err
 }

@@ -20,16 +20,20 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/history"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/internal/usecases/signon"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 const (
@@ -43,6 +47,10 @@ type Options struct {
 	// Identify says who makes a request.
 	Identify    func(*http.Request) (*broker.Caller, error)
 	Manage      *manage.Service
+	Archival    *archival.Service
+	Deferred    *deferred.Service
+	Imports     *imports.Service
+	Topology    *topology.Service
 	Browse      *browse.Service
 	DeadLetters *deadletters.Service
 	Messaging   *messaging.Service

@@ -7,12 +7,13 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/history"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 func (v *view) delayed() (*ui.Page, error) {
-	list, err := v.Manage.Timers(v.ctx, v.caller, manage.TimerQuery{Paging: v.paging(), Topic: v.Param("topic")})
+	list, err := v.Deferred.Timers(v.ctx, v.caller, deferred.TimerQuery{Paging: v.paging(), Topic: v.Param("topic")})
 	if err != nil {
 		return nil, err
 	}
@@ -37,11 +38,11 @@ func (v *view) recall() (*action, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := v.Manage.Timer(v.ctx, v.caller, ref)
+	m, err := v.Deferred.Timer(v.ctx, v.caller, ref)
 	return &action{
 		title: v.T("Recall"), subject: m.ID, back: at("delayed"), danger: true,
 		effect: v.T("This message, due at %s, will never reach %s.", kit.Stamp(m.Due), names.ShownTopic(m.Topic)),
 		undo:   v.T("This cannot be undone. Its producer has to send it again."),
-		do:     func() error { return v.Manage.RecallTimer(v.ctx, v.caller, ref) },
+		do:     func() error { return v.Deferred.RecallTimer(v.ctx, v.caller, ref) },
 	}, err
 }

@@ -12,7 +12,7 @@ import (
 
 // imports is the card of the brokers that are being imported, if there are any.
 func (v *view) imports() ui.Block {
-	all, err := v.Manage.Imports(v.caller)
+	all, err := v.Imports.Imports(v.caller)
 	if err != nil {
 		return v.trouble(err)
 	}
@@ -61,7 +61,7 @@ func (v *view) importPhase(i *importing.Import) ui.Cell {
 
 // importNotice says on the overview that there are imports.
 func (v *view) importNotice() ui.Block {
-	all, _ := v.Manage.Imports(v.caller) // the card shows the error
+	all, _ := v.Imports.Imports(v.caller) // the card shows the error
 	if len(all) == 0 {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 func (v *view) nodes() (*ui.Page, error) {
-	status, err := v.Manage.Cluster(v.ctx, v.caller)
+	status, err := v.Topology.Cluster(v.ctx, v.caller)
 	if err != nil {
 		return nil, err
 	}

@@ -27,13 +27,17 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/history"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -58,6 +62,8 @@ func startWithout(t *testing.T, down string) *browser {
 	o := console.Options{
 		Identify: func(r *http.Request) (*broker.Caller, error) { return api.Caller(r) },
 		Manage:   m, Browse: messages, DeadLetters: deadletters.New(router, m, messages),
+		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m),
+		Imports: imports.New(router, m, imports.Options{}), Topology: topology.New(router, m, topology.Options{}),
 		Messaging: messaging.New(gateway.New(gateway.Options{Router: router}), m, messages),
 		Approval:  approval.New(approval.Options{Broker: b}), Alarms: alarm.New(alarm.Options{Broker: b}),
 		Limits: &limiting.Service{Catalog: b, Manage: m}, Samples: new(sample.Feed), History: new(history.History), Now: time.Now, Log: slog.New(slog.DiscardHandler),
@@ -65,7 +71,7 @@ func startWithout(t *testing.T, down string) *browser {
 	}
 	api = httpapi.New(httpapi.Options{
 		Router: router, Manage: m, Console: console.New(o),
-		Browse: o.Browse, DeadLetters: o.DeadLetters,
+		Archival: o.Archival, Browse: o.Browse, DeadLetters: o.DeadLetters, Deferred: o.Deferred, Imports: o.Imports, Topology: o.Topology,
 	})
 	server := httptest.NewServer(api)
 	t.Cleanup(func() {

@@ -11,7 +11,7 @@ import (
 
 // removals is the card of the shards that are being removed, if there are any.
 func (v *view) removals() ui.Block {
-	waiting := v.Manage.Removals(v.caller)
+	waiting := v.Topology.Removals(v.caller)
 	if len(waiting) == 0 {
 		return nil
 	}

@@ -11,12 +11,12 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 	"github.com/metaqio/metaq/internal/storage/entry"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 func (v *view) storage() (*ui.Page, error) {
-	status, err := v.Manage.ArchiveStatus(v.ctx, v.caller)
-	topics, errTopics := v.Manage.TopicSpaces(v.ctx, v.caller, v.paging())
+	status, err := v.Archival.ArchiveStatus(v.ctx, v.caller)
+	topics, errTopics := v.Archival.TopicSpaces(v.ctx, v.caller, v.paging())
 	if err = cmp.Or(err, errTopics); err != nil {
 		return nil, err
 	}
@@ -25,13 +25,13 @@ func (v *view) storage() (*ui.Page, error) {
 	if status.Address == "" {
 		address = kit.Text(v.T("None: the disks keep all messages"))
 	}
-	if slices.ContainsFunc(status.Shards, func(s manage.ShardArchive) bool { return s.Holds }) {
+	if slices.ContainsFunc(status.Shards, func(s archival.ShardArchive) bool { return s.Holds }) {
 		p.Add(ui.Notice{
 			Tone: ui.Warn, Title: v.T("Old segments stay on the disks until the archive has their messages."),
 			Actions: []ui.Link{v.button(admission.RecoverShard, ui.Bad, "Give up these messages", at("storage", "give-up"))},
 		})
 	}
-	if slices.ContainsFunc(status.Shards, func(s manage.ShardArchive) bool { return s.Unowned }) {
+	if slices.ContainsFunc(status.Shards, func(s archival.ShardArchive) bool { return s.Unowned }) {
 		p.Add(ui.Notice{
 			Tone: ui.Warn, Title: v.T("This server does not own its objects in the archive, and deletes none."),
 			Actions: []ui.Link{
@@ -47,7 +47,7 @@ func (v *view) storage() (*ui.Page, error) {
 
 func bytesOf(n int64) ui.Cell { return kit.Figure(kit.Size(float64(n))) }
 
-func (v *view) shardSpace(list []manage.ShardArchive) *ui.Table {
+func (v *view) shardSpace(list []archival.ShardArchive) *ui.Table {
 	t := v.Table("Shard", "Without compression", "On each replica", "In the archive", "Waits for upload", "State")
 	for _, s := range list {
 		state, waiting := v.Badge(ui.Neutral, "Working"), kit.Figure("")
@@ -63,11 +63,11 @@ func (v *view) shardSpace(list []manage.ShardArchive) *ui.Table {
 }
 
 // topicSpace lists the topics of users before those of the server.
-func (v *view) topicSpace(list []manage.TopicSpace) *ui.Table {
+func (v *view) topicSpace(list []archival.TopicSpace) *ui.Table {
 	t := v.Table("Topic", "Owner", "Messages are kept for", "On each replica", "Of that, beyond the log", "In the archive", "Oldest archived message")
 	t.Empty = v.Empty("No topic has messages.", "metaq archive topics")
 	system := v.Manage.SystemTopics()
-	for _, s := range kit.HighestFirst(list, func(s manage.TopicSpace) float64 { return map[bool]float64{false: 1}[system(s.Topic)] }) {
+	for _, s := range kit.HighestFirst(list, func(s archival.TopicSpace) float64 { return map[bool]float64{false: 1}[system(s.Topic)] }) {
 		name, oldest := topicName(s.Topic).To(v.existingAt("topic", s.Topic)), kit.Text("")
 		if system(s.Topic) {
 			name.Note = v.T("System topic")
@@ -81,7 +81,7 @@ func (v *view) topicSpace(list []manage.TopicSpace) *ui.Table {
 	return t
 }
 
-func (v *view) ownerSpace(list []manage.OwnerSpace) *ui.Table {
+func (v *view) ownerSpace(list []archival.OwnerSpace) *ui.Table {
 	t := v.Table("Owner", "Topics", "On each replica", "In the archive")
 	t.Empty = v.Empty("No topic has messages.", "metaq archive status")
 	for _, o := range kit.Paged(v.Kit, t, "owners", kit.CardRows, list) {
@@ -91,7 +91,7 @@ func (v *view) ownerSpace(list []manage.OwnerSpace) *ui.Table {
 }
 
 func (v *view) giveUpUnarchived() (*action, error) {
-	lost, err := v.Manage.GiveUpUnarchived(v.ctx, v.caller, manage.GiveUpRequest{DryRun: true})
+	lost, err := v.Archival.GiveUpUnarchived(v.ctx, v.caller, archival.GiveUpRequest{DryRun: true})
 	t := v.Table("Topic", "Messages")
 	t.Empty = v.Empty("No segment stays for the archive.", "metaq archive status")
 	for _, topic := range slices.Sorted(maps.Keys(lost.Messages)) {
@@ -101,30 +101,30 @@ func (v *view) giveUpUnarchived() (*action, error) {
 		title: v.T("Give up these messages"), back: at("storage"), danger: true, preview: []ui.Block{t}, undo: v.T("This cannot be undone."),
 		effect: v.T("Deletes the old segments although the archive lacks their messages. What it has stays, and later messages are archived as before."),
 		do: func() error {
-			_, err := v.Manage.GiveUpUnarchived(v.ctx, v.caller, manage.GiveUpRequest{})
+			_, err := v.Archival.GiveUpUnarchived(v.ctx, v.caller, archival.GiveUpRequest{})
 			return err
 		},
 	}, err
 }
 
 func (v *view) claimArchive() (*action, error) {
-	return v.settleArchive(manage.OwnerRequest{}, &action{
+	return v.settleArchive(archival.OwnerRequest{}, &action{
 		title: v.T("Claim the objects"), undo: v.T("Another copy of this server can claim them back."),
 		effect: v.T("This server then deletes the objects that it no longer needs, even if its other copies still read them."),
 	}), nil
 }
 
 func (v *view) disownArchive() (*action, error) {
-	return v.settleArchive(manage.OwnerRequest{Disown: true}, &action{
+	return v.settleArchive(archival.OwnerRequest{Disown: true}, &action{
 		title: v.T("Disown the objects"), undo: v.T("This cannot be undone."),
 		effect: v.T("This server then reads these objects and never deletes them. It owns the objects that it uploads later."),
 	}), nil
 }
 
-func (v *view) settleArchive(r manage.OwnerRequest, a *action) *action {
+func (v *view) settleArchive(r archival.OwnerRequest, a *action) *action {
 	a.back, a.danger = at("storage"), true
 	a.do = func() error {
-		_, err := v.Manage.SettleArchive(v.ctx, v.caller, r)
+		_, err := v.Archival.SettleArchive(v.ctx, v.caller, r)
 		return err
 	}
 	return a

@@ -9,7 +9,7 @@ import (
 
 // takeovers shows where the history has forked, and what was salvaged. Most clusters have none.
 func (v *view) takeovers() ui.Block {
-	all, err := v.Manage.Takeovers(v.caller)
+	all, err := v.Topology.Takeovers(v.caller)
 	if err != nil {
 		return v.trouble(err)
 	}

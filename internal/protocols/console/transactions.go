@@ -5,12 +5,12 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/console/kit"
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/history"
-	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 func (v *view) transactions() (*ui.Page, error) {
-	list, err := v.Manage.Transactions(v.ctx, v.caller, manage.TransactionQuery{Paging: v.paging(), Group: v.Param("group")})
+	list, err := v.Deferred.Transactions(v.ctx, v.caller, deferred.TransactionQuery{Paging: v.paging(), Group: v.Param("group")})
 	if err != nil {
 		return nil, err
 	}
@@ -43,9 +43,9 @@ func (v *view) endTransaction(commit bool, title, effect kit.Phrase) (*action, e
 	if err != nil {
 		return nil, err
 	}
-	m, err := v.Manage.Transaction(v.ctx, v.caller, ref)
+	m, err := v.Deferred.Transaction(v.ctx, v.caller, ref)
 	return &action{
 		title: v.T(title), subject: m.ID, back: at("transactions"), danger: true, effect: v.T(effect, names.ShownTopic(m.Topic)), undo: v.T("This cannot be undone."),
-		do: func() error { return v.Manage.EndTransaction(v.ctx, v.caller, ref, commit) },
+		do: func() error { return v.Deferred.EndTransaction(v.ctx, v.caller, ref, commit) },
 	}, err
 }

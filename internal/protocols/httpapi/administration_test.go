@@ -15,6 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/message"
@@ -111,9 +112,9 @@ func TestTimersAreListedAndRecalled(t *testing.T) {
 	for _, hours := range []string{"3", "1", "2"} {
 		r.do("POST /topics/T/messages?key="+hours+"&delay="+hours+"h", hours)
 	}
-	list := all[manage.Timer](r, "/timers?limit=1&topic=T")
+	list := all[deferred.Timer](r, "/timers?limit=1&topic=T")
 	require.Len(t, list, 3)
-	require.Equal(t, "2", ask[manage.Timer](r, "GET /timers/"+at(list[1].Ref), "").Keys)
+	require.Equal(t, "2", ask[deferred.Timer](r, "GET /timers/"+at(list[1].Ref), "").Keys)
 	r.do("DELETE /timers/"+at(list[1].Ref), "")
 	r.pass(4 * time.Hour)
 	require.ElementsMatch(t, []string{"1", "3"}, bodies(r.receive("max=9")))
@@ -132,13 +133,13 @@ func TestTransactionsAreListedAndDecided(t *testing.T) {
 	for _, body := range []string{"kept", "dropped", "open"} {
 		r.classic([]byte(body), message.FlagTransactionPrepared, "TRAN_MSG\x01true\x02PGROUP\x01P\x02")
 	}
-	list := all[manage.Transaction](r, "/transactions?limit=2")
+	list := all[deferred.Transaction](r, "/transactions?limit=2")
 	require.Len(t, list, 3)
 	r.do("POST /transactions/"+at(list[0].Ref)+"/commit", "")
 	r.do("POST /transactions/"+at(list[1].Ref)+"/rollback", "")
 	r.refused("404 no-transaction", "POST /transactions/"+at(list[1].Ref)+"/commit", "")
 	require.Equal(t, []string{"kept"}, bodies(r.receive("max=9")))
-	require.Equal(t, "P", ask[manage.Transaction](r, "GET /transactions/"+at(list[2].Ref), "").Group)
+	require.Equal(t, "P", ask[deferred.Transaction](r, "GET /transactions/"+at(list[2].Ref), "").Group)
 	require.Equal(t, 4, r.open("POST /transactions/"+at(list[2].Ref)+"/resume", "").StatusCode/100, "it was not given up")
 }
 

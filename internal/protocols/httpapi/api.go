@@ -15,15 +15,19 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/backup"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/history"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 // Where the API and the console are.
@@ -37,6 +41,10 @@ type Options struct {
 	Router      *leader.Router
 	Messaging   *messaging.Service
 	Manage      *manage.Service
+	Archival    *archival.Service
+	Deferred    *deferred.Service
+	Imports     *imports.Service
+	Topology    *topology.Service
 	Browse      *browse.Service
 	DeadLetters *deadletters.Service
 	Access      *access.Service   // may be nil

@@ -8,6 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -36,16 +37,16 @@ func (a *API) definitionRoutes(r routes) {
 }
 
 func (a *API) importRoutes(r routes) {
-	m := a.opts.Manage
+	m := a.opts.Imports
 	route(r, "GET /imports", "list-imports", "List the brokers that are being imported", func(_ context.Context, c *broker.Caller, _ *none) (manage.Page[importing.Import], error) {
 		return listed(m.Imports(c))
 	})
 	route(r, "POST /imports", "begin-import", "Give a broker of RocketMQ a shard",
-		func(ctx context.Context, c *broker.Caller, in *struct{ Body manage.NewImport }) (importing.Import, error) {
+		func(ctx context.Context, c *broker.Caller, in *struct{ Body imports.NewImport }) (importing.Import, error) {
 			return m.BeginImport(ctx, c, in.Body)
 		})
 	route(r, "PATCH /imports/{shard}", "change-import", "Report progress, or go to the next phase",
-		func(ctx context.Context, c *broker.Caller, in *importAnd[manage.ImportChange]) (importing.Import, error) {
+		func(ctx context.Context, c *broker.Caller, in *importAnd[imports.ImportChange]) (importing.Import, error) {
 			return m.ChangeImport(ctx, c, in.Shard, in.Body)
 		})
 	routeNoContent(r, "POST /imports/{shard}/abandon", "abandon-import", "Delete what was copied", func(ctx context.Context, c *broker.Caller, in *ImportedShard) (none, error) {
@@ -58,31 +59,31 @@ func (a *API) importRoutes(r routes) {
 }
 
 func (a *API) importDataRoutes(r routes) {
-	m := a.opts.Manage
+	m := a.opts.Imports
 	type skips struct {
 		Queues []importing.Place `json:"queues"`
 	}
 	route(r, "GET /imports/{shard}/queues", "list-imported-queues", "Show how far the queues are copied",
 		func(ctx context.Context, c *broker.Caller, in *ImportedShard) (importing.Contents, error) {
-			return manage.ImportContents.On(ctx, m, c, in.Shard, struct{}{})
+			return imports.ImportContents.On(ctx, m, c, in.Shard, struct{}{})
 		})
 	routeNoContent(r, "POST /imports/{shard}/skip", "skip-imported-offsets", "Have queues continue at higher offsets",
 		func(ctx context.Context, c *broker.Caller, in *importAnd[skips]) (none, error) {
-			return manage.ImportSkip.On(ctx, m, c, in.Shard, in.Body.Queues)
+			return imports.ImportSkip.On(ctx, m, c, in.Shard, in.Body.Queues)
 		}, bulk)
 	route(r, "POST /imports/{shard}/offsets", "import-offsets", "Copy the offsets of groups",
-		func(ctx context.Context, c *broker.Caller, in *importAnd[manage.ImportedOffsets]) (manage.Page[importing.OffsetChange], error) {
-			return listed(manage.ImportOffsets.On(ctx, m, c, in.Shard, in.Body))
+		func(ctx context.Context, c *broker.Caller, in *importAnd[imports.ImportedOffsets]) (manage.Page[importing.OffsetChange], error) {
+			return listed(imports.ImportOffsets.On(ctx, m, c, in.Shard, in.Body))
 		}, bulk)
 	routeNoContent(r, "POST /imports/{shard}/copy", "copy-messages", "Store messages at their offsets", func(ctx context.Context, c *broker.Caller, in *ImportedShard) (none, error) {
-		return manage.ImportCopy.On(ctx, m, c, in.Shard, exchangeOf(ctx).body)
+		return imports.ImportCopy.On(ctx, m, c, in.Shard, exchangeOf(ctx).body)
 	}, bulk, ofBytes)
 	route(r, "POST /imports/{shard}/adopt", "adopt-messages", "Take over late, delayed and half messages",
 		func(ctx context.Context, c *broker.Caller, in *ImportedShard) (importing.Adopted, error) {
-			return manage.ImportAdopt.On(ctx, m, c, in.Shard, exchangeOf(ctx).body)
+			return imports.ImportAdopt.On(ctx, m, c, in.Shard, exchangeOf(ctx).body)
 		}, bulk, ofBytes)
 	route(r, "POST /imports/{shard}/compare", "compare-messages", "List the messages that the shard does not have",
 		func(ctx context.Context, c *broker.Caller, in *ImportedShard) (manage.Page[importing.Difference], error) {
-			return listed(manage.ImportCompare.On(ctx, m, c, in.Shard, exchangeOf(ctx).body))
+			return listed(imports.ImportCompare.On(ctx, m, c, in.Shard, exchangeOf(ctx).body))
 		}, bulk, ofBytes)
 }

@@ -5,13 +5,14 @@ import (
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
 // pendingRoutes are those of the messages that wait: for their time, or for a decision.
 func (a *API) pendingRoutes(r routes) {
-	m := a.opts.Manage
+	m := a.opts.Deferred
 	route(r, "GET /timers", "list-timers", "List delayed messages", direct(m.Timers))
 	route(r, "GET /timers/{shard}/{position}", "get-timer", "Show a delayed message", direct(m.Timer))
 	routeNoContent(r, "DELETE /timers/{shard}/{position}", "recall-timer", "Cancel a delayed message", func(ctx context.Context, c *broker.Caller, at *manage.Ref) (none, error) {
@@ -38,7 +39,7 @@ func (a *API) pendingRoutes(r routes) {
 		{"rollback", "Roll an XA branch back in place of its manager", entry.Rollback},
 		{"forget", "Forget an XA branch that an operator has decided", 0},
 	} {
-		routeNoContent(r, "POST /branches/{shard}/{xid}/"+order.verb, order.verb+"-branch", order.summary, func(ctx context.Context, c *broker.Caller, at *manage.BranchRef) (none, error) {
+		routeNoContent(r, "POST /branches/{shard}/{xid}/"+order.verb, order.verb+"-branch", order.summary, func(ctx context.Context, c *broker.Caller, at *deferred.BranchRef) (none, error) {
 			return none{}, m.EndBranch(ctx, c, *at, order.decision)
 		})
 	}

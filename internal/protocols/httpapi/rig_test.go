@@ -23,11 +23,15 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/testing/conformance"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/deadletters"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 // rig is a broker in memory behind the API.
@@ -72,6 +76,8 @@ func optionsOn(shards leader.Options, maxMessageBytes int) Options {
 	return Options{
 		Router: router, Manage: m, Messaging: messaging.New(g, m, b), Config: Config{MaxMessageBytes: maxMessageBytes},
 		Browse: b, DeadLetters: deadletters.New(router, m, b),
+		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m),
+		Imports: imports.New(router, m, imports.Options{}), Topology: topology.New(router, m, topology.Options{}),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 func (a *API) serverRoutes(r routes) {
@@ -22,14 +23,16 @@ func (a *API) serverRoutes(r routes) {
 	routeNoContent(r, "PATCH /settings", "change-settings", "Change settings", func(ctx context.Context, c *broker.Caller, in *struct{ Body map[string]string }) (none, error) {
 		return none{}, m.ChangeSettings(ctx, c, in.Body)
 	})
-	route(r, "GET /shards", "list-shards", "List shards with rates, log and disk", func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[manage.ShardInfo], error) {
-		return m.Shards(ctx, c)
+	route(r, "GET /shards", "list-shards", "List shards with rates, log and disk", func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[topology.ShardInfo], error) {
+		return a.opts.Topology.Shards(ctx, c)
 	})
 	route(r, "GET /shards/names", "name-shards", "List the names of the shards, the control shard first", func(_ context.Context, c *broker.Caller, _ *none) (manage.Page[string], error) {
-		return listed(m.ShardNames(c))
+		return listed(a.opts.Topology.ShardNames(c))
 	})
 	streamRoute(r, "GET /shards/events", "watch-shards", "Watch the shards", func(ctx context.Context, s *stream, l *Lasting) error {
-		return watch(ctx, s, *l, "shards", func(ctx context.Context) (manage.Page[manage.ShardInfo], error) { return m.Shards(ctx, s.caller) })
+		return watch(ctx, s, *l, "shards", func(ctx context.Context) (manage.Page[topology.ShardInfo], error) {
+			return a.opts.Topology.Shards(ctx, s.caller)
+		})
 	}, eventsType)
 }
 
@@ -58,7 +61,7 @@ func clusterRoute[Body any](r routes, verb, summary string, do func(context.Cont
 }
 
 func (a *API) clusterRoutes(r routes) {
-	m := a.opts.Manage
+	m := a.opts.Topology
 	type leaderMove struct {
 		Shard  string `json:"shard,omitempty" maxLength:"255" doc:"The control shard unless given."`
 		Node   string `json:"node,omitempty" maxLength:"300" doc:"Any other one unless given."`

@@ -9,7 +9,7 @@ import (
 )
 
 func (a *API) takeoverRoutes(r routes) {
-	m := a.opts.Manage
+	m := a.opts.Topology
 	type takingOver struct {
 		DryRun bool `json:"dry_run,omitempty"`
 	}

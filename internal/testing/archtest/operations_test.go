@@ -102,7 +102,8 @@ func definesOperations(t *testing.T, p pkg) bool {
 	return slices.Contains(p.Imports, leaderPackage) || slices.Contains(p.Imports, managePackage) && slices.ContainsFunc(p.GoFiles, func(name string) bool {
 		src, err := os.ReadFile(filepath.Join(p.Dir, name))
 		require.NoError(t, err)
-		return strings.Contains(string(src), path.Base(managePackage)+".Define")
+		manage := path.Base(managePackage)
+		return strings.Contains(string(src), manage+".Define") || strings.Contains(string(src), manage+".Declare")
 	})
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -97,9 +98,9 @@ func isRecalled(c *cell) bool { return !isDelayed(c) }
 func isHalf(c *cell) bool { return c.isHalfIn(shard) }
 
 func (c *cell) isHalfIn(shard string) bool {
-	var open manage.Page[manage.Transaction]
+	var open manage.Page[deferred.Transaction]
 	c.set("GET", "/transactions?limit=1000", nil, &open)
-	return slices.ContainsFunc(open.Items, func(t manage.Transaction) bool { return t.Topic == c.name && t.Shard == shard })
+	return slices.ContainsFunc(open.Items, func(t deferred.Transaction) bool { return t.Topic == c.name && t.Shard == shard })
 }
 
 func isShown(c *cell) bool { return strings.Contains(c.answer, c.body()) }

@@ -64,7 +64,7 @@ type fates = [operations]Fate
 var Configuration = []string{
 	"KindPutTopic", "KindDeleteTopic", "KindPutGroup", "KindDeleteGroup", "KindPopMode", "KindPutSetting", "KindPutOverride", "KindDeleteOverride",
 	"KindNote", "KindPutRecord",
-	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "manage.takeoverTable", "salvaging.Progress",
+	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "topology.takeoverTable", "salvaging.Progress",
 	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers",
 	"node+cluster", "node+former", "node+history", "node+recover", "node+recovered", "node+restoring",
 }

@@ -20,8 +20,10 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 // Plan is what an import would move.
@@ -152,7 +154,7 @@ func refusalOf(err error) (text string, _ error) {
 
 func (im *Importer) checkBroker(ctx context.Context, p *BrokerPlan, f *Findings) error {
 	var state importing.Import
-	why, err := refusalOf(im.Target.Do(ctx, http.MethodPost, "/imports", apiclient.Query{Body: manage.NewImport{Source: p.Source, DryRun: true}}, &state))
+	why, err := refusalOf(im.Target.Do(ctx, http.MethodPost, "/imports", apiclient.Query{Body: imports.NewImport{Source: p.Source, DryRun: true}}, &state))
 	if err != nil {
 		return err
 	}
@@ -256,7 +258,7 @@ func (im *Importer) checkTarget(ctx context.Context, plan *Plan) error {
 }
 
 func (im *Importer) checkShards(ctx context.Context, plan *Plan, needed int64, maxUse string) error {
-	shards, err := apiclient.All[manage.ShardInfo](ctx, im.Target, "/shards", 0)
+	shards, err := apiclient.All[topology.ShardInfo](ctx, im.Target, "/shards", 0)
 	var status health.Status
 	if err == nil {
 		err = im.Target.Do(ctx, http.MethodGet, "/cluster", nil, &status)
@@ -266,7 +268,7 @@ func (im *Importer) checkShards(ctx context.Context, plan *Plan, needed int64, m
 	}
 	added := 0
 	for _, b := range plan.Brokers {
-		if !slices.ContainsFunc(shards, func(s manage.ShardInfo) bool { return s.Name == b.Shard }) {
+		if !slices.ContainsFunc(shards, func(s topology.ShardInfo) bool { return s.Name == b.Shard }) {
 			added++
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -38,7 +38,7 @@ func (im *Importer) Follow(ctx context.Context, plan *Plan, once bool) error {
 		if b.Phase != "" && b.Phase != importing.Following {
 			continue
 		}
-		if err := im.Target.Do(ctx, http.MethodPost, "/imports", manage.NewImport{Source: b.Source}, &state); err != nil {
+		if err := im.Target.Do(ctx, http.MethodPost, "/imports", imports.NewImport{Source: b.Source}, &state); err != nil {
 			return fmt.Errorf("%s: %w", b.Shard, err)
 		}
 		following = append(following, state)

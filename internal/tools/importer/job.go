@@ -17,6 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -50,7 +51,7 @@ func (j *job) post(ctx context.Context, route string, in, out any) error {
 }
 
 // change changes the import, and reads its state.
-func (j *job) change(ctx context.Context, ch manage.ImportChange) error {
+func (j *job) change(ctx context.Context, ch imports.ImportChange) error {
 	var next importing.Import
 	err := j.Target.Do(ctx, http.MethodPatch, Path(j.state.Shard, ""), ch, &next)
 	if err == nil {
@@ -76,7 +77,7 @@ func (j *job) followMaster(ctx context.Context) error {
 	}
 	next := j.state.Source
 	next.Address = now.Address
-	if err := j.Target.Do(ctx, http.MethodPost, "/imports", manage.NewImport{Source: next}, &j.state); err != nil || j.state.Phase.Serves() {
+	if err := j.Target.Do(ctx, http.MethodPost, "/imports", imports.NewImport{Source: next}, &j.state); err != nil || j.state.Phase.Serves() {
 		return err
 	}
 	return fmt.Errorf("the master is now %s", next.Address)
@@ -247,7 +248,7 @@ func (j *job) putOffsets(ctx context.Context, all map[source.Subscription]map[in
 	}
 	for part := range slices.Chunk(list, offsetsAtOnce) {
 		var page manage.Page[importing.OffsetChange]
-		if err := j.post(ctx, "/offsets", queryIf(dryRun, manage.ImportedOffsets{Offsets: part, DryRun: dryRun}), &page); err != nil {
+		if err := j.post(ctx, "/offsets", queryIf(dryRun, imports.ImportedOffsets{Offsets: part, DryRun: dryRun}), &page); err != nil {
 			return nil, err
 		}
 		changes = append(changes, page.Items...)

@@ -9,7 +9,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 )
 
 // Progress is shown each showPeriod, and sent to the server each reportPeriod.
@@ -77,6 +77,6 @@ func (r *reporter) report(ctx context.Context, toServer bool) {
 	r.mu.Unlock()
 	r.Progress(r.shard, p)
 	if toServer && !silent {
-		_ = r.Target.Do(ctx, http.MethodPatch, Path(r.shard, ""), manage.ImportChange{Progress: &p}, nil) // the work meets the same error
+		_ = r.Target.Do(ctx, http.MethodPatch, Path(r.shard, ""), imports.ImportChange{Progress: &p}, nil) // the work meets the same error
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/transfer/importing"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/tools/importer/source"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -147,5 +147,5 @@ func (j *job) close(ctx context.Context, delayed *source.Delayed) error {
 		return err
 	}
 	j.Say("%s: it refuses all sends now; open transactions taken over: %d", j.state.Shard, open)
-	return j.change(ctx, manage.ImportChange{Phase: importing.Moved})
+	return j.change(ctx, imports.ImportChange{Phase: importing.Moved})
 }

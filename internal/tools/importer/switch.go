@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/tools/importer/source"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -160,7 +160,7 @@ func (j *job) cutOver(ctx context.Context, s *Switch) error {
 		return err
 	}
 	j.Say("%s: stopping its consumers", j.state.Shard)
-	if err := j.change(ctx, manage.ImportChange{Phase: importing.Switching, Held: &held}); err != nil {
+	if err := j.change(ctx, imports.ImportChange{Phase: importing.Switching, Held: &held}); err != nil {
 		return err
 	}
 	if err := j.stopConsumers(ctx); err != nil {
@@ -193,7 +193,7 @@ func (j *job) cutOver(ctx context.Context, s *Switch) error {
 		return err
 	}
 	j.Say("%s: opening the shard; there is no way back from here", j.state.Shard)
-	return j.change(ctx, manage.ImportChange{Phase: importing.Sweeping})
+	return j.change(ctx, imports.ImportChange{Phase: importing.Sweeping})
 }
 
 // stopConsumers disables the groups that MetaQ has a copy of.
@@ -270,7 +270,7 @@ func (j *job) retire(ctx context.Context) error {
 	if err := j.sweepAfterFence(ctx); err != nil {
 		return err
 	}
-	return j.change(ctx, manage.ImportChange{Held: &[]string{}})
+	return j.change(ctx, imports.ImportChange{Held: &[]string{}})
 }
 
 func (j *job) retireSlaves(ctx context.Context) error {

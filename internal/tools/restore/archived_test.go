@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 func TestARestoredCopyReadsTheArchiveAndLeavesItsObjectsAlone(t *testing.T) {
@@ -39,7 +39,7 @@ func TestARestoredCopyReadsTheArchiveAndLeavesItsObjectsAlone(t *testing.T) {
 
 	back.do("DELETE /topics/audit", nil, nil)
 	require.Eventually(t, func() bool {
-		var status manage.ArchiveStatus
+		var status archival.ArchiveStatus
 		back.do("GET /archive", nil, &status)
 		return status.Shards[0].Objects+status.Shards[0].Expired == 0
 	}, time.Minute, 20*time.Millisecond)

@@ -39,7 +39,26 @@ var handlers []func(*Service)
 
 // Define makes an operation that changes something. It is for the initializer of a package-level variable.
 func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	return define(leader.Op[In, Out]{Name: name, Large: true}, func(ctx context.Context, s Shard, in In) (out Out, err error) {
+	op := Declare[In, Out](name)
+	handlers = append(handlers, func(m *Service) { op.Handle(m, run) })
+	return op
+}
+
+// DefineRead is [Define] for an operation that changes nothing. It is repeated at the next leader if its answer is lost.
+func DefineRead[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
+	op := Op[In, Out]{leader.Op[In, Out]{Name: name, Large: true, Repeatable: true}}
+	handlers = append(handlers, func(m *Service) { op.register(m, run) })
+	return op
+}
+
+// Declare is [Define] for an operation whose code needs the service of another package. Each node has to call [Op.Handle] for it.
+func Declare[In, Out any](name string) Op[In, Out] {
+	return Op[In, Out]{leader.Op[In, Out]{Name: name, Large: true}}
+}
+
+// Handle gives an operation of [Declare] its code, which runs after the shard has confirmed its lead.
+func (op Op[In, Out]) Handle(m *Service, run func(context.Context, Shard, In) (Out, error)) {
+	op.register(m, func(ctx context.Context, s Shard, in In) (out Out, err error) {
 		if err := s.ConfirmLead(ctx); err != nil {
 			return out, err
 		}
@@ -47,18 +66,10 @@ func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out,
 	})
 }
 
-// DefineRead is [Define] for an operation that changes nothing. It is repeated at the next leader if its answer is lost.
-func DefineRead[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	return define(leader.Op[In, Out]{Name: name, Large: true, Repeatable: true}, run)
-}
-
-func define[In, Out any](op leader.Op[In, Out], run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	handlers = append(handlers, func(m *Service) {
-		leader.Handle(m.router, op, func(ctx context.Context, s leader.Shard, in In) (Out, error) {
-			return run(ctx, Shard{s.Broker, s.Name, s.Caller, m}, in)
-		})
+func (op Op[In, Out]) register(m *Service, run func(context.Context, Shard, In) (Out, error)) {
+	leader.Handle(m.router, op.op, func(ctx context.Context, s leader.Shard, in In) (Out, error) {
+		return run(ctx, Shard{s.Broker, s.Name, s.Caller, m}, in)
 	})
-	return Op[In, Out]{op}
 }
 
 // On runs the operation at one shard; "" names the only one.

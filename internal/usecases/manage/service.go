@@ -4,13 +4,10 @@ import (
 	"context"
 	"log/slog"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
-	"github.com/metaqio/metaq/internal/cluster/operator"
-	"github.com/metaqio/metaq/internal/cluster/takeover"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
@@ -20,23 +17,14 @@ type Options struct {
 	// RouteAge is how long producers may use their old routes. It and Throttled are for RunResizes.
 	RouteAge  func() time.Duration
 	Throttled *slog.Logger
-	Settle    func(context.Context)  // waits a moment for all shards to have what the control shard has
-	Operator  func() operator.Client // of this node, in a cluster
-	// Dropped is the epoch in which a shard of that name was last dropped, or 0.
-	Dropped func(shard string) int
-	// Takeovers lists those that have led to the cluster.
-	Takeovers func() []takeover.Takeover
+	Settle    func(context.Context) // waits a moment for all shards to have what the control shard has
 	// Settings lists those of the process, and Set changes them.
 	Settings func() []protocol.Setting
 	Set      func(context.Context, map[string]string, *broker.Caller) error
-	// Host is the store host of a shard's messages, and Reach says why this node could not register with name servers.
-	Host  func(shard string) netip.AddrPort
-	Reach func(ctx context.Context, nameservers []string) error
-	// ForgetShard deletes the settings of a shard that is dropped. Remaining lists what delays the removal of a shard; nil if the shard stays.
+	// Host is the store host of a shard's messages.
+	Host func(shard string) netip.AddrPort
+	// ForgetShard deletes the settings of a shard that is dropped.
 	ForgetShard func(ctx context.Context, shard string) error
-	Remaining   func(shard string) []string
-	// Owner is that of a topic; empty if it has none.
-	Owner func(topic string) string
 	// Assignment is that of a Kafka group.
 	Assignment func(group string) Assignment
 }
@@ -47,10 +35,6 @@ type Service struct {
 	router   *leader.Router
 	catalog  *broker.Broker // this node's broker of the control shard
 	changing chan struct{}  // taken by who reads a configuration to change it
-
-	importing sync.Mutex // held while an import begins or is abandoned
-
-	changingTakeover sync.Mutex
 }
 
 // New makes a service, and adds its operations to the router.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/base/names"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 // New makes the command.
@@ -32,7 +32,7 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Show what the logs and the archive hold, and what waits for upload", Example: "  metaq archive status\n  metaq archive status --owners"}
 	owners := cmd.Flags().Bool("owners", false, "list the owners of topics in place of the shards")
 	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
-		var s manage.ArchiveStatus
+		var s archival.ArchiveStatus
 		if err := c.Do(ctx, http.MethodGet, "/archive", nil, &s); err != nil {
 			return err
 		}
@@ -51,7 +51,7 @@ func newStatus() *cobra.Command {
 			return cmp.Or(err, incomplete(s.Missing))
 		}
 		cli.Done(cmd, "archive: %s", cmp.Or(s.Address, "none; set one with `metaq cluster config archive=ADDRESS`"))
-		if slices.ContainsFunc(s.Shards, func(s manage.ShardArchive) bool { return s.Holds }) {
+		if slices.ContainsFunc(s.Shards, func(s archival.ShardArchive) bool { return s.Holds }) {
 			cli.Done(cmd, "old segments stay until the archive has their messages; if a disk fills up first, see `metaq archive give-up`")
 		}
 		return incomplete(s.Missing)
@@ -69,7 +69,7 @@ func newTopics() *cobra.Command {
 	cmd := &cobra.Command{Use: "topics", Short: "List what topics take on the disk and in the archive, large ones first", Example: "  metaq archive topics"}
 	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		header := []any{"TOPIC", "OWNER", "RETENTION", "ON DISK", "ARCHIVE", "OBJECTS", "INHERITED", "OLDEST"}
-		return cli.PrintList(ctx, c, "/archive/topics", 0, header, func(t manage.TopicSpace) []any {
+		return cli.PrintList(ctx, c, "/archive/topics", 0, header, func(t archival.TopicSpace) []any {
 			oldest := cli.Moment(t.Oldest.UnixMilli())
 			return []any{t.Topic, cli.OrDash(t.Owner), cli.OrDash(t.Retention), cli.Size(t.DiskBytes), cli.Size(t.ArchiveBytes), t.Objects, t.Inherited, oldest}
 		})
@@ -85,8 +85,8 @@ func newGiveUp() *cobra.Command {
 	}
 	yes, dryRun := cli.YesFlag(cmd), cli.DryRunFlag(cmd)
 	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
-		var lost manage.GivenUp
-		if err := c.Do(ctx, http.MethodPost, "/archive/give-up", manage.GiveUpRequest{DryRun: true}, &lost); err != nil {
+		var lost archival.GivenUp
+		if err := c.Do(ctx, http.MethodPost, "/archive/give-up", archival.GiveUpRequest{DryRun: true}, &lost); err != nil {
 			return err
 		}
 		outcome := "would be lost"
@@ -96,8 +96,8 @@ func newGiveUp() *cobra.Command {
 			if err := cli.Confirm(cmd, *yes, "delete "+describe(lost)); err != nil {
 				return err
 			}
-			lost, outcome = manage.GivenUp{}, "lost"
-			if err := c.Do(ctx, http.MethodPost, "/archive/give-up", manage.GiveUpRequest{}, &lost); err != nil {
+			lost, outcome = archival.GivenUp{}, "lost"
+			if err := c.Do(ctx, http.MethodPost, "/archive/give-up", archival.GiveUpRequest{}, &lost); err != nil {
 				return err
 			}
 		}
@@ -108,7 +108,7 @@ func newGiveUp() *cobra.Command {
 	})
 }
 
-func describe(lost manage.GivenUp) string {
+func describe(lost archival.GivenUp) string {
 	var parts []string
 	for _, topic := range slices.Sorted(maps.Keys(lost.Messages)) {
 		parts = append(parts, cli.Counted(lost.Messages[topic], "message")+" of "+names.ShownTopic(topic))

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 func newClaim() *cobra.Command {
@@ -17,7 +17,7 @@ func newClaim() *cobra.Command {
 		Long:    "This server then deletes the objects that it no longer needs. Any other copy of it only reads the archive, until it disowns the objects.",
 		Example: "  metaq archive claim --yes",
 	}
-	return settling(cmd, manage.OwnerRequest{}, "let this server delete objects that its other copies may still read", "now owned by this server")
+	return settling(cmd, archival.OwnerRequest{}, "let this server delete objects that its other copies may still read", "now owned by this server")
 }
 
 func newDisown() *cobra.Command {
@@ -26,16 +26,16 @@ func newDisown() *cobra.Command {
 		Long:    "This server then reads these objects and never deletes them, as a restored backup does. It owns the objects that it uploads later.",
 		Example: "  metaq archive disown --yes",
 	}
-	return settling(cmd, manage.OwnerRequest{Disown: true}, "leave the objects so far to another server for good", "left to another server")
+	return settling(cmd, archival.OwnerRequest{Disown: true}, "leave the objects so far to another server for good", "left to another server")
 }
 
-func settling(cmd *cobra.Command, r manage.OwnerRequest, question, outcome string) *cobra.Command {
+func settling(cmd *cobra.Command, r archival.OwnerRequest, question, outcome string) *cobra.Command {
 	yes := cli.YesFlag(cmd)
 	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		if err := cli.Confirm(cmd, *yes, question); err != nil {
 			return err
 		}
-		var settled manage.Settled
+		var settled archival.Settled
 		if err := c.Do(ctx, http.MethodPost, "/archive/owner", r, &settled); err != nil {
 			return err
 		}

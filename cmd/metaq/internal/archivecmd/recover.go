@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 func newRecover() *cobra.Command {
@@ -51,8 +51,8 @@ func recoverTopic(ctx context.Context, cmd *cobra.Command, c *apiclient.Client, 
 	progress := newProgress(cmd, "reading")
 	defer progress.Clear()
 	for {
-		var step manage.ArchiveRecovery
-		if err := c.Do(ctx, http.MethodPost, "/archive/recover", manage.RecoverArchiveRequest{Topic: topic}, &step); err != nil {
+		var step archival.ArchiveRecovery
+		if err := c.Do(ctx, http.MethodPost, "/archive/recover", archival.RecoverArchiveRequest{Topic: topic}, &step); err != nil {
 			return sum, nil, err
 		}
 		sum = archiving.Recovered{Done: true, Objects: sum.Objects, Messages: sum.Messages}

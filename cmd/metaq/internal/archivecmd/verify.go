@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/archiving"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/usecases/manage"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
 // printPeriod is how often progress is printed where it cannot be shown in one line.
@@ -36,20 +36,20 @@ func newVerify() *cobra.Command {
 	return cmd
 }
 
-func verify(ctx context.Context, cmd *cobra.Command, c *apiclient.Client, topic string) (sum manage.VerifyStep, _ error) {
-	topics, err := apiclient.All[manage.TopicSpace](ctx, c, "/archive/topics", 0)
+func verify(ctx context.Context, cmd *cobra.Command, c *apiclient.Client, topic string) (sum archival.VerifyStep, _ error) {
+	topics, err := apiclient.All[archival.TopicSpace](ctx, c, "/archive/topics", 0)
 	if err != nil {
 		return sum, err
 	}
 	total := int64(0)
-	for _, t := range slices.DeleteFunc(topics, func(t manage.TopicSpace) bool { return topic != "" && t.Topic != topic }) {
+	for _, t := range slices.DeleteFunc(topics, func(t archival.TopicSpace) bool { return topic != "" && t.Topic != topic }) {
 		total += t.ArchiveBytes
 	}
 	progress := newProgress(cmd, "verifying")
 	defer progress.Clear()
 	sum.Broken = []archiving.Broken{}
-	for r := (manage.VerifyRequest{Topic: topic}); ; {
-		var step manage.VerifyStep
+	for r := (archival.VerifyRequest{Topic: topic}); ; {
+		var step archival.VerifyStep
 		if err := c.Do(ctx, http.MethodPost, "/archive/verify", r, &step); err != nil {
 			return sum, fmt.Errorf("after %s: %w", cli.Counted(sum.Objects, "object"), err)
 		}
@@ -62,7 +62,7 @@ func verify(ctx context.Context, cmd *cobra.Command, c *apiclient.Client, topic 
 	}
 }
 
-func report(cmd *cobra.Command, format cli.Format, sum manage.VerifyStep) error {
+func report(cmd *cobra.Command, format cli.Format, sum archival.VerifyStep) error {
 	if sum.Objects == 0 && format != cli.FormatJSON {
 		cli.PrintStatement(cmd, "there are no objects to verify; `metaq archive topics` lists the archived topics")
 		return nil

@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
-	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 // apiOperator operates a cluster through the HTTP API, with the rights of a user.
@@ -48,7 +48,7 @@ func (o apiOperator) singleStatus(ctx context.Context, s health.Status) (health.
 	if err := o.api.Do(ctx, http.MethodGet, "/version", nil, &server); err != nil {
 		return health.Status{}, err
 	}
-	shards, err := apiclient.All[manage.ShardInfo](ctx, o.api, "/shards", 0)
+	shards, err := apiclient.All[topology.ShardInfo](ctx, o.api, "/shards", 0)
 	s.Leader, s.Nodes = o.address, nil
 	for _, shard := range shards {
 		s.Nodes = []health.NodeStatus{{Member: noderecord.Member{Address: o.address}, Role: "leader", Up: true, Version: server.Version, Problem: shard.Problem}}

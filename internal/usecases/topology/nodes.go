@@ -1,4 +1,4 @@
-package manage
+package topology
 
 import (
 	"cmp"
@@ -13,6 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster"
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/operator"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // ShardInfo is a shard as its leader sees it.
@@ -32,10 +33,10 @@ type ShardInfo struct {
 	Removing     []string  `json:"removing,omitempty" doc:"What the shard's removal waits for; absent if the shard stays."`
 }
 
-var shardOp = DefineRead("shard", func(_ context.Context, s Shard, _ struct{}) (ShardInfo, error) {
+var shardOp = manage.DefineRead("shard", func(_ context.Context, s manage.Shard, _ struct{}) (ShardInfo, error) {
 	i, g := s.Info(), s.Gauges()
 	info := ShardInfo{
-		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: Moment(i.Earliest), DiskSize: i.DiskTotal, DiskFree: i.DiskFree, DiskUse: i.DiskUse,
+		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: manage.Moment(i.Earliest), DiskSize: i.DiskTotal, DiskFree: i.DiskFree, DiskUse: i.DiskUse,
 		InRate: i.PutTPS[0], OutRate: i.GetTPS[0], Clients: g.Clients, Timers: g.Timers, Transactions: g.Transactions,
 	}
 	if err := s.Ready(); err != nil {
@@ -45,9 +46,9 @@ var shardOp = DefineRead("shard", func(_ context.Context, s Shard, _ struct{}) (
 })
 
 // Shards lists them all, the control shard first.
-func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page Page[ShardInfo], err error) {
-	if err = m.Admit(c, admission.View, admission.Shard.Any()); err == nil {
-		page.Items, page.Missing, err = shardOp.All(ctx, m, c, struct{}{})
+func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page manage.Page[ShardInfo], err error) {
+	if err = m.manage.Admit(c, admission.View, admission.Shard.Any()); err == nil {
+		page.Items, page.Missing, err = shardOp.All(ctx, m.manage, c, struct{}{})
 	}
 	for i := 0; i < len(page.Items) && m.opts.Remaining != nil; i++ {
 		page.Items[i].Removing = m.opts.Remaining(page.Items[i].Name)
@@ -57,19 +58,19 @@ func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page Page[Shard
 
 // ShardNames lists all shards, also those without a leader.
 func (m *Service) ShardNames(c *broker.Caller) ([]string, error) {
-	if err := m.Admit(c, admission.View, admission.Shard.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.View, admission.Shard.Any()); err != nil {
 		return nil, err
 	}
-	return m.shards(), nil
+	return m.router.Shards(), nil
 }
 
 // Removals lists what each shard that is being removed waits for; nothing to a caller who may not see the cluster.
 func (m *Service) Removals(c *broker.Caller) map[string][]string {
-	if m.opts.Remaining == nil || m.Admit(c, admission.View, admission.Cluster.Any()) != nil {
+	if m.opts.Remaining == nil || m.manage.Admit(c, admission.View, admission.Cluster.Any()) != nil {
 		return nil
 	}
 	waiting := map[string][]string{}
-	for _, shard := range m.shards() {
+	for _, shard := range m.router.Shards() {
 		if left := m.opts.Remaining(shard); left != nil {
 			waiting[shard] = left
 		}
@@ -79,7 +80,7 @@ func (m *Service) Removals(c *broker.Caller) map[string][]string {
 
 // Cluster is the cluster as this node sees it. A single server has no nodes.
 func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (health.Status, error) {
-	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return health.Status{}, err
 	}
 	if !m.router.Clustered() {
@@ -94,7 +95,7 @@ func (m *Service) Cluster(ctx context.Context, c *broker.Caller) (health.Status,
 
 // operate changes the cluster, and says what was done or, in a dry run, would be.
 func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node string, dryRun bool, do func(operator.Client) (string, error)) (string, error) {
-	if err := m.Admit(c, admission.Operate, admission.Cluster.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.Operate, admission.Cluster.Any()); err != nil {
 		return "", err
 	}
 	if !m.router.Clustered() {
@@ -105,7 +106,7 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 		return "", &refusal.Error{Reason: refusal.Conflict, Text: err.Error(), Next: "see `metaq cluster status`"}
 	}
 	if !dryRun {
-		if err := m.Audit(context.WithoutCancel(ctx), c, audit.Change{Action: action, Kind: "node", Name: node, After: outcome}); err != nil {
+		if err := m.manage.Audit(context.WithoutCancel(ctx), c, audit.Change{Action: action, Kind: "node", Name: node, After: outcome}); err != nil {
 			outcome += "; that is not in the audit log: " + err.Error()
 		}
 	}
@@ -114,7 +115,7 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 
 // AuditCommand records a change of the cluster that was authorised by its secret, as operate records those of users.
 func (m *Service) AuditCommand(ctx context.Context, c cluster.Command) error {
-	return m.Audit(ctx, &broker.Caller{Identity: broker.Identity{Protocol: "cluster", Addr: c.From}}, audit.Change{Action: c.Action, Kind: "node", Name: c.Node, After: c.Outcome})
+	return m.manage.Audit(ctx, &broker.Caller{Identity: broker.Identity{Protocol: "cluster", Addr: c.From}}, audit.Change{Action: c.Action, Kind: "node", Name: c.Node, After: c.Outcome})
 }
 
 // MoveLeader gives the lead of a shard ("": the control shard) to the node at an address ("": any other).
@@ -140,7 +141,7 @@ func (m *Service) admitDiscard(c *broker.Caller, discard bool) error {
 	if !discard {
 		return nil
 	}
-	return m.Admit(c, admission.RecoverShard, admission.Shard.Any())
+	return m.manage.Admit(c, admission.RecoverShard, admission.Shard.Any())
 }
 
 // AddNode returns when a node that was started with --join has its share of the shards.
@@ -166,7 +167,7 @@ func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, r
 		return "", invalid("give either a number of shards or the one to remove")
 	}
 	if discard { // as for deleting topics
-		if err := m.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
+		if err := m.manage.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
 			return "", err
 		}
 	}
@@ -181,7 +182,7 @@ func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, r
 
 // RecoverShard returns when a shard whose majority is gone has a leader again, with the log of the node at an address ("": the most complete one).
 func (m *Service) RecoverShard(ctx context.Context, c *broker.Caller, shard, node string, dryRun bool) (string, error) {
-	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Named(shard)); err != nil {
+	if err := m.manage.Admit(c, admission.RecoverShard, admission.Shard.Named(shard)); err != nil {
 		return "", err
 	}
 	return m.operate(ctx, c, "recover shard", node, dryRun, func(o operator.Client) (string, error) {

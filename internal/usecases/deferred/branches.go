@@ -1,4 +1,4 @@
-package manage
+package deferred
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/branches"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // BranchRef names an XA branch.
@@ -19,19 +20,21 @@ type BranchRef struct {
 	XID   string `path:"xid" maxLength:"300"`
 }
 
-var branchesOp = DefineRead("branches", func(_ context.Context, s Shard, _ struct{}) ([]branches.Branch, error) { return s.Branches.List(), nil })
+var branchesOp = manage.DefineRead("branches", func(_ context.Context, s manage.Shard, _ struct{}) ([]branches.Branch, error) {
+	return s.Branches.List(), nil
+})
 
 // Branches lists the XA branches that are prepared, or decided by an operator, the oldest first.
-func (m *Service) Branches(ctx context.Context, c *broker.Caller, p Paging) (page Page[branches.Branch], err error) {
-	if err := m.Admit(c, admission.View, admission.Producer.Any()); err != nil {
+func (m *Service) Branches(ctx context.Context, c *broker.Caller, p manage.Paging) (page manage.Page[branches.Branch], err error) {
+	if err := m.manage.Admit(c, admission.View, admission.Producer.Any()); err != nil {
 		return page, err
 	}
-	lists, missing, err := branchesOp.All(ctx, m, c, struct{}{})
+	lists, missing, err := branchesOp.All(ctx, m.manage, c, struct{}{})
 	all := slices.Concat(lists...)
 	slices.SortFunc(all, func(a, b branches.Branch) int {
 		return cmp.Or(a.Prepared.Compare(b.Prepared), cmp.Compare(a.Shard+" "+a.XID, b.Shard+" "+b.XID))
 	})
-	page = PageOf(all, p, func(b branches.Branch) string {
+	page = manage.PageOf(all, p, func(b branches.Branch) string {
 		return fmt.Sprintf("%016d %s %s", b.Prepared.UnixMilli(), b.Shard, b.XID)
 	})
 	page.Missing = missing
@@ -40,19 +43,19 @@ func (m *Service) Branches(ctx context.Context, c *broker.Caller, p Paging) (pag
 
 // Branch shows one.
 func (m *Service) Branch(ctx context.Context, c *broker.Caller, at BranchRef) (branches.Branch, error) {
-	all, err := branchesOp.Admitted(ctx, m, c, admission.View, admission.Producer.Any(), at.Shard, struct{}{})
+	all, err := branchesOp.Admitted(ctx, m.manage, c, admission.View, admission.Producer.Any(), at.Shard, struct{}{})
 	if i := slices.IndexFunc(all, func(b branches.Branch) bool { return b.XID == at.XID }); i >= 0 {
 		return all[i], nil
 	}
 	return branches.Branch{}, cmp.Or(err, refusal.New(refusal.NoTransaction, "shard %s has no branch %s", at.Shard, at.XID))
 }
 
-var endBranchOp = Define("end-branch", func(ctx context.Context, s Shard, in Named[entry.Decision]) (done struct{}, _ error) {
+var endBranchOp = manage.Define("end-branch", func(ctx context.Context, s manage.Shard, in manage.Named[entry.Decision]) (done struct{}, _ error) {
 	return done, s.Branches.Intervene(ctx, s.Caller, in.Name, in.Request)
 })
 
 // EndBranch is [branches.Service.Intervene].
 func (m *Service) EndBranch(ctx context.Context, c *broker.Caller, at BranchRef, d entry.Decision) error {
-	_, err := endBranchOp.Admitted(ctx, m, c, admission.Intervene, admission.Producer.Any(), at.Shard, Named[entry.Decision]{at.XID, d})
+	_, err := endBranchOp.Admitted(ctx, m.manage, c, admission.Intervene, admission.Producer.Any(), at.Shard, manage.Named[entry.Decision]{Name: at.XID, Request: d})
 	return err
 }

@@ -1,4 +1,4 @@
-package manage
+package archival
 
 import (
 	"cmp"
@@ -16,6 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // Space is what messages take.
@@ -77,7 +78,7 @@ type shardSpace struct {
 	Newest string
 }
 
-var spaceOp = DefineRead("archive-status", func(ctx context.Context, s Shard, _ struct{}) (out shardSpace, _ error) {
+var spaceOp = manage.DefineRead("archive-status", func(ctx context.Context, s manage.Shard, _ struct{}) (out shardSpace, _ error) {
 	stored, err := s.Archive.Topics()
 	if err != nil {
 		return out, err
@@ -103,7 +104,7 @@ var spaceOp = DefineRead("archive-status", func(ctx context.Context, s Shard, _ 
 })
 
 // addTopics divides the log among the topics, and adds what they have beyond it.
-func (out *shardSpace) addTopics(s Shard, topics []sample.Topic) {
+func (out *shardSpace) addTopics(s manage.Shard, topics []sample.Topic) {
 	spaces, records := make([]sample.RetainedSpace, len(topics)), int64(0)
 	for i := range topics {
 		var retained bool
@@ -155,10 +156,10 @@ func (t TopicSpace) key() string {
 
 // ArchiveStatus says what the logs and the archive hold, and how uploads get on.
 func (m *Service) ArchiveStatus(ctx context.Context, c *broker.Caller) (s ArchiveStatus, err error) {
-	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return s, err
 	}
-	shards, missing, err := spaceOp.All(ctx, m, c, struct{}{})
+	shards, missing, err := spaceOp.All(ctx, m.manage, c, struct{}{})
 	if bucket := m.catalog.Config().Archive; bucket != nil {
 		s.Address = bucket.String()
 	}
@@ -181,12 +182,12 @@ func (m *Service) ArchiveStatus(ctx context.Context, c *broker.Caller) (s Archiv
 }
 
 // TopicSpaces lists what topics take on the disk and in the archive, large ones first.
-func (m *Service) TopicSpaces(ctx context.Context, c *broker.Caller, p Paging) (page Page[TopicSpace], err error) {
-	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+func (m *Service) TopicSpaces(ctx context.Context, c *broker.Caller, p manage.Paging) (page manage.Page[TopicSpace], err error) {
+	if err := m.manage.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return page, err
 	}
-	shards, missing, err := spaceOp.All(ctx, m, c, struct{}{})
-	page = PageOf(m.topicSpaces(shards), p, TopicSpace.key)
+	shards, missing, err := spaceOp.All(ctx, m.manage, c, struct{}{})
+	page = manage.PageOf(m.topicSpaces(shards), p, TopicSpace.key)
 	page.Missing = missing
 	return page, err
 }
@@ -200,7 +201,7 @@ type ArchiveUse struct {
 
 // ArchiveInUse asks all shards what depends on the archive. It is for the server itself.
 func (m *Service) ArchiveInUse(ctx context.Context) (use ArchiveUse, err error) {
-	shards, missing, err := spaceOp.All(ctx, m, new(broker.Caller), struct{}{})
+	shards, missing, err := spaceOp.All(ctx, m.manage, new(broker.Caller), struct{}{})
 	if err == nil && len(missing) > 0 {
 		err = fmt.Errorf("shard %s does not answer, so its objects cannot be checked", missing[0])
 	}
@@ -231,24 +232,24 @@ type VerifyStep struct {
 	Next     string             `json:"next,omitempty" doc:"Absent after the last step."`
 }
 
-var verifyOp = DefineRead("verify-archive", func(ctx context.Context, s Shard, in Named[archiving.Cursor]) (archiving.Verified, error) {
+var verifyOp = manage.DefineRead("verify-archive", func(ctx context.Context, s manage.Shard, in manage.Named[archiving.Cursor]) (archiving.Verified, error) {
 	return s.Archive.Verify(ctx, in.Name, in.Request)
 })
 
 // VerifyArchive reads and checks whole objects for about a second, at the leader of one shard after the other.
 func (m *Service) VerifyArchive(ctx context.Context, c *broker.Caller, r VerifyRequest) (step VerifyStep, err error) {
-	if err := m.Admit(c, admission.Operate, admission.Cluster.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.Operate, admission.Cluster.Any()); err != nil {
 		return step, err
 	}
-	shards, shard, from := m.shards(), m.Control(), archiving.Cursor{}
+	shards, shard, from := m.router.Shards(), m.manage.Control(), archiving.Cursor{}
 	if _, err := fmt.Sscanf(r.Cursor, "%d.%d.%s", &from.Series, &from.Number, &shard); r.Cursor != "" && (err != nil || !slices.Contains(shards, shard)) {
 		return step, invalid("the cursor is not from this cluster")
 	}
-	r.Topic = m.StoredTopic(r.Topic)
+	r.Topic = m.manage.StoredTopic(r.Topic)
 	if _, ok := m.catalog.CatalogTopic(r.Topic); r.Topic != "" && !ok {
-		return step, NoTopic(r.Topic)
+		return step, manage.NoTopic(r.Topic)
 	}
-	v, err := verifyOp.On(ctx, m, c, shard, Named[archiving.Cursor]{r.Topic, from})
+	v, err := verifyOp.On(ctx, m.manage, c, shard, manage.Named[archiving.Cursor]{Name: r.Topic, Request: from})
 	step = VerifyStep{v.Objects, v.Messages, v.Bytes, append([]archiving.Broken{}, v.Broken...), ""}
 	next := slices.Index(shards, shard) + 1
 	if v.Next != nil {
@@ -270,16 +271,16 @@ type GivenUp struct {
 	Missing  []string         `json:"missing,omitempty" doc:"Shards that did not answer."`
 }
 
-var giveUpOp = Define("give-up-unarchived", func(ctx context.Context, s Shard, dryRun bool) (map[string]int64, error) {
-	return s.admin().GiveUpUnarchived(ctx, dryRun)
+var giveUpOp = manage.Define("give-up-unarchived", func(ctx context.Context, s manage.Shard, dryRun bool) (map[string]int64, error) {
+	return s.Admin(s.Caller).GiveUpUnarchived(ctx, dryRun)
 })
 
 // GiveUpUnarchived deletes, once, the segments that are due and stay only for the archive.
 func (m *Service) GiveUpUnarchived(ctx context.Context, c *broker.Caller, r GiveUpRequest) (GivenUp, error) {
-	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
 		return GivenUp{}, err
 	}
-	shards, missing, err := giveUpOp.All(ctx, m, c, r.DryRun)
+	shards, missing, err := giveUpOp.All(ctx, m.manage, c, r.DryRun)
 	sum := GivenUp{map[string]int64{}, missing}
 	for _, lost := range shards {
 		for topic, n := range lost {
@@ -300,8 +301,8 @@ type Settled struct {
 	Missing []string `json:"missing,omitempty" doc:"Shards that did not answer."`
 }
 
-var settleArchiveOp = Define("settle-archive", func(ctx context.Context, s Shard, disown bool) (shard string, _ error) {
-	settled, err := s.admin().SettleArchive(ctx, disown)
+var settleArchiveOp = manage.Define("settle-archive", func(ctx context.Context, s manage.Shard, disown bool) (shard string, _ error) {
+	settled, err := s.Admin(s.Caller).SettleArchive(ctx, disown)
 	if settled {
 		shard = s.Name
 	}
@@ -310,10 +311,10 @@ var settleArchiveOp = Define("settle-archive", func(ctx context.Context, s Shard
 
 // SettleArchive claims or disowns the objects of the shards that do not own them.
 func (m *Service) SettleArchive(ctx context.Context, c *broker.Caller, r OwnerRequest) (Settled, error) {
-	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
 		return Settled{}, err
 	}
-	shards, missing, err := settleArchiveOp.All(ctx, m, c, r.Disown)
+	shards, missing, err := settleArchiveOp.All(ctx, m.manage, c, r.Disown)
 	return Settled{slices.DeleteFunc(shards, func(shard string) bool { return shard == "" }), missing}, err
 }
 
@@ -328,21 +329,21 @@ type ArchiveRecovery struct {
 	Missing []string              `json:"missing,omitempty" doc:"Shards that did not answer."`
 }
 
-var recoverArchiveOp = Define("recover-archive", func(ctx context.Context, s Shard, topic string) (archiving.Recovered, error) {
-	return s.admin().RecoverArchive(ctx, topic)
+var recoverArchiveOp = manage.Define("recover-archive", func(ctx context.Context, s manage.Shard, topic string) (archiving.Recovered, error) {
+	return s.Admin(s.Caller).RecoverArchive(ctx, topic)
 })
 
 // RecoverArchive reads the next objects of a topic, and at last puts those into the catalog that are missing there.
 func (m *Service) RecoverArchive(ctx context.Context, c *broker.Caller, r RecoverArchiveRequest) (ArchiveRecovery, error) {
-	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
 		return ArchiveRecovery{}, err
 	}
-	topic := m.StoredTopic(r.Topic)
+	topic := m.manage.StoredTopic(r.Topic)
 	if _, ok := m.catalog.CatalogTopic(topic); !ok {
-		missing := refusal.Of(NoTopic(topic))
+		missing := refusal.Of(manage.NoTopic(topic))
 		missing.Next = "if it is lost too, first create it with its queues, its retention.time and --perm r"
 		return ArchiveRecovery{}, missing
 	}
-	shards, missing, err := recoverArchiveOp.All(ctx, m, c, topic)
+	shards, missing, err := recoverArchiveOp.All(ctx, m.manage, c, topic)
 	return ArchiveRecovery{shards, missing}, err
 }

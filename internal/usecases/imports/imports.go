@@ -1,4 +1,4 @@
-package manage
+package imports
 
 import (
 	"cmp"
@@ -18,13 +18,14 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
 // The use cases that begin, change and end an import run at the control shard's leader.
 
 // Imports lists them all.
 func (m *Service) Imports(c *broker.Caller) (list []importing.Import, err error) {
-	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return nil, err
 	}
 	for row := range importing.Imports.Ascend(m.catalog.Records, "") {
@@ -35,7 +36,7 @@ func (m *Service) Imports(c *broker.Caller) (list []importing.Import, err error)
 
 // admitImport finds the import of a shard for an administrator.
 func (m *Service) admitImport(c *broker.Caller, shard string) (row records.Row[importing.Import], err error) {
-	if err := m.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
 		return row, err
 	}
 	row, ok := importing.Imports.Get(m.catalog.Records, shard)
@@ -68,7 +69,7 @@ var (
 
 // BeginImport gives a broker a shard that takes nothing else: a new one, or an empty one of its name. For an import that does not serve yet it updates the source.
 func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport) (importing.Import, error) {
-	if err := m.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
 		return importing.Import{}, err
 	}
 	m.importing.Lock()
@@ -84,7 +85,7 @@ func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport
 		return next, nil
 	case !begun:
 		now := m.catalog.Records.Now()
-		next = importing.Import{Phase: importing.Following, Made: !slices.Contains(m.shards(), r.Shard), Begun: now, Reported: now}
+		next = importing.Import{Phase: importing.Following, Made: !slices.Contains(m.router.Shards(), r.Shard), Begun: now, Reported: now}
 		if err := m.checkShard(ctx, c, r.Shard); err != nil {
 			return next, err
 		}
@@ -106,12 +107,12 @@ func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport
 	if err := m.catalog.Audit.Record(ctx, c, audit.Change{Action: "begin import", Kind: "shard", Name: r.Shard, After: r.Source}, change); err != nil {
 		return next, err
 	}
-	m.Settle(ctx)
+	m.manage.Settle(ctx)
 	if next.Made {
 		return next, m.addShard(ctx, c, r.Shard)
 	}
 	if err := m.checkShard(ctx, c, r.Shard); err != nil { // a message came before the shard refused it
-		defer m.Settle(ctx)
+		defer m.manage.Settle(ctx)
 		return next, cmp.Or(m.catalog.Records.Write(context.WithoutCancel(ctx), importing.Imports.Delete(r.Shard)), err)
 	}
 	return next, nil
@@ -131,10 +132,10 @@ func checkSource(s *importing.Source) error {
 
 // checkShard says why there can be no empty shard of a name.
 func (m *Service) checkShard(ctx context.Context, c *broker.Caller, shard string) error {
-	all := m.shards()
+	all := m.router.Shards()
 	switch _, isTopic := m.catalog.CatalogTopic(shard); {
 	case slices.Contains(all, shard):
-		contents, err := contentsOp.On(ctx, m, c, shard, struct{}{})
+		contents, err := contentsOp.On(ctx, m.manage, c, shard, struct{}{})
 		if err == nil && contents != "" {
 			err = &refusal.Error{
 				Reason: refusal.Conflict, Text: "MetaQ has a shard " + shard + " of its own, which is not empty: it has " + contents,
@@ -156,7 +157,7 @@ func (m *Service) checkShard(ctx context.Context, c *broker.Caller, shard string
 }
 
 // contentsOp says what a shard has that makes it not empty, or "".
-var contentsOp = DefineRead("describe-contents", func(_ context.Context, s Shard, _ struct{}) (string, error) {
+var contentsOp = manage.DefineRead("describe-contents", func(_ context.Context, s manage.Shard, _ struct{}) (string, error) {
 	if g := s.Gauges(); g.Timers+g.Transactions > 0 {
 		return "delayed messages or transactions", nil
 	}
@@ -169,10 +170,10 @@ var contentsOp = DefineRead("describe-contents", func(_ context.Context, s Shard
 })
 
 func (m *Service) addShard(ctx context.Context, c *broker.Caller, shard string) error {
-	if !m.router.Clustered() || shard == m.Control() {
+	if !m.router.Clustered() || shard == m.manage.Control() {
 		return nil
 	}
-	if all := m.shards(); !slices.Contains(all, shard) {
+	if all := m.router.Shards(); !slices.Contains(all, shard) {
 		if err := m.catalog.Admin(c).ConfineTopics(ctx, all); err != nil {
 			return err
 		}
@@ -182,7 +183,7 @@ func (m *Service) addShard(ctx context.Context, c *broker.Caller, shard string) 
 	if err := m.opts.Operator().AddShard(ctx, shard, m.opts.Dropped(shard)); err != nil {
 		return refusal.New(refusal.Unavailable, "add shard %s: %v", shard, err)
 	}
-	m.Settle(ctx)
+	m.manage.Settle(ctx)
 	return nil
 }
 
@@ -207,7 +208,9 @@ func (m *Service) ChangeImport(ctx context.Context, c *broker.Caller, shard stri
 	}
 	for {
 		next := row.Value
-		set(&next.Held, ch.Held)
+		if ch.Held != nil {
+			next.Held = *ch.Held
+		}
 		if ch.Progress != nil {
 			if next.Progress = *ch.Progress; next.Progress.Problem == "" {
 				next.Reported = m.catalog.Records.Now()
@@ -224,7 +227,7 @@ func (m *Service) ChangeImport(ctx context.Context, c *broker.Caller, shard stri
 		}
 		if !refusal.Is(err, refusal.Conflict) {
 			if ch.Phase != "" || ch.Held != nil {
-				m.Settle(ctx)
+				m.manage.Settle(ctx)
 			}
 			return next, err
 		}
@@ -246,16 +249,16 @@ func (m *Service) preparePhase(ctx context.Context, c *broker.Caller, i *importi
 			}
 		}
 	case next == importing.Sweeping:
-		_, err = sealOp.On(ctx, m, c, i.Shard, struct{}{})
+		_, err = sealOp.On(ctx, m.manage, c, i.Shard, struct{}{})
 	}
 	return err
 }
 
 var (
-	sealOp = Define("seal-import", func(ctx context.Context, s Shard, _ struct{}) (struct{}, error) {
+	sealOp = manage.Define("seal-import", func(ctx context.Context, s manage.Shard, _ struct{}) (struct{}, error) {
 		return struct{}{}, s.Importer.Seal(ctx)
 	})
-	forgetOp = Define("forget-import", func(ctx context.Context, s Shard, _ struct{}) (struct{}, error) {
+	forgetOp = manage.Define("forget-import", func(ctx context.Context, s manage.Shard, _ struct{}) (struct{}, error) {
 		return struct{}{}, s.Importer.Forget(ctx)
 	})
 )
@@ -274,7 +277,7 @@ func (m *Service) AbandonImport(ctx context.Context, c *broker.Caller, shard str
 		if err := m.opts.Operator().DropShard(ctx, shard, m.opts.Dropped(shard)); err != nil {
 			return refusal.New(refusal.Unavailable, "drop shard %s: %v", shard, err)
 		}
-		err = m.ForgetShard(ctx, c, shard)
+		err = m.manage.ForgetShard(ctx, c, shard)
 	default:
 		err = m.emptyShard(ctx, c, shard)
 	}
@@ -286,7 +289,7 @@ func (m *Service) AbandonImport(ctx context.Context, c *broker.Caller, shard str
 
 func (m *Service) emptyShard(ctx context.Context, c *broker.Caller, shard string) error {
 	topics, _, _ := m.catalog.Registry.Topics()
-	reserved := m.ReservedTopics()
+	reserved := m.manage.ReservedTopics()
 	for _, t := range topics {
 		if _, there := t.On(shard); there && !reserved(t.Name) && !definitions.IsSystemTopic(t.Name) {
 			if err := m.catalog.Admin(c).DeleteTopicOn(ctx, t.Name, shard); err != nil {
@@ -294,8 +297,8 @@ func (m *Service) emptyShard(ctx context.Context, c *broker.Caller, shard string
 			}
 		}
 	}
-	m.Settle(ctx)
-	_, err := forgetOp.On(ctx, m, c, shard, struct{}{})
+	m.manage.Settle(ctx)
+	_, err := forgetOp.On(ctx, m.manage, c, shard, struct{}{})
 	return err
 }
 
@@ -308,13 +311,13 @@ func (m *Service) FinishImport(ctx context.Context, c *broker.Caller, shard stri
 	if row.Value.Phase != importing.Moved {
 		return refusal.New(refusal.Conflict, "the import of %s is still %s: switch it to the end, or abandon it", shard, row.Value.Phase)
 	}
-	if _, err := forgetOp.On(ctx, m, c, shard, struct{}{}); err != nil {
+	if _, err := forgetOp.On(ctx, m.manage, c, shard, struct{}{}); err != nil {
 		return err
 	}
 	return m.endImport(ctx, c, "finish import", row)
 }
 
 func (m *Service) endImport(ctx context.Context, c *broker.Caller, action string, row records.Row[importing.Import]) error {
-	defer m.Settle(ctx)
+	defer m.manage.Settle(ctx)
 	return m.catalog.Audit.Record(ctx, c, audit.Change{Action: action, Kind: "shard", Name: row.Key, Before: row.Value}, importing.Imports.Delete(row.Key))
 }

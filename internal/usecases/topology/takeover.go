@@ -1,4 +1,4 @@
-package manage
+package topology
 
 import (
 	"cmp"
@@ -18,6 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/cluster/operator"
 	"github.com/metaqio/metaq/internal/cluster/takeover"
+	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -32,16 +33,14 @@ const (
 type fencedNode struct{ Cluster, Address string }
 
 var (
-	orphansOp = DefineRead("orphans", func(_ context.Context, s Shard, _ struct{}) (broker.Orphans, error) {
+	orphansOp = manage.DefineRead("orphans", func(_ context.Context, s manage.Shard, _ struct{}) (broker.Orphans, error) {
 		return s.Orphans(s.Catalog()), nil
 	})
-	guardOp = Define("renew-guard", func(ctx context.Context, s Shard, lost int64) (done struct{}, _ error) {
+	guardOp = manage.Define("renew-guard", func(ctx context.Context, s manage.Shard, lost int64) (done struct{}, _ error) {
 		return done, s.ExpectConsumersFrom(ctx, message.Position(lost))
 	})
-	fencedOp = Define("fenced", func(ctx context.Context, s Shard, n fencedNode) (done struct{}, _ error) {
-		return done, s.m.noteFenced(ctx, n)
-	})
-	salvageOp = Define("salvage", func(ctx context.Context, s Shard, r salvaging.Request) (takeover.Salvaged, error) {
+	fencedOp  = manage.Declare[fencedNode, struct{}]("fenced") // handled in New
+	salvageOp = manage.Define("salvage", func(ctx context.Context, s manage.Shard, r salvaging.Request) (takeover.Salvaged, error) {
 		return s.Salvager.Store(ctx, s.Caller, s.Catalog().Salvager, r, s.StoreHost())
 	})
 )
@@ -53,7 +52,7 @@ func clusterCaller() *broker.Caller {
 
 // Takeover has the nodes in reach form a new cluster. It returns when that has begun; the new cluster writes the audit event.
 func (m *Service) Takeover(ctx context.Context, c *broker.Caller, dryRun bool) (string, error) {
-	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
 		return "", err
 	}
 	const unaudited = true
@@ -79,7 +78,7 @@ func (m *Service) takeovers() []takeover.Takeover {
 
 // Takeovers lists those that have led to this cluster, oldest first.
 func (m *Service) Takeovers(c *broker.Caller) ([]takeover.Takeover, error) {
-	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
+	if err := m.manage.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return nil, err
 	}
 	return m.takeovers(), nil
@@ -123,10 +122,10 @@ func (m *Service) CompleteTakeovers(ctx context.Context, failed func(error)) {
 // completeTakeover gives the control shard the topics and groups that only other shards have, and begins the shards anew that no survivor had.
 func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) error {
 	for _, f := range t.Forks {
-		if f.Shard == m.Control() || !slices.Contains(m.shards(), f.Shard) {
+		if f.Shard == m.manage.Control() || !slices.Contains(m.router.Shards(), f.Shard) {
 			continue
 		}
-		orphans, err := orphansOp.On(ctx, m, clusterCaller(), f.Shard, struct{}{})
+		orphans, err := orphansOp.On(ctx, m.manage, clusterCaller(), f.Shard, struct{}{})
 		if err != nil {
 			return err
 		}
@@ -134,7 +133,7 @@ func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) er
 			return err
 		}
 	}
-	m.Settle(ctx)
+	m.manage.Settle(ctx)
 	status, err := m.opts.Operator().Status(ctx)
 	if err == nil && slices.ContainsFunc(status.Shards, func(s health.ShardStatus) bool { return s.Lost }) {
 		_, err = m.opts.Operator().Rebalance(ctx, 0, false)
@@ -142,7 +141,7 @@ func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) er
 	if err != nil {
 		return err
 	}
-	if err := m.Audit(ctx, clusterCaller(), audit.Change{Action: "takeover", Kind: "node", After: t}); err != nil {
+	if err := m.manage.Audit(ctx, clusterCaller(), audit.Change{Action: "takeover", Kind: "node", After: t}); err != nil {
 		return err
 	}
 	return m.changeTakeover(ctx, t.From, func(stored *takeover.Takeover) { stored.Complete = true })
@@ -165,7 +164,7 @@ func (m *Service) adopt(ctx context.Context, from string, o broker.Orphans) erro
 
 // NoteFenced records that a node of a former cluster stops.
 func (m *Service) NoteFenced(ctx context.Context, cluster, address string) error {
-	_, err := fencedOp.On(ctx, m, clusterCaller(), m.Control(), fencedNode{cluster, address})
+	_, err := fencedOp.On(ctx, m.manage, clusterCaller(), m.manage.Control(), fencedNode{cluster, address})
 	return err
 }
 
@@ -176,8 +175,8 @@ func (m *Service) noteFenced(ctx context.Context, n fencedNode) error {
 		return err
 	}
 	var errs []error
-	for _, shard := range m.shards() {
-		_, err := guardOp.On(ctx, m, clusterCaller(), shard, t.Fork(shard).Position)
+	for _, shard := range m.router.Shards() {
+		_, err := guardOp.On(ctx, m.manage, clusterCaller(), shard, t.Fork(shard).Position)
 		errs = append(errs, err)
 	}
 	return errors.Join(append(errs, m.changeTakeover(ctx, n.Cluster, func(t *takeover.Takeover) {
@@ -188,7 +187,7 @@ func (m *Service) noteFenced(ctx context.Context, n fencedNode) error {
 // Salvage stores messages of a former cluster's log, unless they are salvaged already: see package salvaging. The log's name is that of its shard,
 // or [takeover.LogName]. The control shard takes the messages of a shard that this cluster lacks.
 func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, log string, messages []byte) (done takeover.Salvaged, err error) {
-	if err := m.Admit(c, admission.RecoverShard, admission.Shard.Named(log)); err != nil {
+	if err := m.manage.Admit(c, admission.RecoverShard, admission.Shard.Named(log)); err != nil {
 		return done, err
 	}
 	t, err := m.findTakeover(from)
@@ -196,8 +195,8 @@ func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, log strin
 		return done, err
 	}
 	shard, r := takeover.ShardOf(log), salvaging.Request{Cluster: from, Messages: messages}
-	if !slices.Contains(m.shards(), shard) {
-		shard = m.Control()
+	if !slices.Contains(m.router.Shards(), shard) {
+		shard = m.manage.Control()
 	}
 	before, noted := t.Salvaged[log]
 	if shard != log {
@@ -209,10 +208,10 @@ func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, log strin
 		}
 		r.Log = log
 	}
-	if done, err = salvageOp.On(ctx, m, c, shard, r); err != nil || noted && !done.After(before) {
+	if done, err = salvageOp.On(ctx, m.manage, c, shard, r); err != nil || noted && !done.After(before) {
 		return done, err
 	}
-	if err := m.Audit(ctx, c, audit.Change{Action: "salvage", Kind: "shard", Name: log, Before: before, After: done}); err != nil {
+	if err := m.manage.Audit(ctx, c, audit.Change{Action: "salvage", Kind: "shard", Name: log, Before: before, After: done}); err != nil {
 		return done, err
 	}
 	return done, m.changeTakeover(ctx, from, func(t *takeover.Takeover) {
