@@ -63,9 +63,9 @@ func (n *Server) openAPI() {
 	pages, past := n.openConsole(messages, limits)
 	n.api = httpapi.New(httpapi.Options{
 		Router: n.router, Messaging: messages, Manage: n.manage, Alarms: n.alarms, Limits: limits, Backups: n.backups, Spool: n.spool,
-		Archival: n.archival, Browse: n.browse, DeadLetters: n.deadLetters, Deferred: n.deferred, Imports: n.importService,
-		Topology: n.topology,
-		Access:   n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
+		Archival: n.archival, Browse: n.browse, DeadLetters: n.deadLetters, Deferred: n.deferred,
+		Imports: n.importService, Topology: n.topology,
+		Access: n.access, Authenticate: n.access.Authenticate, Approval: n.approval,
 		AuthenticateKey: (&access.KeyGuard{Check: n.broker.AuthenticateSecret}).Authenticate, RequiresAuthentication: n.broker.RequiresAuthentication,
 		AuthenticateCertificate: n.broker.AuthenticateCertificate,
 		Current:                 func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() || n.spool.Isolated() }, Console: pages, History: past,

@@ -43,7 +43,10 @@ func (v *view) selectedLetters() (list []manage.Ref) {
 
 // changeLetters describes a change of the dead letters in the page's address. dryRun counts them, and change makes it. The change covers only the letters that
 // existed when the confirmation was shown.
-func (v *view) changeLetters(a *action, counted kit.Phrase, dryRun func(deadletters.DeadLetterSelection) (int64, error), change func(deadletters.DeadLetterSelection) error) (*action, error) {
+func (v *view) changeLetters(
+	a *action, counted kit.Phrase, dryRun func(deadletters.DeadLetterSelection) (int64, error),
+	change func(deadletters.DeadLetterSelection) error,
+) (*action, error) {
 	sel := deadletters.DeadLetterSelection{DeadLetterFilter: v.deadLetterFilter(), Letters: v.selectedLetters()}
 	a.subject, a.back = v.shownName(), kit.With(at("dead-letters", v.name()), "state", sel.State)
 	counts, err := v.DeadLetters.DeadLetterReasons(v.ctx, v.caller, v.name())
@@ -103,7 +106,8 @@ func (v *view) startResend(group string, request deadletters.ResendRequest) erro
 	if err != nil {
 		return err
 	}
-	if job, err = v.DeadLetters.AwaitResend(v.ctx, v.caller, job.ID, resendWait); err == nil && job.State != deadletters.ResendRunning && job.Sent == 0 {
+	if job, err = v.DeadLetters.AwaitResend(v.ctx, v.caller, job.ID, resendWait); err == nil && job.State != deadletters.ResendRunning &&
+		job.Sent == 0 {
 		why := v.T("None of these dead letters is in that state. Somebody may have dealt with them already.")
 		err = &refusal.Error{Reason: refusal.Conflict, Text: cmp.Or(job.Problem, why)}
 	}
@@ -116,7 +120,8 @@ func (v *view) dismissDeadLetters() (*action, error) {
 		undo: v.T("They stay stored. You can still send them again from the tab Dismissed."),
 	}
 	dismiss := func(sel deadletters.DeadLetterSelection, dryRun bool) (int64, error) {
-		done, err := v.DeadLetters.DismissDeadLetters(v.ctx, v.caller, v.name(), deadletters.DismissRequest{DeadLetterSelection: sel, DryRun: dryRun})
+		done, err := v.DeadLetters.DismissDeadLetters(v.ctx, v.caller, v.name(),
+			deadletters.DismissRequest{DeadLetterSelection: sel, DryRun: dryRun})
 		return done.Dismissed, err
 	}
 	return v.changeLetters(a, "To be dismissed", func(sel deadletters.DeadLetterSelection) (int64, error) { return dismiss(sel, true) },

@@ -113,7 +113,8 @@ func (v *view) deadLetters() (*ui.Page, error) {
 
 // deadLetterList shows a page of letters, and gives the page the buttons that can act on them.
 func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Block {
-	list, err := v.DeadLetters.DeadLetters(v.ctx, v.caller, group, deadletters.DeadLetterQuery{Paging: v.paging(), DeadLetterFilter: v.deadLetterFilter(), BodyLimit: previewBytes})
+	list, err := v.DeadLetters.DeadLetters(v.ctx, v.caller, group,
+		deadletters.DeadLetterQuery{Paging: v.paging(), DeadLetterFilter: v.deadLetterFilter(), BodyLimit: previewBytes})
 	if err != nil {
 		return []ui.Block{v.trouble(err)}
 	}

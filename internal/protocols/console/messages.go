@@ -65,7 +65,8 @@ func (v *view) messages() (*ui.Page, error) {
 
 // inAllTopics shows the messages with an ID or key, or leads to the only one with an ID.
 func (v *view) inAllTopics(p *ui.Page, q browse.MessageQuery) (*ui.Page, error) {
-	found, err := v.Browse.FindMessages(v.ctx, v.caller, browse.FindQuery{ID: q.ID, Key: q.Key, From: q.From, Until: q.Until, Limit: kit.PageRows, BodyLimit: previewBytes})
+	found, err := v.Browse.FindMessages(v.ctx, v.caller,
+		browse.FindQuery{ID: q.ID, Key: q.Key, From: q.From, Until: q.Until, Limit: kit.PageRows, BodyLimit: previewBytes})
 	if err != nil {
 		return p.Add(v.fail(err)), nil
 	}
@@ -87,7 +88,8 @@ func (v *view) inAllTopics(p *ui.Page, q browse.MessageQuery) (*ui.Page, error) 
 // bodySearch shows the next messages that contain a text, or else those older than the log that have an ID or key, and how far the search has come.
 func (v *view) bodySearch(topic string, q browse.MessageQuery) []ui.Block {
 	q.BodyLimit = previewBytes
-	found, err := v.Browse.SearchBodies(v.ctx, v.caller, topic, browse.BodyQuery{MessageQuery: q, Text: v.Param("text"), Field: v.Param("field")})
+	found, err := v.Browse.SearchBodies(v.ctx, v.caller, topic,
+		browse.BodyQuery{MessageQuery: q, Text: v.Param("text"), Field: v.Param("field")})
 	if err != nil {
 		return []ui.Block{v.fail(err)}
 	}

@@ -75,12 +75,14 @@ func (a *API) resendRoutes(r routes) {
 		func(ctx context.Context, c *broker.Caller, in *many) (deadletters.Resend, error) {
 			return m.StartResend(ctx, c, in.Group, in.Body)
 		}, status(http.StatusAccepted))
-	route(r, "GET /resends", "list-resends", "List resends", func(ctx context.Context, c *broker.Caller, in *query) (manage.Page[deadletters.Resend], error) {
-		return listed(m.Resends(ctx, c, in.Group))
-	})
-	route(r, "GET /resends/{id}", "get-resend", "Show a resend's progress", func(ctx context.Context, c *broker.Caller, in *byID) (deadletters.Resend, error) {
-		return m.Resend(ctx, c, in.ID)
-	})
+	route(r, "GET /resends", "list-resends", "List resends",
+		func(ctx context.Context, c *broker.Caller, in *query) (manage.Page[deadletters.Resend], error) {
+			return listed(m.Resends(ctx, c, in.Group))
+		})
+	route(r, "GET /resends/{id}", "get-resend", "Show a resend's progress",
+		func(ctx context.Context, c *broker.Caller, in *byID) (deadletters.Resend, error) {
+			return m.Resend(ctx, c, in.ID)
+		})
 	routeNoContent(r, "DELETE /resends/{id}", "cancel-resend", "Cancel a resend", func(ctx context.Context, c *broker.Caller, in *byID) (none, error) {
 		return none{}, m.CancelResend(ctx, c, in.ID)
 	})

@@ -37,7 +37,8 @@ func (r *rig) requireStates(want letters.Counts) {
 	for _, state := range []letters.State{letters.New, letters.Resent, letters.Dismissed, browse.AllStates} {
 		require.Len(r.t, all[deadletters.DeadLetter](r, "/dead-letters/G?limit=2&state="+string(state)), int(want.Of(state)), state)
 	}
-	reasons, group := ask[deadletters.Reasons](r, "GET /dead-letters/G/reasons", ""), items[deadletters.DeadLetterCount](r, "GET /dead-letters?state=all")[0]
+	reasons, group := ask[deadletters.Reasons](r, "GET /dead-letters/G/reasons", ""),
+		items[deadletters.DeadLetterCount](r, "GET /dead-letters?state=all")[0]
 	require.Equal(r.t, want, letters.Counts{New: reasons.Examined, Resent: reasons.Resent, Dismissed: reasons.Dismissed})
 	require.Equal(r.t, want, letters.Counts{New: group.Count, Resent: group.Resent, Dismissed: group.Dismissed})
 	require.Len(r.t, items[deadletters.DeadLetterCount](r, "GET /dead-letters"), int(min(want.New, 1)))

@@ -39,8 +39,9 @@ func (a *API) pendingRoutes(r routes) {
 		{"rollback", "Roll an XA branch back in place of its manager", entry.Rollback},
 		{"forget", "Forget an XA branch that an operator has decided", 0},
 	} {
-		routeNoContent(r, "POST /branches/{shard}/{xid}/"+order.verb, order.verb+"-branch", order.summary, func(ctx context.Context, c *broker.Caller, at *deferred.BranchRef) (none, error) {
-			return none{}, m.EndBranch(ctx, c, *at, order.decision)
-		})
+		routeNoContent(r, "POST /branches/{shard}/{xid}/"+order.verb, order.verb+"-branch", order.summary,
+			func(ctx context.Context, c *broker.Caller, at *deferred.BranchRef) (none, error) {
+				return none{}, m.EndBranch(ctx, c, *at, order.decision)
+			})
 	}
 }

@@ -120,7 +120,8 @@ func (c *overHTTP) sendBatch(ctx context.Context, r *sending.Request) (sent send
 	var in batch
 	members := message.NewBatchReader(r.Body)
 	for _, body, properties, ok := members.Next(); ok; _, body, properties, ok = members.Next() {
-		o := messaging.Outgoing{BodyBase64: body, Queue: &r.QueueID, Properties: browse.MessageOf("", &message.Record{Properties: properties}, 0).Properties}
+		o := messaging.Outgoing{BodyBase64: body, Queue: &r.QueueID,
+			Properties: browse.MessageOf("", &message.Record{Properties: properties}, 0).Properties}
 		in.Body.Messages = append(in.Body.Messages, o)
 	}
 	var page manage.Page[messaging.Outcome]

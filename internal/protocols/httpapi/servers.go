@@ -23,9 +23,10 @@ func (a *API) serverRoutes(r routes) {
 	routeNoContent(r, "PATCH /settings", "change-settings", "Change settings", func(ctx context.Context, c *broker.Caller, in *struct{ Body map[string]string }) (none, error) {
 		return none{}, m.ChangeSettings(ctx, c, in.Body)
 	})
-	route(r, "GET /shards", "list-shards", "List shards with rates, log and disk", func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[topology.ShardInfo], error) {
-		return a.opts.Topology.Shards(ctx, c)
-	})
+	route(r, "GET /shards", "list-shards", "List shards with rates, log and disk",
+		func(ctx context.Context, c *broker.Caller, _ *none) (manage.Page[topology.ShardInfo], error) {
+			return a.opts.Topology.Shards(ctx, c)
+		})
 	route(r, "GET /shards/names", "name-shards", "List the names of the shards, the control shard first", func(_ context.Context, c *broker.Caller, _ *none) (manage.Page[string], error) {
 		return listed(a.opts.Topology.ShardNames(c))
 	})

@@ -154,7 +154,8 @@ func refusalOf(err error) (text string, _ error) {
 
 func (im *Importer) checkBroker(ctx context.Context, p *BrokerPlan, f *Findings) error {
 	var state importing.Import
-	why, err := refusalOf(im.Target.Do(ctx, http.MethodPost, "/imports", apiclient.Query{Body: imports.NewImport{Source: p.Source, DryRun: true}}, &state))
+	why, err := refusalOf(im.Target.Do(ctx, http.MethodPost, "/imports",
+		apiclient.Query{Body: imports.NewImport{Source: p.Source, DryRun: true}}, &state))
 	if err != nil {
 		return err
 	}

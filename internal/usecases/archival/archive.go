@@ -232,9 +232,10 @@ type VerifyStep struct {
 	Next     string             `json:"next,omitempty" doc:"Absent after the last step."`
 }
 
-var verifyOp = manage.DefineRead("verify-archive", func(ctx context.Context, s manage.Shard, in manage.Named[archiving.Cursor]) (archiving.Verified, error) {
-	return s.Archive.Verify(ctx, in.Name, in.Request)
-})
+var verifyOp = manage.DefineRead("verify-archive",
+	func(ctx context.Context, s manage.Shard, in manage.Named[archiving.Cursor]) (archiving.Verified, error) {
+		return s.Archive.Verify(ctx, in.Name, in.Request)
+	})
 
 // VerifyArchive reads and checks whole objects for about a second, at the leader of one shard after the other.
 func (m *Service) VerifyArchive(ctx context.Context, c *broker.Caller, r VerifyRequest) (step VerifyStep, err error) {
@@ -329,9 +330,10 @@ type ArchiveRecovery struct {
 	Missing []string              `json:"missing,omitempty" doc:"Shards that did not answer."`
 }
 
-var recoverArchiveOp = manage.Define("recover-archive", func(ctx context.Context, s manage.Shard, topic string) (archiving.Recovered, error) {
-	return s.Admin(s.Caller).RecoverArchive(ctx, topic)
-})
+var recoverArchiveOp = manage.Define("recover-archive",
+	func(ctx context.Context, s manage.Shard, topic string) (archiving.Recovered, error) {
+		return s.Admin(s.Caller).RecoverArchive(ctx, topic)
+	})
 
 // RecoverArchive reads the next objects of a topic, and at last puts those into the catalog that are missing there.
 func (m *Service) RecoverArchive(ctx context.Context, c *broker.Caller, r RecoverArchiveRequest) (ArchiveRecovery, error) {

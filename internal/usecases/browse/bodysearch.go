@@ -172,7 +172,8 @@ func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic stri
 			size += len(page.Items[i].Body) + len(page.Items[i].BodyBase64)
 		}
 		found.Items, found.Next, found.Missing, bound = append(found.Items, page.Items...), page.Next, missing, bound-page.Total
-		if page.Next == "" || len(missing) > 0 || len(found.Items) == q.PageSize() || bound <= 0 || size >= maxUnpacked || time.Since(began) > searchTime {
+		if page.Next == "" || len(missing) > 0 || len(found.Items) == q.PageSize() || bound <= 0 || size >= maxUnpacked ||
+			time.Since(began) > searchTime {
 			break
 		}
 	}

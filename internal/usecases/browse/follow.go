@@ -82,7 +82,9 @@ func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string
 		if err != nil || len(p.Items) == 0 {
 			release()
 		}
-		if _, exists := m.catalog.CatalogTopic(s.Topic); refusal.Is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy) || manage.IsAbsent(err) && (exists || message.IsLight(s.Topic)) {
+		_, exists := m.catalog.CatalogTopic(s.Topic)
+		if refusal.Is(err, refusal.Unavailable, refusal.NotLeading, refusal.Busy) ||
+			manage.IsAbsent(err) && (exists || message.IsLight(s.Topic)) {
 			period.Sleep(ctx, time.Second)
 			continue
 		}

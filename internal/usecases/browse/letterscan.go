@@ -35,8 +35,11 @@ func (q *Scan) Check() error {
 	return nil
 }
 
-// Read calls visit with each message of a shard that the scan wants, until visit returns false. The state is empty unless the scan is for dead letters.
-func (q *Scan) Read(ctx context.Context, s manage.Shard, meter *memory.Meter, visit func(*message.Record, letters.State) bool) (admin.Scanned, error) {
+// Read calls visit with each message of a shard that the scan wants, until visit returns false.
+// The state is empty unless the scan is for dead letters.
+func (q *Scan) Read(
+	ctx context.Context, s manage.Shard, meter *memory.Meter, visit func(*message.Record, letters.State) bool,
+) (admin.Scanned, error) {
 	if err := q.Check(); err != nil {
 		return admin.Scanned{}, err
 	}

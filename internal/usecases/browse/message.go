@@ -115,10 +115,12 @@ func (d *reader) message(r *message.Record) Message {
 		p[string(name)] = string(value)
 	}
 	m := Message{
-		Ref: manage.Ref{Shard: d.shard, Position: int64(r.Position)}, ID: p[message.PropertyUniqueKey], OffsetID: string(message.AppendOffsetID(nil, r.StoreHost, r.Position)),
-		Topic: string(r.Topic), Queue: r.QueueID, Offset: int64(r.QueueOffset), Tag: p[message.PropertyTags], OrderKey: p[message.PropertyShardingKey],
+		Ref: manage.Ref{Shard: d.shard, Position: int64(r.Position)}, ID: p[message.PropertyUniqueKey],
+		OffsetID: string(message.AppendOffsetID(nil, r.StoreHost, r.Position)), Topic: string(r.Topic), Queue: r.QueueID,
+		Offset: int64(r.QueueOffset), Tag: p[message.PropertyTags], OrderKey: p[message.PropertyShardingKey],
 		Keys: strings.FieldsFunc(p[message.PropertyKeys], func(c rune) bool { return c == ' ' }), Properties: p,
-		Born: manage.Moment(r.BornTime), Stored: manage.Moment(r.StoreTime), BornHost: r.BornHost.String(), Attempts: r.ReconsumeTimes, Size: len(r.Body),
+		Born: manage.Moment(r.BornTime), Stored: manage.Moment(r.StoreTime), BornHost: r.BornHost.String(),
+		Attempts: r.ReconsumeTimes, Size: len(r.Body),
 	}
 	if d.viewer != nil && d.viewer.CheckBody(r) != nil {
 		m.hide()

@@ -91,7 +91,9 @@ var deadCountsOp = manage.DefineRead("dead-letter-counts", func(_ context.Contex
 })
 
 // DeadLetterGroups lists the groups that have dead letters, by name.
-func (m *Service) DeadLetterGroups(ctx context.Context, c *broker.Caller, q DeadLetterGroupQuery) (page manage.Page[DeadLetterCount], _ error) {
+func (m *Service) DeadLetterGroups(
+	ctx context.Context, c *broker.Caller, q DeadLetterGroupQuery,
+) (page manage.Page[DeadLetterCount], _ error) {
 	state, err := stateOrNew(q.State)
 	if err := cmp.Or(m.manage.Admit(c, admission.View, admission.Group.Any()), err); err != nil {
 		return page, err
@@ -155,7 +157,8 @@ var reasonsOp = manage.DefineRead("dead-letter-reasons", func(ctx context.Contex
 	found := Reasons{Total: counts.New, Resent: counts.Resent, Dismissed: counts.Dismissed, AsOf: end.String()}
 	scan := admin.Scan{Topic: topic, Backward: true, UntilOffset: math.MaxInt64, State: letters.New, Letters: set, Max: browse.MaxExamined}
 	_, err = s.Admin(s.Caller).Scan(ctx, &scan, func(r *message.Record) bool {
-		found.add(ReasonCount{manage.Property(r, message.PropertyDLQReason), manage.Property(r, message.PropertyRetryTopic), manage.Property(r, message.PropertyErrorKind), 1})
+		found.add(ReasonCount{manage.Property(r, message.PropertyDLQReason), manage.Property(r, message.PropertyRetryTopic),
+			manage.Property(r, message.PropertyErrorKind), 1})
 		return len(found.Reasons) < manage.MaxLimit
 	})
 	return found, err
@@ -247,7 +250,8 @@ func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*
 	s, err := m.browse.ParseScan(message.DLQTopic(group), browse.MessageQuery{
 		Paging: q.Paging, ID: q.ID, Key: q.Key, Tag: q.Tag, From: cmp.Or(q.From, manage.Earliest), Until: q.Until, BodyLimit: q.BodyLimit,
 	})
-	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: m.manage.StoredTopic(q.Topic), message.PropertyErrorKind: q.ErrorKind}
+	s.Equal = map[string]string{message.PropertyDLQReason: q.Reason, message.PropertyRetryTopic: m.manage.StoredTopic(q.Topic),
+		message.PropertyErrorKind: q.ErrorKind}
 	var errs [2]error
 	s.State, errs[0] = stateOrNew(q.State)
 	if q.AsOf != "" {
@@ -307,7 +311,9 @@ func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f
 }
 
 // selectDead is allDead for a change of states. total is how many letters the walk examines at most.
-func (m *Service) selectDead(ctx context.Context, c *broker.Caller, group string, sel DeadLetterSelection) (_ *browse.Scan, total int64, _ error) {
+func (m *Service) selectDead(
+	ctx context.Context, c *broker.Caller, group string, sel DeadLetterSelection,
+) (_ *browse.Scan, total int64, _ error) {
 	if sel.Letters != nil && len(sel.Letters) == 0 || len(sel.Letters) > manage.MaxLimit {
 		return nil, 0, invalid("%d dead letters are selected: it is at least 1, and the limit is %d", len(sel.Letters), manage.MaxLimit)
 	}
@@ -343,7 +349,9 @@ func pin(q *browse.Scan, sel DeadLetterSelection) DeadLetterSelection {
 }
 
 // countDead counts the letters of a selection, and reads them only if it has a filter.
-func (m *Service) countDead(ctx context.Context, c *broker.Caller, s *browse.Scan, sel DeadLetterSelection, total int64) (n int64, _ error) {
+func (m *Service) countDead(
+	ctx context.Context, c *broker.Caller, s *browse.Scan, sel DeadLetterSelection, total int64,
+) (n int64, _ error) {
 	if len(sel.Letters) == 0 && sel.DeadLetterFilter == (DeadLetterFilter{State: sel.State}) {
 		return total, nil
 	}

@@ -30,18 +30,19 @@ type Dismissal struct {
 }
 
 // dismissOp dismisses the next letters of a scan. The Total of its result is how many.
-var dismissOp = manage.Define("dismiss", func(ctx context.Context, s manage.Shard, in manage.Named[*browse.Scan]) (manage.Part[struct{}], error) {
-	var list []letters.Letter
-	res, err := in.Request.Read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
-		list = append(list, letters.LetterOf(r))
-		return true
+var dismissOp = manage.Define("dismiss",
+	func(ctx context.Context, s manage.Shard, in manage.Named[*browse.Scan]) (manage.Part[struct{}], error) {
+		var list []letters.Letter
+		res, err := in.Request.Read(ctx, s, nil, func(r *message.Record, _ letters.State) bool {
+			list = append(list, letters.LetterOf(r))
+			return true
+		})
+		if err != nil {
+			return manage.Part[struct{}]{}, err
+		}
+		n, err := s.Admin(s.Caller).Dismiss(ctx, in.Name, list)
+		return manage.Part[struct{}]{Next: manage.Mark{int64(res.Next)}, More: res.More, Total: int(n)}, err
 	})
-	if err != nil {
-		return manage.Part[struct{}]{}, err
-	}
-	n, err := s.Admin(s.Caller).Dismiss(ctx, in.Name, list)
-	return manage.Part[struct{}]{Next: manage.Mark{int64(res.Next)}, More: res.More, Total: int(n)}, err
-})
 
 // DismissDeadLetters takes new dead letters out of lists, counts and the alarm. They stay stored, and can still be sent again.
 func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, group string, r DismissRequest) (done Dismissal, _ error) {
@@ -67,7 +68,8 @@ func (m *Service) DismissDeadLetters(ctx context.Context, c *broker.Caller, grou
 			Dismissed int64 `json:"dismissed"`
 			DeadLetterSelection
 		}{done.Dismissed, pin(s, r.DeadLetterSelection)}
-		err = cmp.Or(err, m.manage.Audit(context.WithoutCancel(ctx), c, audit.Change{Action: "dismiss dead letters", Kind: "group", Name: group, After: after}))
+		err = cmp.Or(err, m.manage.Audit(context.WithoutCancel(ctx), c,
+			audit.Change{Action: "dismiss dead letters", Kind: "group", Name: group, After: after}))
 	}
 	if err != nil && done.Dismissed > 0 {
 		return done, &refusal.Error{

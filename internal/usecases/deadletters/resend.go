@@ -104,7 +104,8 @@ var resendOp = manage.Define("resend", func(ctx context.Context, s manage.Shard,
 
 // ResendDeadLetter gives a group one of its dead letters again, whatever its state is.
 func (m *Service) ResendDeadLetter(ctx context.Context, c *broker.Caller, group string, at manage.Ref) error {
-	_, err := resendOp.Admitted(ctx, m.manage, c, admission.Redeliver, admission.Group.Named(group), at.Shard, manage.Named[int64]{Name: group, Request: at.Position})
+	_, err := resendOp.Admitted(ctx, m.manage, c, admission.Redeliver, admission.Group.Named(group), at.Shard,
+		manage.Named[int64]{Name: group, Request: at.Position})
 	return err
 }
 
@@ -116,7 +117,8 @@ func (m *Service) CanResend(c *broker.Caller, group string) bool {
 // StartResend begins to give a group its dead letters again; [Service.RunResends] does the work. It is audited once, not for each message.
 func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group string, r ResendRequest) (Resend, error) {
 	r.Topic = m.manage.StoredTopic(r.Topic)
-	if err := cmp.Or(m.manage.Admit(c, admission.Redeliver, admission.Group.Named(group)), m.catalog.Admin(c).AdmitResend(group)); err != nil && !r.DryRun {
+	if err := cmp.Or(m.manage.Admit(c, admission.Redeliver, admission.Group.Named(group)),
+		m.catalog.Admin(c).AdmitResend(group)); err != nil && !r.DryRun {
 		return Resend{}, err
 	}
 	if r.Rate = cmp.Or(r.Rate, defaultResendRate); r.Rate < 1 || r.Rate > maxResendRate {

@@ -50,12 +50,14 @@ func (m *Service) Branch(ctx context.Context, c *broker.Caller, at BranchRef) (b
 	return branches.Branch{}, cmp.Or(err, refusal.New(refusal.NoTransaction, "shard %s has no branch %s", at.Shard, at.XID))
 }
 
-var endBranchOp = manage.Define("end-branch", func(ctx context.Context, s manage.Shard, in manage.Named[entry.Decision]) (done struct{}, _ error) {
-	return done, s.Branches.Intervene(ctx, s.Caller, in.Name, in.Request)
-})
+var endBranchOp = manage.Define("end-branch",
+	func(ctx context.Context, s manage.Shard, in manage.Named[entry.Decision]) (done struct{}, _ error) {
+		return done, s.Branches.Intervene(ctx, s.Caller, in.Name, in.Request)
+	})
 
 // EndBranch is [branches.Service.Intervene].
 func (m *Service) EndBranch(ctx context.Context, c *broker.Caller, at BranchRef, d entry.Decision) error {
-	_, err := endBranchOp.Admitted(ctx, m.manage, c, admission.Intervene, admission.Producer.Any(), at.Shard, manage.Named[entry.Decision]{Name: at.XID, Request: d})
+	_, err := endBranchOp.Admitted(ctx, m.manage, c, admission.Intervene, admission.Producer.Any(), at.Shard,
+		manage.Named[entry.Decision]{Name: at.XID, Request: d})
 	return err
 }

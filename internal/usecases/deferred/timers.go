@@ -29,7 +29,8 @@ type Timer struct {
 
 func describeTimers(s manage.Shard, l timers.List) (list []Timer) {
 	for _, t := range l.Timers {
-		list = append(list, Timer{manage.Ref{Shard: s.Name, Position: int64(t.Position)}, manage.Moment(t.Due), manage.Moment(t.Stored), t.Topic, t.Key, t.Keys, t.Size, t.Handle, t.Problem})
+		list = append(list, Timer{manage.Ref{Shard: s.Name, Position: int64(t.Position)}, manage.Moment(t.Due), manage.Moment(t.Stored), t.Topic,
+			t.Key, t.Keys, t.Size, t.Handle, t.Problem})
 	}
 	return list
 }
@@ -48,7 +49,10 @@ type listing struct {
 }
 
 // list makes such a page.
-func list[T any](ctx context.Context, m *Service, c *broker.Caller, op manage.Op[listing, manage.Part[T]], p manage.Paging, kind admission.Kind, of string, place func(*T) (time.Time, manage.Mark)) (manage.Page[T], error) {
+func list[T any](
+	ctx context.Context, m *Service, c *broker.Caller, op manage.Op[listing, manage.Part[T]], p manage.Paging, kind admission.Kind, of string,
+	place func(*T) (time.Time, manage.Mark),
+) (manage.Page[T], error) {
 	at, err := manage.ParseCursor(p.Cursor)
 	if err := cmp.Or(m.manage.Admit(c, admission.View, kind.Named(of)), err); err != nil {
 		return manage.Page[T]{}, err
@@ -63,14 +67,16 @@ func list[T any](ctx context.Context, m *Service, c *broker.Caller, op manage.Op
 
 var timersOp = manage.DefineRead("timers", func(_ context.Context, s manage.Shard, in listing) (manage.Part[Timer], error) {
 	at := in.At[s.Name]
-	l, err := s.Admin(s.Caller).Timers(timers.Query{From: timer.Place{Due: at[0], Position: message.Position(at[1])}, Topic: in.Of, Limit: in.Limit})
+	from := timer.Place{Due: at[0], Position: message.Position(at[1])}
+	l, err := s.Admin(s.Caller).Timers(timers.Query{From: from, Topic: in.Of, Limit: in.Limit})
 	next := manage.Mark{l.Next.Due, int64(l.Next.Position)}
 	return manage.Part[Timer]{Shard: s.Name, Items: describeTimers(s, l), Next: next, More: l.More, Total: l.Pending}, err
 })
 
 // Timers lists delayed messages, the next one first.
 func (m *Service) Timers(ctx context.Context, c *broker.Caller, q TimerQuery) (manage.Page[Timer], error) {
-	return list(ctx, m, c, timersOp, q.Paging, admission.Topic, q.Topic, func(t *Timer) (time.Time, manage.Mark) { return t.Due, manage.Mark{t.Due.UnixMilli(), t.Position} })
+	return list(ctx, m, c, timersOp, q.Paging, admission.Topic, q.Topic,
+		func(t *Timer) (time.Time, manage.Mark) { return t.Due, manage.Mark{t.Due.UnixMilli(), t.Position} })
 }
 
 var timerOp = manage.DefineRead("timer", func(_ context.Context, s manage.Shard, position int64) (Timer, error) {

@@ -40,20 +40,23 @@ func openTransactions(s manage.Shard, from int64, group string, limit int) manag
 	for _, t := range l.Transactions {
 		p.Next[0] = max(p.Next[0], int64(t.Position)+1)
 		p.Items = append(p.Items, Transaction{
-			Ref: manage.Ref{Shard: s.Name, Position: int64(t.Position)}, Group: t.Group, Topic: t.Topic, ID: t.Key, Keys: t.Keys, Offset: int64(t.Offset), Online: t.Online,
+			Ref: manage.Ref{Shard: s.Name, Position: int64(t.Position)}, Group: t.Group, Topic: t.Topic, ID: t.Key, Keys: t.Keys,
+			Offset: int64(t.Offset), Online: t.Online,
 			Checks: t.Checks, Stored: manage.Moment(t.Stored), NextCheck: manage.Moment(t.NextCheck), Problem: t.Problem,
 		})
 	}
 	return p
 }
 
-var transactionsOp = manage.DefineRead("transactions", func(_ context.Context, s manage.Shard, in listing) (manage.Part[Transaction], error) {
-	return openTransactions(s, in.At[s.Name][0], in.Of, in.Limit), nil
-})
+var transactionsOp = manage.DefineRead("transactions",
+	func(_ context.Context, s manage.Shard, in listing) (manage.Part[Transaction], error) {
+		return openTransactions(s, in.At[s.Name][0], in.Of, in.Limit), nil
+	})
 
 // Transactions lists open transactions, the oldest first.
 func (m *Service) Transactions(ctx context.Context, c *broker.Caller, q TransactionQuery) (manage.Page[Transaction], error) {
-	return list(ctx, m, c, transactionsOp, q.Paging, admission.Producer, q.Group, func(t *Transaction) (time.Time, manage.Mark) { return t.Stored, manage.Mark{t.Position} })
+	return list(ctx, m, c, transactionsOp, q.Paging, admission.Producer, q.Group,
+		func(t *Transaction) (time.Time, manage.Mark) { return t.Stored, manage.Mark{t.Position} })
 }
 
 var transactionOp = manage.DefineRead("transaction", func(_ context.Context, s manage.Shard, position int64) (Transaction, error) {

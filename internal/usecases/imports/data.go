@@ -41,16 +41,18 @@ var (
 	ImportSkip = defineImport("import-skip", func(ctx context.Context, s manage.Shard, places []importing.Place) (struct{}, error) {
 		return struct{}{}, s.Importer.Skip(ctx, places)
 	})
-	ImportOffsets = defineImport("import-offsets", func(ctx context.Context, s manage.Shard, o ImportedOffsets) ([]importing.OffsetChange, error) {
-		return s.Importer.SetOffsets(ctx, o.Offsets, o.DryRun)
-	})
+	ImportOffsets = defineImport("import-offsets",
+		func(ctx context.Context, s manage.Shard, o ImportedOffsets) ([]importing.OffsetChange, error) {
+			return s.Importer.SetOffsets(ctx, o.Offsets, o.DryRun)
+		})
 	ImportCopy = defineImport("import-copy", func(ctx context.Context, s manage.Shard, records []byte) (struct{}, error) {
 		return struct{}{}, s.Importer.Copy(ctx, records, s.StoreHost())
 	})
 	ImportAdopt = defineImport("import-adopt", func(ctx context.Context, s manage.Shard, records []byte) (importing.Adopted, error) {
 		return s.Importer.Adopt(ctx, records, s.StoreHost())
 	})
-	ImportCompare = defineImportRead("import-compare", func(ctx context.Context, s manage.Shard, records []byte) ([]importing.Difference, error) {
-		return s.Importer.Compare(ctx, records)
-	})
+	ImportCompare = defineImportRead("import-compare",
+		func(ctx context.Context, s manage.Shard, records []byte) ([]importing.Difference, error) {
+			return s.Importer.Compare(ctx, records)
+		})
 )

@@ -18,7 +18,9 @@ func (m *Service) Permits(c *broker.Caller, action admission.Action, on admissio
 }
 
 // Admitted runs an operation at a shard if the caller may perform the action.
-func (op Op[In, Out]) Admitted(ctx context.Context, m *Service, c *broker.Caller, action admission.Action, on admission.Resource, shard string, in In) (out Out, err error) {
+func (op Op[In, Out]) Admitted(
+	ctx context.Context, m *Service, c *broker.Caller, action admission.Action, on admission.Resource, shard string, in In,
+) (out Out, err error) {
 	if err := m.Admit(c, action, on); err != nil {
 		return out, err
 	}

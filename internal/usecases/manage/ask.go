@@ -91,7 +91,8 @@ var runningOp = DefineRead("running", func(ctx context.Context, s Shard, q quest
 	}
 	r := Running{Properties: info.Properties, Queues: []HeldQueue{}, Threads: info.Jstack}
 	for id, h := range queues {
-		r.Queues = append(r.Queues, HeldQueue{id.Topic, id.BrokerName, id.QueueId, h.Committed, h.Cached, h.CachedMin, h.Locked, Moment(h.LastPull), Moment(h.LastConsume)})
+		r.Queues = append(r.Queues,
+			HeldQueue{id.Topic, id.BrokerName, id.QueueId, h.Committed, h.Cached, h.CachedMin, h.Locked, Moment(h.LastPull), Moment(h.LastConsume)})
 	}
 	slices.SortFunc(r.Queues, func(a, b HeldQueue) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.Queue, b.Queue))
@@ -102,7 +103,8 @@ var runningOp = DefineRead("running", func(ctx context.Context, s Shard, q quest
 // Running asks a member of a group what it is doing, through the first shard that it is connected to.
 func (m *Service) Running(ctx context.Context, c *broker.Caller, group, client string, threads bool) (r Running, err error) {
 	for _, name := range m.router.Led() {
-		if r, err = runningOp.Admitted(ctx, m, c, admission.InspectClient, admission.Group.Named(group), name, question{Group: group, Client: client, Threads: threads}); !refusal.Is(err, refusal.NotOnline) {
+		if r, err = runningOp.Admitted(ctx, m, c, admission.InspectClient, admission.Group.Named(group), name,
+			question{Group: group, Client: client, Threads: threads}); !refusal.Is(err, refusal.NotOnline) {
 			break
 		}
 	}
@@ -130,5 +132,6 @@ var consumeOp = Define("consume-now", func(ctx context.Context, s Shard, q quest
 
 // ConsumeNow has a member of a group ("": any) consume a message, outside of its queue.
 func (m *Service) ConsumeNow(ctx context.Context, c *broker.Caller, group, client string, at Ref) (Consumed, error) {
-	return consumeOp.Admitted(ctx, m, c, admission.Redeliver, admission.Group.Named(group), at.Shard, question{Group: group, Client: client, Position: at.Position})
+	return consumeOp.Admitted(ctx, m, c, admission.Redeliver, admission.Group.Named(group), at.Shard,
+		question{Group: group, Client: client, Position: at.Position})
 }

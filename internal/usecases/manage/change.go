@@ -62,7 +62,8 @@ func (m *Service) CatchUp(ctx context.Context, c *broker.Caller) error {
 	return nil
 }
 
-// Blame gives a refusal of an [admin.Admin] a reason if it has none: the classic protocol answers many mistakes with "system error". Limits keep theirs.
+// Blame gives a refusal of an [admin.Admin] a reason if it has none: the classic protocol answers many mistakes with "system error".
+// Limits keep theirs.
 func Blame(err error, reason refusal.Reason) error {
 	if why, ok := errors.AsType[*refusal.Error](err); ok && why.Reason == refusal.Internal && why.Setting == "" {
 		return &refusal.Error{Reason: reason, Text: why.Text}

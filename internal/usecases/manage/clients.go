@@ -63,7 +63,8 @@ func pageOfClients(all []Client, p Paging) Page[Client] {
 	for _, c := range slices.Backward(all) {
 		byKey[c.key()] = c
 	}
-	return ConvertPage(PageOf(slices.Sorted(maps.Keys(byKey)), p, func(key string) string { return key }), func(key string) Client { return byKey[key] })
+	return ConvertPage(PageOf(slices.Sorted(maps.Keys(byKey)), p, func(key string) string { return key }),
+		func(key string) Client { return byKey[key] })
 }
 
 // ClientQuery asks for connected clients.

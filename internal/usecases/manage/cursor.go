@@ -44,7 +44,8 @@ type Part[T any] struct {
 	Total int
 }
 
-// Merge makes a page of parts, and moves a cursor behind it. place gives the time by which items are ordered, and the mark in front of an item.
+// Merge makes a page of parts, and moves a cursor behind it.
+// place gives the time by which items are ordered, and the mark in front of an item.
 func Merge[T any](parts []Part[T], missing []string, at Cursor, limit int, place func(*T) (time.Time, Mark)) Page[T] {
 	page := Page[T]{Items: []T{}, Missing: missing}
 	for len(page.Items) < limit {

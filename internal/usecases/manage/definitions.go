@@ -242,7 +242,8 @@ func (d *definer) store(ctx context.Context) error {
 func (d *definer) storeTopicsOf(ctx context.Context, g *definitions.Group) error {
 	stored, _ := d.catalog.Group(g.Name)
 	for _, topic := range slices.Concat(stored.Forbidden, g.Forbidden) {
-		if err := d.admin.ForbidTopic(ctx, g.Name, topic, slices.Contains(g.Forbidden, topic)); err != nil && !refusal.Is(err, refusal.TopicNotFound) {
+		if err := d.admin.ForbidTopic(ctx, g.Name, topic, slices.Contains(g.Forbidden, topic)); err != nil &&
+			!refusal.Is(err, refusal.TopicNotFound) {
 			return err
 		}
 	}

@@ -9,7 +9,8 @@ import (
 
 // A lite consumer has its offsets in the light queues of its lite topics, and none in their parent.
 
-// ConsumedLiteQueues lists the light queues through which a group consumes a parent topic. It is empty if the group consumes the parent itself.
+// ConsumedLiteQueues lists the light queues through which a group consumes a parent topic.
+// It is empty if the group consumes the parent itself.
 func (s Shard) ConsumedLiteQueues(group, parent string) []string {
 	topics := s.admin().Consumes(group)
 	if slices.Contains(topics, parent) {

@@ -87,7 +87,9 @@ func (op Op[In, Out]) All(ctx context.Context, m *Service, c *broker.Caller, in 
 }
 
 // Some is All, or the same for one shard if that is named.
-func (op Op[In, Out]) Some(ctx context.Context, m *Service, c *broker.Caller, only string, in In) (outs []Out, missing []string, err error) {
+func (op Op[In, Out]) Some(
+	ctx context.Context, m *Service, c *broker.Caller, only string, in In,
+) (outs []Out, missing []string, err error) {
 	return op.among(ctx, m, c, m.ChooseShards(only), in)
 }
 

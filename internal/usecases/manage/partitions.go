@@ -43,7 +43,8 @@ var deleteMessagesOp = Define("delete-messages", func(ctx context.Context, s Sha
 
 // DeleteMessages deletes the messages of a queue before an offset, or all for -1, and returns the queue's first offset.
 func (m *Service) DeleteMessages(ctx context.Context, c *broker.Caller, topic string, before QueueOffset) (message.QueueOffset, error) {
-	return deleteMessagesOp.Admitted(ctx, m, c, admission.Delete, admission.Topic.Named(topic), before.Shard, Named[QueueOffset]{topic, before})
+	return deleteMessagesOp.Admitted(ctx, m, c, admission.Delete, admission.Topic.Named(topic), before.Shard,
+		Named[QueueOffset]{topic, before})
 }
 
 // numberQueues adds the partition numbers that Kafka's clients know.

@@ -35,7 +35,8 @@ func (m *Service) ParsePlace(field, text string) (Place, error) {
 	if t, err := units.ParseAge(text, time.UnixMilli(m.catalog.Admin(nil).Now()).UTC()); err == nil {
 		return Place{AtTime, max(t.UnixMilli(), 1)}, nil
 	}
-	return Place{}, invalid("%s is %.60q: it is earliest, latest, an offset, a time like 2026-11-30T12:00:00Z, or an age like 90m or 2d", field, text)
+	return Place{}, invalid("%s is %.60q: it is earliest, latest, an offset, a time like 2026-11-30T12:00:00Z, or an age like 90m or 2d",
+		field, text)
 }
 
 // lastMoment is the end of the year 9999: JSON has no later times.

@@ -250,7 +250,8 @@ func (r *reset) op() Op[reset, shardMoves] {
 	switch {
 	case len(r.Broadcasters) > 0:
 		return broadcastResetOp
-	case r.CreateGroup || len(r.Offsets) > 0 || r.Place.Kind == AtOffset && r.Queue == nil || r.LikeGroup != "" && (r.Member != "" || r.Queue != nil):
+	case r.CreateGroup || len(r.Offsets) > 0 || r.Place.Kind == AtOffset && r.Queue == nil ||
+		r.LikeGroup != "" && (r.Member != "" || r.Queue != nil):
 		return extendedResetOp
 	}
 	return resetOp

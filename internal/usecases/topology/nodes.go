@@ -36,7 +36,8 @@ type ShardInfo struct {
 var shardOp = manage.DefineRead("shard", func(_ context.Context, s manage.Shard, _ struct{}) (ShardInfo, error) {
 	i, g := s.Info(), s.Gauges()
 	info := ShardInfo{
-		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: manage.Moment(i.Earliest), DiskSize: i.DiskTotal, DiskFree: i.DiskFree, DiskUse: i.DiskUse,
+		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: manage.Moment(i.Earliest),
+		DiskSize: i.DiskTotal, DiskFree: i.DiskFree, DiskUse: i.DiskUse,
 		InRate: i.PutTPS[0], OutRate: i.GetTPS[0], Clients: g.Clients, Timers: g.Timers, Transactions: g.Transactions,
 	}
 	if err := s.Ready(); err != nil {
@@ -106,7 +107,8 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 		return "", &refusal.Error{Reason: refusal.Conflict, Text: err.Error(), Next: "see `metaq cluster status`"}
 	}
 	if !dryRun {
-		if err := m.manage.Audit(context.WithoutCancel(ctx), c, audit.Change{Action: action, Kind: "node", Name: node, After: outcome}); err != nil {
+		if err := m.manage.Audit(context.WithoutCancel(ctx), c,
+			audit.Change{Action: action, Kind: "node", Name: node, After: outcome}); err != nil {
 			outcome += "; that is not in the audit log: " + err.Error()
 		}
 	}

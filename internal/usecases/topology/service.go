@@ -31,7 +31,7 @@ type Service struct {
 	changingTakeover sync.Mutex
 }
 
-// New makes a service, and adds the operation that needs it to the router of m, which is the same one.
+// New makes a service, and gives fencedOp its code. m is that of the same router.
 func New(router *leader.Router, m *manage.Service, o Options) *Service {
 	s := &Service{opts: o, router: router, catalog: router.Catalog(), manage: m}
 	fencedOp.Handle(m, func(ctx context.Context, _ manage.Shard, n fencedNode) (done struct{}, _ error) {

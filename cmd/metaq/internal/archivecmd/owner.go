@@ -17,7 +17,8 @@ func newClaim() *cobra.Command {
 		Long:    "This server then deletes the objects that it no longer needs. Any other copy of it only reads the archive, until it disowns the objects.",
 		Example: "  metaq archive claim --yes",
 	}
-	return settling(cmd, archival.OwnerRequest{}, "let this server delete objects that its other copies may still read", "now owned by this server")
+	return settling(cmd, archival.OwnerRequest{}, "let this server delete objects that its other copies may still read",
+		"now owned by this server")
 }
 
 func newDisown() *cobra.Command {

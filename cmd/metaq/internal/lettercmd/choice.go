@@ -80,7 +80,9 @@ func (c *choice) path(verb ...any) string {
 }
 
 // list gets up to limit letters (0: all) that pass a filter, with the start of their bodies.
-func (c *choice) list(ctx context.Context, api *cli.UseCases, f deadletters.DeadLetterFilter, bodyLimit, limit int) ([]deadletters.DeadLetter, error) {
+func (c *choice) list(
+	ctx context.Context, api *cli.UseCases, f deadletters.DeadLetterFilter, bodyLimit, limit int,
+) ([]deadletters.DeadLetter, error) {
 	query := url.Values{"limit": {fmt.Sprint(min(cmp.Or(limit, manage.MaxLimit), manage.MaxLimit))}, "body_limit": {fmt.Sprint(bodyLimit)}}
 	for name, value := range map[string]string{
 		"state": f.State, "as_of": f.AsOf, "id": f.ID, "from": f.From, "until": f.Until, "topic": f.Topic, "reason": f.Reason, "key": f.Key, "tag": f.Tag,
@@ -116,7 +118,8 @@ func (c *choice) find(ctx context.Context, api *cli.UseCases, onlyNewest bool) (
 		if onlyNewest {
 			all = all[len(all)-1:]
 		}
-		if all = slices.DeleteFunc(all, func(d deadletters.DeadLetter) bool { return c.State != browse.AllStates && c.State != string(d.State) }); len(all) == 0 {
+		all = slices.DeleteFunc(all, func(d deadletters.DeadLetter) bool { return c.State != browse.AllStates && c.State != string(d.State) })
+		if len(all) == 0 {
 			return nil, fmt.Errorf("dead letter %s of group %s is %s, not %s; `metaq dead-letter resend --state %[3]s` sends it again", id, c.group, last.State, c.State)
 		}
 		for _, d := range all {
@@ -163,7 +166,9 @@ func (c *choice) pin(ctx context.Context, api *cli.UseCases) error {
 }
 
 // nowIn returns those of the letters from find that are now in a state. It asks only for their IDs or their span of time, not for all old letters.
-func (c *choice) nowIn(ctx context.Context, api *cli.UseCases, found []deadletters.DeadLetter, state letters.State) ([]deadletters.DeadLetter, error) {
+func (c *choice) nowIn(
+	ctx context.Context, api *cli.UseCases, found []deadletters.DeadLetter, state letters.State,
+) ([]deadletters.DeadLetter, error) {
 	if len(found) == 0 {
 		return nil, nil
 	}

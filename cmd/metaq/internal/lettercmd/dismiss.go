@@ -59,7 +59,9 @@ func newDismiss() *cobra.Command {
 }
 
 // dismiss returns those of the letters that are dismissed afterwards.
-func (c *choice) dismiss(ctx context.Context, cmd *cobra.Command, api *cli.UseCases, found []deadletters.DeadLetter) (_ []deadletters.DeadLetter, err error) {
+func (c *choice) dismiss(
+	ctx context.Context, cmd *cobra.Command, api *cli.UseCases, found []deadletters.DeadLetter,
+) (_ []deadletters.DeadLetter, err error) {
 	var dismissed int64
 	for _, sel := range c.selections(found) {
 		var done deadletters.Dismissal

@@ -16,7 +16,8 @@ import (
 // oneByOne chooses and sends the letters in the command: for older releases, independent brokers, and callers that may resend dead letters but not list them.
 func (r *resend) oneByOne(ctx context.Context, c *admin.Client) error {
 	flags := r.cmd.Flags()
-	if r.DeadLetterFilter != (deadletters.DeadLetterFilter{State: r.State, From: r.From}) || flags.Changed("rate") || flags.Changed("state") && r.State != browse.AllStates {
+	if r.DeadLetterFilter != (deadletters.DeadLetterFilter{State: r.State, From: r.From}) || flags.Changed("rate") ||
+		flags.Changed("state") && r.State != browse.AllStates {
 		return fmt.Errorf("only ids and --from can choose dead letters here: %w", errNoStates)
 	}
 	list, err := pullLetters(ctx, c, r.group, r.ids, cli.Place(r.From))

@@ -130,7 +130,8 @@ func (r *resend) confirm(rows []row) (goOn bool, _ error) {
 // runJob starts a resend in the server, and follows it to its end.
 func (r *resend) runJob(ctx context.Context, api *cli.UseCases, sel deadletters.DeadLetterSelection) (job deadletters.Resend, _ error) {
 	// Not repeated: a second job for letters that are not new would send them again.
-	if err := api.Client.Do(ctx, http.MethodPost, r.path("resend"), deadletters.ResendRequest{DeadLetterSelection: sel, Rate: r.rate}, &job); err != nil {
+	request := deadletters.ResendRequest{DeadLetterSelection: sel, Rate: r.rate}
+	if err := api.Client.Do(ctx, http.MethodPost, r.path("resend"), request, &job); err != nil {
 		return job, err
 	}
 	status, path := cli.NewStatusLine(r.cmd), cli.Path("resends", job.ID)
