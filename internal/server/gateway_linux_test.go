@@ -13,6 +13,8 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/usecases/access"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
@@ -46,7 +48,7 @@ func TestEveryNodeServesTheAPIOfEveryShard(t *testing.T) {
 	for _, shard := range threeShards {
 		all[0].at(shard).does(t, protocol.ReqSendMessage, "half", append(sendFields("T"), "properties", "TRAN_MSG\x01true\x02PGROUP\x01P\x02")...)
 	}
-	var open manage.Page[manage.Transaction]
+	var open manage.Page[deferred.Transaction]
 	user.do(all[1], "GET /transactions", nil, &open)
 	require.Len(t, open.Items, len(threeShards))
 	for i, half := range open.Items {
@@ -57,7 +59,7 @@ func TestEveryNodeServesTheAPIOfEveryShard(t *testing.T) {
 	t.Log("a request and an answer of several parts are forwarded whole")
 	for _, m := range all {
 		var sent messaging.Sent
-		var shown manage.Message
+		var shown browse.Message
 		body := strings.Repeat(`"`, 30_000) // JSON doubles it on each way
 		user.do(m, "POST /topics/T/messages", body, &sent)
 		user.do(m, fmt.Sprintf("GET /messages/%s/%d", sent.Shard, sent.Position), nil, &shown)

@@ -17,7 +17,9 @@ import (
 	"github.com/metaqio/metaq/internal/server"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/definitions"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -100,8 +102,8 @@ func (r importRig) skip(topic string, to int64) {
 // open takes the import to the phase in which the shard serves.
 func (r importRig) open(held ...string) {
 	r.t.Helper()
-	r.do("PATCH ~", manage.ImportChange{Phase: importing.Switching}, nil)
-	r.do("PATCH ~", manage.ImportChange{Phase: importing.Sweeping, Held: new(append([]string{}, held...))}, nil)
+	r.do("PATCH ~", imports.ImportChange{Phase: importing.Switching}, nil)
+	r.do("PATCH ~", imports.ImportChange{Phase: importing.Sweeping, Held: new(append([]string{}, held...))}, nil)
 }
 
 func (r importRig) adopt(records ...*message.Record) {
@@ -120,15 +122,15 @@ func (r importRig) differences(records ...*message.Record) (found []string) {
 }
 
 // messages lists those of a topic in the shard, by offset.
-func (r importRig) messages(topic, query string) []manage.Message {
+func (r importRig) messages(topic, query string) []browse.Message {
 	r.t.Helper()
-	var page manage.Page[manage.Message]
+	var page manage.Page[browse.Message]
 	until(r.t, func() error {
-		page = manage.Page[manage.Message]{}
+		page = manage.Page[browse.Message]{}
 		err := r.try("GET /topics/"+topic+"/messages?shard="+r.shard+"&"+cmp.Or(query, "from=earliest"), nil, &page)
 		return cmp.Or(err, unless(len(page.Missing) == 0, page.Missing))
 	})
-	slices.SortFunc(page.Items, func(a, b manage.Message) int { return cmp.Compare(a.Offset, b.Offset) })
+	slices.SortFunc(page.Items, func(a, b browse.Message) int { return cmp.Compare(a.Offset, b.Offset) })
 	return page.Items
 }
 

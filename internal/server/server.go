@@ -102,7 +102,7 @@ type Server struct {
 	place    noderecord.Record // in it, at the start
 	newcomer bool              // it has founded or joined it in this run
 	replica  replica
-	imports  imports
+	imports  importState
 	host     *shards.Host // nil without a cluster
 
 	registrationTLS *tls.Config // nil: other name servers are reached in plain text
@@ -134,6 +134,7 @@ type Server struct {
 	api         *httpapi.API
 	spoolFiles  *spool.Spool
 	spool       *spooling.Service
+	useCases
 	monitor
 
 	requests    context.Context // see limitStop
@@ -409,7 +410,7 @@ func (n *Server) run(ctx context.Context) error {
 	g.Add("settings", n.runOverrides)
 	g.Add("formats", n.runFormats)
 	g.Add("expiry", n.approval.Run)
-	g.Add("resends", n.manage.RunResends)
+	g.Add("resends", n.deadLetters.RunResends)
 	g.Add("resizes", n.manage.RunResizes)
 	g.Add("store host", n.addresses.run)
 	g.Add("name server", n.names.Run)

@@ -21,6 +21,8 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/health"
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/internal/usecases/archival"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 	"github.com/metaqio/metaq/message"
@@ -85,7 +87,7 @@ func retainedKind() stateKind {
 			n.do(http.MethodDelete, "/topics/"+filler, nil, nil)
 			n.must("cluster", "config", "retention-bytes=32MiB", "--broker", stateShard)
 			eventually(n.t, func() error {
-				var s manage.ArchiveStatus
+				var s archival.ArchiveStatus
 				return errors.Join(n.api().Do(n.t.Context(), http.MethodGet, "/archive", nil, &s), errorUnless(s.RetainedBytes > 0, "nothing is retained"))
 			})
 			n.must("cluster", "config", "retention-bytes=0", "--broker", stateShard)
@@ -99,8 +101,8 @@ func retainedKind() stateKind {
 func archiveKind() stateKind {
 	const topic = "audit"
 	has := func(n *node) bool {
-		var step manage.VerifyStep
-		err := n.api().Do(n.t.Context(), http.MethodPost, "/archive/verify", manage.VerifyRequest{Cursor: "0.0." + stateShard}, &step)
+		var step archival.VerifyStep
+		err := n.api().Do(n.t.Context(), http.MethodPost, "/archive/verify", archival.VerifyRequest{Cursor: "0.0." + stateShard}, &step)
 		return err == nil && step.Messages > 0 && len(step.Broken) == 0
 	}
 	return stateKind{
@@ -248,9 +250,9 @@ func (n *node) do(method, path string, in, out any) {
 }
 
 func (n *node) countLetters(group string) (count int64) {
-	var page manage.Page[manage.DeadLetterCount]
+	var page manage.Page[deadletters.DeadLetterCount]
 	eventually(n.t, func() error {
-		page = manage.Page[manage.DeadLetterCount]{}
+		page = manage.Page[deadletters.DeadLetterCount]{}
 		return errors.Join(n.api().Do(n.t.Context(), http.MethodGet, "/dead-letters", nil, &page), errorUnless(len(page.Missing) == 0, "a shard is missing"))
 	})
 	for _, c := range page.Items {

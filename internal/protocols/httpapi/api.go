@@ -15,13 +15,19 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/approval"
+	"github.com/metaqio/metaq/internal/usecases/archival"
 	"github.com/metaqio/metaq/internal/usecases/backup"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
 	"github.com/metaqio/metaq/internal/usecases/history"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
 	"github.com/metaqio/metaq/internal/usecases/spooling"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 // Where the API and the console are.
@@ -32,15 +38,21 @@ const (
 
 // Options are what the routes call.
 type Options struct {
-	Router    *leader.Router
-	Messaging *messaging.Service
-	Manage    *manage.Service
-	Access    *access.Service   // may be nil
-	Approval  *approval.Service // may be nil
-	Alarms    *alarm.Service    // may be nil
-	Limits    *limiting.Service // may be nil
-	Spool     *spooling.Service // may be nil
-	Backups   *backup.Service   // may be nil
+	Router      *leader.Router
+	Messaging   *messaging.Service
+	Manage      *manage.Service
+	Archival    *archival.Service
+	Deferred    *deferred.Service
+	Imports     *imports.Service
+	Topology    *topology.Service
+	Browse      *browse.Service
+	DeadLetters *deadletters.Service
+	Access      *access.Service   // may be nil
+	Approval    *approval.Service // may be nil
+	Alarms      *alarm.Service    // may be nil
+	Limits      *limiting.Service // may be nil
+	Spool       *spooling.Service // may be nil
+	Backups     *backup.Service   // may be nil
 
 	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
 	Authenticate func(c *broker.Caller, secret string) error

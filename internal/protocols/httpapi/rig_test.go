@@ -23,9 +23,15 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/internal/testing/conformance"
+	"github.com/metaqio/metaq/internal/usecases/archival"
+	"github.com/metaqio/metaq/internal/usecases/browse"
+	"github.com/metaqio/metaq/internal/usecases/deadletters"
+	"github.com/metaqio/metaq/internal/usecases/deferred"
+	"github.com/metaqio/metaq/internal/usecases/imports"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 	"github.com/metaqio/metaq/internal/usecases/problem"
+	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
 // rig is a broker in memory behind the API.
@@ -50,7 +56,7 @@ func start(t testing.TB, change ...func(*Options)) *rig {
 	for _, f := range change {
 		f(&o)
 	}
-	running.Go(func() { o.Manage.RunResends(t.Context()) })
+	running.Go(func() { o.DeadLetters.RunResends(t.Context()) })
 	r.b, r.api = b, New(o)
 	r.server = httptest.NewServer(r.api)
 	t.Cleanup(func() {
@@ -66,7 +72,13 @@ func optionsOn(shards leader.Options, maxMessageBytes int) Options {
 	router := leader.New(shards)
 	m := manage.New(router, manage.Options{})
 	g := gateway.New(gateway.Options{Router: router, Host: func(string) netip.AddrPort { return conformance.StoreHost }})
-	return Options{Router: router, Manage: m, Messaging: messaging.New(g, m), Config: Config{MaxMessageBytes: maxMessageBytes}}
+	b := browse.New(router, m)
+	return Options{
+		Router: router, Manage: m, Messaging: messaging.New(g, m, b), Config: Config{MaxMessageBytes: maxMessageBytes},
+		Browse: b, DeadLetters: deadletters.New(router, m, b),
+		Archival: archival.New(router, m, archival.Options{}), Deferred: deferred.New(m),
+		Imports: imports.New(router, m, imports.Options{}), Topology: topology.New(router, m, topology.Options{}),
+	}
 }
 
 // pass moves the broker's clock.

@@ -36,6 +36,7 @@ var layers = []layerRule{
 	{path: "internal/base/units", layer: 0},
 	{path: "internal/transport/certificate", layer: 0},
 	{path: "internal/transport/proxies", layer: 0},
+	{path: "internal/transport/tracedata", layer: 0},
 	{path: "internal/base/jsonout", layer: 0},
 	{path: "internal/base/memory", layer: 0},
 	{path: "internal/base/panics", layer: 0},
@@ -214,6 +215,12 @@ var layers = []layerRule{
 	{path: "internal/usecases/alarm/notify", layer: 6, sublayer: 11},
 	{path: "internal/usecases/backup", layer: 6, sublayer: 12},
 	{path: "internal/tools/archive", layer: 6, sublayer: 13, onlyBy: "cmd internal/tools/restore test/torture"},
+	{path: "internal/usecases/browse", layer: 6, sublayer: 13},
+	{path: "internal/usecases/deadletters", layer: 6, sublayer: 14},
+	{path: "internal/usecases/topology", layer: 6, sublayer: 13},
+	{path: "internal/usecases/imports", layer: 6, sublayer: 13},
+	{path: "internal/usecases/deferred", layer: 6, sublayer: 13},
+	{path: "internal/usecases/archival", layer: 6, sublayer: 13},
 	{path: "internal/usecases/messaging", layer: 6, sublayer: 14},
 	{path: "internal/usecases/alarm", layer: 6, sublayer: 14},
 	{path: "internal/usecases/limiting", layer: 6, sublayer: 14},
@@ -252,7 +259,7 @@ var layers = []layerRule{
 var extra = map[string][]string{
 	"client":            {"message", "internal/base/buffers", "internal/base/packed", "internal/base/period", "internal/base/orderkey", "internal/base/compress", "internal/base/largebody", "internal/base/overflow", "internal/base/failure", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/admin", "client/internal/*", "internal/filter", "internal/filter/sql"},
 	"client/internal/*": {"message", "internal/base/buffers", "internal/base/packed", "internal/base/failure", "internal/base/period", "internal/transport/protocol", "internal/transport/remoting", "client/internal/*"},
-	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/base/overflow", "internal/filter", "internal/filter/sql"},
+	"client/admin":      {"message", "internal/transport/protocol", "internal/transport/remoting", "internal/transport/eventloop", "internal/transport/tracedata", "client/internal/namespace", "internal/base/bounded", "internal/base/compress", "internal/base/overflow", "internal/filter", "internal/filter/sql"},
 }
 
 // covers reports whether pattern (a layerRule.path) stands for the package at rel.

@@ -6,9 +6,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/transport/tracedata"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -84,7 +85,7 @@ type Step struct {
 }
 
 // Of tells a viewer the journey of a message. It reads the disk, within the budget of searches.
-func Of(ctx context.Context, m *manage.Service, c *broker.Caller, q Query) (Journey, error) {
+func Of(ctx context.Context, m *manage.Service, b *browse.Service, c *broker.Caller, q Query) (Journey, error) {
 	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
 		return Journey{}, err
 	}
@@ -93,11 +94,11 @@ func Of(ctx context.Context, m *manage.Service, c *broker.Caller, q Query) (Jour
 	if err != nil {
 		return j, err
 	}
-	j.addErrors(ctx, m, c, q.Ref)
+	j.addErrors(ctx, b, c, q.Ref)
 	if j.ID == "" {
 		return j, nil
 	}
-	events, _ := m.Trace(ctx, c, j.ID, "") // traces are a bonus: clients drop them freely, too
+	events, _ := b.Trace(ctx, c, j.ID, "") // traces are a bonus: clients drop them freely, too
 	for i := range j.Groups {
 		j.Groups[i].addTraces(events)
 	}
@@ -105,14 +106,14 @@ func Of(ctx context.Context, m *manage.Service, c *broker.Caller, q Query) (Jour
 }
 
 // addTraces sorts what the group's consumers have reported in before the last step.
-func (p *Path) addTraces(events []manage.TraceEvent) {
+func (p *Path) addTraces(events []tracedata.TraceEvent) {
 	requests := map[string]bool{} // older clients name the group only before they consume
 	for _, e := range events[max(len(events)-2*maxCopies, 0):] {
 		step := Step{Kind: HandlerFailed, Time: moment(e.Time), Client: e.Client, Reason: e.Outcome}
 		switch {
-		case e.Kind == admin.TraceGiven && e.Group == p.Group:
+		case e.Kind == tracedata.Given && e.Group == p.Group:
 			step.Kind, step.Attempt, requests[e.RequestID] = Delivered, int32(e.Retries)+1, true
-		case e.Kind != admin.TraceConsumed || e.Group != p.Group && !requests[e.RequestID]:
+		case e.Kind != tracedata.Consumed || e.Group != p.Group && !requests[e.RequestID]:
 			continue
 		case e.Success != nil && *e.Success:
 			step.Kind, step.Reason = Handled, ""

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/metaqio/metaq/client/admin"
 	"github.com/metaqio/metaq/internal/broker/observe/search"
+	"github.com/metaqio/metaq/internal/usecases/browse"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/message"
 )
@@ -18,9 +18,9 @@ const (
 	searchBytes = 8 << 20
 )
 
-var states = map[admin.TrackState]Kind{
-	admin.TrackConsumed: Passed, admin.TrackFiltered: Filtered, admin.TrackPulled: InFlight, admin.TrackNotYet: Waiting,
-	admin.TrackOffline: NoConsumer, admin.TrackBroadcasting: Broadcast, admin.TrackUncommitted: Uncommitted,
+var states = map[browse.TrackState]Kind{
+	browse.TrackConsumed: Passed, browse.TrackFiltered: Filtered, browse.TrackPulled: InFlight, browse.TrackNotYet: Waiting,
+	browse.TrackOffline: NoConsumer, browse.TrackBroadcasting: Broadcast, browse.TrackUncommitted: Uncommitted,
 }
 
 // inquiry collects a journey at a shard's leader.
@@ -179,7 +179,7 @@ func (in *inquiry) state(group string, r *message.Record) Step {
 		}
 		return Step{Kind: RetryPending, Time: moment(waiting.Timers[0].Due)}
 	}
-	step := Step{Kind: states[in.shard.Track(group, r)]}
+	step := Step{Kind: states[browse.Track(in.shard, group, r)]}
 	if queues := a.Backlog(group, string(r.Topic)); step.Kind == InFlight && int(r.QueueID) < len(queues) {
 		step.Client = queues[r.QueueID].Client
 	}

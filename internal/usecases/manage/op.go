@@ -3,6 +3,7 @@ package manage
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -21,6 +22,15 @@ type Shard struct {
 
 func (s Shard) admin() *admin.Admin { return s.Admin(s.Caller) }
 
+// Catalog is this node's broker of the control shard.
+func (s Shard) Catalog() *broker.Broker { return s.m.catalog }
+
+// Clustered reports whether this node belongs to a cluster.
+func (s Shard) Clustered() bool { return s.m.router.Clustered() }
+
+// StoreHost is the address in the shard's messages.
+func (s Shard) StoreHost() netip.AddrPort { return s.m.opts.Host(s.Name) }
+
 // Op is the part of a use case that runs at the leader of a shard. The use case has admitted the caller.
 type Op[In, Out any] struct{ op leader.Op[In, Out] }
 
@@ -29,7 +39,26 @@ var handlers []func(*Service)
 
 // Define makes an operation that changes something. It is for the initializer of a package-level variable.
 func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	return define(leader.Op[In, Out]{Name: name, Large: true}, func(ctx context.Context, s Shard, in In) (out Out, err error) {
+	op := Declare[In, Out](name)
+	handlers = append(handlers, func(m *Service) { op.Handle(m, run) })
+	return op
+}
+
+// DefineRead is [Define] for an operation that changes nothing. It is repeated at the next leader if its answer is lost.
+func DefineRead[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
+	op := Op[In, Out]{leader.Op[In, Out]{Name: name, Large: true, Repeatable: true}}
+	handlers = append(handlers, func(m *Service) { op.register(m, run) })
+	return op
+}
+
+// Declare is [Define] for an operation whose code needs the service of another package. Each node has to call [Op.Handle] for it.
+func Declare[In, Out any](name string) Op[In, Out] {
+	return Op[In, Out]{leader.Op[In, Out]{Name: name, Large: true}}
+}
+
+// Handle gives an operation of [Declare] its code, which runs after the shard has confirmed its lead.
+func (op Op[In, Out]) Handle(m *Service, run func(context.Context, Shard, In) (Out, error)) {
+	op.register(m, func(ctx context.Context, s Shard, in In) (out Out, err error) {
 		if err := s.ConfirmLead(ctx); err != nil {
 			return out, err
 		}
@@ -37,18 +66,10 @@ func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out,
 	})
 }
 
-// DefineRead is [Define] for an operation that changes nothing. It is repeated at the next leader if its answer is lost.
-func DefineRead[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	return define(leader.Op[In, Out]{Name: name, Large: true, Repeatable: true}, run)
-}
-
-func define[In, Out any](op leader.Op[In, Out], run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
-	handlers = append(handlers, func(m *Service) {
-		leader.Handle(m.router, op, func(ctx context.Context, s leader.Shard, in In) (Out, error) {
-			return run(ctx, Shard{s.Broker, s.Name, s.Caller, m}, in)
-		})
+func (op Op[In, Out]) register(m *Service, run func(context.Context, Shard, In) (Out, error)) {
+	leader.Handle(m.router, op.op, func(ctx context.Context, s leader.Shard, in In) (Out, error) {
+		return run(ctx, Shard{s.Broker, s.Name, s.Caller, m}, in)
 	})
-	return Op[In, Out]{op}
 }
 
 // On runs the operation at one shard; "" names the only one.
@@ -62,12 +83,14 @@ func (op Op[In, Out]) On(ctx context.Context, m *Service, c *broker.Caller, shar
 // All runs the operation at all shards at once, and names those that cannot answer. Shards that do not have the topic or group are left out. It
 // fails if no shard answers, or if one refuses for another reason.
 func (op Op[In, Out]) All(ctx context.Context, m *Service, c *broker.Caller, in In) (outs []Out, missing []string, err error) {
-	return op.some(ctx, m, c, "", in)
+	return op.Some(ctx, m, c, "", in)
 }
 
-// some is All, or the same for one shard if that is named.
-func (op Op[In, Out]) some(ctx context.Context, m *Service, c *broker.Caller, only string, in In) (outs []Out, missing []string, err error) {
-	return op.among(ctx, m, c, m.choose(only), in)
+// Some is All, or the same for one shard if that is named.
+func (op Op[In, Out]) Some(
+	ctx context.Context, m *Service, c *broker.Caller, only string, in In,
+) (outs []Out, missing []string, err error) {
+	return op.among(ctx, m, c, m.ChooseShards(only), in)
 }
 
 // ofTopic is All, but in a large cluster it asks only the shards that have a topic.
@@ -88,9 +111,9 @@ func (op Op[In, Out]) among(ctx context.Context, m *Service, c *broker.Caller, s
 		switch {
 		case err == nil:
 			outs = append(outs, results[i])
-		case isAbsent(err):
+		case IsAbsent(err):
 			absent = err
-		case is(err, refusal.Unavailable, refusal.NotLeading):
+		case refusal.Is(err, refusal.Unavailable, refusal.NotLeading):
 			missing, silent = append(missing, shards[i]), err
 		default:
 			return nil, nil, err
@@ -102,12 +125,13 @@ func (op Op[In, Out]) among(ctx context.Context, m *Service, c *broker.Caller, s
 	return outs, missing, nil
 }
 
-func isAbsent(err error) bool {
-	return is(err, refusal.TopicNotFound, refusal.GroupNotFound, refusal.NoOffset, refusal.NoMessage)
+// IsAbsent reports whether an error says that a shard lacks the topic, group, offset or message.
+func IsAbsent(err error) bool {
+	return refusal.Is(err, refusal.TopicNotFound, refusal.GroupNotFound, refusal.NoOffset, refusal.NoMessage)
 }
 
-// choose names one shard or, for "", all.
-func (m *Service) choose(only string) []string {
+// ChooseShards names one shard or, for "", all.
+func (m *Service) ChooseShards(only string) []string {
 	if only != "" {
 		return []string{only}
 	}
