@@ -9,4 +9,43 @@
 //
 // A waiting pull is answered at once, also in a busy topic. One iteration of an event loop already gathers many messages, so a delay would
 // only add latency.
+//
+// # Hazards to a member's position
+//
+// A position is the offset from which a member of a group reads a queue. The first two columns give the order of the checks for a pull,
+// and for a commit that comes without a pull. A pull that has waited repeats 1, 4, 5 and 10. State in memory does not survive a restart
+// or a change of leaders, and that of a connection ends with it.
+//
+// B marks the checks of broadcast members, each of which reads all queues. Their pulls skip the unmarked checks from 7 on. Their commits
+// take the B checks instead of the others from 4 on. That, and 7 B, holds only if the server stores their progress.
+//
+//	pull  commit  hazard (file)                                        state that guards against it                      stored in
+//	1     2       a newer connection has replaced that of a            the role that heartbeats gave the connection      memory
+//	              broadcast or subgroup member (place, commit)
+//	2     -       a newer leader may have more messages (pull)         none: Raft confirms the lead before the answer    -
+//	3     1       the topic was deleted and made again (remade)        the topic's ID at the client's earlier pulls      connection
+//	4     4       another client has locked the queue (place, commit)  the lock's holder; its lease                      log; memory
+//	5     6       the position predates a reset, a seek or a change    the pending reset, and the fence: the list of     log
+//	              of subscriptions (rules)                             members whose positions are valid
+//	5 B   5 B     a broadcast member has missed a reset (broadcast)    a pending reset under the name GROUP@CLIENT       log
+//	6     3       a power cut lost the newest messages, and their      the queues' ends at the restart; how far answers  file "ends";
+//	              offsets are used again (before)                      have taken each client since                      memory
+//	6     3       the same loss on a replicated shard (takeover)       the log position of the loss, for 10 minutes      log
+//	6     -       a first commit is not replicated yet, so the group   those commits; a query for the offset reads       memory
+//	              seems to have no offset (firstcommits)               them too
+//	7     5       pops have moved the offset past the member (commit)  the group's pop mode and its leases               log
+//	7 B   4 B     a request from before a reset arrives late over      the connection that has followed the reset        memory
+//	              an old connection (broadcast)
+//	8     7       a member that has lost the queue would move the      a cursor for each member, and which of them       memory
+//	              offset back (cursors)                                began to pull last
+//	9     8       a seek would cancel a reset that is being stored     the resets that are being stored                  memory
+//	              (commit)
+//	10    -       members with different subscriptions (subgroups)     how far each subgroup has consumed, and which     memory
+//	              would both get a message (share)                     has priority in the queue
+//	-     -       a broadcast member loses its file of offsets         its progress under GROUP@CLIENT, if the group     log
+//	              (broadcast)                                          has broadcast.progress=server
+//	-     -       a broadcast member's lag is unknown, because it      the offsets of its last pulls; they serve         connection
+//	              commits nothing (memberprogress)                     reports, and no check
+//
+// Commits of a group with a coordinator, as in Kafka's protocol, pass none of these checks: assigned.go has its own.
 package pulling
