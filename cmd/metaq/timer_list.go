@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,37 +20,19 @@ func newTimerList() *cobra.Command {
 		Example: "  metaq timer list\n  metaq timer list --topic orders --output json",
 		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	topic := cmd.Flags().StringP("topic", "t", "", "only those for that `TOPIC`")
-	broker := cmd.Flags().StringP("broker", "b", "", "only those of the broker of that `NAME`")
-	limit := cmd.Flags().IntP("limit", "l", 100, "so many of each broker")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *limit < 1 {
-			return cli.Usagef("--limit must be 1 or more")
-		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			if err := cli.CheckBroker(ctx, c, *broker); err != nil {
-				return err
-			}
-			list, pending, err := c.Timers(ctx, *topic, *limit)
+	return pendingList[admin.Timer]{
+		filter: topic, grid: timerGrid, plural: "messages that wait",
+		read: func(ctx context.Context, c *admin.Client, limit int) ([]admin.Timer, int, error) {
+			list, pending, err := c.Timers(ctx, *topic, limit)
 			if err == nil && len(list) == 0 {
 				err = cli.ClassicDirectory(c).Require(ctx)
 			}
-			if err != nil {
-				return err
-			}
-			list = slices.DeleteFunc(list, func(t admin.Timer) bool { return *broker != "" && t.Broker != *broker })
-			if len(list) == 0 && *output == cli.FormatTable {
-				cli.Done(cmd, "no message waits for its time")
-				return nil
-			}
-			if len(list) < pending && *topic == "" && *broker == "" {
-				cli.Done(cmd, "%d of %d messages that wait", len(list), pending)
-			}
-			return cli.Print(cmd, *output, list, timerGrid(list, time.Now()))
-		})
-	}
-	return cmd
+			return list, pending, err
+		},
+		brokerOf: func(t admin.Timer) string { return t.Broker },
+		none:     func() string { return "no message waits for its time" },
+	}.command(cmd)
 }
 
 // timerGrid has a row for each message.

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,34 +18,15 @@ func newTxnList() *cobra.Command {
 		Example: "  metaq txn list\n  metaq txn list --group payments --output json",
 		Args:    cli.Args(cobra.NoArgs),
 	}
-	server, output := cli.RemoteFlags(cmd), cli.OutputFlag(cmd)
 	group := cmd.Flags().StringP("group", "g", "", "only those of that `GROUP` of producers")
-	broker := cmd.Flags().StringP("broker", "b", "", "only those of the broker of that `NAME`")
-	limit := cmd.Flags().IntP("limit", "l", 100, "so many of each broker")
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *limit < 1 {
-			return cli.Usagef("--limit must be 1 or more")
-		}
-		return server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			if err := cli.CheckBroker(ctx, c, *broker); err != nil {
-				return err
-			}
-			list, open, err := c.Transactions(ctx, *group, *limit)
-			if err != nil {
-				return err
-			}
-			list = slices.DeleteFunc(list, func(t admin.Transaction) bool { return *broker != "" && t.Broker != *broker })
-			if len(list) == 0 && *output == cli.FormatTable {
-				cli.Done(cmd, "no open transactions%s", ofProducerGroup(*group))
-				return nil
-			}
-			if len(list) < open && *group == "" && *broker == "" {
-				cli.Done(cmd, "%d of %d open transactions", len(list), open)
-			}
-			return cli.Print(cmd, *output, list, txnGrid(list, time.Now()))
-		})
-	}
-	return cmd
+	return pendingList[admin.Transaction]{
+		filter: group, grid: txnGrid, plural: "open transactions",
+		read: func(ctx context.Context, c *admin.Client, limit int) ([]admin.Transaction, int, error) {
+			return c.Transactions(ctx, *group, limit)
+		},
+		brokerOf: func(t admin.Transaction) string { return t.Broker },
+		none:     func() string { return "no open transactions" + ofProducerGroup(*group) },
+	}.command(cmd)
 }
 
 // ofProducerGroup repeats a filter that has left nothing. A server keeps no list of producer groups by which the name could be checked.
