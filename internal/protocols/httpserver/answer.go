@@ -2,7 +2,12 @@ package httpserver
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"net/url"
+	"strconv"
+
+	"github.com/metaqio/metaq/internal/broker/state/store"
 )
 
 // problem is the body of every error.
@@ -42,4 +47,39 @@ func writeState(w http.ResponseWriter, why error) {
 		return
 	}
 	writeJSON(w, http.StatusOK, state{Status: "ok"})
+}
+
+// listQuery reads the parameters of a request for a list, and keeps the first error.
+type listQuery struct {
+	url.Values
+	err error
+}
+
+func (q *listQuery) limit() int {
+	const usual = 100
+	return int(q.number("limit", 1, store.MaxListed, usual))
+}
+
+func (q *listQuery) number(name string, least, most, usual int64) int64 {
+	return q.parse(name, q.Get(name), least, most, usual)
+}
+
+// parse reads a number that is the named parameter, or a part of it.
+func (q *listQuery) parse(name, text string, least, most, usual int64) int64 {
+	if text == "" || q.err != nil {
+		return usual
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < least || n > most {
+		q.err = fmt.Errorf("%s: %.40q is not a number from %d to %d", name, text, least, most)
+	}
+	return n
+}
+
+// refused answers 400 if a parameter is invalid.
+func (q *listQuery) refused(w http.ResponseWriter) bool {
+	if q.err != nil {
+		fail(w, http.StatusBadRequest, "bad-request", q.err.Error())
+	}
+	return q.err != nil
 }

@@ -3,12 +3,10 @@ package httpserver
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/timers"
-	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/storage/view/timer"
 	"github.com/metaqio/metaq/message"
 )
@@ -40,16 +38,17 @@ type timerRow struct {
 
 // timers lists messages that wait for their time, the next ones first, or the one at a position.
 func (d *Door) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
-	q, at, err := timerQuery(r.URL.Query())
-	if err != nil {
-		fail(w, http.StatusBadRequest, "bad-request", err.Error())
+	q := listQuery{Values: r.URL.Query()}
+	at, limit, from := q.number("position", 0, 1<<62, -1), q.limit(), q.place("from")
+	if q.refused(w) {
 		return
 	}
 	var found timers.List
+	var err error
 	if at < 0 {
-		found, err = b.Admin(callerOf(r)).Timers(q)
+		found, err = b.Admin(callerOf(r)).Timers(timers.Query{From: from, Topic: q.Get("topic"), Limit: limit})
 	} else {
-		found, err = b.Admin(callerOf(r)).Timer(at)
+		found, err = b.Admin(callerOf(r)).Timer(message.Position(at))
 	}
 	if err != nil {
 		fail(w, http.StatusInternalServerError, "internal", err.Error())
@@ -68,34 +67,11 @@ func (d *Door) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) 
 	writeJSON(w, http.StatusOK, list)
 }
 
-// timerQuery reads the parameters; at is the position of the one that is asked for, or negative.
-func timerQuery(v url.Values) (q timers.Query, at message.Position, err error) {
-	position, err := number(v.Get("position"), 0, 1<<62, -1)
-	if err != nil {
-		return q, at, fmt.Errorf("position: %w", err)
-	}
-	limit, err := number(v.Get("limit"), 1, store.MaxListed, usualLimit)
-	if err != nil {
-		return q, at, fmt.Errorf("limit: %w", err)
-	}
-	q.Topic, q.Limit = v.Get("topic"), int(limit)
-	q.From, err = parsePlace(v.Get("from"))
-	return q, message.Position(position), err
-}
-
 // placeText is a place in the order of delivery: time and position.
 func placeText(p timer.Place) string { return fmt.Sprintf("%d-%d", p.Due, p.Position) }
 
-func parsePlace(text string) (p timer.Place, err error) {
-	if text == "" {
-		return p, nil
-	}
-	due, at, _ := strings.Cut(text, "-")
-	var n [2]int64
-	for i, word := range []string{due, at} {
-		if n[i], err = number(word, 0, 1<<62, 0); err != nil {
-			return p, fmt.Errorf("from: %w", err)
-		}
-	}
-	return timer.Place{Due: n[0], Position: message.Position(n[1])}, nil
+// place reads a parameter that placeText has made.
+func (q *listQuery) place(name string) timer.Place {
+	due, at, _ := strings.Cut(q.Get(name), "-")
+	return timer.Place{Due: q.parse(name, due, 0, 1<<62, 0), Position: message.Position(q.parse(name, at, 0, 1<<62, 0))}
 }

@@ -1,20 +1,14 @@
 package httpserver
 
 import (
-	"fmt"
 	"net/http"
-	"strconv"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/delivery/transactions"
-	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/message"
 )
 
-const (
-	transactionsPath = "/transactions"
-	usualLimit       = 100 // of what is listed
-)
+const transactionsPath = "/transactions"
 
 // transactionList is the answer of /transactions. Times are ms since 1970.
 type transactionList struct {
@@ -44,18 +38,12 @@ type transaction struct {
 
 // transactions lists what nobody has decided yet, the oldest first.
 func (d *Door) transactions(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
-	q := r.URL.Query()
-	after, err := number(q.Get("after"), -1, 1<<62, -1)
-	if err != nil {
-		fail(w, http.StatusBadRequest, "bad-request", "after: "+err.Error())
+	q := listQuery{Values: r.URL.Query()}
+	after, limit := q.number("after", -1, 1<<62, -1), q.limit()
+	if q.refused(w) {
 		return
 	}
-	limit, err := number(q.Get("limit"), 1, store.MaxListed, usualLimit)
-	if err != nil {
-		fail(w, http.StatusBadRequest, "bad-request", "limit: "+err.Error())
-		return
-	}
-	found := b.Admin(callerOf(r)).Transactions(message.Position(after), q.Get("group"), int(limit))
+	found := b.Admin(callerOf(r)).Transactions(message.Position(after), q.Get("group"), limit)
 	list := transactionList{Shard: b.Config().Name, Open: found.Open, Transactions: []transaction{}, Next: int64(found.Next)}
 	for i := range found.Transactions {
 		list.Transactions = append(list.Transactions, shownTransaction(&found.Transactions[i]))
@@ -72,16 +60,4 @@ func shownTransaction(t *transactions.Transaction) transaction {
 		s.Immunity = &t.Immunity
 	}
 	return s
-}
-
-// number reads a parameter.
-func number(text string, least, most, usual int64) (int64, error) {
-	if text == "" {
-		return usual, nil
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < least || n > most {
-		return 0, fmt.Errorf("%.40q is not a number from %d to %d", text, least, most)
-	}
-	return n, nil
 }
