@@ -45,6 +45,7 @@ var layers = []layerRule{
 	{path: "internal/base/stats", layer: 0},
 	{path: "internal/base/usage", layer: 0},
 	{path: "internal/base/keylock", layer: 0},
+	{path: "internal/base/minheap", layer: 0},
 	{path: "internal/cluster/placement", layer: 0},
 	{path: "internal/cluster/takeover", layer: 0},
 	{path: "internal/base/period", layer: 0},

@@ -1,13 +1,13 @@
 package longpoll
 
 import (
-	"container/heap"
 	"context"
 	"math"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/minheap"
 	"github.com/metaqio/metaq/internal/base/waiters"
 )
 
@@ -95,7 +95,7 @@ type Poll struct {
 type List struct {
 	all       *Polls
 	wake      func()
-	deadlines deadlines
+	deadlines minheap.Heap[*Poll, byDeadline]
 	next      atomic.Int64 // the first deadline
 	spare     []*Poll
 
@@ -124,7 +124,7 @@ func (l *List) Add(p *Poll, r Request, wait time.Duration, limit int) bool {
 	}
 	p.request, p.deadline, p.Notify = r, time.Since(l.all.began)+wait, func() { l.notify(p) }
 	p.end = p.deadline
-	heap.Push(&l.deadlines, p)
+	l.deadlines.Push(p)
 	l.reordered()
 	return true
 }
@@ -142,14 +142,14 @@ func (l *List) RetryAfter(p *Poll, wait time.Duration) {
 
 func (l *List) retryAt(p *Poll, at time.Duration) {
 	p.deadline = at
-	heap.Fix(&l.deadlines, p.index)
+	l.deadlines.Fix(p.index)
 	l.reordered()
 }
 
 // Remove ends the wait of a request.
 func (l *List) Remove(p *Poll) {
 	p.Leave()
-	heap.Remove(&l.deadlines, p.index)
+	l.deadlines.Remove(p.index)
 	l.reordered()
 	l.all.count.Add(-1)
 }
@@ -225,27 +225,8 @@ func (p *Poll) Resume() {
 	}
 }
 
-// deadlines is a heap of polls, the earliest first.
-type deadlines []*Poll
+// byDeadline orders polls, the earliest first.
+type byDeadline struct{}
 
-func (d deadlines) Len() int           { return len(d) }
-func (d deadlines) Less(i, j int) bool { return d[i].deadline < d[j].deadline }
-func (d deadlines) Swap(i, j int) {
-	d[i], d[j] = d[j], d[i]
-	d[i].index, d[j].index = i, j
-}
-
-// Push implements heap.Interface.
-func (d *deadlines) Push(x any) {
-	w := x.(*Poll)
-	w.index = len(*d)
-	*d = append(*d, w)
-}
-
-// Pop implements heap.Interface.
-func (d *deadlines) Pop() any {
-	w := (*d)[len(*d)-1]
-	(*d)[len(*d)-1] = nil
-	*d = (*d)[:len(*d)-1]
-	return w
-}
+func (byDeadline) Less(a, b *Poll) bool    { return a.deadline < b.deadline }
+func (byDeadline) SetIndex(p *Poll, i int) { p.index = i }

@@ -1,9 +1,9 @@
 package pop
 
 import (
-	"container/heap"
 	"slices"
 
+	"github.com/metaqio/metaq/internal/base/minheap"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -14,10 +14,10 @@ type FIFO struct {
 	queue    *queue
 	messages map[message.QueueOffset]*Queued
 	groups   map[uint64]*messageGroup
-	ready    readyGroups                // those without a lease
-	attempts map[string][]*messageGroup // those with a lease, by the attempt ID of the request
-	leased   int                        // messages
-	end      message.QueueOffset        // no message has this offset or a higher one
+	ready    minheap.Heap[*messageGroup, byHead] // those without a lease
+	attempts map[string][]*messageGroup          // those with a lease, by the attempt ID of the request
+	leased   int                                 // messages
+	end      message.QueueOffset                 // no message has this offset or a higher one
 }
 
 // Queued is a message of a FIFO.
@@ -112,7 +112,7 @@ func (q *queue) enqueue(m *Queued, attempt string) {
 	if q.singles[m.Offset] != nil {
 		f.block(m, attempt)
 	} else if g.head == m {
-		heap.Push(&f.ready, g)
+		f.ready.Push(g)
 	}
 }
 
@@ -146,7 +146,7 @@ func (f *FIFO) lease(c *entry.PopFIFO) bool {
 			queue: q, base: off, all: 1, left: 1, first: c.Time, popped: c.Time, due: c.Time + c.Invisible, single: true, fresh: true,
 			places: entry.AppendPlace(l.places[:0], entry.Place{}, m.Place),
 		}
-		q.view.due.add(l)
+		l.enterHeap(&q.view.due)
 		q.mark()
 	}
 	return true
@@ -172,7 +172,7 @@ func (f *FIFO) block(m *Queued, attempt string) {
 		return
 	}
 	if g.index >= 0 {
-		heap.Remove(&f.ready, g.index)
+		f.ready.Remove(g.index)
 	}
 	g.attempt = attempt
 	if attempt != "" {
@@ -189,7 +189,7 @@ func (f *FIFO) unblock(m *Queued) {
 	if g.leased--; g.leased > 0 {
 		return
 	}
-	heap.Push(&f.ready, g)
+	f.ready.Push(g)
 	if rest := slices.DeleteFunc(f.attempts[g.attempt], func(other *messageGroup) bool { return other == g }); len(rest) > 0 {
 		f.attempts[g.attempt] = rest
 	} else {
@@ -254,10 +254,10 @@ func (f *FIFO) remove(m *Queued) {
 	}
 	switch {
 	case g.head == nil:
-		heap.Remove(&f.ready, g.index)
+		f.ready.Remove(g.index)
 		delete(f.groups, m.Key)
 	case g.index >= 0:
-		heap.Fix(&f.ready, g.index)
+		f.ready.Fix(g.index)
 	}
 	delete(f.messages, m.Offset)
 	if len(f.messages) == 0 {
@@ -316,28 +316,8 @@ func (t *table) unblock(v *View) {
 	}
 }
 
-// readyGroups is a heap of message groups by the offset of their first message.
-type readyGroups []*messageGroup
+// byHead orders message groups by the offset of their first message.
+type byHead struct{}
 
-func (h readyGroups) Len() int           { return len(h) }
-func (h readyGroups) Less(i, j int) bool { return h[i].head.Offset < h[j].head.Offset }
-func (h readyGroups) Swap(i, j int) {
-	h[i], h[j] = h[j], h[i]
-	h[i].index, h[j].index = i, j
-}
-
-// Push implements heap.Interface.
-func (h *readyGroups) Push(x any) {
-	g := x.(*messageGroup)
-	g.index = len(*h)
-	*h = append(*h, g)
-}
-
-// Pop implements heap.Interface.
-func (h *readyGroups) Pop() any {
-	last := len(*h) - 1
-	g := (*h)[last]
-	(*h)[last], g.index = nil, -1
-	*h = (*h)[:last]
-	return g
-}
+func (byHead) Less(a, b *messageGroup) bool    { return a.head.Offset < b.head.Offset }
+func (byHead) SetIndex(g *messageGroup, i int) { g.index = i }

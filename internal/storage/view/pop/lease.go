@@ -1,8 +1,7 @@
 package pop
 
 import (
-	"container/heap"
-
+	"github.com/metaqio/metaq/internal/base/minheap"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/message"
 )
@@ -20,7 +19,7 @@ type lease struct {
 	ended         bool   // its time is over: nothing acknowledges it any more
 	uncounted     bool   // the next delivery counts no attempt
 
-	in *leases // the heap that it is in; nil: none
+	in *minheap.Heap[*lease, byDue] // the heap that it is in; nil: none
 	at int
 }
 
@@ -75,40 +74,20 @@ func window(b uint64, from, to message.QueueOffset) uint64 {
 	}
 }
 
-// leases is a heap of leases by the time when they end.
-type leases []*lease
+// byDue orders leases by the time when they end.
+type byDue struct{}
 
-func (o *leases) add(l *lease) {
-	l.in = o
-	heap.Push(o, l)
+func (byDue) Less(a, b *lease) bool    { return a.due < b.due }
+func (byDue) SetIndex(l *lease, i int) { l.at = i }
+
+func (l *lease) enterHeap(h *minheap.Heap[*lease, byDue]) {
+	l.in = h
+	h.Push(l)
 }
 
 func (l *lease) leaveHeap() {
 	if l.in != nil {
-		heap.Remove(l.in, l.at)
+		l.in.Remove(l.at)
 		l.in = nil
 	}
-}
-
-func (o leases) Len() int           { return len(o) }
-func (o leases) Less(i, j int) bool { return o[i].due < o[j].due }
-func (o leases) Swap(i, j int) {
-	o[i], o[j] = o[j], o[i]
-	o[i].at, o[j].at = i, j
-}
-
-// Push implements heap.Interface.
-func (o *leases) Push(x any) {
-	l := x.(*lease)
-	l.at = len(*o)
-	*o = append(*o, l)
-}
-
-// Pop implements heap.Interface.
-func (o *leases) Pop() any {
-	last := len(*o) - 1
-	l := (*o)[last]
-	(*o)[last] = nil
-	*o = (*o)[:last]
-	return l
 }

@@ -56,7 +56,7 @@ func (q *queue) add(l *lease) {
 	q.runs = append(q.runs, l)
 	q.out += bits.OnesCount64(l.left)
 	q.view.out += bits.OnesCount64(l.left)
-	q.view.due.add(l)
+	l.enterHeap(&q.view.due)
 	q.mark()
 }
 
@@ -175,7 +175,7 @@ func (q *queue) hide(l *lease, c *entry.HidePop) {
 	l.leaveHeap()
 	l.fresh = false
 	l.first, l.popped, l.due = min(l.first, c.Time), max(l.popped, c.Time), c.Time+c.Invisible // the clock may have been set back
-	q.view.due.add(l)
+	l.enterHeap(&q.view.due)
 	q.mark()
 }
 

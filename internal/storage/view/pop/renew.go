@@ -1,7 +1,6 @@
 package pop
 
 import (
-	"container/heap"
 	"math/bits"
 
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -20,7 +19,7 @@ func (v *View) foldRenew(c *entry.RenewPops) {
 			off := a.Base + message.QueueOffset(bits.TrailingZeros64(rest))
 			if l := q.find(off); l.renews(a.Time) && l.due < c.Until {
 				l.due = c.Until
-				heap.Fix(l.in, l.at)
+				l.in.Fix(l.at)
 				q.mark()
 			} else if o := q.order; o.renews(off, a.Time) && o.due < c.Until {
 				o.due = c.Until

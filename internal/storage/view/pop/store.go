@@ -156,9 +156,9 @@ func (q *queue) load(b []byte) error {
 			q.runs = append(q.runs, l)
 		}
 		if l.ended {
-			q.view.ended.add(l)
+			l.enterHeap(&q.view.ended)
 		} else {
-			q.view.due.add(l)
+			l.enterHeap(&q.view.due)
 		}
 	}
 	if r.bad {

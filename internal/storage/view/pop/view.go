@@ -1,8 +1,7 @@
 package pop
 
 import (
-	"container/heap"
-
+	"github.com/metaqio/metaq/internal/base/minheap"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
@@ -22,8 +21,8 @@ type View struct {
 	offsets Offsets
 	groups  map[string]map[string]*table // group → topic → what is out; tables may be empty
 	out     int                          // messages, but for those popped in order
-	due     leases                       // those whose time runs
-	ended   leases                       // those whose messages are to be returned
+	due     minheap.Heap[*lease, byDue]  // those whose time runs
+	ended   minheap.Heap[*lease, byDue]  // those whose messages are to be returned
 	modes   map[modeKey]Mode
 
 	fifos     map[*table]int // how many queues have message groups, if any
@@ -187,9 +186,9 @@ func (v *View) foldHide(c *entry.HidePop, uncounted bool) {
 
 func (v *View) foldEnd(before int64) {
 	for len(v.due) > 0 && v.due[0].due < before {
-		l := heap.Pop(&v.due).(*lease)
+		l := v.due.Pop()
 		l.ended = true
-		v.ended.add(l)
+		l.enterHeap(&v.ended)
 		l.queue.mark()
 	}
 }

@@ -1,10 +1,10 @@
 package queue
 
 import (
-	"container/heap"
 	"encoding/binary"
 	"sort"
 
+	"github.com/metaqio/metaq/internal/base/minheap"
 	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/storage/kv"
 	"github.com/metaqio/metaq/internal/storage/shard"
@@ -79,7 +79,7 @@ func (*Records) Retained(s kv.Reader, from, to message.Position, f func(owner ui
 	if err != nil {
 		return err
 	}
-	var all cursors
+	var all minheap.Heap[*cursor, byNextEntry]
 	for _, t := range topics {
 		for id := range int32(t.queues) {
 			c := &cursor{store: s, topic: t.id, queue: id, from: max(from, t.floor), to: to}
@@ -91,7 +91,7 @@ func (*Records) Retained(s kv.Reader, from, to message.Position, f func(owner ui
 			}
 		}
 	}
-	for heap.Init(&all); len(all) > 0; {
+	for all.Init(); len(all) > 0; {
 		c := all[0]
 		if err := f(c.topic, c.entries[0].Position, c.entries[0].Size); err != nil {
 			return err
@@ -101,9 +101,9 @@ func (*Records) Retained(s kv.Reader, from, to message.Position, f func(owner ui
 			return err
 		}
 		if len(c.entries) == 0 {
-			heap.Pop(&all)
+			all.Pop()
 		} else {
-			heap.Fix(&all, 0)
+			all.Fix(0)
 		}
 	}
 	return nil
@@ -191,20 +191,11 @@ func (c *cursor) chunkFrom(from int64) (entries []Entry, no int64, broken error)
 	return entries, no, broken
 }
 
-// cursors is a heap by the position of the next entry.
-type cursors []*cursor
+// byNextEntry orders cursors by the position of their next entry.
+type byNextEntry struct{}
 
-func (h *cursors) Len() int { return len(*h) }
-func (h *cursors) Less(i, k int) bool {
-	return (*h)[i].entries[0].Position < (*h)[k].entries[0].Position
-}
-func (h *cursors) Swap(i, k int) { (*h)[i], (*h)[k] = (*h)[k], (*h)[i] }
-func (h *cursors) Push(c any)    { *h = append(*h, c.(*cursor)) }
-func (h *cursors) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
-}
+func (byNextEntry) Less(a, b *cursor) bool { return a.entries[0].Position < b.entries[0].Position }
+func (byNextEntry) SetIndex(*cursor, int)  {}
 
 // horizon finds the position of a topic's oldest message, before which its retained records are released.
 type horizon struct {

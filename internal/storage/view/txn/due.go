@@ -1,6 +1,6 @@
 package txn
 
-import "container/heap"
+import "github.com/metaqio/metaq/internal/base/minheap"
 
 // group is the open transactions of a group of producers, by the time when to ask:
 // those for which the broker's immunity counts, and all others.
@@ -13,8 +13,8 @@ func (g *group) of(it *item) *order {
 	return &g.timed
 }
 
-func (g *group) add(it *item)    { heap.Push(g.of(it), it) }
-func (g *group) remove(it *item) { heap.Remove(g.of(it), it.at) }
+func (g *group) add(it *item)    { g.of(it).Push(it) }
+func (g *group) remove(it *item) { g.of(it).Remove(it.at) }
 func (g *group) empty() bool     { return len(g.young)+len(g.timed) == 0 }
 
 // Groups calls f with each group of producers that has open transactions, and with the time when the first of them is to
@@ -41,17 +41,17 @@ func (v *View) Due(dst []Open, name string, now, immunity int64, limit int) []Op
 		return dst
 	}
 	end := len(dst) + limit
-	young := g.young.until(nil, now-immunity, limit)
-	dst = g.timed.until(dst, now, end-min(len(young), limit/2))
+	young := until(g.young, nil, now-immunity, limit)
+	dst = until(g.timed, dst, now, end-min(len(young), limit/2))
 	return append(dst, young[:min(len(young), end-len(dst))]...)
 }
 
-// order is a heap of transactions by time, then position.
-type order []*item
+// order is a heap of transactions.
+type order = minheap.Heap[*item, byDue]
 
 // until appends what is due at now, the earliest first, until dst has end of them. The heap is walked, not popped: they
 // leave it by folding only.
-func (o order) until(dst []Open, now int64, end int) []Open {
+func until(o order, dst []Open, now int64, end int) []Open {
 	if len(o) == 0 {
 		return dst
 	}
@@ -59,7 +59,7 @@ func (o order) until(dst []Open, now int64, end int) []Open {
 	for len(walk) > 0 && len(dst) < end {
 		best := 0
 		for i := range walk {
-			if o.Less(walk[i], walk[best]) {
+			if (byDue{}).Less(o[walk[i]], o[walk[best]]) {
 				best = i
 			}
 		}
@@ -79,32 +79,14 @@ func (o order) until(dst []Open, now int64, end int) []Open {
 	return dst
 }
 
-func (o order) Len() int { return len(o) }
+// byDue orders transactions by time, then position.
+type byDue struct{}
 
-func (o order) Less(i, j int) bool {
-	if a, b := o[i].due(), o[j].due(); a != b {
-		return a < b
+func (byDue) Less(a, b *item) bool {
+	if x, y := a.due(), b.due(); x != y {
+		return x < y
 	}
-	return o[i].Position < o[j].Position
+	return a.Position < b.Position
 }
 
-func (o order) Swap(i, j int) {
-	o[i], o[j] = o[j], o[i]
-	o[i].at, o[j].at = i, j
-}
-
-// Push implements heap.Interface.
-func (o *order) Push(x any) {
-	it := x.(*item)
-	it.at = len(*o)
-	*o = append(*o, it)
-}
-
-// Pop implements heap.Interface.
-func (o *order) Pop() any {
-	last := len(*o) - 1
-	it := (*o)[last]
-	(*o)[last] = nil
-	*o = (*o)[:last]
-	return it
-}
+func (byDue) SetIndex(it *item, i int) { it.at = i }

@@ -1,10 +1,10 @@
 package source
 
 import (
-	"container/heap"
 	"context"
 	"fmt"
 
+	"github.com/metaqio/metaq/internal/base/minheap"
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/message"
 )
@@ -27,19 +27,11 @@ type Visitor struct {
 	Gap func(r *Range, to int64) error
 }
 
-// waiting is a heap of ranges by their place in the log.
-type waiting []*Range
+// byPosition orders ranges by their place in the log.
+type byPosition struct{}
 
-func (w waiting) Len() int           { return len(w) }
-func (w waiting) Less(i, j int) bool { return w[i].position < w[j].position }
-func (w waiting) Swap(i, j int)      { w[i], w[j] = w[j], w[i] }
-func (w *waiting) Push(r any)        { *w = append(*w, r.(*Range)) }
-
-func (w *waiting) Pop() any {
-	last := (*w)[len(*w)-1]
-	*w = (*w)[:len(*w)-1]
-	return last
-}
+func (byPosition) Less(a, b *Range) bool { return a.position < b.position }
+func (byPosition) SetIndex(*Range, int)  {}
 
 // pulled is the outcome of one pull. Its memory is used again for the next.
 type pulled struct {
@@ -51,10 +43,10 @@ type pulled struct {
 
 // Read reads ranges to their ends. The queue that is furthest back in the log goes next, so the broker reads its disk about once, from old to new.
 func (b *Broker) Read(ctx context.Context, ranges []*Range, v Visitor) error {
-	var next waiting
+	var next minheap.Heap[*Range, byPosition]
 	for _, r := range ranges {
 		if r.Next < r.End {
-			heap.Push(&next, r)
+			next.Push(r)
 		}
 	}
 	results, idle := make(chan *pulled, pullsAtOnce), make([]*pulled, pullsAtOnce)
@@ -63,7 +55,7 @@ func (b *Broker) Read(ctx context.Context, ranges []*Range, v Visitor) error {
 	}
 	for len(next) > 0 || len(idle) < pullsAtOnce {
 		for ; len(idle) > 0 && len(next) > 0; idle = idle[:len(idle)-1] {
-			b.pull(ctx, heap.Pop(&next).(*Range), idle[len(idle)-1], results)
+			b.pull(ctx, next.Pop(), idle[len(idle)-1], results)
 		}
 		var p *pulled
 		select {
@@ -78,7 +70,7 @@ func (b *Broker) Read(ctx context.Context, ranges []*Range, v Visitor) error {
 		switch r := p.r; {
 		case r.Next >= r.End:
 		case r.Next > before:
-			heap.Push(&next, r)
+			next.Push(r)
 		case !r.Sparse:
 			return fmt.Errorf("queue %d of topic %s: %s gives no message at offset %d, although the queue ended at %d", r.ID, r.Topic, b.Address, r.Next, r.End)
 		}
