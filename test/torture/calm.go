@@ -17,7 +17,7 @@ const (
 
 // firstCalm returns after how much time a run has its first calm stretch. Most short runs have none.
 func (r *run) firstCalm() time.Duration {
-	if length := r.options.Duration; length > calmTime && (r.oneIn(4) || length > calmEvery || r.demandsName(calmName)) {
+	if length := r.options.Duration; length > calmTime && (r.below(5) < 2 || length > calmEvery || r.demandsName(calmName)) {
 		return r.upTo(min(length, calmEvery) / 2)
 	}
 	return forever
