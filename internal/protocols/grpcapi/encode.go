@@ -7,6 +7,7 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
@@ -81,14 +82,29 @@ func sendRequest(topic string, m *v2.Message, maxBodyBytes int) (*sending.Reques
 
 var autoCreateTopic = []byte(message.TopicAutoCreate)
 
+// gunzipBuffers keep a request of many oversized bodies from allocating the limit for each.
+var gunzipBuffers = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
+// gunzip replaces the content of a buffer with at most limit bytes of a body.
+func gunzip(plain *bytes.Buffer, body []byte, limit int) error {
+	plain.Reset()
+	r, err := gzip.NewReader(bytes.NewReader(body))
+	if err == nil {
+		_, err = plain.ReadFrom(io.LimitReader(r, int64(limit)))
+	}
+	return err
+}
+
 // setBody stores a body in a form that classic consumers read too. The encoding GZIP stands for zlib or for gzip, and they know only zlib.
 func setBody(r *sending.Request, body []byte, encoding v2.Encoding, limit int) error {
 	switch {
 	case encoding != v2.Encoding_GZIP || len(body) == 0:
 	case bytes.HasPrefix(body, gzipMagic):
-		plain, err := gzip.NewReader(bytes.NewReader(body))
-		if err == nil {
-			body, err = io.ReadAll(io.LimitReader(plain, int64(limit)+1))
+		plain := gunzipBuffers.Get().(*bytes.Buffer) //nolint:forcetypeassert // nothing else is in the pool
+		defer gunzipBuffers.Put(plain)
+		err := gunzip(plain, body, limit+1)
+		if body = plain.Bytes(); len(body) <= limit {
+			body = bytes.Clone(body)
 		}
 		if err != nil {
 			return refuse(v2.Code_MESSAGE_CORRUPTED, "the body's encoding is GZIP, but it cannot be decompressed: %v", err)

@@ -216,6 +216,8 @@ func (f *fetching) setRecord(ctx context.Context, r *message.Record) error {
 
 // await returns when a partition may have more, or after a time. It returns false if the fetch has to end.
 func (f *fetching) await(ctx context.Context, wait time.Duration) bool {
+	f.server.counts.waitingFetches.Add(1)
+	defer f.server.counts.waitingFetches.Add(-1)
 	ctx, cancel := f.memory.UntilNeeded(ctx)
 	defer cancel()
 	switch len(f.shards) {

@@ -1,6 +1,7 @@
 package kafka_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -254,7 +255,10 @@ func TestAFetchWithRecordsEndsWhenItsTopicIsDeleted(t *testing.T) {
 	fetch.MinBytes, fetch.MaxWaitMillis = 1<<20, 300_000
 	require.NoError(t, c.Send(fetch))
 	testcluster.Until(t, func() error {
-		if r.servers[0].Broker().Gauges().Waiting == 0 {
+		response, err := http.Get("http://" + r.nodes[0].Addr() + "/metrics")
+		require.NoError(t, err)
+		defer response.Body.Close()
+		if text, _ := io.ReadAll(response.Body); !bytes.Contains(text, []byte("\nmetaq_kafka_waiting_fetches 1\n")) {
 			return errors.New("the fetch does not wait")
 		}
 		return nil

@@ -17,7 +17,8 @@ type outcome struct {
 }
 
 type counts struct {
-	rebalances atomic.Int64 // of earlier terms
+	waitingFetches atomic.Int64
+	rebalances     atomic.Int64 // of earlier terms
 
 	mu       sync.Mutex // guards requests
 	requests map[outcome]int64
@@ -44,6 +45,9 @@ func (s *Server) Requests(f func(request, code string, calls int64)) {
 
 // Connections is the number of open connections.
 func (s *Server) Connections() int64 { return s.opts.Listener.Stats().Open }
+
+// WaitingFetches is the number of fetches that wait for records.
+func (s *Server) WaitingFetches() int64 { return s.counts.waitingFetches.Load() }
 
 // Groups returns the number of members that this node coordinates now, and of the rebalances that it has begun.
 func (s *Server) Groups() (members, rebalances int64) {

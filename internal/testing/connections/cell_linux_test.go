@@ -177,11 +177,16 @@ func (c *cell) until(what string, holds func() bool) {
 	})
 }
 
+// waiting is the number of long polls in the server.
+func (c *cell) waiting() float64 {
+	return c.metric("metaq_waiting_pulls{") + c.metric("metaq_kafka_waiting_fetches")
+}
+
 // beginWait starts a long poll, and returns when it waits in the server or has ended.
 func (c *cell) beginWait(host byte, padding int) <-chan error {
-	before, waiting := c.metric("metaq_waiting_pulls{"), c.client(host)
+	before, waiting := c.waiting(), c.client(host)
 	ended := c.background(func() error { return waiting.receive(padding) })
-	c.until("the request waits", func() bool { return len(ended) > 0 || c.metric("metaq_waiting_pulls{") > before })
+	c.until("the request waits", func() bool { return len(ended) > 0 || c.waiting() > before })
 	return ended
 }
 

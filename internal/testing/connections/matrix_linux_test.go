@@ -174,7 +174,7 @@ func clientHasLeft(c *cell) {
 	ended := c.beginWait(attacker, 0)
 	require.Empty(c, ended)
 	c.disconnectAll()
-	c.until("the wait ends", func() bool { return c.metric("metaq_waiting_pulls{") == 0 })
+	c.until("the wait ends", func() bool { return c.waiting() == 0 })
 	require.Zero(c, c.metric("metaq_request_memory_bytes"))
 	c.until("only the scrape is connected", func() bool { return c.metric("metaq_protocol_connections{") == 1 })
 }

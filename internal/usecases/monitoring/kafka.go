@@ -6,6 +6,8 @@ type Kafka interface {
 	Requests(f func(request, code string, calls int64))
 	// Connections is the number of open connections.
 	Connections() int64
+	// WaitingFetches is the number of fetches that wait for records.
+	WaitingFetches() int64
 	// Groups returns the number of members that the node coordinates, and of the rebalances that it has begun.
 	Groups() (members, rebalances int64)
 }
@@ -21,6 +23,7 @@ func kafkaFamilies() []family {
 	}
 	return []family{
 		{heading: aboutConnections, name: "metaq_kafka_connections", kind: gauge, help: "Open connections of Kafka's clients.", value: of(Kafka.Connections)},
+		{heading: aboutConnections, name: "metaq_kafka_waiting_fetches", kind: gauge, help: "Fetches that wait for records.", value: of(Kafka.WaitingFetches)},
 		{
 			heading: aboutConnections, name: "metaq_kafka_requests_total", kind: counter, labels: []string{"request", "code"},
 			help: "Requests of Kafka's clients by the first error code in their response; 0 is success.",
