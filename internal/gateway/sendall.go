@@ -138,7 +138,8 @@ func (s *Session) sendMerged(ctx context.Context, batch []*Outgoing) bool {
 		period.Sleep(ctx, stored.Throttle)
 	}
 	for i, m := range batch {
-		if m.Err = err; err == nil {
+		m.Err = err
+		if err == nil {
 			m.Sent = sending.Sent{Queue: r.Queue, Offset: stored.Offset + message.QueueOffset(i)}
 		}
 	}

@@ -211,7 +211,7 @@ func TestConnectionsOfOthersAreServedUntilTheEnd(t *testing.T) {
 	d.ServeConn(server)
 	_, err = client.Read(make([]byte, 1))
 	require.Error(t, err, "later ones at once")
-	require.Equal(t, "tcp 127.0.0.1:8080", d.conns.Addr().Network()+" "+d.conns.Addr().String())
+	require.Equal(t, "tcp http", d.conns.Addr().Network()+" "+d.conns.Addr().String())
 }
 
 // tester is who calls the broker past the door.

@@ -37,7 +37,7 @@ type rig struct {
 }
 
 func from(ip string) *broker.Caller {
-	return &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: netip.AddrPortFrom(netip.MustParseAddr(ip), 1)}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: admission.HTTP, Addr: netip.AddrPortFrom(netip.MustParseAddr(ip), 1)}}
 }
 
 func newRig(t *testing.T) *rig {

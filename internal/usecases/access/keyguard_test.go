@@ -22,7 +22,7 @@ func TestGuessingKeysIsLimitedWithoutLockingOutTheirUser(t *testing.T) {
 		return nil
 	}}
 	try := func(from, user, secret string) error {
-		return g.Authenticate(&broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: netip.MustParseAddrPort(from + ":1")}}, user, secret)
+		return g.Authenticate(&broker.Caller{Identity: broker.Identity{Protocol: admission.HTTP, Addr: netip.MustParseAddrPort(from + ":1")}}, user, secret)
 	}
 	for range 100 {
 		require.Equal(t, wrong, try("192.0.2.1", "shop", "outdated"), "one secret is one guess")

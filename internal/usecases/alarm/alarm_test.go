@@ -47,7 +47,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 }
 
 func person(name string, role broker.Role) *broker.Caller {
-	return &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, User: name, Role: role, Addr: netip.MustParseAddrPort("127.0.0.1:1")}}
+	return &broker.Caller{Identity: broker.Identity{Protocol: admission.HTTP, User: name, Role: role, Addr: netip.MustParseAddrPort("127.0.0.1:1")}}
 }
 
 var operator = person("olga", broker.Operator)

@@ -33,17 +33,17 @@ func protocolFamilies() []family {
 		})
 	}
 	return []family{
-		each("metaq_sign_in_failures_total", "Wrong secrets and signatures of keys. The classic protocol is `remoting`.", counter, []string{"protocol"},
+		each("metaq_sign_in_failures_total", "Wrong secrets and signatures of keys; the classic protocol is `remoting`.", counter, []string{"protocol"},
 			func(p Protocol, emit func(float64, ...string)) { emit(float64(p.SignInFailures), p.Name) }),
 		unlessClassic("metaq_protocol_connections", "Open connections of each protocol except the classic one.", gauge,
 			func(p Protocol) int64 { return p.Open }),
-		each("metaq_protocol_connections_closed_total", "Those that the server has closed for `plain-text`, `not-signed-in` or `bad-request`.", counter,
+		each("metaq_protocol_connections_closed_total", "Connections of those protocols that the server has closed for `plain-text`, `not-signed-in` or `bad-request`.", counter,
 			[]string{"protocol", "reason"}, func(p Protocol, emit func(float64, ...string)) {
 				for _, reason := range slices.Sorted(maps.Keys(p.Closed)) {
 					emit(float64(p.Closed[reason]), p.Name, reason)
 				}
 			}),
-		unlessClassic("metaq_protocol_panics_total", "Panics that have ended a request or a connection. Each is a bug, and the log has its stack.", counter,
+		unlessClassic("metaq_protocol_panics_total", "Panics that have ended a request or a connection; each is a bug, and the log has its stack.", counter,
 			func(p Protocol) int64 { return p.Panics }),
 	}
 }
