@@ -1,13 +1,13 @@
-// Command metaq is the whole product in one program: the server, the tools that administrate it, a load generator and checks.
+// Command metaq is the whole product in one program: the server, the administration tools, a load generator and diagnostics.
 //
-// Each command has a file of its own that reads its flags, calls one package and prints what it answers; it decides nothing. main.go
-// has the exit codes (0 done, 1 it failed, 2 wrong usage), root.go the list of commands, and conventions.go what each gets in addition.
-// Package internal/cli has what all of them share; a group of commands can be a package beside it.
+// Each command has its own file, which parses the flags, calls one package and prints the result; commands contain no business logic.
+// main.go defines the exit codes (0 success, 1 failure, 2 wrong usage), root.go lists the commands, and conventions.go adds the flags that
+// they have in common. Shared code is in internal/cli, and larger groups of commands are packages next to it.
 //
-// topic*.go, group*.go, message*.go, offset*.go, timer*.go and txn*.go talk to a server (package admin),
-// doctor.go and log*.go read the disk of a server (package doctor) and outbox*.go that of an application.
+// topic*.go, group*.go, message*.go, offset*.go, timer*.go and txn*.go call a server (package admin). doctor.go and log*.go read a server's
+// data folder (package doctor), and outbox*.go reads an application's outbox.
 //
-// server.go turns the command line into settings and the process's shell (internal/daemon); package server puts a node together and runs it.
+// server.go converts the command line into settings and sets up the process (internal/daemon). Package server assembles and runs the node.
 //
-// Goroutines: those of the packages that a command uses. Files: none of its own.
+// Goroutines: only those of the packages that a command uses. Files: none of its own.
 package main

@@ -42,7 +42,7 @@ func addGroupFlags(cmd *cobra.Command) *groupFlags {
 	return f
 }
 
-// change is what the flags ask for.
+// change returns the change of the group's configuration that the flags request.
 func (f *groupFlags) change() (manage.GroupChange, error) {
 	cmd, c := f.cmd, &f.config
 	if c.RetryQueues < 0 || c.RetryMaxTimes < -1 || c.TimeoutMinutes < 1 {
@@ -56,7 +56,7 @@ func (f *groupFlags) change() (manage.GroupChange, error) {
 	}, err
 }
 
-// checkAttributes refuses a misspelt attribute. The server stores any other one, which people use for notes of their own.
+// checkAttributes refuses a misspelt attribute. The server stores any other unknown attribute, so users can add their own metadata.
 func (f *groupFlags) checkAttributes() error {
 	known := []string{diskbudget.Attribute}
 	for _, a := range brokeradmin.GroupAttributes() {
@@ -112,7 +112,7 @@ func newGroupCreate() *cobra.Command {
 				return err
 			}
 			cli.Done(cmd, "group %s created", name)
-			noteStoredName(cmd, cli.KindGroup, name)
+			printStoredName(cmd, cli.KindGroup, name)
 			return nil
 		})
 	}

@@ -64,7 +64,7 @@ func newGroupDelete() *cobra.Command {
 	return cmd
 }
 
-// warnOfMembers says who is connected for a group that is about to be deleted, and what they will do.
+// warnOfMembers warns that a group about to be deleted has connected members, and explains how the members will react.
 func warnOfMembers(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, group string) error {
 	count, example, err := connectedMembers(ctx, c, api, group)
 	if err != nil || count == 0 {

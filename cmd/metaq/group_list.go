@@ -62,7 +62,7 @@ func consumersOf(ctx context.Context, server *cli.Admin, c *admin.Client, name s
 	return slices.DeleteFunc(groups, func(g admin.Group) bool { return !slices.Contains(topic.Groups, g.Name) }), err
 }
 
-// listedGroup is a group with its lag, if the server tells that.
+// listedGroup is a group with its lag, if the server reports the lag.
 type listedGroup struct {
 	admin.Group
 	*groupLag

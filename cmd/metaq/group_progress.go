@@ -55,7 +55,7 @@ func newGroupProgress() *cobra.Command {
 
 func allQueues(only *cli.Queues) bool { return only.Broker == "" && only.ID < 0 }
 
-// queueProgress is the progress in a queue with what only MetaQ tells.
+// queueProgress is a group's progress in one queue, with the details that only MetaQ reports.
 type queueProgress struct {
 	admin.QueueProgress
 	LagMillis *int64 `json:"lag_ms,omitempty"`
@@ -85,7 +85,7 @@ func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api 
 			cli.Done(cmd, "warning: the age of the lag is not shown: %v", err)
 		}
 	}
-	noteObstacle(cmd, &g)
+	warnOfLagCause(cmd, &g)
 	if g.Caveats.Lag != "" {
 		cli.Done(cmd, "note: %s", g.Caveats.Lag)
 	}
@@ -100,8 +100,8 @@ func showProgress(ctx context.Context, cmd *cobra.Command, c *admin.Client, api 
 	return cli.Print(cmd, output, nil, broadcasterGrid(members))
 }
 
-// noteObstacle names a cause of lag that the server knows for certain.
-func noteObstacle(cmd *cobra.Command, g *manage.Group) {
+// warnOfLagCause prints a cause of the group's lag, if the server knows one for certain.
+func warnOfLagCause(cmd *cobra.Command, g *manage.Group) {
 	switch {
 	case g.Name == "": // the group was not read
 	case !g.Config.Consume:

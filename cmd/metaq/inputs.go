@@ -53,7 +53,7 @@ func prepareInputs(cmd *cobra.Command, args []string) (err error) {
 	return err
 }
 
-// argumentPlaceholder is that of the argument which follows those given. The NAME after a KIND has the placeholder of that kind.
+// argumentPlaceholder returns the placeholder of the next argument. A NAME that follows a KIND has the placeholder of that kind.
 func argumentPlaceholder(cmd *cobra.Command, given []string) string {
 	list := cli.Placeholders(cmd)
 	switch n := len(given); {
@@ -139,8 +139,8 @@ func checkNewName(kind, name string) error {
 	return cli.Usagef("%w", invalid)
 }
 
-// noteStoredName says how RocketMQ's clients name a new topic or group, if that differs from the name which the command shows.
-func noteStoredName(cmd *cobra.Command, kind, stored string) {
+// printStoredName prints the name that RocketMQ's clients use for a new topic or group, if it differs from the displayed name.
+func printStoredName(cmd *cobra.Command, kind, stored string) {
 	if names.Shown(kind, stored) != stored {
 		cli.DoneLines(cmd, "note: RocketMQ's clients find it under the name "+stored)
 	}

@@ -18,7 +18,7 @@ func newLog() *cobra.Command {
 	return cmd
 }
 
-// everySoOften returns a function that calls another one, but not more often than anybody can see.
+// everySoOften returns a function that throttles calls to a rate that suits a progress display.
 func everySoOften() func(show func()) {
 	last := time.Time{}
 	return func(show func()) {

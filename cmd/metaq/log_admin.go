@@ -71,7 +71,7 @@ func (f *showFlags) showChanges(cmd *cobra.Command, output cli.Format, dirs []st
 	return cli.Print(cmd, output, all, g)
 }
 
-// describe is a command on one line, without who gave it.
+// describe formats a command of the log as one line, without its author.
 func describe(c entry.Command) (string, error) {
 	b, err := json.Marshal(c)
 	if err != nil {

@@ -16,8 +16,8 @@ type logItem struct {
 	command entry.Command
 }
 
-// readFrame calls fn with each record and command of a frame; what they hold is valid until fn returns. For raft's own entries, which
-// have neither, it tells their size.
+// readFrame calls fn with each record and command of a frame. Their data is valid until fn returns. For Raft's own entries, which contain
+// neither, readFrame reports their size.
 func readFrame(f commitlog.Frame, fn func(logItem) error) (unread int, err error) {
 	records := packed.NewReader(f.Payload)
 	switch f.Kind {

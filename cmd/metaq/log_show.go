@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// showFlags say what of a log is shown.
+// showFlags select the part of a log to show.
 type showFlags struct {
 	several bool // shards are shown
 	topic   string
@@ -81,7 +81,7 @@ func newLogShow() *cobra.Command {
 // errEnough ends a walk.
 var errEnough = errors.New("enough")
 
-// shard names that of a log, if it has to be told from others.
+// shard returns the name of a log's shard, if the output must distinguish several logs.
 func (f *showFlags) shard(dir string) string {
 	if !f.several {
 		return ""

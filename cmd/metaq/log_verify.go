@@ -29,7 +29,7 @@ type verifiedLog struct {
 	Unfinished int64          `json:"unfinished"` // bytes behind the tail, which the next start removes
 	Problems   []logProblem   `json:"problems"`
 	Count      int            `json:"problem_count"` // Problems lists the first ones
-	Lost       []shard.Lost   `json:"lost"`          // messages that were in damaged places
+	Lost       []shard.Lost   `json:"lost"`          // messages that were in damaged parts of the log
 	lost       string         // the same in words
 }
 

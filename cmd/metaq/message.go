@@ -25,7 +25,7 @@ func newMessage() *cobra.Command {
 	return cmd
 }
 
-// shownMessage is a message as JSON: its body is text, or base64 if it is no UTF-8; then with its text if that is GBK.
+// shownMessage is the JSON form of a message. A body that is not UTF-8 is shown as base64, and also as text if it is GBK.
 type shownMessage struct{ admin.Message }
 
 // MarshalJSON implements json.Marshaler.

@@ -33,7 +33,7 @@ const (
 	consumeLease = 30 * time.Second // extended while a program runs
 )
 
-// consumer receives one message at a time, so that an end leaves none invisible.
+// consumer receives one message at a time, so that no message stays invisible when the command ends.
 type consumer struct {
 	cmd              *cobra.Command
 	api              *apiclient.Client
@@ -99,7 +99,7 @@ func (c *consumer) call(ctx context.Context, verb string, query url.Values, in, 
 	return c.api.Do(ctx, http.MethodPost, cli.Path("topics", c.topic, verb)+"?"+query.Encode(), in, out)
 }
 
-// run outlasts elections and restarts once the server has answered.
+// run consumes messages. Once the server has answered, run continues through elections and restarts.
 func (c *consumer) run(ctx context.Context) error {
 	for last, done, reached := time.Now(), 0, false; c.count == 0 || done < c.count; {
 		wait := consumePoll
@@ -173,11 +173,11 @@ func (c *consumer) print(d *messaging.Delivery) error {
 		return cli.WriteJSONLine(c.cmd.OutOrStdout(), d.Message)
 	}
 	m := admin.Message{Queue: admin.Queue{Broker: d.Shard, ID: d.Queue}, Offset: d.Offset, Stored: d.Stored.UnixMilli(), Tag: d.Tag, Body: d.Bytes()}
-	place := placeOf(&m)
+	location := locationOf(&m)
 	if receipt, err := popping.ParseReceipt(c.group, c.topic, d.Receipt); err == nil && receipt.Kind != popping.PopTopic {
-		place = fmt.Sprintf("%s/retry-%d", d.Shard, d.Attempts) // its queue and offset are those of the retry topic
+		location = fmt.Sprintf("%s/retry-%d", d.Shard, d.Attempts) // its queue and offset are those of the retry topic
 	}
-	return c.lines.line(&m, place)
+	return c.lines.line(&m, location)
 }
 
 func invisibleFor(d time.Duration) url.Values {

@@ -85,7 +85,7 @@ func (f finder) anywhere(ctx context.Context, query url.Values) ([]browse.Messag
 	return apiclient.All[browse.Message](ctx, api, "/messages?"+query.Encode(), 0)
 }
 
-// whole reads the messages that a search has named, with all that the classic protocol tells of them.
+// whole reads the complete messages that a search has found, through the classic protocol.
 func (f finder) whole(ctx context.Context, found []browse.Message) (list []admin.Message, _ error) {
 	for _, ref := range found {
 		m, err := f.client.ByID(ctx, ref.Topic, ref.OffsetID)
@@ -172,8 +172,8 @@ func (f finder) scan(ctx context.Context, cmd *cobra.Command, flags *getFlags, c
 	return f.whole(ctx, found)
 }
 
-// examinedWithoutPlace is how many of its newest messages a shard examines for a condition.
-const examinedWithoutPlace = 4096
+// defaultSearchDepth is how many of its newest messages a shard examines when a search has no start position or key.
+const defaultSearchDepth = 4096
 
 // inTopic has the server find the newest messages that pass the filters, or those from --from on.
 func (f finder) inTopic(ctx context.Context, cmd *cobra.Command, flags *getFlags) ([]admin.Message, error) {
@@ -195,7 +195,7 @@ func (f finder) inTopic(ctx context.Context, cmd *cobra.Command, flags *getFlags
 	case err != nil:
 		return nil, err
 	case flags.from+flags.key == "" && len(found) < flags.count:
-		cli.Done(cmd, "note: at most the newest %d messages of each shard were examined; --from earliest examines all", examinedWithoutPlace)
+		cli.Done(cmd, "note: at most the newest %d messages of each shard were examined; --from earliest examines all", defaultSearchDepth)
 	}
 	return f.whole(ctx, found)
 }

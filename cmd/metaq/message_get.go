@@ -20,7 +20,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// getFlags say which messages are wanted.
+// getFlags select the messages to get.
 type getFlags struct {
 	topic, tag, key, from string
 	only                  *cli.Queues
@@ -61,7 +61,7 @@ func newMessageGet() *cobra.Command {
 		if err := f.check(cmd, args); err != nil {
 			return err
 		}
-		place, err := cli.ParsePlace(cmp.Or(f.from, "latest"), time.Now())
+		start, err := cli.ParsePlace(cmp.Or(f.from, "latest"), time.Now())
 		if err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func newMessageGet() *cobra.Command {
 			case f.sql != "" || strings.Contains(f.key, " "): // the classic protocol finds only the single words of a Kafka key
 				found, err = finder.inTopic(ctx, cmd, f)
 			default:
-				found, err = f.find(ctx, cmd, c, place)
+				found, err = f.find(ctx, cmd, c, start)
 			}
 			if err == nil && f.topic != "" && f.key != "" && f.contains == "" {
 				found, err = finder.withOlder(ctx, cmd, f, found)
@@ -120,8 +120,8 @@ func (f *getFlags) check(cmd *cobra.Command, args []string) error {
 
 func (f *getFlags) namesQueues() bool { return f.only.Broker != "" || f.only.ID >= 0 }
 
-// find finds messages by key or place, the oldest first.
-func (f *getFlags) find(ctx context.Context, cmd *cobra.Command, c *admin.Client, place admin.Place) ([]admin.Message, error) {
+// find finds messages by key or from a start position, oldest first.
+func (f *getFlags) find(ctx context.Context, cmd *cobra.Command, c *admin.Client, start admin.Place) ([]admin.Message, error) {
 	r, err := c.Route(ctx, f.topic)
 	if group, dead := strings.CutPrefix(f.topic, message.DLQPrefix); dead && errors.Is(err, admin.ErrNotThere) {
 		return nil, fmt.Errorf("group %s has no dead letters: there is no topic %s", names.ShownGroup(group), f.topic)
@@ -134,9 +134,9 @@ func (f *getFlags) find(ctx context.Context, cmd *cobra.Command, c *admin.Client
 	case noQueue != nil && (f.key == "" || f.namesQueues()): // a key is also found in a topic that consumers may not read
 		err = noQueue
 	case f.key != "":
-		found, err = f.withKey(ctx, cmd, c, place)
+		found, err = f.withKey(ctx, cmd, c, start)
 	default:
-		found, err = f.inQueues(ctx, c, queues, place)
+		found, err = f.inQueues(ctx, c, queues, start)
 	}
 	if err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func (f *getFlags) find(ctx context.Context, cmd *cobra.Command, c *admin.Client
 const mostByKey = 64
 
 // withKey gets the messages with --key that pass the other filters, which a broker's query does not have.
-func (f *getFlags) withKey(ctx context.Context, cmd *cobra.Command, c *admin.Client, place admin.Place) (found []admin.Message, _ error) {
+func (f *getFlags) withKey(ctx context.Context, cmd *cobra.Command, c *admin.Client, start admin.Place) (found []admin.Message, _ error) {
 	limit := f.count
 	if f.tag != "*" || f.from != "" || f.namesQueues() {
 		limit = max(limit, mostByKey)
@@ -175,7 +175,7 @@ func (f *getFlags) withKey(ctx context.Context, cmd *cobra.Command, c *admin.Cli
 			continue
 		}
 		if _, known := starts[m.Queue]; !known && f.from != "" {
-			if starts[m.Queue], err = c.Find(ctx, m.Queue, place); err != nil {
+			if starts[m.Queue], err = c.Find(ctx, m.Queue, start); err != nil {
 				return nil, err
 			}
 		}
@@ -191,13 +191,13 @@ func (f *getFlags) hasTag(tag string) bool {
 }
 
 // inQueues gets the newest messages of each queue, or those from --from on.
-func (f *getFlags) inQueues(ctx context.Context, c *admin.Client, queues []admin.Queue, place admin.Place) (found []admin.Message, err error) {
+func (f *getFlags) inQueues(ctx context.Context, c *admin.Client, queues []admin.Queue, start admin.Place) (found []admin.Message, err error) {
 	for _, q := range queues {
 		var of []admin.Message
 		if f.from == "" {
 			of, err = f.newest(ctx, c, q)
 		} else {
-			of, err = f.after(ctx, c, q, place)
+			of, err = f.after(ctx, c, q, start)
 		}
 		if err != nil {
 			return nil, err
@@ -207,9 +207,9 @@ func (f *getFlags) inQueues(ctx context.Context, c *admin.Client, queues []admin
 	return found, nil
 }
 
-// after gets the first messages of a queue from a place on.
-func (f *getFlags) after(ctx context.Context, c *admin.Client, q admin.Queue, place admin.Place) ([]admin.Message, error) {
-	offset, err := c.Find(ctx, q, place)
+// after returns the first messages of a queue from a start position on.
+func (f *getFlags) after(ctx context.Context, c *admin.Client, q admin.Queue, start admin.Place) ([]admin.Message, error) {
+	offset, err := c.Find(ctx, q, start)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// sendFlags say what is sent.
+// sendFlags describe the messages to send.
 type sendFlags struct {
 	topic, tag, orderKey string
 	body, file, lines    string
@@ -172,7 +172,7 @@ func (f *sendFlags) ownProperties() (list [][2]string) {
 	return list
 }
 
-// message is what all messages have in common.
+// message returns the fields that all sent messages share.
 func (f *sendFlags) message() admin.Outgoing {
 	m := admin.Outgoing{Tag: f.tag, Keys: strings.Join(f.keys, " "), Properties: f.ownProperties()}
 	for _, p := range f.properties {
@@ -211,7 +211,7 @@ func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Clien
 	n, err := feed.Send(ctx, c, source, o)
 	status.Clear()
 	if n > 0 && f.newTopic {
-		noteNewTopic(ctx, cmd, c, f.topic)
+		reportCreatedTopic(ctx, cmd, c, f.topic)
 	}
 	switch {
 	case n == 0 && err == nil && !f.linesFromStdin() && f.parquet == "":
@@ -230,7 +230,7 @@ func (f *sendFlags) send(ctx context.Context, cmd *cobra.Command, c *admin.Clien
 	return errors.Join(cli.Print(cmd, output, sent, g), err)
 }
 
-// due is the time of a delayed message that has just been stored.
+// due returns the delivery time of a delayed message that has just been stored.
 func (f *sendFlags) due() cli.Time { return cli.Second(time.Now().Add(f.delay)) }
 
 func (f *sendFlags) row(s *admin.Sent) []any {
@@ -240,14 +240,14 @@ func (f *sendFlags) row(s *admin.Sent) []any {
 	return []any{s.Broker, s.Queue.ID, s.Offset, s.ID, s.Status}
 }
 
-// noteNewTopic says that a send has created its topic, which may come from a typing error.
-func noteNewTopic(ctx context.Context, cmd *cobra.Command, c *admin.Client, topic string) {
+// reportCreatedTopic tells the user that a send has created its topic, because the name may be a typing error.
+func reportCreatedTopic(ctx context.Context, cmd *cobra.Command, c *admin.Client, topic string) {
 	hint := ""
 	if near := cli.ClassicDirectory(c).Nearest(ctx, cli.Name{Kind: cli.KindTopic, Stored: topic}); near != "" {
 		hint = fmt.Sprintf("; did you mean %q?", near)
 	}
 	cli.Done(cmd, "note: topic %s did not exist, and this send has created it%s", topic, hint)
-	noteStoredName(cmd, cli.KindTopic, topic)
+	printStoredName(cmd, cli.KindTopic, topic)
 }
 
 // writeQueues gives the queues that the flags allow, and says whether keys have to choose among them, because the topic is compacted.

@@ -19,8 +19,8 @@ import (
 
 // How long a pull waits for a message, and how long we wait after a failure.
 const (
-	tailHold  = 15 * time.Second
-	tailPause = time.Second
+	tailPollTimeout = 15 * time.Second
+	tailPause       = time.Second
 )
 
 func newMessageTail() *cobra.Command {
@@ -48,7 +48,7 @@ func newMessageTail() *cobra.Command {
 		if *count < 0 {
 			return cli.Usagef("--count cannot be negative")
 		}
-		place, err := cli.ParsePlace(*from, time.Now())
+		start, err := cli.ParsePlace(*from, time.Now())
 		if err != nil {
 			return err
 		}
@@ -62,7 +62,7 @@ func newMessageTail() *cobra.Command {
 				return err
 			}
 			t := &tail{cmd: cmd, c: c, tag: *tag, output: *output, raw: *raw, terminator: *terminator, left: *count, endless: *count == 0}
-			return t.follow(ctx, queues, place)
+			return t.follow(ctx, queues, start)
 		})
 	}
 	return cmd
@@ -87,13 +87,13 @@ type tail struct {
 }
 
 // follow pulls all queues at the same time.
-func (t *tail) follow(ctx context.Context, queues []admin.Queue, place admin.Place) error {
+func (t *tail) follow(ctx context.Context, queues []admin.Queue, start admin.Place) error {
 	ctx, t.stop = context.WithCancel(ctx)
 	defer t.stop()
 	offsets := make([]int64, len(queues))
 	for i, q := range queues {
 		var err error
-		if offsets[i], err = t.c.Find(ctx, q, place); err != nil {
+		if offsets[i], err = t.c.Find(ctx, q, start); err != nil {
 			return err
 		}
 	}
@@ -108,7 +108,7 @@ func (t *tail) follow(ctx context.Context, queues []admin.Queue, place admin.Pla
 // queue pulls one queue until ctx ends.
 func (t *tail) queue(ctx context.Context, q admin.Queue, offset int64) {
 	for ctx.Err() == nil {
-		p, err := t.c.Pull(ctx, q, offset, 32, t.tag, tailHold)
+		p, err := t.c.Pull(ctx, q, offset, 32, t.tag, tailPollTimeout)
 		switch e, refused := errors.AsType[*admin.Error](err); {
 		case ctx.Err() != nil:
 			return
@@ -145,7 +145,7 @@ func (t *tail) print(messages []admin.Message) {
 		if !t.endless && t.left == 0 {
 			return
 		}
-		if err := t.line(&messages[i], placeOf(&messages[i])); err != nil {
+		if err := t.line(&messages[i], locationOf(&messages[i])); err != nil {
 			t.err = cmp.Or(t.err, err)
 			t.stop()
 			return
@@ -156,9 +156,11 @@ func (t *tail) print(messages []admin.Message) {
 	}
 }
 
-func placeOf(m *admin.Message) string { return fmt.Sprintf("%s/%d@%d", m.Broker, m.Queue.ID, m.Offset) }
+func locationOf(m *admin.Message) string {
+	return fmt.Sprintf("%s/%d@%d", m.Broker, m.Queue.ID, m.Offset)
+}
 
-func (t *tail) line(m *admin.Message, place string) error {
+func (t *tail) line(m *admin.Message, start string) error {
 	w := t.cmd.OutOrStdout()
 	switch {
 	case t.raw:
@@ -173,6 +175,6 @@ func (t *tail) line(m *admin.Message, place string) error {
 	}
 	stored := time.UnixMilli(m.Stored)
 	t.zone.Say(t.cmd, stored)
-	_, err := fmt.Fprintf(w, "%s %s%s %s\n", cli.Colour(w, text.Faint, stored.Format("15:04:05.000")), cli.Escape(place), tag, cli.Escape(bodyText(m, 4000)))
+	_, err := fmt.Fprintf(w, "%s %s%s %s\n", cli.Colour(w, text.Faint, stored.Format("15:04:05.000")), cli.Escape(start), tag, cli.Escape(bodyText(m, 4000)))
 	return err
 }

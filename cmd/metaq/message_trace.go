@@ -138,7 +138,7 @@ func traceGrid(events []admin.TraceEvent) cli.Grid {
 	return g
 }
 
-// traceEvent says in a word what an event is.
+// traceEvent returns a one-word name for a trace event.
 func traceEvent(kind string) string {
 	switch kind {
 	case admin.TraceSent:
@@ -155,7 +155,7 @@ func traceEvent(kind string) string {
 	return kind
 }
 
-// traceResult says how it ended.
+// traceResult describes the outcome of a trace event.
 func traceResult(e *admin.TraceEvent) string {
 	switch {
 	case e.State != "":

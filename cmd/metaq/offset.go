@@ -19,7 +19,7 @@ func newOffset() *cobra.Command {
 	return cmd
 }
 
-// offsetFlags say whose offsets are meant.
+// offsetFlags select the group or member whose offsets a command uses.
 type offsetFlags struct{ group, topic, member string }
 
 func addOffsetFlags(cmd *cobra.Command) *offsetFlags {
@@ -30,7 +30,7 @@ func addOffsetFlags(cmd *cobra.Command) *offsetFlags {
 	return f
 }
 
-// whose is the name under which the offsets are kept.
+// whose returns the name under which the offsets are stored.
 func (f *offsetFlags) whose() string {
 	if f.member != "" {
 		return admin.MemberOf(f.group, f.member)

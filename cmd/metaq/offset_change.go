@@ -49,7 +49,7 @@ func inQueues(r manage.Reset, only *cli.Queues) manage.Reset {
 	return r
 }
 
-// carryOut shows a change, says what it means for the group, asks, and sets exactly the offsets that it has shown.
+// carryOut previews a change and its effect on the group, asks for confirmation, and sets exactly the previewed offsets.
 func carryOut(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, ch change) (err error) {
 	if api != nil {
 		if err = ch.planOnServer(ctx, api); cli.ProblemCode(err) == "unsupported" { // a shard is led by an older release

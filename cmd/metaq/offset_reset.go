@@ -35,11 +35,11 @@ func newOffsetReset() *cobra.Command {
 		if *to == "" {
 			return cli.Usagef("--to is needed")
 		}
-		place, err := cli.PlaceText(*to, time.Now())
+		position, err := cli.PlaceText(*to, time.Now())
 		if err != nil {
 			return err
 		}
-		reset := inQueues(manage.Reset{To: place, CreateGroup: *create}, only)
+		reset := inQueues(manage.Reset{To: position, CreateGroup: *create}, only)
 		what := fmt.Sprintf("set these offsets of group %s in topic %s", of.whose(), of.topic)
 		if err := cli.CanConfirm(cmd, *yes || *dryRun, what); err != nil {
 			return err

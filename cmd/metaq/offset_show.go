@@ -54,7 +54,7 @@ func newOffsetShow() *cobra.Command {
 	return cmd
 }
 
-// explainNoOffsets fails for a group that does not exist. A member without offsets may only be offline, so that gets a note.
+// explainNoOffsets fails for a group that does not exist. A member without offsets may just be offline, so that case only prints a remark.
 func explainNoOffsets(ctx context.Context, cmd *cobra.Command, c *admin.Client, api *cli.UseCases, of *offsetFlags) error {
 	if err := cli.ClassicDirectory(c).Require(ctx); err != nil || of.member == "" {
 		return err
@@ -77,7 +77,7 @@ func broadcasterIDs(ctx context.Context, c *admin.Client, api *cli.UseCases, of 
 	return ids, nil
 }
 
-// memberOffsets is where a member is.
+// memberOffsets is the offsets of one group member.
 type memberOffsets struct {
 	Member  string        `json:"member"`
 	Offsets []queueOffset `json:"offsets"`
@@ -106,7 +106,7 @@ func offsetText(offset int64) any {
 	return offset
 }
 
-// queueOffset is where a group is in a queue.
+// queueOffset is a group's offset in one queue.
 type queueOffset struct {
 	admin.GroupOffset
 	lag any // a cell of the table

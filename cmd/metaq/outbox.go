@@ -26,7 +26,7 @@ func newOutbox() *cobra.Command {
 	return cmd
 }
 
-// inUse says what to do about a file that an application has.
+// inUse adds advice to the error about a file that a running application has open.
 func inUse(err error) error {
 	if errors.Is(err, outboxfile.ErrInUse) {
 		return fmt.Errorf("%w: stop the application first", err)
@@ -89,7 +89,7 @@ func newOutboxChange(use, short, did string, change func(s outbox.Store, ctx con
 	return cmd
 }
 
-// eachKept hands over the messages of a store, the oldest first, until fn says that it is enough.
+// eachKept calls fn with the messages of a store, oldest first, until fn asks to stop.
 func eachKept(ctx context.Context, s outbox.Store, fn func(e *outbox.Entry) bool) error {
 	for last := int64(0); ; {
 		list, err := s.List(ctx, last, 1000)

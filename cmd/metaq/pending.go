@@ -18,7 +18,7 @@ type pendingList[T any] struct {
 	read     func(ctx context.Context, c *admin.Client, limit int) (list []T, total int, err error)
 	brokerOf func(T) string
 	grid     func(list []T, now time.Time) cli.Grid
-	none     func() string // the note that replaces an empty table
+	none     func() string // printed instead of an empty table
 	plural   string        // of an item
 }
 

@@ -100,8 +100,8 @@ func newServer() *cobra.Command {
 		level := new(slog.LevelVar)
 		level.Set(settings.LogLevel)
 		log := daemon.NewLogger(cmd.ErrOrStderr(), level)
-		for _, note := range report.Notes {
-			log.Info("configuration", "note", note)
+		for _, remark := range report.Notes {
+			log.Info("configuration", "note", remark)
 		}
 		for _, warning := range report.Warnings {
 			log.Warn("configuration", "warning", warning)

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
-// firstSetting is a setting of the first broker; it is empty if that has none of the name.
+// firstSetting returns the value of a setting on the first broker, or "" if that broker has no such setting.
 func firstSetting(ctx context.Context, c *admin.Client, api *cli.UseCases, name string) (admin.Setting, error) {
 	var list []admin.Setting
 	brokers, err := c.Brokers(ctx)

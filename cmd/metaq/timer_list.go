@@ -44,7 +44,7 @@ func timerGrid(list []admin.Timer, now time.Time) cli.Grid {
 	return g
 }
 
-// until is how long it is to a time, to the second.
+// until returns the time that remains until a given moment, to the second.
 func until(ms int64, now time.Time) time.Duration {
 	return max(time.UnixMilli(ms).Sub(now), 0).Truncate(time.Second)
 }

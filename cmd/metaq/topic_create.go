@@ -57,7 +57,7 @@ func given[T any](cmd *cobra.Command, flag string, value T) *T {
 	return &value
 }
 
-// change is what the flags ask for.
+// change returns the change of the topic's configuration that the flags request.
 func (f *topicFlags) change() (ch manage.TopicChange, err error) {
 	ch = manage.TopicChange{
 		Queues: given(f.cmd, "queues", f.queues), ReadQueues: given(f.cmd, "read-queues", f.read), WriteQueues: given(f.cmd, "write-queues", f.write),
@@ -166,7 +166,7 @@ func newTopicCreate() *cobra.Command {
 			if err := reportTopic(ctx, cmd, c, name, flags.broker, "created"); err != nil {
 				return err
 			}
-			noteStoredName(cmd, cli.KindTopic, name)
+			printStoredName(cmd, cli.KindTopic, name)
 			return nil
 		})
 	}

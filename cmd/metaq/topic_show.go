@@ -44,7 +44,7 @@ func newTopicShow() *cobra.Command {
 					t.Warnings.ExampleTag, t.Warnings.AmbiguousTags)
 			}
 			if t.TopicUsage != nil { // the server is MetaQ
-				noteQueues(ctx, cmd, server, c, found.Name)
+				printQueueRemarks(ctx, cmd, server, c, found.Name)
 			}
 			return cli.Print(cmd, *output, t, g)
 		})
@@ -52,8 +52,8 @@ func newTopicShow() *cobra.Command {
 	return cmd
 }
 
-// noteQueues tells of a resize, and which queues the partitions of Kafka's clients are, if one has used the topic.
-func noteQueues(ctx context.Context, cmd *cobra.Command, server *cli.Admin, c *admin.Client, name string) {
+// printQueueRemarks reports a resize of the topic and, if a Kafka client has used the topic, how partitions map to queues.
+func printQueueRemarks(ctx context.Context, cmd *cobra.Command, server *cli.Admin, c *admin.Client, name string) {
 	var topic manage.Topic
 	api, _ := server.UseCases(ctx, c, "") // measureTopics has reported an error
 	if api == nil || api.Do(ctx, http.MethodGet, "/topics/"+url.PathEscape(name), nil, &topic) != nil {

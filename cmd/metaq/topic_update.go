@@ -30,8 +30,8 @@ func newTopicUpdate() *cobra.Command {
 		}
 		change.Discard = *discard
 		return server.RunOn(cmd, flags.broker, func(ctx context.Context, c *admin.Client, api *cli.UseCases) error {
-			notes, err := unreadNotes(ctx, c, args[0], change)
-			if err != nil && !cli.Forbidden(err) { // a note is no reason to need a right
+			warnings, err := unreadQueueWarnings(ctx, c, args[0], change)
+			if err != nil && !cli.Forbidden(err) { // Skip the warnings if the user may not read their data.
 				return err
 			}
 			if api != nil {
@@ -42,8 +42,8 @@ func newTopicUpdate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			for _, note := range notes {
-				cli.Done(cmd, "note: %s", note)
+			for _, warning := range warnings {
+				cli.Done(cmd, "note: %s", warning)
 			}
 			return reportTopic(ctx, cmd, c, args[0], flags.broker, "updated")
 		})
@@ -51,8 +51,8 @@ func newTopicUpdate() *cobra.Command {
 	return cmd
 }
 
-// unreadNotes says, for each broker, how many messages lie in queues that are not read after a change.
-func unreadNotes(ctx context.Context, c *admin.Client, topic string, ch manage.TopicChange) (notes []string, err error) {
+// unreadQueueWarnings returns, for each broker, a warning with the number of messages in queues that a change makes unreadable.
+func unreadQueueWarnings(ctx context.Context, c *admin.Client, topic string, ch manage.TopicChange) (warnings []string, err error) {
 	read := cmp.Or(ch.ReadQueues, ch.Queues)
 	if read == nil {
 		return nil, nil
@@ -78,8 +78,8 @@ func unreadNotes(ctx context.Context, c *admin.Client, topic string, ch manage.T
 			}
 		}
 		if n > 0 {
-			notes = append(notes, fmt.Sprintf("%d messages lie in queues of %s on %s that are not read any more; --read-queues %d brings them back", n, topic, b.Broker, b.ReadQueues))
+			warnings = append(warnings, fmt.Sprintf("%d messages lie in queues of %s on %s that are not read any more; --read-queues %d brings them back", n, topic, b.Broker, b.ReadQueues))
 		}
 	}
-	return notes, nil
+	return warnings, nil
 }

@@ -26,7 +26,7 @@ func brokerFlag(cmd *cobra.Command) *string {
 	return cmd.Flags().StringP("broker", "b", "", "`NAME` of the broker that has it, where there are several")
 }
 
-// parsePosition reads the position by which something is named that `metaq <of> list` shows.
+// parsePosition parses the log position that identifies an item in the output of `metaq <of> list`.
 func parsePosition(text, of string) (int64, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {

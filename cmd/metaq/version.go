@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
-// version is set by the linker (see the Makefile), or else is what the go command has noted in the binary.
+// version is set by the linker (see the Makefile), or else is the version that the go command has recorded in the binary.
 var version string
 
 func init() {

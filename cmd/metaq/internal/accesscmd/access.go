@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
-// New makes `metaq access`.
+// New returns the command `metaq access`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "access", Short: "Manage users, keys, rules and API tokens",

@@ -22,7 +22,7 @@ const (
 	failed   = "failed"   // the line keeps its account from being imported
 )
 
-// aclLine says what a line of the file became. It never has a secret.
+// aclLine reports how one line of the file was translated. It never contains a secret.
 type aclLine struct {
 	Line   int    `json:"line"`
 	Entry  string `json:"entry"`

@@ -18,7 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 )
 
-// NewAudit makes `metaq audit`, which alone does the same as `metaq audit list`.
+// NewAudit returns the command `metaq audit`. Without a subcommand it runs `metaq audit list`.
 func NewAudit() *cobra.Command {
 	cmd := newAuditList("audit", "audit")
 	cmd.AddCommand(newAuditList("list", "audit list"))
@@ -92,7 +92,7 @@ func difference(before, after string) string {
 	return strings.Join(parts, ", ")
 }
 
-// cell shortens what others wrote, and keeps it from steering the terminal.
+// cell shortens untrusted text for a table, and removes characters that could control the terminal.
 func cell(s string) string { return text.Snip(oneLine(s), 100, "…") }
 
 // oneLine replaces control characters by spaces.

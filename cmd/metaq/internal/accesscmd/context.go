@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
-// NewContext makes `metaq context`.
+// NewContext returns the command `metaq context`.
 func NewContext() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "context", Short: "List and choose the logins that metaq login has saved",
@@ -20,7 +20,7 @@ func NewContext() *cobra.Command {
 		newContextList(),
 		changingContext(use, "is the current one", func(saved *cli.Contexts, name string) {
 			saved.Current = name
-			noteOverrides(use, name, saved.ByName[name])
+			warnOfEnvOverrides(use, name, saved.ByName[name])
 		}),
 		changingContext(remove, "is deleted", func(saved *cli.Contexts, name string) {
 			delete(saved.ByName, name)

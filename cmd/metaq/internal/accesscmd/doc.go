@@ -1,2 +1,3 @@
-// Package accesscmd is `metaq access` and `metaq audit`: users, sessions, tokens, keys and rules, and who changed what.
+// Package accesscmd implements `metaq access` (users, sessions, tokens, keys and rules), `metaq audit` (the record of changes), and `metaq
+// login`, `metaq logout` and `metaq context` (saved logins).
 package accesscmd

@@ -52,7 +52,7 @@ func newImport() *cobra.Command {
 	})
 }
 
-// importAccount notes the result in the account's first line. It returns only errors that would recur with the next account.
+// importAccount records the result in the account's first line. It returns only errors that would recur with the next account.
 func importAccount(ctx context.Context, c cli.Call, a *aclAccount) error {
 	var result access.ImportResult
 	err := c.Do(ctx, http.MethodPost, "/access/import", a.ImportedAccount, &result)

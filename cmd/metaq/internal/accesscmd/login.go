@@ -23,7 +23,7 @@ type signIn struct {
 	askToken, askKey bool
 }
 
-// NewLogin makes `metaq login`.
+// NewLogin returns the command `metaq login`.
 func NewLogin() *cobra.Command {
 	s := &signIn{cmd: &cobra.Command{
 		Use: "login [NAME]", Short: "Sign in, so that all further commands act as that user", Args: cli.Args(cobra.MaximumNArgs(1)),
@@ -74,7 +74,7 @@ func (s *signIn) run(user string) error {
 		return err
 	}
 	cli.Done(s.cmd, "signed in to %s as %s (%s); the context %s is saved in %s", c.Server, me.User, cmp.Or(me.Role, "by its rules"), name, saved.Path)
-	noteOverrides(s.cmd, name, c)
+	warnOfEnvOverrides(s.cmd, name, c)
 	return nil
 }
 
@@ -137,8 +137,8 @@ func (s *signIn) identify(ctx context.Context, api *apiclient.Client) (me identi
 	return me, err
 }
 
-// noteOverrides names the environment variables that keep commands from using the current context.
-func noteOverrides(cmd *cobra.Command, name string, c cli.Context) {
+// warnOfEnvOverrides lists the environment variables that keep commands from using the current context.
+func warnOfEnvOverrides(cmd *cobra.Command, name string, c cli.Context) {
 	server := cli.ServerVariable
 	if os.Getenv(server) == "" {
 		server = "NAMESRV_ADDR"
@@ -150,7 +150,7 @@ func noteOverrides(cmd *cobra.Command, name string, c cli.Context) {
 	}
 }
 
-// NewLogout makes `metaq logout`.
+// NewLogout returns the command `metaq logout`.
 func NewLogout() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "logout", Short: "End the saved session, and forget the credential", Args: cli.Args(cobra.NoArgs),

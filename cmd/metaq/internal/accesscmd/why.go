@@ -38,8 +38,8 @@ func newWhy() *cobra.Command {
 		if err := cli.Print(cmd, c.Format, e, g); err != nil {
 			return err
 		}
-		for _, note := range e.Notes {
-			cli.Done(cmd, "note: %s", note)
+		for _, remark := range e.Notes {
+			cli.Done(cmd, "note: %s", remark)
 		}
 		if !e.Allowed {
 			return &cli.ReportedError{What: "refused"}

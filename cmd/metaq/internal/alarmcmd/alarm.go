@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 )
 
-// New makes the command.
+// New returns the command `metaq alarm`.
 func New() *cobra.Command {
 	cmd := parent("alarm", "See alarms, and decide when they fire and who gets them",
 		newList(), newShow(),

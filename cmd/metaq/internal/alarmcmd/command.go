@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 )
 
-// parent has the examples of its first two children.
+// parent returns a parent command that shows the examples of its first two subcommands.
 func parent(use, short string, children ...*cobra.Command) *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{Use: use, Short: short, Example: children[0].Example + "\n" + children[1].Example})
 	cmd.AddCommand(children...)

@@ -1,2 +1,2 @@
-// Package alarmcmd is metaq alarm: alarms with their rules, silences and receivers, over the HTTP API.
+// Package alarmcmd implements `metaq alarm`, which manages alarms and their rules, silences and receivers through the HTTP API.
 package alarmcmd

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/approval"
 )
 
-// NewApplication makes `metaq application`.
+// NewApplication returns the command `metaq application`.
 func NewApplication() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "application", Short: "List, renew, hand over and end applications",

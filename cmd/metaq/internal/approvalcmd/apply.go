@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/approval"
 )
 
-// NewApply makes `metaq apply`.
+// NewApply returns the command `metaq apply`.
 func NewApply() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "apply KIND NAME", Short: "Apply for a topic, a consumer group, a producer group or a subscription",
@@ -46,7 +46,7 @@ func NewApply() *cobra.Command {
 	})
 }
 
-// NewApprove makes `metaq approve`.
+// NewApprove returns the command `metaq approve`.
 func NewApprove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "approve [KIND NAME]", Short: "Approve or reject an application, or list those that wait",

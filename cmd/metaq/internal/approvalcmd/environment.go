@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/approval"
 )
 
-// NewEnvironment makes `metaq environment`.
+// NewEnvironment returns the command `metaq environment`.
 func NewEnvironment() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "environment", Short: "Say whether topics and groups are applied for, and by which rules",

@@ -17,7 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
-// New makes the command.
+// New returns the command `metaq archive`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "archive", Short: "Show, verify and read the archive of topics that are kept longer than the log",

@@ -1,2 +1,3 @@
-// Package archivecmd has the commands of metaq archive: its status, its verification, and reading its objects without a server.
+// Package archivecmd implements `metaq archive`, which shows the status of the message archive, verifies it, changes its owner, recovers
+// topics from it, and reads its objects without a server.
 package archivecmd

@@ -16,7 +16,7 @@ import (
 // Progress is shown so often on a terminal, and otherwise printed so often.
 const livePeriod, printPeriod = 100 * time.Millisecond, 30 * time.Second
 
-// New makes the command.
+// New returns the command `metaq backup`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "backup", Short: "Back up a running server or cluster, and restore it",
@@ -27,8 +27,9 @@ func New() *cobra.Command {
 	return cmd
 }
 
-// placeFlag adds the flag that names a place. The result opens the place, and calls run with a context that a signal ends.
-func placeFlag(cmd *cobra.Command, name, doing string) func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
+// locationFlag adds the flag that names the backup location. The returned function opens the location, and calls run with a context that a
+// signal cancels.
+func locationFlag(cmd *cobra.Command, name, doing string) func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {
 	address := cmd.Flags().String(name, "", "the `LOCATION` of the backups: a folder, s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX")
 	cmd.Args = cli.Args(cobra.NoArgs)
 	return func(run func(context.Context, *archive.Archive, *cli.StatusLine) error) error {

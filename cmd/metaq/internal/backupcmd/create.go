@@ -19,7 +19,7 @@ func newCreate() *cobra.Command {
 			"The backup has all that was acknowledged before the command began. It needs an administrator.",
 		Example: "  metaq backup create --to /backup/metaq\n  metaq backup create --to https://s3.eu-west-1.amazonaws.com/backups/metaq --keep 30d",
 	}
-	api, format, in := cli.SlowAPIFlags(cmd, time.Minute), cli.OutputFlag(cmd), placeFlag(cmd, "to", "copying")
+	api, format, in := cli.SlowAPIFlags(cmd, time.Minute), cli.OutputFlag(cmd), locationFlag(cmd, "to", "copying")
 	var rate int64
 	var keep time.Duration
 	cli.SizeVar(cmd.Flags(), &rate, "rate", 32<<20, "read at most so many bytes a second from all shards together; 0: no limit")

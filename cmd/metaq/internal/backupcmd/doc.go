@@ -1,3 +1,3 @@
-// Package backupcmd has the commands of `metaq backup`: create, list, verify and restore. Only create talks to a server. Package archive does the
-// work; this package has the flags, the progress line and the output.
+// Package backupcmd implements `metaq backup`: create, list, verify, restore and release. Only create and release call a server. Packages
+// archive and restore do the work; this package has the flags, the progress line and the output.
 package backupcmd

@@ -15,7 +15,7 @@ import (
 
 func newList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List the backups in a place, and the times that each can restore", Example: "  metaq backup list --from /backup/metaq"}
-	format, in := cli.OutputFlag(cmd), placeFlag(cmd, "from", "reading")
+	format, in := cli.OutputFlag(cmd), locationFlag(cmd, "from", "reading")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return in(func(ctx context.Context, a *archive.Archive, _ *cli.StatusLine) error {
 			ids, err := a.IDs(ctx)
@@ -53,7 +53,7 @@ func newVerify() *cobra.Command {
 		Use: "verify", Short: "Read backups and check every byte",
 		Example: "  metaq backup verify --from /backup/metaq\n  metaq backup verify --from /backup/metaq --backup 20261130T020000.000Z",
 	}
-	format, in := cli.OutputFlag(cmd), placeFlag(cmd, "from", "verifying")
+	format, in := cli.OutputFlag(cmd), locationFlag(cmd, "from", "verifying")
 	ids := cmd.Flags().StringArray("backup", nil, "check only the backup with this `ID`; may be repeated")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return in(func(ctx context.Context, a *archive.Archive, line *cli.StatusLine) error {

@@ -21,7 +21,7 @@ func newRestore() *cobra.Command {
 			"An interrupted restore goes on when the command is repeated.",
 		Example: "  metaq backup restore --from /backup/metaq --data ./restored\n  metaq backup restore --from /backup/metaq --data ./restored --at 2026-11-30T11:59:50",
 	}
-	in, flags := placeFlag(cmd, "from", "restoring"), cmd.Flags()
+	in, flags := locationFlag(cmd, "from", "restoring"), cmd.Flags()
 	folder, id := flags.String("data", "", "the new data `FOLDER`"), flags.String("backup", "", "the `ID` of a backup, if not the newest")
 	when := flags.String("at", "", "restore up to this `TIME`, like 2026-11-30T12:00, and not to the backup's end")
 	release := flags.Bool("release", false, "the copy replaces the original, so hold nothing back")

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// New returns `metaq bench`.
+// New returns the command `metaq bench`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use:   "bench",
@@ -29,7 +29,7 @@ func New() *cobra.Command {
 	return cmd
 }
 
-// benchFlags are those of all loads.
+// benchFlags are the flags that all benchmarks share.
 type benchFlags struct {
 	server   *cli.Remote // has the credentials
 	topic    string
@@ -73,7 +73,7 @@ const freshQueues = 8
 // topicPatience is how long a new topic may take to appear in the routes.
 const topicPatience = 15 * time.Second
 
-// route finds the topic, and makes it if it is not there.
+// route looks up the topic's route, and creates the topic if it is missing.
 func (f *benchFlags) route(ctx context.Context, c *admin.Client) (admin.Route, error) {
 	r, err := c.Route(ctx, f.topic)
 	if !errors.Is(err, admin.ErrNotThere) {
@@ -128,7 +128,7 @@ func (f *benchFlags) target(r admin.Route, write bool) bench.Target {
 	return t
 }
 
-// starts gives where the queues of a target are consumed from, and where they end if that is wanted.
+// starts returns the start offsets of a target's queues and, with toEnd, their end offsets.
 func (f *benchFlags) starts(ctx context.Context, c *admin.Client, t bench.Target, from admin.Place, toEnd bool) ([][]bench.Start, error) {
 	var all [][]bench.Start
 	for _, b := range t.Brokers {
@@ -154,7 +154,7 @@ func (f *benchFlags) starts(ctx context.Context, c *admin.Client, t bench.Target
 	return all, nil
 }
 
-// showProgress gives what shows a run's progress on a terminal, and what takes it away again.
+// showProgress returns one function that shows a run's progress on a terminal, and one that clears the display.
 func showProgress(cmd *cobra.Command, what string) (show func(bench.Progress), clear func()) {
 	line := cli.NewStatusLine(cmd)
 	if !line.Live() {
@@ -172,14 +172,14 @@ func showProgress(cmd *cobra.Command, what string) (show func(bench.Progress), c
 	}, line.Clear
 }
 
-// loads are the two halves of a run that tell of problems.
+// loads are the results of a run's producers and consumers, which are checked for problems.
 type loads struct {
 	produce *bench.ProduceResult
 	consume *bench.ConsumeResult
 	lost    int64
 }
 
-// problems lists what was not as it should be.
+// problems lists the errors and anomalies of a run.
 func (l loads) problems() (list []string) {
 	count := func(n int64, what string) {
 		if n > 0 {
@@ -212,7 +212,7 @@ func (l loads) problems() (list []string) {
 	return list
 }
 
-// verdict makes problems the command's failure.
+// verdict converts the problems of a run into the command's error.
 func (l loads) verdict(cmd *cobra.Command) error {
 	problems := l.problems()
 	if len(problems) == 0 {

@@ -44,7 +44,7 @@ func newConsume() *cobra.Command {
 		if o.Encoding, err = common.header(); err != nil {
 			return err
 		}
-		place, err := cli.ParsePlace(*from, time.Now())
+		position, err := cli.ParsePlace(*from, time.Now())
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func newConsume() *cobra.Command {
 			return cli.Usagef("%w", err)
 		}
 		return common.server.Run(cmd, func(ctx context.Context, c *admin.Client) error {
-			result, err := common.consume(ctx, cmd, c, o, consumeRange{place, *toEnd, own})
+			result, err := common.consume(ctx, cmd, c, o, consumeRange{position, *toEnd, own})
 			if err != nil {
 				return common.explain(err)
 			}
@@ -107,7 +107,7 @@ func (f *benchFlags) consume(ctx context.Context, cmd *cobra.Command, c *admin.C
 	return bench.Consume(ctx, o)
 }
 
-// popGroup names a group that nobody has: what a group has acknowledged is never popped again.
+// popGroup returns an unused group name, because a group never pops again what it has acknowledged.
 func popGroup() string { return fmt.Sprintf("metaq-bench-pop-%d", time.Now().UnixNano()) }
 
 // dropGroup deletes a group that a run had for itself.

@@ -1,2 +1,2 @@
-// Package benchcmd is `metaq bench`, with a file for each command. The loads themselves are in package bench.
+// Package benchcmd implements `metaq bench`, with a file for each subcommand. The load generators are in package bench.
 package benchcmd

@@ -63,7 +63,7 @@ func newE2E() *cobra.Command {
 	return cmd
 }
 
-// aim gives both halves of a run their queues.
+// aim sets the target queues of a run's producers and consumers.
 func (f *benchFlags) aim(ctx context.Context, c *admin.Client, o *bench.E2EOptions) error {
 	r, err := f.route(ctx, c)
 	if err != nil {

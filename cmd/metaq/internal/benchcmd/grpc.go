@@ -76,7 +76,7 @@ func addAckFlags(cmd *cobra.Command, o *bench.ConsumeOptions) {
 	cmd.Flags().IntVar(&o.AcksInFlight, "acks-in-flight", 32, "with gRPC: acknowledgements that a connection has under way")
 }
 
-// createGroupAt creates a group with offsets at a place, because a gRPC consumer cannot say where it begins.
+// createGroupAt creates a group with offsets at a start position, because a gRPC consumer cannot choose where it begins.
 func createGroupAt(ctx context.Context, c *admin.Client, group, topic string, at admin.Place) error {
 	if err := c.PutGroup(ctx, group, admin.DefaultGroup()); err != nil {
 		return err

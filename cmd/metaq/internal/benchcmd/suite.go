@@ -29,7 +29,7 @@ type suite struct {
 	own      *localcluster.Node // nil with --server
 }
 
-// suiteRow is what one load came to.
+// suiteRow is the result of one load.
 type suiteRow struct {
 	Run      string         `json:"run"`
 	Messages int64          `json:"messages"`
@@ -164,7 +164,7 @@ func (s *suite) cleanUp() error {
 	return errors.Join(errs...)
 }
 
-// row runs a load and fills in what all have.
+// row runs a load and fills in the columns that all loads share.
 func (s *suite) row(name string, run func(show func(bench.Progress)) (suiteRow, loads, error)) (suiteRow, error) {
 	show, clear := showProgress(s.cmd, name)
 	before := s.serverCPUTime()

@@ -94,7 +94,7 @@ func parseAddress(text, defaultPort string) (Address, error) {
 	return Address{HostPort: net.JoinHostPort(strings.ToLower(u.Hostname()), port), Scheme: u.Scheme, user: u.User, path: strings.TrimRight(path, "/")}, nil
 }
 
-// URL is the address in the form that apiclient.Client takes.
+// URL returns the address in the form that apiclient.Client takes.
 func (a Address) URL() string {
 	text := a.HostPort + a.path
 	if a.user != nil {

@@ -12,10 +12,10 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
-// API are the flags of a command that talks to the HTTP API.
+// API contains the flags of a command that calls the HTTP API.
 type API struct{ *Remote }
 
-// APIFlags adds them to a command.
+// APIFlags adds the flags of [API] to a command.
 func APIFlags(cmd *cobra.Command) *API { return SlowAPIFlags(cmd, 5*time.Second) }
 
 // SlowAPIFlags is APIFlags with another default of --timeout.

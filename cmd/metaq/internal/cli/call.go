@@ -16,7 +16,7 @@ type Call struct {
 	Format Format
 }
 
-// Calling gives a command its arguments, the flags of the HTTP API, --output, and what it does.
+// Calling sets up a command that calls the HTTP API: its argument check, the connection flags, --output, and the function to run.
 func Calling(cmd *cobra.Command, args cobra.PositionalArgs, run func(context.Context, Call) error) *cobra.Command {
 	api, format := APIFlags(cmd), OutputFlag(cmd)
 	cmd.Args = Args(args)
@@ -26,7 +26,7 @@ func Calling(cmd *cobra.Command, args cobra.PositionalArgs, run func(context.Con
 	return cmd
 }
 
-// Change makes a request without a result, and says what it has done.
+// Change makes a request that has no result, and prints a confirmation.
 func (c Call) Change(ctx context.Context, method, path string, in any, done string) error {
 	if err := c.Do(ctx, method, path, in, nil); err != nil {
 		return err

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Parent makes a command that has only sub-commands: alone it prints its help, with an unknown word it is a wrong usage.
+// Parent returns a command that only groups subcommands. Run alone, it prints its help; an unknown subcommand is a usage error.
 func Parent(cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -19,13 +19,13 @@ func Parent(cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// NoCommand is the error for a word that names no command.
+// NoCommand returns the error for an unknown subcommand.
 func NoCommand(word string) error { return Misformed(fmt.Errorf("there is no command %q", word)) }
 
 // IsParent reports whether a command does nothing but lead to its sub-commands.
 func IsParent(cmd *cobra.Command) bool { return cmd.HasSubCommands() && len(Placeholders(cmd)) == 0 }
 
-// Args makes a wrong number of arguments a wrong usage.
+// Args wraps an argument check so that its failure is a usage error.
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		switch err := check(cmd, args); {
@@ -39,7 +39,7 @@ func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// Placeholders are the words for the arguments in a command's usage, such as TOPIC.
+// Placeholders returns the argument placeholders in a command's usage line, such as TOPIC.
 func Placeholders(cmd *cobra.Command) []string {
 	return strings.Fields(strings.NewReplacer("[", "", "]", "", "...", "").Replace(cmd.Use))[1:]
 }

@@ -29,21 +29,21 @@ func Keywords(words ...string) Lister {
 	return func(*cobra.Command, string) []string { return slices.Clone(words) }
 }
 
-// ListTopics is a [Lister]. The topics of the server and of groups are listed only once their beginning is typed.
+// ListTopics is a [Lister] of topics. System topics and the topics of groups are listed only once their prefix is typed.
 func ListTopics(cmd *cobra.Command, typed string) []string {
 	return listRemote(cmd, (*admin.Client).Topics, func(t admin.Topic) (string, bool) {
 		return names.ShownTopic(t.Name), typed != "" || !t.System && !strings.HasPrefix(t.Name, "%")
 	})
 }
 
-// ListGroups is a [Lister]. The server's own groups are listed only once their beginning is typed.
+// ListGroups is a [Lister] of groups. System groups are listed only once their prefix is typed.
 func ListGroups(cmd *cobra.Command, typed string) []string {
 	return listRemote(cmd, (*admin.Client).Groups, func(g admin.Group) (string, bool) {
 		return names.ShownGroup(g.Name), typed != "" || !g.System
 	})
 }
 
-// ListBrokers is a [Lister].
+// ListBrokers is a [Lister] of broker names.
 func ListBrokers(cmd *cobra.Command, _ string) []string {
 	return listRemote(cmd, (*admin.Client).Brokers, func(b admin.Broker) (string, bool) { return b.Name, true })
 }
@@ -70,7 +70,7 @@ func listRemote[T any](cmd *cobra.Command, fetch func(*admin.Client, context.Con
 	ctx, cancel := context.WithTimeout(context.Background(), completionTime)
 	defer cancel()
 	cmd.SetContext(ctx)
-	_ = r.Run(cmd, func(ctx context.Context, c *admin.Client) error { // a shell has no place for an error
+	_ = r.Run(cmd, func(ctx context.Context, c *admin.Client) error { // shell completion cannot show an error
 		items, err := fetch(c, ctx)
 		for _, item := range items {
 			if text, shown := name(item); shown {

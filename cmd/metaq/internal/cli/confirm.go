@@ -8,12 +8,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// YesFlag gives a command that destroys something --yes.
+// YesFlag adds --yes to a destructive command.
 func YesFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().BoolP("yes", "y", false, "do it without asking")
 }
 
-// Confirm asks on a terminal whether to go on. Elsewhere --yes is needed: scripts say what they mean.
+// Confirm asks the user on a terminal whether to continue. Without a terminal, it requires --yes.
 func Confirm(cmd *cobra.Command, yes bool, what string) error {
 	if err := CanConfirm(cmd, yes, what); err != nil || yes {
 		return err
@@ -35,7 +35,7 @@ func Confirm(cmd *cobra.Command, yes bool, what string) error {
 	return &ReportedError{What: "not confirmed"}
 }
 
-// CanConfirm tells early that Confirm could not ask.
+// CanConfirm checks in advance that [Confirm] will be able to get a confirmation.
 func CanConfirm(cmd *cobra.Command, yes bool, what string) error {
 	if !yes && !IsTerminal(cmd.InOrStdin()) {
 		return Usagef("%s: add --yes", what)
@@ -43,7 +43,7 @@ func CanConfirm(cmd *cobra.Command, yes bool, what string) error {
 	return nil
 }
 
-// DryRunFlag gives a command that changes something --dry-run.
+// DryRunFlag adds --dry-run to a command.
 func DryRunFlag(cmd *cobra.Command) *bool {
 	return cmd.Flags().Bool("dry-run", false, "only say what would be done")
 }

@@ -36,7 +36,7 @@ type Contexts struct {
 	Path string `json:"-"` // empty if the user has no home folder
 }
 
-// LoginFile is the path of the saved logins; "" if the user has no home folder.
+// LoginFile returns the path of the saved logins, or "" if the user has no home folder.
 func LoginFile() string {
 	path := os.Getenv(LoginFileVariable)
 	if folder, err := os.UserConfigDir(); path == "" && err == nil {

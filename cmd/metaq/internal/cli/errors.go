@@ -11,12 +11,12 @@ func (e *UsageError) Unwrap() error { return e.err }
 // Usagef returns a UsageError, which ends the program with exit code 2.
 func Usagef(format string, args ...any) error { return &UsageError{fmt.Errorf(format, args...)} }
 
-// A ReportedError ends a command with exit code 1 after it has printed why.
+// A ReportedError ends a command with exit code 1 when the command has already printed the reason.
 type ReportedError struct{ What string }
 
 func (e *ReportedError) Error() string { return e.What }
 
-// A FormError says that a command line has an unknown command or flag, or the wrong arguments. The right form is printed with it.
+// A FormError reports an unknown command or flag, or wrong arguments. The correct usage is printed with the error.
 type FormError struct{ error }
 
 func (e *FormError) Unwrap() error { return e.error }

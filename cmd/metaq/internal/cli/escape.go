@@ -12,8 +12,8 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
-// Escape makes text from users safe as a part of one line in a terminal. Control characters, direction marks and bytes that are no UTF-8 become
-// escapes such as \n, \x1b and \u202e.
+// Escape makes untrusted text safe to print within one line of a terminal. Control characters, Unicode direction marks and invalid UTF-8
+// become escapes such as \n, \x1b and \u202e.
 func Escape(text string) string { return escape(text, "", goEscape) }
 
 // EscapeLines is [Escape] for text of several lines: line feeds and tabs stay.

@@ -56,7 +56,7 @@ func ReadText(cmd *cobra.Command, name string) (string, error) {
 	return text, nil
 }
 
-// usedStdin keeps a second reader from taking standard input for empty.
+// usedStdin detects a second read of standard input, which would otherwise look like empty input.
 type usedStdin struct{}
 
 func (usedStdin) Read([]byte) (int, error) {

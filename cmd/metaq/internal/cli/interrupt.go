@@ -17,7 +17,8 @@ const interruptedText = "metaq: interrupted"
 // handlers counts the commands of this process that end by themselves after a signal.
 var handlers atomic.Int32
 
-// ExitOnSignal has SIGINT and SIGTERM say so before they end the process, unless a command handles them. It lasts as long as the process.
+// ExitOnSignal makes SIGINT and SIGTERM print a message and end the process, unless a command handles the signals. The handler is never
+// removed.
 func ExitOnSignal(stderr io.Writer) {
 	signals := make(chan os.Signal, 1)
 	for _, s := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
@@ -46,7 +47,8 @@ func HandleSignals() (done func()) {
 
 type interruptibleKey struct{}
 
-// Interruptible calls fn with a context that ends with the first SIGINT or SIGTERM, and says so if it has ended. Meanwhile that is the command's context.
+// Interruptible calls fn with a context that the first SIGINT or SIGTERM cancels, and reports such an interruption. During the call, that
+// context is also the command's context.
 func Interruptible(cmd *cobra.Command, fn func(context.Context) error) error {
 	parent := cmd.Context()
 	if parent.Value(interruptibleKey{}) != nil {

@@ -16,13 +16,14 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
-// A Directory tells which topics, groups and users a server has. Where it cannot tell, as for lack of a right, a name counts as existing.
+// A Directory looks up which topics, groups and users a server has. If a lookup fails, for example without permission, the name counts as
+// existing.
 type Directory struct {
 	lacks func(context.Context, Name) bool
 	list  func(ctx context.Context, kind string) []string
 }
 
-// ClassicDirectory asks with RocketMQ's requests, which know no users.
+// ClassicDirectory returns a Directory that uses RocketMQ's requests, which cannot look up users.
 func ClassicDirectory(c *admin.Client) Directory {
 	lacks := func(ctx context.Context, n Name) bool {
 		var err error
@@ -50,7 +51,7 @@ func ClassicDirectory(c *admin.Client) Directory {
 	}}
 }
 
-// APIDirectory asks the HTTP API.
+// APIDirectory returns a Directory that uses the HTTP API.
 func APIDirectory(c apiclient.Doer) Directory {
 	list := func(ctx context.Context, kind string) (list []string) {
 		path := "/" + kind + "s?limit=1000"
@@ -79,7 +80,7 @@ func APIDirectory(c apiclient.Doer) Directory {
 	}, list}
 }
 
-// missingError says in our own words that a name does not exist.
+// missingError reports that a name does not exist, in the command's wording instead of the server's.
 type missingError struct {
 	text  string
 	cause error
@@ -88,8 +89,8 @@ type missingError struct {
 func (e *missingError) Error() string { return e.text }
 func (e *missingError) Unwrap() error { return e.cause }
 
-// Require fails if the server lacks a name of the command line. A command calls it before it prints an empty result, which would hide a typing error.
-// kinds limits the check.
+// Require fails if a name on the command line does not exist on the server. Commands call it before printing an empty result, which would
+// hide a typing error. If kinds are given, only names of these kinds are checked.
 func (d Directory) Require(ctx context.Context, kinds ...string) error {
 	for _, n := range givenNames(ctx) {
 		if (kinds == nil || slices.Contains(kinds, n.Kind)) && d.lacks(ctx, n) {
@@ -99,7 +100,7 @@ func (d Directory) Require(ctx context.Context, kinds ...string) error {
 	return nil
 }
 
-// Nearest is the other name of the same kind that is most like a given one, as people know it; "" if none is like it.
+// Nearest returns the display form of the most similar other name of the same kind, or "" if no name is similar.
 func (d Directory) Nearest(ctx context.Context, n Name) string {
 	var others []string
 	for _, stored := range d.list(ctx, n.Kind) {
@@ -178,7 +179,7 @@ func isForClients(text string) bool {
 	return slices.ContainsFunc([]string{"_NOT_EXIST", "apply first", "] not exist", "group not exist"}, func(s string) bool { return strings.Contains(text, s) })
 }
 
-// missingKind tells whether an error is about a missing topic or group, and which part of its text says so.
+// missingKind reports whether an error is about a missing topic or group, and which part of its text says so.
 func missingKind(err error) (kind, said string) {
 	if p, ok := errors.AsType[*problem.Problem](err); ok {
 		return map[string]string{"topic-not-found": KindTopic, "group-not-found": KindGroup}[p.Code], p.Error()

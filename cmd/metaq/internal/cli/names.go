@@ -20,15 +20,15 @@ const (
 	KindUser  = "user"
 )
 
-// A Name is a topic, group or user that the command line has.
+// A Name is a topic, group or user that is named on the command line.
 type Name struct{ Kind, Stored string }
 
-// Shown is the name as people know it.
+// Shown returns the display form of the name, which may differ from the stored form.
 func (n Name) Shown() string { return names.Shown(n.Kind, n.Stored) }
 
 type namesKey struct{}
 
-// SetNames tells a command which names it was given, so that its sentences show them as people know them and its errors name a near one.
+// SetNames records the names on a command line, so that messages show their display forms and errors can suggest a similar name.
 func SetNames(cmd *cobra.Command, given []Name) {
 	cmd.SetContext(context.WithValue(cmd.Context(), namesKey{}, given))
 }
@@ -46,7 +46,7 @@ var (
 	plainWord          = regexp.MustCompile(`^[\w%+,./:=@-]+$`)
 )
 
-// ShellWord quotes a word if a shell would not take it as it is.
+// ShellWord quotes a word if a shell would otherwise interpret it.
 func ShellWord(word string) string {
 	if plainWord.MatchString(word) {
 		return word
@@ -54,7 +54,7 @@ func ShellWord(word string) string {
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
-// ShowNames replaces the stored names in a sentence of a command. In a recommended command they are quoted for a shell.
+// ShowNames replaces the stored names in a message with their display forms. Names inside a suggested command are quoted for a shell.
 func ShowNames(cmd *cobra.Command, text string) string {
 	given := slices.Clone(givenNames(cmd.Context()))
 	slices.SortFunc(given, func(a, b Name) int { return cmp.Compare(len(b.Stored), len(a.Stored)) }) // one may be a part of another

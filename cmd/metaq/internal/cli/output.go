@@ -39,7 +39,7 @@ func (f *Format) Set(v string) error {
 
 func (f *Format) Type() string { return "table|json" }
 
-// OutputFlag gives a command --output.
+// OutputFlag adds --output to a command.
 func OutputFlag(cmd *cobra.Command) *Format {
 	f := FormatTable
 	cmd.Flags().VarP(&f, "output", "o", "how results are printed: table or json")
@@ -55,7 +55,7 @@ type Grid struct {
 // Add appends a row.
 func (g *Grid) Add(cells ...any) { g.Rows = append(g.Rows, cells) }
 
-// shown returns a copy for people: with the names that they know, and with the zone of times in the heading of their column.
+// shown returns a copy for display: names are in display form, and the time zone is in the heading of each time column.
 func (g Grid) shown() Grid {
 	out := Grid{Header: slices.Clone(g.Header)}
 	for _, row := range g.Rows {
@@ -143,7 +143,7 @@ func writeJSON(w io.Writer, value any, indent string) error {
 // Coloured is escaped text with the escape sequences of a colour. A table prints it as it is.
 type Coloured string
 
-// Colour escapes a word, and paints it on a terminal unless NO_COLOR is set.
+// Colour escapes a word and, on a terminal, colours it unless NO_COLOR is set.
 func Colour(w io.Writer, c text.Color, word string) Coloured {
 	word = Escape(word)
 	if _, no := os.LookupEnv("NO_COLOR"); no || !IsTerminal(w) {

@@ -8,13 +8,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// A StatusLine is a line on a terminal that is written over and over. Elsewhere it writes nothing.
+// A StatusLine is a terminal line that each update overwrites. Without a terminal it writes nothing.
 type StatusLine struct {
 	w     io.Writer
 	shown bool
 }
 
-// NewStatusLine writes to a command's stderr.
+// NewStatusLine returns a status line on a command's stderr.
 func NewStatusLine(cmd *cobra.Command) *StatusLine {
 	w := cmd.ErrOrStderr()
 	if IsTerminal(w) {
@@ -23,7 +23,7 @@ func NewStatusLine(cmd *cobra.Command) *StatusLine {
 	return &StatusLine{}
 }
 
-// Live tells whether anybody sees the line.
+// Live reports whether the line is shown on a terminal.
 func (l *StatusLine) Live() bool { return l.w != nil }
 
 // Set replaces the line.
@@ -34,7 +34,7 @@ func (l *StatusLine) Set(format string, args ...any) {
 	}
 }
 
-// Clear takes the line away.
+// Clear erases the line.
 func (l *StatusLine) Clear() {
 	if l.shown {
 		fmt.Fprint(l.w, "\r\x1b[K")
@@ -42,7 +42,7 @@ func (l *StatusLine) Clear() {
 	}
 }
 
-// Bar draws how much is done, between 0 and 1.
+// Bar returns a progress bar for a fraction between 0 and 1.
 func Bar(share float64) string {
 	const width = 30
 	n := int(min(max(share, 0), 1) * width)

@@ -10,13 +10,13 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 )
 
-// Queues are the flags that limit a command to some queues of a topic.
+// Queues contains the flags that limit a command to some queues of a topic.
 type Queues struct {
 	Broker string // empty: all
 	ID     int32  // negative: all
 }
 
-// QueueFlags gives a command --broker and --queue.
+// QueueFlags adds --broker and --queue to a command.
 func QueueFlags(cmd *cobra.Command) *Queues {
 	f := &Queues{}
 	cmd.Flags().StringVar(&f.Broker, "broker", "", "only the queues on the broker of that `NAME`")
@@ -41,7 +41,7 @@ func (f *Queues) Has(q admin.Queue) bool {
 	return (f.Broker == "" || q.Broker == f.Broker) && (f.ID < 0 || q.ID == f.ID)
 }
 
-// Select returns the selected ones of a topic's queues. It fails if there are none; use is "read" or "written".
+// Select returns the queues that the flags select, and fails if there are none. use is "read" or "written".
 func (f *Queues) Select(topic string, queues []admin.Queue, use string) ([]admin.Queue, error) {
 	if queues = slices.DeleteFunc(queues, func(q admin.Queue) bool { return !f.Has(q) }); len(queues) == 0 {
 		return nil, fmt.Errorf("topic %s has no such queue that may be %s: see `metaq topic show %[1]s`", topic, use)

@@ -22,7 +22,7 @@ import (
 
 const defaultServer = "127.0.0.1:" + DefaultPort
 
-// Remote are the flags of every command that talks to a server.
+// Remote contains the connection flags of a command that calls a server.
 type Remote struct {
 	Server  string
 	Timeout time.Duration
@@ -39,7 +39,7 @@ type Remote struct {
 	environment bool // login is from there
 }
 
-// RemoteFlags gives a command --server, --timeout, and the flags of TLS and credentials.
+// RemoteFlags adds --server, --timeout, and the TLS and credential flags to a command.
 func RemoteFlags(cmd *cobra.Command) *Remote {
 	return addRemote(cmd, "a name server or broker, ours or RocketMQ's", 5*time.Second, "for connecting and for each request")
 }
@@ -63,16 +63,16 @@ func addRemote(cmd *cobra.Command, server string, timeout time.Duration, timeout
 	return r
 }
 
-// Addresses are the servers of a command that runs.
+// Addresses returns the server addresses of the running command.
 func (r *Remote) Addresses() Addresses { return r.addresses }
 
-// Login is the credential of a command that runs.
+// Login returns the credential of the running command.
 func (r *Remote) Login() Login { return r.login }
 
-// TLS is the configuration of a command that runs, or nil for plain text.
+// TLS returns the TLS configuration of the running command, or nil for plain text.
 func (r *Remote) TLS() *tls.Config { return r.tls }
 
-// HasLogin reports whether a command that runs has a credential, which may be a client certificate.
+// HasLogin reports whether the running command has a credential, which may be a client certificate.
 func (r *Remote) HasLogin() bool { return r.login != Login{} || r.trust.CertFile != "" }
 
 // LoginByFlag reports whether a flag names the credential.
@@ -80,7 +80,7 @@ func (r *Remote) LoginByFlag() bool {
 	return r.HasLogin() && (r.loginFlags.hasCredential() || r.loginFlags.context != "" || r.tlsFlags.certFile != "")
 }
 
-// ContextName is the name that --context or the environment gives, or "".
+// ContextName returns the context name from --context or the environment, or "".
 func (r *Remote) ContextName() string {
 	return cmp.Or(r.loginFlags.context, os.Getenv(ContextVariable))
 }
@@ -112,10 +112,10 @@ func (r *Remote) Select(cmd *cobra.Command, saved *Contexts) (name string, c Con
 	return name, c, err
 }
 
-// GivenLogin is the credential of the flags or the environment, if there is one.
+// GivenLogin returns the credential from the flags or the environment, if there is one.
 func (r *Remote) GivenLogin(cmd *cobra.Command) (Login, error) { return r.loginFlags.read(cmd) }
 
-// Resolve decides where the command connects, and as whom.
+// Resolve determines the servers that the command connects to, and the credential that it uses.
 func (r *Remote) Resolve(cmd *cobra.Command) error {
 	given, err := r.GivenLogin(cmd)
 	saved := new(Contexts)
@@ -209,8 +209,8 @@ func (r *Remote) starting(ctx context.Context, cause error) error {
 	return errors.Join(errs...)
 }
 
-// checkTokenSupport finds a server that would ignore the token. That is only noted for a token of the environment, which may be meant for
-// other commands of a script.
+// checkTokenSupport detects a server that would ignore the token. A token from the environment only causes a warning, because it may be
+// meant for other commands of a script.
 func (r *Remote) checkTokenSupport(ctx context.Context, cmd *cobra.Command, c *admin.Client) error {
 	if r.login.Token == "" {
 		return nil

@@ -41,7 +41,7 @@ func (r *report) add(message string) {
 	}
 }
 
-// ReportOutput gives --output to a command that prints no data. With json, the command prints what it has said with [Done] as one object.
+// ReportOutput adds --output to a command that prints no data. With json, the command's [Done] messages are printed as one object.
 func ReportOutput(cmd *cobra.Command) {
 	cmd.RunE = withReport(OutputFlag(cmd), cmd.RunE)
 }
@@ -60,7 +60,7 @@ func withReport(format *Format, run func(*cobra.Command, []string) error) func(*
 	}
 }
 
-// Done says on stderr, in one line, what a command has done or noticed.
+// Done prints a one-line status message on stderr.
 func Done(cmd *cobra.Command, format string, args ...any) {
 	message := fmt.Sprintf(format, args...)
 	reportOf(cmd).add(message)

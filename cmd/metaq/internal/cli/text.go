@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Thousands writes a number with commas.
+// Thousands formats a number with commas as thousands separators.
 func Thousands(n float64) string {
 	digits := fmt.Sprintf("%.0f", n)
 	sign := ""
@@ -18,7 +18,7 @@ func Thousands(n float64) string {
 	return sign + digits
 }
 
-// Counted writes a number with its noun: "1 message", "1,200 messages".
+// Counted formats a number with its noun: "1 message", "1,200 messages".
 func Counted[N int | int64](n N, noun string) string {
 	if n != 1 {
 		noun += "s"
@@ -26,7 +26,7 @@ func Counted[N int | int64](n N, noun string) string {
 	return Thousands(float64(n)) + " " + noun
 }
 
-// OrDash fills an empty cell of a table.
+// OrDash replaces an empty table cell with a dash.
 func OrDash(text string) string {
 	if text == "" {
 		return "-"
@@ -34,7 +34,7 @@ func OrDash(text string) string {
 	return text
 }
 
-// Size is bytes for people, with one decimal.
+// Size formats a byte count with a unit and one decimal.
 func Size(bytes int64) string {
 	n, unit := float64(bytes)/(1<<10), 0
 	for ; n >= 1<<10 && unit < 4; unit++ {

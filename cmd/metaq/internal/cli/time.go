@@ -19,7 +19,7 @@ type Time struct {
 	layout string
 }
 
-// Moment shows a time in ms since 1970.
+// Moment converts milliseconds since 1970 to a [Time] for display.
 func Moment(ms int64) Time {
 	if ms <= 0 {
 		return Time{}
@@ -27,13 +27,13 @@ func Moment(ms int64) Time {
 	return Time{time.UnixMilli(ms), "2006-01-02 15:04:05.000"}
 }
 
-// Second shows a time to the second.
+// Second returns a [Time] that is shown to the second.
 func Second(t time.Time) Time { return Time{t.Local(), time.DateTime} }
 
-// Day shows the date of a time.
+// Day returns a [Time] that is shown as a date.
 func Day(t time.Time) Time { return Time{t.Local(), time.DateOnly} }
 
-// String is the time with its zone, or a dash for none.
+// String returns the time with its zone, or a dash if there is no time.
 func (t Time) String() string {
 	if t.at.IsZero() {
 		return "-"
@@ -73,10 +73,10 @@ func commonZone(rows [][]any, column int) (zone string) {
 	return zone
 }
 
-// A ZoneNote names the zone of the times in a stream of lines, which has no heading.
+// A ZoneNote announces the time zone for streamed output, which has no table heading to name the zone.
 type ZoneNote struct{ said string }
 
-// Say names the zone of a time, unless it was the last one named.
+// Say prints the zone of t, unless that zone was the last one printed.
 func (n *ZoneNote) Say(cmd *cobra.Command, t time.Time) {
 	if zone := zoneOf(t); zone != n.said {
 		n.said = zone
@@ -84,7 +84,7 @@ func (n *ZoneNote) Say(cmd *cobra.Command, t time.Time) {
 	}
 }
 
-// CheckZone fails if $TZ names no known zone. Go then takes UTC without a word.
+// CheckZone fails if $TZ names no known zone. Go would silently use UTC.
 func CheckZone() error {
 	name := os.Getenv("TZ")
 	if time.Local.String() != "UTC" {
@@ -96,7 +96,7 @@ func CheckZone() error {
 	return fmt.Errorf("TZ=%.100s names no known time zone, such as Asia/Shanghai or UTC", name)
 }
 
-// errLocalTime marks the refusal of a time without a zone.
+// errLocalTime identifies the refusal of a time without a zone.
 var errLocalTime = errors.New("local time")
 
 // localLayouts are how a time without a zone may be given.
@@ -129,7 +129,7 @@ func ParseMoment(text string, now time.Time) (ms int64, err error) {
 	return 0, Usagef("time %q: it is a date like 2026-11-30T12:00, how long ago like 90m, or milliseconds since 1970", text)
 }
 
-// WarnOfFuture says so if the value of a flag is a time in the future, which often comes from a wrong zone.
+// WarnOfFuture warns if a flag's time is in the future, which often comes from a wrong time zone.
 func WarnOfFuture(cmd *cobra.Command, flag, text string) {
 	now := time.Now()
 	if ms, err := ParseMoment(text, now); err == nil && ms > now.UnixMilli() {

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/certificate"
 )
 
-// Trust says whether a command uses TLS, how it verifies the server, and which certificate it shows.
+// Trust reports whether a command uses TLS, how it verifies the server, and which certificate it shows.
 type Trust struct {
 	TLS      bool   `json:"tls,omitempty"`
 	Insecure bool   `json:"tls_insecure,omitempty"`
@@ -35,7 +35,7 @@ func (f *tlsFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.keyFile, "tls-key", "", "PEM `FILE` with the key of --tls-cert, if that file does not have it")
 }
 
-// apply lays the flags over what a context has saved.
+// apply overrides the TLS settings of a saved context with the flags.
 func (f *tlsFlags) apply(t Trust) (_ Trust, err error) {
 	if f.on || f.insecure || f.caFile != "" {
 		t.TLS, t.Insecure, t.CA = true, f.insecure, ""

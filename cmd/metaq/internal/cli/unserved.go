@@ -12,7 +12,7 @@ import (
 
 var errNoUseCases = errors.New("these brokers are not one MetaQ server of this release")
 
-// Unserved reports whether an error says that the server lacks a use case, or that the caller has no right to it.
+// Unserved reports whether an error means that the server does not support a request, or that the caller lacks permission for it.
 func Unserved(err error) bool {
 	return errors.Is(err, errNoUseCases) || classicCode(err) == protocol.RespRequestCodeNotSupported || Forbidden(err) || ProblemCode(err) == "unsupported"
 }
@@ -24,7 +24,7 @@ func Forbidden(err error) bool {
 	return classicCode(err) == protocol.RespNoPermission || answered && p.Status == http.StatusForbidden || classic && e.Code == protocol.RespNoPermission
 }
 
-// AnyBroker is [Admin.UseCases] for a command that cannot do without them. If the server has none, [Unserved] is true for the error.
+// AnyBroker is [Admin.UseCases] for a command that requires the use cases. If the server has none, [Unserved] is true for the error.
 func (a *Admin) AnyBroker(ctx context.Context, c *admin.Client) (*UseCases, error) {
 	api, err := a.UseCases(ctx, c, "")
 	if api == nil && err == nil {

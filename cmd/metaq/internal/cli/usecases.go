@@ -25,10 +25,10 @@ const (
 	failoverPause    = 100 * time.Millisecond
 )
 
-// Admin are the flags of a command that runs a use case of a MetaQ server, and uses client/admin for other servers.
+// Admin contains the flags of a command that runs a use case on a MetaQ server, and falls back to client/admin for other servers.
 type Admin struct{ *Remote }
 
-// AdminFlags adds them to a command.
+// AdminFlags adds the flags of [Admin] to a command.
 func AdminFlags(cmd *cobra.Command) *Admin { return &Admin{RemoteFlags(cmd)} }
 
 // RunOn is [Remote.Run] for a command about one broker, or about all if the name is empty. api is the result of [Admin.UseCases].
@@ -48,7 +48,7 @@ func (a *Admin) RunOn(cmd *cobra.Command, broker string, fn func(ctx context.Con
 	})
 }
 
-// UseCases runs the use cases of one MetaQ server or cluster.
+// UseCases is a client for the administrative operations (use cases) of one MetaQ server or cluster.
 type UseCases struct {
 	apiclient.Client
 	Shards  []string       // all of the server, the control shard first; nil for a caller without a right on the cluster
@@ -114,7 +114,7 @@ func (u *UseCases) unlessAbsent(err error) error {
 	return nil // the broker is down or no MetaQ server; client/admin reports that if the command needs it
 }
 
-// Do is [apiclient.Client.Do], repeated while the leaders of a cluster change. It is for requests that do no harm if they are served twice.
+// Do is [apiclient.Client.Do] with retries during leader changes. The request must be idempotent.
 func (u *UseCases) Do(ctx context.Context, method, path string, in, out any) error {
 	u.requests++
 	var first error
@@ -167,7 +167,7 @@ func (u *UseCases) Shard(of string) (string, error) {
 	return u.brokers[0].Name, nil
 }
 
-// ProblemCode is the stable name of an error of the API, and empty for other errors.
+// ProblemCode returns the stable code of an API error, or "" for other errors.
 func ProblemCode(err error) string {
 	if p, ok := errors.AsType[*problem.Problem](err); ok {
 		return p.Code

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// Warn prints each text that is not empty as a warning, in the way of [Done].
+// Warn prints each non-empty text as a warning on stderr, like [Done].
 func Warn(cmd *cobra.Command, texts ...string) {
 	for _, text := range texts {
 		if text != "" {
@@ -18,7 +18,7 @@ func Warn(cmd *cobra.Command, texts ...string) {
 	}
 }
 
-// GroupOrNone reads a group for the sake of warnings and notes. The result is empty if u is nil, or the caller may not view the group.
+// GroupOrNone reads a group in order to print warnings about it. The result is empty if u is nil, or the caller may not view the group.
 func (u *UseCases) GroupOrNone(ctx context.Context, name string) (g manage.Group) {
 	if u != nil {
 		_ = u.Do(ctx, http.MethodGet, Path("groups", name), nil, &g) // the command's own requests report a server that fails

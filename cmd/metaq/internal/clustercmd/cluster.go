@@ -6,7 +6,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
-// New returns `metaq cluster`.
+// New returns the command `metaq cluster`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use:     "cluster",

@@ -33,7 +33,7 @@ type clusterClient interface {
 	RecoverShard(ctx context.Context, from string, dryRun bool) (string, error)
 }
 
-// operatorFlags are those of every command that talks to a node of a cluster.
+// operatorFlags are the flags of every command that calls a node of a cluster.
 type operatorFlags struct {
 	*cli.API
 	secretFile, shard string
@@ -131,7 +131,7 @@ func explainSecret(ctx context.Context, address, secret string) error {
 	return handshake.ErrSecret
 }
 
-// change is run for a change, with its outcome on standard error.
+// change calls run for a command that changes the cluster, and prints the outcome on standard error.
 func (f *operatorFlags) change(cmd *cobra.Command, fn func(context.Context, clusterClient) (string, error)) error {
 	return f.run(cmd, func(ctx context.Context, o clusterClient, _ health.Status) error {
 		outcome, err := fn(ctx, o)

@@ -21,12 +21,12 @@ func newRejoin() *cobra.Command {
 		if err := cli.Confirm(cmd, *yes, "set the replicas and votes of this node aside"); err != nil {
 			return err
 		}
-		aside, err := server.Rejoin(args[0])
+		quarantineDir, err := server.Rejoin(args[0])
 		if err != nil {
 			return err
 		}
-		if aside != "" {
-			cli.Done(cmd, "the old replicas are in %s. After a takeover, run `metaq cluster salvage` on that folder before you delete it", aside)
+		if quarantineDir != "" {
+			cli.Done(cmd, "the old replicas are in %s. After a takeover, run `metaq cluster salvage` on that folder before you delete it", quarantineDir)
 		}
 		cli.Done(cmd, "start the node as before: it joins its cluster as a new member")
 		return nil

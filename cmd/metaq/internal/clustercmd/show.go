@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
-// shownBroker is a broker and how it is.
+// shownBroker is a broker with its status, as the command prints it.
 type shownBroker struct {
 	admin.Broker
 	Runtime map[string]string `json:"runtime,omitempty"` // by RocketMQ's names

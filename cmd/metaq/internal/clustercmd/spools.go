@@ -23,7 +23,7 @@ func newSpools() *cobra.Command {
 			return err
 		}
 		g := cli.Grid{Header: []any{"BEGAN", "ENDED", "NODES", "KEPT", "DELIVERED", "REFUSED", "LOST", "WAITING"}}
-		var notes []string
+		var remarks []string
 		for _, p := range r.Partitions {
 			began, ended := cli.Moment(p.Began.UnixMilli()), cli.Time{}
 			if !p.Ended.IsZero() {
@@ -31,22 +31,22 @@ func newSpools() *cobra.Command {
 			}
 			g.Add(began, ended, strings.Join(p.Nodes, ","), p.Kept, p.Delivered, p.Refused, p.Lost, p.Waiting)
 			if p.Refused > 0 {
-				notes = append(notes, "refused after "+began.String()+", and now in the topic "+spooled.RefusedTopic+": "+strings.Join(p.Refusals(), "; ")+
+				remarks = append(remarks, "refused after "+began.String()+", and now in the topic "+spooled.RefusedTopic+": "+strings.Join(p.Refusals(), "; ")+
 					". Remove the cause, and run `metaq dead-letter resend --group "+letters.SpoolGroup+" --from earliest`")
 			}
 		}
 		for _, d := range r.Discarded {
-			notes = append(notes, d.Node+" was removed with its spool on "+cli.Moment(d.Time.UnixMilli()).String()+": messages may be lost, unless `metaq cluster salvage` has read its data folder")
+			remarks = append(remarks, d.Node+" was removed with its spool on "+cli.Moment(d.Time.UnixMilli()).String()+": messages may be lost, unless `metaq cluster salvage` has read its data folder")
 		}
 		if len(r.Unreported) > 0 {
-			notes = append(notes, "these nodes have not reported, and may have more messages: "+strings.Join(r.Unreported, ", "))
+			remarks = append(remarks, "these nodes have not reported, and may have more messages: "+strings.Join(r.Unreported, ", "))
 		}
 		if len(r.Missing) > 0 {
-			notes = append(notes, "no leader has answered for these shards, so what they have received is not counted: "+strings.Join(r.Missing, ", "))
+			remarks = append(remarks, "no leader has answered for these shards, so what they have received is not counted: "+strings.Join(r.Missing, ", "))
 		}
 		err := cli.Print(cmd, c.Format, r, g)
-		for _, note := range notes {
-			cmd.PrintErrln(note)
+		for _, remark := range remarks {
+			cmd.PrintErrln(remark)
 		}
 		return err
 	})

@@ -70,7 +70,7 @@ func nodeGrid(nodes []*nodeSummary) cli.Grid {
 	return g
 }
 
-// printOverview says how a large cluster is, and names the shards that are worst off.
+// printOverview prints a summary of a large cluster, and lists the least healthy shards.
 func printOverview(cmd *cobra.Command, status health.Status, nodes []*nodeSummary) {
 	out := cmd.OutOrStdout()
 	troubled := slices.DeleteFunc(slices.Clone(status.Shards), func(s health.ShardStatus) bool { return troubleOf(s) == "" })

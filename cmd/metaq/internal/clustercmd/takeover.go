@@ -73,7 +73,7 @@ func awaitTakeover(ctx context.Context, cmd *cobra.Command, o clusterClient, bef
 	return fmt.Errorf("the takeover has begun and goes on, but the time is up: %s. See `metaq cluster status`", state)
 }
 
-// awaitsLeader says whether a shard that a survivor had has no leader yet.
+// awaitsLeader reports whether a shard that a survivor had has no leader yet.
 func awaitsLeader(forks []takeover.Fork) func(health.ShardStatus) bool {
 	return func(s health.ShardStatus) bool {
 		return s.Leader == "" && slices.ContainsFunc(forks, func(f takeover.Fork) bool { return f.Shard == s.Name })

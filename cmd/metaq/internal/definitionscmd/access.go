@@ -201,7 +201,7 @@ func normalized(rules []access.Rule) (list []access.Rule, err error) {
 	return list, nil
 }
 
-// sameSubject says whether one rule replaces the other.
+// sameSubject reports whether one rule replaces the other.
 func sameSubject(a, b access.Rule) bool {
 	return a.Policy == b.Policy && a.StoredResource() == b.StoredResource()
 }

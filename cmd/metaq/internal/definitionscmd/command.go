@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 )
 
-// New makes `metaq definitions`.
+// New returns the command `metaq definitions`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "definitions", Short: "Keep topics, groups and rules in a file",
@@ -125,7 +125,7 @@ func printChanges(c cli.Call, changes []definitions.Change) error {
 	return cli.Print(c.Cmd, c.Format, changes, g)
 }
 
-// shownName returns the name of what a change is about, as people know it.
+// shownName returns the display name of the resource that a change affects.
 func shownName(c definitions.Change) string {
 	switch c.Kind {
 	case "application":

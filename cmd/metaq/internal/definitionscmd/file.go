@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 )
 
-// file is what is exported and imported.
+// file is the content of a definitions file.
 type file struct {
 	definitions.Set
 	Access       []account     `json:"access,omitempty"`
@@ -33,7 +33,7 @@ const maxValues = 1 << 21
 // metadataKey finds what only RocketMQ's files have.
 var metadataKey = regexp.MustCompile(`(?i)[{,]\s*["']?(topicConfigTable|subscriptionGroupTable)["']?\s*:`)
 
-// readFile reads a file of either product.
+// readFile reads a definitions file of MetaQ or RocketMQ.
 func readFile(ctx context.Context, c cli.Call, name string) (f file, err error) {
 	text, err := readText(c.Cmd, name)
 	switch {

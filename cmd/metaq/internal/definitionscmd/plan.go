@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// state is what a server has.
+// state is the current definitions of a server.
 type state struct {
 	set          definitions.Set
 	users        map[string]access.User
@@ -63,7 +63,7 @@ type step struct {
 	do   func(context.Context) error
 }
 
-// makePlan changes nothing. Its steps are in an order in which each finds what it refers to.
+// makePlan computes a plan without changing the server. Each step comes after the steps that it depends on.
 func makePlan(ctx context.Context, api apiclient.Doer, f *file) (*plan, error) {
 	f.Set = f.Stored()
 	var checked manage.Page[definitions.Change]

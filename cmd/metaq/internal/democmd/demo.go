@@ -21,7 +21,7 @@ import (
 
 const startTime = 2 * time.Minute
 
-// New makes the command.
+// New returns the command `metaq demo`.
 func New() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "demo", Short: "Run three nodes with a small shop's traffic, to look around",
@@ -90,7 +90,8 @@ func run(ctx context.Context, cmd *cobra.Command, folder string, front net.Liste
 	return obey(ctx, cmd, nodes, "http://"+address+"/console/nodes")
 }
 
-// obey kills and starts nodes until the user ends the demo. The end of the input does not end it, so it can run in the background.
+// obey kills and starts nodes as the user commands, until the user ends the demo. End of input is ignored, so the demo can run in the
+// background.
 func obey(ctx context.Context, cmd *cobra.Command, nodes localcluster.Cluster, nodesPage string) error {
 	lines, out := make(chan string), cmd.OutOrStdout()
 	go func() { // a read cannot be interrupted; it ends with the process

@@ -22,7 +22,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// New makes the command.
+// New returns the command `metaq export`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "export", Short: "Copy a topic into files for offline analysis",

@@ -1,3 +1,3 @@
-// Package fallback carries out changes of topics and groups with RocketMQ's own requests, for servers that have no use cases for the commands:
-// Apache RocketMQ, older releases, and independent brokers behind one name server.
+// Package fallback changes topics and groups with RocketMQ's own requests. The commands use it for servers that lack MetaQ's administration
+// API: Apache RocketMQ, older MetaQ releases, and independent brokers that share a name server.
 package fallback

@@ -19,9 +19,9 @@ const (
 
 const progressPeriod = 200 * time.Millisecond
 
-// Options say what is sent, and where.
+// Options describe the messages to send and their destination.
 type Options struct {
-	Queues   []admin.Queue  // get the requests in turn
+	Queues   []admin.Queue  // get the requests in round-robin order
 	Message  admin.Outgoing // all but the body
 	Batch    int            // messages in a request
 	InFlight int            // pending requests; 0: MaxInFlight

@@ -17,7 +17,7 @@ import (
 // usualLimit is RocketMQ's limit of a body, for a server that does not tell its own.
 const usualLimit = 4 << 20
 
-// fit sends a body that is too large for the servers in pieces, as the Go client's option LargeBodies does, and puts a reference in its place.
+// fit sends an oversized body in pieces, as the Go client's option LargeBodies does, and replaces the body with a reference.
 func (r *Replay) fit(ctx context.Context, m *admin.Outgoing) error {
 	if len(m.Body) <= largebody.PieceSize || len(m.Body) > compress.MaxSize {
 		return nil

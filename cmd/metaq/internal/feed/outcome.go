@@ -49,7 +49,7 @@ func (o *outcome) stop(number int, cause error) {
 	}
 }
 
-// err says what a user needs to go on without a gap or a duplicate.
+// err returns an error that tells the user how to resume without a gap or a duplicate.
 func (o *outcome) err() error {
 	if o.cause == nil {
 		return nil

@@ -23,7 +23,7 @@ import (
 // maxFileBytes is four times the largest file of an export.
 const maxFileBytes = 16 << 30
 
-// Replay is the rows of Parquet files, in the order of the files' names.
+// Replay is a [Source] that reads the rows of Parquet files, in the order of the file names.
 type Replay struct {
 	Client    *admin.Client
 	Queues    []admin.Queue // those of Options
@@ -31,13 +31,13 @@ type Replay struct {
 	Skip      int           // rows
 	Warn      func(text string)
 
-	place   objectstore.Place
-	files   []objectstore.File // not begun
-	file    objectstore.File
-	content objectstore.Content // of file; nil between files
-	reader  *table.Reader       // of content
-	row     int                 // the number of the last one, counted over all files
-	limit   int                 // of a body at the servers; 0: not asked yet
+	location objectstore.Place
+	files    []objectstore.File // not begun
+	file     objectstore.File
+	content  objectstore.Content // of file; nil between files
+	reader   *table.Reader       // of content
+	row      int                 // the number of the last one, counted over all files
+	limit    int                 // of a body at the servers; 0: not asked yet
 }
 
 // Open lists the files at an address, which is one file, a folder or a prefix of a bucket.
@@ -74,11 +74,11 @@ func (r *Replay) list(ctx context.Context, address string) (err error) {
 	} else if !info.IsDir() {
 		dir, name = filepath.Dir(address), filepath.Base(address)
 	}
-	if r.place, err = objectstore.Open(dir, objectstore.Private, os.Getenv); err != nil || name != "" {
+	if r.location, err = objectstore.Open(dir, objectstore.Private, os.Getenv); err != nil || name != "" {
 		r.files = []objectstore.File{{Name: name}}
 		return err
 	}
-	for f, err := range r.place.Walk(ctx) {
+	for f, err := range r.location.Walk(ctx) {
 		switch {
 		case err != nil:
 			return err
@@ -90,7 +90,7 @@ func (r *Replay) list(ctx context.Context, address string) (err error) {
 		}
 	}
 	if len(r.files) == 0 {
-		return fmt.Errorf("%s has no .parquet file", r.place)
+		return fmt.Errorf("%s has no .parquet file", r.location)
 	}
 	slices.SortFunc(r.files, func(a, b objectstore.File) int { return strings.Compare(a.Name, b.Name) })
 	return nil
@@ -131,7 +131,7 @@ func (r *Replay) openNext(ctx context.Context, s *Source) error {
 		return io.EOF
 	}
 	r.file, r.files = r.files[0], r.files[1:]
-	content, size, err := r.place.Open(ctx, r.file.Name, maxFileBytes)
+	content, size, err := r.location.Open(ctx, r.file.Name, maxFileBytes)
 	if err != nil {
 		return err
 	}

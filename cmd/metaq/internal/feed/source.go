@@ -17,7 +17,7 @@ import (
 // MaxBody bounds the bytes of a body or a batch that are read. It is far above what any server takes, so that the server's refusal names its own limit.
 const MaxBody = 64 << 20
 
-// Source gives the bodies to send.
+// Source provides the message bodies to send.
 type Source struct {
 	unit  string // what has a number in errors: "line", "row" or "message"
 	first int    // the first number, unless that is 1
@@ -37,7 +37,7 @@ type item struct {
 	queue   int             // of message: its index in Options.Queues
 }
 
-// Body gives one body several times.
+// Body returns a Source that repeats one body.
 func Body(body []byte, count int) *Source {
 	number := 0
 	return &Source{unit: "message", next: func() (item, error) {
@@ -48,7 +48,7 @@ func Body(body []byte, count int) *Source {
 	}}
 }
 
-// Lines gives each line of a text several times, without its end. It skips empty lines, but counts them.
+// Lines returns a Source that repeats each line of a text, without its line ending. Empty lines are skipped, but counted.
 func Lines(text io.Reader, count int) *Source {
 	s := &Source{unit: "line"}
 	if f, ok := text.(*os.File); ok {

@@ -1,5 +1,5 @@
-// Package guess names the right form of a command line that a newcomer has guessed. It never runs one.
+// Package guess suggests the correct command line when a user types one that metaq does not know. It never runs the suggestion.
 //
-// words.go has the words of other tools: Kafka's, mqadmin, kcat, nats, kubectl, docker and rabbitmqctl. search.go finds the commands that the
-// words of a line stand for in the whole tree, and rewrite.go carries the flags and arguments over to such a command.
+// words.go lists the vocabulary of other tools: Kafka's scripts, mqadmin, kcat, nats, kubectl, docker and rabbitmqctl. search.go searches
+// the command tree for commands that match the typed words, and rewrite.go converts the flags and arguments for such a command.
 package guess

@@ -14,7 +14,7 @@ import (
 // maxOthers bounds the commands that a hint names besides the most likely one.
 const maxOthers = 3
 
-// Explain adds the right form to the error about a command line.
+// Explain adds the correct usage to the error about a command line.
 func Explain(root *cobra.Command, args []string, err error) error {
 	found, _, _ := root.Find(args)
 	l := parse(found, args)

@@ -13,13 +13,13 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admin"
 )
 
-// rewritten is a line in the form of a command.
+// rewritten is a guessed command line, converted to the syntax of a real command.
 type rewritten struct {
 	cmd         *cobra.Command
 	args, flags []string
 	program     []string
 	remarks     []string
-	lost        int // flags and arguments that the command has no place for
+	lost        int // flags and arguments that the command does not accept
 	lacking     int // arguments that the line does not give
 }
 
@@ -90,17 +90,17 @@ func (r *rewritten) has(name string) bool { return slices.Contains(r.flags, "--"
 
 func (r *rewritten) addArguments(words []string) {
 	placeholders := cli.Placeholders(r.cmd)
-	room := len(placeholders)
+	maxArgs := len(placeholders)
 	switch {
 	case strings.Contains(r.cmd.Use, "[-- "), strings.Contains(r.cmd.Use, "[ID") && len(words) > 0 && !looksLikeID(words[0]):
-		room = 0
+		maxArgs = 0
 	case strings.Contains(r.cmd.Use, "NAME=VALUE"):
 		words = assignments(words)
-		room = len(words)
+		maxArgs = len(words)
 	case strings.Contains(r.cmd.Use, "…"), strings.Contains(r.cmd.Use, "..."):
-		room = len(words)
+		maxArgs = len(words)
 	}
-	r.args = slices.Clone(words[:min(room, len(words))])
+	r.args = slices.Clone(words[:min(maxArgs, len(words))])
 	free := slices.DeleteFunc(slices.Clone(argumentFlags), func(name string) bool {
 		f := lookup(r.cmd, name)
 		return f == nil || r.has(name) || f.Value.Type() == "stringSlice" || pathOf(r.cmd)[0] == "group" // a name after "group" is no topic
@@ -119,7 +119,7 @@ func (r *rewritten) addArguments(words []string) {
 			continue
 		}
 		if free[0] == "to" {
-			word = cmp.Or(placeWords[word], word)
+			word = cmp.Or(positionWords[word], word)
 		}
 		flags, free = append(flags, "--"+free[0], word), free[1:]
 	}
@@ -151,7 +151,7 @@ func fits(f *pflag.Flag, value string) bool {
 	switch f.Name {
 	case "server":
 		_, invalid := cli.ParseAddresses(value, cli.DefaultPort)
-		return err != nil && invalid == nil && placeWords[value] == "" && !strings.Contains(value, "=") // other tools have -s for a time, and -H for a header
+		return err != nil && invalid == nil && positionWords[value] == "" && !strings.Contains(value, "=") // other tools have -s for a time, and -H for a header
 	case "output":
 		return value == string(cli.FormatJSON) || value == string(cli.FormatTable)
 	case "property", "attribute":
@@ -223,8 +223,8 @@ func (r *rewritten) try(form string, f flag) bool {
 	switch {
 	case name == "server" && strings.HasSuffix(value, ":9092"): // commands do not use Kafka's port
 		value = strings.TrimSuffix(value, "9092") + cli.DefaultPort
-	case (name == "from" || name == "to") && placeWords[value] != "":
-		value = placeWords[value]
+	case (name == "from" || name == "to") && positionWords[value] != "":
+		value = positionWords[value]
 	case name == "attribute" && strings.HasPrefix(value, "retention.ms="):
 		value = strings.Replace(value, ".ms=", ".time=", 1) + "ms"
 	case name == "property" && !strings.Contains(value, "="):
@@ -269,7 +269,7 @@ func (r *rewritten) remarkOn(f flag) string {
 	return f.typed + " is left out"
 }
 
-// String is the line, quoted for a shell.
+// String returns the command line, quoted for a shell.
 func (r rewritten) String() string {
 	words := []string{r.cmd.CommandPath()}
 	for _, word := range slices.Concat(r.args, r.flags, r.program) {

@@ -145,8 +145,8 @@ password pass: % is not needed: metaq login asks for the password and metaq acce
 if-not-exists if-exists: metaq definitions import creates what is missing and may be repeated
 `)
 
-// placeWords maps other tools' names for the ends of a queue to ours.
-var placeWords = table(`
+// positionWords maps other tools' names for the start and end of a queue to MetaQ's names.
+var positionWords = table(`
 beginning begin start first oldest smallest: earliest
 end now last newest largest: latest
 `)

@@ -40,7 +40,7 @@ func newCheck() *cobra.Command {
 			if err := cli.Print(cmd, *output, plan, g); err != nil {
 				return err
 			}
-			printNotes(cmd, plan.Notes)
+			printRemarks(cmd, plan.Notes)
 			cli.Done(cmd, "a replica of all takes up to %s; the copy takes about %v", importer.Size(plan.Bytes), time.Duration(plan.Seconds)*time.Second)
 			return plan.Err()
 		})
@@ -48,9 +48,9 @@ func newCheck() *cobra.Command {
 	return cmd
 }
 
-func printNotes(cmd *cobra.Command, notes []string) {
-	for _, note := range notes {
-		cli.Done(cmd, "note: %s", note)
+func printRemarks(cmd *cobra.Command, remarks []string) {
+	for _, remark := range remarks {
+		cli.Done(cmd, "note: %s", remark)
 	}
 }
 
@@ -72,7 +72,7 @@ func newFollow() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			printNotes(cmd, plan.Notes)
+			printRemarks(cmd, plan.Notes)
 			if plan.Err() != nil {
 				return plan.Err()
 			}

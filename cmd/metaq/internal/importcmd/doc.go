@@ -1,3 +1,3 @@
-// Package importcmd has the commands that move a running RocketMQ into MetaQ.
-// They read flags, ask and print; the steps are those of package importer.
+// Package importcmd implements `metaq import`, which migrates a running RocketMQ cluster to MetaQ. The commands parse flags, ask for
+// confirmation and print progress; package importer does the work.
 package importcmd

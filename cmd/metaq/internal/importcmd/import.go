@@ -21,7 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/certificate"
 )
 
-// New makes `metaq import`.
+// New returns the command `metaq import`.
 func New() *cobra.Command {
 	const example = "  metaq import rocketmq check --from old-ns:9876\n  metaq import rocketmq follow --from old-ns:9876\n" +
 		"  metaq import rocketmq switch --from old-ns:9876 --broker broker-a"
@@ -43,7 +43,7 @@ const requestTime = 2 * time.Minute
 // sourceTime bounds a request to the source.
 const sourceTime = 30 * time.Second
 
-// flags name the two sides.
+// flags identify the source and the target of an import.
 type flags struct {
 	*cli.API
 	from, accessKey, secretFile, caFile string
@@ -63,7 +63,7 @@ func addFlags(cmd *cobra.Command) *flags {
 	return f
 }
 
-// addCopyFlags adds what check and follow have besides.
+// addCopyFlags adds the extra flags of the commands check and follow.
 func (f *flags) addCopyFlags(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.without, "without", nil, "leave these `TOPICS` behind")
 	cli.SizeVar(cmd.Flags(), &f.rate, "rate", 64<<20, "bytes a second that are read from each broker; 0: no limit")

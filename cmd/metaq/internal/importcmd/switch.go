@@ -42,7 +42,7 @@ func newSwitch() *cobra.Command {
 			}
 			s.Settle, s.Quiet = settle, quiet
 			if s.State.Phase != importing.Moved {
-				printNotes(cmd, s.Notes)
+				printRemarks(cmd, s.Notes)
 				cli.PrintStatement(cmd, describe(s))
 				if *dryRun {
 					cli.Done(cmd, "nothing was changed")

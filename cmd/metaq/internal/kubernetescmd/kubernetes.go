@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/tools/kubernetes"
 )
 
-// New makes the command.
+// New returns the command `metaq kubernetes`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "kubernetes", Short: "Run the helpers of the Helm chart",

@@ -55,9 +55,9 @@ func (c *choice) parse(ids []string) (err error) {
 	if slices.Contains(ids, "") {
 		return cli.Usagef("an id is empty")
 	}
-	for _, place := range []*string{&c.From, &c.Until} {
-		if *place != "" && err == nil {
-			*place, err = cli.PlaceText(*place, time.Now())
+	for _, position := range []*string{&c.From, &c.Until} {
+		if *position != "" && err == nil {
+			*position, err = cli.PlaceText(*position, time.Now())
 		}
 	}
 	return err

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 )
 
-// New makes `metaq dead-letter`.
+// New returns the command `metaq dead-letter`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use:     "dead-letter",

@@ -1,3 +1,3 @@
-// Package lettercmd has the commands for dead letters: list, resend and dismiss. They call the server's use cases.
-// With a server that keeps no states of dead letters, resend sends them one by one, and the other commands fail.
+// Package lettercmd implements the commands for dead letters: list, resend and dismiss. The commands call the server's administration API.
+// If a server does not track the states of dead letters, resend sends the letters one by one, and the other commands fail.
 package lettercmd

@@ -50,10 +50,10 @@ func newList() *cobra.Command {
 	return cmd
 }
 
-// oneMore is how many items show whether a list exceeds a limit.
+// oneMore returns how many items to request in order to detect that a list exceeds a limit.
 func oneMore(limit int) int { return limit + min(limit, 1) }
 
-// first cuts a list at a limit, and says so.
+// first truncates a list at a limit, and tells the user about the truncation.
 func first[T any](cmd *cobra.Command, list []T, limit int) []T {
 	if limit == 0 || len(list) <= limit {
 		return list

@@ -48,7 +48,7 @@ func brief(m admin.Message) admin.Message {
 	return m
 }
 
-// pullLetters finds those of a group by their ids, or without ids all from a place on.
+// pullLetters finds a group's dead letters by their IDs or, without IDs, all dead letters from a start position on.
 func pullLetters(ctx context.Context, c *admin.Client, group string, ids []string, from admin.Place) (list []admin.Message, _ error) {
 	topic := message.DLQTopic(group)
 	route, err := c.Route(ctx, topic)

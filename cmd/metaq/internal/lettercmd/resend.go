@@ -52,7 +52,7 @@ type resend struct {
 	rate        int
 }
 
-// NewResend makes the command resend of a parent command.
+// NewResend returns the subcommand resend for a parent command.
 func NewResend(parent string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resend [ID…]",

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 )
 
-// NewBreaker makes `metaq breaker`.
+// NewBreaker returns the command `metaq breaker`.
 func NewBreaker() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "breaker", Short: "See whose deliveries fail, and hold or resume the delivery to a group",
@@ -92,7 +92,7 @@ func newBreakerOpen() *cobra.Command {
 			return err
 		}
 		var b limiting.GroupBreaker
-		_ = c.Do(ctx, http.MethodGet, path, nil, &b) // a key may have the right to hold a group, and not to view it
+		_ = c.Do(ctx, http.MethodGet, path, nil, &b) // a key may have permission to block a group, but not to view it
 		cli.Warn(cmd, b.Caveats.Hold)
 		return nil
 	})

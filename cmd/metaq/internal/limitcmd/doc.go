@@ -1,2 +1,3 @@
-// Package limitcmd is `metaq limit` and `metaq breaker`: they set rate limits, show who is slowed or held, and steer degradation and breakers.
+// Package limitcmd implements `metaq limit` and `metaq breaker`. The commands set rate limits, show which clients are delayed or blocked,
+// and control degradation levels and circuit breakers.
 package limitcmd

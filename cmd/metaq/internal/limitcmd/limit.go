@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 )
 
-// New makes `metaq limit`.
+// New returns the command `metaq limit`.
 func New() *cobra.Command {
 	cmd := cli.Parent(&cobra.Command{
 		Use: "limit", Short: "Limit the rates of topics, groups and users, and see who is slowed",

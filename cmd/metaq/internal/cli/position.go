@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 )
 
-// PlaceText reads a place in queues (earliest, latest, an offset, or a time), and writes it as the API takes it.
+// PlaceText parses a queue position (earliest, latest, an offset or a time), and returns it in the text form of the API.
 func PlaceText(text string, now time.Time) (string, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); text == "earliest" || text == "latest" || err == nil && n >= 0 && n < 1e11 {
 		return text, nil
@@ -24,13 +24,13 @@ func PlaceText(text string, now time.Time) (string, error) {
 	return time.UnixMilli(min(max(ms, 0), lastMoment)).UTC().Format(time.RFC3339Nano), nil
 }
 
-// ParsePlace is PlaceText for client/admin.
+// ParsePlace parses a queue position (earliest, latest, an offset or a time) for package admin.
 func ParsePlace(text string, now time.Time) (admin.Place, error) {
 	text, err := PlaceText(text, now)
 	return Place(text), err
 }
 
-// Place converts a place in the API's form: earliest, latest, an offset, or an RFC 3339 time.
+// Place converts a queue position from the API's text form (earliest, latest, an offset or an RFC 3339 time) for package admin.
 func Place(text string) admin.Place {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return admin.AtOffset(n)
