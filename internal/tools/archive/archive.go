@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// The names in a place.
+// The names of the files in a backup location.
 const (
 	manifestsDir   = "backups"
 	objectsDir     = "objects"
@@ -42,7 +42,7 @@ var (
 	})
 )
 
-// Archive is the backups in a place.
+// Archive is the set of backups in one location, such as a folder or a bucket.
 type Archive struct {
 	Place objectstore.Place
 	// Progress is told how many bytes of how many are done, by any goroutine. It may be nil.
@@ -73,7 +73,7 @@ func (a *Archive) IDs(ctx context.Context) (ids []string, err error) {
 	return ids, err
 }
 
-// objectSizes lists the objects in the place, by name.
+// objectSizes returns the sizes of the objects in the backup location, by name.
 func (a *Archive) objectSizes(ctx context.Context) (map[string]int64, error) {
 	files, err := a.Place.List(ctx, objectsDir)
 	sizes := map[string]int64{}
@@ -83,7 +83,7 @@ func (a *Archive) objectSizes(ctx context.Context) (map[string]int64, error) {
 	return sizes, err
 }
 
-// someIDs is IDs for a caller that needs one at least.
+// someIDs is like IDs, but fails if there is no backup.
 func (a *Archive) someIDs(ctx context.Context) ([]string, error) {
 	ids, err := a.IDs(ctx)
 	if err != nil || len(ids) > 0 {
@@ -125,7 +125,7 @@ func damagedIfLarge(name string, err error) error {
 	return err
 }
 
-// Unfinished is what an interrupted backup has copied; nil if there is none that can be read.
+// Unfinished returns the manifest of an interrupted backup, or nil if there is no readable one.
 func (a *Archive) Unfinished(ctx context.Context) *Manifest {
 	b, err := a.Place.Get(ctx, unfinishedName, maxManifestBytes)
 	if err != nil {

@@ -25,14 +25,14 @@ const (
 type Created struct {
 	*Manifest
 	Copied   int64 // bytes that were read from the server
-	Uploaded int64 // bytes that were added to the place
+	Uploaded int64 // bytes that were added to the backup location
 }
 
 // creation is a backup that is being made.
 type creation struct {
 	*Archive
 	server *Server
-	// earliest is just after the newest backup in the place. IDs are times, and they have to rise even if a clock was ahead at that backup.
+	// earliest is just after the newest existing backup. IDs are times, and must increase even if a clock was ahead at that backup.
 	earliest time.Time
 	cutTime  time.Time // by the leaders' clocks
 
@@ -42,7 +42,8 @@ type creation struct {
 	saveAt  int64 // of Copied
 }
 
-// Create makes a backup. It copies only what neither a complete nor an interrupted backup has left in the place. With an error, only the counts are valid.
+// Create makes a backup. It copies only the data that no complete or interrupted backup has stored in the location. After an error, only
+// the counts of the result are valid.
 func (a *Archive) Create(ctx context.Context, server *Server) (Created, error) {
 	c := &creation{Archive: a, server: server}
 	cut, err := server.cut(ctx)
@@ -68,7 +69,7 @@ func (a *Archive) Create(ctx context.Context, server *Server) (Created, error) {
 	}
 }
 
-// inherit begins the manifest with what the place has of the cluster's present history.
+// inherit initializes the manifest with the stored data that belongs to the cluster's current history.
 func (c *creation) inherit(ctx context.Context, cut backup.Cut) error {
 	last, err := c.newest(ctx)
 	if err != nil {
@@ -142,7 +143,8 @@ func (c *creation) eachShard(ctx context.Context, f func(ctx context.Context, i 
 	return g.Wait()
 }
 
-// reconcile drops what the place has lost, and what the shard no longer has: a recovery, a restore or a power cut may have changed its history.
+// reconcile drops the parts that the backup location has lost, or that the shard no longer has. A recovery, a restore or a power cut may
+// have changed the shard's history.
 func (c *creation) reconcile(ctx context.Context, _ int, s *Shard) error {
 	lost := func(o Object) bool { return c.stored[o.name()] != o.Stored }
 	if i := slices.IndexFunc(s.Log, func(p Part) bool { return lost(p.Object) }); i >= 0 {
@@ -260,7 +262,7 @@ func (c *creation) add(ctx context.Context, s *Shard, p Part) error {
 	return c.Place.Put(ctx, unfinishedName, b)
 }
 
-// put stores an object, unless the place has it.
+// put stores an object, unless the backup location already has it.
 func (c *creation) put(ctx context.Context, content []byte) (Object, error) {
 	packed := encoder().EncodeAll(content, make([]byte, 0, len(content)/2))
 	o := Object{sum(content), int64(len(content)), int64(len(packed))}

@@ -1,5 +1,6 @@
-// Package archive keeps backups in a place: it creates them as a client of the HTTP API, and lists, verifies and reads them without a server.
-// docs/formats/backups.md describes the files.
+// Package archive manages the backups in a folder or a bucket. It creates backups as a client of the HTTP API, and lists, verifies and
+// reads them without a server. docs/formats/backups.md describes the files.
 //
-// Because the command talks to both sides, a server needs no keys of a bucket, and writes no file that a caller names.
+// The command connects to both the server and the backup location. The server therefore needs no bucket credentials, and never writes to a
+// path that a caller chooses.
 package archive

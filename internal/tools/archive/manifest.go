@@ -34,7 +34,7 @@ var (
 	digest    = regexp.MustCompile(`^[0-9a-f]{64}$`)
 )
 
-// Manifest describes one backup. It names all that a restore needs, whichever backup has copied that.
+// Manifest describes one backup. It lists every object that a restore needs, including objects that earlier backups have copied.
 type Manifest struct {
 	Series  string                       `json:"series"`
 	Time    time.Time                    `json:"time"`
@@ -57,7 +57,7 @@ type Shard struct {
 	Log          []Part `json:"log"`
 }
 
-// Base is what [shard.Shard.WriteBase] has written. The zero value is that of a log which has its beginning.
+// Base is a snapshot that [shard.Shard.WriteBase] has written. The zero value means that the log is complete from its beginning.
 type Base struct {
 	Start    message.Position `json:"start"`
 	Position message.Position `json:"position"`
@@ -82,10 +82,10 @@ type Part struct {
 
 func (p Part) end() message.Position { return p.From + message.Position(p.Bytes) }
 
-// ID names the backup. IDs sort by time.
+// ID returns the name of the backup. IDs sort by time.
 func (m *Manifest) ID() string { return m.Time.UTC().Format(idLayout) }
 
-// Since is the earliest time to which the backup can be restored; zero if all logs have their beginning.
+// Since returns the earliest time to which the backup can be restored, or zero if all logs are complete from their beginning.
 func (m *Manifest) Since() (since time.Time) {
 	for _, s := range m.Shards {
 		if t := s.Bases[0].Time; t.After(since) {
@@ -95,7 +95,7 @@ func (m *Manifest) Since() (since time.Time) {
 	return since
 }
 
-// Size sums the objects, as they are read and as they are stored.
+// Size returns the total size of the objects, uncompressed and as stored.
 func (m *Manifest) Size() (bytes, stored int64) {
 	for o := range m.objects {
 		bytes, stored = bytes+o.Bytes, stored+o.Stored
@@ -123,7 +123,7 @@ func (m *Manifest) shard(name string) *Shard {
 	return nil
 }
 
-// end is where the log goes on.
+// end returns the position after the last backed-up part of the log.
 func (s *Shard) end() message.Position {
 	if n := len(s.Log); n > 0 {
 		return s.Log[n-1].end()
@@ -134,18 +134,18 @@ func (s *Shard) end() message.Position {
 	return 0
 }
 
-// continues says whether a part follows the log without a gap.
+// continues reports whether a part follows the log without a gap.
 func (s *Shard) continues(last, next Part) bool {
 	return next.First == last.Last.Index+1 &&
 		(next.From == last.end() || int64(next.From) == (int64(last.end())/s.SegmentBytes+1)*s.SegmentBytes)
 }
 
-// hasBaseFrom says whether the newest base starts at or after a position.
+// hasBaseFrom reports whether the newest base starts at or after a position.
 func (s *Shard) hasBaseFrom(start message.Position) bool {
 	return len(s.Bases) > 0 && s.Bases[len(s.Bases)-1].Start >= start
 }
 
-// covers says whether the log has all that a base needs.
+// covers reports whether the log has all that a base needs.
 func (s *Shard) covers(b Base) bool {
 	return b.Position <= s.end() && (len(s.Log) == 0 && b.Start == 0 || len(s.Log) > 0 && s.Log[0].From <= b.Start)
 }

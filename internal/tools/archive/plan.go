@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Plan is what a restore reads.
+// Plan is the backup data that a restore reads.
 type Plan struct {
 	*Manifest
 	At      time.Time // the moment that is restored
@@ -23,7 +23,7 @@ type Plan struct {
 	earlier []string // the IDs of the backups before, oldest first
 }
 
-// Plan chooses a backup: the one with an ID, else the first whole one that reaches a time, else the newest.
+// Plan chooses the backup with the given ID, else the first intact backup that covers the given time, else the newest backup.
 func (a *Archive) Plan(ctx context.Context, id string, at time.Time) (*Plan, error) {
 	ids, err := a.someIDs(ctx)
 	if err != nil {
@@ -148,7 +148,7 @@ func (p *Plan) source(m *Manifest, shard *Shard) *Source {
 	return s
 }
 
-// Base reads the base; nil if the log has its beginning.
+// Base reads the base snapshot. It returns nil if the log is complete from its beginning.
 func (s *Source) Base(ctx context.Context) io.Reader {
 	if s.base.Start == 0 {
 		return nil
@@ -189,5 +189,5 @@ func (s *Source) Frames(ctx context.Context, from message.Position, write func(p
 	return nil
 }
 
-// Place names where the backup is.
+// Place returns the location of the backup.
 func (p *Plan) Place() string { return p.archive.Place.String() }

@@ -10,7 +10,8 @@ import (
 // minUnusedAge spares the objects of a backup that another process is making.
 const minUnusedAge = time.Hour
 
-// Prune deletes the backups made before a time, but never the newest, and then the objects that no other backup needs. It returns how many backups went.
+// Prune deletes the backups made before a time, except the newest, and then the objects that no remaining backup needs. It returns the
+// number of deleted backups.
 func (a *Archive) Prune(ctx context.Context, before time.Time) (deleted int, err error) {
 	ids, err := a.IDs(ctx)
 	if err != nil {
@@ -25,9 +26,9 @@ func (a *Archive) Prune(ctx context.Context, before time.Time) (deleted int, err
 		if err != nil && i >= deleted {
 			return 0, fmt.Errorf("nothing is deleted, because it is unknown what backup %s needs: %w", id, err)
 		}
-		m.note(needed, i >= deleted)
+		m.flagObjects(needed, i >= deleted)
 	}
-	a.Unfinished(ctx).note(needed, true)
+	a.Unfinished(ctx).flagObjects(needed, true)
 	for i, id := range ids[:deleted] {
 		if err := a.Place.Delete(ctx, manifestName(id)); err != nil {
 			return i, err
@@ -44,8 +45,8 @@ func (a *Archive) Prune(ctx context.Context, before time.Time) (deleted int, err
 	return deleted, err
 }
 
-// note sets the manifest's objects in a map. The manifest may be nil.
-func (m *Manifest) note(objects map[string]bool, value bool) {
+// flagObjects sets the map entry of each of the manifest's objects to value. The manifest may be nil.
+func (m *Manifest) flagObjects(objects map[string]bool, value bool) {
 	if m != nil {
 		for o := range m.objects {
 			objects[o.name()] = value

@@ -32,7 +32,7 @@ const (
 
 var errHistory = errors.New("its history has changed during the backup, as by a recovery: run the command again")
 
-// Server is where a backup comes from.
+// Server is the client of the server that is backed up.
 type Server struct {
 	api     apiclient.Doer
 	timeout time.Duration
@@ -40,7 +40,8 @@ type Server struct {
 	reached bool // by the first request, which is made alone
 }
 
-// NewServer reads from an API at so many bytes a second; 0 is no limit. A request fails when nothing has come for the timeout, so the API needs none.
+// NewServer returns a Server that reads from an API at a limited rate in bytes per second; 0 means no limit. A request fails when no data
+// arrives for the timeout, so the API client needs no timeout of its own.
 func NewServer(api apiclient.Doer, bytesPerSecond int64, timeout time.Duration) *Server {
 	s := &Server{api: api, timeout: cmp.Or(timeout, math.MaxInt64), limit: rate.NewLimiter(rate.Inf, burstBytes)}
 	if bytesPerSecond > 0 {
@@ -49,17 +50,17 @@ func NewServer(api apiclient.Doer, bytesPerSecond int64, timeout time.Duration) 
 	return s
 }
 
-// placeError is a failure of the place in the middle of a request.
-type placeError struct{ error }
+// storageError is a failure of the backup location during a request to the server.
+type storageError struct{ error }
 
-func (e placeError) Unwrap() error { return e.error }
+func (e storageError) Unwrap() error { return e.error }
 
-// transient says whether a request may succeed when it is repeated.
+// transient reports whether a request may succeed when it is repeated.
 func transient(err error) bool {
 	if p, ok := errors.AsType[*problem.Problem](err); ok {
 		return p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests
 	}
-	return !errors.As(err, new(placeError))
+	return !errors.As(err, new(storageError))
 }
 
 // do makes a request until it is answered. read gets the body of each answer, if out is nil.
@@ -141,7 +142,7 @@ func (s *Server) base(ctx context.Context, name string, put func([]byte) (Object
 			o, err := put(piece)
 			b.Objects = append(b.Objects, o)
 			if err != nil {
-				return placeError{err}
+				return storageError{err}
 			}
 			return nil
 		}}

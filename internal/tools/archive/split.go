@@ -6,7 +6,7 @@ const (
 	boundaryBits = 19
 )
 
-// splitter cuts a stream where its content says, so that a change leaves the other pieces as they were and the place has those already.
+// splitter cuts a stream at content-defined boundaries, so that a local change leaves the other pieces identical to those already stored.
 type splitter struct {
 	emit  func(piece []byte) error // the piece is valid until it returns
 	piece []byte

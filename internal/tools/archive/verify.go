@@ -13,7 +13,7 @@ type Verdict struct {
 	Problems []string `json:"problems"`
 }
 
-// Verify reads all that some backups need, each object once; without IDs, all backups. The error is for a place that cannot be read.
+// Verify reads each object of the given backups once; without IDs, it verifies all backups. An error means that the location is unreadable.
 func (a *Archive) Verify(ctx context.Context, ids ...string) (verdicts []Verdict, err error) {
 	if len(ids) == 0 {
 		if ids, err = a.someIDs(ctx); err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// checks look at every message that a consumer gets.
+// checks validate every message that a consumer receives.
 type checks struct {
 	topic   string
 	run     uint32
@@ -29,7 +29,7 @@ func newChecks(o ConsumeOptions) checks {
 }
 
 // check looks at a message of the queue with that index and id; known tells whether a load generator made it.
-func (c *checks) check(at int, id int32, expected message.QueueOffset, r *message.Record) (m mark, known bool) {
+func (c *checks) check(at int, id int32, expected message.QueueOffset, r *message.Record) (m trailer, known bool) {
 	if r.CheckBody() != nil {
 		c.badCRC++
 	}
@@ -70,8 +70,8 @@ func (c *checks) check(at int, id int32, expected message.QueueOffset, r *messag
 	return m, true
 }
 
-// checkBody reads the mark of a body; known tells whether a load generator made it.
-func (c *checks) checkBody(body []byte) (m mark, known bool) {
+// checkBody reads the trailer of a body. known reports whether a load generator made the body.
+func (c *checks) checkBody(body []byte) (m trailer, known bool) {
 	switch err := m.parse(body); {
 	case errors.Is(err, errForeign):
 		c.foreign++
@@ -87,7 +87,7 @@ func (c *checks) checkBody(body []byte) (m mark, known bool) {
 }
 
 // checkSpread checks the number of a message whose stream may arrive at any connection.
-func (c *checks) checkSpread(m *mark) {
+func (c *checks) checkSpread(m *trailer) {
 	if c.spread.add(m) == arrivedAgain {
 		c.duplicates++
 	}
@@ -99,7 +99,7 @@ type spreadStreams struct {
 	streams map[streamID]*sequences
 }
 
-func (s *spreadStreams) add(m *mark) arrival {
+func (s *spreadStreams) add(m *trailer) arrival {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := streamID{m.run, m.stream, int(int32(m.queue))}

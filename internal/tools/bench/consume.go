@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Start is where a queue is consumed from, and what is there.
+// Start is the range of offsets that a run consumes from one queue.
 type Start struct {
 	From int64 // offset of the first message that is pulled
 	To   int64 // consumption of the queue ends there; −1: never
@@ -60,7 +60,7 @@ func (o ConsumeOptions) withDefaults() ConsumeOptions {
 	return o
 }
 
-// ends tells whether all queues have an end.
+// ends reports whether all queues have an end.
 func (o *ConsumeOptions) ends() bool {
 	for _, starts := range o.Starts {
 		for _, s := range starts {
@@ -84,7 +84,7 @@ func (o *ConsumeOptions) backlog() (n int64, whole bool) {
 	return n, whole
 }
 
-// Check tells what is wrong with the options; the target is not looked at.
+// Check validates the options, except for the target.
 func (o ConsumeOptions) Check() error {
 	o = o.withDefaults()
 	switch {
@@ -106,7 +106,7 @@ func (o ConsumeOptions) Check() error {
 	return nil
 }
 
-// ConsumeResult is what a load of pulls came to. The fields that a sound run has at zero are left out of JSON when they are.
+// ConsumeResult is the result of [Consume]. Counters of errors and anomalies are omitted from JSON when they are zero.
 type ConsumeResult struct {
 	Topic       string `json:"topic"`
 	Queues      int    `json:"queues"`
@@ -138,13 +138,13 @@ type ConsumeResult struct {
 	Broken     int              `json:"broken,omitempty"` // connections that ended early
 }
 
-// Failed tells whether anything was not as it should be.
+// Failed reports whether the run had errors or anomalies.
 func (r *ConsumeResult) Failed() bool {
 	return r.Missing > 0 || r.Duplicates > 0 || r.Damaged > 0 || r.BadCRC > 0 || r.Misrouted > 0 || r.OffsetGaps > 0 ||
 		len(r.Errors) > 0 || r.Broken > 0
 }
 
-// Consume pulls until the options or ctx end it, and checks every message. An error means that nothing came of it.
+// Consume pulls and checks messages until it reaches a limit of the options or ctx ends. An error means that there is no result.
 func Consume(ctx context.Context, o ConsumeOptions) (*ConsumeResult, error) {
 	o = o.withDefaults()
 	if err := o.Check(); err != nil {
@@ -217,7 +217,7 @@ func newConsumers(ctx context.Context, o ConsumeOptions) (consumers []receiver, 
 	return consumers, nil
 }
 
-// consumed sums up.
+// consumed combines the counts of the connections into one result.
 func consumed(o ConsumeOptions, c *course, consumers []receiver, errs []error) (*ConsumeResult, error) {
 	r := &ConsumeResult{
 		Topic: o.Target.Topic, Connections: len(consumers), Batch: o.Batch, Queues: o.Target.queues(), Pop: o.Pop || o.Target.usesGRPC(),

@@ -11,14 +11,14 @@ import (
 // Bits of a pull's sysFlag.
 const (
 	pullCommit    = 1
-	pullHold      = 2
+	pullSuspend   = 2
 	pullSubscribe = 4
 )
 
 // busyPause is how long a queue waits when the server is busy.
 const busyPause = 20 * time.Millisecond
 
-// goal is what the consumers of a run reach together.
+// goal is the message count that ends a run, shared by all its consumers.
 type goal struct {
 	wanted   atomic.Int64 // messages until the end; 0: there is no such end
 	seen     atomic.Int64
@@ -28,7 +28,7 @@ type goal struct {
 	ready    func()
 }
 
-// begun says that a connection has all its pulls under way.
+// begun records that a connection has all its pulls in flight.
 func (g *goal) begun() {
 	if g.started.Add(1) == g.starting && g.ready != nil {
 		g.ready()
@@ -129,7 +129,7 @@ func newConsumer(o ConsumeOptions, b Broker) *consumer {
 		Code: protocol.ReqPullMessage, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Encoding: o.Encoding,
 	}
 	cs.header = protocol.PullMessageRequest{
-		ConsumerGroup: []byte(o.Group), Topic: []byte(o.Target.Topic), MaxMsgNums: int32(o.Batch), SysFlag: pullHold | pullSubscribe,
+		ConsumerGroup: []byte(o.Group), Topic: []byte(o.Target.Topic), MaxMsgNums: int32(o.Batch), SysFlag: pullSuspend | pullSubscribe,
 		SuspendTimeoutMillis: o.Hold.Milliseconds(), Subscription: []byte("*"), ExpressionType: []byte("TAG"), Bname: []byte(b.Name),
 		Lo: true,
 	}
@@ -274,7 +274,7 @@ func (cs *consumer) foreignSince() (n int64) {
 	return n
 }
 
-// take takes an answer and tells how many messages it has.
+// take processes a response, and returns the number of its messages.
 func (cs *consumer) take(frame []byte, now int64) (int64, error) {
 	c := &cs.cmd
 	if err := c.Decode(frame); err != nil {
@@ -319,7 +319,7 @@ func (cs *consumer) take(frame []byte, now int64) (int64, error) {
 	return n, nil
 }
 
-// refused notes an answer that is an error.
+// refused records an error response.
 func (cs *consumer) refused(c *protocol.Command) { cs.fail(protocol.RespName(c.Code), c.Remark) }
 
 // messages checks the records of an answer.

@@ -1,23 +1,24 @@
-// Package bench loads servers by the classic protocol or gRPC and measures them: any that is compatible with RocketMQ.
+// Package bench generates load and measures any server that is compatible with RocketMQ, over the classic protocol or gRPC.
 //
-//   - [Produce] sends over some connections: in a closed loop (a message is sent when one is answered, with a window of requests
-//     under way), or by a fixed schedule, where latency counts from the moment a message was due, so that a server that stalls is
-//     charged for all that should have been sent meanwhile (no coordinated omission).
-//   - [Consume] pulls queues, or pops and acknowledges them, and checks each message: checksums, queue, offsets, and the numbers in the bodies, which show what was
-//     lost, doubled or reordered.
-//   - [E2E] does both and measures from when a message was due until a consumer had it.
+//   - [Produce] sends over several connections. In a closed loop, each response triggers the next send, with a window of requests in
+//     flight. With a fixed schedule, latency counts from the time at which a message was due, so a stalled server is charged for every send
+//     that it delayed (no coordinated omission).
+//   - [Consume] pulls messages, or pops and acknowledges them. It checks each message's checksums, queue and offset, and uses the sequence
+//     numbers in the bodies to detect loss, duplication and reordering.
+//   - [E2E] does both, and measures the time from when a message was due until a consumer received it.
 //
-// It shares the machine with what it measures, so it must cost little. Frames are copies of a template with a few digits patched
-// (template.go); of an answer two numbers are read (reply.go), and one in a thousand is decoded. One goroutine for each connection
-// reads what is there, then sends as much as was answered, in one write; it never waits for the socket to take bytes. The clock is
-// read once for a bunch of answers, and nothing is allocated for a message. With an access key each request has its own signature (signing.go).
+// The generator shares the machine with the server, so it must be cheap. Each frame is a copy of a template with a few digits patched
+// (template.go). Only two numbers of a response are read (reply.go), and one response in a thousand is fully decoded. One goroutine for
+// each connection reads the available responses, and then sends as many requests in one write; that goroutine never blocks on a write. The
+// clock is read once for each batch of responses, and nothing is allocated for a message. With an access key, each request is signed
+// separately (signing.go).
 //
-// With gRPC (grpc*.go) it uses the generated stubs, with a goroutine for each call in flight. The server chooses the queues, and consumers receive
-// and acknowledge. [ServeEcho] is the baseline for such sends.
+// With gRPC (grpc*.go), the package uses the generated stubs, with a goroutine for each call in flight. The server chooses the queues, and
+// consumers receive and acknowledge messages. [ServeEcho] is the baseline for gRPC sends.
 //
-// It finds no brokers and makes no topics: a [Target] says where the queues are (package admin knows). It takes no part in
-// rebalancing. It commits each transaction, and does not wait for delayed messages. It prints nothing.
+// The package does not discover brokers or create topics: the caller passes a [Target], which it can look up with package admin. The
+// package takes no part in rebalancing, commits every transaction, does not wait for delayed messages, and prints nothing.
 //
-// Goroutines of the classic protocol: one for each connection; a second one where there is a schedule, or while a socket does not take what is to be sent; one for the
-// progress. All have ended when a function returns.
+// Goroutines of the classic protocol: one for each connection; a second one with a schedule, or while the socket's send buffer is full; and
+// one for progress reports. All goroutines have ended when a function returns.
 package bench

@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// E2EOptions describe a run in which messages are sent and consumed at the same time. Both halves have the same topic.
+// E2EOptions describe a run that sends and consumes messages on one topic at the same time.
 type E2EOptions struct {
 	Produce ProduceOptions // with a Rate, as a rule
 	// Consume takes Target, Starts (the ends of the queues), Group, Connections, Batch, Encoding and Hold; the rest is set here.
 	Consume ConsumeOptions
 }
 
-// E2EResult is what came of it. The latency of Consume is from when a message was due until a consumer had it.
+// E2EResult is the result of [E2E]. The latency of Consume runs from a message's scheduled send time to its receipt.
 type E2EResult struct {
 	Produce *ProduceResult `json:"produce"`
 	Consume *ConsumeResult `json:"consume"`
 	Lost    int64          `json:"lost,omitempty"` // acknowledged and not received in time
 }
 
-// Failed tells whether anything was not as it should be.
+// Failed reports whether the run had errors or anomalies.
 func (r *E2EResult) Failed() bool { return r.Lost > 0 || r.Produce.Failed() || r.Consume.Failed() }
 
 // E2E consumes from the ends of the queues, sends, and waits until everything that was acknowledged has arrived.

@@ -30,7 +30,7 @@ func TestTemplateMakesSends(t *testing.T) {
 					at := len(buf)
 					s := sending{
 						opaque: opaqueBase + 7 + int32(i), born: 1795973957781, queue: 11,
-						mark: mark{run: 9, stream: 2, queue: 11, sequence: uint64(10 * i), time: 1795973957781_000_001},
+						trailer: trailer{run: 9, stream: 2, queue: 11, sequence: uint64(10 * i), time: 1795973957781_000_001},
 					}
 					buf = tm.append(buf, &s)
 					requireSend(t, buf[at:], &s, batch, size, keys)
@@ -59,7 +59,7 @@ func requireSend(t *testing.T, frame []byte, s *sending, batch, size int, keys m
 	requireKey(t, c.Ext.Value(h.Properties), keys)
 	if batch == 1 {
 		require.Equal(t, int32(protocol.ReqSendMessageV2), c.Code)
-		requireMark(t, c.Body, s.mark, size)
+		requireTrailer(t, c.Body, s.trailer, size)
 		return
 	}
 	require.Equal(t, int32(protocol.ReqSendBatchMessage), c.Code)
@@ -67,9 +67,9 @@ func requireSend(t *testing.T, frame []byte, s *sending, batch, size int, keys m
 	for i := range batch {
 		_, body, props, ok := r.Next()
 		require.True(t, ok)
-		m := s.mark
+		m := s.trailer
 		m.sequence += uint64(i)
-		requireMark(t, body, m, size)
+		requireTrailer(t, body, m, size)
 		requireKey(t, props, keys)
 	}
 	_, _, _, ok := r.Next()
@@ -88,10 +88,10 @@ func requireKey(t *testing.T, props []byte, keys map[string]bool) {
 	require.Equal(t, "true", string(wait))
 }
 
-func requireMark(t *testing.T, body []byte, want mark, size int) {
+func requireTrailer(t *testing.T, body []byte, want trailer, size int) {
 	t.Helper()
 	require.Len(t, body, size)
-	var m mark
+	var m trailer
 	require.NoError(t, m.parse(body))
 	require.Equal(t, want, m)
 	damaged := append([]byte(nil), body...)
@@ -158,16 +158,16 @@ func FuzzScanReply(f *testing.F) {
 
 func FuzzMark(f *testing.F) {
 	body, crc := filler(50)
-	body = append(body, make([]byte, markSize)...)
-	(&mark{run: 1, sequence: 2}).put(body, crc)
+	body = append(body, make([]byte, trailerSize)...)
+	(&trailer{run: 1, sequence: 2}).put(body, crc)
 	f.Add(body)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		var m mark
+		var m trailer
 		if m.parse(b) != nil {
 			return
 		}
 		again := append([]byte(nil), b...)
-		m.put(again, crc32.Checksum(b[:len(b)-markSize], castagnoli))
+		m.put(again, crc32.Checksum(b[:len(b)-trailerSize], castagnoli))
 		require.Equal(t, b, again)
 	})
 }

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 )
 
-// drainHold is the long poll of a run that ends with its queues: the least that Apache's proxy accepts.
-const drainHold = 5 * time.Second
+// drainPollTimeout is the long-poll time of a run that stops at the end of its queues. It is the minimum that Apache's proxy accepts.
+const drainPollTimeout = 5 * time.Second
 
 // A grpcConsumer is one gRPC connection that receives, with one call at a time for each broker. A message counts when it is acknowledged.
 type grpcConsumer struct {
@@ -39,7 +39,7 @@ var everything = &v2.FilterExpression{Type: v2.FilterType_TAG, Expression: "*"}
 
 func newGRPCConsumers(ctx context.Context, o ConsumeOptions) (consumers []receiver, _ error) {
 	if o.ends() {
-		o.Hold = min(o.Hold, drainHold)
+		o.Hold = min(o.Hold, drainPollTimeout)
 	}
 	topic := &v2.Resource{Name: o.Target.Topic}
 	for i := range o.Connections {

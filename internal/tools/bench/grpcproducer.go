@@ -173,7 +173,7 @@ func (p *grpcProducer) newRequest() *v2.SendMessageRequest {
 		if p.o.Transaction {
 			s.MessageType = v2.MessageType_TRANSACTION
 		}
-		body := slices.Concat(p.filler, make([]byte, markSize))
+		body := slices.Concat(p.filler, make([]byte, trailerSize))
 		r.Messages = append(r.Messages, &v2.Message{Topic: &v2.Resource{Name: p.o.Target.Topic}, SystemProperties: s, Body: body})
 	}
 	return r
@@ -184,7 +184,7 @@ func setTimestamp(t *timestamppb.Timestamp, ns int64) { t.Seconds, t.Nanos = ns/
 // send makes one call, and counts its result.
 func (p *grpcProducer) send(r *v2.SendMessageRequest, job sendJob) {
 	began := p.now()
-	m := mark{run: p.o.Run, stream: uint32(p.number), queue: anyQueue, sequence: uint64(job.frame) * uint64(p.o.Batch), time: p.wall + job.since}
+	m := trailer{run: p.o.Run, stream: uint32(p.number), queue: anyQueue, sequence: uint64(job.frame) * uint64(p.o.Batch), time: p.wall + job.since}
 	for _, message := range r.GetMessages() {
 		var counter [keyDigits]byte
 		putHex(counter[:], m.sequence)

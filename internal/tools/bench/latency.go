@@ -12,7 +12,7 @@ const (
 	latencyMax = int64(10 * time.Minute)
 )
 
-// latencies is an HDR histogram of times in nanoseconds, right to three digits.
+// latencies is an HDR histogram of times in nanoseconds, accurate to three digits.
 type latencies struct {
 	h *hdrhistogram.Histogram
 	// Answers come in bunches of one latency: they are recorded together.
@@ -21,7 +21,7 @@ type latencies struct {
 
 func newLatencies() latencies { return latencies{h: hdrhistogram.New(latencyMin, latencyMax, 3)} }
 
-// add takes a time n times.
+// add records a latency n times.
 func (l *latencies) add(ns, n int64) {
 	if ns != l.value {
 		l.settle()
@@ -37,14 +37,14 @@ func (l *latencies) settle() {
 	}
 }
 
-// merge adds those of o, which is not used any more.
+// merge adds the samples of o, which must not be used afterwards.
 func (l *latencies) merge(o *latencies) {
 	l.settle()
 	o.settle()
 	l.h.Merge(o.h)
 }
 
-// Latency is a summary of times. All but Count are microseconds.
+// Latency is a summary of latencies. All fields except Count are in microseconds.
 type Latency struct {
 	Count int64   `json:"count"`
 	Mean  float64 `json:"mean_us"`

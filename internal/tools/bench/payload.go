@@ -19,19 +19,19 @@ import (
 //	time      when the message was due, or was sent if nothing was due; nanoseconds since 1970
 //	CRC-32C   of everything before it
 const (
-	markMagic = 0x4D514231
-	markSize  = 36
-	crcSize   = 4
-	anyQueue  = 1<<32 - 1
+	trailerMagic = 0x4D514231
+	trailerSize  = 36
+	crcSize      = 4
+	anyQueue     = 1<<32 - 1
 
-	// MinSize is the smallest body: the mark alone.
-	MinSize = markSize
+	// MinSize is the size of the smallest body, which consists of the trailer alone.
+	MinSize = trailerSize
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// mark is the part of a body that tells which message it is.
-type mark struct {
+// trailer is the end of a message body, and identifies the message.
+type trailer struct {
 	run, stream, queue uint32
 	sequence           uint64
 	time               int64
@@ -43,9 +43,9 @@ var (
 	errDamaged = errors.New("body is damaged")
 )
 
-// filler makes the front of bodies of a size: letters in no order, which is neither binary nor easy to compress.
+// filler makes the padding before the trailer: random letters, so that a body is text but hard to compress.
 func filler(size int) (b []byte, crc uint32) {
-	b = make([]byte, size-markSize)
+	b = make([]byte, size-trailerSize)
 	x := uint32(2463534242)
 	for i := range b {
 		x ^= x << 13
@@ -57,24 +57,24 @@ func filler(size int) (b []byte, crc uint32) {
 }
 
 // put writes m at the end of body, whose filler has the given CRC.
-func (m *mark) put(body []byte, fillerCRC uint32) {
-	b := body[len(body)-markSize:]
-	binary.BigEndian.PutUint32(b[0:], markMagic)
+func (m *trailer) put(body []byte, fillerCRC uint32) {
+	b := body[len(body)-trailerSize:]
+	binary.BigEndian.PutUint32(b[0:], trailerMagic)
 	binary.BigEndian.PutUint32(b[4:], m.run)
 	binary.BigEndian.PutUint32(b[8:], m.stream)
 	binary.BigEndian.PutUint32(b[12:], m.queue)
 	binary.BigEndian.PutUint64(b[16:], m.sequence)
 	binary.BigEndian.PutUint64(b[24:], uint64(m.time))
-	binary.BigEndian.PutUint32(b[32:], crc32.Update(fillerCRC, castagnoli, b[:markSize-crcSize]))
+	binary.BigEndian.PutUint32(b[32:], crc32.Update(fillerCRC, castagnoli, b[:trailerSize-crcSize]))
 }
 
-// parse reads the mark of a body. Errors: errForeign, errDamaged.
-func (m *mark) parse(body []byte) error {
-	if len(body) < markSize {
+// parse reads the trailer of a body. Errors: errForeign, errDamaged.
+func (m *trailer) parse(body []byte) error {
+	if len(body) < trailerSize {
 		return errForeign
 	}
-	b := body[len(body)-markSize:]
-	if binary.BigEndian.Uint32(b) != markMagic {
+	b := body[len(body)-trailerSize:]
+	if binary.BigEndian.Uint32(b) != trailerMagic {
 		return errForeign
 	}
 	if crc32.Checksum(body[:len(body)-crcSize], castagnoli) != binary.BigEndian.Uint32(b[32:]) {

@@ -15,7 +15,7 @@ import (
 type ProduceOptions struct {
 	Target      Target
 	Group       string // producer group: "metaq-bench"
-	Connections int    // 1; they are dealt out to the brokers in turn
+	Connections int    // 1; they are assigned to the brokers round-robin
 	InFlight    int    // frames that one connection has under way: 1, or 1,024 when there is a rate
 	Batch       int    // messages in a frame: 1
 	Size        int    // bytes of a body: 100, at least MinSize
@@ -75,7 +75,7 @@ const (
 	maxMembers     = 32767
 )
 
-// Check tells what is wrong with the options; the target is not looked at.
+// Check validates the options, except for the target.
 func (o ProduceOptions) Check() error {
 	o = o.withDefaults()
 	switch {
@@ -101,7 +101,7 @@ func (o ProduceOptions) Check() error {
 	return nil
 }
 
-// ProduceResult is what a load of sends came to. The fields that a sound run has at zero are left out of JSON when they are.
+// ProduceResult is the result of [Produce]. Counters of errors and anomalies are omitted from JSON when they are zero.
 type ProduceResult struct {
 	Run         uint32  `json:"run"`
 	Topic       string  `json:"topic"`
@@ -134,12 +134,13 @@ type ProduceResult struct {
 	Broken     int              `json:"broken,omitempty"`    // connections that ended early
 }
 
-// Failed tells whether anything was not as it should be.
+// Failed reports whether the run had errors or anomalies.
 func (r *ProduceResult) Failed() bool {
 	return len(r.Errors) > 0 || r.Unanswered > 0 || r.Unsent > 0 || r.Unmatched > 0 || r.BadAcks > 0 || r.Broken > 0
 }
 
-// Produce sends until the options or ctx end it. An error means that nothing came of it; what went wrong in between is in the result.
+// Produce sends messages until it reaches a limit of the options or ctx ends. An error means that there is no result; failures during the
+// run are counted in the result.
 func Produce(ctx context.Context, o ProduceOptions) (*ProduceResult, error) {
 	o = o.withDefaults()
 	if err := o.Check(); err != nil {
@@ -200,7 +201,7 @@ func connectProducer(ctx context.Context, o ProduceOptions, number int) (sender,
 	return p, err
 }
 
-// produced sums up.
+// produced combines the counts of the connections into one result.
 func produced(o ProduceOptions, c *course, producers []sender, errs []error) (*ProduceResult, error) {
 	r := &ProduceResult{
 		Run: o.Run, Topic: o.Target.Topic, Connections: o.Connections, InFlight: o.InFlight, Batch: o.Batch, Size: o.Size,

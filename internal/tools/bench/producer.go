@@ -17,7 +17,7 @@ const (
 	useMask  = 1<<14 - 1
 )
 
-// slot is a request that may be under way.
+// slot tracks one request in flight.
 type slot struct {
 	since int64 // when it was sent, or due
 	queue int32
@@ -86,20 +86,20 @@ type producer struct {
 	link      *link
 	template  *template
 	queues    []int32
-	next      int           // index of the queue whose turn it is
+	next      int           // round-robin index of the next queue
 	sequences []uint64      // by index of the queue
-	room      chan struct{} // for the sender of a schedule: there may be room again
+	slotFreed chan struct{} // wakes the scheduled sender when a slot may be free again
 
-	mu       sync.Mutex
-	slots    []slot
-	free     []uint16
-	unsent   int // commits in ends, which count as in flight; only fill uses it
-	sentAll  bool
-	cmd      protocol.Command // for answers that are looked at closely
-	response protocol.SendMessageResponse
-	halves   protocol.Decoder // for answers to half messages
-	ending   *ending
-	ends     []byte // ends of transactions, to be written
+	mu             sync.Mutex
+	slots          []slot
+	free           []uint16
+	unsent         int // commits in ends, which count as in flight; only fill uses it
+	sentAll        bool
+	cmd            protocol.Command // for answers that are looked at closely
+	response       protocol.SendMessageResponse
+	halves         protocol.Decoder // for answers to half messages
+	commitTemplate *commitTemplate
+	ends           []byte // ends of transactions, to be written
 
 	each     func(frame []byte) error // eachAnswer; made once, so that a read does not allocate
 	answered int64                    // when the answers of this read came; 0 before the first
@@ -119,10 +119,10 @@ func newProducer(o ProduceOptions, b Broker, number int) (*producer, error) {
 		return nil, err
 	}
 	p := &producer{
-		sendCounts: newSendCounts(o, number), template: t, queues: b.Queues, sequences: make([]uint64, len(b.Queues)), room: make(chan struct{}, 1),
+		sendCounts: newSendCounts(o, number), template: t, queues: b.Queues, sequences: make([]uint64, len(b.Queues)), slotFreed: make(chan struct{}, 1),
 		slots: make([]slot, o.InFlight), free: make([]uint16, o.InFlight),
-		ending: newEnding(&o, b.Name),
-		next:   number % len(b.Queues), // connections do not begin with the same queue
+		commitTemplate: newCommitTemplate(&o, b.Name),
+		next:           number % len(b.Queues), // connections do not begin with the same queue
 	}
 	p.each = p.eachAnswer
 	for i := range p.free {
@@ -150,7 +150,7 @@ func (p *producer) close() { p.link.close() }
 // signal wakes the sender of a schedule.
 func (p *producer) signal() {
 	select {
-	case p.room <- struct{}{}:
+	case p.slotFreed <- struct{}{}:
 	default:
 	}
 }
@@ -162,7 +162,7 @@ func (p *producer) run() error {
 	return p.loop()
 }
 
-// loop sends whenever there is room and reads answers in between.
+// loop sends whenever a slot is free, and reads responses in between.
 func (p *producer) loop() error {
 	for {
 		if err := p.fill(); err != nil {
@@ -211,7 +211,7 @@ func (p *producer) fill() error {
 	}
 }
 
-// add appends a request to what is to be written. mu is held.
+// add appends a request to the write buffer. The caller holds mu.
 func (p *producer) add(now, due int64) {
 	at := p.free[len(p.free)-1]
 	p.free = p.free[:len(p.free)-1]
@@ -222,7 +222,7 @@ func (p *producer) add(now, due int64) {
 		opaque: opaqueBase + int32(at) + int32(s.use)<<slotBits,
 		born:   (p.wall + now) / int64(time.Millisecond),
 		queue:  int(queue),
-		mark: mark{
+		trailer: trailer{
 			run: p.o.Run, stream: uint32(p.number), queue: uint32(queue), sequence: p.sequences[p.next], time: p.wall + due,
 		},
 	})
@@ -264,7 +264,7 @@ func (p *producer) eachAnswer(frame []byte) error {
 	return err
 }
 
-// take takes an answer; true if it acknowledges a send. mu is held.
+// take processes a response, and reports whether it acknowledges a send. The caller holds mu.
 func (p *producer) take(frame []byte, now int64) (acked bool, err error) {
 	r, ok := scanReply(frame)
 	if !ok || r.code != protocol.RespSuccess {
@@ -303,7 +303,7 @@ func (p *producer) take(frame []byte, now int64) (acked bool, err error) {
 	return true, nil
 }
 
-// commit ends the transaction whose half message a frame acknowledges. mu is held.
+// commit ends the transaction whose half message a frame acknowledges. The caller holds mu.
 func (p *producer) commit(frame []byte, at int) {
 	s := &p.slots[at]
 	cmd, err := p.halves.Decode(frame)
@@ -311,7 +311,7 @@ func (p *producer) commit(frame []byte, at int) {
 		err = p.response.Decode(&cmd.Ext)
 	}
 	if err == nil {
-		p.ends, s.ends = p.ending.append(p.ends, opaqueBase+int32(at)+int32(s.use)<<slotBits, &p.response)
+		p.ends, s.ends = p.commitTemplate.append(p.ends, opaqueBase+int32(at)+int32(s.use)<<slotBits, &p.response)
 	}
 	if s.ends {
 		p.unsent++
@@ -322,7 +322,7 @@ func (p *producer) commit(frame []byte, at int) {
 	}
 }
 
-// examine looks whether a success says where the message went.
+// examine checks that a successful response says where the message was stored.
 func (p *producer) examine(frame []byte, queue int32) {
 	if p.cmd.Decode(frame) != nil || p.response.Decode(&p.cmd.Ext) != nil ||
 		p.response.QueueId != queue || p.response.QueueOffset < 0 || len(p.response.MsgId) == 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// A reply is what matters of an answer.
+// A reply is the fields of a response that the benchmark needs.
 type reply struct {
 	opaque int32
 	code   int32

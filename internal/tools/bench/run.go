@@ -11,13 +11,13 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Target is where a run sends to or consumes from.
+// Target is the topic and the brokers that a run sends to or consumes from.
 type Target struct {
 	Topic       string
 	Brokers     []Broker
 	TLS         *tls.Config          // nil: plain text
 	Credentials protocol.Credentials // of every request
-	Endpoints   []string             // host:port of gRPC servers, which get the connections in turn; none: the classic protocol
+	Endpoints   []string             // host:port of gRPC servers, assigned to connections round-robin; none: the classic protocol
 }
 
 // Broker is a broker that has queues of the topic.
@@ -62,7 +62,7 @@ func (t *Target) queues() (n int) {
 	return n
 }
 
-// Progress is how far a run is. Functions that get it are called about once a second, by one goroutine.
+// Progress is the counts of a run so far. Progress callbacks are called about once a second, by one goroutine.
 type Progress struct {
 	Elapsed  time.Duration
 	Messages int64   // so far
@@ -78,7 +78,7 @@ type tally struct {
 	_                       [40]byte
 }
 
-// course is what the connections of a run share.
+// course is the state that the connections of a run share.
 type course struct {
 	clock
 	begin, end int64 // the measured window; end may be moved closer by stop
@@ -86,7 +86,7 @@ type course struct {
 	tallies    []tally
 }
 
-// newCourse begins now.
+// newCourse returns the shared state of a run that starts now.
 func newCourse(connections int, warmUp, duration time.Duration) *course {
 	c := &course{clock: startClock(), tallies: make([]tally, connections)}
 	c.begin = int64(warmUp)
@@ -100,10 +100,10 @@ func newCourse(connections int, warmUp, duration time.Duration) *course {
 // noEnd is the end of a run without one.
 const noEnd = int64(1) << 62
 
-// over tells whether nothing more is to be begun.
+// over reports whether the run must start no more requests.
 func (c *course) over(now int64) bool { return now >= c.end || c.stopped.Load() }
 
-// measured tells whether something that was completed then counts.
+// measured reports whether a request that completed at the given time counts in the result.
 func (c *course) measured(now int64) bool { return now >= c.begin && now < c.end }
 
 // report calls fn about once a second until ctx ends.

@@ -79,7 +79,7 @@ func (p *producer) sendAll(stop <-chan struct{}) error {
 		}
 		if !p.addDue(now) {
 			select {
-			case <-p.room:
+			case <-p.slotFreed:
 				if p.over(p.now()) {
 					return nil
 				}
@@ -102,7 +102,7 @@ func (p *producer) sendAll(stop <-chan struct{}) error {
 	return nil
 }
 
-// addDue makes the frames that are due, as far as there is room; false when there is none.
+// addDue builds the frames that are due, while slots are free. It returns false when no slot is free.
 func (p *producer) addDue(now int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

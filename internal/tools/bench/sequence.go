@@ -12,7 +12,7 @@ type sequences struct {
 	began uint64 // the first that is expected; those below count as arrived
 }
 
-// begin makes from the first number that is expected. What is lower is ignored.
+// begin sets the first expected number to from. Lower numbers are ignored.
 func (s *sequences) begin(from uint64) {
 	s.base = from &^ 63
 	s.began, s.high, s.last = from, from, from

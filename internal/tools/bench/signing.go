@@ -42,7 +42,7 @@ func newFrameSigner(c *protocol.Credentials, frame []byte, holes ...span) *frame
 	values, body := signedValues(frame)
 	s := &frameSigner{
 		key: protocol.NewSigningKey(c.SecretKey), holes: holes, bodyAt: len(frame) - body,
-		signatureAt: behind(frame, signaturePlaceholder) - len(signaturePlaceholder),
+		signatureAt: indexAfter(frame, signaturePlaceholder) - len(signaturePlaceholder),
 	}
 	s.joined.SetBytes("values", values)
 	for _, h := range holes { // a changed first byte shows where the hole is

@@ -26,13 +26,13 @@ const (
 
 // message numbers are what differs between the messages of a template.
 type sending struct {
-	opaque int32
-	born   int64 // ms since 1970
-	queue  int
-	mark   mark // of the first message; those behind it in a batch have the next sequences
+	opaque  int32
+	born    int64 // ms since 1970
+	queue   int
+	trailer trailer // of the first message; those behind it in a batch have the next sequences
 }
 
-// A template is the frame of a send with holes where messages differ: a message costs a copy and a few digits.
+// A template is a prebuilt send frame. Each message copies the frame and patches a few digits, the "holes".
 type template struct {
 	frame     []byte
 	encoding  protocol.Encoding
@@ -71,7 +71,7 @@ func newTemplate(o templateOptions) (*template, error) {
 	keyPrefix := strings.ToUpper(hex.EncodeToString(prefix))
 	props := sendProperties(keyPrefix, &o)
 	fill, crc := filler(o.size)
-	body := append(fill, make([]byte, markSize)...)
+	body := append(fill, make([]byte, trailerSize)...)
 	t := &template{encoding: o.encoding, fillerCRC: crc, queueSize: len(fmt.Sprint(max(0, o.queues-1)))}
 
 	cmd := &protocol.Command{
@@ -108,7 +108,7 @@ func newTemplate(o templateOptions) (*template, error) {
 	return t, nil
 }
 
-// maxFrame is what servers take by default, less room for a header.
+// maxFrame is the default frame limit of servers, minus headroom for a header.
 const maxFrame = 16<<20 - 4096
 
 // sendProperties are those of every message, as the official clients set them.
@@ -132,9 +132,9 @@ func (t *template) findHoles(keyPrefix string, body int) {
 	header := t.frame[:len(t.frame)-body]
 	after := func(json, binary string) int {
 		if t.encoding == protocol.Binary {
-			return behind(header, binary)
+			return indexAfter(header, binary)
 		}
-		return behind(header, json)
+		return indexAfter(header, json)
 	}
 	t.bornAt = after(`"g":"`, "\x00\x01g\x00\x00\x00\x0d")
 	t.queueAt = after(`"e":"`, "\x00\x01e\x00\x00\x00"+string(rune(t.queueSize)))
@@ -145,8 +145,8 @@ func (t *template) findHoles(keyPrefix string, body int) {
 	}
 }
 
-// behind is where a header goes on after what is there once.
-func behind(header []byte, what string) int {
+// indexAfter returns the index just after a text that occurs once in a header.
+func indexAfter(header []byte, what string) int {
 	at := bytes.Index(header, []byte(what))
 	if at < 0 {
 		panic("bench: no " + what + " in the header of a frame")
@@ -191,7 +191,7 @@ func (t *template) append(dst []byte, s *sending) []byte {
 	putDecimal(f[t.queueAt:t.queueAt+t.queueSize], uint64(s.queue))
 	t.key++
 	putHex(f[t.keyAt:t.keyAt+keyDigits], t.key)
-	m := s.mark
+	m := s.trailer
 	for i := range t.members {
 		if i > 0 {
 			m.sequence++

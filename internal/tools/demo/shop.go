@@ -17,9 +17,9 @@ import (
 
 const (
 	orderInterval = 100 * time.Millisecond
-	// stuckOrder is the one that billing never finishes, and every bouncePeriod-th order has an address that the mailer cannot reach.
-	stuckOrder   = 17
-	bouncePeriod = 97
+	// stuckOrder is the order that billing never finishes. Every badAddressPeriod-th order has an address that the mailer cannot reach.
+	stuckOrder       = 17
+	badAddressPeriod = 97
 )
 
 // Groups says what each consumer group shows.
@@ -29,7 +29,7 @@ const Groups = `  shipping    healthy: it gets the events of each order in order
   billing     stuck on one payment, which was sent in a transaction
   mailer      fails on some messages, which become dead letters`
 
-// Shop is a client of a cluster.
+// Shop is the producers and consumers of the demo.
 type Shop struct {
 	client   *client.Client
 	producer *client.Producer
@@ -131,7 +131,7 @@ func (s *Shop) Run(ctx context.Context) {
 
 func (s *Shop) order(ctx context.Context, number int) error {
 	customer, domain := rand.N(500), "example.com"
-	if number%bouncePeriod == 0 {
+	if number%badAddressPeriod == 0 {
 		domain = "invalid"
 	}
 	body := fmt.Appendf(nil, `{"order": %d, "customer": {"id": %d, "email": "customer-%[2]d@%s"}, "total": %d.90}`, number, customer, domain, 5+rand.N(200))

@@ -17,8 +17,8 @@ import (
 // doctorBytes is how much of each log the doctor reads: the newest part, which a start needs.
 const doctorBytes = 4 << 30
 
-// checkShardFiles reads what a shard keeps. held says that a server uses it: then its views are not looked at.
-func checkShardFiles(f *findings, dir string, held bool, s daemon.Settings, now time.Time) {
+// checkShardFiles checks the files of a shard. If inUse is set, a server is running, and the views are skipped.
+func checkShardFiles(f *findings, dir string, inUse bool, s daemon.Settings, now time.Time) {
 	name := filepath.Base(dir)
 	checkLogBytes(f, "log bytes "+name, filepath.Join(dir, "log"), s, now)
 	switch err := raftlog.CheckState(nil, filepath.Join(dir, "raft")); {
@@ -28,7 +28,7 @@ func checkShardFiles(f *findings, dir string, held bool, s daemon.Settings, now 
 		f.add(Fail, "term "+name, err.Error(), "make the file readable for the user who runs metaq")
 	}
 	views := filepath.Join(dir, "views")
-	if held {
+	if inUse {
 		f.ok("views "+name, "in use by the server, which says in its log when they are damaged")
 		return
 	}
@@ -75,7 +75,7 @@ func checkLogBytes(f *findings, check, dir string, s daemon.Settings, now time.T
 	}
 }
 
-// checkNames reads what a name server keeps.
+// checkNames checks the data that a name server stores.
 func checkNames(f *findings, dir string) {
 	file, copied := nameserver.CheckFile(nil, dir)
 	switch {

@@ -18,8 +18,8 @@ import (
 // checkConfiguration loads the configuration as a server would, and goes on with the defaults when it is wrong.
 func checkConfiguration(f *findings, sources daemon.Sources) (_ daemon.Settings, secretFiles []string) {
 	s, report, err := daemon.Load(sources)
-	for _, note := range report.Notes {
-		f.ok("configuration", note)
+	for _, remark := range report.Notes {
+		f.ok("configuration", remark)
 	}
 	for _, warning := range report.Warnings {
 		f.add(Warn, "configuration", warning, "")
@@ -58,11 +58,11 @@ func checkData(f *findings, s daemon.Settings) {
 	}
 	checkWritable(f, dir)
 	checkNode(f, dir)
-	pid, held, err := daemon.HolderOf(dir)
+	pid, inUse, err := daemon.HolderOf(dir)
 	switch {
 	case err != nil:
 		f.add(Warn, "lock", err.Error(), "")
-	case held:
+	case inUse:
 		f.ok("lock", fmt.Sprintf("held by process %d: a server is running", pid))
 	default:
 		f.ok("lock", "free: no server is running")
@@ -76,7 +76,7 @@ func checkData(f *findings, s daemon.Settings) {
 	checkShards(f, dir)
 	for _, log := range slices.DeleteFunc(logs, inTransit) {
 		checkSegments(f, log, time.Now())
-		checkShardFiles(f, filepath.Dir(log), held, s, time.Now())
+		checkShardFiles(f, filepath.Dir(log), inUse, s, time.Now())
 	}
 }
 

@@ -1,7 +1,7 @@
-// Package doctor looks at an installation from outside, without a server.
+// Package doctor diagnoses an installation without a running server.
 //
-// [Examine] checks the machine, the configuration and a data folder, and says what to do about each [Finding]. [PlanRepair] finds what is damaged
-// in one of the [Logs] of a folder.
+// [Examine] checks the machine, the configuration and a data folder, and gives advice with each [Finding]. [Logs] lists the logs in a
+// folder, and [PlanRepair] finds the damaged parts of one log.
 //
-// Goroutines: none. Files: only [Repair.Apply] writes, to the log and to copies beside it.
+// Goroutines: none. Files: only [Repair.Apply] writes; it changes the log, and saves copies of the damaged parts next to the log.
 package doctor

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Repair is what a repair does to one log.
+// Repair is the planned repair of one log.
 type Repair struct {
 	Dir      string   `json:"dir"`
 	Gaps     []Gap    `json:"gaps"`
@@ -40,13 +40,13 @@ type Gap struct {
 // NotInUse fails with a *daemon.LockedError if a server uses the log.
 func NotInUse(dir string) error {
 	data := filepath.Dir(filepath.Dir(dir))
-	if pid, held, err := daemon.HolderOf(data); err == nil && held {
+	if pid, inUse, err := daemon.HolderOf(data); err == nil && inUse {
 		return fmt.Errorf("%w; nothing was changed", &daemon.LockedError{Dir: data, PID: pid})
 	}
 	return nil // whoever has the log open without the folder is found when its gaps are to be closed
 }
 
-// PlanRepair finds the gaps of a log, and the messages that they have cost. It changes nothing. progress is called with shares from 0 to 1.
+// PlanRepair finds the gaps of a log and the messages lost in them, without changing the log. progress receives fractions from 0 to 1.
 func PlanRepair(dir string, progress func(done float64)) (*Repair, error) {
 	l := &Repair{Dir: dir, Gaps: []Gap{}, Copies: []string{}}
 	var err error
@@ -81,7 +81,8 @@ func (l *Repair) Lost() string {
 	return shard.DescribeLost(all)
 }
 
-// Apply closes the gaps. What lies in them is copied before. It gives up no entry of one of several replicas, which would diverge.
+// Apply copies the damaged bytes to separate files, and then closes the gaps. It refuses to drop an entry of a replicated log, because the
+// replicas would diverge.
 func (l *Repair) Apply() error {
 	if _, err := os.Stat(filepath.Join(l.Dir, "..", "raft.members")); err == nil && slices.ContainsFunc(l.Gaps, func(g Gap) bool { return g.Entries > 0 }) {
 		return fmt.Errorf("%s belongs to a cluster, whose other nodes have what is lost here: `metaq cluster rejoin` has this node copy them; nothing was changed", l.Dir)

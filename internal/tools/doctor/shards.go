@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// ShardOf names the shard of a log.
+// ShardOf returns the name of the shard that a log belongs to.
 func ShardOf(log string) string { return filepath.Base(filepath.Dir(log)) }
 
 // inTransit says that a log is an unfinished copy, or is being deleted.
@@ -28,7 +28,7 @@ func shardsOnDisk(s daemon.Settings) int {
 	return max(1, cmp.Or(s.Shards, len(s.Join)))
 }
 
-// checkShards compares the folders with what the node has noted of the shards besides the first.
+// checkShards compares the shard folders with the node's record of its shards, except for the first shard.
 func checkShards(f *findings, dir string) {
 	var r noderecord.Record
 	if err := daemon.ReadClusterFile(dir, &r); err != nil {

@@ -32,9 +32,9 @@ func TestHoursAreCompleteAlsoOnAnIdleTopic(t *testing.T) {
 	require.Equal(t, []int{0, 1}, r.marked(successName))
 
 	r.advance(30*time.Minute + 59*time.Second)
-	before := names(t, r.place)
+	before := names(t, r.location)
 	require.Zero(t, r.run().Messages)
-	require.Equal(t, before, names(t, r.place), "within the grace")
+	require.Equal(t, before, names(t, r.location), "within the grace")
 	r.advance(time.Second)
 	r.run()
 	require.Equal(t, []int{0, 1, 2}, r.marked(successName))
@@ -72,7 +72,7 @@ func TestFiltersAreTagsOrConditions(t *testing.T) {
 	for expression, want := range map[string][]string{
 		"odd": {sent[1], sent[3], sent[5]}, " odd ||even": sent, "none": nil, "n>=4": sent[4:], "TAGS = 'even' AND n BETWEEN 1 AND 3": sent[2:3],
 	} {
-		r.place = objectstore.Folder(vfs.NewMem(), "lake")
+		r.location = objectstore.Folder(vfs.NewMem(), "lake")
 		r.run(func(o *Options) { o.Filter = expression })
 		require.Equal(t, want, r.all(), expression)
 	}
@@ -91,7 +91,7 @@ func TestExactlyOnceWhereverARunFails(t *testing.T) {
 	for at := int64(0); ; at++ {
 		var operations atomic.Int64
 		disk := vfs.NewCrashableMem()
-		r.place = objectstore.Folder(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		r.location = objectstore.Folder(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && operations.Add(1) > at {
 				return syscall.ENOSPC
 			}
@@ -104,7 +104,7 @@ func TestExactlyOnceWhereverARunFails(t *testing.T) {
 			return
 		}
 		for _, next := range []vfs.FS{disk.CrashClone(vfs.CrashCloneCfg{}), disk} {
-			r.place = objectstore.Folder(next, "lake")
+			r.location = objectstore.Folder(next, "lake")
 			if len(r.marked(successName)) > 0 || err == nil {
 				require.Equal(t, r.sent[:12], r.in(0), at)
 			}
@@ -168,7 +168,7 @@ func TestWhatRetentionRemovedIsReported(t *testing.T) {
 	require.Zero(t, r.run().Lost)
 	require.Equal(t, []int{2}, r.marked(successName))
 
-	r.place, r.warnings = objectstore.Folder(vfs.NewMem(), "new"), nil
+	r.location, r.warnings = objectstore.Folder(vfs.NewMem(), "new"), nil
 	r.awaitRetention(4)
 	r.run()
 	require.Contains(t, strings.Join(r.warnings, "\n"), "retention has removed 12 earlier ones")
@@ -201,10 +201,10 @@ func TestForeignFilesStopTheExportUntilTheyAreGone(t *testing.T) {
 	r := newRig(t)
 	r.send(3)
 	for _, name := range []string{"notes/a.txt", hourDir(r.first) + "/part-0.parquet", fileName("broker-a", 3, r.first)} {
-		require.NoError(t, r.place.Put(t.Context(), name, []byte("foreign")))
+		require.NoError(t, r.location.Put(t.Context(), name, []byte("foreign")))
 		_, err := r.try()
 		require.ErrorContains(t, err, name)
-		require.NoError(t, r.place.Delete(t.Context(), name))
+		require.NoError(t, r.location.Delete(t.Context(), name))
 		r.run()
 		require.Equal(t, r.sent, r.all())
 		if name != "notes/a.txt" {
@@ -233,14 +233,14 @@ func TestHoursWaitForAShardThatIsAway(t *testing.T) {
 	r := newRig(t)
 	r.send(3)
 	r.run()
-	require.NoError(t, r.place.Put(t.Context(), shardsDir+"/"+safeName("_away"), nil))
+	require.NoError(t, r.location.Put(t.Context(), shardsDir+"/"+safeName("_away"), nil))
 	r.advance(time.Hour)
 	r.send(3)
 	_, err := r.try()
 	require.ErrorContains(t, err, "delete _export/shards/%5Faway")
 	require.Equal(t, r.sent, r.all())
 	require.Empty(t, r.marked(successName))
-	require.NoError(t, r.place.Delete(t.Context(), "_export/shards/%5Faway"))
+	require.NoError(t, r.location.Delete(t.Context(), "_export/shards/%5Faway"))
 	r.run()
 	require.Equal(t, []int{0}, r.marked(successName))
 }
@@ -249,7 +249,7 @@ func TestAFollowerIsAGroupThatNoResetMoves(t *testing.T) {
 	r := newRig(t)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	e, err := Open(ctx, r.client, r.place, r.options(func(o *Options) { o.Group, o.Until = "lake", r.hour(1) }))
+	e, err := Open(ctx, r.client, r.location, r.options(func(o *Options) { o.Group, o.Until = "lake", r.hour(1) }))
 	require.NoError(t, err)
 	ended := make(chan error, 1)
 	go func() { ended <- e.Follow(ctx, 10*time.Millisecond) }()

@@ -20,7 +20,7 @@ import (
 // shardsAtOnce bounds the memory: each shard has a row group and some pulls.
 const shardsAtOnce = 4
 
-// Options say what is exported.
+// Options describe what to export.
 type Options struct {
 	Topic       string
 	Group       string // whose offsets follow the export; may be empty
@@ -38,7 +38,7 @@ type Options struct {
 	Warn func(text string) // is called by one goroutine at a time
 }
 
-// Status is what a run has done.
+// Status is the progress of an export.
 type Status struct {
 	Messages int64 `json:"messages"` // in published files
 	Files    int64 `json:"files"`
@@ -53,11 +53,11 @@ type Status struct {
 	Left int64 `json:"-"` // offsets of the current pass
 }
 
-// Exporter is one run. Status may be called at any time, the other methods by one goroutine.
+// Exporter is one run of an export. Status may be called concurrently; the other methods must be called by one goroutine.
 type Exporter struct {
 	Options
 	client   *admin.Client
-	place    objectstore.Place
+	location objectstore.Place
 	filter   filter.Filter
 	sparse   bool // the topic is compacted, so missing offsets are no loss
 	manifest manifest
@@ -80,9 +80,9 @@ func ParseFilter(text string) (filter.Filter, error) {
 	return new(filter.Parser).Parse([]byte(kind), []byte(text))
 }
 
-// Open begins an export in an empty place, or continues the one that is there.
+// Open begins an export in an empty location, or continues the export that the location contains.
 func Open(ctx context.Context, c *admin.Client, p objectstore.Place, o Options) (e *Exporter, err error) {
-	e = &Exporter{Options: o, client: c, place: p, shards: map[string]*shard{}}
+	e = &Exporter{Options: o, client: c, location: p, shards: map[string]*shard{}}
 	if e.filter, err = ParseFilter(o.Filter); err != nil {
 		return nil, fmt.Errorf("filter: %w", err)
 	}
@@ -137,12 +137,12 @@ func (e *Exporter) Pass(ctx context.Context) error {
 		defer e.join(ctx, route)()
 	}
 	names := slices.Sorted(maps.Keys(e.shards))
-	errs, turns := make([]error, len(names)), make(chan struct{}, shardsAtOnce)
+	errs, permits := make([]error, len(names)), make(chan struct{}, shardsAtOnce)
 	var running sync.WaitGroup
 	for i, name := range names {
 		running.Go(func() {
-			turns <- struct{}{}
-			defer func() { <-turns }()
+			permits <- struct{}{}
+			defer func() { <-permits }()
 			if err := e.shards[name].export(ctx, began); err != nil {
 				errs[i] = fmt.Errorf("shard %s: %w", name, err)
 			}

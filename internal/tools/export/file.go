@@ -39,7 +39,7 @@ func (f *file) full() bool { return !f.planned && f.rows > 0 && f.table.Size() >
 
 func (f *file) add(r *message.Record, body []byte) (err error) {
 	if f.rows == 0 {
-		if f.draft, err = f.shard.place.Create(f.name); err != nil {
+		if f.draft, err = f.shard.location.Create(f.name); err != nil {
 			return err
 		}
 		f.table = table.NewWriter(f, f.shard.name, f.shard.Compression)

@@ -17,8 +17,8 @@ const (
 	retryPause      = 10 * time.Second
 )
 
-// Follow makes a pass at each multiple of an interval, until ctx ends or Until is over. An error of the first pass ends it, because that one shows a
-// wrong set-up, and so do a topic with another ID and expired keys. Other errors are warnings, and the pass is repeated.
+// Follow runs a pass at each multiple of an interval, until ctx ends or Until is reached. It stops at an error in the first pass, which
+// suggests a wrong setup, at a changed topic ID, and at expired keys. After other errors it warns and repeats the pass.
 func (e *Exporter) Follow(ctx context.Context, interval time.Duration) error {
 	for first := true; ; first = false {
 		last := !e.Until.IsZero() && e.Now().After(e.Until.Add(e.Grace))

@@ -38,27 +38,27 @@ func (e *Exporter) checkIdentity(ctx context.Context, t admin.Topic) error {
 	if err != nil {
 		return fmt.Errorf("read the ID of the topic: %w", err)
 	}
-	held := e.identity.Load()
-	if held == nil {
-		if held, err = e.loadIdentity(ctx, identity{id}); err != nil {
+	stored := e.identity.Load()
+	if stored == nil {
+		if stored, err = e.loadIdentity(ctx, identity{id}); err != nil {
 			return err
 		}
-		e.identity.Store(held)
+		e.identity.Store(stored)
 	}
-	if entry.Remade(held.ID, id) {
-		return fmt.Errorf("%s has an export of the topic with the ID %s, but now its ID is %d; %w", e.place, cmp.Or(entry.IDText(held.ID), "none"), id, errRemade)
+	if entry.Remade(stored.ID, id) {
+		return fmt.Errorf("%s has an export of the topic with the ID %s, but now its ID is %d; %w", e.location, cmp.Or(entry.IDText(stored.ID), "none"), id, errRemade)
 	}
 	return nil
 }
 
 // loadIdentity reads the identity from the target, which gets first if it has none.
 func (e *Exporter) loadIdentity(ctx context.Context, first identity) (*identity, error) {
-	held := new(identity)
-	err := getJSON(ctx, e.place, identityName, held)
+	stored := new(identity)
+	err := getJSON(ctx, e.location, identityName, stored)
 	if errors.Is(err, fs.ErrNotExist) {
-		if err = ignoreExist(createJSON(ctx, e.place, identityName, first)); err == nil {
-			err = getJSON(ctx, e.place, identityName, held) // another exporter may have been first
+		if err = ignoreExist(createJSON(ctx, e.location, identityName, first)); err == nil {
+			err = getJSON(ctx, e.location, identityName, stored) // another exporter may have been first
 		}
 	}
-	return held, err
+	return stored, err
 }

@@ -38,7 +38,7 @@ func TestAFollowerEndsWithItsTopic(t *testing.T) {
 	r.send(3)
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
-	e, err := Open(ctx, r.client, r.place, r.options())
+	e, err := Open(ctx, r.client, r.location, r.options())
 	require.NoError(t, err)
 	ended := make(chan error, 1)
 	go func() { ended <- e.Follow(ctx, 10*time.Millisecond) }()
@@ -52,24 +52,24 @@ func TestAnExportWithoutAnIdentityGoesOn(t *testing.T) {
 	r := newRig(t)
 	r.send(6)
 	r.run()
-	require.NoError(t, r.place.Delete(t.Context(), identityName))
+	require.NoError(t, r.location.Delete(t.Context(), identityName))
 	r.send(3)
 	r.run()
 	require.Equal(t, r.sent, r.all())
-	require.Contains(t, names(t, r.place), identityName)
+	require.Contains(t, names(t, r.location), identityName)
 
-	require.NoError(t, r.place.Delete(t.Context(), identityName))
+	require.NoError(t, r.location.Delete(t.Context(), identityName))
 	r.remake()
 	r.advance(time.Second)
 	r.send(9)
 	_, err := r.try()
 	require.ErrorContains(t, err, "has another message before that offset")
-	require.NotContains(t, names(t, r.place), identityName)
+	require.NotContains(t, names(t, r.location), identityName)
 }
 
 func TestATopicWithoutAnIDDiffersFromItsSuccessor(t *testing.T) {
 	r := newRig(t)
-	require.NoError(t, createJSON(t.Context(), r.place, identityName, identity{}))
+	require.NoError(t, createJSON(t.Context(), r.location, identityName, identity{}))
 	_, err := r.try()
 	require.ErrorIs(t, err, errRemade)
 	require.ErrorContains(t, err, "with the ID none")
@@ -94,16 +94,16 @@ func TestQueuesThatCannotBeReadAreReported(t *testing.T) {
 	require.Contains(t, strings.Join(r.warnings, "\n"), "still has 3 messages that are left out")
 	require.Equal(t, [][]int{{0}, {1}}, [][]int{r.marked(lostPrefix), r.marked(successName)})
 
-	first := r.place
+	first := r.location
 	lostAnew := func(change ...func(*Options)) int64 {
-		r.place = objectstore.Folder(vfs.NewMem(), "new")
+		r.location = objectstore.Folder(vfs.NewMem(), "new")
 		return r.run(change...).Lost
 	}
 	require.EqualValues(t, 4, lostAnew())
 	require.Zero(t, lostAnew(func(o *Options) { o.From = r.hour(1) }))
 	require.Zero(t, lostAnew(func(o *Options) { o.Until = r.hour(0) }))
 
-	r.place = first
+	r.location = first
 	r.server.CreateTopic(topic, 5)
 	require.EqualValues(t, 3, r.run().Messages)
 	require.Equal(t, append(r.sent, "x"), r.all())

@@ -96,7 +96,7 @@ func fileName(shard string, sequence int64, hour time.Time) string {
 
 var ownFile = regexp.MustCompile(`^(.+)-\d{10}\.parquet$`)
 
-// Hidden says whether readers of a table skip a file, by its name within the target.
+// Hidden reports whether table readers skip a file, given its name within the target.
 func Hidden(name string) bool {
 	return strings.Contains("/"+name, "/_") || strings.Contains("/"+name, "/.")
 }

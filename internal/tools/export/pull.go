@@ -15,16 +15,16 @@ import (
 const (
 	pullsAtOnce  = 4 // of a shard
 	pullMessages = 1024
-	// pullHold is how long a server may keep a pull waiting for a rate limit or a breaker.
-	pullHold  = 10 * time.Second
-	pullPause = 100 * time.Millisecond
+	// maxPullDelay is how long a server may keep a pull waiting for a rate limit or a breaker.
+	maxPullDelay = 10 * time.Second
+	pullPause    = 100 * time.Millisecond
 )
 
 // pull reads from an offset that the queue has had. It returns records, or says that the queue has none there any more.
 func (e *Exporter) pull(ctx context.Context, q admin.Queue, offset int64, n int) (admin.Records, error) {
 	group := cmp.Or(e.Group, admin.ConsumerGroup)
 	for {
-		r, err := e.client.PullRecords(ctx, group, q, offset, n, pullHold)
+		r, err := e.client.PullRecords(ctx, group, q, offset, n, maxPullDelay)
 		switch refusal, refused := errors.AsType[*admin.Error](err); {
 		case refused && refusal.Code == protocol.RespSystemBusy:
 		case err != nil, len(r.Bytes) > 0, offset < r.Min, offset >= r.Max, r.Next > offset && !r.Moved:

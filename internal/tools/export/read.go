@@ -31,7 +31,7 @@ type cursor struct {
 	newest int64
 }
 
-// read fills a file until it is full, or no cursor has more for it. Queues take turns, so the server reads its log about once.
+// read fills a file until it is full or no cursor has more messages for it. Queues alternate, so the server reads its log about once.
 func (s *shard) read(ctx context.Context, cursors []*cursor, f *file) error {
 	type pulled struct {
 		cursor  *cursor

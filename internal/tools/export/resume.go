@@ -36,7 +36,7 @@ func (s *shard) tryResume(ctx context.Context) ([]*cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.followRegrowth(ctx, topic); err != nil {
+	if err := s.restartRecreatedQueues(ctx, topic); err != nil {
 		return nil, err
 	}
 	cursors := make([]*cursor, len(s.queues))
@@ -70,7 +70,7 @@ func (s *shard) tryResume(ctx context.Context) ([]*cursor, error) {
 func (s *shard) loadPlan(ctx context.Context) error {
 	last := s.sequence
 	for step, growing := int64(1), true; step > 0; {
-		has, err := s.place.Has(ctx, planName(s.name, last+step))
+		has, err := s.location.Has(ctx, planName(s.name, last+step))
 		if err != nil {
 			return err
 		}
@@ -87,7 +87,7 @@ func (s *shard) loadPlan(ctx context.Context) error {
 		return nil
 	}
 	var p plan
-	if err := getJSON(ctx, s.place, planName(s.name, last), &p); err != nil {
+	if err := getJSON(ctx, s.location, planName(s.name, last), &p); err != nil {
 		return err
 	}
 	s.sequence, s.plan, s.fulfilled = last, p, false
@@ -144,7 +144,7 @@ func (s *shard) findEnds(ctx context.Context, cursors []*cursor) error {
 			c.newest = 0
 			switch _, c.end, err = s.client.Bounds(ctx, c.queue); {
 			case err != nil || c.end >= c.next:
-			case c.end == 0 && s.identified: // only its first message shows whether it was made anew, see followRegrowth
+			case c.end == 0 && s.identified: // only the first message shows a recreated queue, see restartRecreatedQueues
 				c.end = c.next
 			default:
 				err = replaced(c, fmt.Sprintf("ends at offset %d", c.end))
@@ -185,7 +185,7 @@ func (s *shard) fulfil(ctx context.Context) error {
 	}
 	f := s.newFile(s.sequence, s.plan.Hour)
 	defer f.discard()
-	if has, err := s.place.Has(ctx, f.name); err != nil {
+	if has, err := s.location.Has(ctx, f.name); err != nil {
 		return err
 	} else if has || s.plan.Rows == 0 {
 		return s.publish(ctx, s.plan.Lost, nil)

@@ -29,7 +29,7 @@ type rig struct {
 	*testing.T
 	server   *metaqtest.Server
 	client   *admin.Client
-	place    objectstore.Place
+	location objectstore.Place
 	first    time.Time    // the hour at the start
 	now      atomic.Int64 // the exporter's clock, in ms
 	sent     []string
@@ -38,7 +38,7 @@ type rig struct {
 
 func newRig(t *testing.T, attributes ...string) *rig {
 	t.Parallel()
-	r := &rig{T: t, server: metaqtest.Start(t, metaqtest.StoppedClock()), place: objectstore.Folder(vfs.NewMem(), "lake")}
+	r := &rig{T: t, server: metaqtest.Start(t, metaqtest.StoppedClock()), location: objectstore.Folder(vfs.NewMem(), "lake")}
 	r.server.CreateTopic(topic, 3, attributes...)
 	r.server.Send(metaqtest.Message{Topic: "clock", Body: []byte("x")})
 	now := r.server.Messages("clock")[0].Stored
@@ -87,7 +87,7 @@ func (r *rig) options(change ...func(*Options)) Options {
 }
 
 func (r *rig) try(change ...func(*Options)) (Status, error) {
-	e, err := Open(r.Context(), r.client, r.place, r.options(change...))
+	e, err := Open(r.Context(), r.client, r.location, r.options(change...))
 	if err != nil {
 		return Status{}, err
 	}
@@ -131,13 +131,13 @@ func bodies(t testing.TB, p objectstore.Place, prefix string) (all []string) {
 	return all
 }
 
-func (r *rig) all() []string { return bodies(r, r.place, "") }
+func (r *rig) all() []string { return bodies(r, r.location, "") }
 
-func (r *rig) in(hour int) []string { return bodies(r, r.place, hourDir(r.hour(hour))) }
+func (r *rig) in(hour int) []string { return bodies(r, r.location, hourDir(r.hour(hour))) }
 
 // marked lists the hours that have a file whose name begins so.
 func (r *rig) marked(prefix string) (hours []int) {
-	for _, name := range names(r, r.place) {
+	for _, name := range names(r, r.location) {
 		if hour, err := time.Parse("date=2006-01-02/hour=15", path.Dir(name)); err == nil && strings.HasPrefix(path.Base(name), prefix) {
 			hours = append(hours, int(hour.Sub(r.first).Hours()))
 		}

@@ -33,7 +33,7 @@ type shard struct {
 func (s *shard) export(ctx context.Context, began time.Time) error {
 	if len(s.queues) == 0 {
 		return fmt.Errorf("the topic has no readable queue there now, so no hour is complete; if that is for good, delete %s/%s in %s",
-			shardsDir, safeName(s.name), s.place)
+			shardsDir, safeName(s.name), s.location)
 	}
 	cursors, err := s.resume(ctx)
 	// The cursors' ends lie behind all messages of the hours before this one.
@@ -119,7 +119,7 @@ func (s *shard) save(ctx context.Context, p plan, f *file) error {
 			return err
 		}
 	}
-	if err := createJSON(ctx, s.place, name, p); errors.Is(err, fs.ErrExist) {
+	if err := createJSON(ctx, s.location, name, p); errors.Is(err, fs.ErrExist) {
 		return errOvertaken
 	} else if err != nil {
 		return err
@@ -133,11 +133,11 @@ func (s *shard) save(ctx context.Context, p plan, f *file) error {
 
 // checkName refuses a file that exists before its plan: a restart would take it for the published one.
 func (s *shard) checkName(ctx context.Context, file, plan string) error {
-	taken, err := s.place.Has(ctx, file)
+	taken, err := s.location.Has(ctx, file)
 	if err != nil || !taken {
 		return err
 	}
-	if planned, err := s.place.Has(ctx, plan); err != nil || planned {
+	if planned, err := s.location.Has(ctx, plan); err != nil || planned {
 		return err
 	}
 	return s.foreign(file)
@@ -175,7 +175,7 @@ func (s *shard) published(f *file) {
 func (s *shard) report(ctx context.Context, l loss) error {
 	first := false
 	for hour := s.plan.Hour; !hour.After(latest(l.LastHour, s.plan.Hour)); hour = hour.Add(time.Hour) {
-		err := createJSON(ctx, s.place, fmt.Sprintf("%s/%s%s-%d-%d-%d.json", hourDir(hour), lostPrefix, safeName(s.name), l.Queue, l.From, l.To), l)
+		err := createJSON(ctx, s.location, fmt.Sprintf("%s/%s%s-%d-%d-%d.json", hourDir(hour), lostPrefix, safeName(s.name), l.Queue, l.From, l.To), l)
 		if ignoreExist(err) != nil {
 			return err
 		}

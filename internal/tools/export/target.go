@@ -19,27 +19,27 @@ import (
 // openTarget reads or creates the manifest, and checks that the options fit it.
 func (e *Exporter) openTarget(ctx context.Context, route admin.Route) error {
 	m := &e.manifest
-	err := getJSON(ctx, e.place, manifestName, m)
+	err := getJSON(ctx, e.location, manifestName, m)
 	if errors.Is(err, fs.ErrNotExist) {
 		if err = e.createManifest(ctx, route); err == nil {
-			err = getJSON(ctx, e.place, manifestName, m) // another exporter may have been first
+			err = getJSON(ctx, e.location, manifestName, m) // another exporter may have been first
 		}
 	}
 	switch {
 	case err != nil:
 		return err
 	case m.Format != format:
-		return fmt.Errorf("%s has an export of format %d, but this release knows only %d: upgrade it", e.place, m.Format, format)
+		return fmt.Errorf("%s has an export of format %d, but this release knows only %d: upgrade it", e.location, m.Format, format)
 	case m.Topic != e.Topic || m.Filter != e.Filter:
-		return fmt.Errorf("%s has an export of topic %s with the filter %q: give the same, or export to a new place", e.place, m.Topic, m.Filter)
+		return fmt.Errorf("%s has an export of topic %s with the filter %q: give the same, or export to a new place", e.location, m.Topic, m.Filter)
 	case !e.From.IsZero() && e.From.Before(m.From):
-		return fmt.Errorf("the export in %s begins at %s, and cannot get earlier messages: export to a new place", e.place, m.From.Format(time.RFC3339))
+		return fmt.Errorf("the export in %s begins at %s, and cannot get earlier messages: export to a new place", e.location, m.From.Format(time.RFC3339))
 	case e.From.After(m.From):
-		e.warn("the export in %s goes on where it has stopped; the time to begin with counts only in its first run", e.place)
+		e.warn("the export in %s goes on where it has stopped; the time to begin with counts only in its first run", e.location)
 	}
-	switch err := createJSON(ctx, e.place, manifestName, m); {
+	switch err := createJSON(ctx, e.location, manifestName, m); {
 	case err == nil:
-		e.warn("%s ignores conditional writes (If-None-Match): never run two exporters into it at once", e.place)
+		e.warn("%s ignores conditional writes (If-None-Match): never run two exporters into it at once", e.location)
 	case !errors.Is(err, fs.ErrExist):
 		return err
 	}
@@ -47,17 +47,17 @@ func (e *Exporter) openTarget(ctx context.Context, route admin.Route) error {
 }
 
 func (e *Exporter) createManifest(ctx context.Context, route admin.Route) error {
-	for file, err := range e.place.Walk(ctx) {
+	for file, err := range e.location.Walk(ctx) {
 		if err != nil {
 			return err
 		}
 		if Hidden(file.Name) && !strings.HasPrefix(file.Name, stateDir+"/plans/") {
 			continue
 		}
-		if begun, err := e.place.Has(ctx, manifestName); err != nil || begun {
+		if begun, err := e.location.Has(ctx, manifestName); err != nil || begun {
 			return err
 		}
-		return fmt.Errorf("%s has other files, such as %s, and no %s: export to an empty folder or prefix", e.place, file.Name, manifestName)
+		return fmt.Errorf("%s has other files, such as %s, and no %s: export to an empty folder or prefix", e.location, file.Name, manifestName)
 	}
 	oldest := e.Now()
 	for _, q := range route.ReadQueues() {
@@ -74,7 +74,7 @@ func (e *Exporter) createManifest(ctx context.Context, route admin.Route) error 
 		}
 	}
 	m := manifest{Format: format, Topic: e.Topic, Filter: e.Filter, From: e.From.UTC(), First: hourOf(latest(oldest, e.From))}
-	return ignoreExist(createJSON(ctx, e.place, manifestName, m))
+	return ignoreExist(createJSON(ctx, e.location, manifestName, m))
 }
 
 func latest(a, b time.Time) time.Time {
@@ -100,7 +100,7 @@ func ignoreExist(err error) error {
 
 // register makes the shards those of the route and of the target. A broker that is down drops out of the route, and hours have to wait for it.
 func (e *Exporter) register(ctx context.Context, route admin.Route) error {
-	files, err := e.place.List(ctx, shardsDir)
+	files, err := e.location.List(ctx, shardsDir)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (e *Exporter) register(ctx context.Context, route admin.Route) error {
 	}
 	for _, b := range route.Brokers {
 		if shards[b.Name] == nil {
-			if err := e.place.Put(ctx, shardsDir+"/"+safeName(b.Name), nil); err != nil {
+			if err := e.location.Put(ctx, shardsDir+"/"+safeName(b.Name), nil); err != nil {
 				return err
 			}
 			shards[b.Name] = e.shardNamed(b.Name)
@@ -136,14 +136,14 @@ func (e *Exporter) shardNamed(name string) *shard {
 
 // firstOpenHour reads the watermark.
 func (e *Exporter) firstOpenHour(ctx context.Context) (time.Time, error) {
-	mark := watermark{e.manifest.First}
-	if err := getJSON(ctx, e.place, watermarkName, &mark); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	stored := watermark{e.manifest.First}
+	if err := getJSON(ctx, e.location, watermarkName, &stored); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return time.Time{}, err
 	}
-	return mark.Until, nil
+	return stored.Until, nil
 }
 
-// closeHours marks the hours that all shards have left.
+// closeHours marks an hour as complete once all shards have moved past it.
 func (e *Exporter) closeHours(ctx context.Context) error {
 	route, err := e.client.Route(ctx, e.Topic) // a shard that was added during the pass may have messages of those hours
 	if err == nil {
@@ -182,7 +182,7 @@ func (e *Exporter) closeHour(ctx context.Context, hour time.Time) error {
 	case lost:
 		e.warn("%s gets no %s: its files %s… name the messages that it may lack", hourDir(hour), successName, lostPrefix)
 	default:
-		err = ignoreExist(objectstore.PutNew(ctx, e.place, hourDir(hour)+"/"+successName, nil))
+		err = ignoreExist(objectstore.PutNew(ctx, e.location, hourDir(hour)+"/"+successName, nil))
 	}
 	if err != nil {
 		return err
@@ -191,12 +191,12 @@ func (e *Exporter) closeHour(ctx context.Context, hour time.Time) error {
 	if err != nil {
 		return err
 	}
-	return e.place.Put(ctx, watermarkName, content)
+	return e.location.Put(ctx, watermarkName, content)
 }
 
 // inspect refuses foreign files in an hour, which readers would take for messages, and deletes the drafts that killed exporters have left.
 func (e *Exporter) inspect(ctx context.Context, hour time.Time, closing bool) (lost bool, err error) {
-	files, err := e.place.List(ctx, hourDir(hour))
+	files, err := e.location.List(ctx, hourDir(hour))
 	if err != nil {
 		return false, err
 	}
@@ -205,7 +205,7 @@ func (e *Exporter) inspect(ctx context.Context, hour time.Time, closing bool) (l
 		final, draft := objectstore.Unfinished(file.Name)
 		switch {
 		case draft && (closing && ownFile.MatchString(final) || slices.ContainsFunc(files, func(f objectstore.File) bool { return f.Name == final })):
-			if err := e.place.Delete(ctx, file.Name); err != nil {
+			if err := e.location.Delete(ctx, file.Name); err != nil {
 				return false, err
 			}
 		case strings.HasPrefix(base, lostPrefix):
@@ -218,5 +218,5 @@ func (e *Exporter) inspect(ctx context.Context, hour time.Time, closing bool) (l
 }
 
 func (e *Exporter) foreign(name string) error {
-	return fmt.Errorf("%s in %s is not of this export, and readers would take it for messages: move it away", name, e.place)
+	return fmt.Errorf("%s in %s is not of this export, and readers would take it for messages: move it away", name, e.location)
 }

@@ -26,7 +26,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
-// Plan is what an import would move.
+// Plan describes what an import would copy.
 type Plan struct {
 	Brokers []BrokerPlan `json:"brokers"`
 	Bytes   int64        `json:"bytes"`   // of disk for one replica of all, at most
@@ -34,7 +34,7 @@ type Plan struct {
 	Findings
 }
 
-// BrokerPlan is the part of one broker.
+// BrokerPlan is the part of a [Plan] for one broker.
 type BrokerPlan struct {
 	importing.Source
 	Phase    importing.Phase `json:"phase,omitempty"` // empty before its import begins
@@ -58,7 +58,7 @@ func (p *BrokerPlan) readsSlaves() bool {
 	return len(p.slaves) > 0 && p.settings["slaveReadEnable"] == "true"
 }
 
-// Findings are what an operator has to mend, and what to know.
+// Findings are the problems that an operator must fix before an import, and remarks for information.
 type Findings struct {
 	Blockers []string `json:"blockers"`
 	Notes    []string `json:"notes"`
@@ -70,10 +70,10 @@ func add(list *[]string, format string, args ...any) {
 	}
 }
 
-func (f *Findings) block(format string, args ...any) { add(&f.Blockers, format, args...) }
-func (f *Findings) note(format string, args ...any)  { add(&f.Notes, format, args...) }
+func (f *Findings) block(format string, args ...any)  { add(&f.Blockers, format, args...) }
+func (f *Findings) remark(format string, args ...any) { add(&f.Notes, format, args...) }
 
-// Err lists the blockers; nil if there is none.
+// Err returns an error that lists the blockers, or nil if there are none.
 func (f *Findings) Err() error {
 	if len(f.Blockers) == 0 {
 		return nil
@@ -81,7 +81,7 @@ func (f *Findings) Err() error {
 	return errors.New("the import cannot go on:\n  " + strings.Join(f.Blockers, "\n  "))
 }
 
-// Check finds out what would move and what cannot, and changes nothing.
+// Check determines what an import would copy and what it cannot copy. It changes nothing.
 func (im *Importer) Check(ctx context.Context) (*Plan, error) {
 	brokers, err := im.Source.Brokers(ctx)
 	if err != nil {
@@ -168,7 +168,7 @@ func (im *Importer) checkBroker(ctx context.Context, p *BrokerPlan, f *Findings)
 		return err
 	}
 	if p.opens != "" {
-		f.note("%s before the switch", p.opens)
+		f.remark("%s before the switch", p.opens)
 	}
 	return nil
 }
@@ -193,7 +193,7 @@ func (im *Importer) checkDefinitions(ctx context.Context, plan *Plan) error {
 	}
 	slices.Sort(differing)
 	if len(differing) > 0 {
-		plan.note("a group has one configuration in MetaQ, and gets that of any broker; they differ for %s", some(slices.Compact(differing)))
+		plan.remark("a group has one configuration in MetaQ, and gets that of any broker; they differ for %s", some(slices.Compact(differing)))
 	}
 	set := definitions.Set{Topics: slices.Collect(maps.Values(topics)), Groups: slices.Collect(maps.Values(groups))}
 	changes, err := im.define(ctx, definitions.Request{Set: set, DryRun: true, KeepExisting: begun})
@@ -210,7 +210,7 @@ func (im *Importer) checkDefinitions(ctx context.Context, plan *Plan) error {
 	}
 	existing := slices.DeleteFunc(slices.Sorted(maps.Keys(topics)), func(name string) bool { return found["topic"+name] || name[0] == '%' })
 	if len(existing) > 0 && !begun && err == nil {
-		plan.note("MetaQ has these topics already; where they have queues on other shards, order keys move when clients use MetaQ's name servers: %s", some(existing))
+		plan.remark("MetaQ has these topics already; where they have queues on other shards, order keys move when clients use MetaQ's name servers: %s", some(existing))
 	}
 	return err
 }
@@ -239,13 +239,13 @@ func (im *Importer) checkTarget(ctx context.Context, plan *Plan) error {
 		plan.block("MetaQ's environment is controlled, so it would refuse the clients: set it to open, and back after the import")
 	}
 	if im.Source.TLS != nil && settings["nameservers-tls"] == "false" {
-		plan.note("MetaQ will register with the source's name servers in plain text: if they enforce TLS, start its nodes with nameservers-tls")
+		plan.remark("MetaQ will register with the source's name servers in plain text: if they enforce TLS, start its nodes with nameservers-tls")
 	}
 	var needed int64
 	for _, b := range plan.Brokers {
 		for _, name := range compared {
 			if theirs, ours := b.settings[name], settings[name]; theirs != "" && ours != "" && theirs != ours {
-				plan.note("%s is %s on the source, and %s on MetaQ", name, theirs, ours)
+				plan.remark("%s is %s on the source, and %s on MetaQ", name, theirs, ours)
 			}
 		}
 		rest := int64(float64(b.Bytes) * float64(b.Lag) / float64(max(b.Messages, 1)))
@@ -299,7 +299,7 @@ func (f *Findings) checkNodes(status *health.Status, adding bool) {
 		case adding:
 			f.block("MetaQ's node %s is down, and a shard is added only while all are up: start it, or see `metaq cluster status`", n.Address)
 		default:
-			f.note("MetaQ's node %s is down: see `metaq cluster status`", n.Address)
+			f.remark("MetaQ's node %s is down: see `metaq cluster status`", n.Address)
 		}
 	}
 }

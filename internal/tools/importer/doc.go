@@ -1,7 +1,7 @@
-// Package importer moves a running Apache RocketMQ into MetaQ. It reads the source with package source, and writes through the HTTP API.
+// Package importer migrates a running Apache RocketMQ cluster to MetaQ. It reads RocketMQ over the classic protocol with package source,
+// and writes to MetaQ through the HTTP API.
 //
-// It keeps nothing: each step reads how far it has come from the two sides, so any step can be killed and repeated.
+// The importer is stateless: each step reads its progress from the source and the target, so any step can be killed and repeated.
 //
-// The source is read by the classic protocol, and each of its brokers is written to a shard of the same name. Package importing is the
-// shard's side.
+// Each source broker is copied to a shard of the same name. Package importing implements the shard's side of an import.
 package importer

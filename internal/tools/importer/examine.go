@@ -26,7 +26,7 @@ var unmoved = []struct {
 	{"transRocksDBEnable", "true", "transactions in RocksDB cannot be read", true},
 }
 
-// examine reads a broker, fills in its plan, and notes what cannot move.
+// examine reads a broker, fills in its plan, and records what cannot be imported.
 func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err error) {
 	if p.settings, err = j.broker.Settings(ctx); err != nil {
 		return err
@@ -40,7 +40,7 @@ func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err erro
 	p.set = j.definitions()
 	p.Version, p.Topics, p.Groups, p.Bytes = j.runtime.Version, len(p.set.Topics), len(p.set.Groups), j.runtime.LogEnd-j.runtime.LogStart
 	for _, s := range unmoved {
-		say := f.note
+		say := f.remark
 		if p.settings[s.name] == s.value {
 			if s.blocks {
 				say = f.block
@@ -56,7 +56,7 @@ func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err erro
 	for _, name := range p.Without {
 		if _, has := j.catalog.Topics.TopicConfigTable[name]; has {
 			p.left = append(p.left, name)
-			f.note("topic %s stays behind, and its clients fail from the switch on", name)
+			f.remark("topic %s stays behind, and its clients fail from the switch on", name)
 		}
 	}
 	if _, has := j.catalog.Topics.TopicConfigTable[message.TopicUndelivered]; has && !slices.Contains(p.Without, message.TopicUndelivered) {
@@ -83,11 +83,11 @@ func (j *job) examine(ctx context.Context, p *BrokerPlan, f *Findings) (err erro
 // examineConsumers names those that would not follow the switch.
 func (j *job) examineConsumers(ctx context.Context, p *BrokerPlan, f *Findings) error {
 	if p.readsSlaves() {
-		f.note("%s has slaveReadEnable=true, which blocks its switch: consumers that read from a slave would stay there", p.Shard)
+		f.remark("%s has slaveReadEnable=true, which blocks its switch: consumers that read from a slave would stay there", p.Shard)
 	}
 	assigning, err := j.broker.AssigningGroups(ctx, j.groupNames())
 	if len(assigning) > 0 {
-		f.note("%s: consumers with assigned queues may poll no routes, so restart those of these groups after its switch: %s", p.Shard, some(assigning))
+		f.remark("%s: consumers with assigned queues may poll no routes, so restart those of these groups after its switch: %s", p.Shard, some(assigning))
 	}
 	return err
 }
@@ -120,7 +120,7 @@ func (j *job) findOtherNameservers(ctx context.Context, listed []string, f *Find
 	case len(answering) > len(aliases):
 		f.block(text+"give all to --from of check and follow, or take the others out of its namesrvAddr", shard, some(others), some(given))
 	case len(others) > 0:
-		f.note(text+"add any that clients use to --from, unless it is there by another address", shard, some(others), some(given))
+		f.remark(text+"add any that clients use to --from, unless it is there by another address", shard, some(others), some(given))
 	}
 }
 
@@ -135,7 +135,7 @@ func (j *job) examineSystemTopics(ctx context.Context, f *Findings) error {
 	ranges, err := j.broker.Bounds(ctx, message.TopicTrace, message.TopicTransactionStale, message.TopicBenchmark, j.broker.Name, j.broker.Cluster)
 	for _, r := range ranges {
 		if r.End > r.Next {
-			f.note("%s: the messages in %s do not move", j.state.Shard, r.Topic)
+			f.remark("%s: the messages in %s do not move", j.state.Shard, r.Topic)
 		}
 	}
 	return err
@@ -174,7 +174,7 @@ func (j *job) examineQueues(ctx context.Context, p *BrokerPlan, f *Findings) err
 		}
 	}
 	if deleted > 0 {
-		f.note("%s: MetaQ has deleted the copies of %d messages that the source still has: see retention-time and disk-max-use", p.Shard, deleted)
+		f.remark("%s: MetaQ has deleted the copies of %d messages that the source still has: see retention-time and disk-max-use", p.Shard, deleted)
 	}
 	return j.broker.Read(ctx, first, source.Visitor{Message: func(*message.Record, []byte) error { return nil }})
 }

@@ -151,7 +151,7 @@ func (j *job) copyMessages(ctx context.Context, limit *rate.Limiter) error {
 				if err := b.flush(); err != nil {
 					return err
 				}
-				j.noteExpired(r.Queue, max(r.Next, queues[r.Queue].End), to)
+				j.reportExpired(r.Queue, max(r.Next, queues[r.Queue].End), to)
 				return j.skip(ctx, []importing.Place{{Topic: r.Topic, Queue: r.ID, Offset: to}})
 			},
 		})
@@ -193,7 +193,7 @@ func (j *job) resume(ctx context.Context, ranges []*source.Range, queues map[sou
 		case has < r.Next:
 			skips = append(skips, importing.Place{Topic: r.Topic, Queue: r.ID, Offset: r.Next})
 			if has > 0 {
-				j.noteExpired(r.Queue, has, r.Next)
+				j.reportExpired(r.Queue, has, r.Next)
 			}
 		case has > r.Next && (has < r.End || !j.verified[r.Queue]):
 			r.Next = has - 1
@@ -241,8 +241,8 @@ func (j *job) checkNoneLost(ctx context.Context, ranges []*source.Range, queues 
 		q.ID, q.Topic, ends[q], queues[q].End, j.state.Shard, some(slices.Compact(topics)))
 }
 
-func (j *job) skip(ctx context.Context, places []importing.Place) error {
-	for part := range slices.Chunk(places, offsetsAtOnce) {
+func (j *job) skip(ctx context.Context, positions []importing.Place) error {
+	for part := range slices.Chunk(positions, offsetsAtOnce) {
 		if err := j.post(ctx, "/skip", map[string]any{"queues": part}, nil); err != nil {
 			return err
 		}
@@ -250,8 +250,8 @@ func (j *job) skip(ctx context.Context, places []importing.Place) error {
 	return nil
 }
 
-// noteExpired tells of messages that the broker has deleted before they were read.
-func (j *job) noteExpired(q source.Queue, from, to int64) {
+// reportExpired reports messages that the broker deleted before they were read.
+func (j *job) reportExpired(q source.Queue, from, to int64) {
 	if to > from {
 		j.Say("%s: the messages %d to %d of queue %d of topic %s have expired on the source before they were copied", j.state.Shard, from, to-1, q.ID, q.Topic)
 		j.report.update(func(p *importing.Progress) { p.Expired += to - from })

@@ -18,7 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
-// Importer has the two sides of an import.
+// Importer has the clients of an import's source and target.
 type Importer struct {
 	Source *source.Cluster
 	Target apiclient.Doer
@@ -31,7 +31,7 @@ type Importer struct {
 	Progress func(shard string, p importing.Progress)
 }
 
-// List asks for the imports of a server.
+// List returns the imports of a server.
 func List(ctx context.Context, target apiclient.Doer) ([]importing.Import, error) {
 	return apiclient.All[importing.Import](ctx, target, "/imports", 0)
 }
@@ -58,7 +58,7 @@ func Select(ctx context.Context, target apiclient.Doer, only string) ([]importin
 	}
 }
 
-// Path is that of a route of one import.
+// Path returns the API path of a route of one import.
 func Path(shard, rest string) string { return "/imports/" + url.PathEscape(shard) + rest }
 
 // finalError is one that no retry mends.

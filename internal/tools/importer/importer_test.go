@@ -99,7 +99,7 @@ func TestAnOlderServerStillGetsTheUsers(t *testing.T) {
 		return nil
 	})}}
 	var f Findings
-	require.NoError(t, j.putUsers(t.Context(), []access.SourceUser{{Name: "locked", Disabled: true}, {Name: "shop"}}, false, f.note))
+	require.NoError(t, j.putUsers(t.Context(), []access.SourceUser{{Name: "locked", Disabled: true}, {Name: "shop"}}, false, f.remark))
 	require.Equal(t, []string{"shop"}, added)
 	require.Len(t, f.Notes, 2)
 	require.NoError(t, j.releaseUsers(t.Context()))

@@ -69,7 +69,8 @@ func (im *Importer) registered(ctx context.Context, name string) (*source.Broker
 	return &source.Broker{Name: name}, err
 }
 
-// followMaster notes the address of a new master. Its error has the job begin anew. MetaQ takes no address from the switch on, when it is the master itself.
+// followMaster records the address of a new master, and returns an error that restarts the job. From the switch on, MetaQ is the master
+// itself and accepts no address.
 func (j *job) followMaster(ctx context.Context) error {
 	now, err := j.registered(ctx, j.state.Shard)
 	if err != nil || now.Address == "" || now.Address == j.state.Address {

@@ -34,7 +34,7 @@ func (r *reporter) update(change func(*importing.Progress)) {
 	change(&r.progress)
 }
 
-// fail notes an error, and says whether it is another one than the last.
+// fail records an error, and reports whether it differs from the previous error.
 func (r *reporter) fail(err error) (isNew bool) {
 	text := err.Error()
 	text = strings.ToValidUTF8(text[:min(len(text), maxProblem)], "")

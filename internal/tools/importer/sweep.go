@@ -100,7 +100,7 @@ func (j *job) sweepArrivals(ctx context.Context) (int64, error) {
 	return j.adopt(ctx, func(b *batcher) error {
 		return j.broker.Read(ctx, ranges, source.Visitor{
 			Message: func(_ *message.Record, raw []byte) error { return b.add(raw) },
-			Gap:     func(r *source.Range, to int64) error { j.noteExpired(r.Queue, r.Next, to); return nil },
+			Gap:     func(r *source.Range, to int64) error { j.reportExpired(r.Queue, r.Next, to); return nil },
 		})
 	})
 }

@@ -20,7 +20,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Switch is how one broker is switched.
+// Switch is the plan for moving the clients of one broker to MetaQ.
 type Switch struct {
 	State   importing.Import
 	Ordered []string // the topics whose sends must keep their order
@@ -32,8 +32,8 @@ type Switch struct {
 	Settle, Quiet time.Duration
 }
 
-// maxHeld is how many ordered topics the state of an import names. With more, all topics wait.
-const maxHeld = 200
+// maxBlockedTopics is how many ordered topics the state of an import lists by name. With more, all topics are blocked.
+const maxBlockedTopics = 200
 
 // PlanSwitch finds out what a switch would do, and changes nothing. ordered are topics that count as ordered in any case.
 // Unless anonymous is set, it refuses a switch that would let in clients which the broker refuses.
@@ -64,7 +64,7 @@ func (im *Importer) PlanSwitch(ctx context.Context, shard string, ordered []stri
 		findings.block("consumers may read from the slaves of %s, and would stay there: set slaveReadEnable=false on the master and its slaves", shard)
 	}
 	if p.opens != "" && anonymous {
-		findings.note("%s", p.opens)
+		findings.remark("%s", p.opens)
 	} else if p.opens != "" {
 		findings.block("%s, or switch with --allow-anonymous", p.opens)
 	}
@@ -107,7 +107,7 @@ func (j *job) orderedTopics(ctx context.Context, topics []string, f *Findings) (
 	}
 	consumed, silent, err := j.broker.OrderlyTopics(ctx, j.groupNames())
 	if len(silent) > 0 {
-		f.note("the consumers of these groups do not say whether they are orderly, so their topics count as ordered: %s", some(silent))
+		f.remark("the consumers of these groups do not say whether they are orderly, so their topics count as ordered: %s", some(silent))
 	}
 	topics = slices.DeleteFunc(append(topics, consumed...), func(name string) bool { return name != "*" && !j.moves(name) || message.IsRetryTopic(name) })
 	slices.Sort(topics)
@@ -146,9 +146,9 @@ func (im *Importer) Run(ctx context.Context, s *Switch) error {
 // cutOver stops the broker's consumers, copies the rest, and opens the shard. A consumer that read beyond the copy would skip the shard's messages
 // at those offsets.
 func (j *job) cutOver(ctx context.Context, s *Switch) error {
-	held := append([]string{}, s.Ordered...)
-	if len(held) > maxHeld {
-		held = []string{"*"}
+	blocked := append([]string{}, s.Ordered...)
+	if len(blocked) > maxBlockedTopics {
+		blocked = []string{"*"}
 	}
 	if err := j.copyCatalog(ctx); err != nil {
 		return err
@@ -160,7 +160,7 @@ func (j *job) cutOver(ctx context.Context, s *Switch) error {
 		return err
 	}
 	j.Say("%s: stopping its consumers", j.state.Shard)
-	if err := j.change(ctx, imports.ImportChange{Phase: importing.Switching, Held: &held}); err != nil {
+	if err := j.change(ctx, imports.ImportChange{Phase: importing.Switching, Held: &blocked}); err != nil {
 		return err
 	}
 	if err := j.stopConsumers(ctx); err != nil {
@@ -238,7 +238,7 @@ func (j *job) awaitIndexed(ctx context.Context) error {
 // routeTime is how long the name servers may take to name the shard.
 const routeTime = 30 * time.Second
 
-// inFlightTime is more than a send takes that the broker has admitted before a fence.
+// inFlightTime is an upper bound on the duration of a send that the broker admitted before it was fenced.
 const inFlightTime = time.Second
 
 // retire fences the old broker's ordered topics, takes over their last messages, and lets the shard take their sends.

@@ -32,9 +32,9 @@ func (j *job) examineAccess(ctx context.Context, settings map[string]string, f *
 	case rules && !ours.EnforceRules:
 		return shard + " enforces rules, and MetaQ would let every key do everything: run `metaq cluster config enforce-rules=true`", nil
 	case required && !keys && !rules:
-		f.note("%s serves clients without a key, and MetaQ will refuse them (require-authentication)", shard)
+		f.remark("%s serves clients without a key, and MetaQ will refuse them (require-authentication)", shard)
 	case required && !rules && ours.EnforceRules:
-		f.note("%s enforces no rules, and MetaQ will refuse what no rule allows (enforce-rules)", shard)
+		f.remark("%s enforces no rules, and MetaQ will refuse what no rule allows (enforce-rules)", shard)
 	}
 	return "", nil
 }
@@ -66,7 +66,7 @@ func (j *job) examineUsers(ctx context.Context, settings map[string]string, f *F
 	if err != nil {
 		return 0, err
 	}
-	return len(users), j.putUsers(ctx, users, true, f.note)
+	return len(users), j.putUsers(ctx, users, true, f.remark)
 }
 
 // copyUsers has MetaQ's users follow the broker's. One that cannot is named, and does not stop the import.

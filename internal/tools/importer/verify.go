@@ -15,14 +15,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Report is how the two sides compare.
+// Report is the result of comparing the source with the target.
 type Report struct {
 	Queues      []*QueueReport `json:"queues"`
 	Differences []string       `json:"differences"` // the first maxDifferences
 	Omitted     int64          `json:"omitted,omitempty"`
 }
 
-// QueueReport is the part of one queue.
+// QueueReport is the part of a [Report] for one queue.
 type QueueReport struct {
 	Shard       string `json:"shard"`
 	Topic       string `json:"topic"`

@@ -104,7 +104,7 @@ func (c *Controller) replaceNextPod(ctx context.Context, set *statefulSet) (stri
 	return c.evict(ctx, next)
 }
 
-// inOutage says whether no pod has been ready for outageTime.
+// inOutage reports whether no pod has been ready for outageTime.
 func inOutage(pods []pod) bool {
 	return !slices.ContainsFunc(pods, func(p pod) bool {
 		ready, since := p.readiness()

@@ -1,9 +1,9 @@
-// Package kubernetes does for the Helm chart what a StatefulSet cannot do safely for a cluster with majorities:
+// Package kubernetes implements the operations of the Helm chart that a StatefulSet cannot do safely for a quorum-based cluster:
 //
-//   - [Controller] replaces outdated pods while the cluster survives that, and grows volumes.
+//   - [Controller] replaces outdated pods only while the cluster can tolerate the loss of a pod, and grows volumes.
 //   - [Upgrade] runs before Helm changes anything. It refuses what would fail halfway, and removes the nodes that a scale-down would stop.
 //   - [Cluster.PrepareStop] delays the stop of a pod until clients have current routes.
 //   - [API.Zone] reads the zone of a machine.
 //
-// It uses a few calls of the REST API. client-go would double the size of the program.
+// The package calls the Kubernetes REST API directly, because client-go would double the size of the program.
 package kubernetes

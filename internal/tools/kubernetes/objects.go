@@ -87,7 +87,7 @@ func (p *pod) ready() bool {
 
 func (p *pod) terminating() bool { return !p.Metadata.DeletionTimestamp.IsZero() }
 
-// running says whether the server's process runs. Injected sidecars do not count.
+// running reports whether the server's process runs. Injected sidecars do not count.
 func (p *pod) running() bool {
 	for _, c := range p.Status.ContainerStatuses {
 		if c.Name == "metaq" {

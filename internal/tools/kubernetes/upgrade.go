@@ -9,7 +9,7 @@ import (
 	"slices"
 )
 
-// Upgrade is what a release is about to become.
+// Upgrade describes the desired state of a Helm release.
 type Upgrade struct {
 	API      *API
 	Cluster  Cluster
@@ -18,7 +18,7 @@ type Upgrade struct {
 	Progress func(string)
 }
 
-// Volumes are the values under storage.
+// Volumes are the chart's values under the key "storage".
 type Volumes struct {
 	Size      Quantity
 	ClaimSize Quantity // in the claim template

@@ -34,13 +34,14 @@ const (
 // A Network is a bridge with hosts. It needs Linux, iproute2, nftables and nsenter.
 type Network struct{ hosts []*Host }
 
-// A Host is a network namespace with firewall rules of its own. A node runs there if it has the host's Address, and a Program from Inside.
+// A Host is a network namespace with its own firewall rules. To run a node there, use the host's Address and a Program from
+// [Host.Inside].
 type Host struct {
 	IP      string
 	Address string // for a node's broker
 	Link    string // the host's interface on the bridge
 
-	holder *Process // keeps the namespace while the node is down
+	namespaceOwner *Process // keeps the namespace while the node is down
 }
 
 // NewNetwork creates the bridge. It refuses unless this process runs in a new network namespace, so the machine's network is never changed.
@@ -72,17 +73,17 @@ func (nw *Network) AddHost() (_ *Host, err error) {
 	if number == bridgeNumber {
 		return nil, fmt.Errorf("add a host: a network has at most %d", len(nw.hosts))
 	}
-	holder := Command(context.Background(), "sleep", "infinity")
-	if holder.SysProcAttr, err = namespaceAttributes(); err != nil {
+	namespaceOwner := Command(context.Background(), "sleep", "infinity")
+	if namespaceOwner.SysProcAttr, err = namespaceAttributes(); err != nil {
 		return nil, fmt.Errorf("add a host: %w", err)
 	}
 	h := &Host{IP: fmt.Sprint(subnet, number), Link: fmt.Sprint("host", number)}
 	h.Address = net.JoinHostPort(h.IP, brokerPort)
-	if h.holder, err = StartProcess(holder, os.DevNull); err != nil {
+	if h.namespaceOwner, err = StartProcess(namespaceOwner, os.DevNull); err != nil {
 		return nil, fmt.Errorf("add a host: %w", err)
 	}
 	err = run(
-		[]string{"ip", "link", "add", "name", h.Link, "up", "master", Bridge, "type", "veth", "peer", "name", "eth0", "netns", strconv.Itoa(h.holder.PID())},
+		[]string{"ip", "link", "add", "name", h.Link, "up", "master", Bridge, "type", "veth", "peer", "name", "eth0", "netns", strconv.Itoa(h.namespaceOwner.PID())},
 		h.Inside("ip", "address", "add", h.IP+"/24", "dev", "eth0"),
 		h.Inside("ip", "link", "set", "eth0", "up"),
 		h.Inside("ip", "link", "set", "lo", "up"),
@@ -91,7 +92,7 @@ func (nw *Network) AddHost() (_ *Host, err error) {
 		h.Inside("nft", "add chain ip faults output { type filter hook output priority 0; }"),
 	)
 	if err != nil {
-		h.holder.Kill()
+		h.namespaceOwner.Kill()
 		return nil, fmt.Errorf("add a host: %w", err)
 	}
 	nw.hosts = append(nw.hosts, h)
@@ -111,13 +112,13 @@ func (nw *Network) Heal() error {
 // Close releases the hosts. The kernel removes each when its last process ends.
 func (nw *Network) Close() {
 	for _, h := range nw.hosts {
-		h.holder.Kill()
+		h.namespaceOwner.Kill()
 	}
 }
 
 // Inside returns a command line that runs the given one on the host.
 func (h *Host) Inside(line ...string) []string {
-	return slices.Concat([]string{"nsenter", fmt.Sprintf("--net=/proc/%d/ns/net", h.holder.PID())}, line)
+	return slices.Concat([]string{"nsenter", fmt.Sprintf("--net=/proc/%d/ns/net", h.namespaceOwner.PID())}, line)
 }
 
 // Cut cuts the link to another host in both directions. The verdict applies where the packets arrive.

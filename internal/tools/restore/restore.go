@@ -26,15 +26,15 @@ import (
 	"github.com/metaqio/metaq/internal/tools/archive"
 )
 
-// Options say where a backup is restored.
+// Options describe where a backup is restored.
 type Options struct {
 	Folder  string
 	Disk    vfs.FS            // default: the machine's
 	Step    func(text string) // is told what takes time; may be nil
-	Release bool              // the copy replaces the original, so nothing is held
+	Release bool              // the copy replaces the original, so nothing is paused
 }
 
-// Result is what was restored.
+// Result describes a completed restore.
 type Result struct {
 	Shards []Shard // the control shard first
 	health.Restore
@@ -84,7 +84,7 @@ func (r *restore) all(ctx context.Context) (*Result, error) {
 	result := new(Result)
 	control, err := r.shard(ctx, r.plan.Shards[0].Name, func(b *broker.Broker) error {
 		r.layout, result.Restore = shards.Layout(b), r.describe(b)
-		return r.note(ctx, b, result.Restore)
+		return r.recordRestore(ctx, b, result.Restore)
 	})
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func (r *restore) all(ctx context.Context) (*Result, error) {
 		}
 	}
 	if len(result.Shards) > 1 {
-		err = r.secede(result.Shards)
+		err = r.makeSoleMember(result.Shards)
 	} else { // as after a power cut, consumers may have read further than the log goes
 		o := r.options(control.Name)
 		o.Durability = shard.Async
@@ -198,16 +198,16 @@ func (r *restore) describe(control *broker.Broker) health.Restore {
 	return d
 }
 
-// note marks the cluster as a copy, and has it go on with the backups that it came from.
-func (r *restore) note(ctx context.Context, control *broker.Broker, d health.Restore) error {
+// recordRestore marks the cluster as a restored copy, and makes it continue the backup series that it came from.
+func (r *restore) recordRestore(ctx context.Context, control *broker.Broker, d health.Restore) error {
 	bytes, _ := r.plan.Size()
 	newest := backups.Backup{ID: d.Backup, Time: d.At, Place: r.plan.Place(), Bytes: bytes}
 	status := backups.Status{Series: r.plan.Series, Begun: newest.Time, Newest: &newest}
 	return control.Records.Write(ctx, backups.Table.Put(backups.Key, status), backups.Restores.Put(backups.Key, d))
 }
 
-// secede makes one new node the only member of all shards. Its first start founds a cluster, which places the shards anew.
-func (r *restore) secede(restored []Shard) error {
+// makeSoleMember makes one new node the only member of all shards. Its first start founds a cluster, which computes a new placement.
+func (r *restore) makeSoleMember(restored []Shard) error {
 	const maxID = 1 << 53 // exact in every reader of JSON
 	record := noderecord.Record{Self: noderecord.Member{ID: 1 + rand.Uint64N(maxID)}, SegmentBytes: r.plan.Shards[0].SegmentBytes, Shards: map[string]noderecord.Holding{}}
 	record.Restored = map[string]time.Time{}

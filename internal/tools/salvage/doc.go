@@ -1,6 +1,6 @@
-// Package salvage reads the data folder of a stopped node, and sends a cluster what that lacks: the node's spool and, after a takeover, the messages
-// and XA branches behind the fork.
+// Package salvage reads the data folder of a stopped node, and sends a cluster the data that the cluster lacks. That data is the node's
+// spool and, after a takeover, the messages and XA branches after the fork, the point where the old and the new log diverge.
 //
-// Only what producers and consumers have sent is salvaged. What a broker derives from that, such as the delivery of a delayed message, is left to the
-// new cluster. So the package keeps no state, and the folders of several nodes give each message once.
+// Only data that producers and consumers have sent is salvaged. The new cluster recreates derived data itself, such as the delivery of a
+// delayed message. The package therefore keeps no state, and salvaging the folders of several nodes stores each message only once.
 package salvage

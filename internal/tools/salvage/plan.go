@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Shard is what a folder has of one shard behind the fork.
+// Shard is the data that a folder has for one shard after the fork, the point where the new cluster's log diverges.
 type Shard struct {
 	Name     string    `json:"name"`               // or takeover.LogName
 	Until    time.Time `json:"until,omitzero"`     // when the last entry was written
@@ -42,7 +42,7 @@ type Shard struct {
 	switched bool                      // an import's copy has ended behind the fork, so its source may be gone
 }
 
-// Decision is how the former cluster has ended a transaction or a timer.
+// Decision is the outcome of a transaction or a timer in the former cluster.
 type Decision struct {
 	Position int64     `json:"position"` // of the half or delayed message, in both clusters
 	Outcome  string    `json:"outcome"`
@@ -64,12 +64,12 @@ func (f *Folder) plan(name string, fork takeover.Fork, done takeover.Salvaged) (
 			s.first = c.Position
 		}
 		s.Until = time.UnixMilli(c.Time).UTC()
-		s.noteGap(entryOf(c.Header), previous)
+		s.recordGap(entryOf(c.Header), previous)
 		if c.isImported() {
 			s.Imported += int64(len(c.messages))
 		}
 		for _, command := range c.commands {
-			s.note(command, groups)
+			s.recordCommand(command, groups)
 		}
 		return nil
 	})
@@ -107,8 +107,8 @@ func (s *Shard) count(m *salvaging.Message) error {
 	return nil
 }
 
-// noteGap notes entries before one that neither the folder nor the new cluster has.
-func (s *Shard) noteGap(e takeover.Entry, previous uint64) {
+// recordGap records the entries before e that neither the folder nor the new cluster has.
+func (s *Shard) recordGap(e takeover.Entry, previous uint64) {
 	has := s.fork.Entry
 	if s.done.Compare(has) > 0 {
 		has = s.done.Entry
@@ -121,7 +121,7 @@ func (s *Shard) noteGap(e takeover.Entry, previous uint64) {
 	}
 }
 
-func (s *Shard) note(command entry.Command, groups map[string]bool) {
+func (s *Shard) recordCommand(command entry.Command, groups map[string]bool) {
 	switch c := command.(type) {
 	case *entry.EndTransaction:
 		if c.Decision == entry.Commit || c.Decision == entry.Rollback {
@@ -192,7 +192,7 @@ func (s *Shard) each(fn func(*salvaging.Message) error) error {
 	})
 }
 
-// isSentAlone says whether the cluster needs a command behind the messages of its entry.
+// isSentAlone reports whether the cluster needs a command behind the messages of its entry.
 func (s *Shard) isSentAlone(command entry.Command, ownsMessages bool) bool {
 	switch c := command.(type) {
 	case *entry.PrepareBranch:

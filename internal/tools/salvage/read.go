@@ -118,7 +118,7 @@ func (c *content) carried() (commands []entry.Command) {
 	return commands
 }
 
-// isImported says whether an import has copied the entry's messages.
+// isImported reports whether an import has copied the entry's messages.
 func (c *content) isImported() bool {
 	return slices.ContainsFunc(c.commands, func(command entry.Command) bool { return command.Kind() == entry.KindBackdate })
 }

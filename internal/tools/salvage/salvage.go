@@ -20,7 +20,7 @@ import (
 // requestBytes is about the size of a request. A larger message has one of its own.
 const requestBytes = 1 << 20
 
-// Plan is what a folder has that a cluster lacks.
+// Plan describes the data of a folder that a cluster lacks.
 type Plan struct {
 	Shards []*Shard `json:"shards"`
 	// Superseded are the shards that had been recovered without this folder's replica. The fork says nothing about their logs.
@@ -32,7 +32,7 @@ type Plan struct {
 	folder *Folder
 }
 
-// Prepare reads a folder, and asks the cluster what it has of that. It changes nothing.
+// Prepare reads a folder, and asks the cluster which of the folder's data it already has. It changes nothing.
 func Prepare(ctx context.Context, api apiclient.Doer, f Folder) (*Plan, error) {
 	all, err := apiclient.All[takeover.Takeover](ctx, api, "/takeovers", 0)
 	if err != nil {
@@ -88,12 +88,12 @@ func (p *Plan) planLogs(t *takeover.Takeover) error {
 	return nil
 }
 
-// Empty says that the cluster has all of the folder.
+// Empty reports whether the cluster already has all data of the folder.
 func (p *Plan) Empty() bool {
 	return p.Messages() == 0 && !slices.ContainsFunc(p.Shards, func(s *Shard) bool { return s.Commands > 0 })
 }
 
-// Messages counts those that are not salvaged yet.
+// Messages returns the number of messages that are not salvaged yet.
 func (p *Plan) Messages() (n int64) {
 	for _, s := range p.Shards {
 		n += s.Messages

@@ -6,7 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
-// Load is what clients do, evenly over all shards.
+// Load is the client traffic, assumed to be spread evenly over all shards.
 type Load struct {
 	Rate        float64 // messages a second
 	BodyBytes   int
@@ -17,7 +17,7 @@ type Load struct {
 	Compression float64 // by which factor segments shrink after an hour
 }
 
-// Usage is of a node or a cluster.
+// Usage is the CPU, disk and network usage of a node or a cluster.
 type Usage struct {
 	Cores        float64 `json:"cores"`
 	DiskWrites   float64 `json:"diskBytesPerSecond"`

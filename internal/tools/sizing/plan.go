@@ -16,7 +16,7 @@ const (
 	maxDiskUse = 0.85
 )
 
-// Machine is what a node has.
+// Machine is the hardware resources of one node.
 type Machine struct {
 	Capacity    Usage
 	Utilization float64 // the share of its cores and bandwidths that the load may take
@@ -24,7 +24,7 @@ type Machine struct {
 	ProcessorFactor float64
 }
 
-// Plan is a cluster for a load.
+// Plan is a cluster size for a load, with its estimated usage.
 type Plan struct {
 	Nodes   int   `json:"nodes"`
 	Shards  int   `json:"shards"`
@@ -35,7 +35,7 @@ type Plan struct {
 	Fits  bool   `json:"fits"`
 }
 
-// PlanFor returns the plan with so many nodes and shards. For 0 shards it chooses their number.
+// PlanFor returns the plan for the given numbers of nodes and shards. If shards is 0, PlanFor chooses the number.
 func (m Machine) PlanFor(l Load, nodes, shards int) Plan {
 	if shards == 0 {
 		shards = min(nodes*int(math.Ceil(l.logRate()/shardRate/float64(nodes))), placement.MaxShards)
@@ -62,7 +62,7 @@ func (m Machine) PlanFor(l Load, nodes, shards int) Plan {
 	return p
 }
 
-// Smallest returns the plan with the fewest nodes that fits, from three on.
+// Smallest returns the plan with the fewest nodes, at least three, that can carry the load.
 func (m Machine) Smallest(l Load, shards int) (p Plan, err error) {
 	for nodes := placement.Replicas; nodes <= placement.MaxShards; nodes++ {
 		if p = m.PlanFor(l, nodes, shards); p.Fits {

@@ -1,6 +1,6 @@
-// Package table writes messages as the rows of a Parquet file, and reads them from such a file, also after another program has rewritten it.
+// Package table writes messages as the rows of a Parquet file, and reads them back, even after another program has rewritten the file.
 // docs/guides/export.md lists the columns.
 //
-// The library allocates whatever a file's counts and lengths say, and a few bytes can stand for gigabytes. So the reader checks the footer and each page
-// before the library decodes them, and reads no column that a replay does not use.
+// The Parquet library trusts the counts and lengths in a file, so a few bytes can make it allocate gigabytes. The reader therefore checks
+// the footer and each page before the library decodes them, and reads only the columns that a replay uses.
 package table

@@ -97,21 +97,21 @@ func (b *numbers) next() int64 {
 	return int64(min(v, math.MaxInt32))
 }
 
-// runsFit says whether runs and packed groups of integers with a width in bits have no more values than their page.
+// runsFit reports whether runs and packed groups of integers with a width in bits have no more values than their page.
 func runsFit(data numbers, width int, values int64) bool {
-	room := values + padding
-	for len(data) > 0 && room >= 0 {
+	remaining := values + padding
+	for len(data) > 0 && remaining >= 0 {
 		switch head := data.next(); {
 		case head>>1 == 0:
 		case head&1 == 0:
-			room -= head >> 1
+			remaining -= head >> 1
 			data.skip(int64(width+7) / 8)
 		default:
-			room -= head >> 1 * 8
+			remaining -= head >> 1 * 8
 			data.skip(head >> 1 * int64(width))
 		}
 	}
-	return room >= 0
+	return remaining >= 0
 }
 
 // skipDeltas passes over integers in DELTA_BINARY_PACKED, and says whether they are no more than the values of their page.

@@ -35,7 +35,7 @@ type checkedChunk struct {
 	codec format.CompressionCodec
 	rest  *io.SectionReader // the pages that are not checked yet
 
-	held             *int64 // bytes of all columns
+	reserved         *int64 // bytes of all columns
 	dictionary, page int64  // this column's part of them
 }
 
@@ -61,10 +61,10 @@ func (p checkedPages) ReadPage() (parquet.Page, error) {
 	return p.Pages.ReadPage()
 }
 
-// hold adds memory to a part of the column.
-func (c *checkedChunk) hold(part *int64, n int64) error {
-	*part, *c.held = *part+n, *c.held+n
-	return bounded.Check(*c.held, maxPageBytes, "bytes in the pages of one row")
+// reserve counts n more bytes for a part of the column, and fails if the pages of one row exceed their memory limit.
+func (c *checkedChunk) reserve(part *int64, n int64) error {
+	*part, *c.reserved = *part+n, *c.reserved+n
+	return bounded.Check(*c.reserved, maxPageBytes, "bytes in the pages of one row")
 }
 
 // page is what the kinds of headers have in common.
@@ -104,9 +104,9 @@ func (c *checkedChunk) checkPage() (isDictionary bool, err error) {
 	}
 	part := &c.dictionary
 	if isDictionary = h.Type == format.DictionaryPage; !isDictionary {
-		part, c.page, *c.held = &c.page, 0, *c.held-c.page
+		part, c.page, *c.reserved = &c.page, 0, *c.reserved-c.page
 	}
-	if err := c.hold(part, max(stored, size)+valueBytes*p.values); err != nil {
+	if err := c.reserve(part, max(stored, size)+valueBytes*p.values); err != nil {
 		return false, err
 	}
 	data := make([]byte, stored)
@@ -128,7 +128,7 @@ func (c *checkedChunk) checkPage() (isDictionary bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	return isDictionary, c.hold(part, repeated)
+	return isDictionary, c.reserve(part, repeated)
 }
 
 var zstdDecoder = sync.OnceValue(func() *zstd.Decoder {

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/compress"
 )
 
-// Message is what a replay needs of a row.
+// Message is the columns of a row that a replay needs.
 type Message struct {
 	Shard       string
 	Queue, Flag int32
@@ -30,7 +30,7 @@ const (
 	maxRowText   = 8 << 20 // bytes besides the body
 )
 
-// Reader reads one file, for one goroutine. Only the column body has to be there.
+// Reader reads one Parquet file, and is not safe for concurrent use. Only the column "body" is required.
 type Reader struct {
 	content io.ReaderAt
 	file    *parquet.File
@@ -125,7 +125,7 @@ func recoverDamage(err *error) {
 	}
 }
 
-// Rows is the number of rows in the file.
+// Rows returns the number of rows in the file.
 func (r *Reader) Rows() int64 { return r.file.NumRows() }
 
 // Next returns the next row, and [io.EOF] after the last.
@@ -157,11 +157,11 @@ func (r *Reader) Next() (m Message, err error) {
 }
 
 func (r *Reader) beginGroup() {
-	chunks, held := r.file.RowGroups()[r.groups].ColumnChunks(), new(int64)
+	chunks, reserved := r.file.RowGroups()[r.groups].ColumnChunks(), new(int64)
 	for _, c := range r.columns {
 		about := &r.file.Metadata().RowGroups[r.groups].Columns[c.leaf.ColumnIndex].MetaData
 		c.values = parquet.NewColumnChunkValueReader(&checkedChunk{
-			ColumnChunk: chunks[c.leaf.ColumnIndex], leaf: c.leaf, held: held,
+			ColumnChunk: chunks[c.leaf.ColumnIndex], leaf: c.leaf, reserved: reserved,
 			codec: r.file.Metadata().RowGroups[0].Columns[c.leaf.ColumnIndex].MetaData.Codec, // the library takes it for all row groups
 			rest:  io.NewSectionReader(r.content, cmp.Or(about.DictionaryPageOffset, about.DataPageOffset), about.TotalCompressedSize),
 		})

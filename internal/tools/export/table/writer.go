@@ -29,7 +29,7 @@ var Compressions = []string{"snappy", "zstd", "none"}
 
 var codecs = map[string]compress.Codec{"snappy": &parquet.Snappy, "zstd": &zstd.Codec{Level: zstd.SpeedFastest}, "none": &parquet.Uncompressed}
 
-// Writer writes one file, for one goroutine.
+// Writer writes one Parquet file, and is not safe for concurrent use.
 type Writer struct {
 	file  *parquet.GenericWriter[row]
 	shard []byte
@@ -51,7 +51,7 @@ func NewWriter(w io.Writer, shard, compression string) *Writer {
 	)}
 }
 
-// Size is the uncompressed size of the rows so far.
+// Size returns the uncompressed size of the rows so far.
 func (w *Writer) Size() int64 { return w.size }
 
 // Add adds a record with the body that its producer sent; nil stands for a lost one. The bytes of both must not change until Flush.

@@ -16,14 +16,14 @@ import (
 // parallel is how many administrative requests are under way at a time.
 const parallel = 8
 
-// Broker is the master of one broker.
+// Broker is a client of one source broker's master.
 type Broker struct {
 	Name, Cluster, Address string
 	Slaves                 []string
 	c                      *Cluster
 }
 
-// Broker names one whose address is known.
+// Broker returns a client for a broker whose address is known.
 func (c *Cluster) Broker(name, cluster, address string) *Broker {
 	return &Broker{Name: name, Cluster: cluster, Address: address, c: c}
 }
@@ -38,12 +38,12 @@ func each[T any](ctx context.Context, items []T, f func(context.Context, T) erro
 	return g.Wait()
 }
 
-// Settings are the broker's, by name.
+// Settings returns the broker's configuration, by key.
 func (b *Broker) Settings(ctx context.Context) (map[string]string, error) {
 	return b.c.properties(ctx, b.Address, protocol.ReqGetBrokerConfig)
 }
 
-// Runtime is what a broker says of its process and its log.
+// Runtime is the status that a broker reports about its process and its log.
 type Runtime struct {
 	Version          string // such as 5.5.0
 	Boot             string // differs after a restart
@@ -51,10 +51,10 @@ type Runtime struct {
 	Indexed          bool // the queues have all of the log
 }
 
-// IsVersion4 says whether the broker is older than 5.0.
+// IsVersion4 reports whether the broker is older than 5.0.
 func (r Runtime) IsVersion4() bool { return r.Version < "5" }
 
-// Runtime asks for it.
+// Runtime requests the broker's runtime status.
 func (b *Broker) Runtime(ctx context.Context) (Runtime, error) {
 	info, err := ask[protocol.KVTable](ctx, b.c, b.Address, protocol.ReqGetBrokerRuntimeInfo, nil)
 	number := func(name string) int64 {
@@ -67,14 +67,14 @@ func (b *Broker) Runtime(ctx context.Context) (Runtime, error) {
 	}, err
 }
 
-// Catalog is a broker's topics and groups, with its own.
+// Catalog is a broker's topics and groups, including the system ones.
 type Catalog struct {
 	Topics protocol.TopicConfigWrapper
 	Groups protocol.SubscriptionGroupWrapper
 	Pop    map[string]map[string]int32 // by group and topic: how many further members share a queue
 }
 
-// Catalog asks for it.
+// Catalog requests the broker's topics and groups.
 func (b *Broker) Catalog(ctx context.Context) (c Catalog, err error) {
 	if c.Groups, err = ask[protocol.SubscriptionGroupWrapper](ctx, b.c, b.Address, protocol.ReqGetAllSubscriptiongroupConfig, nil); err != nil {
 		return c, err
@@ -100,10 +100,10 @@ func (b *Broker) Catalog(ctx context.Context) (c Catalog, err error) {
 	return c, nil
 }
 
-// Subscription is a group in a topic.
+// Subscription identifies a group together with a topic that it consumes.
 type Subscription struct{ Group, Topic string }
 
-// Offsets are those of all groups, by queue.
+// Offsets returns the committed offsets of all groups, by queue.
 func (b *Broker) Offsets(ctx context.Context) (map[Subscription]map[int32]int64, error) {
 	table, err := ask[protocol.ConsumerOffsets](ctx, b.c, b.Address, protocol.ReqGetAllConsumerOffset, nil)
 	all := make(map[Subscription]map[int32]int64, len(table.OffsetTable))
@@ -114,7 +114,7 @@ func (b *Broker) Offsets(ctx context.Context) (map[Subscription]map[int32]int64,
 	return all, err
 }
 
-// Queue names one.
+// Queue identifies a queue of a topic.
 type Queue struct {
 	Topic string
 	ID    int32
@@ -241,13 +241,13 @@ func (b *Broker) AssigningGroups(ctx context.Context, groups []string) (assignin
 	return assigning, err
 }
 
-// User is one of RocketMQ 5.3 or later.
+// User is a user account of RocketMQ 5.3 or later.
 type User struct {
 	protocol.UserInfo
 	Policies []protocol.AclPolicy
 }
 
-// Users lists them with their passwords and rules.
+// Users returns the broker's users with their passwords and access rules.
 func (b *Broker) Users(ctx context.Context) (users []User, err error) {
 	infos, err := ask[[]protocol.UserInfo](ctx, b.c, b.Address, protocol.ReqAuthListUser, nil)
 	if err != nil {

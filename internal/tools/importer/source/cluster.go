@@ -19,7 +19,7 @@ import (
 // maxFrame bounds answers: the tables of a large broker come whole.
 const maxFrame = 256 << 20
 
-// Options say how a cluster is reached.
+// Options describe how to connect to the source cluster.
 type Options struct {
 	Nameservers []string
 	Credentials protocol.Credentials
@@ -29,14 +29,14 @@ type Options struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Cluster is the brokers that some name servers know. Any goroutine may use it.
+// Cluster is a client of the brokers that some name servers know. It is safe for concurrent use.
 type Cluster struct {
 	Options
 	mu    sync.Mutex
 	conns map[string]*remoting.Client
 }
 
-// New connects to nothing yet.
+// New returns a Cluster, without connecting yet.
 func New(o Options) *Cluster { return &Cluster{Options: o, conns: map[string]*remoting.Client{}} }
 
 // Close closes all connections.
@@ -48,7 +48,7 @@ func (c *Cluster) Close() {
 	}
 }
 
-// Refusal is an answer with an error code.
+// Refusal is a response with an error code.
 type Refusal struct {
 	Server        string
 	Request, Code int32
@@ -68,7 +68,7 @@ func (r *Refusal) isDenial() bool {
 	return r.Code == protocol.RespNoPermission || strings.Contains(r.Remark, "AclException")
 }
 
-// IsDenied says whether an error is a lack of rights.
+// IsDenied reports whether an error means that permission was denied.
 func IsDenied(err error) bool {
 	r, ok := errors.AsType[*Refusal](err)
 	return ok && r.isDenial()
@@ -166,7 +166,7 @@ func (c *Cluster) properties(ctx context.Context, address string, code int32) (m
 	return all, nil
 }
 
-// Brokers lists what the first name server that answers knows, by name. A broker without a master has no Address.
+// Brokers lists, by name, the brokers known to the first name server that answers. A broker without a master has no Address.
 func (c *Cluster) Brokers(ctx context.Context) (list []*Broker, err error) {
 	var errs []error
 	for _, address := range c.Nameservers {

@@ -1,2 +1,3 @@
-// Package source reads a running Apache RocketMQ by its own protocol, and fences its brokers. Only the methods in fence.go change anything.
+// Package source reads a running Apache RocketMQ cluster over the classic protocol, and fences its brokers so that they stop serving
+// clients. Only the methods in fence.go change the cluster.
 package source

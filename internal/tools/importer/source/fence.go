@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// SetConsume lets some groups consume, or not.
+// SetConsume enables or disables consumption for the given groups.
 func (b *Broker) SetConsume(ctx context.Context, groups []protocol.SubscriptionGroupConfig, enabled bool) error {
 	return each(ctx, groups, func(ctx context.Context, g protocol.SubscriptionGroupConfig) error {
 		if g.ConsumeEnable == enabled {
@@ -49,8 +49,8 @@ func (b *Broker) Retire(ctx context.Context) error {
 	return b.set(ctx, map[string]string{"brokerPermission": "4", "autoCreateSubscriptionGroup": "false"})
 }
 
-// RefuseReads has a slave refuse all pulls. Consumers turn to it whenever its name has no master, and would skip the shard's messages at the
-// offsets of late arrivals.
+// RefuseReads makes a slave refuse all pulls. Consumers fall back to the slave whenever its broker name has no master, and would then skip
+// the shard's messages at the offsets of late arrivals.
 func (b *Broker) RefuseReads(ctx context.Context) error {
 	return b.set(ctx, map[string]string{"brokerPermission": "0"})
 }

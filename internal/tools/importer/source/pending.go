@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// The groups under which a broker notes how far it has worked through its own topics.
+// The groups under which a broker records its progress in its system topics.
 const (
 	transactionGroup = "CID_RMQ_SYS_TRANS"
 	reviveGroup      = "CID_RMQ_SYS_REVIVE_GROUP"
@@ -50,7 +50,7 @@ func DelayLevels(settings map[string]string) (levels []time.Duration, err error)
 	return levels, nil
 }
 
-// Delayed begins at the oldest message.
+// Delayed returns a scanner of delayed messages that begins at the oldest message.
 func (b *Broker) Delayed(ctx context.Context) (*Delayed, error) {
 	settings, err := b.Settings(ctx)
 	if err != nil {
@@ -62,7 +62,7 @@ func (b *Broker) Delayed(ctx context.Context) (*Delayed, error) {
 	return d, err
 }
 
-// Look begins a round: it notes what the broker has now.
+// Look begins a round by recording the broker's current state.
 func (d *Delayed) Look(ctx context.Context) (err error) {
 	b := d.b
 	delivered, err := ask[struct {
@@ -128,7 +128,7 @@ func (d *Delayed) Read(ctx context.Context, visit func(*message.Record) error) e
 	return err
 }
 
-// Property is the value of one, or "".
+// Property returns the value of a message property, or "".
 func Property(rec *message.Record, name string) string {
 	value, _ := message.Property(rec.Properties, name)
 	return string(value)
@@ -168,7 +168,7 @@ func (d *Delayed) due(rec *message.Record) (due int64, pending bool) {
 	return 0, false
 }
 
-// PopsOutstanding says whether the broker may still make retries of popped messages. It is as current as the last round.
+// PopsOutstanding reports whether the broker may still make retries of popped messages. It is as current as the last round.
 func (d *Delayed) PopsOutstanding(ctx context.Context) (outstanding bool, err error) {
 	if d.popsUntil > 0 && d.popsUntil >= d.firedUntil {
 		return true, nil

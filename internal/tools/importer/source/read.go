@@ -19,7 +19,7 @@ const (
 	pullSubscribes = 4 // sysFlag: the request has its subscription
 )
 
-// Visitor gets what is read. Its functions are called by one goroutine, in the order of each queue.
+// Visitor receives the messages that are read. One goroutine calls its functions, in the order of each queue.
 type Visitor struct {
 	// Message gets a record, which is valid until it returns, and its bytes.
 	Message func(rec *message.Record, raw []byte) error
@@ -27,7 +27,7 @@ type Visitor struct {
 	Gap func(r *Range, to int64) error
 }
 
-// byPosition orders ranges by their place in the log.
+// byPosition orders ranges by their position in the log.
 type byPosition struct{}
 
 func (byPosition) Less(a, b *Range) bool { return a.position < b.position }
@@ -79,7 +79,7 @@ func (b *Broker) Read(ctx context.Context, ranges []*Range, v Visitor) error {
 	return nil
 }
 
-// pull begins one, whose outcome goes into p and then to results, which has room. Pulls that begin together leave in one write.
+// pull starts a pull, which stores its outcome in p and sends it to results without blocking. Pulls that start together share one write.
 func (b *Broker) pull(ctx context.Context, r *Range, p *pulled, results chan<- *pulled) {
 	conn, err := b.c.conn(ctx, b.Address)
 	p.r, p.records, p.err = r, p.records[:0], err

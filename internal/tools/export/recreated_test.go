@@ -15,7 +15,7 @@ import (
 
 func TestAnExportGoesOnWhenItsTopicReturnsToAShard(t *testing.T) {
 	t.Parallel()
-	r := &rig{T: t, place: objectstore.Folder(vfs.NewMem(), "lake")}
+	r := &rig{T: t, location: objectstore.Folder(vfs.NewMem(), "lake")}
 	r.client = connect(t, metaqtest.StartCluster(t, metaqtest.Setting("shards", "2")).Addr())
 	fill := func(count int) {
 		q := admin.Queue{Topic: topic, Broker: "broker-b"}

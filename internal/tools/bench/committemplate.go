@@ -8,8 +8,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// An ending is the frame that commits a transaction, with holes like a template's. Numbers have zeros in front.
-type ending struct {
+// A commitTemplate is a prebuilt frame that commits a transaction. Each request patches its fields in place; numbers are zero-padded.
+type commitTemplate struct {
 	frame    []byte
 	encoding protocol.Encoding
 	opaqueAt int
@@ -21,7 +21,7 @@ type ending struct {
 
 const offsetDigits = 19
 
-func newEnding(o *ProduceOptions, broker string) *ending {
+func newCommitTemplate(o *ProduceOptions, broker string) *commitTemplate {
 	cmd := protocol.Command{
 		Code: protocol.ReqEndTransaction, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Opaque: math.MaxInt32, Encoding: o.Encoding,
 	}
@@ -32,15 +32,15 @@ func newEnding(o *ProduceOptions, broker string) *ending {
 	}
 	h.Encode(&cmd.Ext)
 	addCredentials(&cmd, &o.Target.Credentials)
-	e := &ending{frame: cmd.Append(nil), encoding: o.Encoding, opaqueAt: binaryOpaqueAt}
+	e := &commitTemplate{frame: cmd.Append(nil), encoding: o.Encoding, opaqueAt: binaryOpaqueAt}
 	if o.Encoding == protocol.JSON {
-		e.opaqueAt = behind(e.frame, `"opaque":`)
+		e.opaqueAt = indexAfter(e.frame, `"opaque":`)
 	}
 	value := func(name string, size int) int {
 		if o.Encoding == protocol.JSON {
-			return behind(e.frame, `"`+name+`":"`)
+			return indexAfter(e.frame, `"`+name+`":"`)
 		}
-		return behind(e.frame, name+"\x00\x00\x00"+string(rune(size)))
+		return indexAfter(e.frame, name+"\x00\x00\x00"+string(rune(size)))
 	}
 	e.offsetAt, e.logAt = value("tranStateTableOffset", offsetDigits), value("commitLogOffset", offsetDigits)
 	e.keys = [2]int{value("msgId", keySize), value("transactionId", keySize)}
@@ -49,8 +49,8 @@ func newEnding(o *ProduceOptions, broker string) *ending {
 	return e
 }
 
-// append appends the frame for the half message of an answer; false when that does not say where it is.
-func (e *ending) append(dst []byte, opaque int32, r *protocol.SendMessageResponse) ([]byte, bool) {
+// append appends the frame that commits the half message of a send response. It returns false if the response does not locate the message.
+func (e *commitTemplate) append(dst []byte, opaque int32, r *protocol.SendMessageResponse) ([]byte, bool) {
 	_, position, err := message.ParseOffsetID(string(r.MsgId))
 	if err != nil || len(r.TransactionId) != keySize || r.QueueOffset < 0 {
 		return dst, false
