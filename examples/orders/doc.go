@@ -1,18 +1,18 @@
-// Orders is a shop that takes orders while its message server is down, and bills each of them once.
+// Orders is a shop that takes orders while its message server is down, and bills each order once.
 //
 //	go run ./examples/orders
 //
-// An order is a row in the shop's database. The message that tells of it is put into an outbox in the same transaction. Billing is a consumer whose
-// handler works once for each message. See shop.go for both; main.go has the day on which the server is stopped for a while.
+// An order is a row in the shop's database. The message about the order is written to an outbox in the same transaction. Billing is a
+// consumer whose handler takes effect once for each message. shop.go has both parts; main.go runs them and stops the server for a while.
 //
 // Look at these lines:
 //
 //	the server is stopped
 //	orders 4, 5 and 6 are taken, 3 messages wait     the shop does not notice
 //	the server is back
-//	billed: [4 5 6]                                  what waited was sent
-//	the message of order 1 is sent again             as by a producer that got no answer the first time
+//	billed: [4 5 6]                                  the outbox has sent the waiting messages
+//	the message of order 1 is sent again             like a producer's retry after a lost response
 //	7 messages came, 6 bills were written
 //
-// It starts a server of its own, in a temporary folder. With -server host:port it uses yours, and does not stop it.
+// The example starts its own server in a temporary folder. With -server host:port it uses your server, and does not stop it.
 package main

@@ -1,3 +1,3 @@
-// Package kafka tests MetaQ with Kafka's real clients and tools. The scenarios are written once, and also run against Apache Kafka, which
-// shows that they expect the right thing. The tests have the build tag kafka; the script run fetches the clients and starts them.
+// Package kafka tests MetaQ with real Kafka clients and tools. The same scenarios also run against Apache Kafka, which validates their
+// expectations. The tests have the build tag kafka; the script run fetches the clients and starts the tests.
 package kafka

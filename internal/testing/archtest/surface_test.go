@@ -49,7 +49,7 @@ func checkSurface(shown string, src []byte) []string {
 	return s.problems
 }
 
-// ofExported says whether a receiver's type is exported.
+// ofExported reports whether a receiver's type is exported.
 func ofExported(receiver ast.Expr) (exported bool) {
 	ast.Inspect(receiver, func(n ast.Node) bool {
 		id, ok := n.(*ast.Ident)

@@ -49,8 +49,8 @@ func (b *bucket) names() (names []string) {
 	return names
 }
 
-// mark is the content of the owner's mark.
-func (b *bucket) mark() string {
+// ownerMarker returns the content of the object that identifies the archive's owner.
+func (b *bucket) ownerMarker() string {
 	for file, err := range b.Walk(context.Background()) {
 		if err == nil && strings.HasPrefix(path.Base(file.Name), "owner") {
 			content, _ := b.Get(context.Background(), file.Name, 1<<10)
@@ -169,7 +169,7 @@ func (s suite) TestSegmentsStayUntilTheArchiveHasThemOrAnOperatorGivesUp(t *test
 	c.sendArchived(0, 100)
 	r.dropLog(c)
 	b.down.Store(true)
-	held := r.b.Shard().Applied()
+	pinned := r.b.Shard().Applied()
 	c.sendArchived(100, 200)
 	c.fill("Other", 0, 3*archivedSegment/4000, strings.Repeat("x", 4000))
 	eventually(t, func() bool {
@@ -178,7 +178,7 @@ func (s suite) TestSegmentsStayUntilTheArchiveHasThemOrAnOperatorGivesUp(t *test
 	}, "the operator is told")
 	_, err := r.admin().DropExpired(t.Context())
 	require.NoError(t, err)
-	require.LessOrEqual(t, r.b.Shard().Log().Start(), held)
+	require.LessOrEqual(t, r.b.Shard().Log().Start(), pinned)
 	c.requireArchived(0, [2]int{0, 200})
 
 	for _, dryRun := range []bool{true, false} {
@@ -283,9 +283,9 @@ func (s suite) TestAShardOwnsItsObjectsAfterAPowerCut(t *testing.T) {
 	r, c, b := s.startArchivedWith(t, "+retention.time=forever", true)
 	c.sendArchived(0, 100)
 	r.dropLog(c)
-	before := b.mark()
+	before := b.ownerMarker()
 	r.restart()
-	eventually(t, func() bool { now := b.mark(); return now != "" && now != before }, "the new leader renews the mark")
+	eventually(t, func() bool { now := b.ownerMarker(); return now != "" && now != before }, "the new leader renews the mark")
 	r.powerCut(vfs.CrashCloneCfg{})()
 	doubted, err := r.b.Archive.Settle(t.Context(), false)
 	require.NoError(t, err)

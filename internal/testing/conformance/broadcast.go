@@ -64,10 +64,10 @@ func (s suite) TestC038ProgressOfBroadcastMembers(t *testing.T) {
 	two.requireCommitted("G", "T", 0, 5)
 	requirePulled(t, two.pullBroadcast("G", "T", 8), pulling.Found, 9, 0, 9)
 
-	if s.replicated { // a leader that stops may have no majority, so it stores its notes only every few seconds
+	if s.replicated { // a stopping leader may have no majority, so it stores the tracked progress only every few seconds
 		c.commit("G", "T", 0, 9)
 	}
-	r.restart() // what was noted is put into the log at the latest
+	r.restart() // the tracked progress is written to the log now at the latest
 	tool := r.client()
 	tool.requireCommitted("G@c1", "T", 0, 9)
 	tool.requireCommitted("G@c2", "T", 0, 5)

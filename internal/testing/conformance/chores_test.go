@@ -19,9 +19,10 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// What the broker does by itself about its clock and its disk. Clients only fill it, so these tests run once, without a door.
+// What the broker does by itself about its clock and its disk. Clients only fill it, so these tests run once,
+// without a protocol server.
 
-var alone = suite{door: direct, durability: shard.Async}
+var alone = suite{startServer: direct, durability: shard.Async}
 
 // C043: no timer stands between an arrival and the answer to a waiting pull.
 func TestC043AnArrivalWakesAPullWithoutDelay(t *testing.T) {
@@ -429,7 +430,7 @@ func TestC199TheDiskIsWatchedWhileSegmentsAreRemoved(t *testing.T) {
 	})
 	g.closed.Store(true)
 	c.fill("T", 0, 300, strings.Repeat("x", 2000))
-	eventually(t, func() bool { return g.held.Load() > 0 }, "a removal hangs")
+	eventually(t, func() bool { return g.intercepted.Load() > 0 }, "a removal hangs")
 	r.configure(func(c *broker.Config) { c.DiskStopUse = -1 })
 	eventually(t, func() bool { return refusedFor(c.send("T", 0, "x", "").err, refusal.Unavailable) }, "sends are refused")
 	r.configure(func(c *broker.Config) { c.DiskStopUse = 0.99 })
@@ -449,7 +450,7 @@ func TestACheckpointFollowsTheOneBefore(t *testing.T) {
 	g.closed.Store(true)
 	c.mustSend("T", 0, "first", "")
 	s.CheckpointNow()
-	eventually(t, func() bool { return g.held.Load() > 0 }, "the first one is being written")
+	eventually(t, func() bool { return g.intercepted.Load() > 0 }, "the first one is being written")
 	c.mustSend("T", 0, "second", "")
 	s.CheckpointNow()
 	g.release()
@@ -457,7 +458,7 @@ func TestACheckpointFollowsTheOneBefore(t *testing.T) {
 }
 
 // outliving is a server whose segments soon go, with a stopped clock, and a disk that a gate stands before.
-func outliving(t *testing.T, g *gate) (*rig, *client) {
+func outliving(t *testing.T, g *diskGate) (*rig, *client) {
 	r, c := alone.start(t, options{
 		queues: 1, stopped: true, broker: g.wrap,
 		shard:  func(o *shard.Options) { o.SegmentBytes, o.RingBytes = 1<<20, 1<<20 },
@@ -482,7 +483,7 @@ func TestMessagePoppedWhileACheckpointIsWrittenComesAgain(t *testing.T) {
 	c.mustSend("Fill", 0, "x", "")
 	g.closed.Store(true)
 	s.CheckpointNow()
-	eventually(t, func() bool { return g.held.Load() > 0 }, "the next one is being written")
+	eventually(t, func() bool { return g.intercepted.Load() > 0 }, "the next one is being written")
 	require.Len(t, c.pop("G", "T"), 1)
 	r.configure(func(c *broker.Config) { c.RetentionBytes = 1 << 20 })
 	eventually(t, func() bool { return r.log.has("old messages are given up") }, "retention gives up what is old")
@@ -506,7 +507,7 @@ func TestDelayedMessageOutlivesAReadErrorWhenItsSegmentGoes(t *testing.T) {
 	r.b.Shard().CheckpointNow()
 	g.closed.Store(true)
 	r.configure(func(c *broker.Config) { c.RetentionBytes = 1 << 20 })
-	eventually(t, func() bool { return g.held.Load() == 1 }, "one read fails")
+	eventually(t, func() bool { return g.intercepted.Load() == 1 }, "one read fails")
 	eventually(t, func() bool { return r.b.Shard().Log().Start() > 0 }, "segments go")
 	r.pass(2 * time.Hour)
 	r.pass(time.Minute)

@@ -328,11 +328,11 @@ func queuesOf(topic string, ids ...int32) (list []clients.QueueID) {
 	return list
 }
 
-// lock returns those of the queues that the client holds now.
+// lock requests queue locks, and returns the queues that the client now owns.
 func (c *client) lock(group, id, topic string, queues ...int32) (got []int32) {
-	held, err := c.Lock(c.ctx, group, id, queuesOf(topic, queues...))
+	locked, err := c.Lock(c.ctx, group, id, queuesOf(topic, queues...))
 	require.NoError(c.t, err)
-	for _, q := range held {
+	for _, q := range locked {
 		require.Equal(c.t, topic, q.Topic)
 		got = append(got, q.Queue)
 	}

@@ -17,8 +17,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// placeOf is where a sender is told that its messages are.
-func placeOf(a sent) string { return fmt.Sprint(a.err, a.Positions, a.Queue, a.Offset) }
+// locationOf formats the result of a send: its error, log positions, queue and offset.
+func locationOf(a sent) string { return fmt.Sprint(a.err, a.Positions, a.Queue, a.Offset) }
 
 func (s suite) TestADuplicateIsAnsweredWithTheFirst(t *testing.T) {
 	r, c := s.start(t, options{})
@@ -27,10 +27,10 @@ func (s suite) TestADuplicateIsAnsweredWithTheFirst(t *testing.T) {
 	first := c.send("T", 3, "hello", props("UNIQ_KEY", "K1"))
 	require.EqualValues(t, 1, first.Offset)
 	again := c.send("T", 2, "hello", props("UNIQ_KEY", "K1")) // Java tries another queue
-	require.Equal(t, placeOf(first), placeOf(again))
+	require.Equal(t, locationOf(first), locationOf(again))
 	require.Equal(t, "K1", string(again.Key))
 	c2 := r.restart()
-	require.Equal(t, placeOf(first), placeOf(c2.send("T", 0, "hello", props("UNIQ_KEY", "K1"))))
+	require.Equal(t, locationOf(first), locationOf(c2.send("T", 0, "hello", props("UNIQ_KEY", "K1"))))
 	require.Equal(t, []string{"before", "hello"}, bodies(c2.read("T", 3, 0)))
 	require.Empty(t, c2.read("T", 2, 0))
 	require.Equal(t, int64(1), r.b.Shard().Stats.Duplicates.Load())
@@ -41,7 +41,7 @@ func (s suite) TestADuplicateIsAnsweredWithTheFirst(t *testing.T) {
 	require.Equal(t, int64(1), c2.mustSend("U", 0, "twice", props("UNIQ_KEY", "K1")), "another topic is not asked")
 }
 
-// Many send the same at the same time: one is stored, all get its place.
+// Many clients send the same message at once: one copy is stored, and all clients get its location.
 func (s suite) TestManySendTheSameAtOnce(t *testing.T) {
 	r, _ := s.start(t, options{shard: func(o *shard.Options) { o.Durability = shard.Sync }})
 	r.makeWith("T", 4, "+dedup=unique-key")
@@ -56,7 +56,7 @@ func (s suite) TestManySendTheSameAtOnce(t *testing.T) {
 				answers = append(answers, c.sendLater("T", i%4, "x", props("UNIQ_KEY", fmt.Sprint("K", k))))
 			}
 			for k, answer := range answers {
-				told[i][k] = placeOf(<-answer)
+				told[i][k] = locationOf(<-answer)
 			}
 		})
 	}
@@ -95,7 +95,7 @@ func (s suite) TestABatchWithDuplicates(t *testing.T) {
 		require.Equal(t, message.QueueOffset(i), rs[i].QueueOffset)
 	}
 	again := send(0, "A", "B", "C", "A", "D")
-	require.Equal(t, placeOf(a), placeOf(again), "also the queue of its first member")
+	require.Equal(t, locationOf(a), locationOf(again), "also the queue of its first member")
 	mixed := send(0, "B", "E")
 	require.Equal(t, "0 0", fmt.Sprint(mixed.Queue, mixed.Offset))
 	require.Equal(t, []string{"b", "e"}, bodies(c.read("T", 0, 0)))
@@ -106,7 +106,7 @@ func (s suite) TestABusinessKey(t *testing.T) {
 	r, c := s.start(t, options{})
 	r.makeWith("T", 1, "+dedup=key:ORDER_ID,+dedup.window.time=1h,+dedup.window.count=2000")
 	first := c.send("T", 0, "1", props("UNIQ_KEY", "A", "ORDER_ID", "7"))
-	require.Equal(t, placeOf(first), placeOf(c.send("T", 0, "2", props("UNIQ_KEY", "B", "ORDER_ID", "7"))))
+	require.Equal(t, locationOf(first), locationOf(c.send("T", 0, "2", props("UNIQ_KEY", "B", "ORDER_ID", "7"))))
 	require.Equal(t, int64(1), c.mustSend("T", 0, "3", props("UNIQ_KEY", "A")))
 	require.Equal(t, int64(2), c.mustSend("T", 0, "4", props("UNIQ_KEY", "A")))
 	require.Equal(t, int64(3), c.mustSend("T", 0, "5", props("UNIQ_KEY", "A", "ORDER_ID", "8")))
@@ -140,10 +140,10 @@ func (s suite) TestADelayedDuplicate(t *testing.T) {
 			r.makeWith("T", 2, "+dedup=unique-key")
 			p := props(append([]string{"UNIQ_KEY", "K"}, delay...)...)
 			first := c.stored("T", 1, "later", p)
-			require.Equal(t, placeOf(first), placeOf(c.send("T", 0, "later", p)))
+			require.Equal(t, locationOf(first), locationOf(c.send("T", 0, "later", p)))
 			eventually(t, func() bool { return len(c.read("T", 1, 0)) == 1 }, "it is delivered")
-			require.Equal(t, placeOf(first), placeOf(c.send("T", 0, "later", p)))
-			require.Equal(t, placeOf(first), placeOf(c.send("T", 0, "at once", props("UNIQ_KEY", "K"))))
+			require.Equal(t, locationOf(first), locationOf(c.send("T", 0, "later", p)))
+			require.Equal(t, locationOf(first), locationOf(c.send("T", 0, "at once", props("UNIQ_KEY", "K"))))
 			eventually(t, func() bool { return r.b.Stats.Delivered.Load() == 1 }, "once")
 			require.Zero(t, r.b.Gauges().Timers)
 			require.Equal(t, []string{"later"}, bodies(c.read("T", 1, 0)))
@@ -186,8 +186,8 @@ func (s suite) TestAFirstThatIsOnTheDisk(t *testing.T) {
 	for i := range 200 {
 		c.mustSend("T", 0, strings.Repeat("x", 10_000), props("UNIQ_KEY", fmt.Sprint(i)))
 	}
-	require.Equal(t, placeOf(first), placeOf(c.send("T", 0, "first", props("UNIQ_KEY", "K"))))
-	require.Equal(t, placeOf(first), placeOf(c.stored("T", 0, batch(batchMember{0, "first", props("UNIQ_KEY", "K")}), "", asBatch)))
+	require.Equal(t, locationOf(first), locationOf(c.send("T", 0, "first", props("UNIQ_KEY", "K"))))
+	require.Equal(t, locationOf(first), locationOf(c.stored("T", 0, batch(batchMember{0, "first", props("UNIQ_KEY", "K")}), "", asBatch)))
 	require.Equal(t, int64(201), r.b.Shard().Stats.Messages.Load())
 }
 

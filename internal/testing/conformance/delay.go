@@ -272,7 +272,7 @@ func (s suite) TestDelayLevelsMayChange(t *testing.T) {
 	require.Equal(t, 2, r.b.Gauges().Timers)
 }
 
-// What waits is limited; retries come in any case, and there is room again when something was delivered.
+// The number of waiting messages is limited. Retries are always accepted, and each delivery frees capacity.
 func (s suite) TestTheNumberOfTimersIsLimited(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, stopped: true, config: func(c *broker.Config) { c.MaxTimers = 2 }})
 	r.makeGroup("G", nil)

@@ -27,7 +27,7 @@ func TestBlockingAPI(t *testing.T) {
 	Run(t, direct)
 }
 
-// direct is no door: its clients call the broker.
+// direct uses no protocol server: its clients call the broker.
 func direct(_ *testing.T, b *broker.Broker) (dial func(Peer) Client, stop func()) {
 	port := uint16(0)
 	return func(p Peer) Client {

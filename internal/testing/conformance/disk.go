@@ -26,27 +26,27 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// gate holds up, or fails, operations of the disk that it is told to.
-type gate struct {
-	closed  atomic.Bool
-	fails   error // instead of holding up
-	matches func(op errorfs.Op) bool
-	open    chan struct{}
-	once    sync.Once
-	held    atomic.Int64
+// diskGate blocks selected disk operations, or makes them fail.
+type diskGate struct {
+	closed      atomic.Bool
+	fails       error // instead of blocking
+	matches     func(op errorfs.Op) bool
+	open        chan struct{}
+	once        sync.Once
+	intercepted atomic.Int64
 }
 
-func newGate(matches func(op errorfs.Op) bool) *gate {
-	return &gate{matches: matches, open: make(chan struct{})}
+func newGate(matches func(op errorfs.Op) bool) *diskGate {
+	return &diskGate{matches: matches, open: make(chan struct{})}
 }
 
-// wrap puts the gate before a broker's disk.
-func (g *gate) wrap(o *broker.Options) {
+// wrap routes the disk operations of a broker through the diskGate.
+func (g *diskGate) wrap(o *broker.Options) {
 	o.Shard.FS = errorfs.Wrap(o.Shard.FS, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if !g.closed.Load() || !g.matches(op) {
 			return nil
 		}
-		g.held.Add(1)
+		g.intercepted.Add(1)
 		if g.fails == nil {
 			<-g.open
 		}
@@ -55,7 +55,7 @@ func (g *gate) wrap(o *broker.Options) {
 }
 
 // release lets everything through for good.
-func (g *gate) release() {
+func (g *diskGate) release() {
 	g.closed.Store(false)
 	g.once.Do(func() { close(g.open) })
 }
@@ -87,7 +87,7 @@ func (s suite) TestC048ReadersOfTheDiskHoldUpNobody(t *testing.T) {
 	for i := range 40 {
 		cold = append(cold, old.pullLater("READER", "Old", 0, int64(i), waitFor(0)))
 	}
-	eventually(t, func() bool { return g.held.Load() > 0 }, "they wait for the disk")
+	eventually(t, func() bool { return g.intercepted.Load() > 0 }, "they wait for the disk")
 	for i := range int64(100) {
 		waits := c.pullLater("TAIL", "T", 0, i)
 		require.Equal(t, i, r.client().mustSend("T", 0, "x", ""))
@@ -115,7 +115,7 @@ func (s suite) TestC077ADeliveryThatFailsIsRepeatedOnce(t *testing.T) {
 	}
 	g.closed.Store(true)
 	r.clock.Add(100)
-	eventually(t, func() bool { return g.held.Load() > 1 }, "the delivery has failed")
+	eventually(t, func() bool { return g.intercepted.Load() > 1 }, "the delivery has failed")
 	require.Equal(t, int64(20), r.b.Info().Timers)
 	requireRefused(t, c.send("T", 0, "now", "").err, refusal.Unavailable)
 	g.release()
@@ -144,7 +144,7 @@ func (s suite) TestC208AMessageIsSeenWhenItIsSafe(t *testing.T) {
 	r.untilWaiting(1)
 	g.closed.Store(true)
 	sent := producer.sendLater("T", 0, "x", "")
-	eventually(t, func() bool { return g.held.Load() > 0 }, "the message is written, and waits for its sync")
+	eventually(t, func() bool { return g.intercepted.Load() > 0 }, "the message is written, and waits for its sync")
 	for range 20 {
 		requirePulled(t, r.client().pull("G", "T", 0, 0), pulling.NoMessageInQueue, 0, 0, 0)
 	}
@@ -155,11 +155,11 @@ func (s suite) TestC208AMessageIsSeenWhenItIsSafe(t *testing.T) {
 	requirePulled(t, wait(t, waits), pulling.Found, 1, 0, 1)
 }
 
-// failing is a server whose first segment cannot be read as long as the gate is closed.
+// failing is a server whose first segment cannot be read as long as the diskGate is closed.
 type failing struct {
 	*rig
 	c *client
-	g *gate
+	g *diskGate
 }
 
 func (s suite) startFailing(t *testing.T) *failing {
@@ -220,7 +220,7 @@ func (s suite) TestLeftOversWaitForADiskThatFails(t *testing.T) {
 	f.fail()
 	require.NoError(t, f.popMode("G", false))
 	f.pass(time.Minute)
-	require.Positive(t, f.g.held.Load())
+	require.Positive(t, f.g.intercepted.Load())
 	f.g.release()
 	f.pass(time.Minute)
 	var got []string

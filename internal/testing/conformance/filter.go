@@ -64,7 +64,7 @@ func (s suite) TestC109APullIsFilteredBySQL(t *testing.T) {
 	requirePulled(t, c.pull("G", "T", 0, 0, bySQL("TAGS = 'TagA'")), pulling.Found, 7, 0, 7)
 }
 
-// C108: a bad expression is refused with the place, in each of the three ways in which it may come.
+// C108: a bad expression is refused with the position of the error, in each of the three ways in which it may arrive.
 func (s suite) TestC108ABadConditionIsRefusedWithThePlace(t *testing.T) {
 	r, c := s.start(t, options{queues: 1})
 	c.mustSend("T", 0, "x", props("a", "1"))
@@ -308,7 +308,7 @@ func (s suite) TestAPullBySQLThatOvertakesItsHeartbeatWaitsForIt(t *testing.T) {
 	}
 }
 
-// A subscription that changes while a pull waits holds for what comes from then on.
+// A subscription that changes while a pull waits applies to the messages that arrive afterwards.
 func (s suite) TestAWaitingPullFollowsAChangedSubscription(t *testing.T) {
 	r, c := s.start(t, options{})
 	producer := r.client()

@@ -134,13 +134,13 @@ func (s gatewaySuite) TestLeavingAGroupReleasesRenewedLeases(t *testing.T) {
 	r, c := s.start(t, options{queues: 1, stopped: true})
 	c.numbered("T", 2)
 	for _, through := range []int{1, 2} {
-		leaving, door := r.receiver(2), r.receiver(1)
+		leaving, caller := r.receiver(2), r.receiver(1)
 		leaving.beat(fmt.Sprint("c", through), false)
 		if through == 2 {
-			door = leaving
+			caller = leaving
 		}
 		require.ElementsMatch(t, []string{"0/0", "1/0"}, deliveries(leaving.collect(2, renewing)))
-		require.NoError(t, door.Unregister(t.Context(), fmt.Sprint("c", through), "", "G"))
+		require.NoError(t, caller.Unregister(t.Context(), fmt.Sprint("c", through), "", "G"))
 	}
 	require.ElementsMatch(t, []string{"0/0", "1/0"}, deliveries(r.receiver(0).collect(2)))
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// C055: who holds what.
+// C055: which client owns which queue lock.
 func (s suite) TestC055ALockBelongsToOneClient(t *testing.T) {
 	_, c := s.start(t, options{})
 	require.Equal(t, []int32{0, 1}, c.lock("G", "c1", "T", 0, 1))

@@ -120,9 +120,9 @@ func (s suite) TestAFilteredPullWaitsForWhatItWants(t *testing.T) {
 // skip the message when its time ends. The pull's time doubles until the send fits into it.
 func (r *rig) requirePassedOver(c *client, filter pullOption, send func()) {
 	r.t.Helper()
-	for hold := 100 * time.Millisecond; hold < patience; hold *= 2 {
+	for pollTimeout := 100 * time.Millisecond; pollTimeout < patience; pollTimeout *= 2 {
 		end := r.high("T", 0) + 1
-		waits := c.pullLater("G", "T", 0, end-1, filter, waitFor(hold))
+		waits := c.pullLater("G", "T", 0, end-1, filter, waitFor(pollTimeout))
 		eventually(r.t, func() bool { return r.b.Info().Waiting == 1 || len(waits) > 0 }, "the pull has arrived")
 		send()
 		eventually(r.t, func() bool { return r.high("T", 0) == end }, "the message is stored")

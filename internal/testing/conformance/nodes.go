@@ -23,25 +23,25 @@ const Shard = "broker-a"
 
 var otherShards = []string{"broker-b", "broker-c"}
 
-// GatewayDoor is a [Door] that serves a gateway.
+// GatewayDoor is like [Door], but starts the protocol server on a gateway.
 type GatewayDoor func(t *testing.T, g *gateway.Gateway) (dial func(Peer) Client, stop func())
 
 // gatewaySuite adds the scenarios that need a gateway.
 type gatewaySuite struct{ suite }
 
-// RunOnGateway is [Run] on three nodes with three shards. The door serves the gateway of a node that follows [Shard].
-func RunOnGateway(t *testing.T, door GatewayDoor) {
-	runScenarios(t, gatewaySuite{suite{gateway: door, replicated: true, durability: shard.Async}}, nil)
+// RunOnGateway is [Run] on three nodes with three shards. The protocol server uses the gateway of a node that follows [Shard].
+func RunOnGateway(t *testing.T, startServer GatewayDoor) {
+	runScenarios(t, gatewaySuite{suite{gateway: startServer, replicated: true, durability: shard.Async}}, nil)
 }
 
-// RunOnOneNode is [Run] for a door that serves the gateway of a single server.
-func RunOnOneNode(t *testing.T, door GatewayDoor, only ...string) {
-	runScenarios(t, suite{gateway: door, oneShard: true, durability: shard.Async}, only)
+// RunOnOneNode is [Run] for a protocol server that uses the gateway of a single node.
+func RunOnOneNode(t *testing.T, startServer GatewayDoor, only ...string) {
+	runScenarios(t, suite{gateway: startServer, oneShard: true, durability: shard.Async}, only)
 }
 
 // RunThroughFollower is [RunOnGateway] with [Shard] alone, so that all messages are where the scenarios look for them.
-func RunThroughFollower(t *testing.T, door GatewayDoor, only ...string) {
-	runScenarios(t, gatewaySuite{suite{gateway: door, oneShard: true, replicated: true, durability: shard.Async}}, only)
+func RunThroughFollower(t *testing.T, startServer GatewayDoor, only ...string) {
+	runScenarios(t, gatewaySuite{suite{gateway: startServer, oneShard: true, replicated: true, durability: shard.Async}}, only)
 }
 
 // node is a replica of Shard with the router and the gateway of its machine.
@@ -79,20 +79,20 @@ func (r *rig) openOtherShard(name string) *broker.Broker {
 
 func hostOfAll(string) netip.AddrPort { return StoreHost }
 
-// serveOneNode puts the door before the gateway of a single server.
+// serveOneNode starts the protocol server on the gateway of a single node.
 func (r *rig) serveOneNode() (dial func(Peer) Client, stop func()) {
 	router := leader.New(leader.Options{Control: r.b})
-	dial, stopDoor := r.suite.gateway(r.t, gateway.New(gateway.Options{Router: router, Host: hostOfAll}))
+	dial, stopServer := r.suite.gateway(r.t, gateway.New(gateway.Options{Router: router, Host: hostOfAll}))
 	return dial, func() {
-		stopDoor()
+		stopServer()
 		require.NoError(r.t, router.Close())
 	}
 }
 
-// routesOnFollower says whether the door decides by a follower's copy of topics, groups and settings.
+// routesOnFollower reports whether the protocol server uses a follower's copy of topics, groups and settings.
 func (s suite) routesOnFollower() bool { return s.oneShard && s.replicated }
 
-// settle waits until the door's node has a change of a topic or group, as administration does in a cluster.
+// settle waits until a change of a topic or group has reached the protocol server's node, as administration does in a cluster.
 func (r *rig) settle() {
 	if r.suite.routesOnFollower() {
 		leading, following := r.b.Shard(), r.brokers[len(r.brokers)-1].Shard()
@@ -101,7 +101,7 @@ func (r *rig) settle() {
 	}
 }
 
-// serveGateway makes a node of each replica, and puts the door before the gateway of the last.
+// serveGateway creates a node for each replica, and starts the protocol server on the gateway of the last node.
 func (r *rig) serveGateway() (dial func(Peer) Client, stop func()) {
 	var accepted sync.WaitGroup
 	nodes, homes := make([]*node, len(r.brokers)), map[string]int{}
@@ -139,9 +139,9 @@ func (r *rig) serveGateway() (dial func(Peer) Client, stop func()) {
 		n.gateway = gateway.New(gateway.Options{Router: n.router, Host: hostOfAll})
 	}
 	r.nodes = nodes
-	dial, stopDoor := r.suite.gateway(r.t, nodes[len(nodes)-1].gateway)
+	dial, stopServer := r.suite.gateway(r.t, nodes[len(nodes)-1].gateway)
 	return dial, func() {
-		stopDoor()
+		stopServer()
 		for _, n := range nodes {
 			require.NoError(r.t, n.router.Close())
 		}

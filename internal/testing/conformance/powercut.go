@@ -185,7 +185,7 @@ func (s suite) TestABroadcastMemberIsSentBackToWhatItHasHandled(t *testing.T) {
 	require.Equal(t, int64(2), c.pull("B", "T", 0, 10, asMember(1), func(r *pulling.Request) { r.Commit = 2 }).next())
 }
 
-// Members that broadcast know their place by themselves, also when the server notes it.
+// Broadcast members track their own offsets, even when the server records them too.
 func (s suite) TestBroadcastMembersThatStayedUpMissNothing(t *testing.T) {
 	r := s.cut(t, 15, nil)
 	c := r.client()
@@ -200,15 +200,15 @@ func (s suite) TestBroadcastMembersThatStayedUpMissNothing(t *testing.T) {
 
 // What was popped before the power cut is acknowledged after it, while its offsets are those of new messages.
 func (s suite) TestLateAcknowledgementsAfterAPowerCutHitNothing(t *testing.T) {
-	var held []broker.Delivery
+	var leased []broker.Delivery
 	r := s.cut(t, 6, func(r *rig) {
 		c := r.client()
-		held = c.pop("G", "T")
-		require.Len(t, held, 10)
+		leased = c.pop("G", "T")
+		require.Len(t, leased, 10)
 	})
 	c := r.client()
 	require.Len(t, c.pop("G", "T"), 10, "all that is there")
-	for _, p := range held {
+	for _, p := range leased {
 		requireRefused(t, c.tryAck(p), refusal.BadReceipt) // it was popped again since
 	}
 }

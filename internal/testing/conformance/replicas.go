@@ -145,12 +145,12 @@ func (r *rig) moveLead(from, to *broker.Broker, id uint64) {
 	eventually(r.t, func() bool { return to.Leader().Here }, "the leader serves")
 }
 
-// changeLeader moves the lead and the door to the second replica, and connects a client. A single server restarts instead.
+// changeLeader moves leadership and the protocol server to the second replica, and connects a client. A single node restarts instead.
 func (r *rig) changeLeader() *client {
 	if len(r.brokers) == 1 {
 		return r.restart()
 	}
-	r.closeDoor()
+	r.closeServer()
 	r.moveLead(r.b, r.brokers[1], 2)
 	r.serve(r.brokers[1])
 	return r.client()

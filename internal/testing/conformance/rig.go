@@ -35,7 +35,7 @@ type options struct {
 	broker    func(*broker.Options)
 }
 
-// rig is a broker in memory behind a door. On a replicated shard that broker leads two others.
+// rig is an in-memory broker with the protocol server under test. On a replicated shard, the broker leads two followers.
 type rig struct {
 	t     *testing.T
 	suite suite
@@ -47,11 +47,11 @@ type rig struct {
 	dial  func(Peer) Client
 	stop  func() // may be called again
 
-	followers []*vfs.MemFS // the disks of the other brokers
-	brokers   []*broker.Broker
-	net       *network
-	nodes     []*node // if the door serves a gateway
-	closeDoor func()
+	followers   []*vfs.MemFS // the disks of the other brokers
+	brokers     []*broker.Broker
+	net         *network
+	nodes       []*node // if the protocol server uses a gateway
+	closeServer func()
 }
 
 // start opens a broker and connects a client.
@@ -97,7 +97,7 @@ func (r *rig) openBroker(i int, disk *vfs.MemFS) *broker.Broker {
 }
 
 func (r *rig) open() {
-	r.net, r.brokers, r.closeDoor = newNetwork(r.t), nil, func() {}
+	r.net, r.brokers, r.closeServer = newNetwork(r.t), nil, func() {}
 	for i, disk := range append([]*vfs.MemFS{r.fs}, r.followers...) {
 		r.brokers = append(r.brokers, r.openBroker(i, disk))
 	}
@@ -106,7 +106,7 @@ func (r *rig) open() {
 	r.stop = sync.OnceFunc(func() {
 		cancel()
 		running.Wait()
-		r.closeDoor()
+		r.closeServer()
 		r.net.close()
 		for _, b := range r.brokers {
 			require.NoError(r.t, b.Close())
@@ -126,18 +126,18 @@ func (r *rig) open() {
 	r.serve(r.brokers[0])
 }
 
-// serve puts the door before a broker.
+// serve starts the protocol server on a broker.
 func (r *rig) serve(b *broker.Broker) {
 	var stop func()
 	switch r.b = b; {
 	case r.suite.gateway == nil:
-		r.dial, stop = r.suite.door(r.t, b)
+		r.dial, stop = r.suite.startServer(r.t, b)
 	case r.suite.replicated:
 		r.dial, stop = r.serveGateway()
 	default:
 		r.dial, stop = r.serveOneNode()
 	}
-	r.closeDoor = sync.OnceFunc(stop)
+	r.closeServer = sync.OnceFunc(stop)
 }
 
 // restart closes the broker in order, opens it again, and connects a client.

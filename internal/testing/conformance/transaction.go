@@ -54,9 +54,9 @@ func (s suite) TestATransactionIsCommitted(t *testing.T) {
 	}
 	parked := c.read("RMQ_SYS_TRANS_HALF_TOPIC", 0, 0)[0]
 	require.Equal(t, int32(0x301), parked.SysFlag, "the transaction bits are cleared")
-	withPlace := properties(parked)
-	require.Equal(t, "T", withPlace["REAL_TOPIC"])
-	require.Equal(t, "3", withPlace["REAL_QID"])
+	withDestination := properties(parked)
+	require.Equal(t, "T", withDestination["REAL_TOPIC"])
+	require.Equal(t, "3", withDestination["REAL_QID"])
 	require.Equal(t, parked.Position, h.Positions[0])
 
 	end := c.end(h, entry.Commit)
@@ -161,7 +161,7 @@ func (s suite) TestHalfMessagesThatCannotBeAreRefused(t *testing.T) {
 	c.await("T", 0, 0)
 }
 
-// Open transactions take memory, so their number is limited; deciding one makes room.
+// Open transactions take memory, so their number is limited. Deciding a transaction frees a slot.
 func (s suite) TestTheNumberOfOpenTransactionsIsLimited(t *testing.T) {
 	_, c := s.start(t, options{queues: 1, config: func(c *broker.Config) { c.MaxTransactions = 2 }})
 	send := func() sent {

@@ -1,3 +1,3 @@
-// Package fuzzinput turns the bytes of a fuzzer into requests that are almost valid. Random bytes end at the first check; a request with one wrong
-// field among many right ones reaches the code behind the checks. [Series] plays many inputs on one server.
+// Package fuzzinput converts a fuzzer's bytes into requests that are almost valid. Random bytes fail the first validation, whereas a
+// request with only one wrong field reaches deeper code. [Series] runs many inputs against one server.
 package fuzzinput

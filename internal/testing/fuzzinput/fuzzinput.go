@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// Source makes choices by the bytes of an input. After the last byte it always makes the first, usual choice.
+// Source derives choices from the bytes of a fuzzer input. After the last byte, it always makes the first, most common choice.
 type Source struct {
 	input []byte
 	texts map[string][]string // the valid values, by the name of a field
@@ -41,13 +41,13 @@ func (s *Source) Below(n int) int {
 // OneIn reports true for one of n inputs.
 func (s *Source) OneIn(n int) bool { return s.Below(n) == n-1 }
 
-// Pick returns one of the values.
+// Pick returns one of the values, chosen by the input.
 func Pick[T any](s *Source, values ...T) T { return values[s.Below(len(values))] }
 
 // Unusual reports whether a field is to get a value that is probably wrong.
 func (s *Source) Unusual() bool { return s.OneIn(12) }
 
-// Number is small, or lies at a limit of a type of so many bits.
+// Number returns a small number, or a boundary value of an integer type with the given number of bits.
 func (s *Source) Number(bits int) int64 {
 	if !s.Unusual() {
 		return Pick[int64](s, 0, 1, 1, 2, 32)
@@ -70,7 +70,7 @@ func (s *Source) Learn(field string, texts ...string) {
 
 var longText = strings.Repeat("a", 70_000)
 
-// Text is a valid value of a field, or an unusual text. It is empty for a field without valid values.
+// Text returns a valid value of a field, or an unusual text. It returns "" for a field without valid values.
 func (s *Source) Text(field string) string {
 	valid := ""
 	if known := s.texts[field]; len(known) > 0 {

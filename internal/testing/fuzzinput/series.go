@@ -28,7 +28,7 @@ type Series struct {
 	Start func(t testing.TB) (play func(input []byte), check func())
 }
 
-// Fuzz takes the place of [testing.F.Fuzz].
+// Fuzz is used instead of [testing.F.Fuzz], and runs the inputs as a series.
 func (s Series) Fuzz(f *testing.F) {
 	if flag.Lookup("test.fuzzworker").Value.String() != "true" {
 		f.Fuzz(s.replay)

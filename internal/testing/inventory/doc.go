@@ -1,5 +1,6 @@
-// Package inventory lists the kinds of state that a node and a shard hold, and says what becomes of each in each operation of an operator.
+// Package inventory lists the kinds of state that nodes and shards store, and the effect of each operator action on each kind.
 //
-// Three tests keep the list true. One here fails for a command, a table or a file that belongs to no kind, and for a kind without an answer.
-// Another compares the list with its table in docs/reference/disasters.md. The third, in test/cluster, plays each pair on real processes.
+// Three tests keep the list accurate. The first, in this package, fails for a command, table or file that belongs to no kind, and for a
+// kind that lacks the effect of an operation. The second compares the list with the table in docs/reference/disasters.md. The third, in
+// test/cluster, checks each pair of kind and operation on real processes.
 package inventory

@@ -1,6 +1,6 @@
 package inventory
 
-// Operation is something that an operator does.
+// Operation is an action of an operator that may affect stored state.
 type Operation int
 
 // The operations.
@@ -18,7 +18,7 @@ const (
 // Operations names them all, in order.
 var Operations = [operations]string{"Removing a node", "Removing a shard", "Takeover", "Salvage", "Backup", "Restore", "Deleting its topic"}
 
-// Fate is what becomes of a kind of state in an operation.
+// Fate is the effect of an operation on a kind of state.
 type Fate string
 
 // The fates, as the manual calls them.
@@ -29,7 +29,7 @@ const (
 	Held    Fate = "Held" // kept, and without effect until an operator acts
 )
 
-// Kind is a kind of state.
+// Kind is a kind of state that a node or a shard stores.
 type Kind struct {
 	Name  string
 	Fates [operations]Fate
@@ -60,7 +60,7 @@ var Kinds = []Kind{
 
 type fates = [operations]Fate
 
-// Configuration is the parts that hold no work of clients: definitions, rights, alarms, and a node's or a cluster's notes about itself.
+// Configuration lists the state that contains no client data: definitions, permissions, alarms, and the metadata of nodes and the cluster.
 var Configuration = []string{
 	"KindPutTopic", "KindDeleteTopic", "KindPutGroup", "KindDeleteGroup", "KindPopMode", "KindPutSetting", "KindPutOverride", "KindDeleteOverride",
 	"KindNote", "KindPutRecord",

@@ -58,7 +58,7 @@ func Seal(raw []byte) []byte {
 
 func checksum(raw []byte) uint32 { return crc32.Checksum(raw[21:], crc32.MakeTable(crc32.Castagnoli)) }
 
-// Record is one that was fetched.
+// Record is a fetched Kafka record.
 type Record struct {
 	Offset, Time int64
 	Key, Value   []byte

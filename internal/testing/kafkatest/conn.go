@@ -31,7 +31,7 @@ func Dial(address string) (*Conn, error) {
 	return Open(c)
 }
 
-// Open asks for the versions of the requests. After an error the connection is closed.
+// Open negotiates the API versions. After an error the connection is closed.
 func Open(raw net.Conn) (*Conn, error) {
 	c := &Conn{Conn: raw, Versions: map[kmsg.Key]int16{}}
 	answer, err := Do[*kmsg.ApiVersionsResponse](c, kmsg.NewPtrApiVersionsRequest())
@@ -45,7 +45,7 @@ func Open(raw net.Conn) (*Conn, error) {
 	return c, nil
 }
 
-// Do makes a request in the newest version, unless the request names another one than 0.
+// Do sends a request and returns its response. A request with version 0 is sent in the newest version.
 func Do[R kmsg.Response](c *Conn, request kmsg.Request) (response R, _ error) {
 	if err := c.Send(request); err != nil {
 		return response, err
@@ -66,7 +66,7 @@ func (c *Conn) Send(request kmsg.Request) error {
 	return err
 }
 
-// Receive reads the next response, which is that of a request.
+// Receive reads the next response, and decodes it as the response to the given request.
 func (c *Conn) Receive(request kmsg.Request) (kmsg.Response, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(c, size[:]); err != nil {
@@ -95,7 +95,7 @@ func (c *Conn) SignIn(user, secret string) error {
 	return err
 }
 
-// Text returns "" for null.
+// Text returns the value of a nullable string, or "" for null.
 func Text(s *string) string {
 	if s == nil {
 		return ""

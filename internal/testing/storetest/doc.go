@@ -1,3 +1,2 @@
-// Package storetest opens stores for the tests of the broker's features.
-// So a feature is tested without the rest of the broker.
+// Package storetest opens in-memory stores, so that a feature of the broker can be tested without the rest of the broker.
 package storetest

@@ -27,10 +27,10 @@ func Open(t testing.TB, commands ...entry.Command) *store.Store {
 	return st
 }
 
-// Topic is the command that makes a topic with one queue.
+// Topic returns the command that creates a topic with one queue.
 func Topic(name string) *entry.PutTopic {
 	return &entry.PutTopic{Topic: entry.Topic{Name: name, ReadQueues: 1, WriteQueues: 1, Perm: config.PermReadWrite}}
 }
 
-// Group is the command that makes a group.
+// Group returns the command that creates a group.
 func Group(name string) *entry.PutGroup { return &entry.PutGroup{Group: entry.DefaultGroup(name)} }

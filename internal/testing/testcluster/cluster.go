@@ -87,8 +87,8 @@ type Leader struct {
 // ErrNoLeader says that no available node leads the shard. A function returns it to have [Cluster.AtLeader] call it again.
 var ErrNoLeader = errors.New("no leader serves: two nodes have to run and reach each other, and all three after two were killed")
 
-// AtLeader calls f with the leader of a shard, and again if that has lost the lead and changed nothing. "" is the first shard. An isolated node does
-// not count. The leader's server stays open during the call.
+// AtLeader calls f with the leader of a shard, and retries if that broker has lost leadership without changing anything. "" names the first
+// shard. Isolated nodes are ignored. The leader's server stays open during the call.
 func (c Cluster) AtLeader(shard string, f func(context.Context, Leader) error) (err error) {
 	poll(time.Millisecond, func(ctx context.Context) bool {
 		return slices.ContainsFunc(c, func(n *Node) bool {

@@ -160,7 +160,7 @@ func (n *Node) WaitOpen() *server.Server {
 	return nil
 }
 
-// Stop stops the process in order, as SIGTERM does, and waits until it has ended. It does nothing if no process runs.
+// Stop stops the process gracefully, as SIGTERM does, and waits until it has ended. It does nothing if no process runs.
 func (n *Node) Stop() {
 	if p := n.process.Load(); p != nil && !p.killed.Load() {
 		p.stop()
@@ -216,7 +216,7 @@ type process struct {
 	done   chan struct{}
 	killed atomic.Bool
 
-	mu     sync.RWMutex   // held for reading while server is used
+	mu     sync.RWMutex   // read-locked while server is used
 	server *server.Server // nil unless it is open
 }
 

@@ -37,8 +37,8 @@ func Until(t TB, f func() error) {
 	}
 }
 
-// WaitPreferredLeaders waits until each node reports so many shards, each led by its preferred node. A new cluster is healthy before that, and a move of
-// the lead ends the calls that cannot be repeated. The addresses are separated by semicolons, as for clients.
+// WaitPreferredLeaders waits until each node reports the given number of shards, each led by its preferred node. A new cluster is healthy
+// earlier, but a leadership transfer fails calls that cannot be retried. The addresses are separated by semicolons.
 func WaitPreferredLeaders(t TB, addresses string, shards int) {
 	t.Helper()
 	misplaced := func(s health.ShardStatus) bool { return s.Leader == "" || s.Leader != s.Preferred }

@@ -32,7 +32,7 @@ func ServerCertificate(t testing.TB, file string, valid time.Duration) *tls.Conf
 	return trusting
 }
 
-// ClientAuthority writes an authority into a file. The function adds a certificate from it to the configuration of a client.
+// ClientAuthority writes a CA certificate to a file. The returned function adds a certificate from that CA to a client's configuration.
 func ClientAuthority(t testing.TB, file string) func(config *tls.Config, user string, valid time.Duration) *tls.Config {
 	t.Helper()
 	public, private, err := ed25519.GenerateKey(nil)

@@ -1,2 +1,3 @@
-// Package testenv gives tests what they need from the machine: the metaq binary, certificates, and one rule for a tool or a right that is missing.
+// Package testenv provides what tests need from their environment: the metaq binary, certificates, and a common rule for skipping a test
+// when a tool or a permission is missing.
 package testenv

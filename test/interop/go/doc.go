@@ -1,11 +1,9 @@
-// The command go runs the official Go client for classic RocketMQ through
-// scenarios against a server, which METAQ_NS names.
+// Command go runs scenarios with the official Go client for classic RocketMQ, against the server that METAQ_NS names.
 //
 //	go run . [-suite NAME] [-only a,b,…]
 //
-// A scenario is a function on a [rig]: names of its own, clients that end with
-// it, bounded waits and checks that end it. The [suite] runs the shared ones
-// side by side and those that restart the server afterwards, one at a time.
-// The client's timers (heartbeats and routes every 30 seconds, rebalance every
-// 20) are constants, so some scenarios take that long.
+// A scenario is a function that takes a [rig]. The rig provides unique names, clients that are closed with the scenario, waits with
+// deadlines, and checks that abort the scenario. The [suite] runs the scenarios that can share a server in parallel, and then the scenarios
+// that restart the server, one at a time. The client's timers are constants (30 seconds for heartbeats and routes, 20 seconds for
+// rebalancing), so some scenarios take that long.
 package main

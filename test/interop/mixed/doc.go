@@ -1,18 +1,19 @@
-// The command mixed has consumers of several kinds in one group: those of package client, Java's and the official ones for Go.
+// Command mixed tests consumers of several clients in one group: package client, the Java client and the official Go client.
 //
 //	mixed -for 15s -go GOCLIENT -- java … metaq.interop.Member
 //
-// Members come and go while messages are sent, in one group that consumes concurrently and one that consumes in order, at the same time. All of
-// them have to agree on who has which queue: they sort the members' ids, and share by the same rule.
+// Members join and leave while messages are sent. Two groups run at the same time: one consumes concurrently, and one in order. All members
+// must agree on the owner of each queue, so they sort the member IDs and divide the queues by the same rule.
 //
-// Members of the official clients are processes. They print a line for each message that they have handled, and leave when their input ends:
+// Members that use an official client are separate processes. Each process prints a line for each handled message, and leaves the group
+// when its input ends:
 //
 //	queue offset key client begin end
 //
-// Go's also say when they drop a queue, which they may have again before anybody has asked them:
+// Members that use the official Go client also report each queue that they drop, because they may regain it before the next query:
 //
 //	lost queue client time
 //
-// The key is NAME/NUMBER, times are in microseconds since 1970. Files: member.go has the members, ledger.go what was sent and handled and
-// what is wrong with it, owners.go who has which queue, group.go the course of events.
+// The key is NAME/NUMBER, and times are in microseconds since 1970. member.go runs the members, ledger.go records and checks the sent and
+// handled messages, owners.go tracks the owners of the queues, and group.go drives the test.
 package main

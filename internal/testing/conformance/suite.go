@@ -28,16 +28,16 @@ import (
 // StoreHost is the address that the broker has to tell its clients. Nobody connects to it.
 var StoreHost = netip.MustParseAddrPort("192.0.2.7:10911")
 
-// Door serves a broker until stop is called, which ends all that the door has started. dial makes a new connection.
+// Door starts the protocol server under test on a broker. dial opens a new connection, and stop ends all that the server has started.
 type Door func(t *testing.T, b *broker.Broker) (dial func(Peer) Client, stop func())
 
-// Peer is told what the broker says first. Its methods do not block.
+// Peer receives the requests that the broker sends to a client. Its methods do not block.
 type Peer interface {
 	ConsumersChanged(group string)
 	CheckTransaction(c *clients.TransactionCheck)
 }
 
-// Client is one connection to a door. Its methods mean what those of [broker.Broker] do, and are called concurrently.
+// Client is one connection to the server under test. Its methods mirror those of [broker.Broker], and are called concurrently.
 //
 // A refusal is a [refusal.Error]. Where a protocol has one code for several reasons, it is an error with the same text and a method
 // StandsFor(refusal.Reason) bool.
@@ -69,22 +69,22 @@ type Client interface {
 
 // suite has the scenarios as its methods.
 type suite struct {
-	door       Door
-	gateway    GatewayDoor // in place of door
-	oneShard   bool        // the gateway has no other shards
-	replicated bool
-	durability shard.Durability // unless a scenario needs one
+	startServer Door
+	gateway     GatewayDoor // used instead of startServer
+	oneShard    bool        // the gateway has no other shards
+	replicated  bool
+	durability  shard.Durability // unless a scenario needs one
 }
 
-// Run runs each scenario as a parallel subtest, with a broker of its own behind the door. A door that has only some operations names
-// the scenarios that apply by their beginnings, without "Test".
-func Run(t *testing.T, door Door, only ...string) {
-	runScenarios(t, suite{door: door, durability: shard.Async}, only)
+// Run runs each scenario as a parallel subtest, with its own broker and protocol server. For a protocol that supports only some operations,
+// only lists the name prefixes of the scenarios to run, without "Test".
+func Run(t *testing.T, startServer Door, only ...string) {
+	runScenarios(t, suite{startServer: startServer, durability: shard.Async}, only)
 }
 
-// RunReplicated is [Run] on a shard with three replicas. The door serves the leader.
-func RunReplicated(t *testing.T, door Door, durability shard.Durability, only ...string) {
-	runScenarios(t, replicatedSuite{suite{door: door, replicated: true, durability: durability}}, only)
+// RunReplicated is [Run] on a shard with three replicas. The protocol server runs on the leader.
+func RunReplicated(t *testing.T, startServer Door, durability shard.Durability, only ...string) {
+	runScenarios(t, replicatedSuite{suite{startServer: startServer, replicated: true, durability: durability}}, only)
 }
 
 // replicatedSuite adds the scenarios that need other replicas.
@@ -109,7 +109,7 @@ func runScenarios(t *testing.T, s any, only []string) {
 	require.Empty(t, unused, "no such scenarios")
 }
 
-// refusedFor says whether an error stands for a reason.
+// refusedFor reports whether an error stands for a reason.
 func refusedFor(err error, reason refusal.Reason) bool {
 	var coded interface{ StandsFor(refusal.Reason) bool }
 	if errors.As(err, &coded) {

@@ -43,6 +43,6 @@ func (s suite) TestTheProgressOfABroadcastMemberEndsWithItsTopic(t *testing.T) {
 	r.remakeTopic(8)
 	require.EqualValues(t, -1, r.admin().Backlog("G@c1", "T")[0].Offset)
 	requirePulled(t, c.pullBroadcast("G", "T", 5), pulling.OffsetReset, 0, 0, 8)
-	r.restart() // a single server stores what it has noted
+	r.restart() // a single server stores the progress that it has tracked
 	require.Empty(t, r.admin().Offsets())
 }
