@@ -14,14 +14,14 @@ type Filter struct {
 	condition *sql.Expression
 }
 
-// All says whether every message matches.
+// All reports whether every message matches.
 func (f *Filter) All() bool { return len(f.codes) == 0 && f.condition == nil }
 
 // Tags lists the tags that match, sorted and each once; none for a filter that is not by tags.
 func (f *Filter) Tags() []string { return slices.Compact(slices.Sorted(slices.Values(f.tags))) }
 
-// MatchTag is the first stage: by the hash of the tag as the queue index has it. It
-// may let a message through that the second stage stops, never the other way round.
+// MatchTag is the first stage of matching: it checks the tag hash from the queue index. It may give false positives, but no false
+// negatives.
 func (f *Filter) MatchTag(hash int32) bool {
 	if len(f.codes) == 0 {
 		return true
@@ -33,7 +33,7 @@ func (f *Filter) MatchTag(hash int32) bool {
 	return ok
 }
 
-// MatchProperties is the second stage: exactly.
+// MatchProperties is the second, exact stage of matching: it checks a message's properties.
 func (f *Filter) MatchProperties(props []byte) bool {
 	if f.condition != nil {
 		return f.condition.Match(props)
@@ -48,7 +48,7 @@ func (f *Filter) MatchProperties(props []byte) bool {
 	return slices.Contains(f.tags, string(tag))
 }
 
-// Weight is how often MatchProperties looks through the properties, at most.
+// Weight returns the maximum number of times that MatchProperties scans the properties.
 func (f *Filter) Weight() int {
 	switch {
 	case f.condition != nil:

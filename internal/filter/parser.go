@@ -17,7 +17,7 @@ const (
 	TypeSQL92 = "SQL92"
 )
 
-// IsTag says whether expressions of a type are about tags.
+// IsTag reports whether expressions of a type are about tags.
 func IsTag[T string | []byte](typ T) bool {
 	return len(typ) == 0 || strings.EqualFold(string(typ), TypeTag)
 }
@@ -28,7 +28,7 @@ var ErrUnsupported = errors.New("expressions of this type are not evaluated")
 // maxTags bounds the tags of one expression.
 const maxTags = 1000
 
-// What a Parser remembers, at most: expressions, and bytes of their texts.
+// The limits of a Parser's cache: the number of expressions, and the bytes of their texts.
 const (
 	maxKnown      = 1000
 	maxKnownBytes = 4 << 20
@@ -41,16 +41,14 @@ type Parser struct {
 	bytes int // of the texts in known
 }
 
-// compiled is what became of a SQL92 expression.
+// compiled is the cached result of compiling a SQL92 expression.
 type compiled struct {
 	e   *sql.Expression
 	err error
 }
 
-// Parse reads an expression: of type TAG, "*" or empty for all messages, else tags
-// joined by "||"; of type SQL92, a condition. An error of [ErrUnsupported] means another
-// type; any other says what is wrong with the expression, for SQL92 with the place
-// ([sql.Error]).
+// Parse parses an expression. For type TAG it is "*" or empty for all messages, or tags joined by "||". For type SQL92 it is a condition.
+// Any other type gives [ErrUnsupported]. Other errors say what is wrong with the expression, for SQL92 with the position ([sql.Error]).
 func (p *Parser) Parse(typ, expression []byte) (Filter, error) {
 	switch {
 	case IsTag(typ):
@@ -62,7 +60,7 @@ func (p *Parser) Parse(typ, expression []byte) (Filter, error) {
 	return Filter{}, fmt.Errorf("%w: %s", ErrUnsupported, typ)
 }
 
-// compile gives the compiled form of a condition, from memory if it can.
+// compile returns the compiled form of a condition, from the cache if possible.
 func (p *Parser) compile(text []byte) (*sql.Expression, error) {
 	p.mu.RLock()
 	c, ok := p.known[string(text)]
@@ -76,8 +74,8 @@ func (p *Parser) compile(text []byte) (*sql.Expression, error) {
 	return c.e, c.err
 }
 
-// remember keeps a result. When there are too many all are given up: those in use are
-// held by their subscriptions, and the others come again.
+// remember caches a result. A full cache is cleared: subscriptions keep the expressions in use, and the others are compiled again when
+// needed.
 func (p *Parser) remember(text string, c compiled) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -5,8 +5,8 @@ import (
 	"unicode/utf8"
 )
 
-// Nameable says whether a tag expression can select a tag. It cannot if the tag is "*", contains "||", or begins or ends with a blank or a control
-// character, which clients cut off. A message without a tag needs no name.
+// Nameable reports whether a tag expression can select a tag. It cannot if the tag is "*", contains "||", or begins or ends with a blank or
+// a control character, which clients cut off. A message without a tag needs no name.
 func Nameable(tag []byte) bool {
 	if len(tag) == 0 {
 		return true

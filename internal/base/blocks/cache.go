@@ -31,7 +31,7 @@ func (c *Cache[K, V]) Get(key K) (value V, ok bool) {
 	return c.itemOf(e).value, true
 }
 
-// Find is Get for the most recently used value that matches. match must not use the cache.
+// Find returns the most recently used value that matches, and counts it as used. match must not use the cache.
 func (c *Cache[K, V]) Find(match func(K, V) bool) (value V, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -44,7 +44,8 @@ func (c *Cache[K, V]) Find(match func(K, V) bool) (value V, ok bool) {
 	return value, false
 }
 
-// Put adds a value of some bytes, and evicts others down to a limit. The new value stays even if it alone exceeds the limit, because its reader needs it.
+// Put adds a value of the given size, and evicts other values until the cache is within limit. The new value stays even if it alone exceeds
+// the limit, because the caller needs it.
 func (c *Cache[K, V]) Put(key K, value V, bytes, limit int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

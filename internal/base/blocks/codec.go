@@ -20,7 +20,7 @@ func (c *Codec) Compress(dst, plain []byte) []byte {
 	return e.EncodeAll(plain, dst)
 }
 
-// Expand returns the content of a frame, which must have a size.
+// Expand decompresses one zstd frame, whose content must have the given size.
 func (c *Codec) Expand(frame []byte, size int) ([]byte, error) {
 	d, ok := c.decoders.Get().(*zstd.Decoder)
 	if !ok {

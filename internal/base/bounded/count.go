@@ -2,14 +2,15 @@ package bounded
 
 import "encoding/json"
 
-// JSONCounts are upper bounds of what decoding a JSON text makes.
+// JSONCounts has upper bounds for the number of values that decoding a JSON text allocates.
 type JSONCounts struct {
 	Values     int64
 	Containers int64 // objects and arrays
 	Items      int64 // of arrays; an empty object or array counts as one more
 }
 
-// CountJSON counts without allocating. The counts of an invalid text mean nothing, but encoding/json refuses that before it decodes.
+// CountJSON counts the containers and array items of a JSON text without allocating. The counts of an invalid text are meaningless, but
+// encoding/json refuses such a text before decoding it.
 func CountJSON(text []byte) (c JSONCounts) {
 	var members int64
 	for i := 0; i < len(text); i++ {
@@ -47,10 +48,10 @@ func UnmarshalJSON(text []byte, into any, maxItems int64) error {
 	return json.Unmarshal(text, into)
 }
 
-// CountYAML estimates the names and values of a text in YAML or any dialect of JSON by the marks between them. It counts the marks in strings and
-// comments too, because only a parser can tell those.
+// CountYAML estimates the number of keys and values in a YAML or JSON-like text by counting separators. Separators in strings and comments
+// count too, because only a parser could exclude them.
 func CountYAML(text string) (count int64) {
-	counted := true // no other character has come since the last mark
+	counted := true // no other character has come since the last separator
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
 		case c == ' ' || c == '\t':

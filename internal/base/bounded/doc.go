@@ -1,3 +1,3 @@
-// Package bounded refuses input above a limit before memory is spent on it: streams by their bytes, and JSON by its values, of which a few bytes
-// decode to hundreds. docs/reference/floods.md lists the limits.
+// Package bounded refuses oversized input before memory is spent on it. Streams are limited by their bytes. JSON is limited by its number
+// of values, because a few bytes of JSON can decode to hundreds of bytes. docs/reference/floods.md lists the limits.
 package bounded

@@ -11,7 +11,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
-// location is what the address of a bucket says.
+// location is the parsed address of a bucket.
 type location struct {
 	endpoint, bucket string
 	region           string // empty if not given
@@ -27,7 +27,7 @@ var (
 	virtualOnly = regexp.MustCompile(`^((s3\.)?oss-.+\.aliyuncs|cos\..+\.myqcloud|obs\..+\.myhuaweicloud)\.com(:\d+)?$`)
 )
 
-// locate reads an address. Its errors do not repeat the whole of it, since people put secrets there.
+// locate parses the address of a bucket. Its errors never quote the whole address, which may contain secrets.
 func locate(address string) (location, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Hostname() == "" || u.Scheme != "https" && u.Scheme != "http" {

@@ -34,14 +34,14 @@ func Open(address string, o minio.Options) (s3 *minio.Client, name string, err e
 	return s3, at.bucket, nil
 }
 
-// Whole are the options that store an object in one request.
+// Whole has the options that upload an object in a single request.
 var Whole = minio.PutObjectOptions{
 	DisableMultipart:     true, // parts of an interrupted upload would stay, and cost
 	DisableContentSha256: true, // it comes as aws-chunked, which some services refuse
 	SendContentMd5:       true, // so the service checks the body; buckets with Object Lock demand it
 }
 
-// Stream begins to read an object. The error of one that is said to have more than limit bytes is a [*bounded.Error].
+// Stream opens an object for reading. It returns a [*bounded.Error] if the service reports a size above limit.
 func Stream(ctx context.Context, s3 *minio.Client, bucket, key string, limit int64) (io.ReadCloser, error) {
 	object, info, _, err := minio.Core{Client: s3}.GetObject(ctx, bucket, key, minio.GetObjectOptions{})
 	if err != nil {
@@ -63,10 +63,10 @@ func Read(ctx context.Context, s3 *minio.Client, bucket, key string, limit int64
 	return content, errors.Join(err, object.Close())
 }
 
-// InHost says whether a host name begins with a bucket.
+// InHost reports whether a host name begins with a bucket.
 func InHost(host string) bool { return bucketHost.MatchString(host) }
 
-// ErrExpired is part of the error of a request whose temporary keys are over.
+// ErrExpired is wrapped by the error of a request whose temporary credentials have expired.
 var ErrExpired = errors.New("the keys have expired")
 
 // frozenError is the error of an object in a storage class that cannot be read.
@@ -77,7 +77,8 @@ func (frozenError) Error() string {
 }
 func (frozenError) Unwrap() error { return fs.ErrInvalid }
 
-// Explain adds the remedy to the error of a request that needs some permissions, and decides whether an object is gone for good.
+// Explain adds a remedy to the error of a failed S3 request, and decides whether the error means that the object does not exist. needs
+// names the permissions that the request requires.
 func Explain(err error, needs string) error {
 	if errors.Is(err, fs.ErrNotExist) { // a file with keys or certificates, not the object
 		return errors.New(err.Error())

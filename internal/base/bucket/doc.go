@@ -1,2 +1,2 @@
-// Package bucket reads the address of an S3 bucket, and explains the errors of its service.
+// Package bucket parses the address of an S3 bucket, creates a client for it, and explains the errors of the storage service.
 package bucket

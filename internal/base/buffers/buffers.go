@@ -11,7 +11,7 @@ const maxClass = 24
 // pools[i] has slices of 1<<i bytes.
 var pools [maxClass + 1]sync.Pool
 
-// Set is the slices that one owner has taken. The zero value is empty.
+// Set is the pooled slices of one owner, which are released together. The zero value is empty.
 type Set []*[]byte
 
 // Take returns a slice with arbitrary content, which is valid until Release.
@@ -21,10 +21,10 @@ func (s *Set) Take(size int) []byte {
 	return (*b)[:size]
 }
 
-// Get is Take for a slice whose owner is not known yet. [Set.Adopt] has it reused.
+// Get returns a pooled slice that belongs to no Set yet. Pass the slice to [Set.Adopt] so that it is reused.
 func Get(size int) []byte { return (*get(size))[:size] }
 
-// Adopt adds a slice that nobody else will use.
+// Adopt adds a slice to the set, so that Release returns it to the pool. The slice must have no other owner.
 func (s *Set) Adopt(b []byte) { *s = append(*s, new(b[:cap(b)])) }
 
 func classOf(size int) int { return bits.Len(uint(max(size, 1) - 1)) }
@@ -40,7 +40,7 @@ func get(size int) *[]byte {
 	return new(make([]byte, 1<<class))
 }
 
-// Release has all slices reused, and empties the set. Without it they are garbage.
+// Release returns all slices to the pool, and empties the set. Slices that are never released are garbage-collected.
 func (s *Set) Release() {
 	for _, b := range *s {
 		if class := classOf(len(*b)); class <= maxClass && len(*b) == 1<<class {

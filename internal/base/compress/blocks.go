@@ -11,10 +11,10 @@ import (
 
 // A stream of blocks has, for each, a length (u32, big-endian) and so many bytes of S2. No block refers to another one.
 
-// MaxBlock is how many bytes a block holds at most.
+// MaxBlock is the maximum number of uncompressed bytes in a block.
 const MaxBlock = 256 << 10
 
-// BlockWriter compresses each write by itself, and keeps nothing back.
+// BlockWriter compresses each write separately, and buffers nothing between writes.
 type BlockWriter struct {
 	To    io.Writer
 	block []byte

@@ -17,7 +17,7 @@ import (
 // MaxSize bounds what a compressed body may become, in bytes.
 const MaxSize = 256 << 20
 
-// zstdSlack is the room behind its output with which the decoder takes its fastest path.
+// zstdSlack is the spare capacity that the decoder needs after its output to use its fastest path.
 const zstdSlack = 16
 
 var (
@@ -38,7 +38,7 @@ var (
 	})
 )
 
-// Pack compresses a body as the bits of a record's sysFlag say. The flag that it returns is 0 when that gains nothing.
+// Pack compresses a body with the algorithm that the sysFlag bits in flag select. The returned flag is 0 if compression saves nothing.
 func Pack(body []byte, flag int32) ([]byte, int32, error) {
 	var out bytes.Buffer
 	out.Grow(len(body) / 2)
@@ -76,7 +76,7 @@ func writeAll(w io.WriteCloser, body []byte) error {
 	return w.Close()
 }
 
-// Unpack gives a body as its producer knew it. The error of one above MaxSize is a [*bounded.Error].
+// Unpack decompresses a body according to its sysFlag. It returns a [*bounded.Error] if the result would exceed MaxSize.
 func Unpack(body []byte, sysFlag int32) ([]byte, error) {
 	var r io.Reader
 	var err error

@@ -5,17 +5,17 @@ import (
 	"net"
 )
 
-// conn is a connection with one direction in blocks. It hides the descriptor, so nobody writes past the compression.
+// conn is a connection that is compressed in one direction. It hides the file descriptor, so that no write can bypass the compression.
 type conn struct {
 	net.Conn
 	r io.Reader
 	w io.Writer
 }
 
-// Writes compresses what is written to a connection.
+// Writes wraps a connection so that everything written to it is compressed.
 func Writes(c net.Conn) net.Conn { return &conn{c, c, &BlockWriter{To: c}} }
 
-// Reads is for the other end of such a connection.
+// Reads wraps a connection so that reads decompress what the peer has written through [Writes].
 func Reads(c net.Conn) net.Conn { return &conn{c, &BlockReader{From: c}, c} }
 
 // Read implements net.Conn.

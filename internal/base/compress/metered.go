@@ -25,8 +25,8 @@ func newZstdReader(window uint64) *zstd.Decoder {
 	return d
 }
 
-// UnpackStart decompresses up to limit bytes of a body for a server, as [memory.Meter.ReadAll] reads them. maxWindow bounds the memory that a body may
-// demand for its decoder.
+// UnpackStart decompresses the first limit bytes of a body, and counts the memory as [memory.Meter.ReadAll] does. maxWindow bounds the
+// memory that a body may demand for its decoder.
 func UnpackStart(m *memory.Meter, body []byte, sysFlag int32, limit, maxWindow int) (plain []byte, read int, err error) {
 	var r io.Reader
 	switch packed := bytes.NewReader(body); sysFlag & message.FlagCompressionMask {

@@ -14,7 +14,7 @@ import (
 // Default is the machine's file system. Its files can be removed while they are open.
 var Default = vfs.Default
 
-// TryLock locks a file until it is closed. It returns false if another holder prevents that.
+// TryLock locks a file until it is closed. It returns false if a conflicting lock exists.
 func TryLock(f *os.File, exclusive bool) (bool, error) {
 	how := unix.LOCK_SH
 	if exclusive {

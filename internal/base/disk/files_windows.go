@@ -16,7 +16,7 @@ var Default vfs.FS = sharingFS{vfs.Default}
 
 const shareAll = windows.FILE_SHARE_READ | windows.FILE_SHARE_WRITE | windows.FILE_SHARE_DELETE
 
-// sharingFS opens files with FILE_SHARE_DELETE, because retention removes segments that readers still hold.
+// sharingFS opens files with FILE_SHARE_DELETE, because retention removes segments that readers still have open.
 type sharingFS struct{ vfs.FS }
 
 // Open implements vfs.FS. The options are hints that only Linux takes.
@@ -88,7 +88,7 @@ type fileInfo struct{ fs.FileInfo }
 
 func (fileInfo) DeviceID() vfs.DeviceID { return vfs.DeviceID{} }
 
-// TryLock locks a file until it is closed. It returns false if another holder prevents that.
+// TryLock locks a file until it is closed. It returns false if a conflicting lock exists.
 func TryLock(f *os.File, exclusive bool) (bool, error) {
 	flags := uint32(windows.LOCKFILE_FAIL_IMMEDIATELY)
 	if exclusive {

@@ -24,7 +24,7 @@ const (
 // GiveUp is the [Report.After] that asks for a dead letter.
 const GiveUp = -1
 
-// Report is about one failed attempt. The zero value says nothing.
+// Report describes one failed attempt to consume a message. The zero value means that there is no report.
 type Report struct {
 	Error string // "CLASS: TEXT", or any text
 	After int64  // ms until the next attempt; 0: the usual pause; negative: never
@@ -45,8 +45,8 @@ func cut(text string, limit int) string { return strings.ToValidUTF8(text[:min(l
 
 var wordWithDigit = regexp.MustCompile(`[\w.-]*\d[\w.-]*`)
 
-// Kind is what errors with one cause have in common: the text before the first colon, which is the class of a Java exception. In a sentence,
-// words with digits are replaced, because they are usually IDs.
+// Kind returns a key that groups errors with the same cause: the text before the first colon, which is the class of a Java exception. In a
+// sentence, words with digits are replaced, because they are usually IDs.
 func Kind(text string) string {
 	kind, _, _ := strings.Cut(text, ": ")
 	if strings.ContainsFunc(kind, func(r rune) bool { return r == ' ' || r > unicode.MaxASCII }) {
@@ -55,7 +55,7 @@ func Kind(text string) string {
 	return cut(kind, maxKind)
 }
 
-// Annotate returns properties with an error in place of an earlier one. Without an error they stay as they are.
+// Annotate returns the properties with the error text set, replacing an earlier one. An empty text leaves the properties unchanged.
 func Annotate(props []byte, text string) []byte {
 	if text = Clean(text); text == "" {
 		return props

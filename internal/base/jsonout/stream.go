@@ -18,8 +18,8 @@ const (
 	randomBytes, indexBytes = 18, 6
 )
 
-// Stream writes what encode makes of [Normalize], without holding the encoding of long strings and byte slices in memory: escapes make a text up to
-// six times as long. encode is like [json.Marshal], and may indent. A write error ends the output.
+// Stream writes the encoding of [Normalize](v) to w. Long strings and byte slices are encoded in pieces to save memory, because escapes
+// make a text up to six times as long. encode is like [json.Marshal], and may indent. A write error ends the output.
 func Stream(w io.Writer, v any, encode func(any) ([]byte, error)) error {
 	long := new(longValues)
 	_, _ = rand.Read(long.random[:]) // it never fails

@@ -1,2 +1,2 @@
-// Package keylock has a lock for each key, which takes memory only while it is held.
+// Package keylock provides one mutex for each key. A key takes memory only while it is locked.
 package keylock

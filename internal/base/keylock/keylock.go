@@ -5,31 +5,31 @@ import (
 	"sync"
 )
 
-// Set is the locks. The zero value is ready; any goroutine may unlock a key.
+// Set is a set of locks, one for each key. The zero value is ready; any goroutine may unlock a key.
 type Set[K comparable] struct {
-	mu   sync.Mutex
-	held map[K]chan struct{} // nil until somebody waits
+	mu     sync.Mutex
+	locked map[K]chan struct{} // nil until somebody waits
 }
 
-// take locks a key. If that is held, it returns a channel that is closed when the key is unlocked.
+// take locks a key and returns nil. If the key is already locked, take returns a channel that is closed when the key is unlocked.
 func (s *Set[K]) take(key K) <-chan struct{} {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if unlocked, held := s.held[key]; held {
+	if unlocked, held := s.locked[key]; held {
 		if unlocked == nil {
 			unlocked = make(chan struct{})
-			s.held[key] = unlocked
+			s.locked[key] = unlocked
 		}
 		return unlocked
 	}
-	if s.held == nil {
-		s.held = map[K]chan struct{}{}
+	if s.locked == nil {
+		s.locked = map[K]chan struct{}{}
 	}
-	s.held[key] = nil
+	s.locked[key] = nil
 	return nil
 }
 
-// TryLock locks a key unless it is held, and reports whether it did.
+// TryLock locks a key unless it is already locked, and reports whether it succeeded.
 func (s *Set[K]) TryLock(key K) bool { return s.take(key) == nil }
 
 // Lock waits until it has locked a key, or ctx ends.
@@ -51,8 +51,8 @@ func (s *Set[K]) Lock(ctx context.Context, key K) error {
 func (s *Set[K]) Unlock(key K) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if unlocked := s.held[key]; unlocked != nil {
+	if unlocked := s.locked[key]; unlocked != nil {
 		close(unlocked)
 	}
-	delete(s.held, key)
+	delete(s.locked, key)
 }

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// Topic has the pieces. The key of a piece is the ID of its message.
+	// Topic is the system topic that stores the pieces. The key of a piece is the ID of its message.
 	Topic = "METAQ_BODIES"
 	// Property marks a message whose body is a [Reference].
 	Property = "METAQ_BODY"
@@ -24,7 +24,7 @@ const (
 	PieceSize = 1 << 20
 )
 
-// ErrLost says that a body is damaged, or gone for good.
+// ErrLost says that a body is damaged or permanently missing.
 var ErrLost = errors.New("the body is lost")
 
 // Reference stands in a message in place of its body, as JSON.
@@ -36,14 +36,14 @@ type Reference struct {
 	Pieces []Piece `json:"pieces,omitempty"`
 }
 
-// Piece is the place of a part of a body in [Topic].
+// Piece is the location of one part of a body in [Topic].
 type Piece struct {
 	Broker string `json:"broker"`
 	Queue  int32  `json:"queue"`
 	Offset int64  `json:"offset"`
 }
 
-// Plain says whether a record has its body as the producer sent it.
+// Plain reports whether a record has its body as the producer sent it.
 func Plain(sysFlag int32, properties []byte) bool {
 	return sysFlag&message.FlagCompressed == 0 && !isApart(properties)
 }
@@ -56,9 +56,9 @@ func isApart(properties []byte) bool {
 	return apart
 }
 
-// Reader has the ways to a body's parts.
+// Reader restores large bodies. Its fields are the functions that fetch the stored parts.
 type Reader struct {
-	// Pull returns the record at a place or after it, or nothing.
+	// Pull returns the first record at or after the location of a piece, or nothing.
 	Pull func(context.Context, Piece) ([]byte, error)
 	// Get reads from the application's store. [fs.ErrNotExist] says that the body is gone.
 	Get func(ctx context.Context, ref string) ([]byte, error)

@@ -11,7 +11,7 @@ import (
 const (
 	// DefaultLimit is the budget of a process without a memory limit.
 	DefaultLimit = 1 << 30
-	// Free is how many bytes a request may hold without being counted.
+	// Free is how many bytes a request may reserve without being counted against the budget.
 	Free = 256 << 10
 	// MaxWait is how long a request waits before it is refused.
 	MaxWait = 20 * time.Second
@@ -20,7 +20,7 @@ const (
 	stallPeriod = time.Second
 )
 
-// Budget is the memory of a node's requests. Any goroutine may use it.
+// Budget limits the memory that all requests of a node may reserve. Any goroutine may use it.
 type Budget struct {
 	limit   atomic.Int64
 	copies  atomic.Int64 // see CountCopies
@@ -35,38 +35,38 @@ type Budget struct {
 	stats   Stats
 }
 
-// Stats describe a budget.
+// Stats is a snapshot of a budget's usage and counters.
 type Stats struct {
 	Limit, Held, Waiting        int64
 	Waits, Refused, Interrupted int64 // so far
 }
 
-// client is an address that holds memory or waits for it.
+// client is an IP address whose requests have reserved memory or wait for it.
 type client struct {
 	addr     netip.Addr
 	used     int64
 	running  int
 	requests map[*request]struct{} // that are counted or wait
-	queue    []*waiter             // requests that hold more come first, for they will release it
+	queue    []*waiter             // requests with larger reservations come first, because they will release more
 }
 
-// waiter is a wish for more bytes.
+// waiter is a queued request for more bytes.
 type waiter struct {
-	hold    *Hold
-	bytes   int64
-	since   time.Time
-	granted func() // called under Budget.mu; may be nil
-	done    bool
+	reservation *Hold
+	bytes       int64
+	since       time.Time
+	granted     func() // called under Budget.mu; may be nil
+	done        bool
 }
 
-// New makes a budget of so many bytes.
+// New returns a budget of limit bytes.
 func New(limit int64) *Budget {
 	b := &Budget{clients: map[netip.Addr]*client{}, queued: map[*client]struct{}{}}
 	b.limit.Store(limit)
 	return b
 }
 
-// SetLimit changes the budget. Requests keep what they hold.
+// SetLimit changes the size of the budget. Existing reservations are kept.
 func (b *Budget) SetLimit(limit int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,7 +90,7 @@ func (b *Budget) Stats() Stats {
 	return s
 }
 
-// Scarce reports whether requests wait. It takes no lock.
+// Scarce reports whether any request is waiting for memory. It takes no lock.
 func (b *Budget) Scarce() bool { return b.waiting.Load() > 0 }
 
 // CountCopies adds or removes bytes of requests that are kept until another node has answered them. It takes no lock unless requests wait.
@@ -103,7 +103,7 @@ func (b *Budget) CountCopies(delta int64) {
 	}
 }
 
-// RoomForCopies is how many more bytes of such copies fit. All together get the share of one client.
+// RoomForCopies returns how many more bytes may be added with [Budget.CountCopies]. All copies together get the share of one client.
 func (b *Budget) RoomForCopies() int64 { return b.share() - b.copies.Load() }
 
 func (b *Budget) share() int64 { return b.limit.Load() / 2 }
@@ -149,10 +149,10 @@ func (b *Budget) ask(h *Hold, bytes int64) *waiter {
 		h.add(bytes)
 		return nil
 	}
-	w := &waiter{hold: h, bytes: bytes, since: time.Now()}
+	w := &waiter{reservation: h, bytes: bytes, since: time.Now()}
 	b.change(r, 0, 1)
 	c, at := r.client, len(r.client.queue)
-	for at > 0 && counted(c.queue[at-1].hold.request.bytes) < counted(r.bytes) {
+	for at > 0 && counted(c.queue[at-1].reservation.request.bytes) < counted(r.bytes) {
 		at--
 	}
 	c.queue, b.queued[c] = slices.Insert(c.queue, at, w), struct{}{}
@@ -164,7 +164,7 @@ func (b *Budget) ask(h *Hold, bytes int64) *waiter {
 	return w
 }
 
-// wait has granted called when a waiter gets its bytes.
+// wait registers granted to be called when the waiter gets its bytes.
 func (b *Budget) wait(w *waiter, granted func()) {
 	w.granted = granted
 	b.stats.Waits++
@@ -173,13 +173,13 @@ func (b *Budget) wait(w *waiter, granted func()) {
 	}
 }
 
-// crowded reports whether too many requests of a waiter's client wait. Each may have up to Free bytes in buffers.
-func (b *Budget) crowded(w *waiter) bool {
-	return int64(len(w.hold.request.client.queue)) > max(b.limit.Load()/Free, minQueue)
+// queueFull reports whether too many requests of a waiter's client wait. Each may have up to Free bytes in buffers.
+func (b *Budget) queueFull(w *waiter) bool {
+	return int64(len(w.reservation.request.client.queue)) > max(b.limit.Load()/Free, minQueue)
 }
 
 func (b *Budget) dequeue(w *waiter) {
-	r := w.hold.request
+	r := w.reservation.request
 	c := r.client
 	at := slices.Index(c.queue, w)
 	if c.queue = slices.Delete(c.queue, at, at+1); len(c.queue) == 0 {
@@ -190,7 +190,7 @@ func (b *Budget) dequeue(w *waiter) {
 	b.change(r, 0, -1)
 }
 
-// dispatch grants what can be granted.
+// dispatch grants memory to waiters for as long as the budget allows.
 func (b *Budget) dispatch() {
 	for w, _ := b.next(); w != nil; w, _ = b.next() {
 		b.grant(w)
@@ -198,7 +198,7 @@ func (b *Budget) dispatch() {
 }
 
 func (b *Budget) grant(w *waiter) {
-	w.hold.add(w.bytes)
+	w.reservation.add(w.bytes)
 	b.dequeue(w)
 	if w.granted != nil {
 		w.granted()
@@ -216,14 +216,14 @@ func (b *Budget) next() (_ *waiter, exhausted bool) {
 		if first == nil || w.precedes(first) {
 			first = w
 		}
-		if largest == nil || w.held() > largest.held() || w.held() == largest.held() && w.precedes(largest) {
+		if largest == nil || w.reservedBytes() > largest.reservedBytes() || w.reservedBytes() == largest.reservedBytes() && w.precedes(largest) {
 			largest = w
 		}
 	}
 	if first == nil {
 		return nil, false
 	}
-	others := b.used - min(first.hold.request.client.used, b.share()) + min(b.copies.Load(), b.limit.Load())
+	others := b.used - min(first.reservation.request.client.used, b.share()) + min(b.copies.Load(), b.limit.Load())
 	switch {
 	case others+min(first.clientAfter(), b.share()) <= b.limit.Load():
 		return first, false
@@ -233,16 +233,16 @@ func (b *Budget) next() (_ *waiter, exhausted bool) {
 	return nil, true
 }
 
-func (w *waiter) held() int64 { return counted(w.hold.request.bytes) }
+func (w *waiter) reservedBytes() int64 { return counted(w.reservation.request.bytes) }
 
-// clientAfter is what the waiter's client holds once the waiter has its bytes.
+// clientAfter returns the bytes that the waiter's client will have reserved once the waiter is granted.
 func (w *waiter) clientAfter() int64 {
-	r := w.hold.request
-	return r.client.used - w.held() + r.bytes + w.bytes
+	r := w.reservation.request
+	return r.client.used - w.reservedBytes() + r.bytes + w.bytes
 }
 
 func (w *waiter) precedes(other *waiter) bool {
-	own, others := w.hold.request.client.used, other.hold.request.client.used
+	own, others := w.reservation.request.client.used, other.reservation.request.client.used
 	return own < others || own == others && w.since.Before(other.since)
 }
 

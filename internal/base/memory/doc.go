@@ -1,14 +1,16 @@
 // Package memory shares a node's memory among the requests that need much of it.
 //
-// A request has a [Hold], which is also its context. The request takes bytes from the [Budget] before it allocates them, and waits if there are none.
-// These rules apply:
+// Each request has a [Hold], which is also its context. The request reserves bytes from the [Budget] before it allocates them, and waits if
+// none are available. These rules apply:
 //
-//   - A request that holds at most [Free] bytes is not counted and never waits.
-//   - A client, which is an IP address, gets at most half of the budget. The client that holds least goes next.
-//   - A request may exceed that half if its client has no other request running, and the budget if no request is running at all. So a request of any
-//     size is served, and requests that hold memory while they wait for more cannot deadlock.
-//   - While others wait, a request whose client has stopped sending or reading is interrupted, and a long poll that has memory ends early.
+//   - A request that has reserved at most [Free] bytes is not counted and never waits.
+//   - A client, which is an IP address, gets at most half of the budget. The client with the least reserved memory is served next.
+//   - A request may exceed that half if its client has no other request running, and may exceed the budget if no request is running at all.
+//     So a request of any size is served, and requests that keep their memory while they wait for more cannot deadlock.
+//   - While other requests wait, a request whose client has stopped sending or reading is interrupted, and a long poll with reserved memory
+//     ends early.
 //
-// Work that has its turn at the disk never waits for memory: it stops, waits, and runs again. A leader asks the calling node for memory
-// before it sends a large result. A send is counted only at the node that has the client's connection, so nodes do not wait for each other.
+// Work that has a permit to read the disk never waits for memory: it stops, waits, and runs again (see [Metered]). A leader asks the
+// calling node for memory before it sends a large result. A send is counted only at the node that has the client's connection, so nodes do
+// not wait for each other.
 package memory

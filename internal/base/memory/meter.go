@@ -7,33 +7,34 @@ import (
 	"slices"
 )
 
-// ErrShort ends a run of [Metered] that has to wait.
+// ErrShort ends a run of [Metered] that has to wait for more memory.
 var ErrShort = errors.New("the work needs more memory")
 
-// Meter counts the memory of work that must not wait halfway, because it has a turn at the disk or buffers that are not counted. A nil Meter grants
-// everything.
+// Meter counts the memory of work that must not wait halfway, because the work has a permit to read the disk, or has uncounted buffers. A
+// nil Meter grants everything.
 type Meter struct {
-	hold       *Hold
-	used, paid int64
-	last       bool // the run gets what it needs
-	short      bool
+	reservation *Hold
+	used, paid  int64
+	last        bool // the run gets what it needs
+	short       bool
 }
 
-// Metered runs work that can be repeated. If a run is short of memory, its result is dropped. The request then waits for the next of the sizes, and
-// the work runs again; the run after the last size gets whatever it needs. What the final run has used stays in the context's hold.
+// Metered runs work that can be repeated. If a run is short of memory, its result is dropped. The request then waits for the next of the
+// sizes, and the work runs again; the run after the last size gets whatever it needs. The memory of the final run stays in the context's
+// reservation.
 func Metered[T any](ctx context.Context, sizes []int64, work func(*Meter) (T, error)) (none T, _ error) {
-	m := &Meter{hold: From(ctx)}
+	m := &Meter{reservation: From(ctx)}
 	for i := 0; ; i++ {
 		out, err := work(m)
 		if !m.short {
-			m.hold.Give(m.paid - m.used)
+			m.reservation.Give(m.paid - m.used)
 			return out, err
 		}
-		m.hold.Give(m.paid)
-		if err := m.hold.Take(ctx, sizes[i]); err != nil {
+		m.reservation.Give(m.paid)
+		if err := m.reservation.Take(ctx, sizes[i]); err != nil {
 			return none, err
 		}
-		*m = Meter{hold: m.hold, paid: sizes[i], last: i == len(sizes)-1}
+		*m = Meter{reservation: m.reservation, paid: sizes[i], last: i == len(sizes)-1}
 	}
 }
 
@@ -47,8 +48,8 @@ func (m *Meter) Use(bytes int) bool {
 		return false
 	case more <= 0:
 	case m.last:
-		m.hold.Add(more)
-	case !m.hold.TryTake(more):
+		m.reservation.Add(more)
+	case !m.reservation.TryTake(more):
 		m.short = true
 		return false
 	}

@@ -1,6 +1,6 @@
 package minheap
 
-// Order is implemented by an empty struct, so that the zero [Heap] is ready.
+// Order defines the ordering of a [Heap]. Implementations are empty structs, so that the zero Heap is ready.
 type Order[T any] interface {
 	Less(a, b T) bool
 	// SetIndex tells an element its index for [Heap.Fix] and [Heap.Remove]; -1 when it has left the heap.

@@ -10,7 +10,7 @@ import (
 // Stored returns the stored name of a "topic", a "group" or a "subscription", which is named TOPIC@GROUP. Names of other kinds stay as they are.
 func Stored(kind, name string) string { return convert(kind, name, StoredTopic, StoredGroup) }
 
-// Shown undoes [Stored].
+// Shown converts a stored name to the name that users see. It is the inverse of [Stored].
 func Shown(kind, stored string) string { return convert(kind, stored, ShownTopic, ShownGroup) }
 
 // StoredKey is [Stored] for KIND/NAME.
@@ -45,7 +45,8 @@ func convertKey(key string, convert func(kind, name string) string) string {
 // nameInText finds a name by the word before it, as in `topic "a|b"`, `topic[a|b]` and `Group:a|*`.
 var nameInText = regexp.MustCompile(`(?i)\b(?:topic|group|subscription|namespace)(?:[:/[]| ["'[]?)[\w%|+@-]+`)
 
-// ShownInText gives the topics and groups that a text names their dots. Escapes stay, because the text may have a command that people copy.
+// ShownInText restores the dots in the topic and group names that a text mentions. Escapes stay, because the text may contain a command
+// that users copy.
 func ShownInText(text string) string {
 	if !strings.Contains(text, "|") {
 		return text

@@ -22,7 +22,7 @@ import (
 // partSuffix ends the name of a file that is being written. The name begins with a dot, so that readers of the folder skip the file.
 const partSuffix = ".part"
 
-// Unfinished says whether a listed file is a draft, or the remains of one, and returns the name that the draft was for.
+// Unfinished reports whether a listed file is a draft, or the remains of one, and returns the name that the draft was for.
 func Unfinished(name string) (final string, is bool) {
 	dir, base := path.Split(name)
 	base, is = strings.CutSuffix(base, partSuffix)
@@ -39,7 +39,7 @@ type folder struct {
 	made sync.Map // the folders that are durable
 }
 
-// Folder is a place on a disk. The first Put makes the folder, for its owner alone.
+// Folder returns a store in a folder on disk. The first Put creates the folder, accessible only to its owner.
 func Folder(fs vfs.FS, root string) Place { return &folder{fs: fs, root: root, mode: Private} }
 
 func (f *folder) String() string { return f.root }

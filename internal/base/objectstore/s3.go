@@ -224,7 +224,7 @@ func (p *s3) Delete(ctx context.Context, name string) error {
 	return err
 }
 
-// temporary is a file that ends with Close.
+// temporary is a temporary file that Close removes.
 type temporary struct{ *os.File }
 
 func newTemporary() (temporary, error) {
@@ -245,7 +245,7 @@ func (t temporary) Close() error {
 // upload is a draft in a temporary file, which one request stores.
 type upload struct {
 	temporary
-	place *s3
+	store *s3
 	key   string
 }
 
@@ -262,22 +262,22 @@ func (u *upload) Publish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return u.place.do(ctx, "s3:PutObject", func(ctx context.Context) error {
+	return u.store.do(ctx, "s3:PutObject", func(ctx context.Context) error {
 		for {
-			options, conditional := bucket.Whole, !u.place.service.unconditional.Load()
+			options, conditional := bucket.Whole, !u.store.service.unconditional.Load()
 			if conditional {
 				options.SetMatchETagExcept("*")
 			}
 			var attempts atomic.Int32
 			counting := httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaders: func() { attempts.Add(1) }})
-			_, err := u.place.client.PutObject(counting, u.place.name, u.key, io.NewSectionReader(u.File, 0, size), size, options)
+			_, err := u.store.client.PutObject(counting, u.store.name, u.key, io.NewSectionReader(u.File, 0, size), size, options)
 			switch answer := minio.ToErrorResponse(err); {
 			case answer.StatusCode == http.StatusPreconditionFailed && attempts.Load() > 1:
 				return fmt.Errorf("%s: %w, %w", u.key, fs.ErrExist, ErrRepeated)
 			case answer.StatusCode == http.StatusPreconditionFailed:
 				return fmt.Errorf("%s: %w", u.key, fs.ErrExist)
 			case answer.StatusCode == http.StatusNotImplemented && conditional: // then it is like a service that ignores the condition
-				u.place.service.unconditional.Store(true)
+				u.store.service.unconditional.Store(true)
 			case answer.Code != "ConditionalRequestConflict": // another upload of the name was under way
 				return err
 			}

@@ -13,7 +13,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/signer"
 )
 
-// dialect is a service that has a header of its own in place of If-None-Match.
+// dialect describes a storage service that uses its own header instead of If-None-Match.
 type dialect struct {
 	domain    string
 	requestID string // a header of all its answers, also under another name

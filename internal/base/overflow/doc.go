@@ -1,3 +1,3 @@
-// Package overflow is the stored form of properties that exceed a record's field: the largest ones stand in front of the body.
-// docs/formats/entries.md has the layout. Whatever copies a record copies that form unchanged.
+// Package overflow defines the stored form of properties that are too large for a record's properties field: the largest properties are
+// moved into a prefix of the body. docs/formats/entries.md has the layout. Code that copies a record copies this form unchanged.
 package overflow

@@ -46,7 +46,7 @@ func prefixBytes(body, properties []byte) int {
 	return int(size)
 }
 
-// MayHave reports whether the first ProbeBytes of a record can be those of one with a prefix.
+// MayHave reports whether a record may have properties in its body, judging by its first ProbeBytes.
 func MayHave(head []byte) bool { return bytes.Contains(head, []byte(magic)) }
 
 type property struct {

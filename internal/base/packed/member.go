@@ -63,10 +63,10 @@ type Base struct {
 	timeAt  int    // of the store time, which follows the born host
 	seed    uint32 // of the members' checks
 	seeded  bool
-	suffix  int // of the last member that was packed, which the next one probably shares
+	suffix  int // length of the suffix that the last packed member shared with the base; the next member probably shares it too
 }
 
-// Set takes the record that stored bytes begin with, and reports whether there is one.
+// Set makes the first record in stored the base, and reports whether stored begins with a record.
 func (b *Base) Set(stored []byte) bool {
 	size, err := message.RecordSize(stored)
 	if err != nil {
@@ -87,7 +87,7 @@ func (b *Base) Set(stored []byte) bool {
 	return b.propsAt <= len(b.tail) && int(be.Uint16(b.tail[b.propsAt-2:])) == len(b.tail)-b.propsAt
 }
 
-// Position is what the base says of its place.
+// Position returns the log position that is stored in the base record.
 func (b *Base) Position() message.Position { return message.Position(be.Uint64(b.head[positionAt:])) }
 
 // checksum covers the base without its body, the distance, and the fields of a member.
@@ -217,7 +217,7 @@ func (b *Base) Expand(dst, stored []byte) (_ []byte, size int) {
 	return dst, d.size
 }
 
-// fields reads those of a member. After an error it returns zeros.
+// fields decodes the fields of a member. After an error it returns zeros.
 type fields struct {
 	stored []byte
 	at     int

@@ -2,11 +2,11 @@ package packed
 
 import "github.com/metaqio/metaq/message"
 
-// Packer chooses the bases of one entry. The zero value has none.
+// Packer packs the records of one log entry, and chooses their bases. The zero value is ready.
 type Packer struct {
-	bases [8]Base // of the topics that began one last
-	count int     // of all that were begun
-	last  int     // that a record has used
+	bases [8]Base // the most recently started bases
+	count int     // bases started so far
+	last  int     // index of the base that was used last
 }
 
 // Reset begins the next entry.

@@ -42,10 +42,10 @@ type Reader struct {
 // NewReader begins a run.
 func NewReader(stored []byte) *Reader { return &Reader{stored: stored} }
 
-// Reset begins another run, and ends the life of the records of the last one.
+// Reset starts reading other stored records. Records that were returned before become invalid.
 func (r *Reader) Reset(stored []byte) { *r = Reader{stored: stored, expanded: r.expanded[:0]} }
 
-// Next returns the next record. Of a classic one it has checked only the size.
+// Next returns the next record in the classic encoding. For a record that was not packed, only the size is checked.
 func (r *Reader) Next() ([]byte, error) {
 	rest := r.Rest()
 	if len(rest) == 0 || !IsMember(rest) {

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Remnant is a record in bytes that may be damaged.
+// Remnant is a record that was recovered from possibly damaged bytes.
 type Remnant struct {
 	message.Record
 	Size int              // as it is stored
@@ -19,8 +19,8 @@ type Remnant struct {
 // End is the position behind the record.
 func (r *Remnant) End() message.Position { return r.Position + message.Position(r.Size) }
 
-// Remnants finds the records that begin in b[from:to], where b lies at a position: classic ones that can be read and state their place, and
-// members of these whose check is right. Each is valid until the next.
+// Remnants yields the readable records that begin in b[from:to], where b starts at log position pos. These are classic records whose stored
+// position is right, and their members whose checksum is right. Each result is valid until the next.
 func Remnants(b []byte, pos message.Position, from, to int) iter.Seq[*Remnant] {
 	return func(yield func(*Remnant) bool) {
 		var r Remnant

@@ -4,7 +4,7 @@ import "github.com/metaqio/metaq/message"
 
 // A stream is what MetaQ's Go client gets for a pull: records as they are stored, where the base of each member is the last classic record before it.
 
-// Extent describes the beginning of a stream.
+// Extent has the sizes of the records of a stream that were measured so far.
 type Extent struct {
 	Records    int
 	Stored     int // bytes
@@ -12,7 +12,7 @@ type Extent struct {
 	Properties int // bytes of the members' properties
 }
 
-// Measurer walks over a stream. The zero value is at its start.
+// Measurer adds up the sizes of a stream's records without expanding them. The zero value is at the start of a stream.
 type Measurer struct {
 	Extent
 	base Base

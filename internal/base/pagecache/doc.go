@@ -1,4 +1,5 @@
-// Package pagecache asks and advises the kernel about the cached pages of a file, reads them through a map, and paces their loading.
+// Package pagecache queries and advises the kernel about the cached pages of a file, reads cached pages through a memory map, and paces
+// disk reads.
 package pagecache
 
 // Extent is a range of a file.

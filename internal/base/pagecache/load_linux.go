@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Uncached returns a function for after a read. It has the page cache forget what was read, unless the cache had some of it before.
+// Uncached returns a function to call after reading a range. The function evicts the range from the page cache, unless part of the range
+// was cached before the read.
 func Uncached(f vfs.File, off, n int64) (forget func()) {
 	forget = func() {}
 	fd := f.Fd()
@@ -55,7 +56,7 @@ func withPage(pages []Extent, page int64) []Extent {
 	return append(pages, Extent{from, to})
 }
 
-// Claim marks pages as loading, and returns those that were not.
+// Claim marks pages as loading, and returns the ranges that no other reader was already loading.
 func (m *Map) Claim(pages Extent) (own []Extent) {
 	for page := pages.From >> pageShift; page<<pageShift < pages.To; page++ {
 		if bit := uint64(1) << (page % 64); m.loading[page/64].Or(bit)&bit == 0 {
@@ -68,8 +69,9 @@ func (m *Map) Claim(pages Extent) (own []Extent) {
 // Unclaim undoes Claim.
 func (m *Map) Unclaim(pages Extent) { clearPages(m.loading, pages) }
 
-// Forget has the next reader of a range ask the kernel. Otherwise an event loop would wait for the disk in a page fault.
-func (m *Map) Forget(off, n int64) { clearPages(m.had, Extent{off, off + n}) }
+// Forget clears the remembered residency of a range, so that the next reader asks the kernel. Otherwise an event loop could wait for the
+// disk in a page fault.
+func (m *Map) Forget(off, n int64) { clearPages(m.seenResident, Extent{off, off + n}) }
 
 func clearPages(bitmap []atomic.Uint64, in Extent) {
 	for page := in.From >> pageShift; page<<pageShift < in.To; page++ {

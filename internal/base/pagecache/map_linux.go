@@ -17,26 +17,27 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Map is a read-only map of a whole segment. It is only read where the page cache has the pages; a page that is gone a moment later is read
-// by a page fault, and if even that fails (an I/O error, a file cut by somebody else) the fault becomes an error (guard), not the end of the process.
+// Map is a read-only memory map of a whole segment. It is read only where the page cache has the pages. A page that is evicted a moment
+// later is read by a page fault. If that fails (an I/O error, or a truncated file), guard turns the fault into an error instead of a crash.
 type Map struct {
 	mem []byte
-	// had is a bit for each page that the page cache had since then. Neighbours are read by many, and asking the kernel costs more than copying.
-	had   []atomic.Uint64
-	since atomic.Int64 // ns of clock
+	// seenResident has a bit for each page that was seen in the page cache after the time since. Many readers read nearby pages, and asking the
+	// kernel costs more than copying.
+	seenResident []atomic.Uint64
+	since        atomic.Int64 // ns of clock
 	// loading is a bit for each page that a Load is reading. The kernel reports such pages as absent.
 	loading []atomic.Uint64
 }
 
-// stillThere is for how long a page that was in the page cache is taken to be there.
-const stillThere = 200 * time.Millisecond
+// residencyTTL is how long a page that was seen in the page cache is assumed to stay there.
+const residencyTTL = 200 * time.Millisecond
 
 // pageShift is the binary logarithm of a page's size.
 var pageShift = bits.TrailingZeros(uint(os.Getpagesize())) & 63
 
 var clockBegan = time.Now()
 
-// clock is a time in ns that nobody sets back.
+// clock returns a monotonic time in nanoseconds.
 func clock() int64 { return int64(time.Since(clockBegan)) }
 
 // NewMap maps a file; nil without an error when it has no descriptor (an in-memory disk).
@@ -57,28 +58,28 @@ func NewMap(f vfs.File, size int64) (*Map, error) {
 		return nil, fmt.Errorf("map segment: %w", err)
 	}
 	words := size>>pageShift/64 + 1
-	m := &Map{mem: unsafe.Slice((*byte)(mem), size), had: make([]atomic.Uint64, words), loading: make([]atomic.Uint64, words)}
+	m := &Map{mem: unsafe.Slice((*byte)(mem), size), seenResident: make([]atomic.Uint64, words), loading: make([]atomic.Uint64, words)}
 	_ = unix.Madvise(m.mem, unix.MADV_RANDOM) // advice: a page fault must not start a read-ahead that nobody has counted
 	return m, nil
 }
 
-// Renew forgets what was in the page cache, if that is long ago. It comes before calls of Resident.
+// Renew discards the remembered residency of pages if it is stale. Call it before Resident.
 func (m *Map) Renew() {
 	now, since := clock(), m.since.Load()
-	if now-since > int64(stillThere) && m.since.CompareAndSwap(since, now) {
-		for i := range m.had {
-			m.had[i].Store(0)
+	if now-since > int64(residencyTTL) && m.since.CompareAndSwap(since, now) {
+		for i := range m.seenResident {
+			m.seenResident[i].Store(0)
 		}
 	}
 }
 
-// Resident says whether the page cache has all pages of a range, or had them a moment ago. When it has to ask the kernel, it does so for all up to ahead,
-// where others follow.
+// Resident reports whether the page cache has all pages of a range, or had them a moment ago. If it has to ask the kernel, it also asks
+// about the pages up to ahead, which later reads will need.
 func (m *Map) Resident(off, n, ahead int64) bool {
 	if m.knows(off, n) {
 		return true
 	}
-	m.ask(off, max(off+n, ahead))
+	m.queryResidency(off, max(off+n, ahead))
 	return m.knows(off, n)
 }
 
@@ -92,18 +93,18 @@ func (m *Map) knows(off, n int64) bool {
 		if word == last/64 {
 			pages &= ^uint64(0) >> (63 - last%64)
 		}
-		if m.had[word].Load()&pages != pages {
+		if m.seenResident[word].Load()&pages != pages {
 			return false
 		}
 	}
 	return true
 }
 
-// ask notes which pages of a range the page cache has.
-func (m *Map) ask(from, to int64) {
+// queryResidency queries the kernel, and records which pages of a range are in the page cache.
+func (m *Map) queryResidency(from, to int64) {
 	m.Survey(from, to, func(page int64, cached bool) {
 		if cached {
-			m.had[page/64].Or(1 << (page % 64))
+			m.seenResident[page/64].Or(1 << (page % 64))
 		}
 	})
 }
@@ -121,7 +122,7 @@ func (m *Map) Survey(from, to int64, each func(page int64, cached bool)) {
 	}
 }
 
-// guard runs something that reads the memory; false when that could not be read.
+// guard calls read, which accesses the mapped memory, and returns false if the access has faulted.
 func (m *Map) guard(read func()) (ok bool) {
 	old := debug.SetPanicOnFault(true)
 	defer debug.SetPanicOnFault(old)
@@ -181,7 +182,7 @@ func Evict(f vfs.File, off, n int64) {
 	}
 }
 
-// ReadAsAsked has the kernel read what it is asked for and nothing ahead of it, or as usual again.
+// ReadAsAsked turns the kernel's read-ahead for a file off if only is set, and otherwise back on.
 func ReadAsAsked(f vfs.File, only bool) {
 	advice := unix.FADV_NORMAL
 	if only {
@@ -192,7 +193,7 @@ func ReadAsAsked(f vfs.File, only bool) {
 	}
 }
 
-// DataExtents says where a file may hold something other than zeros; all of it, where the file system cannot tell.
+// DataExtents returns the ranges of a file that are not holes. It returns the whole file if the file system cannot tell.
 func DataExtents(f vfs.File, size int64) (out []Extent) {
 	all := []Extent{{0, size}}
 	fd := f.Fd()

@@ -25,21 +25,21 @@ type Pacer struct {
 	lastSend atomic.Int64 // Unix ns
 	syncing  atomic.Int32
 	syncTime atomic.Int64  // ns, on average
-	synced   chan struct{} // a sync has ended; holds one
+	synced   chan struct{} // signals that a sync has ended; capacity 1
 
-	turn  chan struct{} // held during a piece; readers get it in their order
-	piece int64         // bytes; guarded by turn
+	permit chan struct{} // taken while a piece is read; readers get it in arrival order
+	piece  int64         // bytes; guarded by permit
 }
 
 // NewPacer makes a pacer that is off.
 func NewPacer() *Pacer {
-	return &Pacer{synced: make(chan struct{}, 1), turn: make(chan struct{}, 1), piece: minPiece}
+	return &Pacer{synced: make(chan struct{}, 1), permit: make(chan struct{}, 1), piece: minPiece}
 }
 
 // Enable turns the pacer on or off.
 func (p *Pacer) Enable(on bool) { p.on.Store(on) }
 
-// NoteSends says that senders have just waited for a sync.
+// NoteSends records that senders have just waited for a sync.
 func (p *Pacer) NoteSends() { p.lastSend.Store(time.Now().UnixNano()) }
 
 func (p *Pacer) active() bool {
@@ -47,13 +47,13 @@ func (p *Pacer) active() bool {
 	return p.on.Load() && since >= 0 && since < sendingTime
 }
 
-// BeginSync notes that a sync begins.
+// BeginSync records the start of a sync, and returns the time to pass to EndSync.
 func (p *Pacer) BeginSync() time.Time {
 	p.syncing.Add(1)
 	return time.Now()
 }
 
-// EndSync notes that the sync has ended.
+// EndSync records the end of a sync.
 func (p *Pacer) EndSync(began time.Time) {
 	p.syncTime.Add((int64(time.Since(began)) - p.syncTime.Load()) / 16)
 	p.syncing.Add(-1)
@@ -75,8 +75,8 @@ func (p *Pacer) Read(pages []Extent, load func([]Extent) int64) {
 }
 
 func (p *Pacer) readPiece(pages []Extent, load func([]Extent) int64) (rest []Extent) {
-	p.turn <- struct{}{}
-	defer func() { <-p.turn }()
+	p.permit <- struct{}{}
+	defer func() { <-p.permit }()
 	p.awaitSync()
 	piece, rest := cutPiece(pages, p.piece)
 	began := time.Now()

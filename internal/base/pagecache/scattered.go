@@ -1,7 +1,8 @@
 package pagecache
 
-// Prefetch has the processor read the beginnings of many ranges of mem, whose first byte has the offset base, at once: the fewer instructions between two
-// lines of memory, the more of them it waits for together, so most small messages take the way without a loop. The sum is of no use.
+// Prefetch loads the beginnings of many ranges of mem into the CPU cache. The first byte of mem has the offset base. The CPU overlaps more
+// cache misses when few instructions lie between the loads, so most small messages take a path without a loop. The returned sum is
+// meaningless.
 //
 //go:noinline
 func Prefetch(mem []byte, base int64, ranges []Extent) (sum byte) {

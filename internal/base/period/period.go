@@ -27,7 +27,7 @@ func Round(wait time.Duration) time.Duration {
 	return time.Until(time.Now().Add(wait).Round(time.Second))
 }
 
-// Align is a wait that is shorter than the period, and otherwise [Until].
+// Align returns wait if it is shorter than the period, and otherwise [Until](period).
 func Align(wait, period time.Duration) time.Duration {
 	if wait < period {
 		return wait

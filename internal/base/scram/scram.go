@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// Iterations is the least that clients accept.
+// Iterations is the PBKDF2 iteration count. It is the smallest that clients accept.
 const Iterations = 4096
 
 // Mechanisms has the hash of each mechanism, by its name in SASL.
@@ -25,7 +25,7 @@ func Salt(user string) []byte {
 // Verifiers has the StoredKey and then the ServerKey of a secret, by mechanism. Part of the on-disk format.
 type Verifiers map[string][]byte
 
-// NewVerifiers derives them from a user's secret.
+// NewVerifiers derives the verifiers of all mechanisms from a user's secret.
 func NewVerifiers(user, secret string) (Verifiers, error) {
 	v := Verifiers{}
 	for name, h := range Mechanisms {

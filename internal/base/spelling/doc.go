@@ -1,2 +1,2 @@
-// Package spelling finds the known name that somebody has probably meant by a wrong one.
+// Package spelling suggests the known name that is closest to a misspelled one, for "did you mean" hints.
 package spelling

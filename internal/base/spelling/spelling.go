@@ -2,7 +2,7 @@ package spelling
 
 import "strings"
 
-// Nearest returns the first of the known names that are most like a wrong one, or "" when none is like it.
+// Nearest returns the known name that is closest to a misspelled one, or "" if none is close. The first name wins a tie.
 func Nearest(wrong string, known []string) string {
 	wrong = Plain(wrong)
 	best, bestDistance := "", max(1, len(wrong)/3)+1
@@ -27,7 +27,7 @@ func Plain(name string) string {
 	}, strings.ToLower(name))
 }
 
-// Distance counts the letters to add, remove or change to get from the plain form of a to that of b.
+// Distance returns the edit distance between the [Plain] forms of a and b.
 func Distance(a, b string) int {
 	a, b = Plain(a), Plain(b)
 	row := make([]int, len(b)+1)

@@ -1,10 +1,8 @@
-// Package stats has the counters and latency histograms that rooms keep of their work.
+// Package stats has the counters and latency histograms with which other packages measure their work.
 //
-// They are plain atomics that cost nanoseconds, know no metrics system and are
-// read by whoever exposes them (the HTTP door makes Prometheus metrics of them).
+// They are plain atomics that cost nanoseconds and depend on no metrics system, because looking up labels would be too slow for the hot
+// path. Other code reads them and exports them as Prometheus metrics.
 //
-// [Counter] is a number that grows; [Histogram] counts durations in buckets that
-// double, from 1 µs to about 34 s.
-//
-// Looking up labels would be too slow for the hot path.
+// [Counter] is a number that only grows. [Histogram] counts durations in buckets that double, from 1 µs to about 34 s. [Meter] computes how
+// counters grew over the last minute, hour and day.
 package stats

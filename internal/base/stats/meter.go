@@ -2,7 +2,7 @@ package stats
 
 import "time"
 
-// Reading is what two counters that belong together say at one moment.
+// Reading is a sample of two related counters at one moment.
 type Reading struct {
 	At    int64 // ms
 	Count int64 // of things
@@ -15,7 +15,7 @@ type Growth struct {
 	Count, Bytes int64
 }
 
-// PerSecond is the rate of something that grew by n.
+// PerSecond converts an increase of n during the period of g to a rate per second.
 func (g Growth) PerSecond(n int64) float64 {
 	if g.Over <= 0 {
 		return 0
@@ -35,10 +35,10 @@ const (
 	hourStep, hourKeep     = 10 * time.Minute, 7
 	dayStep, dayKeep       = time.Hour, 25
 
-	early = time.Second // so early a tick may come
+	early = time.Second // how much too early a tick may come
 )
 
-// Take takes a reading in. It is called about every ten seconds.
+// Take records a reading. Call it about every ten seconds.
 func (m *Meter) Take(r Reading) {
 	m.minute = keep(m.minute, r, minuteStep, minuteKeep)
 	m.hour = keep(m.hour, r, hourStep, hourKeep)
@@ -56,13 +56,13 @@ func keep(list []Reading, r Reading, step time.Duration, most int) []Reading {
 	return append(list, r)
 }
 
-// Minute, Hour and Day tell how the counters grew until now, which is a reading too.
+// Minute returns how much the counters grew in about the last minute. now is the current reading.
 func (m *Meter) Minute(now Reading) Growth { return grown(m.minute, now) }
 
-// Hour is like Minute.
+// Hour returns how much the counters grew in about the last hour.
 func (m *Meter) Hour(now Reading) Growth { return grown(m.hour, now) }
 
-// Day is like Minute.
+// Day returns how much the counters grew in about the last day.
 func (m *Meter) Day(now Reading) Growth { return grown(m.day, now) }
 
 func grown(list []Reading, now Reading) Growth {

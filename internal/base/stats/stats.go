@@ -18,8 +18,8 @@ func (c *Counter) Load() int64 { return c.n.Load() }
 // Buckets is the number of buckets of a Histogram.
 const Buckets = 26
 
-// Histogram counts durations: bucket i holds those of less than 2^i µs that are in
-// no bucket before, the last one all others. The zero value is ready; any goroutine may use it.
+// Histogram counts durations. Bucket i counts those below 2^i µs that fit no earlier bucket, and the last bucket counts all others. The
+// zero value is ready; any goroutine may use it.
 type Histogram struct {
 	counts [Buckets]atomic.Int64
 	sum    atomic.Int64 // ns
@@ -40,7 +40,7 @@ func (h *Histogram) ObserveN(d time.Duration, n int64) {
 // UpperBound is the limit below which the durations of bucket i lie; the last bucket has none.
 func UpperBound(i int) time.Duration { return time.Microsecond << i }
 
-// Snapshot is what a Histogram holds at one moment; counts are per bucket, not cumulative.
+// Snapshot is the state of a Histogram at one moment. Counts are per bucket, not cumulative.
 type Snapshot struct {
 	Counts [Buckets]int64
 	Count  int64

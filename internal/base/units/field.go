@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// fieldUnits are the last words of the names of fields that hold a duration as a number.
+// fieldUnits maps the last word of a numeric duration field's name to its unit.
 var fieldUnits = map[string]time.Duration{"ms": time.Millisecond, "seconds": time.Second, "minutes": time.Minute, "hours": time.Hour, "days": Day}
 
 // FieldParser returns the parser for a numeric field whose name ends with its unit, like for_seconds or message_bytes.

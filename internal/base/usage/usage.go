@@ -7,14 +7,14 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// Process is what a process uses.
+// Process is the resource usage of a process.
 type Process struct {
 	Memory          int64   // resident bytes
-	Processors      float64 // that were busy, on average since the reading before
+	Processors      float64 // average number of busy processors since the previous reading
 	Files, MaxFiles int64
 }
 
-// Meter takes readings. Any goroutine may use it.
+// Meter samples the resource usage of this process. Any goroutine may use it.
 type Meter struct {
 	mu      sync.Mutex // guards the following
 	at      time.Time

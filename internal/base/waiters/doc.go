@@ -1,9 +1,6 @@
-// Package waiters holds those who wait for something to arrive: a long poll is a
-// small struct in a list, not a goroutine.
+// Package waiters provides wait lists, so that a long poll is a small struct in a list and not a goroutine.
 //
-// A [List] belongs to what is waited for (a queue). Who waits embeds a [Waiter],
-// parks it, and is told by its Notify when something has arrived; it then looks
-// again and stays parked until it leaves. A waiter parks while it holds off
-// arrivals (the shard's state lock, shared), so nothing can arrive unnoticed
-// between looking and parking.
+// A [List] belongs to the resource that is awaited, such as a queue. A request embeds a [Waiter] and parks it in the list. When something
+// arrives, the waiter's Notify is called; the request then checks the resource again, and stays parked until it calls [Waiter.Leave]. A
+// request checks and parks under a lock that excludes arrivals (the shard's state lock, shared), so no arrival can be missed in between.
 package waiters

@@ -7,21 +7,21 @@ import (
 
 // Waiter waits in one list at a time.
 type Waiter struct {
-	// Notify is called after something arrived, by whoever made it arrive; it must
-	// not block and may be called again before the waiter has looked.
+	// Notify is called after an arrival, on the goroutine that caused the arrival. It must not block, and may be called again before the
+	// waiter has reacted.
 	Notify func()
 
 	list       *List
 	next, prev *Waiter
 }
 
-// List is what waits for one thing. The zero value is ready; any goroutine may use it.
+// List is the set of waiters for one resource. The zero value is ready; any goroutine may use it.
 type List struct {
 	mu   sync.Mutex             // guards the links of the list and of its waiters
 	head atomic.Pointer[Waiter] // changed with mu held
 }
 
-// Empty says whether nobody waits. REQUIRES: nobody can park meanwhile; waiters may leave.
+// Empty reports whether nobody waits. REQUIRES: nobody can park meanwhile; waiters may leave.
 func (l *List) Empty() bool { return l.head.Load() == nil }
 
 // Park adds a waiter that is in no list.
@@ -55,10 +55,10 @@ func (w *Waiter) Leave() {
 	w.list, w.prev, w.next = nil, nil, nil
 }
 
-// Parked says whether the waiter is in a list.
+// Parked reports whether the waiter is in a list.
 func (w *Waiter) Parked() bool { return w.list != nil }
 
-// NotifyAll tells everybody who waits.
+// NotifyAll calls Notify of every waiter in the list.
 func (l *List) NotifyAll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,2 +1,3 @@
-// Package weaksecret words the warnings of secrets that are short enough to be guessed. One recorded signature or handshake lets anybody try guesses offline.
+// Package weaksecret returns warnings for secrets that are short enough to be guessed. One recorded signature or handshake lets an attacker
+// test guesses offline.
 package weaksecret

@@ -65,7 +65,7 @@ func outcome(v value) byte {
 		return "FT"[v.bits]
 	case null:
 		return 'N'
-	case spoiled:
+	case conversionFailed:
 		return 'X'
 	}
 	return '?'

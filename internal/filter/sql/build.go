@@ -44,8 +44,8 @@ type node struct {
 	set    map[string]struct{} // opIn with many
 }
 
-// manyStrings is from when on a list is looked up by hash.
-const manyStrings = 8
+// minSetStrings is the length from which an IN list is stored as a hash set.
+const minSetStrings = 8
 
 // node adds a node to the expression.
 func (p *parser) node(o op, at token, kids ...*node) *node {
@@ -54,7 +54,7 @@ func (p *parser) node(o op, at token, kids ...*node) *node {
 	return n
 }
 
-// count holds the expression against the limits when a node has got operands.
+// count checks the expression against the limits after a node has got its operands.
 func (p *parser) count(n *node, kids ...*node) {
 	for _, k := range kids {
 		n.depth = max(n.depth, k.depth+1)
@@ -68,7 +68,7 @@ func (p *parser) count(n *node, kids ...*node) {
 	}
 }
 
-// finish takes the whole expression.
+// finish sets the root of the expression, which must be a condition.
 func (p *parser) finish(n *node) { p.root = p.condition(n) }
 
 // condition makes sure that a node has a truth value.
@@ -82,7 +82,7 @@ func (p *parser) condition(n *node) *node {
 	return n
 }
 
-// isCondition says whether the value of a node is TRUE, FALSE or NULL.
+// isCondition reports whether the value of a node is TRUE, FALSE or NULL.
 func (n *node) isCondition() bool {
 	switch n.op {
 	case opProperty, opMinus:
@@ -93,7 +93,7 @@ func (n *node) isCondition() bool {
 	return true
 }
 
-// logic is AND or OR; a chain of them is one node.
+// logic builds an AND or OR node. A chain of the same operator becomes one node.
 func (p *parser) logic(o op, at token, left, right *node) *node {
 	left, right = p.condition(left), p.condition(right)
 	if left.op != o {
@@ -104,10 +104,10 @@ func (p *parser) logic(o op, at token, left, right *node) *node {
 	return left
 }
 
-// negated is NOT.
+// negated builds a NOT node.
 func (p *parser) negated(at token, n *node) *node { return p.node(opNot, at, p.condition(n)) }
 
-// equal is =, and what <> negates.
+// equal builds the node for =, which is also used negated for <>.
 func (p *parser) equal(at token, left, right *node) *node {
 	for _, n := range []*node{left, right} {
 		if n.op == opConstant && n.value.kind == null {
@@ -120,18 +120,18 @@ func (p *parser) equal(at token, left, right *node) *node {
 	return p.node(opEqual, at, left, right)
 }
 
-// isNull is IS NULL: equal to NULL, which as a literal = does not take.
+// isNull builds the node for IS NULL. The operator = does not accept the literal NULL.
 func (p *parser) isNull(at token, n *node) *node {
 	return p.node(opEqual, at, n, p.node(opConstant, at))
 }
 
-// order is <, <=, > or >=.
+// order builds the node for <, <=, > or >=.
 func (p *parser) order(o op, at token, left, right *node) *node {
 	p.numbers(at, left, right)
 	return p.node(o, at, left, right)
 }
 
-// between is BETWEEN and NOT BETWEEN.
+// between builds the node for BETWEEN or NOT BETWEEN.
 func (p *parser) between(o op, at token, n, low, high *node) *node {
 	p.numbers(at, n, low, high)
 	if p.err == nil && low.op == opConstant && high.op == opConstant && compareNumbers(low.value, high.value) > 0 && o == opBetween {
@@ -140,7 +140,7 @@ func (p *parser) between(o op, at token, n, low, high *node) *node {
 	return p.node(o, at, n, low, high)
 }
 
-// numbers makes sure that an operator gets nothing that can never be a number.
+// numbers reports an error if an operand can never be a number.
 func (p *parser) numbers(at token, operands ...*node) {
 	for _, n := range operands {
 		switch {
@@ -152,14 +152,14 @@ func (p *parser) numbers(at token, operands ...*node) {
 	}
 }
 
-// in is IN and NOT IN.
+// in builds the node for IN or NOT IN.
 func (p *parser) in(at token, n *node, list []token, not bool) *node {
 	if n.op != opProperty {
 		p.fail(n.at.at, "IN takes a property on its left, not %s", n.at.text)
 	}
 	in := p.node(opIn, at, n)
 	in.not = not
-	if len(list) < manyStrings {
+	if len(list) < minSetStrings {
 		for _, t := range list {
 			in.list = append(in.list, t.unquoted())
 		}
@@ -172,7 +172,7 @@ func (p *parser) in(at token, n *node, list []token, not bool) *node {
 	return in
 }
 
-// search is CONTAINS, STARTSWITH, ENDSWITH, and these with NOT.
+// search builds the node for CONTAINS, STARTSWITH or ENDSWITH, with or without NOT.
 func (p *parser) search(at token, n *node, text token, not bool) *node {
 	o := opContains
 	switch at.kind {
@@ -186,7 +186,7 @@ func (p *parser) search(at token, n *node, text token, not bool) *node {
 	return s
 }
 
-// minus is the sign.
+// minus builds the node for a unary minus.
 func (p *parser) minus(at token, n *node) *node { return p.node(opMinus, at, n) }
 
 func (p *parser) property(at token) *node {

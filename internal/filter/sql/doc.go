@@ -1,29 +1,23 @@
-// Package sql evaluates the SQL92 expressions by which consumers choose messages by
-// their properties: the language of RocketMQ, as its own parser and evaluator
-// define it, and not more of SQL than that.
+// Package sql evaluates the SQL92 expressions with which consumers select messages by their properties. It implements exactly the subset of
+// SQL that RocketMQ's parser and evaluator define.
 //
 //	e, err := sql.Compile("price > 3 AND color IN ('red', 'blue')")
 //	…
 //	wanted := e.Match(record.Properties)
 //
-// Compile does everything that can be done once: lexer.go cuts the text into tokens,
-// grammar.y (by goyacc, zz_generated_parser.go) finds its structure, build.go checks
-// what each operator takes and makes a tree of nodes. A bad expression gives an
-// [Error] that says where and why. Match walks the tree (eval.go); it allocates
-// nothing and cannot fail.
+// [Compile] does all the work that is needed only once: lexer.go splits the text into tokens, grammar.y (compiled by goyacc to
+// zz_generated_parser.go) parses them, and build.go checks the operands and builds a tree of nodes. An invalid expression gives an [Error]
+// with the position and the reason. [Expression.Match] walks the tree (eval.go); it allocates nothing and cannot fail.
 //
-// A property is a text, or NULL when the message does not have it. It becomes a
-// number or a truth value where it meets one (value.go): the whole number 3 makes a
-// whole number of the text, 3.0 a fraction, TRUE a truth value. A text that is not a
-// number then spoils the whole expression: the message does not match, whatever OR or
-// NOT stand around it. AND, OR and NOT have three values, and a message matches only
-// if the result is TRUE.
+// A property is a string, or NULL if the message lacks it. The string is converted to the type that it is compared with (value.go): to an
+// integer for 3, to a floating-point number for 3.0, and to a boolean for TRUE. If a string cannot be converted to a number, the message
+// does not match, regardless of any enclosing OR or NOT. AND, OR and NOT use three-valued logic, and a message matches only if the result
+// is TRUE.
 //
-// An expression has a largest length, depth and number of operators; there are no
-// loops and no wildcards. Each operator looks at the properties once at most, so that
-// [Expression.Weight] times their length bounds the work for a message.
+// The length, the depth and the number of operators of an expression are limited, and there are no loops or wildcards. Each operator scans
+// the properties at most once, so [Expression.Weight] times their length bounds the work for one message.
 //
-// An Expression may be used by any number of goroutines.
+// An Expression is safe for concurrent use.
 package sql
 
 // The rename keeps a concurrent build from reading a partly written parser.

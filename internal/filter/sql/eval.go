@@ -46,20 +46,20 @@ func (n *node) property(props []byte) value {
 	return textValue(s)
 }
 
-// negative is the value with its sign changed; of what is no number, NULL.
+// negative returns the value with its sign changed, or NULL if the value is not a number.
 func (v value) negative() value {
 	switch v.kind {
 	case integer:
 		return integerValue(-v.integer())
 	case fraction:
 		return fractionValue(-v.fraction())
-	case spoiled:
+	case conversionFailed:
 		return v
 	}
 	return value{}
 }
 
-// truth is a property where a condition is wanted: it may be there or not, but it is not TRUE.
+// truth converts a property that is used as a condition. The result is never TRUE, whether or not the property exists.
 func (v value) truth() value {
 	if v.kind == text {
 		return truth(false)
@@ -74,13 +74,13 @@ func (v value) opposite() value {
 	return v
 }
 
-// logic is AND (settles is false) or OR (true): the first operand that settles it is the last that is looked at.
+// logic evaluates AND (settles is false) or OR (settles is true). It stops at the first operand that decides the result.
 func (n *node) logic(props []byte, settles bool) value {
 	result := truth(!settles)
 	for _, k := range n.kids {
 		v := k.eval(props)
 		switch {
-		case v.kind == spoiled, v.is(settles):
+		case v.kind == conversionFailed, v.is(settles):
 			return v
 		case v.kind == null:
 			result = value{}
@@ -94,23 +94,23 @@ func (n *node) logic(props []byte, settles bool) value {
 func (n *node) equal(props []byte) value {
 	l, r := n.kids[0].eval(props), n.kids[1].eval(props)
 	if l.kind == boolean && r.kind == text && n.kids[0].op != opConstant {
-		return value{kind: spoiled}
+		return value{kind: conversionFailed}
 	}
 	return equal(l, r)
 }
 
 // compare is <, <=, > or >= of a value and a node, NULL if either is missing.
 func (n *node) compare(o op, l value, right *node, props []byte) value {
-	if l.kind == null || l.kind == spoiled {
+	if l.kind == null || l.kind == conversionFailed {
 		return l
 	}
 	r := right.eval(props)
-	if r.kind == null || r.kind == spoiled {
+	if r.kind == null || r.kind == conversionFailed {
 		return r
 	}
 	c, ok := order(l, r)
 	if !ok {
-		return value{kind: spoiled}
+		return value{kind: conversionFailed}
 	}
 	switch o {
 	case opLess:
@@ -124,15 +124,15 @@ func (n *node) compare(o op, l value, right *node, props []byte) value {
 	}
 }
 
-// between is >= AND <=.
+// between evaluates BETWEEN: value >= low AND value <= high.
 func (n *node) between(props []byte) value {
 	v := n.kids[0].eval(props)
 	low := n.compare(opGreaterEqual, v, n.kids[1], props)
-	if low.kind == spoiled || low.is(false) {
+	if low.kind == conversionFailed || low.is(false) {
 		return low
 	}
 	high := n.compare(opLessEqual, v, n.kids[2], props)
-	if high.kind == spoiled || high.is(false) {
+	if high.kind == conversionFailed || high.is(false) {
 		return high
 	}
 	if low.kind == null {
@@ -141,15 +141,15 @@ func (n *node) between(props []byte) value {
 	return high
 }
 
-// notBetween is < OR >.
+// notBetween evaluates NOT BETWEEN: value < low OR value > high.
 func (n *node) notBetween(props []byte) value {
 	v := n.kids[0].eval(props)
 	low := n.compare(opLess, v, n.kids[1], props)
-	if low.kind == spoiled || low.is(true) {
+	if low.kind == conversionFailed || low.is(true) {
 		return low
 	}
 	high := n.compare(opGreater, v, n.kids[2], props)
-	if high.kind == spoiled || high.is(true) {
+	if high.kind == conversionFailed || high.is(true) {
 		return high
 	}
 	if low.kind == null {
@@ -175,7 +175,7 @@ func (n *node) in(props []byte) value {
 	return truth(found != n.not)
 }
 
-// find looks for a text; where there is none to look in, or none to look for, it is FALSE, with NOT too.
+// find evaluates a substring operator. If either string is missing, the result is FALSE, also with NOT.
 func (n *node) find(props []byte) value {
 	if len(n.search) == 0 {
 		return truth(false)
@@ -183,7 +183,7 @@ func (n *node) find(props []byte) value {
 	v := n.kids[0].eval(props)
 	switch v.kind {
 	case text:
-	case spoiled:
+	case conversionFailed:
 		return v
 	default:
 		return truth(false)

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// What an expression may cost. RocketMQ has no such limits, but for what its stack holds.
+// Limits of an expression. RocketMQ has none, other than the size of its stack.
 const (
 	// MaxLength is the length of an expression in bytes.
 	MaxLength = 64 << 10
@@ -38,12 +38,12 @@ func Compile(text string) (*Expression, error) {
 	return &Expression{root: p.root, weight: p.names}, nil
 }
 
-// Match says whether the expression is TRUE of a message with these properties, in the form in which they are stored.
+// Match reports whether the expression is TRUE of a message with these properties, in the form in which they are stored.
 func (e *Expression) Match(props []byte) bool {
 	return e.root.eval(props).is(true)
 }
 
-// Weight is how often one Match looks through the properties, at most.
+// Weight returns the maximum number of times that one Match scans the properties.
 func (e *Expression) Weight() int { return e.weight }
 
 // Error tells what is wrong with an expression, and where.

@@ -32,7 +32,7 @@ type parser struct {
 	err          *Error // the first one
 }
 
-// fail notes the first error.
+// fail records an error, unless there is an earlier one.
 func (p *parser) fail(at int, format string, args ...any) {
 	if p.err == nil {
 		p.err = errorAt(p.text, at, format, args...)
@@ -136,7 +136,7 @@ func isLetter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' || c == '_' |
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// while moves on over bytes of a kind.
+// while advances over the bytes for which is returns true.
 func (p *parser) while(is func(byte) bool) {
 	for p.at < len(p.text) && is(p.text[p.at]) {
 		p.at++
@@ -226,8 +226,8 @@ func (t *token) name() string {
 	return t.text
 }
 
-// meant are signs of other languages, and how they are written here.
-var meant = map[byte]string{
+// operatorHints maps operator characters of other languages to their SQL spelling, for error hints.
+var operatorHints = map[byte]string{
 	'!': "not equal is written <>", '&': "write AND", '|': "write OR",
 	'*': "there is no arithmetic", '/': "there is no arithmetic, and a name with a / in it is written in double quotes",
 	'.': "a name with a . in it is written in double quotes",
@@ -268,7 +268,7 @@ func (p *parser) sign(c byte) int {
 
 func (p *parser) unknown(c byte) int {
 	r, _ := utf8.DecodeRuneInString(p.text[p.at:])
-	if hint := meant[c]; hint != "" {
+	if hint := operatorHints[c]; hint != "" {
 		p.fail(p.at, "unexpected %c; %s", r, hint)
 	} else {
 		p.fail(p.at, "unexpected %q", r)

@@ -215,7 +215,7 @@ func FuzzCompile(f *testing.F) {
 		}
 		for _, m := range [][]byte{nil, props(n1, v1), props(n1, v1, n2, v2), []byte(n1 + v1 + n2 + v2)} {
 			v := e.root.eval(m)
-			require.Contains(t, []kind{null, boolean, spoiled}, v.kind)
+			require.Contains(t, []kind{null, boolean, conversionFailed}, v.kind)
 			require.Equal(t, v.is(true), e.Match(m))
 		}
 		if e.root.depth == MaxDepth || strings.Count(text, "(") >= MaxDepth || len(text) > MaxLength-3 {

@@ -16,7 +16,7 @@ const (
 	integer
 	fraction
 	text
-	spoiled // a text was compared as a number and is none: the message does not match, whatever stands around
+	conversionFailed // a string that is not a number was compared as one: the message does not match, whatever the rest of the expression is
 )
 
 // value is what a part of an expression gives for a message.
@@ -39,7 +39,7 @@ func fractionValue(f float64) value { return value{kind: fraction, bits: math.Fl
 
 func textValue(s []byte) value { return value{kind: text, text: s} }
 
-// is says whether v is this truth value.
+// is reports whether v is this truth value.
 func (v value) is(what bool) bool { return v.kind == boolean && v.bits == 1 == what }
 
 func (v value) isNumber() bool { return v.kind == integer || v.kind == fraction }
@@ -53,8 +53,7 @@ func (v value) fraction() float64 {
 	return math.Float64frombits(v.bits)
 }
 
-// as makes of a text what it is compared with: a text is the only kind of property
-// that there is. false: it cannot be made.
+// as converts a string to kind k for a comparison, and reports whether that is possible. All properties are strings.
 func (v value) as(k kind) (value, bool) {
 	if v.kind != text || k == text {
 		return v, true
@@ -75,8 +74,8 @@ func (v value) as(k kind) (value, bool) {
 // equal is =. What is missing on the left makes it NULL, what is missing on the right FALSE.
 func equal(l, r value) value {
 	switch {
-	case l.kind == spoiled || r.kind == spoiled:
-		return value{kind: spoiled}
+	case l.kind == conversionFailed || r.kind == conversionFailed:
+		return value{kind: conversionFailed}
 	case l.kind == null && r.kind == null:
 		return truth(true)
 	case l.kind == null:
@@ -88,7 +87,7 @@ func equal(l, r value) value {
 	r, okR := r.as(l.kind)
 	switch {
 	case !okL || !okR:
-		return value{kind: spoiled}
+		return value{kind: conversionFailed}
 	case l.isNumber() && r.isNumber():
 		return truth(compareNumbers(l, r) == 0)
 	case l.kind != r.kind: // a number and a truth value
@@ -99,7 +98,8 @@ func equal(l, r value) value {
 	return truth(l.bits == r.bits)
 }
 
-// order compares two values, none of them missing, as numbers: negative, 0 or positive. false: they are none.
+// order compares two non-NULL values as numbers, and returns a negative number, 0 or a positive number. It returns false if they are not
+// numbers.
 func order(l, r value) (int, bool) {
 	want := r.kind
 	if want == text {

@@ -13,20 +13,20 @@ import (
 	"github.com/metaqio/metaq/internal/base/disk"
 )
 
-// Place is a folder or a part of a bucket. Names are paths with slashes. Any goroutine may use a Place.
+// Place stores files in a folder or under a prefix of a bucket. Names are paths with slashes. Any goroutine may use it.
 type Place interface {
 	// Put stores a file whole or not at all, and returns when the file is durable.
 	Put(ctx context.Context, name string, content []byte) error
 	// Create begins a file of any size that must not exist yet.
 	Create(name string) (Draft, error)
-	// Has says whether a file exists, and is durable.
+	// Has reports whether a file exists, and is durable.
 	Has(ctx context.Context, name string) (bool, error)
 	// Get reads a file of at most limit bytes. The error of a missing one is [io/fs.ErrNotExist], and of a larger one a *bounded.Error.
 	Get(ctx context.Context, name string, limit int64) ([]byte, error)
 	// ReadAt fills p from an offset of a file. The error of a missing file is [io/fs.ErrNotExist], and of one that is too short [ErrShort].
 	// Both give [io/fs.ErrInvalid] for an object that the bucket has frozen.
 	ReadAt(ctx context.Context, name string, p []byte, off int64) error
-	// Open is Get for a file that need not fit in memory. That of a bucket is copied to a temporary file.
+	// Open is Get for a file that need not fit in memory. An object in a bucket is first copied to a temporary file.
 	Open(ctx context.Context, name string, limit int64) (content Content, size int64, err error)
 	// List returns the files directly in a folder, in the order of their names. A missing folder is empty.
 	List(ctx context.Context, folder string) ([]File, error)
@@ -34,11 +34,11 @@ type Place interface {
 	Walk(ctx context.Context) iter.Seq2[File, error]
 	// Delete removes a file, if it is there.
 	Delete(ctx context.Context, name string) error
-	// String names the place without any secret.
+	// String describes the store's location, without any secret.
 	String() string
 }
 
-// File is an item of a list.
+// File describes one file in a listing.
 type File struct {
 	Name     string // with its folder
 	Size     int64
@@ -85,8 +85,9 @@ const (
 	Shared  fs.FileMode = 0o777
 )
 
-// Open returns the place with an address: the path of a folder, s3://bucket/prefix, or https://host/bucket/prefix. It makes no request. The keys of a
-// bucket come from the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or with the parameter keys=role from the cloud.
+// Open returns the store at an address: the path of a folder, s3://bucket/prefix, or https://host/bucket/prefix. It makes no request. The
+// keys of a bucket come from the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or with the parameter keys=role
+// from the cloud.
 func Open(address string, mode fs.FileMode, getenv func(string) string) (Place, error) {
 	switch scheme, rest, isURL := strings.Cut(address, "://"); {
 	case address == "":

@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// While others wait, a transfer may take stallTime, and a further second for each minRate bytes.
+// While other requests wait for memory, a transfer may take stallTime, plus one second for each minRate bytes.
 const (
 	stallTime = 5 * time.Second
 	minRate   = 1 << 20
 )
 
-// ErrExhausted is the cause of a refusal.
+// ErrExhausted is wrapped by the error of a request that is refused for lack of memory.
 var ErrExhausted = errors.New("too many large requests are under way")
 
 // Peer is the connection of a request.
@@ -25,7 +25,8 @@ type Peer interface {
 	Interrupt()
 }
 
-// Hold is the memory of a request, or of a part of one, and a context in which [From] finds it. Any goroutine may use it. A nil Hold grants everything.
+// Hold is the memory reserved by a request, or by one part of a request. It is also a context, from which [From] retrieves it. Any
+// goroutine may use it. A nil pointer grants everything.
 type Hold struct {
 	context.Context
 	request *request
@@ -33,7 +34,7 @@ type Hold struct {
 	whole   request
 }
 
-// request is what a hold shares with its parts.
+// request is the state that a reservation shares with its parts.
 type request struct {
 	budget *Budget
 	addr   netip.Addr
@@ -50,7 +51,7 @@ type request struct {
 	ended   bool
 }
 
-// running is 1 for a request that is counted and does not wait.
+// running returns 1 if the request is counted and is not waiting, and otherwise 0.
 func (r *request) running() int {
 	if r.bytes > Free && r.waiters == 0 {
 		return 1
@@ -58,32 +59,32 @@ func (r *request) running() int {
 	return 0
 }
 
-// Begin makes the hold of a client's request. peer may be nil.
+// Begin returns an empty reservation for a client's request. peer may be nil.
 func (b *Budget) Begin(ctx context.Context, client netip.Addr, peer Peer) *Hold {
 	h := new(Hold)
 	b.BeginIn(ctx, h, client, peer)
 	return h
 }
 
-// BeginIn is Begin without an allocation, for an unused hold that is a field of something else.
+// BeginIn is Begin without an allocation: it initializes h, an unused reservation that is a field of another struct.
 func (b *Budget) BeginIn(ctx context.Context, h *Hold, client netip.Addr, peer Peer) {
 	h.Context, h.request = ctx, &h.whole
 	h.whole.budget, h.whole.addr, h.whole.peer = b, client.Unmap(), peer
 }
 
-type holdKey struct{}
+type reservationKey struct{}
 
 // Value implements [context.Context].
 func (h *Hold) Value(key any) any {
-	if key == (holdKey{}) {
+	if key == (reservationKey{}) {
 		return h
 	}
 	return h.Context.Value(key)
 }
 
-// From returns the hold of a context, or nil.
+// From returns the reservation of a context, or nil.
 func From(ctx context.Context) *Hold {
-	h, _ := ctx.Value(holdKey{}).(*Hold)
+	h, _ := ctx.Value(reservationKey{}).(*Hold)
 	return h
 }
 
@@ -122,7 +123,7 @@ func (h *Hold) Add(bytes int64) {
 	}
 }
 
-// TryTake takes bytes if that needs no wait.
+// TryTake reserves bytes if that needs no wait, and reports whether it did.
 func (h *Hold) TryTake(bytes int64) bool {
 	if h == nil {
 		return true
@@ -137,8 +138,8 @@ func (h *Hold) TryTake(bytes int64) bool {
 	return w == nil
 }
 
-// Ask is Take for an event loop. It takes bytes now, or returns false and calls granted once it has taken them or the hold is released.
-// granted must neither block nor use the budget.
+// Ask is the non-blocking form of Take, for event loops. It returns true if it has reserved the bytes at once. Otherwise it calls granted
+// later, when the bytes are reserved or the reservation is released. granted must neither block nor use the budget.
 func (h *Hold) Ask(bytes int64, granted func()) bool {
 	b := h.lock()
 	defer b.mu.Unlock()
@@ -149,7 +150,7 @@ func (h *Hold) Ask(bytes int64, granted func()) bool {
 	return w == nil
 }
 
-// Take takes bytes, and waits for them up to [MaxWait]. The error is [ErrExhausted] or that of ctx.
+// Take reserves bytes, and waits for them up to [MaxWait]. The error is [ErrExhausted] or that of ctx.
 func (h *Hold) Take(ctx context.Context, bytes int64) error {
 	return h.take(ctx, bytes, true)
 }
@@ -171,7 +172,7 @@ func (h *Hold) take(ctx context.Context, bytes int64, refusable bool) error {
 	if w == nil {
 		return nil
 	}
-	if !refusable || !b.crowded(w) {
+	if !refusable || !b.queueFull(w) {
 		var timeout <-chan time.Time
 		if refusable {
 			timeout = time.After(MaxWait)
@@ -198,7 +199,7 @@ func (h *Hold) take(ctx context.Context, bytes int64, refusable bool) error {
 	return fmt.Errorf("%w: the limit is %d bytes of memory, and half of that for one client (request-memory-bytes)", ErrExhausted, b.limit.Load())
 }
 
-// Give returns some of the bytes that were taken.
+// Give returns some of the reserved bytes to the budget.
 func (h *Hold) Give(bytes int64) {
 	if h != nil && bytes > 0 {
 		b := h.lock()
@@ -208,7 +209,7 @@ func (h *Hold) Give(bytes int64) {
 	}
 }
 
-// Bytes is what the whole request holds.
+// Bytes returns the bytes reserved by the whole request, including its parts.
 func (h *Hold) Bytes() int64 {
 	if h == nil || !h.request.used.Load() {
 		return 0
@@ -243,19 +244,20 @@ func (h *Hold) Release() {
 func (b *Budget) end(r *request) {
 	for r.waiters > 0 {
 		queue := r.client.queue
-		b.grant(queue[slices.IndexFunc(queue, func(w *waiter) bool { return w.hold.request == r })])
+		b.grant(queue[slices.IndexFunc(queue, func(w *waiter) bool { return w.reservation.request == r })])
 	}
 	b.change(r, -r.bytes, 0)
 }
 
-// Transfer notes that the request now waits for its client to send or read so many bytes.
+// Transfer records that the request now waits for its client to send or read the given number of bytes. A transfer that stalls is
+// interrupted if other requests need the memory.
 func (h *Hold) Transfer(bytes int) {
 	if h != nil && h.request.peer != nil && h.request.used.Load() {
 		h.request.due.Store(now() + int64(stallTime) + int64(bytes)*int64(time.Second)/minRate)
 	}
 }
 
-// Transferred ends Transfer.
+// Transferred records that the transfer begun by Transfer is complete.
 func (h *Hold) Transferred() {
 	if h != nil {
 		h.request.due.Store(0)
