@@ -13,11 +13,11 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ACK_MESSAGE (200051), BATCH_ACK_MESSAGE (200151): a group is done with popped messages
+// ACK_MESSAGE (200051), BATCH_ACK_MESSAGE (200151): a group acknowledges popped messages.
 //
-// * answered once that is stored: then they never come again
-// * acknowledged before: success
-// * forged, another group's, or over: 208 with what is wrong; of a batch, what is good counts all the same
+//   - The answer is sent once the acknowledgement is stored. The messages are then never redelivered.
+//   - A repeated acknowledgement succeeds.
+//   - A receipt that is forged, expired or of another group gives 208 with the reason. The valid receipts of a batch still count.
 
 // ackMessage serves the acknowledgement of one message.
 func ackMessage(w *worker, conn *conn, c *protocol.Command) error {
@@ -33,7 +33,7 @@ func ackMessage(w *worker, conn *conn, c *protocol.Command) error {
 	return nil
 }
 
-// batchAck serves those of many.
+// batchAck serves the acknowledgement of several messages.
 func batchAck(w *worker, conn *conn, c *protocol.Command) error {
 	var body protocol.BatchAckRequest
 	if err := protocol.ParseJSON(c.Body, &body); err != nil {
@@ -71,7 +71,8 @@ func receiptsOf(body *protocol.BatchAckRequest) iter.Seq[popping.Receipt] {
 	}
 }
 
-// CHANGE_MESSAGE_INVISIBLETIME (200053): a popped message comes again after another time; the answer makes its new receipt, the old one stays good
+// CHANGE_MESSAGE_INVISIBLETIME (200053): changes when a popped message is redelivered. The client builds a new receipt from the answer; the
+// old one stays valid.
 func changeInvisible(w *worker, conn *conn, c *protocol.Command) error {
 	h := &w.hide
 	if err := h.Decode(&c.Ext); err != nil {

@@ -11,8 +11,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// The hot answers are written by hand: they are the same but for a few numbers, and
-// there are millions of them a second.
+// The most frequent answers are encoded by hand: they differ only in a few numbers, and there are millions of them a second.
 
 // appendHostHex is the address part of an offset message id.
 func appendHostHex(dst []byte, host netip.AddrPort) []byte {
@@ -38,7 +37,7 @@ func appendJSONEnd(dst []byte, at int, opaque int32, remark string) []byte {
 	return dst
 }
 
-// beginJSON leaves room for the two words of a frame.
+// beginJSON appends placeholders for the two length words of a frame.
 func beginJSON(dst []byte) []byte { return append(dst, 0, 0, 0, 0, 0, 0, 0, 0) }
 
 // beginBinary begins an answer with a binary header, up to its ext fields.
@@ -94,23 +93,23 @@ func (c *conn) appendSent(dst []byte, to broker.Reply, sent *sending.Sent) []byt
 	return dst
 }
 
-// heads is memory for the headers of answers.
-type heads struct {
+// headerBuffers has reusable buffers for the headers of answers.
+type headerBuffers struct {
 	sent    []byte // see sentHead
 	sentFor *broker.Config
 	pop     popHead
 }
 
-// heads are the worker's, where the answer is given on its goroutine.
-func (c *conn) heads(to broker.Reply) *heads {
+// heads returns the header buffers for an answer. They are the worker's if the answer is encoded on the worker's goroutine.
+func (c *conn) heads(to broker.Reply) *headerBuffers {
 	if to.Detached {
-		return &heads{}
+		return &headerBuffers{}
 	}
 	return &c.w.heads
 }
 
 // sentHead is how the JSON answers of sends begin, up to the message id.
-func (h *heads) sentHead(conf *broker.Config) []byte {
+func (h *headerBuffers) sentHead(conf *broker.Config) []byte {
 	if conf == h.sentFor {
 		return h.sent
 	}

@@ -28,8 +28,8 @@ func heartBeat(w *worker, conn *conn, c *protocol.Command) error {
 	return nil
 }
 
-// beatOf turns a heartbeat into the broker's words. unknown says that subscriptions
-// were left out which this connection has not told before, or others.
+// beatOf converts a heartbeat to the broker's type. unknown reports that the heartbeat omits subscriptions that differ from those last sent
+// on this connection, or that were never sent.
 func beatOf(data *protocol.HeartbeatData, conn *conn) (h *clients.Heartbeat, unknown bool) {
 	h = &clients.Heartbeat{KeepSubscriptions: data.WithoutSub && data.HeartbeatFingerprint != 0}
 	for _, p := range data.ProducerDataSet {
@@ -75,7 +75,7 @@ func unregisterClient(w *worker, conn *conn, c *protocol.Command) error {
 	return nil
 }
 
-// GET_CONSUMER_LIST_BY_GROUP (38): the client ids of those who divide the queues of a group with the one that asks, 1 when it has no members.
+// GET_CONSUMER_LIST_BY_GROUP (38): the IDs of the clients that share a group's queues with the caller; code 1 if the group has no members.
 func getConsumerList(w *worker, conn *conn, c *protocol.Command) error {
 	var h protocol.GetConsumerListByGroupRequest
 	if err := h.Decode(&c.Ext); err != nil {

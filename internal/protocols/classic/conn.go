@@ -15,12 +15,12 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// conn is what the door keeps with a connection. It implements broker.Conn and proxy.Conn.
+// conn is the server's state for one connection. It implements broker.Conn and proxy.Conn.
 type conn struct {
 	*remoting.Session
 	w       *worker
 	caller  broker.Caller
-	who     *broker.Caller // caller, with the credentials of the request at hand
+	who     *broker.Caller // caller, with the credentials of the current request
 	token   auth.TokenCache
 	signIn  auth.SignIn // on a single node; else the proxy has it
 	hostHex []byte      // the address part of offset message ids
@@ -30,7 +30,7 @@ type conn struct {
 	link            *proxy.Link // gets the answers first; nil if they go straight to the session
 }
 
-// conn finds that of a session.
+// conn returns the connection state of a session.
 func (w *worker) conn(s *remoting.Session) *conn {
 	if c, ok := s.Attachment.(*conn); ok {
 		return c
@@ -47,7 +47,7 @@ func (w *worker) newConn(s *remoting.Session) *conn {
 	return c
 }
 
-// identify sets conn.who by the credentials of a request. Admission judges the result, but for a token that does not count.
+// identify sets conn.who from the credentials of a request. Admission judges the identity later; only an invalid token is refused here.
 func (w *worker) identify(conn *conn, c *protocol.Command) error {
 	id, err := w.guard.Authenticate(&conn.caller.Identity, &conn.token, c)
 	conn.actAs(&id)
@@ -60,7 +60,7 @@ func (w *worker) identify(conn *conn, c *protocol.Command) error {
 // errNoUsersYet has clients try again, because a key may be valid although a new shard has not copied the users.
 var errNoUsersYet = refusal.New(refusal.Unavailable, "this shard knows no users yet: try again, or make the first user with `metaq access init`")
 
-// actAs makes an identity that of the request at hand.
+// actAs sets the identity of the current request.
 func (c *conn) actAs(id *broker.Identity) {
 	switch *id {
 	case c.who.Identity:
@@ -108,7 +108,7 @@ func (c *conn) reply(cmd *protocol.Command, tag uint16) broker.Reply {
 	return broker.Reply{Conn: c, ID: cmd.Opaque, Tag: tag, OneWay: cmd.IsOneway()}
 }
 
-// readable makes the records that begin at an index readable for the client.
+// readable converts the records from index start on to a form that the client can read.
 func readable(to broker.Reply, records []byte, start int) []byte {
 	if to.Tag&tagLargeProperties != 0 {
 		return records
@@ -129,7 +129,7 @@ func response(to broker.Reply, code int32, remark string) *protocol.Command {
 	return request.Reply(code, remark)
 }
 
-// buffer is what an answer is appended to; put sends it.
+// buffer returns the slice to append an answer to; put then sends the answer.
 func (c *conn) buffer(to broker.Reply) []byte {
 	if to.Detached {
 		return nil

@@ -1,18 +1,19 @@
 // Package classic serves RocketMQ's classic protocol: it decodes a request, calls the broker or the name server, and encodes the answer.
-// What a request does is for those two to decide.
+// The broker and the name server decide what a request does.
 //
-// A [Door] serves the port of one shard. Each event loop has a worker with a [broker.Loop], and each connection has a conn, through which the
-// broker answers. This package holds the handlers of producers' and consumers' requests, which run on the event loop and never block. The
-// answers to sends, pulls and pops are encoded by hand, because there are millions of them a second. table.go names the handler of each code.
+// A [Door] serves the port of one shard. Each event loop has a worker with a [broker.Loop], and each connection has a conn, through which
+// the broker answers. This package contains the handlers of producers' and consumers' requests, which run on the event loop and never
+// block. The answers to sends, pulls and pops are encoded by hand, because there are millions of them a second. table.go names the handler
+// of each code.
 //
 // The other jobs have a package each, and none of them imports this one:
 //
 //   - [codes] says what each request code does, and which response code each refusal has.
-//   - [auth] finds out who has sent a request, and asks admission for it.
+//   - [auth] authenticates a request, and asks admission whether the request is allowed.
 //   - [administration] serves the administrative requests and look-ups, which may block, outside the event loop.
-//   - [proxy] brings the requests of a cluster's clients to the leader, also across a change of leader.
-//   - [popreceipt] is the text of a pop's receipt.
+//   - [proxy] forwards the requests of a cluster's clients to the leader, also across a change of leader.
+//   - [popreceipt] formats and parses the receipts of popped messages.
 //
-// Messages do not pass through the gateway, as those of the other protocols do: classic clients choose the shard themselves, and this
+// Unlike those of the other protocols, messages do not pass through the gateway: classic clients choose the shard themselves, and this
 // protocol carries the most load.
 package classic

@@ -20,8 +20,8 @@ type parsedBeat struct {
 	err  error
 }
 
-// serveLargeBeat holds a session while a goroutine parses its heartbeat, and serves the request when it comes again afterwards. The session's
-// later requests wait, so their order is kept.
+// serveLargeBeat blocks a session while a goroutine parses its heartbeat, and serves the request when the session presents it again. The
+// session's later requests wait, so their order is kept.
 func (w *worker) serveLargeBeat(s *remoting.Session, c *protocol.Command) {
 	beat := w.largeBeats[s]
 	if beat != nil && beat.done {

@@ -5,23 +5,23 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// LOCK_BATCH_MQ (41): the answer lists those queues that the client now holds, in the form in which they were asked for
+// LOCK_BATCH_MQ (41): the answer lists the queues whose locks the client now owns, in the form in which they were requested.
 //
-// * a renewal is answered at once
-// * queues that have changed hands: answered when that is stored
+//   - A renewal is answered at once.
+//   - If a queue changes its owner, the answer is sent once the change is stored.
 func lockQueues(w *worker, conn *conn, c *protocol.Command) error {
 	body, queues, err := lockRequest(c)
 	if err != nil {
 		return err
 	}
-	held := map[clients.QueueID]bool{}
+	owned := map[clients.QueueID]bool{}
 	got, rest := w.loop.Lock(conn.who, body.ConsumerGroup, body.ClientId, queues)
 	for _, q := range got {
-		held[q] = true
+		owned[q] = true
 	}
 	ok := protocol.LockBatchResponse{LockOKMQSet: []protocol.MessageQueue{}}
 	for _, q := range body.MqSet {
-		if held[clients.QueueID{Topic: q.Topic, Queue: q.QueueId}] {
+		if owned[clients.QueueID{Topic: q.Topic, Queue: q.QueueId}] {
 			ok.LockOKMQSet = append(ok.LockOKMQSet, q)
 		}
 	}
@@ -31,7 +31,7 @@ func lockQueues(w *worker, conn *conn, c *protocol.Command) error {
 	return nil
 }
 
-// UNLOCK_BATCH_MQ (42), often one-way: gives back what the client holds.
+// UNLOCK_BATCH_MQ (42), often one-way: releases queue locks of the client.
 func unlockQueues(w *worker, conn *conn, c *protocol.Command) error {
 	body, queues, err := lockRequest(c)
 	if err != nil {

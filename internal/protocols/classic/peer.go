@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// peer is a connection as the broker speaks to it first.
+// peer sends the broker's own requests to a client. It implements broker.Peer.
 type peer struct {
 	s               *remoting.Session
 	largeProperties *atomic.Bool

@@ -16,7 +16,7 @@ import (
 // * none yet, and the client can wait: answered when one arrives or the time is over (210)
 // * answered when it is in the log who has them: the receipts are good on every node, and after a restart
 
-// popMessage serves it.
+// popMessage serves POP_MESSAGE.
 func popMessage(w *worker, conn *conn, c *protocol.Command) error {
 	h := &w.pop
 	if err := h.Decode(&c.Ext); err != nil {
@@ -52,7 +52,7 @@ func (c *conn) Received(to broker.Reply, got *popping.Popped) (err error) {
 // popHead is what the header of a pop's answer says of its messages.
 type popHead struct{ starts, offsets, counts []byte }
 
-// of makes it. Each queue of each kind of topic stands there once.
+// of fills the header from the result of a pop. Each queue of each kind of topic is listed once.
 func (h *popHead) of(got *popping.Popped) {
 	h.starts, h.offsets, h.counts = h.starts[:0], h.offsets[:0], h.counts[:0]
 	for i := range got.Parts {

@@ -29,7 +29,7 @@ const (
 	pullLite         = 16
 )
 
-// pullMessage serves both codes.
+// pullMessage serves PULL_MESSAGE and LITE_PULL_MESSAGE.
 func pullMessage(w *worker, conn *conn, c *protocol.Command) error {
 	var r pulling.Request
 	err := w.decodePull(&r, c)
@@ -100,12 +100,12 @@ func pullQueues(w *worker, conn *conn, c *protocol.Command) error {
 	return nil
 }
 
-// pollTime is so many ms, as far as that is a duration.
+// pollTime converts milliseconds to a duration without overflow.
 func pollTime(ms int64) time.Duration {
 	return time.Duration(min(max(ms, 0), math.MaxInt32)) * time.Millisecond
 }
 
-// A consumer whose pulls are so small needs many passes when so many messages wait in a queue.
+// A consumer with pulls of at most this size needs many passes to catch up once farBehind messages wait in a queue.
 const smallPull, smallPullBytes, farBehind = 64, 64 << 10, 256
 
 // Pulled implements broker.Conn.

@@ -18,7 +18,7 @@ import (
 // * success: where the reply is stored, or msgId 0 and queueOffset 0 if it is not
 // * every answer, errors too, carries MSG_REGION and TRACE_ON
 
-// replyMessage serves both codes.
+// replyMessage serves SEND_REPLY_MESSAGE and SEND_REPLY_MESSAGE_V2.
 func replyMessage(w *worker, conn *conn, c *protocol.Command) error {
 	var r replies.Request
 	if w.decodeSend(&r.Request, conn, c) {

@@ -18,7 +18,7 @@ import (
 // * unknown topic: made from the template in the header, if that is allowed; else 17
 // * every answer, errors too, carries MSG_REGION and TRACE_ON
 
-// sendMessage serves the three codes in the driver's pass.
+// sendMessage serves SEND_MESSAGE, SEND_MESSAGE_V2 and SEND_BATCH_MESSAGE on the event loop.
 func sendMessage(w *worker, conn *conn, c *protocol.Command) error {
 	var r sending.Request
 	if w.decodeSend(&r, conn, c) {
@@ -76,7 +76,7 @@ func (w *worker) decodeMerge(r *sending.Request, c *protocol.Command) (err error
 	return nil
 }
 
-// storedFactor is more than a batch of the smallest messages grows by when it is stored.
+// storedFactor is an upper bound of the factor by which a batch of the smallest messages grows when it is stored.
 const storedFactor = 8
 
 // mergeBytes is the size of a merged batch that the server takes.
@@ -94,7 +94,7 @@ func sendTag(r *sending.Request) uint16 {
 // versionOwnLimit is 3.4.9: from it on, a client's limit of attempts overrides the group's.
 const versionOwnLimit = 121
 
-// hasOwnLimit says whether that limit counts. A negative version did not fit into the binary header, so it is new.
+// hasOwnLimit reports whether that limit counts. A negative version did not fit into the binary header, so it is new.
 func hasOwnLimit(version int32) bool { return version >= versionOwnLimit || version < 0 }
 
 // Sent implements broker.Conn.

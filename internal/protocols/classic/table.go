@@ -11,7 +11,7 @@ import (
 // serveFunc serves a request on the event loop. The caller answers an error.
 type serveFunc func(w *worker, conn *conn, c *protocol.Command) error
 
-// handler is how a door admits and serves one request code.
+// handler is how a server admits and serves one request code.
 type handler struct {
 	rule  codes.Rule
 	serve serveFunc
@@ -57,7 +57,7 @@ var messaging = map[int32]serveFunc{
 	protocol.ReqGetMinOffset: getMinOffset,
 }
 
-// handlers returns the handlers of the request codes that this door serves.
+// handlers returns the handlers of the request codes that this server serves.
 func (d *Door) handlers() map[int32]*handler {
 	table := map[int32]*handler{}
 	add := func(code int32, serve serveFunc) { table[code] = &handler{codes.RuleOf(code), serve} }
@@ -77,7 +77,7 @@ func (d *Door) handlers() map[int32]*handler {
 	return table
 }
 
-// handlerOf is nil for a code that the door does not serve.
+// handlerOf is nil for a code that the server does not serve.
 func (d *Door) handlerOf(code int32) *handler {
 	if uint32(code) < uint32(len(d.lowCodes)) {
 		return d.lowCodes[code]
@@ -109,7 +109,7 @@ func administer(w *worker, conn *conn, c *protocol.Command) error {
 	return nil
 }
 
-// size is how much of a command is kept while it is served away from the pass.
+// size returns the bytes that a command occupies while it is served outside the event loop.
 func size(c *protocol.Command) int {
 	n := len(c.Body)
 	for i := range c.Ext.Len() {

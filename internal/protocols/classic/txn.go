@@ -14,7 +14,7 @@ import (
 // * no such transaction, or another group or offset: 1; against the decision, or after the immunity that the message
 // names: 604
 
-// endTransaction serves it in the driver's pass.
+// endTransaction serves END_TRANSACTION on the event loop.
 func endTransaction(w *worker, conn *conn, c *protocol.Command) error {
 	r, err := endRequest(c)
 	if err != nil {

@@ -21,14 +21,14 @@ type worker struct {
 
 	largeBeats map[*remoting.Session]*parsedBeat
 
-	// Memory for the request or the answer at hand.
+	// Memory for the current request or answer.
 	send    protocol.SendMessageRequest
 	pull    protocol.PullMessageRequest
 	pop     protocol.PopMessageRequest
 	ack     protocol.AckMessageRequest
 	hide    protocol.ChangeInvisibleTimeRequest
 	receive popping.Request
-	heads   heads
+	heads   headerBuffers
 
 	queuePulls []protocol.QueuePull
 	sendQueues []int32
@@ -84,7 +84,7 @@ func (w *worker) serve(s *remoting.Session, c *protocol.Command) {
 	}
 }
 
-// pauses has a session wait for the disk, which is behind, if its request would add to that.
+// pauses pauses a session whose request would add writes while the disk is behind, and reports whether it did.
 func (w *worker) pauses(s *remoting.Session, c *protocol.Command) bool {
 	waits := codes.Has(c.Code, codes.StoresMessages) || w.loop.Crowded(false) && codes.Has(c.Code, codes.StoresState)
 	if waits && s.Pause() {

@@ -12,10 +12,10 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// newestVersion stands for a version that the binary header could not hold.
+// newestVersion replaces a version that does not fit into the binary header.
 const newestVersion = 612
 
-// registerBroker answers 103.
+// registerBroker answers REGISTER_BROKER (103).
 func (s *Server) registerBroker(c Conn, cmd *protocol.Command) *protocol.Command {
 	a := arrival{conn: c, now: s.now(), expiry: s.expiry}
 	if err := a.header.Decode(&cmd.Ext); err != nil {
@@ -52,7 +52,8 @@ func (s *Server) registerBroker(c Conn, cmd *protocol.Command) *protocol.Command
 	return s.registered(c, cmd, done)
 }
 
-// isSelf says whether it is the broker of this process that registers, because it was told to register with all name servers of a cluster.
+// isSelf reports whether it is the broker of this process that registers, because it was told to register with all name servers of a
+// cluster.
 func (s *Server) isSelf(h *protocol.RegisterBrokerRequest, ext *protocol.Ext) bool {
 	from, ok := ext.Get(processField)
 	if !ok || string(from) != process && s.share == nil { // in a cluster, the leader is our broker
@@ -156,7 +157,7 @@ func (s *Server) checkAddr(addr string) (string, error) {
 	return addr, nil
 }
 
-// unregisterBroker answers 104. Who is not there is unregistered.
+// unregisterBroker answers UNREGISTER_BROKER (104). It succeeds for an unknown broker too.
 func (s *Server) unregisterBroker(_ Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.UnregisterBrokerRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -169,11 +170,11 @@ func (s *Server) unregisterBroker(_ Conn, cmd *protocol.Command) *protocol.Comma
 	s.mu.Lock()
 	gone := s.table.unregister(h.BrokerName, addr)
 	s.mu.Unlock()
-	s.farewell(gone, "it unregistered")
+	s.reportDepartures(gone, "it unregistered")
 	return cmd.Reply(protocol.RespSuccess, "")
 }
 
-// queryDataVersion answers 322: whether a broker need register again. It counts as a sign of life.
+// queryDataVersion answers QUERY_DATA_VERSION (322): whether a broker need register again. It counts as a sign of life.
 func (s *Server) queryDataVersion(_ Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.QueryDataVersionRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -203,7 +204,7 @@ func (s *Server) queryDataVersion(_ Conn, cmd *protocol.Command) *protocol.Comma
 	return r
 }
 
-// brokerHeartbeat answers 904: a sign of life. That of an unknown broker changes nothing.
+// brokerHeartbeat answers BROKER_HEARTBEAT (904): a sign of life. That of an unknown broker changes nothing.
 func (s *Server) brokerHeartbeat(_ Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.BrokerHeartbeatRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -217,7 +218,7 @@ func (s *Server) brokerHeartbeat(_ Conn, cmd *protocol.Command) *protocol.Comman
 	return cmd.Reply(protocol.RespSuccess, "")
 }
 
-// registerTopic answers 217: queues of one topic, on brokers that are registered.
+// registerTopic answers REGISTER_TOPIC_IN_NAMESRV (217): queues of one topic, on brokers that are registered.
 func (s *Server) registerTopic(c Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.RegisterTopicRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -272,7 +273,8 @@ func (t *table) registerTopic(topic string, list []protocol.QueueData, limits *L
 	return nil
 }
 
-// deleteTopic answers 216. Topics of the broker of this process go when the broker deletes them; until then they are there.
+// deleteTopic answers DELETE_TOPIC_IN_NAMESRV (216). Topics of the broker of this process go when the broker deletes them; until then they
+// are there.
 func (s *Server) deleteTopic(c Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.DeleteTopicInNamesrvRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -283,7 +285,7 @@ func (s *Server) deleteTopic(c Conn, cmd *protocol.Command) *protocol.Command {
 	s.mu.Unlock()
 	s.log.Info("topic removed from routes", "topic", h.Topic, "cluster", h.ClusterName, "brokers", n, "by", c.Remote())
 	if n > 0 {
-		s.administered(c, "remove topic from routes", "%s", h.Topic)
+		s.reportChange(c, "remove topic from routes", "%s", h.Topic)
 	}
 	return cmd.Reply(protocol.RespSuccess, "")
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// address is how a client that asks over c reaches the replica; empty when it cannot.
+// address returns the replica's address for a client on connection c, or "" if the client cannot reach the replica.
 func (m *member) address(c Conn) string {
 	if m.local != nil {
 		return m.local.Address(c)
@@ -16,7 +16,7 @@ func (m *member) address(c Conn) string {
 	return m.addr
 }
 
-// haAddress is the same for replication.
+// haAddress returns the replica's replication address for a client on connection c.
 func (m *member) haAddress(c Conn) string {
 	switch {
 	case m.local == nil:
@@ -27,7 +27,7 @@ func (m *member) haAddress(c Conn) string {
 	return m.local.HAAddress(c)
 }
 
-// ofLocals joins something of each local broker with commas. For a single one that allocates nothing. The caller holds the lock.
+// ofLocals joins the results of f for all local brokers with commas. For a single broker it allocates nothing. The caller holds the lock.
 func (s *Server) ofLocals(f func(*Local) string) string {
 	if len(s.locals) == 1 {
 		return f(s.locals[0].Local)
@@ -46,7 +46,7 @@ func (s *Server) localAddress(c Conn) string {
 	return s.ofLocals(func(l *Local) string { return l.Address(c) })
 }
 
-// clusterInfo answers 106.
+// clusterInfo answers GET_BROKER_CLUSTER_INFO (106).
 func (s *Server) clusterInfo(c Conn, cmd *protocol.Command) *protocol.Command {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -73,7 +73,7 @@ func (s *Server) clusterInfo(c Conn, cmd *protocol.Command) *protocol.Command {
 	return answer
 }
 
-// memberGroup answers 901.
+// memberGroup answers GET_BROKER_MEMBER_GROUP (901).
 func (s *Server) memberGroup(c Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.GetBrokerMemberGroupRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -88,7 +88,7 @@ func (s *Server) memberGroup(c Conn, cmd *protocol.Command) *protocol.Command {
 	return s.withBody(cmd, protocol.AppendJSON(nil, &protocol.BrokerMemberGroupBody{BrokerMemberGroup: group}))
 }
 
-// wipeWrite answers 205.
+// wipeWrite answers WIPE_WRITE_PERM_OF_BROKER (205).
 func (s *Server) wipeWrite(c Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.WipeWritePermRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -103,7 +103,7 @@ func (s *Server) wipeWrite(c Conn, cmd *protocol.Command) *protocol.Command {
 	return r
 }
 
-// addWrite answers 327.
+// addWrite answers ADD_WRITE_PERM_OF_BROKER (327).
 func (s *Server) addWrite(c Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.AddWritePermRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -131,6 +131,6 @@ func (s *Server) setPerm(c Conn, broker string, wipe bool) (_ int32, err error) 
 		return 0, err
 	}
 	s.log.Info("write permission changed", "how", what, "broker", broker, "topics", n, "by", c.Remote())
-	s.administered(c, "change write permission", "broker %s, %s: %d topics", broker, what, n)
+	s.reportChange(c, "change write permission", "broker %s, %s: %d topics", broker, what, n)
 	return int32(n), nil
 }

@@ -1,26 +1,27 @@
-// Package nameserver tells clients where topics are: it is the RocketMQ name server, for our own brokers and Apache's, and the
-// registration of our broker with other name servers.
+// Package nameserver implements RocketMQ's name server, which tells clients which brokers have a topic. It serves MetaQ's brokers and
+// Apache's. The package also registers a local broker with other name servers.
 //
-// A Server holds the route table: which broker has which topic with how many queues, and by which addresses a broker is reached. It has no
-// ports of its own; whoever reads connections gives it their requests (Serve) and tells it when a connection ends (Closed). Brokers register
-// with it and repeat that every 30 s; who stays silent for 120 s, or whose connection ends, is forgotten.
+// A [Server] keeps the route table: the topics and queue counts of each broker, and the broker's addresses. The server has no ports of its
+// own. The code that reads connections passes requests to [Server.Serve], and reports ended connections to [Server.Closed]. Brokers
+// register every 30 s. A broker is removed after 120 s of silence, or when its connection ends.
 //
-// The broker of the same process (SetLocal) does not register. It says what changed (LocalTopicChanged) before it answers who asked for the
-// change, so a route is never older than that answer. Its address is the one by which the asking client reached this process,
-// found anew for each request.
+// The broker of the same process ([Server.SetLocal]) does not register. It reports each change ([Server.LocalTopicChanged]) before it
+// answers the request that made the change, so a route is never older than that answer. Its address is determined for each request, as the
+// address by which the client has reached this process.
 //
-// The KV configuration (order of ordered topics, and what administrators put there) is in one small file, written anew for each change; a
-// cluster keeps it in the broker's log. The table itself lives in memory; brokers bring it back.
+// The KV configuration (the order of ordered topics, and values set by administrators) is in one small file, which is rewritten for each
+// change; a cluster keeps it in the broker's log. The route table lives only in memory, and registrations rebuild it.
 //
-// A Registrar registers a local broker with other name servers: at the start, after each change, and every 30 s; and takes it off at the end.
+// A [Registrar] registers a local broker with other name servers: at the start, after each change, and every 30 s. It unregisters the
+// broker at the end.
 //
-// Name servers do not know each other, and those of a cluster share only what Options.Share stores.
-// There are no clients' sessions, no permissions, and no controller here.
+// Name servers do not know each other, and those of a cluster share only what Options.Share stores. This package has no client sessions, no
+// permissions and no controller.
 //
-// Brokers send registrations from several threads, and an older one can overtake a newer one. A topic remembers the data version it came
-// with, and one with an older version from the same connection does not replace it. Apache's name server takes what comes last, and serves
-// the old settings until the broker's next full registration.
+// Brokers send registrations from several threads, so an older one can overtake a newer one. Each topic therefore remembers its data
+// version, and an older version from the same connection does not replace the topic. Apache's name server takes the last one to arrive, and
+// serves the old settings until the broker's next full registration.
 //
-// Server.Run scans for silent brokers and sends notices about changed minimum broker ids; Registrar.Run has one
-// goroutine a name server.
+// [Server.Run] scans for silent brokers, and notifies replicas when their smallest broker ID changes. [Registrar.Run] has one goroutine for
+// each name server.
 package nameserver

@@ -19,7 +19,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
-// fileName is the file below Options.Dir; docs/formats/nameserver.md describes it. What was written last is in its copy as well: nobody else has it.
+// fileName is the state file in Options.Dir; docs/formats/nameserver.md describes it. A copy is written too, because the data exists
+// nowhere else.
 const (
 	fileName = "nameserver.json"
 	copyName = "nameserver.json.copy"
@@ -62,7 +63,7 @@ func (s *Server) load() error {
 	current := copyErr == nil // both files are as they should be
 	switch {
 	case err == nil && copyErr == nil:
-		current = s.tellEdits(path, before, saved) == 0
+		current = s.logEdits(path, before, saved) == 0
 	case err == nil:
 	case !errors.Is(err, ErrFile), errors.Is(err, errNewer) && copyErr != nil:
 		return err
@@ -99,24 +100,24 @@ func (s *Server) makeDir() error {
 	return nil
 }
 
-// replaceDamaged puts a damaged file aside and returns what to go on with: its copy, or nothing. Routes are in neither. stays says that the disk does not
-// let the file go.
+// replaceDamaged quarantines a damaged file, and returns the state to continue with: that of the copy, or an empty one. Neither contains
+// routes. stays reports that the file could not be renamed.
 func (s *Server) replaceDamaged(path string, why error, before *savedState, copyErr error) (saved *savedState, stays bool) {
-	aside := path + ".damaged"
-	for i := 2; exists(s.fs, aside); i++ {
-		aside = fmt.Sprintf("%s.damaged.%d", path, i)
+	quarantinePath := path + ".damaged"
+	for i := 2; exists(s.fs, quarantinePath); i++ {
+		quarantinePath = fmt.Sprintf("%s.damaged.%d", path, i)
 	}
-	if err := s.fs.Rename(path, aside); err != nil {
+	if err := s.fs.Rename(path, quarantinePath); err != nil {
 		s.log.Warn("the name server's damaged file cannot be put aside, and stays as it is", "error", err)
-		aside, stays = path, true
+		quarantinePath, stays = path, true
 	}
 	if copyErr == nil {
 		s.log.Warn("the name server's file is damaged; the name server goes on with its copy, which has everything up to the last change", "reason", why,
-			"kept_as", aside, "do", "nothing, unless somebody has edited the file: correct it, and put it in its place while the server is stopped")
+			"kept_as", quarantinePath, "do", "nothing, unless somebody has edited the file: correct it, and put it in its place while the server is stopped")
 		return before, stays
 	}
 	s.log.Error("the name server's file is damaged, and there is no copy: the name server starts without it. Routes and topics are not concerned; the KV "+
-		"configuration (such as the order of topics) and settings that were changed at run time are gone", "reason", why, "kept_as", aside,
+		"configuration (such as the order of topics) and settings that were changed at run time are gone", "reason", why, "kept_as", quarantinePath,
 		"do", "set them again; or correct that file, and put it in its place while the server is stopped")
 	return &savedState{}, stays
 }
@@ -126,8 +127,9 @@ func exists(fs vfs.FS, path string) bool {
 	return err == nil
 }
 
-// tellEdits says what is not as the server has written it, and how much that is. Somebody has edited the file, or the disk has changed it.
-func (s *Server) tellEdits(path string, before, now *savedState) (edits int) {
+// logEdits logs the values that differ from what the server has written, and returns their number. The cause is a manual edit or a disk
+// fault.
+func (s *Server) logEdits(path string, before, now *savedState) (edits int) {
 	old, values := before.values(), now.values()
 	names := maps.Clone(old)
 	maps.Copy(names, values)
@@ -181,7 +183,8 @@ func readState(fs vfs.FS, path string) (*savedState, error) {
 	return saved, nil
 }
 
-// CheckFile says whether the file in a name server's folder can be read, without changing it, and whether its copy can. fs is vfs.Default when nil.
+// CheckFile reports whether the file in a name server's folder can be read, without changing it, and whether its copy can. fs is
+// vfs.Default when nil.
 func CheckFile(fs vfs.FS, dir string) (file, copied error) {
 	if fs == nil {
 		fs = vfs.Default
@@ -200,7 +203,7 @@ func readFile(fs vfs.FS, path string) ([]byte, error) {
 	return b, errors.Join(err, f.Close())
 }
 
-// save writes the file anew: beside the old one, synced, and then in its place. The caller holds fileMu.
+// save replaces the file atomically: it writes and syncs a new file, and renames it. The caller holds fileMu.
 func (s *Server) save(kv kvConfig, settings map[string]string) error {
 	if s.fs == nil {
 		return nil

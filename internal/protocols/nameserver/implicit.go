@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Who deletes a topic looks next whether its route is gone. So the topics that were deleted last have no implicit route for a while.
+// After deleting a topic, tools check that its route is gone. So recently deleted topics have no implicit route for a while.
 const (
 	maxDeleted = 256
 	deletedFor = time.Minute
@@ -18,7 +18,7 @@ type deletion struct {
 	at    time.Time
 }
 
-func (l *localBroker) noteDeleted(topic string, now time.Time) {
+func (l *localBroker) recordDeleted(topic string, now time.Time) {
 	l.deleted = append(l.deleted[max(len(l.deleted)+1-maxDeleted, 0):], deletion{topic, now})
 }
 

@@ -80,7 +80,7 @@ func (s *Server) setKV(change func(kvConfig) (kvConfig, error)) error {
 	return nil
 }
 
-// putKV answers 100.
+// putKV answers PUT_KV_CONFIG (100).
 func (s *Server) putKV(c Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.PutKVConfigRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -103,11 +103,11 @@ func (s *Server) putKV(c Conn, cmd *protocol.Command) *protocol.Command {
 		return cmd.Reply(protocol.RespSystemError, err.Error())
 	}
 	s.log.Info("KV configuration changed", "namespace", h.Namespace, "key", h.Key, "value", h.Value, "by", c.Remote())
-	s.administered(c, "put KV configuration", "%s/%s=%s", h.Namespace, h.Key, h.Value)
+	s.reportChange(c, "put KV configuration", "%s/%s=%s", h.Namespace, h.Key, h.Value)
 	return cmd.Reply(protocol.RespSuccess, "")
 }
 
-// getKV answers 101.
+// getKV answers GET_KV_CONFIG (101).
 func (s *Server) getKV(_ Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.GetKVConfigRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -124,7 +124,7 @@ func (s *Server) getKV(_ Conn, cmd *protocol.Command) *protocol.Command {
 	return r
 }
 
-// deleteKV answers 102. What is not there is deleted.
+// deleteKV answers DELETE_KV_CONFIG (102). It succeeds for a missing key too.
 func (s *Server) deleteKV(c Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.DeleteKVConfigRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -142,12 +142,12 @@ func (s *Server) deleteKV(c Conn, cmd *protocol.Command) *protocol.Command {
 		return cmd.Reply(protocol.RespSystemError, err.Error())
 	}
 	if was {
-		s.administered(c, "delete KV configuration", "%s/%s", h.Namespace, h.Key)
+		s.reportChange(c, "delete KV configuration", "%s/%s", h.Namespace, h.Key)
 	}
 	return cmd.Reply(protocol.RespSuccess, "")
 }
 
-// listKV answers 219.
+// listKV answers GET_KVLIST_BY_NAMESPACE (219).
 func (s *Server) listKV(_ Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.GetKVListRequest
 	if err := h.Decode(&cmd.Ext); err != nil {

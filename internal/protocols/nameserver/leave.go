@@ -13,8 +13,8 @@ func (t *table) detach(b *broker, m *member) {
 	t.generation++
 }
 
-// leave takes a replica out of the table: its broker's topics too when it was the last, and the permission to write to them when slaves
-// remain that may act as master. The notice is set when the smallest id has changed.
+// leave removes a replica from the table. If it was the last replica, the broker's topics are removed too. If only slaves that may act as
+// master remain, the topics become read-only. leave returns a notice if the smallest ID has changed.
 func (t *table) leave(b *broker, m *member) *notice {
 	least := b.min() == m
 	t.detach(b, m)
@@ -72,7 +72,7 @@ func (t *table) unregister(broker, addr string) (gone []departure) {
 	return []departure{{broker: b.name, addr: m.addr, id: m.id, min: t.leave(b, m)}}
 }
 
-// touch notes that a replica is alive, and finds it; nil when it is unknown.
+// touch records that a replica is alive, and returns it; nil if it is unknown.
 func (t *table) touch(broker, addr string, now time.Time) *member {
 	b := t.brokers[broker]
 	if b == nil {

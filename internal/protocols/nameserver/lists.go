@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// allTopics answers 206.
+// allTopics answers GET_ALL_TOPIC_LIST_FROM_NAMESERVER (206).
 func (s *Server) allTopics(_ Conn, cmd *protocol.Command) *protocol.Command {
 	return s.listTopics(cmd, func(string, *topic) bool { return s.settings.EnableAllTopicList })
 }
@@ -36,7 +36,7 @@ func (s *Server) listDisabled(cmd *protocol.Command) *protocol.Command {
 	return cmd.Reply(protocol.RespSystemError, "disable: enableTopicList of the name server is false")
 }
 
-// topicsOfCluster answers 224.
+// topicsOfCluster answers GET_TOPICS_BY_CLUSTER (224).
 func (s *Server) topicsOfCluster(_ Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.GetTopicsByClusterRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -50,7 +50,8 @@ func (s *Server) topicsOfCluster(_ Conn, cmd *protocol.Command) *protocol.Comman
 	})
 }
 
-// systemTopics answers 304: names of clusters and brokers, which are topics too, and the address of one broker to ask for more.
+// systemTopics answers GET_SYSTEM_TOPIC_LIST_FROM_NS (304): names of clusters and brokers, which are topics too, and the address of one
+// broker to ask for more.
 func (s *Server) systemTopics(c Conn, cmd *protocol.Command) *protocol.Command {
 	if r := s.listDisabled(cmd); r != nil {
 		return r

@@ -9,8 +9,8 @@ import (
 // A localBroker is the table's side of the broker of this process.
 type localBroker struct {
 	*Local
-	// shapes are the topics as the broker named them last. An administrator's change of permissions holds until the broker changes
-	// the topic itself.
+	// shapes has the topics as the broker last reported them. An administrator's change of permissions lasts until the broker itself
+	// changes the topic.
 	shapes  map[string]shape
 	deleted []deletion // the oldest first
 }

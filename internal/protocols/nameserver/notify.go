@@ -35,7 +35,7 @@ func (b *broker) notice(offline, ha string) *notice {
 	return n
 }
 
-// notify has a notice sent, when it is one and the settings want it.
+// notify queues a notice for sending, unless n is nil or the settings disable notices.
 func (s *Server) notify(n *notice) {
 	if n == nil || len(n.to) == 0 {
 		return

@@ -20,7 +20,7 @@ type Conn interface {
 	Listener() string
 }
 
-// Options are what a Server is made of. Zero values take the defaults that are named here.
+// Options configure a Server. Zero values take the defaults that are named here.
 type Options struct {
 	// FS and Dir are where the KV configuration is kept; the folder is made. Without FS it lives in memory only.
 	FS  vfs.FS
@@ -37,8 +37,8 @@ type Options struct {
 	// Changed is called after an administrator has changed something: "put KV configuration", "NAMESPACE/key=value", his address. It may
 	// block; the answer waits for it. Default: nobody is told.
 	Changed func(what, detail, by string)
-	// Override takes settings that the administrator at an address has changed, once they are checked. It keeps them in the place of the file, and
-	// gives them to Configure. It may block. Default: they are kept in the file.
+	// Override takes the validated settings that the administrator at address by has changed. It stores them instead of the file, and
+	// passes them to Configure. It may block. Default: they are kept in the file.
 	Override func(values map[string]string, by string) error
 	// Share, if it is set, makes changes durable for all nodes of a cluster, in place of the file: see [Server.Follow]. It may block.
 	Share func(before, after State) error
@@ -46,7 +46,7 @@ type Options struct {
 	BrokerExpiry time.Duration
 }
 
-// Limits bound what peers can make a Server keep. Who would exceed one is refused with the limit's name.
+// Limits bound the data that peers can make a Server keep. A request that would exceed a limit is refused with the limit's name.
 type Limits struct {
 	// MaxBrokers is the number of broker addresses: default 10,000.
 	MaxBrokers int
@@ -60,7 +60,7 @@ type Limits struct {
 	MaxFilterServers int
 	// MaxKVBytes is the size of all KV configuration, keys and values: default 4 MiB.
 	MaxKVBytes int
-	// MaxBodyBytes is the longest answer: default 15 MiB, which leaves room for the header in RocketMQ's 16 MiB frame.
+	// MaxBodyBytes is the longest answer: default 15 MiB, which leaves space for the header in RocketMQ's 16 MiB frame.
 	MaxBodyBytes int
 }
 

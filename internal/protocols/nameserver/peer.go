@@ -25,23 +25,23 @@ const (
 	gapMin    = 20 * time.Millisecond
 	gapFactor = 4
 	gapMax    = 5 * time.Second
-	// sayAgain is how often a failure that stays the same is logged.
-	sayAgain = 5 * time.Minute
+	// repeatLogPeriod is the interval at which an unchanged failure is logged again.
+	repeatLogPeriod = 5 * time.Minute
 )
 
 // A peer is one name server that a Registrar registers with. Its goroutine alone uses it, except for changed.
 type peer struct {
 	r       *Registrar
 	addr    string
-	changed chan struct{} // holds one: something is to be told
+	changed chan struct{} // signals a change to register; capacity 1
 
-	client   *remoting.Client
-	told     string        // the address registered by this connection; empty: none yet
-	took     time.Duration // the last registration
-	order    map[string]string
-	failures int // in a row
+	client         *remoting.Client
+	registeredAddr string        // the address registered by this connection; empty: none yet
+	took           time.Duration // the last registration
+	order          map[string]string
+	failures       int // in a row
 
-	said       string // last failure in the log
+	lastLogged string // last failure in the log
 	saidAt     time.Time
 	suppressed int
 }
@@ -120,8 +120,8 @@ func (p *peer) register(ctx context.Context) error {
 	if f := p.r.opts.Broker.HAAddress; f != nil {
 		ha = f(outgoing{p.client})
 	}
-	before := p.told
-	p.told = addr // even if no answer comes: leave takes it off
+	before := p.registeredAddr
+	p.registeredAddr = addr // even if no answer comes: leave takes it off
 	start := time.Now()
 	answer, err := p.client.Call(ctx, p.r.registration(addr, ha))
 	p.took = time.Since(start)
@@ -140,7 +140,7 @@ func (p *peer) register(ctx context.Context) error {
 	}
 	if before != addr || p.failures > 0 {
 		p.r.opts.Log.Info("registered with name server", "nameserver", p.addr, "broker", p.r.opts.Broker.Name, "address", addr)
-		p.said = ""
+		p.lastLogged = ""
 	}
 	return p.takeOrder(answer.Body)
 }
@@ -160,7 +160,7 @@ func (p *peer) connect(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
-	p.client, p.told = c, ""
+	p.client, p.registeredAddr = c, ""
 	return nil
 }
 
@@ -171,7 +171,8 @@ func (p *peer) disconnect() {
 	}
 }
 
-// takeOrder hands on the order configurations in the answer, when they are new. RocketMQ sends none at all when there are none.
+// takeOrder passes the order configurations in an answer to RegistrarOptions.Ordered if they have changed. RocketMQ omits them if there are
+// none.
 func (p *peer) takeOrder(body []byte) error {
 	var table protocol.KVTable
 	if len(body) > 0 {
@@ -193,16 +194,16 @@ func (p *peer) leave() {
 	if p.client == nil {
 		return
 	}
-	if handovers := p.r.opts.Handovers; handovers != nil && p.told != "" {
-		last := &peer{r: p.r, addr: p.addr, client: p.client, told: p.told}
+	if handovers := p.r.opts.Handovers; handovers != nil && p.registeredAddr != "" {
+		last := &peer{r: p.r, addr: p.addr, client: p.client, registeredAddr: p.registeredAddr}
 		p.client = nil
 		handovers.Go(last.handOver)
 		return
 	}
-	if p.told != "" {
+	if p.registeredAddr != "" {
 		ctx, cancel := context.WithTimeout(context.Background(), unregisterTimeout)
 		defer cancel()
-		p.unregister(ctx, p.told)
+		p.unregister(ctx, p.registeredAddr)
 	}
 	p.disconnect()
 }
@@ -221,7 +222,7 @@ func (p *peer) handOver() {
 			return
 		}
 		var info protocol.ClusterInfo
-		if answer.Code == protocol.RespSuccess && protocol.ParseJSON(answer.Body, &info) == nil && info.BrokerAddrTable[b.Name].BrokerAddrs[b.BrokerID] != p.told {
+		if answer.Code == protocol.RespSuccess && protocol.ParseJSON(answer.Body, &info) == nil && info.BrokerAddrTable[b.Name].BrokerAddrs[b.BrokerID] != p.registeredAddr {
 			return
 		}
 	}
@@ -241,7 +242,7 @@ func (p *peer) unregister(ctx context.Context, addr string) {
 func (p *peer) fail(err error) {
 	p.failures++
 	text := err.Error()
-	if text == p.said && time.Since(p.saidAt) < sayAgain {
+	if text == p.lastLogged && time.Since(p.saidAt) < repeatLogPeriod {
 		p.suppressed++
 		return
 	}
@@ -250,5 +251,5 @@ func (p *peer) fail(err error) {
 		args = append(args, "similar", p.suppressed)
 	}
 	p.r.opts.Log.Log(context.Background(), slog.LevelWarn, "not registered with name server", args...)
-	p.said, p.saidAt, p.suppressed = text, time.Now(), 0
+	p.lastLogged, p.saidAt, p.suppressed = text, time.Now(), 0
 }

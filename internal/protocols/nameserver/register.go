@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// An arrival is a registration as it came in, checked as far as that goes without the table.
+// An arrival is an incoming registration, validated as far as is possible without the table.
 type arrival struct {
 	header protocol.RegisterBrokerRequest
 	body   *protocol.RegisterBrokerBody
@@ -19,7 +19,7 @@ type arrival struct {
 	replace bool
 }
 
-// accepted is what a registration is answered with.
+// accepted is the result of a successful registration.
 type accepted struct {
 	ignored bool    // another replica with the same id is newer
 	master  *member // of a slave, when there is one; a copy
@@ -27,7 +27,7 @@ type accepted struct {
 	min *notice
 }
 
-// register takes a registration into the table. The error is why not, and nothing has changed then.
+// register adds a registration to the table. After an error, the table is unchanged.
 func (t *table) register(a *arrival, limits *Limits) (accepted, error) {
 	h := &a.header
 	b := t.brokers[h.BrokerName]
@@ -147,7 +147,7 @@ func (t *table) admitMapping(broker string, body *protocol.RegisterBrokerBody, l
 	return nil
 }
 
-// describe takes over what a registration says of the broker as a whole.
+// describe copies the broker-wide fields of a registration to the broker.
 func (t *table) describe(b *broker, h *protocol.RegisterBrokerRequest) {
 	acting := h.HasEnableActingMaster && h.EnableActingMaster
 	if b.actingMaster != acting || b.zone != h.ZoneName || b.cluster != h.ClusterName {

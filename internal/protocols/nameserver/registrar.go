@@ -34,7 +34,7 @@ const processField = "metaqProcess"
 // process names this process.
 var process = rand.Text()
 
-// RegistrarOptions are what a Registrar is made of.
+// RegistrarOptions configure a Registrar.
 type RegistrarOptions struct {
 	// Nameservers are addresses, host:port; ours or Apache's.
 	Nameservers []string
@@ -44,10 +44,11 @@ type RegistrarOptions struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Credentials sign the requests.
 	Credentials protocol.Credentials
-	// Broker is who registers. Its Address is not used. RocketMQ refuses a broker whose first registration names exactly one topic.
+	// Broker is the broker to register. Its Address is not used. RocketMQ refuses a broker whose first registration names exactly one
+	// topic.
 	Broker Local
-	// AddressOf makes the address to register of the local address of the connection to the name server, which is how a client beside
-	// that name server would reach us; or returns the one that is configured. It must be set.
+	// AddressOf returns the address to register. It is either configured, or derived from the local address of the connection to the name
+	// server, by which a client near that name server would reach the broker. It must be set.
 	AddressOf func(local netip.AddrPort) string
 	// Period is the time between registrations when nothing changes: default 30 s, at least 10 s, at most 60 s.
 	Period time.Duration

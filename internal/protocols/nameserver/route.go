@@ -59,7 +59,7 @@ func (c *routeCache) put(add encodedRoute) {
 	c.routes.Store(&list)
 }
 
-// route gathers where a topic is. nil: on no broker that the client could be told.
+// route builds the route of a topic. It returns nil if no broker with the topic can be shown to the client.
 func (t *table) route(name, orderConf, local string, actingMaster bool) *protocol.TopicRouteData {
 	e := t.topics[name]
 	if e == nil {
@@ -145,7 +145,7 @@ func keepZone(r *protocol.TopicRouteData, zone string) {
 	r.BrokerDatas, r.QueueDatas = brokers, queues
 }
 
-// getRoute answers 105.
+// getRoute answers GET_ROUTEINFO_BY_TOPIC (105).
 func (s *Server) getRoute(c Conn, cmd *protocol.Command) *protocol.Command {
 	var h protocol.GetRouteinfoRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
@@ -215,8 +215,8 @@ func appendRoute(r *protocol.TopicRouteData, standard bool) []byte {
 	return protocol.AppendJSON(nil, r)
 }
 
-// quotedKeys says whether a client of that version reads standard JSON. A negative version is one that the binary header could not hold:
-// it counts as the newest.
+// quotedKeys reports whether a client of that version reads standard JSON. A negative version did not fit into the binary header, and
+// counts as the newest.
 func quotedKeys(version int32) bool { return version >= versionQuotedKeys || version < 0 }
 
 func noRoute(cmd *protocol.Command, topic []byte) *protocol.Command {

@@ -20,22 +20,22 @@ import (
 
 // A Server answers the requests that clients, tools and brokers send to a name server. All methods may be called by any goroutine.
 type Server struct {
-	fs      vfs.FS
-	dir     string
-	now     func() time.Time
-	log     *slog.Logger
-	limits  Limits
-	expiry  time.Duration
-	started time.Time
-	notices chan *notice
-	warned  rate.Sometimes                // lines that brokers can cause at any rate
-	told    func(what, detail, by string) // Options.Changed
+	fs       vfs.FS
+	dir      string
+	now      func() time.Time
+	log      *slog.Logger
+	limits   Limits
+	expiry   time.Duration
+	started  time.Time
+	notices  chan *notice
+	warned   rate.Sometimes                // lines that brokers can cause at any rate
+	onChange func(what, detail, by string) // Options.Changed
 
 	initial  Settings // Options.Settings
 	override func(values map[string]string, by string) error
 	share    func(before, after State) error
 
-	fileMu sync.Mutex // held by who changes kv, settings and changed; guards the file
+	fileMu sync.Mutex // held while kv, settings or changed are modified; guards the file
 
 	localMu sync.Mutex // held while the local broker's topics are taken over, so that none is overwritten by an older one; before mu
 
@@ -55,7 +55,7 @@ func New(o Options) (*Server, error) {
 	s := &Server{
 		fs: o.FS, dir: o.Dir, now: o.Now, log: o.Log, limits: o.Limits, expiry: o.BrokerExpiry, started: o.Now(),
 		notices: make(chan *notice, maxNotices), warned: rate.Sometimes{First: 10, Interval: 10 * time.Second},
-		table: newTable(), settings: *o.Settings, told: o.Changed, initial: *o.Settings, override: o.Override, share: o.Share,
+		table: newTable(), settings: *o.Settings, onChange: o.Changed, initial: *o.Settings, override: o.Override, share: o.Share,
 	}
 	if s.override == nil {
 		s.override = s.keepInFile
@@ -98,17 +98,17 @@ var handlers = map[int32]handler{
 	protocol.ReqGetNamesrvConfig:              {serve: (*Server).getConfig},
 }
 
-// administered says that the administrator behind a connection has changed something.
-func (s *Server) administered(c Conn, what, format string, args ...any) {
-	if s.told != nil {
-		s.told(what, fmt.Sprintf(format, args...), c.Remote().String())
+// reportChange reports an administrator's change, made over connection c, to Options.Changed.
+func (s *Server) reportChange(c Conn, what, format string, args ...any) {
+	if s.onChange != nil {
+		s.onChange(what, fmt.Sprintf(format, args...), c.Remote().String())
 	}
 }
 
 // Codes are the request codes that Serve answers, in order.
 func (s *Server) Codes() []int32 { return slices.Sorted(maps.Keys(handlers)) }
 
-// Blocks says whether Serve waits for the disk for a request of that code. For all others it is quick.
+// Blocks reports whether Serve waits for the disk for a request of that code. For all others it is quick.
 func (s *Server) Blocks(code int32) bool { return handlers[code].blocks }
 
 // Serve answers a request that came by c. cmd, and all it refers to, is needed until it returns; the answer refers to none of it. The
@@ -142,7 +142,7 @@ func (s *Server) Closed(c Conn) {
 	s.mu.Lock()
 	gone := s.table.closed(c)
 	s.mu.Unlock()
-	s.farewell(gone, "its connection ended")
+	s.reportDepartures(gone, "its connection ended")
 }
 
 // SetLocal makes l the broker of this process, in place of the one before, and asks it for its topics. It may be called again, for instance
@@ -229,7 +229,7 @@ func (s *Server) LocalTopicChanged(name string) {
 		s.table.setLocalTopic(l, name, configs[i])
 	}
 	if cmp.Or(configs...) == nil && len(s.locals) > 0 {
-		s.locals[0].noteDeleted(name, s.now())
+		s.locals[0].recordDeleted(name, s.now())
 	}
 }
 
@@ -250,19 +250,19 @@ func (s *Server) Run(ctx context.Context) error {
 		s.mu.Lock()
 		gone := s.table.expire(s.now())
 		s.mu.Unlock()
-		s.farewell(gone, "it was silent for too long")
+		s.reportDepartures(gone, "it was silent for too long")
 	}
 }
 
-// farewell logs who is gone and notifies who remains.
-func (s *Server) farewell(gone []departure, why string) {
+// reportDepartures logs the removed replicas, and notifies the remaining ones.
+func (s *Server) reportDepartures(gone []departure, why string) {
 	for _, d := range gone {
 		s.log.Info("broker removed", "why", why, "broker", d.broker, "id", d.id, "address", d.addr)
 		s.notify(d.min)
 	}
 }
 
-// warmingUp says whether routes are refused because the server has just started.
+// warmingUp reports whether routes are refused because the server has just started.
 func (s *Server) warmingUp() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

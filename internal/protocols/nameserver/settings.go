@@ -127,12 +127,12 @@ func (s Settings) with(values map[string]string) (Settings, error) {
 	return s, nil
 }
 
-// fixedSettings are the keys that are shown to who asks over c, and cannot be changed.
+// fixedSettings returns the read-only settings that are shown to a client on connection c.
 func fixedSettings(c Conn) map[string]string {
 	return map[string]string{"configBlackList": strings.Join(settingBlackList, ";"), "listenPort": strconv.Itoa(int(c.Local().Port()))}
 }
 
-// text writes settings as properties, for who asks over c.
+// text formats the settings as Java properties, for a client on connection c.
 func (s *Settings) text(c Conn) (b []byte) {
 	values := fixedSettings(c)
 	for name, key := range settingKeys {
@@ -161,7 +161,7 @@ func parseProperties(text string) (map[string]string, error) {
 	return values, nil
 }
 
-// updateConfig answers 318.
+// updateConfig answers UPDATE_NAMESRV_CONFIG (318).
 func (s *Server) updateConfig(c Conn, cmd *protocol.Command) *protocol.Command {
 	if err := bounded.Check(len(cmd.Body), textfile.MaxBytes, "bytes"); err != nil {
 		return cmd.Reply(protocol.RespInvalidParameter, "the body is too large: "+err.Error())
@@ -185,7 +185,7 @@ func (s *Server) updateConfig(c Conn, cmd *protocol.Command) *protocol.Command {
 	}
 	s.log.Info("name server settings changed", "by", c.Remote(), "values", values)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		s.administered(c, "put name server setting", "%s=%s", name, values[name])
+		s.reportChange(c, "put name server setting", "%s=%s", name, values[name])
 	}
 	return cmd.Reply(protocol.RespSuccess, "")
 }
@@ -212,11 +212,11 @@ func (s *Server) Configure(configured, overrides map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.configured, s.overrides = configured, overrides
-	s.layer()
+	s.mergeSettings()
 }
 
-// layer finds the settings in force. The caller holds the lock.
-func (s *Server) layer() {
+// mergeSettings computes the effective settings from their sources. The caller holds the lock.
+func (s *Server) mergeSettings() {
 	s.settings = s.initial
 	for _, values := range []map[string]string{s.configured, s.changed, s.overrides} {
 		for name, value := range values {
@@ -228,7 +228,7 @@ func (s *Server) layer() {
 	s.table.generation++
 }
 
-// getConfig answers 319.
+// getConfig answers GET_NAMESRV_CONFIG (319).
 func (s *Server) getConfig(c Conn, cmd *protocol.Command) *protocol.Command {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -19,7 +19,7 @@ func (s *Server) State() State {
 	return State{s.kv, s.changed, s.table.wiped}
 }
 
-// Follow puts into force what Options.Share has stored, on this node or another one. It calls read when no change is under way.
+// Follow applies the state that Options.Share has stored, on this node or another one. It calls read when no change is under way.
 func (s *Server) Follow(read func() State) {
 	s.fileMu.Lock()
 	defer s.fileMu.Unlock()
@@ -27,7 +27,7 @@ func (s *Server) Follow(read func() State) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.kv, s.changed, s.table.wiped = state.KV, state.Settings, state.Wiped
-	s.layer()
+	s.mergeSettings()
 }
 
 // keep makes an administrator's change durable. The caller holds fileMu.
@@ -39,15 +39,15 @@ func (s *Server) keep(kv kvConfig, settings map[string]string) error {
 	return s.save(kv, settings)
 }
 
-// sharesShard says whether a broker is a shard of this node's cluster.
+// sharesShard reports whether a broker is a shard of this node's cluster.
 func (s *Server) sharesShard(broker string) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.share != nil && slices.ContainsFunc(s.locals, func(l *localBroker) bool { return l.Name == broker })
 }
 
-// shareWipe makes it durable and then visible whether such a shard is wiped, and counts its topics. That is a mark of the shard, not a change of its
-// topics: a node that starts later could not tell which of them have changed since.
+// shareWipe stores and then applies whether a shard's write permission is wiped, and returns the number of its topics. The wipe is a flag
+// of the shard, not a change of its topics: a node that starts later could not tell which topics have changed since.
 func (s *Server) shareWipe(shard string, wiped bool) (topics int, err error) {
 	s.fileMu.Lock()
 	defer s.fileMu.Unlock()

@@ -21,9 +21,9 @@ const (
 // masterID is the id of the replica that clients send to.
 const masterID = 0
 
-// A table is what is known of brokers and topics. Server.mu guards it.
+// A table is the route table of brokers and topics. Server.mu guards it.
 //
-// It holds that a broker has at least one member, and that a topic has queues on at least one broker, each of which is in brokers.
+// Invariants: a broker has at least one member, and a topic has queues on at least one broker, each of which is in brokers.
 type table struct {
 	brokers map[string]*broker
 	topics  map[string]*topic
@@ -51,7 +51,7 @@ type member struct {
 	id    int64
 	addr  string // unless local
 	local *Local // when it is the broker of this process
-	shard int    // then its place in Server.locals
+	shard int    // if local, its index in Server.locals
 
 	ha            string
 	filterServers []string
@@ -76,14 +76,14 @@ type queues struct {
 	from *registration // that brought them; nil: one that has no version
 }
 
-// A shape is what a registration says of a topic.
+// A shape is the queue counts, permission and system flag of a topic on one broker.
 type shape struct{ read, write, perm, sysFlag int32 }
 
 func shapeOf(c *protocol.TopicConfig) shape {
 	return shape{read: c.ReadQueueNums, write: c.WriteQueueNums, perm: c.Perm, sysFlag: c.TopicSysFlag}
 }
 
-// A registration is who brought queues, and how new they are.
+// A registration records the source and the data version of queues.
 type registration struct {
 	conn    Conn
 	addr    string
@@ -123,7 +123,7 @@ func (b *broker) byAddr(addr string) *member {
 	return nil
 }
 
-// isLocal says whether one of the replicas is the broker of this process. It alone then says which topics there are.
+// isLocal reports whether one of the replicas is the broker of this process. It alone then says which topics there are.
 func (b *broker) isLocal() bool {
 	return slices.ContainsFunc(b.members, func(m *member) bool { return m.local != nil })
 }
@@ -211,10 +211,11 @@ func (t *table) setPerm(broker string, change func(perm int32) int32) int {
 
 func withoutWrite(perm int32) int32 { return perm &^ permWrite }
 
-// readWrite is what administrators add: whatever the permission was, as RocketMQ does it.
+// readWrite returns read and write permission whatever the old permission was, as RocketMQ does when an administrator adds write
+// permission.
 func readWrite(int32) int32 { return permRead | permWrite }
 
-// bind notes by which connection a member registered last.
+// bind records the connection by which a member last registered.
 func (t *table) bind(b *broker, m *member, c Conn) {
 	if m.conn == c && c != nil {
 		return

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Offerer returns a function that writes as much to c as it takes at once, and says how much that was: nothing, if c is broken. It is for one goroutine at
-// a time, while nobody else writes. Nil: c has no descriptor.
+// Offerer returns a non-blocking write function for c, or nil if c has no descriptor. The function returns how many bytes the socket has
+// accepted, which is 0 if c is broken. It must not run concurrently with any other write to c.
 func Offerer(c net.Conn) func([]byte) int {
 	sc, ok := c.(syscall.Conn)
 	if !ok {

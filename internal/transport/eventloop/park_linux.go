@@ -24,7 +24,7 @@ type parker struct {
 	conn     syscall.RawConn
 	deadline time.Time
 
-	// Of the wait at hand.
+	// State of the current wait.
 	look  func(uintptr) bool // ready, bound once
 	armed bool
 	n     int
@@ -67,7 +67,7 @@ func (p *parker) park(limit time.Duration) (n int, err error) {
 	return p.n, cmp.Or(err, p.err, p.watch(0))
 }
 
-// ready says whether the wait is over. It asks after the watch has begun: of what was ready before, the runtime may not be told.
+// ready reports whether the wait is over. It asks after the watch has begun: of what was ready before, the runtime may not be told.
 func (p *parker) ready(uintptr) bool {
 	if !p.armed {
 		p.armed, p.err = true, p.watch(unix.EPOLLIN)

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// PeerClosed says whether the peer of a socket has closed its side or reset the connection, even if data are still unread.
+// PeerClosed reports whether the peer of a socket has closed its side or reset the connection, even if data are still unread.
 func PeerClosed(fd int) bool {
 	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
 	for {

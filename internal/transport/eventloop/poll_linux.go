@@ -27,7 +27,7 @@ const wakeToken = ^uint64(0)
 type Event struct {
 	Token  uint64 // as given to Add
 	Read   bool   // bytes, the end of the stream or an error can be read
-	Write  bool   // there is room to write
+	Write  bool   // the socket's send buffer has free space
 	Broken bool   // the connection is reset, or both of its directions are closed
 }
 

@@ -96,7 +96,7 @@ func (s *Socket) Read(b []byte) (n int, errno syscall.Errno) {
 	return transfer(unix.SYS_RECVFROM, int(s.fd), b)
 }
 
-// Write writes once, perhaps only a part. errno is Again when there is no room at all. b must not be empty.
+// Write writes once, perhaps only a part. errno is Again if the send buffer is full. b must not be empty.
 func (s *Socket) Write(b []byte) (n int, errno syscall.Errno) {
 	return transfer(unix.SYS_SENDTO, int(s.fd), b)
 }

@@ -8,11 +8,12 @@ import (
 	"time"
 )
 
-// A client that sends each request when it has the last answer waits for our thread to be woken every time. So while one socket is ready again and again
-// within moments, and no other is, the thread polls for that long before it sleeps.
+// A client that sends one request at a time waits for the server's thread to wake up for each request. So while a single socket keeps
+// becoming ready within a short time, the thread polls for that time before it sleeps.
 const (
 	spinTime = 100 * time.Microsecond
-	// So many such waits in a row come before a spin. A spin in vain doubles the number: the client may need this very processor.
+	// The number of consecutive short waits after which spinning begins. A failed spin doubles the number, because the client may need this
+	// processor.
 	minStreak, maxStreak = 4, 1024
 )
 
@@ -25,8 +26,8 @@ type spinner struct {
 
 func (s *spinner) spins() bool { return s.streak >= minStreak+s.penalty }
 
-// note learns from a wait that has ended.
-func (s *spinner) note(events []Event, took time.Duration) {
+// observe updates the spinner with the result of a wait.
+func (s *spinner) observe(events []Event, took time.Duration) {
 	if len(events) == 1 && events[0].Token == s.token && took < spinTime {
 		if s.spins() {
 			s.penalty /= 2
@@ -47,7 +48,7 @@ func (s *spinner) note(events []Event, took time.Duration) {
 // Wait is Block for a server: it polls for a moment first when the next request is about to come.
 func (p *Poll) Wait(limit time.Duration) (events []Event, err error) {
 	start := time.Now()
-	defer func() { p.spinner.note(events, time.Since(start)) }()
+	defer func() { p.spinner.observe(events, time.Since(start)) }()
 	for spin := p.spinner.spins() && runtime.NumCPU() > 1; spin; spin = time.Since(start) < spinTime {
 		if n, err := p.ask(); n > 0 || err != nil {
 			return p.take(n), err

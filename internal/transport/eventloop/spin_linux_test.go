@@ -18,7 +18,7 @@ func TestOnlyOneBriskClientIsPolledFor(t *testing.T) {
 			if s.spins() {
 				took, n = spinning, n+1
 			}
-			s.note([]Event{{Token: uint64(i % clients)}}, took)
+			s.observe([]Event{{Token: uint64(i % clients)}}, took)
 		}
 		return n
 	}

@@ -14,7 +14,7 @@ import (
 // writeStep is how much plain text is encrypted for one system call.
 const writeStep = 128 << 10
 
-// recordBuffers hold records until they are written. An idle connection has none.
+// recordBuffers keep TLS records until they are written. An idle connection has none.
 var recordBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Conn is an encrypted connection. Unlike a tls.Conn it reads and writes several records at a time, and Close never waits. It sends no closing alert,
@@ -130,8 +130,8 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// Offerer is [eventloop.Offerer] for c. The function takes all bytes or none. After none, the next Write must begin with the same bytes, because they
-// may be encrypted and partly sent.
+// Offerer is [eventloop.Offerer] for c: a non-blocking write. The function takes all bytes or none. After none, the next Write must begin
+// with the same bytes, because they may be encrypted and partly sent.
 func (c *Conn) Offerer() func([]byte) int {
 	offer := eventloop.Offerer(c.Conn)
 	if offer == nil {

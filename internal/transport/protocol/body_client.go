@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ConsumeType tells how a group consumes. Empty is what could not be read.
+// ConsumeType says whether a group pulls or is pushed to. It is empty for an unknown value.
 type ConsumeType string
 
 // The ways of consuming.
@@ -21,7 +21,7 @@ func (ConsumeType) ordinals() []string {
 	return []string{string(ConsumeActively), string(ConsumePassively), string(ConsumePop)}
 }
 
-// MessageModel tells who of a group gets a message. Empty is what could not be read.
+// MessageModel says whether one member or every member of a group gets a message. It is empty for an unknown value.
 type MessageModel string
 
 // The models.
@@ -32,10 +32,10 @@ const (
 
 func (MessageModel) ordinals() []string { return []string{string(Broadcasting), string(Clustering)} }
 
-// ConsumeFromWhere tells where a new group begins. Empty is what could not be read.
+// ConsumeFromWhere says where a new group starts to consume. It is empty for an unknown value.
 type ConsumeFromWhere string
 
-// The beginnings. Three deprecated ones are read too.
+// The start positions. Three deprecated values are accepted too.
 const (
 	FromLastOffset  ConsumeFromWhere = "CONSUME_FROM_LAST_OFFSET"
 	FromFirstOffset ConsumeFromWhere = "CONSUME_FROM_FIRST_OFFSET"
@@ -58,7 +58,7 @@ const (
 	SubscribeAll = "*"
 )
 
-// HeartbeatData is the body of 34. Read it with [ParseHeartbeat].
+// HeartbeatData is the body of HEART_BEAT (34). Read it with [ParseHeartbeat].
 type HeartbeatData struct {
 	ClientID             string         `json:"clientID"`
 	ConsumerDataSet      []ConsumerData `json:"consumerDataSet"`
@@ -97,7 +97,7 @@ func ParseHeartbeat(b []byte) (*HeartbeatData, error) {
 	return h, nil
 }
 
-// SubscriptionData is what a group wants of a topic.
+// SubscriptionData is a group's subscription to one topic.
 type SubscriptionData struct {
 	ClassFilterMode   bool     `json:"classFilterMode"` // obsolete
 	CodeSet           []int32  `json:"codeSet"`         // the tags' hashes
@@ -109,7 +109,7 @@ type SubscriptionData struct {
 	Topic             string   `json:"topic"`
 }
 
-// IsTag tells whether messages are chosen by tag.
+// IsTag reports whether messages are chosen by tag.
 func (s *SubscriptionData) IsTag() bool {
 	return s.ExpressionType == "" || strings.EqualFold(s.ExpressionType, ExpressionTag)
 }
@@ -175,12 +175,12 @@ func tagCodes(tags []string) []int32 {
 	return codes
 }
 
-// ConsumerIdList is the body of 38.
+// ConsumerIdList is the body of GET_CONSUMER_LIST_BY_GROUP (38).
 type ConsumerIdList struct {
 	ConsumerIdList []string `json:"consumerIdList"`
 }
 
-// LockBatchRequest is the body of 41 and 42.
+// LockBatchRequest is the body of LOCK_BATCH_MQ (41) and UNLOCK_BATCH_MQ (42).
 type LockBatchRequest struct {
 	ClientId       string         `json:"clientId"`
 	ConsumerGroup  string         `json:"consumerGroup"`
@@ -188,12 +188,12 @@ type LockBatchRequest struct {
 	OnlyThisBroker bool           `json:"onlyThisBroker"`
 }
 
-// LockBatchResponse is the answer to 41: the queues that the client holds.
+// LockBatchResponse is the answer to LOCK_BATCH_MQ (41): the queues whose locks the client owns.
 type LockBatchResponse struct {
 	LockOKMQSet []MessageQueue `json:"lockOKMQSet"`
 }
 
-// CheckClientRequest is the body of 46.
+// CheckClientRequest is the body of CHECK_CLIENT_CONFIG (46).
 type CheckClientRequest struct {
 	ClientId         string           `json:"clientId"`
 	Group            string           `json:"group"`
@@ -201,8 +201,7 @@ type CheckClientRequest struct {
 	SubscriptionData SubscriptionData `json:"subscriptionData"`
 }
 
-// MessageRequestMode tells whether a group pulls or pops. Empty is what could not be
-// read.
+// MessageRequestMode says whether a group pulls or pops. It is empty for an unknown value.
 type MessageRequestMode string
 
 // The modes.
@@ -213,7 +212,7 @@ const (
 
 func (MessageRequestMode) ordinals() []string { return []string{string(ModePull), string(ModePop)} }
 
-// QueryAssignmentRequest is the body of 400.
+// QueryAssignmentRequest is the body of QUERY_ASSIGNMENT (400).
 type QueryAssignmentRequest struct {
 	ClientId      string       `json:"clientId"`
 	ConsumerGroup string       `json:"consumerGroup"`
@@ -222,8 +221,7 @@ type QueryAssignmentRequest struct {
 	Topic         string       `json:"topic"`
 }
 
-// QueryAssignmentResponse is the answer to 400. Without a list the client keeps what it
-// has.
+// QueryAssignmentResponse is the answer to QUERY_ASSIGNMENT (400). Without a list the client keeps what it has.
 type QueryAssignmentResponse struct {
 	MessageQueueAssignments []MessageQueueAssignment `json:"messageQueueAssignments,omitempty"`
 }
@@ -236,7 +234,7 @@ type MessageQueueAssignment struct {
 	Mode         MessageRequestMode `json:"mode"`
 }
 
-// SetMessageRequestMode is the body of 401.
+// SetMessageRequestMode is the body of SET_MESSAGE_REQUEST_MODE (401).
 type SetMessageRequestMode struct {
 	ConsumerGroup    string             `json:"consumerGroup"`
 	Mode             MessageRequestMode `json:"mode"`
@@ -244,12 +242,12 @@ type SetMessageRequestMode struct {
 	Topic            string             `json:"topic"`
 }
 
-// MessageRequestModes is the body of 402: by topic and group.
+// MessageRequestModes is the body of GET_ALL_MESSAGE_REQUEST_MODE (402): by topic and group.
 type MessageRequestModes struct {
 	MessageRequestModeMap map[string]map[string]SetMessageRequestMode `json:"messageRequestModeMap"`
 }
 
-// BatchAckRequest is the body of 200151.
+// BatchAckRequest is the body of BATCH_ACK_MESSAGE (200151).
 type BatchAckRequest struct {
 	Acks       []BatchAck `json:"acks"`
 	BrokerName string     `json:"brokerName"`

@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
-// RegisterBrokerBody is the body of 103: a broker's topics.
+// RegisterBrokerBody is the body of REGISTER_BROKER (103): a broker's topics.
 type RegisterBrokerBody struct {
 	FilterServerList            []string           `json:"filterServerList"` // obsolete, empty
 	TopicConfigSerializeWrapper TopicConfigWrapper `json:"topicConfigSerializeWrapper"`
@@ -103,7 +103,7 @@ func (body *RegisterBrokerBody) inflate(b []byte) error {
 	return p.err
 }
 
-// pieces reads lengths and what they announce. The first error stays.
+// pieces reads length-prefixed fields. It keeps the first error.
 type pieces struct {
 	from  io.Reader
 	at    int // bytes read
@@ -141,7 +141,7 @@ func (p *pieces) word(what string) int {
 
 func (p *pieces) count() int { return p.word("count") }
 
-// next reads a piece. It grows with what is there, not with what is announced.
+// next reads one length-prefixed field. The buffer grows with the bytes that arrive, not with the declared length.
 func (p *pieces) next() []byte {
 	n := p.word("length")
 	if p.err != nil {
@@ -156,7 +156,7 @@ func (p *pieces) next() []byte {
 	return piece.Bytes()
 }
 
-// ended tells whether nothing follows.
+// ended reports whether nothing follows.
 func (p *pieces) ended() bool {
 	n, err := io.ReadFull(p.from, p.head[:1])
 	p.have = n
@@ -186,8 +186,8 @@ func parseTopicText(text string) (TopicConfig, error) {
 	return c, nil
 }
 
-// AppendRegisterBroker appends the body of a registration; compressed loses the order
-// and sysFlag of topics, which have no place in that form.
+// AppendRegisterBroker appends the body of a registration. The compressed form has no fields for the order and sysFlag of topics, and loses
+// them.
 func AppendRegisterBroker(dst []byte, body *RegisterBrokerBody, compressed bool) []byte {
 	if !compressed {
 		return AppendJSON(dst, body)

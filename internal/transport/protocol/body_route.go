@@ -21,7 +21,7 @@ func compareQueues(a, b MessageQueue) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.BrokerName, b.BrokerName), cmp.Compare(a.QueueId, b.QueueId))
 }
 
-// TopicRouteData is where a topic is: the body of 105 and 217.
+// TopicRouteData is where a topic is: the body of GET_ROUTEINFO_BY_TOPIC (105) and REGISTER_TOPIC_IN_NAMESRV (217).
 type TopicRouteData struct {
 	BrokerDatas               []BrokerData                     `json:"brokerDatas"`
 	FilterServerTable         map[string][]string              `json:"filterServerTable"` // obsolete, empty
@@ -49,7 +49,7 @@ type BrokerData struct {
 	ZoneName           string           `json:"zoneName,omitempty"`
 }
 
-// ClusterInfo is the body of 106.
+// ClusterInfo is the body of GET_BROKER_CLUSTER_INFO (106).
 type ClusterInfo struct {
 	BrokerAddrTable  map[string]BrokerData `json:"brokerAddrTable"`
 	ClusterAddrTable map[string][]string   `json:"clusterAddrTable"` // names of the brokers of a cluster
@@ -62,7 +62,7 @@ type BrokerMemberGroup struct {
 	Cluster     string           `json:"cluster"`
 }
 
-// BrokerMemberGroupBody is the body of 901.
+// BrokerMemberGroupBody is the body of GET_BROKER_MEMBER_GROUP (901).
 type BrokerMemberGroupBody struct {
 	BrokerMemberGroup *BrokerMemberGroup `json:"brokerMemberGroup"`
 }
@@ -73,18 +73,18 @@ type KVTable struct {
 	Table map[string]string `json:"table"`
 }
 
-// TopicList is the body of 206 and its neighbours.
+// TopicList is the body of GET_ALL_TOPIC_LIST_FROM_NAMESERVER (206) and its neighbours.
 type TopicList struct {
 	BrokerAddr string   `json:"brokerAddr,omitempty"`
 	TopicList  []string `json:"topicList"`
 }
 
-// GroupList is the body of 300.
+// GroupList is the body of QUERY_TOPIC_CONSUME_BY_WHO (300).
 type GroupList struct {
 	GroupList []string `json:"groupList"`
 }
 
-// TopicQueueMappingInfo tells which logical queues of a static topic a broker holds.
+// TopicQueueMappingInfo lists the logical queues of a static topic that a broker has.
 type TopicQueueMappingInfo struct {
 	Bname       string          `json:"bname"`
 	CurrIdMap   map[int32]int32 `json:"currIdMap"` // logical to physical
@@ -95,8 +95,7 @@ type TopicQueueMappingInfo struct {
 	TotalQueues int32           `json:"totalQueues"`
 }
 
-// TopicQueueMappingDetail tells also where a broker's logical queues have been: the body
-// of 513.
+// TopicQueueMappingDetail tells also where a broker's logical queues have been: the body of UPDATE_AND_CREATE_STATIC_TOPIC (513).
 type TopicQueueMappingDetail struct {
 	TopicQueueMappingInfo
 	HostedQueues map[int32][]LogicQueueMappingItem `json:"hostedQueues"`

@@ -15,7 +15,7 @@ type Origin struct {
 	Release  string `json:"release,omitempty"` // the client's own version, such as 1.0.8
 }
 
-// ConsumerConnection is the body of 203.
+// ConsumerConnection is the body of GET_CONSUMER_CONNECTION_LIST (203).
 type ConsumerConnection struct {
 	ConnectionSet     []Connection                `json:"connectionSet"`
 	ConsumeFromWhere  ConsumeFromWhere            `json:"consumeFromWhere,omitempty"`
@@ -26,12 +26,12 @@ type ConsumerConnection struct {
 	Conflicts []string `json:"conflicts,omitempty"`
 }
 
-// ProducerConnection is the body of 204.
+// ProducerConnection is the body of GET_PRODUCER_CONNECTION_LIST (204).
 type ProducerConnection struct {
 	ConnectionSet []Connection `json:"connectionSet"`
 }
 
-// ProducerTableInfo is the body of 328: producers by group.
+// ProducerTableInfo is the body of GET_ALL_PRODUCER_INFO (328): producers by group.
 type ProducerTableInfo struct {
 	Data map[string][]ProducerInfo `json:"data"`
 }
@@ -46,20 +46,20 @@ type ProducerInfo struct {
 	Origin
 }
 
-// TopicStatsTable is the body of 202.
+// TopicStatsTable is the body of GET_TOPIC_STATS_INFO (202).
 type TopicStatsTable struct {
 	OffsetTable map[MessageQueue]TopicOffset `json:"offsetTable"`
 	TopicPutTps float64                      `json:"topicPutTps"`
 }
 
-// TopicOffset tells what a queue holds.
+// TopicOffset has the offset range of a queue, and the time of its newest message.
 type TopicOffset struct {
 	LastUpdateTimestamp int64 `json:"lastUpdateTimestamp"` // ms
 	MaxOffset           int64 `json:"maxOffset"`
 	MinOffset           int64 `json:"minOffset"`
 }
 
-// ConsumeStats is the body of 208.
+// ConsumeStats is the body of GET_CONSUME_STATS (208).
 type ConsumeStats struct {
 	ConsumeTps  float64                        `json:"consumeTps"`
 	OffsetTable map[MessageQueue]OffsetWrapper `json:"offsetTable"`
@@ -79,7 +79,7 @@ type OffsetWrapper struct {
 // Committed is the offset that the group has committed.
 func (o OffsetWrapper) Committed() int64 { return o.ConsumerOffset + o.CommittedAhead }
 
-// ConsumeStatsList is the body of 317: a map with one group in each element.
+// ConsumeStatsList is the body of GET_BROKER_CONSUME_STATS (317): a map with one group in each element.
 type ConsumeStatsList struct {
 	BrokerAddr        string                      `json:"brokerAddr,omitempty"`
 	ConsumeStatsList  []map[string][]ConsumeStats `json:"consumeStatsList"`
@@ -87,14 +87,14 @@ type ConsumeStatsList struct {
 	TotalInflightDiff int64                       `json:"totalInflightDiff"`
 }
 
-// QuerySubscriptionResponse is the body of 345.
+// QuerySubscriptionResponse is the body of QUERY_SUBSCRIPTION_BY_CONSUMER (345).
 type QuerySubscriptionResponse struct {
 	Group            string            `json:"group"`
 	SubscriptionData *SubscriptionData `json:"subscriptionData"`
 	Topic            string            `json:"topic,omitempty"`
 }
 
-// QueryConsumeTimeSpanBody is the body of 303.
+// QueryConsumeTimeSpanBody is the body of QUERY_CONSUME_TIME_SPAN (303).
 type QueryConsumeTimeSpanBody struct {
 	ConsumeTimeSpanSet []QueueTimeSpan `json:"consumeTimeSpanSet"`
 }
@@ -112,7 +112,7 @@ type QueueTimeSpan struct {
 	MinTimeStampStr     string       `json:"minTimeStampStr,omitempty"`
 }
 
-// QueryConsumeQueueResponse is the body of 321.
+// QueryConsumeQueueResponse is the body of QUERY_CONSUME_QUEUE (321).
 type QueryConsumeQueueResponse struct {
 	FilterData       string             `json:"filterData,omitempty"`
 	MaxQueueIndex    int64              `json:"maxQueueIndex"`
@@ -132,7 +132,7 @@ type ConsumeQueueData struct {
 	TagsCode       int64  `json:"tagsCode"`
 }
 
-// BrokerStatsData is the body of 315.
+// BrokerStatsData is the body of VIEW_BROKER_STATS_DATA (315).
 type BrokerStatsData struct {
 	StatsDay    BrokerStatsItem `json:"statsDay"`
 	StatsHour   BrokerStatsItem `json:"statsHour"`
@@ -146,7 +146,7 @@ type BrokerStatsItem struct {
 	Tps   float64 `json:"tps"`
 }
 
-// HARuntimeInfo is the body of 907.
+// HARuntimeInfo is the body of GET_BROKER_HA_STATUS (907).
 type HARuntimeInfo struct {
 	HaClientRuntimeInfo      HAClientInfo       `json:"haClientRuntimeInfo"`
 	HaConnectionInfo         []HAConnectionInfo `json:"haConnectionInfo"`

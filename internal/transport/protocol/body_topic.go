@@ -27,7 +27,7 @@ func (c *TopicConfig) setDefaults() {
 	*c = TopicConfig{Perm: 6, ReadQueueNums: 16, WriteQueueNums: 16, TopicFilterType: SingleTag}
 }
 
-// TopicConfigAndQueueMapping is the body of 351.
+// TopicConfigAndQueueMapping is the body of GET_TOPIC_CONFIG (351).
 type TopicConfigAndQueueMapping struct {
 	TopicConfig
 	MappingDetail *TopicQueueMappingDetail `json:"mappingDetail"` // static topics
@@ -35,8 +35,7 @@ type TopicConfigAndQueueMapping struct {
 
 func (c *TopicConfigAndQueueMapping) setDefaults() { c.TopicConfig.setDefaults() }
 
-// TopicConfigWrapper is a broker's table of topics: the body of 21, and of 103 inside a
-// [RegisterBrokerBody].
+// TopicConfigWrapper is a broker's table of topics: the body of GET_ALL_TOPIC_CONFIG (21), and of 103 inside a [RegisterBrokerBody].
 type TopicConfigWrapper struct {
 	DataVersion                DataVersion                        `json:"dataVersion"`
 	MappingDataVersion         *DataVersion                       `json:"mappingDataVersion"`
@@ -45,7 +44,7 @@ type TopicConfigWrapper struct {
 	TopicQueueMappingInfoMap   map[string]TopicQueueMappingInfo   `json:"topicQueueMappingInfoMap,omitempty"`
 }
 
-// TopicConfigList is the body of 18.
+// TopicConfigList is the body of UPDATE_AND_CREATE_TOPIC_LIST (18).
 type TopicConfigList struct {
 	TopicConfigList []TopicConfig `json:"topicConfigList"`
 }
@@ -135,26 +134,26 @@ type SimpleSubscriptionData struct {
 	Version        int64  `json:"version"`
 }
 
-// SubscriptionGroupWrapper is a broker's table of groups: the body of 201.
+// SubscriptionGroupWrapper is a broker's table of groups: the body of GET_ALL_SUBSCRIPTIONGROUP_CONFIG (201).
 type SubscriptionGroupWrapper struct {
 	DataVersion            DataVersion                        `json:"dataVersion"`
 	ForbiddenTable         map[string]map[string]int32        `json:"forbiddenTable"` // group, topic
 	SubscriptionGroupTable map[string]SubscriptionGroupConfig `json:"subscriptionGroupTable"`
 }
 
-// SubscriptionGroupList is the body of 225.
+// SubscriptionGroupList is the body of UPDATE_AND_CREATE_SUBSCRIPTIONGROUP_LIST (225).
 type SubscriptionGroupList struct {
 	GroupConfigList []SubscriptionGroupConfig `json:"groupConfigList"`
 }
 
-// GroupForbidden is the body of 353.
+// GroupForbidden is the body of UPDATE_AND_GET_GROUP_FORBIDDEN (353).
 type GroupForbidden struct {
 	Group    string `json:"group"`
 	Readable bool   `json:"readable"`
 	Topic    string `json:"topic"`
 }
 
-// UserInfo is a user: the body of 3001 and its neighbours.
+// UserInfo is a user: the body of AUTH_CREATE_USER (3001) and its neighbours.
 type UserInfo struct {
 	Password   string `json:"password,omitempty"`
 	UserStatus string `json:"userStatus,omitempty"` // enable, disable
@@ -162,7 +161,7 @@ type UserInfo struct {
 	Username   string `json:"username,omitempty"`
 }
 
-// AclInfo is what a user may do: the body of 3006 and its neighbours.
+// AclInfo is what a user may do: the body of AUTH_CREATE_ACL (3006) and its neighbours.
 type AclInfo struct {
 	Policies []AclPolicy `json:"policies,omitempty"`
 	Subject  string      `json:"subject,omitempty"` // User:name

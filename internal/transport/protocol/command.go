@@ -33,18 +33,15 @@ const (
 	FlagLargeProperties = 1 << 16
 )
 
-// MaxSentProperties is how many bytes of properties the header of a send holds beside its other fields.
+// MaxSentProperties is how many bytes of properties fit into the header of a send, beside its other fields.
 const MaxSentProperties = 15 << 20
 
-// ServerVersion is what we say we are: the ordinal of RocketMQ 5.5.0. Clients
-// switch features on by it.
+// ServerVersion is the version that MetaQ reports: the ordinal of RocketMQ 5.5.0. Clients enable features according to it.
 const ServerVersion = 513
 
-// A Command is a frame: a request or a response. The zero value is an empty JSON
-// request of a Java client.
+// A Command is a frame: a request or a response. The zero value is an empty JSON request of a Java client.
 //
-// A decoded command aliases the frame, and what it holds is valid as long as the
-// frame is and until the next Decode.
+// A decoded command aliases the frame. Its fields are valid as long as the frame is, and until the next Decode.
 type Command struct {
 	Code     int32 // Req… of a request, Resp… of a response
 	Language Language
@@ -56,16 +53,16 @@ type Command struct {
 	// OpaqueMissing says that a decoded JSON header had no opaque. A server then
 	// gives it a number of its own.
 	OpaqueMissing bool
-	// Given is the memory of a decoded frame, if that is not used again, so that the receiver may keep Body.
+	// Given is the buffer of a decoded frame if that buffer is not reused, so that the receiver may keep Body.
 	Given []byte
 	Ext   Ext
 	Body  []byte
 }
 
-// IsResponse tells whether c answers a request.
+// IsResponse reports whether c answers a request.
 func (c *Command) IsResponse() bool { return c.Flag&FlagResponse != 0 }
 
-// IsOneway tells whether c must not be answered.
+// IsOneway reports whether c must not be answered.
 func (c *Command) IsOneway() bool { return c.Flag&FlagOneway != 0 }
 
 // Name gives the name of the code of a request or response.
@@ -127,9 +124,8 @@ func FrameSize(b []byte, max int) (n int, err error) {
 	return int(length) + lengthSize, nil
 }
 
-// Decode reads a whole frame, as [FrameSize] measures it, into c, which may have
-// held another. Everything in c but Remark aliases frame or c's own memory. Errors
-// are [*FrameError] and [*HeaderError]; c is then worth nothing.
+// Decode reads a whole frame, as [FrameSize] measures it, into c, which may be reused. Everything in c but Remark aliases frame or c's own
+// memory. Errors are [*FrameError] and [*HeaderError]; the content of c is then undefined.
 func (c *Command) Decode(frame []byte) error {
 	header, err := c.open(frame)
 	if err != nil {

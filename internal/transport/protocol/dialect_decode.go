@@ -13,7 +13,7 @@ import (
 // entryCost is what an entry of a map takes beside key and value, about.
 const entryCost = 8
 
-// value reads what the reader stands on into v.
+// value decodes the value at the reader's position into v.
 func (r *reader) value(v reflect.Value, depth int) error {
 	if depth > maxBodyDepth {
 		return r.fail("is nested too deeply")

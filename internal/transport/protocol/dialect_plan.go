@@ -24,7 +24,7 @@ var (
 	ordinalsType = reflect.TypeFor[ordinals]()
 )
 
-// A plan is what the reader and the writer know of a struct.
+// A plan is the cached reflection data with which a struct type is encoded and decoded.
 type plan struct {
 	members []member       // sorted by name, as Java writes them
 	byName  map[string]int // index in members

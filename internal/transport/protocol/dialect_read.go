@@ -11,7 +11,7 @@ import (
 
 // Limits of bodies.
 const (
-	maxBody      = 64 << 20 // bytes; a frame holds less, a decompressed registration may come near
+	maxBody      = 64 << 20 // bytes; a frame is smaller, but a decompressed registration may come near
 	maxBodyDepth = 64
 	// What a body may take in memory: slackMemory and so many bytes for each of its own.
 	// Real bodies take one or two; a list of empty objects would take a hundred.
@@ -50,7 +50,7 @@ func ParseJSON(b []byte, v any) error {
 	return nil
 }
 
-// A reader walks a body. It knows the text; dialect_decode.go knows where it goes.
+// A reader scans the text of a body. dialect_decode.go has its methods that fill Go values.
 type reader struct {
 	b      []byte
 	i      int
@@ -129,7 +129,7 @@ func (r *reader) str() ([]byte, error) {
 	return nil, r.fail("ends inside a string")
 }
 
-// bare marks what a word without quotes ends at.
+// bareEnd reports whether a byte ends an unquoted word.
 func bareEnd(c byte) bool {
 	return c <= ' ' || strings.IndexByte(`,:{}[]"'/`, c) >= 0
 }

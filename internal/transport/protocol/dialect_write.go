@@ -110,7 +110,7 @@ func (w writer) object(dst []byte, v reflect.Value) []byte {
 	return append(dst, '}')
 }
 
-// absent tells whether a member is null: it is left out then.
+// absent reports whether a member is null: it is left out then.
 func absent(f reflect.Value, omitEmpty bool) bool {
 	switch f.Kind() {
 	case reflect.Pointer, reflect.Interface:

@@ -32,7 +32,7 @@ type HeaderError struct {
 	Why      string
 }
 
-// Error names the encoding, the place and the reason.
+// Error names the encoding, the position and the reason.
 func (e *HeaderError) Error() string {
 	return fmt.Sprintf("%v header, byte %d: %s", e.Encoding, e.At, e.Why)
 }
@@ -58,7 +58,7 @@ func (e *FieldError) Error() string {
 // Is makes it match ErrMalformed.
 func (e *FieldError) Is(target error) bool { return target == ErrMalformed }
 
-// missing is why a required field is wrong most often.
+// missing is the reason in the error for an absent required field.
 const missing = "is missing"
 
 // maxShown is how much of a bad value an error repeats.
@@ -78,7 +78,7 @@ type BodyError struct {
 	Why  string
 }
 
-// Error names the member, the place and the reason.
+// Error names the member, the position and the reason.
 func (e *BodyError) Error() string {
 	if e.Path == "" {
 		return fmt.Sprintf("body, byte %d: %s", e.At, e.Why)

@@ -24,7 +24,7 @@ type Ext struct {
 	fields  []Field
 	arena   []byte // unescaped and set values; never moved, only left behind when it grows
 	present bool   // written even when empty
-	memo    *memo  // whose fields these are, only to be read; own is what they stand in for
+	memo    *memo  // the memo whose read-only fields are borrowed; own has the Ext's own fields meanwhile
 	own     []Field
 	rising  int // fields, from the first one on, that were set in the order of their keys, each once
 }
@@ -45,12 +45,12 @@ func (e *Ext) Reset() {
 	e.present = false
 }
 
-// lend gives e the fields of a memo, until Reset or a change.
+// lend makes e borrow the fields of a memo, until Reset or a change.
 func (e *Ext) lend(m *memo) {
 	e.own, e.fields, e.memo = e.fields, m.fields, m
 }
 
-// change makes sure that e's fields are its own.
+// change prepares e for a modification, by replacing borrowed fields with its own copy.
 func (e *Ext) change() {
 	if e.memo != nil {
 		e.fields, e.own, e.memo = append(e.own[:0], e.fields...), nil, nil
@@ -79,8 +79,7 @@ func (e *Ext) Text(key string) string {
 	return string(value)
 }
 
-// Value gives the meaning of a field of e. An escaped one is unescaped in e's memory,
-// and stays so unless the field is a memo's.
+// Value returns the unescaped value of a field of e. The result is in e's memory, and is cached unless the field is borrowed from a memo.
 func (e *Ext) Value(f *Field) []byte {
 	if !f.Escaped {
 		return f.Value
@@ -94,8 +93,8 @@ func (e *Ext) Value(f *Field) []byte {
 	return value
 }
 
-// AppendUnescaped appends the meaning of a field to dst and leaves the field as it
-// is: so a long escaped value goes to its destination with one copy.
+// AppendUnescaped appends the unescaped value of a field to dst, and leaves the field unchanged. A long escaped value is thus copied only
+// once.
 func (e *Ext) AppendUnescaped(dst []byte, f *Field) []byte {
 	if f.Escaped {
 		return appendUnescaped(dst, f.Value)

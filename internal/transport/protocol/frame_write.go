@@ -78,7 +78,7 @@ func EndHeader(dst []byte, at int, e Encoding) {
 // EndFrame fills the first word of the frame at dst[at:], which ends here.
 func EndFrame(dst []byte, at int) { EndHead(dst, at, 0) }
 
-// EndHead is EndFrame for a frame whose last so many bytes are written from elsewhere.
+// EndHead is EndFrame for a frame whose last rest bytes are not in dst, and are written separately.
 func EndHead(dst []byte, at, rest int) {
 	binary.BigEndian.PutUint32(dst[at:], uint32(len(dst)-at-lengthSize+rest))
 }

@@ -6,9 +6,8 @@ import (
 	"slices"
 )
 
-// A Decoder decodes the frames of one reader, one after another. It remembers JSON
-// headers: of two that follow each other, little but a number and a key differs, and
-// what is equal is not parsed again. It returns what [Command.Decode] does, but ext fields may be unescaped already.
+// A Decoder decodes the consecutive frames of one reader. It caches JSON headers: consecutive headers usually differ only in a number and a
+// key, and the equal parts are not parsed again. The result is that of [Command.Decode], except that ext fields may already be unescaped.
 type Decoder struct {
 	cmd   Command
 	memos [memos]memo
@@ -22,7 +21,7 @@ func (d *Decoder) Decode(frame []byte) (*Command, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.Encoding != JSON || len(header) < memoLeast || len(header) > memoMost {
+	if c.Encoding != JSON || len(header) < minMemoBytes || len(header) > maxMemoBytes {
 		if err := c.decodeHeader(header); err != nil {
 			return nil, err
 		}
@@ -44,14 +43,14 @@ func (d *Decoder) Decode(frame []byte) (*Command, error) {
 	return c, nil
 }
 
-// memoOf is the number of the memo for a header. The code stands in these bytes when it is the first member, as in Java's headers; codes that come
-// by turns get different memos.
+// memoOf returns the index of the memo for a header. It hashes the bytes that contain the code if the code is the first member, as in
+// Java's headers. So alternating codes get different memos.
 func memoOf(header []byte) byte { return (header[8]<<1 ^ header[9] ^ header[10] ^ header[13]) % memos }
 
 const (
 	memos        = 8
-	memoLeast    = 32      // bytes of a header that is worth remembering
-	memoMost     = 4 << 10 // the same, at most
+	minMemoBytes = 32      // bytes of a header that is worth remembering
+	maxMemoBytes = 4 << 10 // the same, at most
 	memoPatience = 16      // headers in a row that are different, before another one is remembered
 	memoSlots    = 40
 )
@@ -64,10 +63,10 @@ type memo struct {
 	slots []slot
 	text  []byte // the unescaped values of the ext fields in head
 	// fields are lent to the commands that are decoded. Their values are in text, except those of another shape.
-	fields  []Field
-	longer  uint64 // bits of those, in the last command: they are in its frame
-	changed uint64 // bits of the fields that were not the same in the command before
-	turn    uint64 // counts the headers
+	fields   []Field
+	longer   uint64 // bits of those, in the last command: they are in its frame
+	changed  uint64 // bits of the fields that were not the same in the command before
+	sequence uint64 // counts the headers
 	// patience is how many more headers may be different before another one is remembered.
 	patience int
 	// The members of head; those that differ are read again.
@@ -93,10 +92,9 @@ type role struct {
 	textAt  uint16 // where a literal byte is in memo.text
 }
 
-// decode reads b into c if it differs from the memo in values alone. Otherwise c is
-// worth nothing.
+// decode reads b into c if b differs from the memo only in values. Otherwise it returns false, and the content of c is undefined.
 func (m *memo) decode(b []byte, c *Command) bool {
-	m.turn++
+	m.sequence++
 	m.changed = m.longer
 	m.restore()
 	n := m.numbers
@@ -177,16 +175,16 @@ func (m *memo) restore() {
 	}
 }
 
-// before is what a typed header was decoded from last.
+// before identifies the memo and the header from which a typed header was last decoded.
 type before struct {
-	memo *memo
-	turn uint64
+	memo     *memo
+	sequence uint64
 }
 
-// known tells which fields of e have the values that they had before, as bits; 0 is
-// for none. It forgets what was before: only who has come through may remember.
+// known returns a bit for each field of e whose value is unchanged since the last decoding. It resets b, so that only a successful decoding
+// is remembered.
 func (b *before) known(e *Ext) (skip uint64) {
-	if m := e.memo; m != nil && m == b.memo && m.turn == b.turn+1 {
+	if m := e.memo; m != nil && m == b.memo && m.sequence == b.sequence+1 {
 		skip = ^m.changed
 	}
 	b.memo = nil
@@ -196,10 +194,10 @@ func (b *before) known(e *Ext) (skip uint64) {
 // unknown is the first field from i on that is not known.
 func unknown(skip uint64, i int) int { return i + bits.TrailingZeros64(^(skip >> i)) }
 
-// remember takes down what was decoded; ok says that no member was there twice.
+// remember records the source of a completed decoding; ok says that no member occurred twice.
 func (b *before) remember(e *Ext, ok bool) {
 	if m := e.memo; m != nil && ok {
-		b.memo, b.turn = m, m.turn
+		b.memo, b.sequence = m, m.sequence
 	}
 }
 
@@ -240,7 +238,7 @@ func (m *memo) learn(b []byte) {
 	head := m.head[:0]
 	m.head = nil
 	m.slots, m.fields, m.longer = m.slots[:0], m.fields[:0], 0
-	m.turn++
+	m.sequence++
 	m.numbers, m.language = numbers{}, LanguageUnknown
 	m.noOpaque, m.ext = true, false
 	head = append(head, b...)

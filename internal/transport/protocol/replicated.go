@@ -2,7 +2,7 @@ package protocol
 
 import "strings"
 
-// What MetaQ tells our own client. Others ignore it.
+// Ext fields that MetaQ sends to its own Go client. Other clients ignore them.
 const (
 	// FieldReplicated, in the answer with a route or with all brokers, names those that move to another address within seconds when their node fails,
 	// with commas between them.

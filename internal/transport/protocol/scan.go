@@ -37,9 +37,8 @@ func (s *scanner) space() byte {
 	return 0
 }
 
-// marks sets the top bit of the lowest byte of w that is a " or \. Bytes above it may
-// be marked without being one.
-func marks(w uint64) uint64 {
+// quoteOrEscapeBits sets the top bit of the lowest byte of w that is a " or \. Higher bytes may be false positives.
+func quoteOrEscapeBits(w uint64) uint64 {
 	const (
 		low  = 0x0101010101010101
 		high = 0x8080808080808080
@@ -52,7 +51,7 @@ func marks(w uint64) uint64 {
 // Without one it gives len(b).
 func quoteOrEscape(b []byte, i int) int {
 	for i+8 <= len(b) {
-		if m := marks(binary.LittleEndian.Uint64(b[i:])); m != 0 {
+		if m := quoteOrEscapeBits(binary.LittleEndian.Uint64(b[i:])); m != 0 {
 			return i + bits.TrailingZeros64(m)>>3
 		}
 		i += 8

@@ -25,7 +25,7 @@ type Credentials struct{ AccessKey, SecretKey, SecurityToken string }
 
 var signers = sync.Pool{New: func() any { return new(Signer) }}
 
-// Sign adds the credentials to cmd, which must not change afterwards. Who signs many requests keeps a [Signer] and a [SigningKey] instead.
+// Sign adds the credentials to cmd, which must not change afterwards. To sign many requests, keep a [Signer] and a [SigningKey] instead.
 func (c *Credentials) Sign(cmd *Command) {
 	if c.SecurityToken != "" {
 		cmd.Ext.Set(FieldSecurityToken, c.SecurityToken)

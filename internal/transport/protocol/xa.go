@@ -13,7 +13,7 @@ const (
 	FieldXACode   = "xaCode" // of a refusal: the number that the XA specification gives it
 )
 
-// OnePhaseHeader is that of a one-phase XA_COMMIT.
+// OnePhaseHeader is the header of a one-phase XA_COMMIT.
 type OnePhaseHeader struct{ XID, Producer string }
 
 // Encode sets the fields.

@@ -5,15 +5,15 @@ import (
 	"net/netip"
 )
 
-// What a worker needs that passes requests on to another server, and the server that gets them.
+// This file supports forwarding requests from one server to another, on both sides.
 
-// Frame is the request that is being served, as it came. Only for the worker, in Serve.
+// Frame is the request that is being served, as it came. Only the worker may call it, in Serve.
 func (s *Session) Frame() []byte { return s.core.frame }
 
-// Hold is Pause for this session alone, until Release. Only for the worker, in Serve.
-func (s *Session) Hold() { s.held, s.paused = true, true }
+// Hold blocks this session alone until Release, as Pause does until Resume. Only the worker may call it, in Serve.
+func (s *Session) Hold() { s.blocked, s.paused = true, true }
 
-// Release ends Hold. Only for the worker, in a pass.
+// Release ends [Session.Hold]. Only the worker may call it, in a pass.
 func (s *Session) Release() {
 	s.paused, s.activeAt = false, s.core.now
 	s.Touched()

@@ -12,10 +12,10 @@ const (
 	DefaultSignInTime = 20 * time.Second // less than the period in which clients ask for routes
 	maxAnonymous      = 4096
 	maxAnonymousInput = 64 << 20 // of the unfinished frames of all; the signature of a first request covers its body
-	anonymousOut      = 16 << 10 // takes the place of MaxOut
+	anonymousOut      = 16 << 10 // replaces MaxOut
 )
 
-// anonymousSessions are those of a process that have to sign in and have not.
+// anonymousSessions tracks the sessions of a process that have yet to sign in.
 type anonymousSessions struct {
 	mu                    sync.Mutex
 	maxSessions, maxBytes int
@@ -28,14 +28,14 @@ type anonymousSession struct {
 	timer *time.Timer
 
 	// Guarded by anonymousSessions.mu.
-	place *list.Element // nil: it has signed in or is being closed
-	bytes int
+	element *list.Element // nil: it has signed in or is being closed
+	bytes   int
 }
 
-// Anonymous reports whether the session has to sign in and has not. Only for the worker.
+// Anonymous reports whether the session has to sign in and has not. Only the worker may call it.
 func (s *Session) Anonymous() bool { return s.anonymous != nil }
 
-// SignIn lifts the bounds of Options.SignInRequired. Only for the worker.
+// SignIn lifts the bounds of Options.SignInRequired. Only the worker may call it.
 func (s *Session) SignIn() {
 	if a := s.anonymous; a != nil {
 		set := s.core.srv.anonymous
@@ -55,7 +55,7 @@ func (c *core) expectSignIn(s *Session) {
 	set, a := c.srv.anonymous, &anonymousSession{s: s}
 	set.mu.Lock()
 	defer set.mu.Unlock()
-	s.anonymous, a.place = a, set.all.PushBack(a)
+	s.anonymous, a.element = a, set.all.PushBack(a)
 	a.timer = time.AfterFunc(c.opts.SignInTime, func() {
 		s.Run(func() {
 			if s.Anonymous() && required() {
@@ -69,12 +69,12 @@ func (c *core) expectSignIn(s *Session) {
 	}
 }
 
-// countAnonymousInput notes the size of an anonymous session's input buffer.
+// countAnonymousInput records the size of an anonymous session's input buffer.
 func (c *core) countAnonymousInput(s *Session) {
 	set, a := c.srv.anonymous, s.anonymous
 	set.mu.Lock()
 	defer set.mu.Unlock()
-	if a.place == nil {
+	if a.element == nil {
 		return
 	}
 	set.bytes += cap(s.in) - a.bytes
@@ -96,10 +96,10 @@ func (set *anonymousSessions) evict(a *anonymousSession) {
 
 // remove may be repeated. REQUIRES: mu.
 func (set *anonymousSessions) remove(a *anonymousSession) {
-	if a.place != nil {
-		set.all.Remove(a.place)
+	if a.element != nil {
+		set.all.Remove(a.element)
 		set.bytes -= a.bytes
-		a.place = nil
+		a.element = nil
 		a.timer.Stop()
 	}
 }

@@ -1,15 +1,17 @@
 package remoting
 
-// Two things may be short for a moment, and nobody is refused or closed for it: memory for answers, and what the worker needs to take further requests.
+// Backpressure: memory for answers, or the worker's capacity for further requests, may run short for a moment. Sessions then wait; none is
+// refused or closed.
 
-// Room reports whether an answer of n bytes may be appended to Out now, and counts it if so. It may not while the peer, or all peers together, have
-// more than they take, nor when the pass has answered much already; then [Session.Later] tells when to try again. Only for the worker, after Touched.
+// Room reports whether an answer of n bytes may be appended to Out now, and counts the bytes if so. It returns false while this peer, or
+// all peers together, have too much unread output, or when the pass has already answered much; use [Session.Later] to try again. Only the
+// worker may call it, after Touched.
 func (s *Session) Room(n int) bool {
 	c := s.core
 	if c.promised >= c.opts.PassBytes || s.Pending() > c.opts.MaxOut {
 		return false
 	}
-	// While others do not take theirs, small ones go on: so who is slow does not hold up everybody.
+	// Small answers still go out while other peers do not read theirs, so that a slow peer does not delay everybody.
 	if total := c.srv.out.Load(); total >= c.opts.MaxTotalOut && (total >= 2*c.opts.MaxTotalOut || s.Pending()+n > smallOut) {
 		return false
 	}
@@ -21,20 +23,20 @@ func (s *Session) Room(n int) bool {
 	return true
 }
 
-// Later calls f in a pass, before Flush, when there is room for an answer. Sessions take turns; what one has is done in order. f is dropped when the
-// session is over. Only for the worker.
+// Later calls f in a pass, before Flush, when there is capacity for an answer. Sessions are served round-robin, and the functions of one
+// session run in order. f is dropped when the session is over. Only the worker may call it.
 func (s *Session) Later(f func()) {
 	s.later = append(s.later, f)
 	s.core.want(s)
 }
 
-// Full reports whether all peers together have more answers than they take, so that large ones should not be made. Any goroutine may call it.
+// Full reports whether all peers together have too much unread output, so that large answers should not be made. Any goroutine may call it.
 func (s *Session) Full() bool {
 	srv := s.core.srv
 	return srv.out.Load() >= srv.opts.MaxTotalOut
 }
 
-// want notes that s has something to be done as soon as there is room.
+// want records that s has work to do as soon as there is capacity for answers.
 func (c *core) want(s *Session) {
 	if len(s.later) > 0 && !s.wants && !s.over && s.Pending() <= c.opts.MaxOut {
 		s.wants = true
@@ -42,7 +44,7 @@ func (c *core) want(s *Session) {
 	}
 }
 
-// serveLater does what waited for room, one thing for each session in turn.
+// serveLater runs the functions that wait for output capacity, round-robin over the sessions.
 func (c *core) serveLater() {
 	n := 0
 	for rounds := len(c.wanting); n < rounds && c.promised < c.opts.PassBytes && c.srv.out.Load() < c.opts.MaxTotalOut; n++ {
@@ -62,11 +64,11 @@ func (c *core) serveLater() {
 	c.wanting = c.wanting[:rest]
 }
 
-// askForRoom has another pass made when there is room for somebody here, or else when there will be.
-func (c *core) askForRoom() {
+// requestCapacity schedules another pass if a waiting session has output capacity now, or else when capacity becomes free.
+func (c *core) requestCapacity() {
 	switch {
 	case len(c.wanting) == 0:
-		c.srv.giveRoom() // who was before this driver may have left some
+		c.srv.grantCapacity() // the driver before this one may have left some capacity
 	case c.srv.out.Load() < c.opts.MaxTotalOut:
 		c.Wake()
 	default:
@@ -78,7 +80,7 @@ func (c *core) askForRoom() {
 			c.srv.asking.Store(true)
 		}
 		q.Unlock()
-		c.srv.giveRoom() // it may have come meanwhile
+		c.srv.grantCapacity() // it may have come meanwhile
 	}
 }
 
@@ -86,12 +88,12 @@ func (c *core) askForRoom() {
 func (srv *Server) count(n int64) {
 	srv.out.Add(n)
 	if n < 0 {
-		srv.giveRoom()
+		srv.grantCapacity()
 	}
 }
 
-// giveRoom wakes the first of the drivers that wait for room, if there is some. It wakes the next one.
-func (srv *Server) giveRoom() {
+// grantCapacity wakes the first driver that waits for output capacity, if some is free. That driver wakes the next one.
+func (srv *Server) grantCapacity() {
 	for srv.asking.Load() && srv.out.Load() < srv.opts.MaxTotalOut {
 		q := &srv.queues
 		q.Lock()
@@ -111,8 +113,9 @@ func (srv *Server) giveRoom() {
 	}
 }
 
-// Pause has nothing more read or served from the session until [Driver.Resume]. It is called in Serve, for a request that is to be served again then. It
-// reports whether no other session of the server was paused: then somebody has to call Resume. Only for the worker.
+// Pause stops reading and serving the session until [Driver.Resume]. Call it in Serve; the current request is served again after Resume.
+// Pause reports whether this is the server's first paused session, in which case the caller must arrange for Resume. Only the worker may
+// call it.
 func (s *Session) Pause() (first bool) { return s.core.pause(s, true) }
 
 // pause pauses s; when it may not be the first, it does so only if others are paused.
@@ -124,7 +127,7 @@ func (c *core) pause(s *Session, mayBeFirst bool) (first bool) {
 	if first && !mayBeFirst {
 		return false
 	}
-	s.held, s.paused = true, true
+	s.blocked, s.paused = true, true
 	c.paused = append(c.paused, s)
 	if !c.pauses {
 		c.pauses = true
@@ -150,7 +153,7 @@ func (c *core) Resume() {
 	}
 }
 
-// unpause has the sessions go on that were paused, in that order.
+// unpause resumes the paused sessions, in the order in which they were paused.
 func (c *core) unpause() {
 	for _, s := range c.paused {
 		s.paused = false

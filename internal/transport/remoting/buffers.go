@@ -31,7 +31,7 @@ type buffers struct {
 // outBuffers are the answer buffers of all drivers with a single connection.
 var outBuffers = sync.Pool{New: func() any { return new(make([]byte, 0, firstOut)) }}
 
-// get returns an empty slice with room for at least n bytes.
+// get returns an empty slice with a capacity of at least n bytes.
 func (p *buffers) get(n int) []byte {
 	class := max(bits.Len(uint(n-1)), minBufferBits)
 	if class > maxBufferBits {

@@ -28,7 +28,7 @@ func (t *callTable) number() int32 {
 	return t.opaque
 }
 
-// add begins a call. Its result comes through the channel, which has room for it.
+// add begins a call, and returns its opaque and a buffered channel for the result.
 func (t *callTable) add() (int32, chan callResult, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,7 +72,7 @@ func (t *callTable) fail(err error) {
 	}
 }
 
-// answered gives the answer that frame holds to whoever waits for it. The frame is only borrowed, so it is copied.
+// answered passes a response to the call that waits for it. The frame is only borrowed, so it is copied.
 func (s *Session) answered(frame []byte, c *protocol.Command) {
 	s.callsMu.Lock()
 	t := s.calls

@@ -57,7 +57,7 @@ type Client struct {
 	in       incoming
 
 	mu      sync.Mutex
-	turns   turns
+	permit  readPermit
 	drained sync.Cond // out became shorter, or the client closed
 	calls   clientCalls
 	out     *outgoing
@@ -103,12 +103,12 @@ func Dial(ctx context.Context, addr string, o ClientOptions) (*Client, error) {
 	c := &Client{conn: conn, vectored: vectored, o: o, done: make(chan struct{}), out: new(outgoing), spare: new(outgoing)}
 	c.in = incoming{buf: make([]byte, clientRead), most: o.MaxFrame, allocate: o.AnswerMemory}
 	c.drained.L = &c.mu
-	c.turns.own = make(chan struct{}, 1)
-	c.turns.take()
-	c.turns.watch = time.AfterFunc(time.Hour, func() {
+	c.permit.own = make(chan struct{}, 1)
+	c.permit.take()
+	c.permit.watch = time.AfterFunc(time.Hour, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.turns.look()
+		c.permit.look()
 	})
 	go c.read()
 	return c, nil
@@ -147,7 +147,7 @@ func (c *Client) fail(err error) {
 		c.over.Store(true)
 	}
 	c.drained.Broadcast()
-	c.turns.take()
+	c.permit.take()
 	c.mu.Unlock()
 	c.conn.Close()
 }
@@ -157,8 +157,8 @@ func (c *Client) Call(ctx context.Context, r Request) (*protocol.Command, error)
 	return c.call(ctx, r, nil)
 }
 
-// Ask is Call for an answer that nobody keeps: take gets it, where it was read, before Ask returns. That may be on the goroutine of somebody else who calls: take
-// must be quick, and need no lock that anybody holds while calling.
+// Ask is Call without copying the answer: take gets the answer in the read buffer, before Ask returns. take may run on another caller's
+// goroutine, so it must be quick, and must need no lock that any caller holds during a call.
 func (c *Client) Ask(ctx context.Context, r Request, take func(*protocol.Command)) error {
 	_, err := c.call(ctx, r, take)
 	return err
@@ -215,7 +215,7 @@ func (c *Client) Oneway(r Request) error {
 // and the answer is valid until it returns. fn is called exactly once: here and now if the connection is over.
 func (c *Client) Go(r Request, fn func(*protocol.Command, error)) { c.GoWithin(0, r, fn) }
 
-// GoWithin is Go with a time to wait for the answer, which may be longer than ClientOptions.Timeout; 0 is that.
+// GoWithin is Go with its own timeout, which may be longer than ClientOptions.Timeout. A limit of 0 means ClientOptions.Timeout.
 func (c *Client) GoWithin(limit time.Duration, r Request, fn func(*protocol.Command, error)) {
 	c.mu.Lock()
 	err := c.admit()
@@ -231,7 +231,7 @@ func (c *Client) GoWithin(limit time.Duration, r Request, fn func(*protocol.Comm
 	c.add(r, opaque, 0)
 	c.tick()
 	c.flushSoon()
-	c.turns.take()
+	c.permit.take()
 	c.mu.Unlock()
 }
 
@@ -250,7 +250,7 @@ func (c *Client) Answer(opaque int32, answer *protocol.Command) error {
 	return nil
 }
 
-// admit waits until not too much waits to be written.
+// admit waits until the unwritten output is below its limit.
 func (c *Client) admit() error {
 	for c.err == nil && c.out.size() > c.o.MaxPending && !c.corked {
 		c.drained.Wait()

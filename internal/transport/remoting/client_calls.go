@@ -7,8 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// A call's number is its place among the calls under way, and above it how often that place was used before: an answer
-// that comes too late finds nobody.
+// A call's opaque has its slot index in the low bits, and the slot's reuse count in the high bits. So a late answer matches no call.
 const (
 	slotBits = 20
 	slotMask = 1<<slotBits - 1

@@ -8,17 +8,17 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// read reads whenever it is this goroutine's turn, until the connection is over. Then it ends the calls that are left.
+// read reads whenever this goroutine has the read permit, until the connection is over. Then it ends the remaining calls.
 func (c *Client) read() {
 	defer close(c.done)
-	for range c.turns.own {
+	for range c.permit.own {
 		if err := c.serve(); err != nil {
 			c.fail(fmt.Errorf("read: %w", err))
 			break
 		}
 	}
 	c.mu.Lock()
-	c.turns.watch.Stop()
+	c.permit.watch.Stop()
 	calls := c.calls.takeIf(func(*pendingCall) bool { return true })
 	err := c.closedErr()
 	c.mu.Unlock()
@@ -52,14 +52,14 @@ func (c *Client) serve() error {
 	}
 }
 
-// lend lets Calls read, if nobody else waits for anything.
+// lend frees the read permit for Calls, if nothing else waits for input.
 func (c *Client) lend() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.idle() {
 		return false
 	}
-	c.turns.lend()
+	c.permit.lend()
 	return true
 }
 
@@ -104,8 +104,8 @@ func (c *Client) AfterAnswers(f func()) {
 	}
 }
 
-// uncork has out written by another goroutine: if this one waited for the server to read, which perhaps waits for us to
-// read, nobody would move again.
+// uncork lets another goroutine write out. If the reading goroutine waited for the server to read, while the server waits for the client to
+// read, both would deadlock.
 func (c *Client) uncork() {
 	c.mu.Lock()
 	for len(c.after) > 0 {
@@ -181,7 +181,7 @@ func (c *Client) tick() {
 	time.AfterFunc(c.o.Timeout/callTicks, func() {
 		c.ticked.Store(true)
 		c.mu.Lock()
-		c.turns.take()
+		c.permit.take()
 		c.mu.Unlock()
 		c.interrupt()
 	})

@@ -24,13 +24,13 @@ type Borrowed struct {
 // outgoing is frames that wait to be written.
 type outgoing struct {
 	bytes     []byte
-	bodies    []placedBody
+	bodies    []bodyAtOffset
 	bodyBytes int
 	parts     net.Buffers
 }
 
-// placedBody follows the first so many bytes.
-type placedBody struct {
+// bodyAtOffset is a borrowed body, with the offset in the output at which it is written.
+type bodyAtOffset struct {
 	Borrowed
 	at int
 }
@@ -47,7 +47,7 @@ func (c *Client) add(r Request, opaque, flag int32) {
 	}
 	var body Borrowed
 	if o.bytes, body = g.AppendHead(o.bytes, opaque, flag); body.Bytes != nil {
-		o.bodies, o.bodyBytes = append(o.bodies, placedBody{body, len(o.bytes)}), o.bodyBytes+len(body.Bytes)
+		o.bodies, o.bodyBytes = append(o.bodies, bodyAtOffset{body, len(o.bytes)}), o.bodyBytes+len(body.Bytes)
 	}
 }
 
@@ -75,7 +75,7 @@ func (o *outgoing) writeTo(plain, vectored io.Writer) error {
 	return err
 }
 
-// reset keeps a buffer of up to so many bytes.
+// reset empties o, and keeps its buffer if that has at most the given size.
 func (o *outgoing) reset(most int) {
 	clear(o.bodies)
 	clear(o.parts)

@@ -27,7 +27,7 @@ func (r *lending) AppendHead(dst []byte, opaque, flag int32) ([]byte, Borrowed) 
 func TestLentBodiesArriveAndGivenOnesStay(t *testing.T) {
 	overDrivers(t, func(t *testing.T, d driverCase) {
 		c := start(t, d, Options{}).client(func(o *ClientOptions) { o.AnswerMemory = func(size int) []byte { return make([]byte, size) } })
-		sizes := []int{1, MinBorrowed, minGiven - 100, minGiven, 3, clientReadMax + 1, 2 * clientReadMax, 5, 100 << 10}
+		sizes := []int{1, MinBorrowed, minOwnBufferFrame - 100, minOwnBufferFrame, 3, clientReadMax + 1, 2 * clientReadMax, 5, 100 << 10}
 		bodyOf := func(i int) []byte { return bytes.Repeat([]byte{byte(i)}, sizes[i%len(sizes)]) }
 		var lent, given atomic.Int64
 		kept, errs := make([][]byte, 45), make(chan error, 45)

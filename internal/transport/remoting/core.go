@@ -40,7 +40,7 @@ type core struct {
 
 	shortPasses int // see Session.Behind
 	answered    int // bytes of answers given by Serve in this pass
-	promised    int // bytes of answers that Session.Room has granted in this pass
+	promised    int // bytes of answers that Session.ReserveOutput has granted in this pass
 
 	store  func()        // what ends a pass and may wait for the disk; nil: nothing does
 	stores uint64        // how often it was called
@@ -50,9 +50,9 @@ type core struct {
 	replace func()
 
 	pauses  bool       // in the server's list of those with paused sessions; guarded by it
-	asks    bool       // in the server's list of those that wait for room; guarded by it
+	asks    bool       // in the server's list of drivers that wait for output capacity; guarded by that list's lock
 	paused  []*Session // by Session.Pause
-	wanting []*Session // those with something to be done when there is room (Session.Later), each once
+	wanting []*Session // sessions with work that waits for output capacity (Session.Later), each listed once
 
 	mailItems []mail
 	mailBytes []byte
@@ -95,7 +95,7 @@ func (c *core) begin() {
 	c.serveLater()
 }
 
-// open does what one piece of mail asks for.
+// open handles one mailbox item.
 func (c *core) open(m *mail, frame []byte) {
 	switch m.kind {
 	case mailAnswer, mailNotice:
@@ -147,8 +147,8 @@ func (c *core) Replace() {
 // StoreAgain implements Driver.
 func (c *core) StoreAgain() { c.again = true }
 
-// finish ends a pass: what it has changed is stored, then come the answers and the ends of sessions. It is false when the disk kept it for so long that
-// another goroutine goes on: nothing here is the caller's any more.
+// finish ends a pass: it stores the pass's changes, then writes the answers and ends sessions. It returns false if the disk took so long
+// that another goroutine has taken over the driver; the caller must then not touch the driver.
 func (c *core) finish() bool {
 	for c.again = true; c.again; {
 		if !c.stored() {
@@ -161,7 +161,7 @@ func (c *core) finish() bool {
 	return true
 }
 
-// finishStored is finish for who goes on in the middle of it.
+// finishStored is the part of finish after the store. A goroutine that takes over the driver continues here.
 func (c *core) finishStored() bool {
 	c.again = false
 	c.worker.Flush()
@@ -172,7 +172,7 @@ func (c *core) finishStored() bool {
 	return true
 }
 
-// stored has store called. It is false when Replace came first.
+// stored calls store. It returns false if Replace has handed the driver to another goroutine meanwhile.
 func (c *core) stored() bool {
 	if c.store == nil {
 		return true
@@ -204,7 +204,7 @@ func (c *core) write() {
 		c.spare = dirty
 	}
 	c.pass.flush(c.srv.counters)
-	c.askForRoom()
+	c.requestCapacity()
 }
 
 // end begins the end of s: at once when what is pending cannot be written any more (hard), else when it is written.
@@ -247,10 +247,10 @@ func (c *core) closed(s *Session) {
 	if !s.seen {
 		return
 	}
-	mark := len(s.Out)
+	answerStart := len(s.Out)
 	defer func() {
 		if r := recover(); r != nil {
-			s.Out = s.Out[:min(mark, len(s.Out))]
+			s.Out = s.Out[:min(answerStart, len(s.Out))]
 			s.hard = true
 			c.panicked(s, r)
 		}
@@ -259,7 +259,7 @@ func (c *core) closed(s *Session) {
 	c.worker.Closed(s)
 }
 
-// watch has s looked at often, because it ends within the given time.
+// watch adds s to the sessions that are checked frequently, because s ends within limit.
 func (c *core) watch(s *Session, limit time.Duration) {
 	if s.endAt == 0 {
 		c.late = append(c.late, s)
@@ -275,7 +275,7 @@ func (c *core) halfClosed(s *Session) {
 	s.Touched()
 }
 
-// wrote takes n bytes of Out off, which were written or given to a writer.
+// wrote removes the first n bytes of Out, which were written or given to a writer.
 func (s *Session) wrote(c *core, n int) {
 	s.outAt += n
 	switch {
@@ -318,7 +318,7 @@ func (c *core) account(s *Session) {
 	}
 }
 
-// outLimit is how many bytes may be pending before a session is held.
+// outLimit is how many bytes may be pending before a session is blocked.
 func (c *core) outLimit(s *Session) int {
 	if s.Anonymous() {
 		return min(anonymousOut, c.opts.MaxOut)
@@ -329,16 +329,16 @@ func (c *core) outLimit(s *Session) int {
 	return c.opts.MaxOut
 }
 
-// drained reports whether s is held and the peer has taken enough.
+// drained reports whether s is blocked and the peer has read enough output to unblock it.
 func (c *core) drained(s *Session) bool {
-	return s.held && !s.paused && !s.over && len(s.later) <= maxLater/2 && s.Pending() <= c.outLimit(s)/2
+	return s.blocked && !s.paused && !s.over && len(s.later) <= maxLater/2 && s.Pending() <= c.outLimit(s)/2
 }
 
-// settled decides what is next for s after an attempt to write: whether it ends, and whether it is held.
+// settled decides what is next for s after an attempt to write: whether it ends, and whether it is blocked.
 func (c *core) settled(s *Session) {
 	c.account(s)
 	pending := s.Pending()
-	idle := s.waiting == 0 && pending == 0 && !s.held
+	idle := s.waiting == 0 && pending == 0 && !s.blocked
 	c.want(s)
 	switch {
 	case s.over:
@@ -350,7 +350,7 @@ func (c *core) settled(s *Session) {
 		c.warn(&c.srv.throttles.slow, "closing connection: too many bytes of answers wait for it", s, ErrSlowReader)
 		c.end(s, ErrSlowReader, true)
 	case pending > c.outLimit(s):
-		s.held = true
+		s.blocked = true
 	}
 }
 
@@ -359,10 +359,10 @@ func (c *core) reading(s *Session) bool {
 	if s.over {
 		return s.linger
 	}
-	return !s.held && !s.eof && !s.ended && !c.stop
+	return !s.blocked && !s.eof && !s.ended && !c.stop
 }
 
-// due is when s has to be looked at again, and why it ends then if nothing has happened.
+// due returns the next deadline of s, and the reason for closing s if the deadline passes.
 func (c *core) due(s *Session) (at int64, reason error) {
 	switch {
 	case s.linger:
@@ -371,16 +371,16 @@ func (c *core) due(s *Session) (at int64, reason error) {
 		return s.sentAt + int64(c.opts.MaxOutTime), nil
 	case s.eof:
 		return s.endAt, ErrPeerClosed
-	case s.held && s.Pending() == 0: // it waits for us
+	case s.blocked && s.Pending() == 0: // the session waits for the server
 		return noTime, nil
-	case s.held && c.srv.asking.Load(): // others wait for the memory
+	case s.blocked && c.srv.asking.Load(): // others wait for the memory
 		return s.sentAt + int64(min(c.opts.MaxOutTime, scarceOutTime)), ErrSlowReader
-	case s.held, s.files != nil: // a range keeps a deleted file on the disk
+	case s.blocked, s.files != nil: // a range keeps a deleted file on the disk
 		return s.sentAt + int64(c.opts.MaxOutTime), ErrSlowReader
 	}
 	at, reason = s.activeAt+int64(c.opts.IdleTimeout), ErrIdle
 	if s.in != nil {
-		if stall := s.markAt + int64(c.opts.PartialTime); stall < at {
+		if stall := s.sampledAt + int64(c.opts.PartialTime); stall < at {
 			at, reason = stall, ErrStalled
 		}
 	}

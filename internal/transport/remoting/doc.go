@@ -1,32 +1,30 @@
-// Package remoting carries the classic protocol: frames, sessions, a server and a client. It knows what a command is,
-// not what any command means.
+// Package remoting is the transport of the classic protocol: frames, sessions, a server and a client. It does not interpret commands.
 //
-// A [Server] accepts connections of any number of named listeners, tells their protocols apart by the first bytes, and
-// has the classic ones driven. A driver reads bytes, makes commands of them, gives them to its [Worker], and writes the
-// answers that the worker appends to [Session].Out. There are two kinds:
+// A [Server] accepts connections on any number of named listeners, detects their protocols by the first bytes, and assigns the classic
+// connections to drivers. A driver reads bytes, decodes commands, gives them to its [Worker], and writes the answers that the worker
+// appends to [Session].Out. One such iteration is called a pass. There are two kinds of driver:
 //
-//   - an event loop (Linux): one thread for many connections. A pass reads the ready connections once each into one
-//     buffer and serves the frames in place, calls Worker.Flush once, and then writes once to each connection that has
-//     answers. It ends early when it has answered much; those that are left come before any other. An idle connection
-//     keeps neither stack nor buffer.
-//   - a goroutine for each connection: for other systems, and for Options.NoLoop.
+//   - An event loop (Linux) serves many connections from one thread. A pass reads each ready connection once into a shared buffer, serves
+//     the frames in place, calls Worker.Flush once, and then writes once to each connection that has answers. A pass that has answered much
+//     ends early, and the remaining connections come first in the next pass. An idle connection has neither a stack nor a buffer.
+//   - A goroutine serves one connection, on other systems and with Options.NoLoop.
 //
-// Both call the same code in the same order, and the same tests run over both. A connection goes to a loop as soon as it
-// is accepted, and is recognised there: a silent one costs nothing but a [Session]. HTTP/1 and HTTP/2 leave the
-// loop again as ordinary connections, with what was read of them read once more. TLS leaves it only for the handshake.
+// Both call the same code in the same order, and the same tests run over both. A connection goes to a loop as soon as it is accepted, and
+// its protocol is detected there, so a silent connection costs only a [Session]. HTTP/1 and HTTP/2 connections leave the loop as ordinary
+// connections that replay the bytes already read. A TLS connection leaves the loop only for the handshake.
 //
-// Any goroutine can send to a session ([Session.Post], [Session.Notify], [Session.Request]), run something on its driver
-// ([Session.Run]) or close it. That travels through the driver's mailbox, which wakes the driver once for many pieces.
+// Any goroutine can send to a session ([Session.Post], [Session.Notify], [Session.Request]), run a function on its driver ([Session.Run])
+// or close it. These requests go through the driver's mailbox, which wakes the driver once for many items.
 //
-// Every limit is a field of [Options]: frames, connections, idle time, the speed at which an unfinished frame must grow,
-// bytes buffered for unfinished frames, bytes of answers that a peer does not take. A peer with too many of the latter
-// is not read until it has taken half; then it is closed. Large answers wait until all peers together have taken enough
-// ([Session.Room]), and who brings more than can be stored waits too ([Session.Pause]). Lines in the log that peers can cause are throttled.
+// Every limit is a field of [Options]: frame size, connections, idle time, the minimum rate of an unfinished frame, bytes buffered for
+// unfinished frames, and bytes of unread answers. A peer with too many unread answers is not read until it has read half of them, and is
+// closed if it stalls. Large answers wait until all peers together have read enough ([Session.Room]). A peer that sends faster than the
+// disk can store waits too ([Session.Pause]). Log lines that peers can cause are throttled.
 //
-// An answer on a loop without TLS may leave parts to ranges of files ([Session.PutWithFiles]), which the kernel sends from the page cache.
+// On a loop without TLS, parts of an answer may be ranges of files ([Session.PutWithFiles]), which the kernel sends from the page cache.
 //
-// [Client] is one connection: calls that wait, calls that call back, one-way requests, and the server's own requests.
-// Calls made together leave in one write. A call that finds nobody reading reads its answer itself. It does not reconnect.
+// [Client] is one connection, with blocking calls, calls with a callback, one-way requests, and requests from the server. Concurrent calls
+// share one write. A call that finds no goroutine reading reads its answer itself. A Client does not reconnect.
 //
 // After the handshake, a loop passes the records of a TLS connection through crypto/tls in memory. Encrypted sends therefore share log
 // entries and system calls as plain sends do.
@@ -34,6 +32,7 @@
 // The loops of a cluster's node wait in Go's poller, and so share their threads with the goroutines of replication. The loops of a single
 // server keep a thread each.
 //
-// Goroutines: one for each listener, one for each loop (locked to a thread, unless Options.ShareThreads), one for each connection outside
-// of the loops with one more while something is written or posted. Of a client: one that reads, one more while something is written.
+// A server has one goroutine for each listener, one for each loop (locked to a thread, unless Options.ShareThreads is set), and one for
+// each connection outside the loops, plus one while something is written or posted. A client has one goroutine that reads, plus one while
+// it writes.
 package remoting

@@ -43,7 +43,7 @@ var reasons = [...]struct {
 // otherReason is the label of sessions that the worker closed for a reason of its own.
 const otherReason = "closed-here"
 
-// reasonIndex is the place of err's sentinel in reasons, or len(reasons).
+// reasonIndex returns the index of err's sentinel in reasons, or len(reasons).
 func reasonIndex(err error) int {
 	for i := range reasons {
 		if errors.Is(err, reasons[i].err) {

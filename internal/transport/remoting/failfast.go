@@ -4,8 +4,8 @@ import "context"
 
 type failFast struct{}
 
-// FailFast marks the context of a caller who has something better to do than to wait for a server that is away.
+// FailFast returns a context whose caller prefers an immediate error to waiting for an unreachable server.
 func FailFast(ctx context.Context) context.Context { return context.WithValue(ctx, failFast{}, true) }
 
-// FailsFast tells whether ctx comes from [FailFast].
+// FailsFast reports whether ctx comes from [FailFast].
 func FailsFast(ctx context.Context) bool { return ctx.Value(failFast{}) != nil }

@@ -1,7 +1,7 @@
 package remoting
 
-// diskFiles is how many of the files that a process may open are kept for the disk: segments and the store of the views have to be opened while connections
-// are there. Half of them are enough for it where there are few.
+// diskFiles returns how many of the process's file descriptors are reserved for storage, which has to open segments and views while
+// connections are open. At most half are reserved.
 func diskFiles(files int) int { return min(files/2, max(files/8, 1024)) }
 
 // connLimit is how many connections there may be at a time.
@@ -10,7 +10,8 @@ type connLimit struct {
 	by          string // what max comes from
 }
 
-// SetMaxConns replaces Options.MaxConns; connections that are open stay. It is lowered to what the process can have, and that is said.
+// SetMaxConns replaces Options.MaxConns; open connections stay. A value above what the process's file limit allows is lowered, and that is
+// logged.
 func (srv *Server) SetMaxConns(n int) {
 	if old := srv.limit.Load(); old != nil && old.wanted == n {
 		return

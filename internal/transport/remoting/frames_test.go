@@ -311,7 +311,7 @@ func feedAll(data []byte, cuts *rand.Rand, buf int) (got []string, reason error)
 	s := &Session{core: c, listener: &listener{name: "fuzz"}}
 	for len(data) > 0 && !s.ended && !s.gone {
 		c.begin()
-		b, kept := c.room(s)
+		b, kept := c.readBuffer(s)
 		n := min(len(data), len(b)-kept)
 		if cuts != nil {
 			n = 1 + cuts.IntN(n)

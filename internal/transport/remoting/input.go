@@ -14,24 +14,25 @@ import (
 // as often as it has bytes.
 const ownRead = 8 << 10
 
-// muchUnread is how much of a frame a session may have while others are paused: more is something that would have to wait too.
-const muchUnread = 32 << 10
+// maxInputWhilePaused is how much of an unfinished frame a session may buffer while other sessions are paused. A larger request would have to wait
+// too.
+const maxInputWhilePaused = 32 << 10
 
-// A consumer gets one answer for each queue in a pass, and a producer as many as it has sent. After [Session.Behind], so many passes read so little
-// of each session.
+// A consumer gets one answer for each queue in a pass, and a producer as many as it has sent. So after [Session.Behind], the next
+// shortPasses passes read only shortRead bytes of each session.
 const shortPasses, shortRead = 4, 16 << 10
 
-// Behind says that the peer will ask again at once, and can only catch up in more passes. Only for the worker.
+// Behind tells the driver that the peer is a lagging consumer, which needs more frequent passes to catch up. Only the worker may call it.
 func (s *Session) Behind() { s.core.shortPasses = shortPasses + 1 }
 
-// room returns where the next read of s may put its bytes: b[kept:]. It is in the driver's buffer, or behind a long
-// unfinished frame, whose buffer grows as its bytes arrive and never because of the length that it claims.
-func (c *core) room(s *Session) (b []byte, kept int) {
+// readBuffer returns the buffer for the next read of s, which fills b[kept:]. This is the driver's shared buffer, or the session's own buffer for
+// a long unfinished frame. The latter grows as bytes arrive, never by the length that the frame declares.
+func (c *core) readBuffer(s *Session) (b []byte, kept int) {
 	kept = len(s.in)
 	if kept < min(ownRead, len(c.buf)/2) {
 		n := len(c.buf)
-		if c.srv.pausing.Load() || c.opts.Memory != nil && c.opts.Memory.Scarce() { // who brings much is to be paused before that is in memory
-			n = min(n, 2*muchUnread)
+		if c.srv.pausing.Load() || c.opts.Memory != nil && c.opts.Memory.Scarce() { // a session that sends much must be paused before its data is in memory
+			n = min(n, 2*maxInputWhilePaused)
 		}
 		if c.shortPasses > 0 {
 			n = min(n, shortRead)
@@ -46,7 +47,7 @@ func (c *core) room(s *Session) (b []byte, kept int) {
 	return s.in[:min(cap(s.in), whole)], kept
 }
 
-// grow gives s.in room for at least n bytes.
+// grow gives s.in a capacity of at least n bytes.
 func (c *core) grow(s *Session, n int) {
 	old := s.in
 	s.in = append(c.bufs.get(n), old...)
@@ -71,7 +72,7 @@ func (c *core) feed(s *Session, b []byte) {
 		}
 	}
 	n := 0
-	if !s.held && !s.eof {
+	if !s.blocked && !s.eof {
 		n = c.consume(s, b)
 	}
 	if s.ended || s.closing.Load() {
@@ -88,12 +89,12 @@ func (c *core) keep(s *Session, rest []byte, moved bool) {
 		return
 	}
 	if moved || s.in == nil {
-		s.mark, s.markAt = 0, c.now
+		s.sampledBytes, s.sampledAt = 0, c.now
 		c.releaseFrame(s)
 	}
 	switch {
 	case s.in != nil && &rest[0] == &s.in[:1][0]:
-		s.in = rest // read into place
+		s.in = rest // it was read in place
 	case cap(s.in) < len(rest):
 		old := s.in
 		s.in = append(c.bufs.get(len(rest)), rest...) // rest may be in old
@@ -105,7 +106,7 @@ func (c *core) keep(s *Session, rest []byte, moved bool) {
 	if s.Anonymous() {
 		c.countAnonymousInput(s)
 	}
-	if len(rest) > muchUnread && !s.paused && c.srv.pausing.Load() {
+	if len(rest) > maxInputWhilePaused && !s.paused && c.srv.pausing.Load() {
 		c.pause(s, false)
 	}
 	if len(rest) > ownRead && !s.paused && s.large == nil && c.srv.partial.Load()-c.srv.reserved.Load() > c.opts.MaxPartial {
@@ -132,20 +133,20 @@ func (c *core) release(s *Session) {
 	}
 }
 
-// hold has s neither read nor served until resume.
-func (c *core) hold(s *Session) {
-	s.held = true
+// block stops reading and serving s until resume.
+func (c *core) block(s *Session) {
+	s.blocked = true
 	s.sentAt = c.now
 }
 
-// consume serves the whole frames at the front of b and returns their length. It stops early when the session ends, and
-// holds it when too much output is pending, or when it was given enough for one turn.
+// consume serves the whole frames at the front of b, and returns their length. It stops early when the session ends. It blocks the session
+// when too much output is pending, or when the session has had its share of answers for this pass.
 func (c *core) consume(s *Session, b []byte) (n int) {
-	mark, before := 0, len(s.Out)
+	answerStart, before := 0, len(s.Out)
 	defer func() {
 		c.frame = nil
 		if r := recover(); r != nil {
-			s.Out = s.Out[:min(mark, len(s.Out))] // no half answer
+			s.Out = s.Out[:min(answerStart, len(s.Out))] // no half answer
 			c.panicked(s, r)
 		}
 	}()
@@ -161,7 +162,7 @@ func (c *core) consume(s *Session, b []byte) (n int) {
 			return n
 		}
 		if len(s.Out)-before >= c.opts.PassAnswers || len(s.later) > maxLater {
-			c.hold(s)
+			c.block(s)
 			return n
 		}
 		frame := b[n : n+size : n+size]
@@ -176,7 +177,7 @@ func (c *core) consume(s *Session, b []byte) (n int) {
 			s.answered(frame, cmd)
 			continue
 		}
-		mark = len(s.Out)
+		answerStart = len(s.Out)
 		s.seen, c.frame = true, frame
 		c.worker.Serve(s, cmd)
 		if s.paused { // the request is served again
@@ -186,23 +187,23 @@ func (c *core) consume(s *Session, b []byte) (n int) {
 		if !cmd.IsOneway() {
 			s.waiting++
 		}
-		c.answered += len(s.Out) - mark
+		c.answered += len(s.Out) - answerStart
 		if s.Pending() > limit {
-			c.hold(s)
+			c.block(s)
 			return n
 		}
 	}
 }
 
-// resume serves what was left when s was held. It reports whether s may be read again.
+// resume serves what was left when s was blocked. It reports whether s may be read again.
 func (c *core) resume(s *Session) bool {
-	s.held = false
+	s.blocked = false
 	if s.ended || s.in == nil {
 		return true
 	}
-	s.mark, s.markAt = int32(len(s.in)), c.now // while it was held, nothing could arrive
+	s.sampledBytes, s.sampledAt = int32(len(s.in)), c.now // while it was blocked, nothing could arrive
 	c.feed(s, s.in)
-	return !s.held
+	return !s.blocked
 }
 
 // panicked ends s after a panic in the worker.
@@ -212,7 +213,7 @@ func (c *core) panicked(s *Session, r any) {
 	c.end(s, fmt.Errorf("%w: %v", ErrPanic, r), false)
 }
 
-// malformed ends s after a frame that is none.
+// malformed ends s after a malformed frame.
 func (c *core) malformed(s *Session, err error) {
 	err = fmt.Errorf("%w: %w", ErrMalformed, err)
 	c.warn(&c.srv.throttles.malformed, "closing connection: malformed frame", s, err)
@@ -222,13 +223,13 @@ func (c *core) malformed(s *Session, err error) {
 // stalled reports whether the unfinished frame of s has grown too slowly since it was last looked at, and looks at it
 // anew when that time is over.
 func (c *core) stalled(s *Session) bool {
-	if s.in == nil || s.held || c.now-s.markAt < int64(c.opts.PartialTime) {
+	if s.in == nil || s.blocked || c.now-s.sampledAt < int64(c.opts.PartialTime) {
 		return false
 	}
 	least := int64(c.opts.MinRate) * int64(c.opts.PartialTime/time.Millisecond) / 1000
-	if int64(len(s.in))-int64(s.mark) < max(least, 1) {
+	if int64(len(s.in))-int64(s.sampledBytes) < max(least, 1) {
 		return true
 	}
-	s.mark, s.markAt = int32(len(s.in)), c.now
+	s.sampledBytes, s.sampledAt = int32(len(s.in)), c.now
 	return false
 }

@@ -32,7 +32,7 @@ func (c *core) reserveFrame(s *Session) {
 	f := s.large
 	if f == nil {
 		size := int(binary.BigEndian.Uint32(s.in)) + 4
-		if size <= max(memory.Free, len(s.in)) || s.held || !s.known || s.adopted || s.Anonymous() {
+		if size <= max(memory.Free, len(s.in)) || s.blocked || !s.known || s.adopted || s.Anonymous() {
 			return
 		}
 		f = &largeFrame{session: s, size: size}
@@ -45,7 +45,7 @@ func (c *core) reserveFrame(s *Session) {
 	switch {
 	case !f.granted:
 		s.Hold()
-	case s.held:
+	case s.blocked:
 		f.due = 0
 		f.memory.Transferred()
 	case len(s.in) >= f.due:

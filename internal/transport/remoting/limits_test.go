@@ -420,7 +420,7 @@ func TestHeldFrameIsNotStalled(t *testing.T) {
 	s := &Session{core: c, listener: &listener{}, known: true, activeAt: c.now}
 	frame := request(codeEcho, 1, []byte("late"))
 	c.feed(s, frame[:30])
-	s.held = true
+	s.blocked = true
 	c.now += 10 * int64(c.opts.PartialTime) // its peer takes answers all the while
 	s.activeAt, s.sentAt = c.now, c.now
 	c.check(s)

@@ -25,8 +25,7 @@ type sessionSocket struct {
 // in the shortest of them.
 const sweeps = 8
 
-// stallTime is after how long a pause of the process or of a worker peers get the time to be read before their time
-// limits are looked at again.
+// stallTime is the length of a pause of the process or a worker after which peers are read before their time limits are checked again.
 const stallTime = 2 * time.Second
 
 // maxTick is the longest time between two steps of a sweep.
@@ -36,11 +35,10 @@ const maxTick = 250 * time.Millisecond
 type loop struct {
 	core
 	poll *eventloop.Poll
-	// A round gives each session that is ready one turn, in as many passes as that takes: those with events, and those
-	// that were held.
+	// A round serves each ready session once, in as many passes as that takes: the sessions with events, and those that were blocked.
 	events []eventloop.Event
-	turn   []*Session
-	ready  []*Session // held ones for the next round
+	round  []*Session
+	ready  []*Session // blocked ones for the next round
 
 	slots []slot
 	free  []uint32
@@ -56,7 +54,7 @@ type loop struct {
 	looked   int64 // when the last pass looked at time limits
 }
 
-// slot is a place for a session. Its use is part of the token of the session's events, so that a late event never
+// slot is an entry of the loop's session table. Its reuse count is part of the token of the session's events, so that a late event never
 // reaches a newer session.
 type slot struct {
 	s   *Session
@@ -92,12 +90,12 @@ func (l *loop) run() {
 		defer runtime.UnlockOSThread()
 	}
 	for !l.stop || l.open > 0 {
-		if len(l.events)+len(l.turn) == 0 {
+		if len(l.events)+len(l.round) == 0 {
 			l.wait()
 		}
 		l.begin()
 		l.read()
-		l.look()
+		l.checkTimeouts()
 		if !l.finish() {
 			return
 		}
@@ -105,7 +103,7 @@ func (l *loop) run() {
 	l.close()
 }
 
-// replace has another goroutine go on behind store.
+// replace starts another goroutine that continues the loop after store.
 func (l *loop) replace() {
 	l.srv.wg.Go(func() {
 		if l.finishStored() {
@@ -125,10 +123,10 @@ func (l *loop) close() {
 
 // wait begins a round with what is ready, and waits for something only when there is nothing else to do.
 func (l *loop) wait() {
-	l.turn, l.ready = l.ready, l.turn
+	l.round, l.ready = l.ready, l.round
 	events, err := l.poll.Ready()
-	if err == nil && len(events) == 0 && len(l.turn) == 0 && l.box.sleep() {
-		events, err = l.poll.Wait(l.patience())
+	if err == nil && len(events) == 0 && len(l.round) == 0 && l.box.sleep() {
+		events, err = l.poll.Wait(l.waitLimit())
 		l.box.awake()
 	}
 	if err != nil {
@@ -138,33 +136,33 @@ func (l *loop) wait() {
 	l.events = events
 }
 
-// patience is how long the loop may wait: until the next step of the sweep, or for ever without sessions.
-func (l *loop) patience() time.Duration {
+// waitLimit is how long the loop may wait: until the next step of the sweep, or for ever without sessions.
+func (l *loop) waitLimit() time.Duration {
 	if l.open == 0 {
 		return -1
 	}
 	return max(time.Duration(min(l.nextTick, l.nextLate)-clock()), 0)
 }
 
-// read gives the sessions of the round their turn, until the pass has enough.
+// read serves the sessions of the current round, until the pass is full.
 func (l *loop) read() {
 	l.bytes = 0
 	n := 0
-	for ; n < len(l.turn) && !l.full(); n++ {
-		s := l.turn[n]
+	for ; n < len(l.round) && !l.full(); n++ {
+		s := l.round[n]
 		s.next = false
 		if !s.gone && l.resume(s) {
 			s.Touched() // to be watched again
 		}
 	}
-	l.turn = slices.Delete(l.turn, 0, n)
+	l.round = slices.Delete(l.round, 0, n)
 	for len(l.events) > 0 && !l.full() && l.bytes < l.opts.PassBytes {
 		l.react(&l.events[0])
 		l.events = l.events[1:]
 	}
 }
 
-// full says that this pass has answered enough: who waits for that is to get it before others are served.
+// full reports whether this pass has produced enough answers, which are then written before more sessions are served.
 func (l *loop) full() bool { return l.answered >= l.opts.PassAnswers }
 
 // react does what an event asks for.
@@ -187,7 +185,7 @@ func (l *loop) readOne(s *Session, broken bool) {
 	if !l.reading(s) {
 		switch {
 		case !broken:
-		case s.held && !s.paused && !s.ended && len(s.later) <= maxLater/2: // only its answers hold it up: send drops them
+		case s.blocked && !s.paused && !s.ended && len(s.later) <= maxLater/2: // only its unsent answers block it, and send drops them
 			s.Touched()
 		default:
 			l.end(s, ErrBroken, true)
@@ -198,13 +196,13 @@ func (l *loop) readOne(s *Session, broken bool) {
 		l.readTLS(s)
 		return
 	}
-	b, kept := l.room(s)
+	b, kept := l.readBuffer(s)
 	n, errno := s.sock.Read(b[kept:])
 	switch {
 	case errno == eventloop.Again:
 		return
 	case errno != 0:
-		l.end(s, broke(errno), true)
+		l.end(s, errnoReason(errno), true)
 		return
 	case s.over: // lingering: what comes is dropped
 		if n == 0 {
@@ -222,13 +220,13 @@ func (l *loop) readOne(s *Session, broken bool) {
 	l.feed(s, b[:kept+n])
 }
 
-// broke makes the reason of a connection's end of what the kernel says.
-func broke(errno syscall.Errno) error {
+// errnoReason converts an errno to the reason for ending a session.
+func errnoReason(errno syscall.Errno) error {
 	return fmt.Errorf("%w: %w", ErrBroken, errno)
 }
 
-// look ends the sessions whose time is over.
-func (l *loop) look() {
+// checkTimeouts ends the sessions whose time limit has passed.
+func (l *loop) checkTimeouts() {
 	if l.now >= l.nextLate {
 		l.nextLate = l.checkLate()
 	}
@@ -274,7 +272,7 @@ func (l *loop) send(s *Session) {
 		case errno == eventloop.Again && n+fileBytes == 0:
 		case errno != 0 && errno != eventloop.Again:
 			if s.eof || s.ended || s.files != nil && errno != syscall.EPIPE && errno != syscall.ECONNRESET { // after a file's error, a frame stays unfinished
-				l.end(s, broke(errno), true)
+				l.end(s, errnoReason(errno), true)
 				return
 			}
 			s.files.close() // what the peer sent before it went, such as last commits, is still to be read

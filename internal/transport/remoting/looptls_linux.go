@@ -19,11 +19,11 @@ const encryptStep = 128 << 10
 func (l *loop) readTLS(s *Session) {
 	records := l.buf
 	if l.srv.pausing.Load() {
-		records = records[:min(len(records), 2*muchUnread)]
+		records = records[:min(len(records), 2*maxInputWhilePaused)]
 	}
 	n, errno := s.sock.Read(records)
 	if errno != 0 && errno != eventloop.Again {
-		l.end(s, broke(errno), true)
+		l.end(s, errnoReason(errno), true)
 		return
 	}
 	plain, err := s.tls.decrypt(l.plain[:0], records[:n])
@@ -43,7 +43,7 @@ func (l *loop) readTLS(s *Session) {
 	case err != nil && !errors.Is(err, io.EOF):
 		l.end(s, fmt.Errorf("%w: %w", ErrBroken, err), true)
 	case err == nil && (n > 0 || errno != 0):
-	case s.held: // the end counts after the requests before it, and no event would report it again
+	case s.blocked: // the end counts after the requests before it, and no event would report it again
 		s.sock.CloseRead()
 	default:
 		l.halfClosed(s)
@@ -53,17 +53,17 @@ func (l *loop) readTLS(s *Session) {
 // feedAll serves bytes that are outside the read buffer, and keeps those that cannot be served now.
 func (l *loop) feedAll(s *Session, b []byte) {
 	for len(b) > 0 && !s.gone && !s.ended && !s.closing.Load() {
-		if s.held || !s.known {
+		if s.blocked || !s.known {
 			if size := len(s.in) + len(b); size > cap(s.in) {
 				if s.in == nil {
-					s.mark, s.markAt = 0, l.now
+					s.sampledBytes, s.sampledAt = 0, l.now
 				}
 				l.grow(s, size)
 			}
 			l.feed(s, append(s.in, b...))
 			return
 		}
-		buffer, kept := l.room(s)
+		buffer, kept := l.readBuffer(s)
 		n := copy(buffer[kept:], b)
 		l.feed(s, buffer[:kept+n])
 		b = b[n:]

@@ -17,8 +17,8 @@ const (
 	mailKill                   // end every session now
 )
 
-// mail is something that another goroutine wants of a driver. Its frame, if any, ends at end in the mailbox's bytes and
-// begins where the one before ends.
+// mail is a request from another goroutine to a driver. Its frame, if any, is in the mailbox's bytes, from the end of the previous frame to
+// end.
 type mail struct {
 	kind mailKind
 	end  int
@@ -27,14 +27,14 @@ type mail struct {
 	err  error
 }
 
-// How many bytes of frames a mailbox keeps room for between passes, of an event loop and of a single connection. Of
-// pieces of mail it is a 64th.
+// The buffer capacity in bytes that a mailbox keeps between passes, for an event loop and for a single connection. For items it keeps a
+// 64th of that.
 const (
 	keepLoopMail   = 1 << 20
 	keepSingleMail = 4 << 10
 )
 
-// mailbox takes what other goroutines want of a driver. A driver that waits is woken once, by the first piece of mail.
+// mailbox queues the requests of other goroutines to a driver. A waiting driver is woken once, by the first item.
 type mailbox struct {
 	mu     sync.Mutex
 	items  []mail

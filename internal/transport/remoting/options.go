@@ -37,8 +37,8 @@ type Options struct {
 	HTTP func(net.Conn)
 	// HTTP2, when set, gets connections that begin with the HTTP/2 preface. It owns them, and has a goroutine of its own.
 	HTTP2 func(net.Conn)
-	// Dedicated has, by the name of a listener, who gets those of its connections that are not TLS, HTTP or from another node. Such a
-	// port does not serve the classic protocol. The function owns the connection, and has a goroutine of its own.
+	// Dedicated maps a listener's name to the handler of its connections that are not TLS, HTTP or from another node. Such a port does not
+	// serve the classic protocol. The handler owns the connection, and has a goroutine of its own.
 	Dedicated map[string]func(net.Conn)
 	// Peer, when set, gets connections that begin with PeerPreface. It owns them, and must not block.
 	Peer func(net.Conn)
@@ -63,14 +63,14 @@ type Options struct {
 	MinRate int
 	// Memory, when set, has a connection wait with a large frame until there is memory for all of the frame.
 	Memory *memory.Budget
-	// MaxPartial bounds the bytes of other unfinished frames buffered for all connections together: default 256 MiB. Who has
-	// more than 8 KiB of one when it is exceeded is closed; shorter ones are in nobody's way.
+	// MaxPartial bounds the bytes of other unfinished frames buffered for all connections together: default 256 MiB. While it is exceeded,
+	// a connection with more than 8 KiB of an unfinished frame is closed.
 	MaxPartial int64
 	// MaxOut is how many bytes of answers may wait for a peer before nothing more is read from it: default 4 MiB. At
 	// sixteen times as much, which only answers to earlier requests can reach, the connection is closed.
 	MaxOut int
-	// MaxTotalOut is how many bytes of answers may wait for all peers together: default 512 MiB. While it is exceeded,
-	// 64 KiB take the place of MaxOut, and larger answers wait for room (Session.Room).
+	// MaxTotalOut is how many bytes of answers may wait for all peers together: default 512 MiB. While it is exceeded, MaxOut is lowered to
+	// 64 KiB, and larger answers wait ([Session.Room]).
 	MaxTotalOut int64
 	// MaxOutTime closes a connection that is not read because of MaxOut and takes no byte for so long: default 30 s.
 	MaxOutTime time.Duration
@@ -81,15 +81,15 @@ type Options struct {
 	ReadPerPass int
 	// PassBytes ends the reading of a pass; connections that are still ready come first in the next one. Default 4 MiB.
 	PassBytes int
-	// PassAnswers ends a pass whose answers have so many bytes, and a connection's turn when it was given as many: they
-	// are written, and requests that are still there are served after that. Default 256 KiB.
+	// PassAnswers is the number of bytes of answers that ends a pass, and also the serving of one connection in a pass. The answers are
+	// written, and remaining requests are served afterwards. Default 256 KiB.
 	PassAnswers int
 
 	// Log gets what an operator should know, throttled. Default: nothing is logged.
 	Log *slog.Logger
 }
 
-// What waits for how long when a connection ends in order.
+// Time limits for the orderly close of a connection.
 const (
 	// lingerTime is how long we wait for the peer to close after our last byte. Closing at once could destroy, by a
 	// reset, what the peer has still to take.
@@ -106,10 +106,11 @@ const (
 // largeOut is how much of a buffer has to be taken before what is left gets a smaller one.
 const largeOut = 1 << 20
 
-// scarceOutTime takes the place of MaxOutTime while others wait for room (Session.Room): who takes nothing does not keep them from their answers.
+// scarceOutTime replaces MaxOutTime while other sessions wait for output capacity, so that a peer that reads nothing cannot delay their
+// answers.
 const scarceOutTime = 5 * time.Second
 
-// maxLater is how many requests of a session may wait for room before nothing more is read from it.
+// maxLater is how many requests of a session may wait for output capacity before the session is no longer read.
 const maxLater = 1024
 
 // withDefaults returns o with every zero value replaced.

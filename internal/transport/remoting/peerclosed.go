@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// PeerClosed says whether the peer has closed its side of the connection, even if requests before the end are still unread. It costs a system call.
-// Only for the worker.
+// PeerClosed reports whether the peer has closed its side of the connection, even if requests before the end are still unread. It costs a
+// system call. Only the worker may call it.
 func (s *Session) PeerClosed() bool {
 	if s.HalfClosed() || s.gone {
 		return true

@@ -66,7 +66,7 @@ func (r *routine) run(prefix []byte) {
 	}
 }
 
-// duty is what a goroutine does after the pass that it makes.
+// duty is what a goroutine does after it has completed a pass.
 type duty uint8
 
 const (
@@ -77,7 +77,7 @@ const (
 	closes // the driver
 )
 
-// complete ends a pass. It is false when that took so long that another goroutine goes on with what this one was to do, and has mu.
+// complete ends a pass. It returns false if the pass took so long that another goroutine has taken over the duty, and mu with it.
 func (r *routine) complete(then duty) bool {
 	r.duty = then
 	return r.finish()
@@ -108,7 +108,7 @@ func (r *routine) goOn(then duty) {
 	}
 }
 
-// replace has another goroutine go on behind store. The goroutine that is replaced has mu, and leaves it to the new one.
+// replace starts another goroutine that continues after store. The replaced goroutine has mu, and leaves it to the new one.
 func (r *routine) replace() {
 	then := r.duty
 	next := func() {
@@ -146,7 +146,7 @@ func (r *routine) serve() {
 // read reads once and makes a pass of it. mu is held before and after, not while it waits. It is false when another goroutine goes on.
 func (r *routine) read() bool {
 	s := r.s
-	b, kept := r.room(s)
+	b, kept := r.readBuffer(s)
 	r.setReadDeadline()
 	r.mu.Unlock()
 	n, err := r.conn.Read(b[kept:])
@@ -199,7 +199,7 @@ func (r *routine) received(b []byte, n int) {
 func (r *routine) idle() bool {
 	if !r.drained(r.s) {
 		at, _ := r.due(r.s)
-		if r.s.held && r.s.Pending() > 0 {
+		if r.s.blocked && r.s.Pending() > 0 {
 			at = min(at, clock()+int64(scarceOutTime)) // memory may have become scarce by then
 		}
 		r.mu.Unlock()
@@ -297,7 +297,7 @@ func (r *routine) after(s *Session) {
 			_ = half.CloseWrite()
 		}
 	}
-	if s.held || s.over {
+	if s.blocked || s.over {
 		r.setReadDeadline() // of a read that may be under way
 	}
 	r.changed()
@@ -328,7 +328,7 @@ func (r *routine) write() {
 	if !s.gone {
 		r.account(s)
 	}
-	if s.gone || r.wrErr == nil && !s.held && !s.over && !s.eof && !r.stop && len(s.later) == 0 {
+	if s.gone || r.wrErr == nil && !s.blocked && !s.over && !s.eof && !r.stop && len(s.later) == 0 {
 		r.mu.Unlock()
 		return
 	}

@@ -3,13 +3,13 @@ package remoting
 // FileRange is a part of an answer that the kernel sends from the page cache.
 type FileRange interface {
 	Range() (fd int, offset, size int64)
-	// Resident says whether the range can be sent without the disk. If not, Load is called on a goroutine of its own.
+	// Resident reports whether the range can be sent without the disk. If not, Load is called on a goroutine of its own.
 	Resident() bool
 	Load()
 	Close()
 }
 
-// PlacedRange belongs before the byte of Out with an index.
+// PlacedRange is a file range, with the index in Out before which it is sent.
 type PlacedRange struct {
 	FileRange
 	At int
@@ -30,10 +30,11 @@ type pendingRange struct {
 	loaded bool
 }
 
-// SendsFiles reports whether [Session.PutWithFiles] may be called. Only for the worker.
+// SendsFiles reports whether [Session.PutWithFiles] may be called. Only the worker may call it.
 func (s *Session) SendsFiles() bool { return s.sock.open() && s.tls == nil && !s.over && !s.gone }
 
-// PutWithFiles sets Out to a slice that has one more frame, of which ranges of files are left out. The session closes them. Only for the worker.
+// PutWithFiles sets Out to a slice that has one more frame, of which ranges of files are left out. The session closes them. Only the worker
+// may call it.
 func (s *Session) PutWithFiles(out []byte, files []PlacedRange) {
 	c := s.core
 	c.countAnswers(s) // it could not find the end of this frame

@@ -16,8 +16,7 @@ var (
 	errNoWorker = errors.New("no worker is set")
 )
 
-// Server accepts connections of any number of listeners, tells their protocols apart, and has those of the classic
-// protocol driven.
+// Server accepts connections on any number of listeners, detects their protocols, and assigns those of the classic protocol to drivers.
 type Server struct {
 	opts      Options
 	limit     *atomic.Pointer[connLimit]
@@ -35,11 +34,11 @@ type Server struct {
 	anonymous  *anonymousSessions
 
 	pausing atomic.Bool // there are paused sessions
-	asking  atomic.Bool // drivers wait for room
+	asking  atomic.Bool // drivers wait for output capacity
 	queues  struct {
 		sync.Mutex
 		paused []*core // with paused sessions
-		asking []*core // in the order in which they get room
+		asking []*core // in the order in which they get capacity
 	}
 
 	mu        sync.Mutex
@@ -278,7 +277,7 @@ func (srv *Server) serves(kind protocolKind, secure bool) bool {
 	return false
 }
 
-// serveOther gives conn, of which prefix was read, to whom it concerns.
+// serveOther passes conn, from which prefix was already read, to the handler of its protocol.
 func (srv *Server) serveOther(kind protocolKind, conn net.Conn, prefix []byte, from *Session) {
 	l, secure := from.listener, from.tls
 	c := &replayConn{Conn: conn, prefix: prefix, closed: func() { l.left(srv) }}

@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Session is one classic connection, of which a driver makes commands and into which it writes answers. Out and
-// Attachment belong to the driver's worker, as do the methods that say so; the others are for any goroutine.
+// Session is one connection of the classic protocol. Out and Attachment belong to the driver's worker, as do the methods that say so. Any
+// goroutine may call the other methods.
 type Session struct {
 	// Out is what waits to be written: whole frames, appended by the session's worker and by nobody else. After a pass
 	// it may still begin with bytes that the peer has not taken.
@@ -25,7 +25,7 @@ type Session struct {
 	local     netip.AddrPort
 	tls       *tlsState // nil: plain text
 
-	in     []byte // the beginning of an unfinished frame; while held, frames that are not served yet
+	in     []byte // the beginning of an unfinished frame; while blocked, frames that are not served yet
 	outAt  int    // what of Out is already written
 	walked int    // what of Out is already counted as answers
 	queued int    // bytes of answers that a writing goroutine has (routine), or that are encrypted and not written (loop)
@@ -38,22 +38,22 @@ type Session struct {
 
 	later []func() // what Later was given
 
-	waiting int32 // requests served that want an answer and have none yet
-	mark    int32 // bytes of the unfinished frame at markAt
+	waiting      int32 // requests served that want an answer and have none yet
+	sampledBytes int32 // bytes of the unfinished frame at sampledAt
 
-	activeAt int64 // when something was last read or written; nanoseconds of the driver's clock, as all of these
-	markAt   int64 // when the speed of the unfinished frame was last looked at
-	sentAt   int64 // when pending output last moved
-	endAt    int64 // when the session is over for good: half closed, or lingering
+	activeAt  int64 // when something was last read or written; nanoseconds of the driver's clock, as all of these
+	sampledAt int64 // when the speed of the unfinished frame was last looked at
+	sentAt    int64 // when pending output last moved
+	endAt     int64 // when the session is over for good: half closed, or lingering
 
 	proxied bool // remote is from a header of the PROXY protocol
 	known   bool // the first bytes are those of the classic protocol
 	adopted bool // another server has admitted the client
 	seen    bool // the worker has seen a request
-	held    bool // nothing is read or served: too much output is pending, or others have their turn first
-	paused  bool // held until Driver.Resume
+	blocked bool // nothing is read or served: too much output is pending, or other sessions come first
+	paused  bool // blocked until Driver.Resume
 	wants   bool // in the driver's list of those with something to be done later
-	next    bool // in the loop's list of held sessions that can go on
+	next    bool // in the loop's list of blocked sessions that can go on
 	eof     bool // the peer has closed its side
 	over    bool // the worker has been told that the session is closed
 	linger  bool // everything is written and our side is closed
@@ -80,15 +80,15 @@ func (s *Session) Local() netip.AddrPort { return s.local }
 // Listener is the name that was given to Server.Listen.
 func (s *Session) Listener() string { return s.listener.name }
 
-// HalfClosed says that the peer has closed its side of the connection: answers may reach it for a moment more, or it may
-// be gone. Nothing new should be begun for it. Only for the worker.
+// HalfClosed says that the peer has closed its side of the connection: answers may reach it for a moment more, or it may be gone. Nothing
+// new should be begun for it. Only the worker may call it.
 func (s *Session) HalfClosed() bool { return s.eof || s.ended }
 
-// Pending is the number of bytes that the peer has not taken yet. Only for the worker.
+// Pending is the number of bytes that the peer has not taken yet. Only the worker may call it.
 func (s *Session) Pending() int { return len(s.Out) - s.outAt + s.queued + s.files.pending() }
 
-// Touched says that Out of a session is going to be appended to that was not served in this pass. It costs next to
-// nothing when repeated. Only for the worker, and only from Begin to Flush or in Closed.
+// Touched tells the driver that the worker will append to Out of a session that was not served in this pass. Repeated calls are cheap. Only
+// the worker may call it, and only from Begin to Flush or in Closed.
 func (s *Session) Touched() {
 	if s.touched || s.gone {
 		return

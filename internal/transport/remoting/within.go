@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Within is context.WithTimeout for what is mostly over long before: there is a timer only if somebody waits for Done. release ends that, and is to be
-// called when nobody uses the context any more.
+// Within is context.WithTimeout for work that usually ends long before the deadline: it starts a timer only if Done is called.
+// Call release when the context is no longer used.
 func Within(ctx context.Context, d time.Duration) (limited context.Context, release context.CancelFunc) {
 	at := time.Now().Add(d)
 	if earlier, ok := ctx.Deadline(); ok && earlier.Before(at) {
@@ -19,7 +19,7 @@ func Within(ctx context.Context, d time.Duration) (limited context.Context, rele
 
 // limit is what Within returns: a context with a deadline.
 type limit struct {
-	context.Context // the one around it, which is no limit
+	context.Context // the parent, which is never a limit itself
 	at              time.Time
 
 	mu    sync.Mutex
@@ -38,7 +38,7 @@ func (l *limit) Done() <-chan struct{} {
 	return l.timed.Done()
 }
 
-// inner is the context that knows more.
+// inner returns the context with the timer if there is one, and otherwise the parent.
 func (l *limit) inner() context.Context {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -68,7 +68,7 @@ func (l *limit) release() {
 	}
 }
 
-// untimed is ctx without the limit of Within: what is left ends for other reasons than time.
+// untimed returns ctx without the deadline that Within has added.
 func untimed(ctx context.Context) context.Context {
 	if l, ok := ctx.(*limit); ok {
 		return l.Context

@@ -25,13 +25,13 @@ type Worker interface {
 type Driver interface {
 	// Wake makes a pass (Begin, Flush) soon, even if nothing is read. Any goroutine may call it; many calls may make one pass.
 	Wake()
-	// Store has f called in every pass before Flush. f alone may wait for the disk. It is set before the first pass.
+	// Store registers f to be called in every pass before Flush. Only f may wait for the disk. Call Store before the first pass.
 	Store(f func())
-	// StoreAgain has f and Flush called once more before anything is written. It is for Flush.
+	// StoreAgain makes the driver call the Store function and Flush once more before anything is written. Call it in Flush.
 	StoreAgain()
-	// Replace has another goroutine go on with the pass, and with the driver, if f has not returned: what f does from then on must not touch the
-	// worker. Any goroutine may call it, but only while f waits: a late call would interrupt the next pass.
+	// Replace hands the pass and the driver to another goroutine if the Store function has not returned. From then on, that function must
+	// not touch the worker. Any goroutine may call Replace, but only while the function waits: a late call would interrupt the next pass.
 	Replace()
-	// Resume has all sessions of the server go on that were paused (Session.Pause). Any goroutine may call it.
+	// Resume resumes all sessions of the server that Session.Pause has paused. Any goroutine may call it.
 	Resume()
 }

@@ -15,7 +15,7 @@ const (
 	Recalled    = "Recall"         // a producer has taken a delayed message back
 )
 
-// TraceEvent is one thing that a client tells of a message. What it does not tell is zero.
+// TraceEvent is one event that a client reports about a message. Fields that the client omits are zero.
 // The public type of this name in client/admin has the same fields, and the HTTP API names a schema after it.
 type TraceEvent struct {
 	Kind      string `json:"kind"`

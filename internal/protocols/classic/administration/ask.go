@@ -18,7 +18,7 @@ func runningInfo(ctx context.Context, r *request) *protocol.Command {
 		return r.fail(err)
 	}
 	told, err := r.admin().RunningInfo(ctx, h.ConsumerGroup, h.ClientId, h.JstackEnable)
-	return r.told(told, err)
+	return r.relayAnswer(told, err)
 }
 
 // CONSUME_MESSAGE_DIRECTLY (309): a member of a group consumes a message that is stored here, at once.
@@ -32,11 +32,11 @@ func consumeDirectly(ctx context.Context, r *request) *protocol.Command {
 		return r.fail(err)
 	}
 	told, err := r.admin().ConsumeNow(ctx, h.ConsumerGroup, h.ClientId, h.Topic, h.MsgId, pos)
-	return r.told(told, err)
+	return r.relayAnswer(told, err)
 }
 
-// told passes on what a client has answered.
-func (r *request) told(t clients.Told, err error) *protocol.Command {
+// relayAnswer converts a client's answer to the response for the tool that has asked.
+func (r *request) relayAnswer(t clients.Told, err error) *protocol.Command {
 	if err != nil {
 		return r.fail(err)
 	}

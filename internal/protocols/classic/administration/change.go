@@ -46,7 +46,7 @@ func cleanQueues(_ context.Context, r *request) *protocol.Command {
 // CLEAN_UNUSED_TOPIC (316): a topic's queues go with the topic, so there is nothing left to be cleaned, ever.
 func cleanTopics(_ context.Context, r *request) *protocol.Command { return r.ok() }
 
-// DELETE_EXPIRED_COMMITLOG (329): what retention would give up, it gives up now.
+// DELETE_EXPIRED_COMMITLOG (329): applies retention now.
 func dropExpired(ctx context.Context, r *request) *protocol.Command {
 	if _, err := r.admin().DropExpired(ctx); err != nil {
 		return r.fail(err)
@@ -54,8 +54,8 @@ func dropExpired(ctx context.Context, r *request) *protocol.Command {
 	return r.ok()
 }
 
-// pointless are requests of tools that ask for parts of RocketMQ which have no equal here, and why.
-var pointless = map[int32]string{
+// inapplicable maps the requests for RocketMQ features that have no equivalent in MetaQ to the reason for refusing them.
+var inapplicable = map[int32]string{
 	protocol.ReqUpdateAndCreateStaticTopic:  "static topics are not supported: their queues lie on several brokers, and here a topic's queues move with their shard",
 	protocol.ReqSetCommitlogReadMode:        "the log is not read through a map that could be advised",
 	protocol.ReqSwitchTimerEngine:           "there is one engine for timers, which needs no switch",
@@ -67,9 +67,9 @@ var pointless = map[int32]string{
 	protocol.ReqRemoveBroker:                "this is no container of brokers: stop the server",
 }
 
-// refusePointless answers the requests in pointless.
-func refusePointless(_ context.Context, r *request) *protocol.Command {
-	return r.fail(&refusal.Error{Reason: refusal.Unsupported, Text: r.Name() + " is not supported: " + pointless[r.Code]})
+// refuseInapplicable refuses a request that is listed in inapplicable.
+func refuseInapplicable(_ context.Context, r *request) *protocol.Command {
+	return r.fail(&refusal.Error{Reason: refusal.Unsupported, Text: r.Name() + " is not supported: " + inapplicable[r.Code]})
 }
 
 // RESUME_CHECK_HALF_MESSAGE (323): a message that was given up is a half message again, and its producer is asked

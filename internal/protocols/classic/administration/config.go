@@ -55,7 +55,7 @@ func updateConfig(ctx context.Context, r *request) *protocol.Command {
 		return r.Reply(protocol.RespSystemError, "settings cannot be changed at run time")
 	}
 	if shard := r.namedShard(); shard != "" && r.opts.SetOnShard != nil {
-		return r.noted(r.opts.SetOnShard(ctx, shard, p.Map(), r.caller))
+		return r.replyWithRemark(r.opts.SetOnShard(ctx, shard, p.Map(), r.caller))
 	}
 	if err := r.opts.Set(ctx, p.Map(), r.caller); err != nil {
 		return r.fail(err)

@@ -112,7 +112,7 @@ func allGroups(_ context.Context, r *request) *protocol.Command {
 // forbiddenRead is RocketMQ's bit of what a group may not read.
 const forbiddenRead = 1 << 2
 
-// maxPage is the most that one answer of a paged table holds.
+// maxPage is the maximum number of entries in one answer of a paged table.
 const maxPage = 2000
 
 // page cuts a page out of a table; a table that has changed since the first page begins anew.

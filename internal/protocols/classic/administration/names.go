@@ -12,7 +12,7 @@ import (
 type NameServer interface {
 	// Codes are the requests that it serves.
 	Codes() []int32
-	// Blocks says whether a request may need the disk.
+	// Blocks reports whether a request may need the disk.
 	Blocks(code int32) bool
 	// Serve answers a request; c is valid only meanwhile.
 	Serve(s *remoting.Session, c *protocol.Command) *protocol.Command

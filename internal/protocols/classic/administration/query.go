@@ -7,10 +7,10 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Most messages that a query gives; clients send what they like to have.
+// The maximum number of messages that a query returns, whatever the client asks for.
 const (
-	mostQueried       = 64 // maxMsgsNumBatch
-	mostQueriedUnique = 32 // defaultQueryMaxNum
+	maxQueryResults     = 64 // maxMsgsNumBatch
+	maxUniqueKeyResults = 32 // defaultQueryMaxNum
 )
 
 // QUERY_MESSAGE (12)
@@ -23,7 +23,7 @@ func queryMessage(ctx context.Context, r *request) *protocol.Command {
 	if err := h.Decode(&r.Ext); err != nil {
 		return r.fail(err)
 	}
-	q := search.Query{Topic: h.Topic, Key: h.Key, Begin: h.BeginTimestamp, End: h.EndTimestamp, Max: int(min(h.MaxNum, mostQueried))}
+	q := search.Query{Topic: h.Topic, Key: h.Key, Begin: h.BeginTimestamp, End: h.EndTimestamp, Max: int(min(h.MaxNum, maxQueryResults))}
 	switch h.IndexType {
 	case "K":
 		q.Kind = search.WordOfKeys
@@ -33,10 +33,10 @@ func queryMessage(ctx context.Context, r *request) *protocol.Command {
 		q.Kind = search.Tag
 	}
 	if h.UniqueKeyQuery {
-		q.Kind, q.Max = search.UniqueKey, mostQueriedUnique
+		q.Kind, q.Max = search.UniqueKey, maxUniqueKeyResults
 	}
 	if q.Max <= 0 {
-		q.Max = mostQueried
+		q.Max = maxQueryResults
 	}
 	res, err := r.admin().Query(ctx, &q)
 	if err == nil {

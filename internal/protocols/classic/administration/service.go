@@ -24,8 +24,8 @@ type Options struct {
 	Describe func() []protocol.Setting
 	// Set changes settings by their RocketMQ names, all or none (UPDATE_BROKER_CONFIG).
 	Set func(ctx context.Context, changes map[string]string, by *broker.Caller) error
-	// SetOnShard is Set for a request that names one of several shards. The note says what has changed on the others too.
-	SetOnShard func(ctx context.Context, shard string, changes map[string]string, by *broker.Caller) (note string, err error)
+	// SetOnShard is Set for a request that names one of several shards. The remark says what has also changed on the other shards.
+	SetOnShard func(ctx context.Context, shard string, changes map[string]string, by *broker.Caller) (remark string, err error)
 	// API answers an HTTP request of the API with its response (CALL_API); may be nil.
 	API func(ctx context.Context, by *broker.Caller, request []byte) ([]byte, error)
 	// Control gives a frame to [Service.ServeShared] of the control shard's leader. It is set for the other shards of a cluster.
@@ -92,7 +92,7 @@ type request struct {
 	caller *broker.Caller
 }
 
-// admin is the administration for who asked.
+// admin returns the broker's administrative operations, with the rights of the request's sender.
 func (r *request) admin() *admin.Admin { return r.b.Admin(r.caller) }
 
 // ok is the answer of a request that succeeded.

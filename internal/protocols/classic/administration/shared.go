@@ -22,7 +22,7 @@ func (s *Service) share() {
 				defer s.opts.Settle(ctx)
 				a := serve(ctx, r)
 				if a.Code == protocol.RespSuccess && rule.Resource == admission.Group && r.namedShard() != "" {
-					addNote(a, "the configuration of a group applies to all shards; its offsets belong to each shard")
+					addRemark(a, "the configuration of a group applies to all shards; its offsets belong to each shard")
 				}
 				return a
 			}
@@ -41,21 +41,21 @@ func (r *request) namedShard() string {
 	return r.b.Config().Name
 }
 
-// noted answers a change with its error, or with success and a note if there is one.
-func (r *request) noted(note string, err error) *protocol.Command {
+// replyWithRemark answers a change with its error, or with success and an optional remark.
+func (r *request) replyWithRemark(remark string, err error) *protocol.Command {
 	if err != nil {
 		return r.fail(err)
 	}
 	a := r.ok()
-	if note != "" {
-		addNote(a, note)
+	if remark != "" {
+		addRemark(a, remark)
 	}
 	return a
 }
 
-func addNote(a *protocol.Command, note string) {
-	a.Remark = note
-	a.Ext.Set(protocol.FieldNote, note)
+func addRemark(a *protocol.Command, remark string) {
+	a.Remark = remark
+	a.Ext.Set(protocol.FieldNote, remark)
 }
 
 func askControl(ctx context.Context, r *request) *protocol.Command {
@@ -69,7 +69,8 @@ func askControl(ctx context.Context, r *request) *protocol.Command {
 	return decoded(frame)
 }
 
-// ServeShared answers the frame that Options.Control of another shard's door was given. After [refusal.ErrFollower] the next leader may be asked.
+// ServeShared answers a frame that another shard has forwarded through Options.Control. After [refusal.ErrFollower] the caller may ask the
+// next leader.
 func (s *Service) ServeShared(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
 	c := decoded(frame)
 	if !codes.Has(c.Code, codes.Shared) {

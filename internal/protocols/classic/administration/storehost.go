@@ -6,9 +6,9 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// forTools returns looked-up records with the current leader as their store host, if the caller is Java and the shard is replicated. RocketMQ's
-// tools take a message for consumed only if its store host is the broker's address. The offset ID that they derive holds the same position, and an
-// address that works even when the node that stored the message is gone.
+// forTools returns looked-up records with the current leader as their store host, if the caller is Java and the shard is replicated.
+// RocketMQ's tools consider a message consumed only if its store host is the broker's address. The offset ID that they derive contains the
+// same position, and an address that works even when the node that stored the message is gone.
 func (r *request) forTools(records []byte) []byte {
 	if r.Flag&protocol.FlagLargeProperties == 0 {
 		records = overflow.Strip(records, 0)

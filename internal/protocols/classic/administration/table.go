@@ -88,13 +88,13 @@ var handlers = map[int32]handler{
 	protocol.ReqAuthListAcl:    withAccess(listACLs),
 
 	// Refused with a reason.
-	protocol.ReqUpdateAndCreateStaticTopic:  refusePointless,
-	protocol.ReqSetCommitlogReadMode:        refusePointless,
-	protocol.ReqSwitchTimerEngine:           refusePointless,
-	protocol.ReqCheckRocksdbCqWriteProgress: refusePointless,
-	protocol.ReqExportRocksdbConfigToJson:   refusePointless,
-	protocol.ReqPopRollback:                 refusePointless,
-	protocol.ReqResetMasterFlushOffset:      refusePointless,
-	protocol.ReqAddBroker:                   refusePointless,
-	protocol.ReqRemoveBroker:                refusePointless,
+	protocol.ReqUpdateAndCreateStaticTopic:  refuseInapplicable,
+	protocol.ReqSetCommitlogReadMode:        refuseInapplicable,
+	protocol.ReqSwitchTimerEngine:           refuseInapplicable,
+	protocol.ReqCheckRocksdbCqWriteProgress: refuseInapplicable,
+	protocol.ReqExportRocksdbConfigToJson:   refuseInapplicable,
+	protocol.ReqPopRollback:                 refuseInapplicable,
+	protocol.ReqResetMasterFlushOffset:      refuseInapplicable,
+	protocol.ReqAddBroker:                   refuseInapplicable,
+	protocol.ReqRemoveBroker:                refuseInapplicable,
 }

@@ -21,7 +21,7 @@ func updateTopic(ctx context.Context, r *request) *protocol.Command {
 	if err != nil {
 		return r.fail(err)
 	}
-	return r.noted(r.admin().PutTopicOn(ctx, entry.Topic{
+	return r.replyWithRemark(r.admin().PutTopicOn(ctx, entry.Topic{
 		Name: h.Topic, ReadQueues: h.ReadQueueNums, WriteQueues: h.WriteQueueNums, Perm: h.Perm,
 		MultiTag: h.TopicFilterType == "MULTI_TAG", SysFlag: h.TopicSysFlag, Order: h.Order, Attributes: attributes,
 	}, r.namedShard()))
@@ -155,7 +155,7 @@ func updateTopicList(ctx context.Context, r *request) *protocol.Command {
 			MultiTag: c.TopicFilterType == protocol.MultiTag, SysFlag: c.TopicSysFlag, Order: c.Order, Attributes: c.Attributes,
 		}
 	}
-	return r.noted(r.admin().PutTopicsOn(ctx, topics, r.namedShard()))
+	return r.replyWithRemark(r.admin().PutTopicsOn(ctx, topics, r.namedShard()))
 }
 
 // GET_SYSTEM_TOPIC_LIST_FROM_BROKER (305)

@@ -22,7 +22,7 @@ func IdentityOf(s *remoting.Session) broker.Identity {
 	return admission.ConnectionIdentity(admission.Classic, s.Remote(), s.CertifiedName(), s.CertificateProblem())
 }
 
-// ReadsCredentials reports whether a request can have any that count.
+// ReadsCredentials reports whether the credentials in a request can have any effect.
 func (g *Guard) ReadsCredentials() bool {
 	state := g.loop.Admission()
 	return state.Authenticates() || state.Policy.Secured

@@ -21,7 +21,7 @@ type SignIn struct {
 	changes   int64  // of the records, when the key was last seen to be valid
 	Token     TokenCache
 
-	delayed, released bool // the request at hand
+	delayed, released bool // the current request
 }
 
 // Screen lifts the bounds of an anonymous connection at its first valid credentials, and slows down guessing. It reports whether to serve a request now.
@@ -62,7 +62,7 @@ func (g *Guard) Screens() bool {
 	return g.loop.Admission().Authentication == config.AuthenticationRequired
 }
 
-// proves reports whether the connection has signed with a key of an access key, and that key is still valid.
+// proves reports whether the connection has already signed in with accessKey, and the key that it used is still valid.
 func (in *SignIn) proves(state *admission.State, accessKey []byte) bool {
 	if !bytes.Equal(accessKey, in.accessKey) {
 		return false
@@ -76,7 +76,7 @@ func (in *SignIn) proves(state *admission.State, accessKey []byte) bool {
 	return true
 }
 
-// delay has the request at hand served again after admission.GuessDelay.
+// delay makes the session serve the current request again after admission.GuessDelay.
 func (in *SignIn) delay(s *remoting.Session) {
 	s.Hold()
 	if in.delayed {

@@ -44,7 +44,7 @@ var responseCodes = [...]int32{
 // details are the values of protocol.FieldDetail.
 var details = map[refusal.Detail]string{refusal.NoLeader: protocol.DetailNoLeader, refusal.Stopping: protocol.DetailStopping, refusal.Recalled: protocol.DetailRecalled}
 
-// Outcome is the refusal for an error that a client is about to be told, and that the broker has to count.
+// Outcome converts an error to the refusal that the client gets, and counts the refusal with count.
 func Outcome(count func(error) *refusal.Error, err error) *refusal.Error {
 	if errors.Is(err, protocol.ErrMalformed) { // the code is what RocketMQ's servers answer then
 		return &refusal.Error{Reason: refusal.Internal, Text: count(&refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}).Text}
@@ -69,7 +69,7 @@ func Failure(b *broker.Broker, request *protocol.Command, err error) *protocol.C
 	return Refusal(request, Outcome(b.Refusal, err))
 }
 
-// Bounces says whether an answer is that of a node that does not lead any more, and has changed nothing.
+// Bounces reports whether an answer is a not-leader refusal: the node no longer leads, and has changed nothing.
 func Bounces(a *protocol.Command) bool {
 	return a.Code != protocol.RespSuccess && a.Ext.Text(protocol.FieldDetail) == protocol.DetailNoLeader
 }

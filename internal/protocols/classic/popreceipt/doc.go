@@ -1,6 +1,7 @@
-// Package popreceipt is the text of a receipt (POP_CK, extraInfo), which classic clients make of the answer to a pop:
+// Package popreceipt formats and parses the receipt of a popped message (POP_CK, extraInfo). Classic clients build it from the answer to a
+// pop:
 //
 //	start offset, time of the pop, invisible time, revive queue, kind of topic, broker, queue, offset
 //
-// with single spaces between them. It has all that is needed to find the message wherever the log is.
+// The fields are separated by single spaces. They suffice to find the message on any node that has the log.
 package popreceipt

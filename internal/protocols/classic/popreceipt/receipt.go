@@ -10,10 +10,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ReviveOrder is the revive queue that a pop in order names. Others name 0: there are no such queues.
+// ReviveOrder is the revive queue ID in the receipts of ordered pops. Other receipts have 0; MetaQ has no revive queues.
 const ReviveOrder = 999
 
-// receipt is a parsed one.
+// receipt is a parsed pop receipt.
 type receipt struct {
 	popped, invisible int64 // ms
 	order             bool

@@ -2,12 +2,13 @@ package proxy
 
 import "sync"
 
-// copies is the memory of the requests that a proxy keeps.
+// copies allocates and reuses the memory for the requests that a proxy keeps.
 type copies struct {
-	filling *slab // nil: none has requests and room
+	filling *slab // nil: no slab is partly filled
 }
 
-// slab holds sends of a pipeline side by side. Scattered ones would each wait for the memory, when they are copied and when they are answered.
+// slab stores pipelined sends contiguously. Scattered copies would each cause cache misses, when they are copied and when they are
+// answered.
 type slab struct {
 	made, alive, bytes int
 

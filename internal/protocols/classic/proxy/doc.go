@@ -1,18 +1,18 @@
-// Package proxy brings the classic requests of a cluster's clients to the leader of their shard, also across a change of leader.
+// Package proxy forwards the classic requests of a cluster's clients to the leader of their shard, also across a change of leader.
 //
 // Each client connection has a proxy, which keeps every request until it is answered. If this node leads, the proxy calls the local broker
-// through a [Conn]. Otherwise the proxy copies the frames to the leader over a stream of its own, which the code calls a hop. The leader sees
-// an ordinary session with the client's address, which the code calls a guest. Route requests take the same way, so the name servers of
-// different nodes cannot disagree.
+// through a [Conn]. Otherwise the proxy copies the frames to the leader over its own upstream connection. The leader serves that connection
+// as a forwarded session: an ordinary session with the client's address. Route requests are forwarded too, so the name servers of different
+// nodes cannot disagree.
 //
 // # A change of leader
 //
-// When the leader changes, the proxy first waits for the old leader's answers. A node that no longer leads refuses requests without changing
-// anything; the code calls such a refusal a bounce, and the client does not see it. The proxy then replays the client's last heartbeat to the
-// new leader, and sends again, in their original order, all requests that were refused or that may be repeated.
+// When the leader changes, the proxy first waits for the old leader's answers. A node that no longer leads refuses requests without
+// changing anything, and the client does not see these not-leader refusals. The proxy then replays the client's last heartbeat to the new
+// leader, and sends again, in their original order, all requests that were refused or that may be repeated.
 //
-// A replayed heartbeat carries its age, because a client may have moved to another node since. The leader keeps the client on the connection
-// with the newest heartbeat, and tells the other nodes to stop replaying theirs.
+// A replayed heartbeat carries its age, because a client may have moved to another node since. The leader keeps the client on the
+// connection with the newest heartbeat, and tells the other nodes to stop replaying theirs.
 //
 // Before a proxy forwards an administrative change, it asks the kernel whether the client has closed the connection. A node that was frozen
 // may find old requests in its socket buffers, and these would undo what the client has changed since through another node.
@@ -22,21 +22,21 @@
 // A send that the old leader has not answered is in doubt: it may or may not be stored. The leader of a later term has everything of that
 // send that will ever be committed, so the new leader's log decides:
 //
-//  1. While the log grows, the leader tells each follower its applied position every 100 ms. The code calls that position a mark. The proxy
-//     notes the current mark with each request. The proxy also keeps the positions of answered sends for as long as the record of an
-//     unanswered send could lie before them, so that equal messages are not taken for each other.
-//  2. The proxy gives the mark and those positions to the new leader. Before the leader serves the connection, it reads the log from the mark
-//     to the start of its own term, and collects the records whose born host is that connection. Connections that ask while a search is
-//     running share the next search.
+//  1. While the log grows, the leader tells each follower its applied position, the watermark, every 100 ms. The proxy records the current
+//     watermark with each request. The proxy also keeps the positions of answered sends for as long as the record of an unanswered send
+//     could lie before them, so that equal messages are not mistaken for each other.
+//  2. The proxy gives the watermark and those positions to the new leader. Before the leader serves the connection, it reads the log from
+//     the watermark to the start of its own term, and collects the records whose born host is that connection. Connections that ask while a
+//     search is running share the next search.
 //  3. The proxy repeats the sends in order. Each send takes the oldest unclaimed record with the same topic, body and properties, and is
-//     answered from that record. A send that finds no record is stored. For this comparison, every property that the broker adds to a message
-//     or removes from it must be listed in internal/broker/delivery/sending/earlier.go.
+//     answered from that record. A send that finds no record is stored. For this comparison, every property that the broker adds to a
+//     message or removes from it must be listed in internal/broker/delivery/sending/earlier.go.
 //
-// If no leader settles a send, or if another kind of write stays unanswered, the proxy closes the connection, which every client takes for an
-// unknown outcome. Sending the request again could duplicate it, and a refusal would say that nothing was stored.
+// If no leader settles a send, or if another kind of write stays unanswered, the proxy closes the connection, which every client treats as
+// an unknown outcome. Sending the request again could duplicate it, and a refusal would say that nothing was stored.
 //
 // # Without a leader
 //
 // A request waits for a leader for [Options.Hold], and is then refused. Available topics are the exception: the proxy gives their sends to
-// the node's spool, if no leader can have them, and answers their route requests from the node's own replica.
+// the node's spool, if no leader can have received them, and answers their route requests from the node's own replica.
 package proxy

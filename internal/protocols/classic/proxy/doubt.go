@@ -16,30 +16,31 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A send is in doubt from when a leader is left that has not answered it, until a later one does. That one searches its log before it serves the
-// connection, and stores only what it has not found. No refusal is made up for such a send: it would say that nothing was stored.
+// A send is in doubt from the time the proxy leaves a leader that has not answered the send, until a later leader answers it. The later
+// leader searches its log before it serves the connection, and stores only what it has not found. The proxy never refuses such a send
+// itself, because a refusal would say that nothing was stored.
 
-// doubts is what a proxy keeps for that.
+// doubts is a proxy's state for settling sends in doubt.
 type doubts struct {
-	told  told
-	until uint64 // the last term that may have stored a send in doubt
+	ackedPositions ackedPositions
+	until          uint64 // the last term that may have stored a send in doubt
 
 	// If this node is the later leader:
-	asked   uint64           // the term for which it searches, or has
-	earlier *sending.Earlier // what it has found; nil before
+	asked   uint64           // the term for which the local search runs or has run
+	earlier *sending.Earlier // the result of the search; nil until it is complete
 }
 
-// isSend says whether it is a send whose client waits for the outcome.
+// isSend reports whether the request is a send whose client waits for the outcome.
 func (r *pending) isSend() bool { return codes.Has(r.code, codes.PlainSend) && !r.oneWay }
 
-// bound is that of a request that is passed on now.
-func (p *proxy) bound() bound {
-	return bound{p.to.Term, message.Position(p.w.node.mark.Load()), p.told.newest}
+// bound returns the search bound for a request that is forwarded now.
+func (p *proxy) bound() searchBound {
+	return searchBound{p.to.Term, message.Position(p.w.node.watermark.Load()), p.ackedPositions.newest}
 }
 
-// stored notes the positions in an answer for the client.
+// stored records the log positions that an answer reports to the client.
 func (p *proxy) stored(positions []message.Position) {
-	t := &p.told
+	t := &p.ackedPositions
 	t.add(positions)
 	if len(t.positions) <= t.limit {
 		return
@@ -59,7 +60,7 @@ func (p *proxy) stored(positions []message.Position) {
 	t.forget(oldest, requests)
 }
 
-// appendPositions appends those in the field msgId of a send's answer.
+// appendPositions appends the log positions in the msgId field of a send's answer.
 func appendPositions(dst []message.Position, ids []byte) []message.Position {
 	var at [8]byte
 	for id := range bytes.SplitSeq(ids, []byte{','}) {
@@ -73,23 +74,23 @@ func appendPositions(dst []message.Position, ids []byte) []message.Position {
 	return dst
 }
 
-// takeBack puts a request into the queue again that the leader may have served.
-func (p *proxy) takeBack(r *pending) {
+// requeue requeues a request that the old leader may have served. A send is then in doubt.
+func (p *proxy) requeue(r *pending) {
 	if r.isSend() {
 		r.inDoubt, p.until = true, p.to.Term
 	}
 	p.enqueue(r)
 }
 
-// inquiry is the first sends in a proxy's queue, which are in doubt.
+// inquiry describes the sends in doubt at the front of a proxy's queue, for the new leader to settle.
 type inquiry struct {
 	sends int
 	doubt sending.Doubt
 }
 
-// inquiry is that of the queue; nil if no send is in doubt. It is not ok if no search can settle them.
+// inquiry returns the inquiry for the queue, or nil if no send is in doubt. ok is false if no search can settle the sends.
 func (p *proxy) inquiry() (in *inquiry, ok bool) {
-	all, last := bound{math.MaxUint64, math.MaxInt64, math.MaxInt64}, -1
+	all, last := searchBound{math.MaxUint64, math.MaxInt64, math.MaxInt64}, -1
 	for i, r := range p.queue {
 		if r.inDoubt {
 			all, last = all.with(r.bound), i
@@ -105,13 +106,13 @@ func (p *proxy) inquiry() (in *inquiry, ok bool) {
 			in.sends++
 		}
 	}
-	in.doubt, ok = p.told.doubt(all)
+	in.doubt, ok = p.ackedPositions.doubt(all)
 	return in, ok
 }
 
-// approach attaches the proxy to a leader, unless sends are in doubt that this one cannot settle, or not yet.
+// approach attaches the proxy to a leader, unless there are sends in doubt that the leader cannot settle, or cannot settle yet.
 func (p *proxy) approach(leader broker.Leader) {
-	if leader.Term <= p.until || leader.Here && leader.Term == p.asked && p.earlier == nil { // it may still be storing them, or searches
+	if leader.Term <= p.until || leader.Here && leader.Term == p.asked && p.earlier == nil { // that leader may still be storing the sends, or is searching for them
 		return
 	}
 	switch in, ok := p.inquiry(); {
@@ -119,24 +120,24 @@ func (p *proxy) approach(leader broker.Leader) {
 		p.giveUp(errFateUnknown)
 	case in == nil:
 		if leader.Term != p.to.Term { // the term tells old records from new ones
-			p.told = told{}
+			p.ackedPositions = ackedPositions{}
 		}
 		p.attach(leader, nil)
 	case !leader.Here:
 		if leader.Term != p.to.Term {
-			p.holdAnew()
+			p.restartLeaderWait()
 		}
 		p.attach(leader, in)
 	case p.asked != leader.Term:
-		p.holdAnew()
+		p.restartLeaderWait()
 		p.search(leader.Term, in.doubt)
 	default:
 		p.attach(leader, in)
 	}
 }
 
-// holdAnew gives a leader that has appeared the whole time, which the election has used up in part.
-func (p *proxy) holdAnew() {
+// restartLeaderWait restarts the timeout of all queued requests for a new leader, because the election has used up part of the time.
+func (p *proxy) restartLeaderWait() {
 	now := time.Now()
 	for _, r := range p.queue {
 		r.since = now
@@ -148,7 +149,7 @@ func (p *proxy) search(term uint64, doubt sending.Doubt) {
 	n := p.w.node
 	p.asked, p.earlier = term, nil
 	n.running.Go(func() {
-		ctx, cancel := context.WithTimeout(n.ctx, n.hold)
+		ctx, cancel := context.WithTimeout(n.ctx, n.leaderWait)
 		defer cancel()
 		earlier, err := n.b.Earlier(ctx, term, p.s.Remote(), doubt)
 		if err != nil { // they wait for another leader, or their time

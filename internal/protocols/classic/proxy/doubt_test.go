@@ -10,19 +10,19 @@ import (
 )
 
 func TestToldPositionsAreBounded(t *testing.T) {
-	var told told
-	for at := range message.Position(3 * maxTold) {
-		told.add([]message.Position{at + 1})
-		if len(told.positions) > told.limit {
-			told.forget(0, 1)
+	var ackedPositions ackedPositions
+	for at := range message.Position(3 * maxAcked) {
+		ackedPositions.add([]message.Position{at + 1})
+		if len(ackedPositions.positions) > ackedPositions.limit {
+			ackedPositions.forget(0, 1)
 		}
-		require.LessOrEqual(t, len(told.positions), 2*maxTold)
+		require.LessOrEqual(t, len(ackedPositions.positions), 2*maxAcked)
 	}
-	_, ok := told.doubt(bound{})
+	_, ok := ackedPositions.doubt(searchBound{})
 	require.False(t, ok)
-	d, ok := told.doubt(bound{after: 3*maxTold - 1})
+	d, ok := ackedPositions.doubt(searchBound{after: 3*maxAcked - 1})
 	require.True(t, ok)
-	require.Equal(t, []message.Position{3 * maxTold}, d.Told)
+	require.Equal(t, []message.Position{3 * maxAcked}, d.Told)
 }
 
 func FuzzPositionsOfAnAnswer(f *testing.F) {

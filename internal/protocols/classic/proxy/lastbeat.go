@@ -12,7 +12,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// lastBeat is what a client has said of itself over a connection. A new leader is told at once, and need not wait 30 s for the next heartbeat.
+// lastBeat is the last heartbeat of a client's connection. It is replayed to a new leader, which then need not wait 30 s for the next
+// heartbeat.
 type lastBeat struct {
 	data     *protocol.HeartbeatData // of the last one with subscriptions, without the groups that it has left since
 	language protocol.Language
@@ -24,8 +25,8 @@ type lastBeat struct {
 	replacedAt uint64 // the number of the last request before a connection to another node took over the memberships
 }
 
-// note looks at a request on its way to the leader.
-func (p *proxy) note(code int32, frame []byte) {
+// trackHeartbeat updates the saved heartbeat from a request on its way to the leader.
+func (p *proxy) trackHeartbeat(code int32, frame []byte) {
 	switch l := &p.beat; code {
 	case protocol.ReqHeartBeat:
 		c := decoded(frame)
@@ -65,7 +66,7 @@ func (p *proxy) revoke(clientID, producer, consumer string) {
 	p.beat.unregister(clientID, producer, consumer)
 }
 
-// lostMember says whether a request is a pull from before the connection was replaced, which a new leader would get without a heartbeat.
+// lostMember reports whether a request is a pull from before the connection was replaced, which a new leader would get without a heartbeat.
 func (l *lastBeat) lostMember(r *pending) bool {
 	return l.data == nil && r.number <= l.replacedAt &&
 		(r.code == protocol.ReqPullMessage || r.code == protocol.ReqLitePullMessage || r.code == protocol.ReqPullQueues)
@@ -82,8 +83,8 @@ func (p *proxy) localRelay(l *Link) *clients.Relay {
 	}}
 }
 
-// relay is that of a connection that another node forwards. Unregistrations travel back as one-way requests, which [hop.revoke] takes.
-func (g *guest) relay(s *remoting.Session) *clients.Relay {
+// relay returns the relay of a forwarded session. Unregistrations travel back as one-way requests, which [upstream.revoke] handles.
+func (g *forwardedSession) relay(s *remoting.Session) *clients.Relay {
 	return &clients.Relay{Entry: g.entry, Forwarded: true, Unregister: func(clientID, producer, consumer string) {
 		n := &protocol.Command{Code: protocol.ReqUnregisterClient, Version: protocol.ServerVersion}
 		h := protocol.UnregisterClientRequest{ClientID: clientID, ProducerGroup: producer, ConsumerGroup: consumer}
@@ -93,21 +94,22 @@ func (g *guest) relay(s *remoting.Session) *clients.Relay {
 }
 
 // revoke applies an unregistration from the leader to the heartbeat that the proxy keeps.
-func (h *hop) revoke(c *protocol.Command) {
+func (h *upstream) revoke(c *protocol.Command) {
 	var r protocol.UnregisterClientRequest
 	if r.Decode(&c.Clone().Ext) == nil {
 		h.tell(func() { h.p.revoke(r.ClientID, r.ProducerGroup, r.ConsumerGroup) })
 	}
 }
 
-// counts says whether the client still sends heartbeats over the connection, and has not turned to another node: it has missed at most one.
-func (l *lastBeat) counts(b *broker.Broker) bool {
+// isCurrent reports whether the client still sends heartbeats over the connection, and has not turned to another node: it has missed at most
+// one.
+func (l *lastBeat) isCurrent(b *broker.Broker) bool {
 	return l.data != nil && time.Since(l.at) < b.Config().ClientExpiry/2
 }
 
-// again is the heartbeat as a one-way request; nil if it does not count.
-func (l *lastBeat) again(b *broker.Broker) *protocol.Command {
-	if !l.counts(b) {
+// replayCommand returns the saved heartbeat as a one-way request, or nil if the heartbeat is stale.
+func (l *lastBeat) replayCommand(b *broker.Broker) *protocol.Command {
+	if !l.isCurrent(b) {
 		return nil
 	}
 	c := &protocol.Command{Code: protocol.ReqHeartBeat, Language: l.language, Version: l.version, Flag: l.flag | protocol.FlagOneway, Body: protocol.AppendJSON(nil, l.data)}
@@ -117,7 +119,7 @@ func (l *lastBeat) again(b *broker.Broker) *protocol.Command {
 
 // replay returns the heartbeat for a new leader, or nil, and its user if the credentials of the client's last heartbeat are valid.
 func (p *proxy) replay() (beat *protocol.Command, user *broker.Identity) {
-	if beat = p.beat.again(p.w.node.b); beat != nil && p.beat.signed != nil {
+	if beat = p.beat.replayCommand(p.w.node.b); beat != nil && p.beat.signed != nil {
 		if id, _ := p.w.guard.Authenticate(new(auth.IdentityOf(p.s)), &p.signIn.Token, decoded(p.beat.signed)); id.User != "" {
 			user = &id
 		}

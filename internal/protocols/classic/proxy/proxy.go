@@ -15,67 +15,69 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A proxy gives the requests of one client's connection to whoever leads: to the broker of this node, or over a hop. It keeps each until it is answered.
+// A proxy gives the requests of one client's connection to the leader: to the local broker, or over an upstream connection. It keeps each
+// request until it is answered.
 //
-// When the lead moves, new requests wait until the old leader has answered all that it got. Those that it has refused go to the new one first, so the order
-// is kept. So do the sends that it leaves in doubt. If it does not answer another request that may have changed something, or nobody settles those
-// sends, the connection is closed: every client takes that for an unknown outcome.
+// When the leader changes, new requests wait until the old leader has answered all that it got. Refused requests and sends in doubt go to
+// the new leader first, so the order is kept. If the old leader does not answer another request that may have changed something, or no
+// leader settles the sends, the connection is closed: every client treats that as an unknown outcome.
 //
 // A proxy belongs to the driver of its session.
 type proxy struct {
 	w *Worker
 	s *remoting.Session
 
-	to      broker.Leader // who gets the requests, or did last
-	local   *Link         // it is this node
-	hop     *hop          // it is another one
-	leaving time.Time     // since when it gets no more; zero: it does
-	spent   bool          // it has refused a request, or the hop is broken
-	rest    time.Time     // it is not tried again before
+	to             broker.Leader // the leader that gets the requests, or got them last
+	local          *Link         // set if the leader is this node
+	upstream       *upstream     // set if the leader is another node
+	leaving        time.Time     // when the proxy stopped sending to the leader; zero while it sends
+	leaderUnusable bool          // the leader has refused a request, or the upstream is broken
+	retryAt        time.Time     // the leader is not tried again before this time
 
-	copies copies
-	sent   unanswered
-	queue  []*pending // still to be passed on
-	count  uint64     // requests so far
-	bytes  int        // that it keeps
-	held   bool       // they are too many, and the session is not read
+	copies  copies
+	sent    unanswered
+	queue   []*pending // still to be passed on
+	count   uint64     // requests so far
+	bytes   int        // size of the kept requests
+	blocked bool       // too many bytes are kept, so the session is not read
 
 	spooling int // sends that wait for the node's spool
 
 	doubts
 	beat   lastBeat
 	signIn auth.SignIn
-	timed  bool // advance is to come
+	timed  bool // a timer will call advance
 	closed bool
 }
 
 // pending is a request that is not answered yet.
 type pending struct {
-	frame        []byte
-	code, opaque int32
-	oneWay       bool
-	direct       bool  // it was served as it came, and nobody refers to its frame
-	inDoubt      bool  // it is a send that a leader may have stored
-	needsLeader  bool  // serveAlone has passed over it
-	bound        bound // of its records
-	bounced      int
-	number       uint64
-	since        time.Time // it is in the queue
-	next         *pending  // in a pendingList
-	slab         *slab     // in which it lies; may be nil
+	frame             []byte
+	code, opaque      int32
+	oneWay            bool
+	direct            bool        // it was served as it came, and nobody refers to its frame
+	inDoubt           bool        // it is a send that a leader may have stored
+	needsLeader       bool        // serveAlone has passed over it
+	bound             searchBound // of its records
+	notLeaderRefusals int
+	number            uint64
+	since             time.Time // when it entered the queue
+	next              *pending  // in a pendingList
+	slab              *slab     // in which it lies; may be nil
 }
 
 func (r *pending) size() int { return cap(r.frame) + 128 }
 
 const (
-	// A connection is not read while it has more than maxKept bytes of requests, or minKept when those of the whole node have no room.
+	// A connection is not read while it has more than maxKept bytes of requests, or more than minKept when the node's budget for them is
+	// exhausted.
 	maxKept, minKept = 32 << 20, 64 << 10
 	// pipelineBytes of requests show that a client does not wait for each answer.
 	pipelineBytes = 16 << 10
-	// maxBounces is how often a request is passed on again.
-	maxBounces = 8
-	// lookAgain is the period in which a proxy looks after what waits.
-	lookAgain = 50 * time.Millisecond
+	// maxNotLeaderRetries is how often a request is forwarded again after a not-leader refusal.
+	maxNotLeaderRetries = 8
+	// recheckPeriod is the interval at which a proxy checks its waiting requests.
+	recheckPeriod = 50 * time.Millisecond
 )
 
 var errFateUnknown = fmt.Errorf("%w: the leader was lost before it answered", remoting.ErrClosed)
@@ -95,7 +97,7 @@ func (p *proxy) serve(c *protocol.Command) {
 	w := p.w
 	switch {
 	case p.full():
-		p.held = true
+		p.blocked = true
 		p.s.Hold()
 		return
 	case codes.Has(c.Code, codes.Registers):
@@ -123,12 +125,12 @@ func (p *proxy) serve(c *protocol.Command) {
 		r.bound = p.bound()
 		p.sent.add(r)
 	}
-	p.note(c.Code, p.s.Frame())
+	p.trackHeartbeat(c.Code, p.s.Frame())
 	p.local.conn.Serve(c)
 }
 
-// abandoned says whether a request must be dropped because its client no longer waits for the answer. A node that was frozen finds such requests in
-// its socket buffers; meanwhile the client may have repeated them at another node, and made later changes that they would undo.
+// abandoned reports whether a request must be dropped because its client no longer waits for the answer. A node that was frozen finds such
+// requests in its socket buffers; meanwhile the client may have repeated them at another node, and made later changes that they would undo.
 func abandoned(s *remoting.Session, code int32, oneWay bool) bool {
 	return !oneWay && codes.Has(code, codes.NeedsClient) && s.PeerClosed()
 }
@@ -146,15 +148,15 @@ func (p *proxy) keep(c *protocol.Command, direct bool) *pending {
 	return r
 }
 
-// account counts bytes that are kept, or not any more.
+// account adds to the count of kept bytes; a negative number subtracts.
 func (p *proxy) account(bytes int) {
 	if p.closed {
 		return
 	}
 	p.bytes += bytes
 	p.w.kept += bytes
-	if p.held && !p.full() {
-		p.held = false
+	if p.blocked && !p.full() {
+		p.blocked = false
 		p.s.Release()
 	}
 }
@@ -166,7 +168,7 @@ func (p *proxy) enqueue(r *pending) {
 
 // Verdict is what an answer means to the proxy.
 type Verdict struct {
-	Bounce   bool               // see [codes.Bounces]
+	Bounce   bool               // a not-leader refusal: see [codes.Bounces]
 	stopping bool               // another node has stopped before it knew the outcome
 	Stored   []message.Position // of a send's messages
 }
@@ -176,13 +178,13 @@ func (p *proxy) answered(opaque int32, v Verdict) (final bool) {
 	switch r := p.sent.take(opaque); {
 	case r == nil:
 		return false
-	case v.Bounce && r.bounced < maxBounces:
-		r.bounced++
+	case v.Bounce && r.notLeaderRefusals < maxNotLeaderRetries:
+		r.notLeaderRefusals++
 		p.enqueue(r)
-		p.spend()
+		p.markLeaderUnusable()
 	case v.Bounce && r.inDoubt, v.stopping && r.isSend():
-		p.takeBack(r)
-		p.spend()
+		p.requeue(r)
+		p.markLeaderUnusable()
 	default:
 		final = true
 		if r.isSend() {
@@ -194,36 +196,36 @@ func (p *proxy) answered(opaque int32, v Verdict) (final bool) {
 		}
 	}
 	if p.sent.empty() && !p.leaving.IsZero() {
-		p.soon()
+		p.advanceSoon()
 	}
 	return final
 }
 
-// spend says that the way to the leader is of no more use.
-func (p *proxy) spend() {
-	p.spent = true
+// markLeaderUnusable marks the connection to the current leader as unusable.
+func (p *proxy) markLeaderUnusable() {
+	p.leaderUnusable = true
 	if p.leaving.IsZero() {
 		p.leaving = time.Now()
-		p.soon()
+		p.advanceSoon()
 	}
 }
 
-// soon has advance called in the next pass. Any goroutine may call it.
-func (p *proxy) soon() { p.s.Run(p.advance) }
+// advanceSoon schedules advance for the next pass of the event loop. Any goroutine may call it.
+func (p *proxy) advanceSoon() { p.s.Run(p.advance) }
 
-func (p *proxy) attached() bool { return p.local != nil || p.hop != nil }
+func (p *proxy) attached() bool { return p.local != nil || p.upstream != nil }
 
-// advance does what can be done now. REQUIRES: a pass that has not been submitted.
+// advance follows a change of leader, and forwards or expires queued requests. REQUIRES: a pass that has not been submitted.
 func (p *proxy) advance() {
 	leader := p.w.node.opts.Leader()
 	if leader.Here && leader.Term != p.w.loop.Term() { // it has changed since the pass began
 		leader = broker.Leader{}
-		p.later()
+		p.advanceLater()
 	}
 	same := leader.ID == p.to.ID && leader.Term == p.to.Term
 	switch {
 	case !p.attached():
-	case same && !p.spent:
+	case same && !p.leaderUnusable:
 		p.leaving = time.Time{}
 	default:
 		p.leave(leader)
@@ -232,15 +234,15 @@ func (p *proxy) advance() {
 		return
 	}
 	p.expire()
-	if !p.attached() && !p.closed && leader.ID != 0 && (len(p.queue) > 0 || p.beat.counts(p.w.node.b)) {
-		if same && time.Now().Before(p.rest) {
+	if !p.attached() && !p.closed && leader.ID != 0 && (len(p.queue) > 0 || p.beat.isCurrent(p.w.node.b)) {
+		if same && time.Now().Before(p.retryAt) {
 			p.serveCutOff()
-			p.later()
+			p.advanceLater()
 			return
 		}
 		p.approach(leader)
 	}
-	for len(p.queue) > 0 && p.leaving.IsZero() && (p.local != nil || p.hop != nil && p.hop.open) {
+	for len(p.queue) > 0 && p.leaving.IsZero() && (p.local != nil || p.upstream != nil && p.upstream.open) {
 		p.pass(p.dequeue())
 	}
 	if p.attached() {
@@ -250,7 +252,7 @@ func (p *proxy) advance() {
 		p.serveCutOff()
 	}
 	if len(p.queue) > 0 || !p.leaving.IsZero() {
-		p.later()
+		p.advanceLater()
 	}
 }
 
@@ -260,11 +262,11 @@ func (p *proxy) dequeue() *pending {
 	return r
 }
 
-// later has advance called after a while.
-func (p *proxy) later() {
+// advanceLater schedules advance after a short delay.
+func (p *proxy) advanceLater() {
 	if !p.timed && !p.closed {
 		p.timed = true
-		time.AfterFunc(lookAgain, func() {
+		time.AfterFunc(recheckPeriod, func() {
 			p.s.Run(func() {
 				p.timed = false
 				p.advance()
@@ -278,9 +280,9 @@ func (p *proxy) attach(leader broker.Leader, in *inquiry) {
 	p.to = leader
 	beat, user := p.replay()
 	if !leader.Here {
-		p.hop = p.dial(in, user)
+		p.upstream = p.dial(in, user)
 		if beat != nil {
-			p.hop.send(beat.Append(nil), 0)
+			p.upstream.send(beat.Append(nil), 0)
 		}
 		return
 	}
@@ -303,7 +305,7 @@ func (p *proxy) pass(r *pending) {
 		p.refuse(r, errReplaced)
 		return
 	}
-	p.note(r.code, r.frame)
+	p.trackHeartbeat(r.code, r.frame)
 	free := r.size()
 	if !r.inDoubt {
 		r.bound = p.bound()
@@ -313,8 +315,8 @@ func (p *proxy) pass(r *pending) {
 		free = 0
 	}
 	switch {
-	case p.hop != nil:
-		p.hop.send(r.frame, free)
+	case p.upstream != nil:
+		p.upstream.send(r.frame, free)
 	case r.inDoubt:
 		sendAgain(p.s, p.local.conn, decoded(r.frame), p.earlier)
 	default:
@@ -330,7 +332,7 @@ func decoded(frame []byte) *protocol.Command {
 	return c
 }
 
-// leave parts with the leader as soon as no answer is worth waiting for.
+// leave detaches from the old leader as soon as no answer is worth waiting for.
 func (p *proxy) leave(next broker.Leader) {
 	if p.leaving.IsZero() {
 		p.leaving = time.Now()
@@ -338,13 +340,13 @@ func (p *proxy) leave(next broker.Leader) {
 	unsafe, sending := p.risks()
 	var wait time.Duration
 	switch n := p.w.node; {
-	case p.hop != nil && !p.hop.open:
+	case p.upstream != nil && !p.upstream.open:
 	case sending && n.settles.Load() <= p.to.Term: // nobody else can tell their fate
-		wait, unsafe = n.hold, true
-	case unsafe, p.hop != nil && next.ID == 0 && !p.spent: // it may only have been silent for a moment
-		wait = n.hold
+		wait, unsafe = n.leaderWait, true
+	case unsafe, p.upstream != nil && next.ID == 0 && !p.leaderUnusable: // it may only have been silent for a moment
+		wait = n.leaderWait
 	case !p.sent.empty(): // messages that a pop has taken would be invisible
-		wait = 4 * lookAgain
+		wait = 4 * recheckPeriod
 	}
 	if time.Since(p.leaving) < wait {
 		return
@@ -355,13 +357,13 @@ func (p *proxy) leave(next broker.Leader) {
 		return
 	}
 	for r := range p.sent.all {
-		p.takeBack(r)
+		p.requeue(r)
 	}
 	p.sent = unanswered{}
 	slices.SortFunc(p.queue, func(a, b *pending) int { return cmp.Compare(a.number, b.number) })
 }
 
-// risks says whether the leader has requests that must not be served twice: others than sends, and sends.
+// risks reports whether the leader has unanswered requests that must not be served twice: sending for sends, and unsafe for all others.
 func (p *proxy) risks() (unsafe, sending bool) {
 	for r := range p.sent.all {
 		if r.isSend() {
@@ -377,17 +379,17 @@ func (p *proxy) detach() {
 	if p.local != nil {
 		p.w.left = append(p.w.left, p.local.conn)
 	}
-	if p.hop != nil {
-		p.hop.cancel()
-		p.account(-p.hop.owed)
+	if p.upstream != nil {
+		p.upstream.cancel()
+		p.account(-p.upstream.owed)
 	}
-	p.local, p.hop, p.leaving, p.spent, p.rest = nil, nil, time.Time{}, false, time.Now().Add(lookAgain)
+	p.local, p.upstream, p.leaving, p.leaderUnusable, p.retryAt = nil, nil, time.Time{}, false, time.Now().Add(recheckPeriod)
 }
 
 // expire refuses the requests that have waited for a leader in vain.
 func (p *proxy) expire() {
 	lost := false
-	for len(p.queue) > 0 && time.Since(p.queue[0].since) >= p.w.node.hold {
+	for len(p.queue) > 0 && time.Since(p.queue[0].since) >= p.w.node.leaderWait {
 		if p.queue[0].inDoubt {
 			p.giveUp(errFateUnknown)
 			return
@@ -405,7 +407,7 @@ func (p *proxy) expire() {
 // direct returns a new connection whose answers bypass the proxy.
 func (p *proxy) direct() Conn { return p.w.handler.NewConn(p.s, nil) }
 
-// fail refuses a request that no leader has.
+// fail refuses a request that no leader has received.
 func (p *proxy) fail(c *protocol.Command, why error) {
 	p.direct().Answer(c, codes.Failure(p.w.node.b, c, why))
 }
@@ -428,14 +430,14 @@ func (p *proxy) giveUp(why error) {
 
 // close ends the proxy. What the client sent last, without waiting for an answer, still reaches the leader.
 func (p *proxy) close() {
-	if h := p.hop; h != nil && p.leaving.IsZero() {
+	if h := p.upstream; h != nil && p.leaving.IsZero() {
 		for _, r := range p.queue {
 			if r.oneWay || !codes.Has(r.code, codes.NeedsClient) {
 				h.send(r.frame, 0)
 			}
 		}
 		h.finish()
-		p.hop = nil
+		p.upstream = nil
 	}
 	p.detach()
 	p.account(-p.bytes)

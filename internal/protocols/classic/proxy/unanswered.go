@@ -1,6 +1,7 @@
 package proxy
 
-// unanswered is the requests that a leader has. Most are answered in their order, so only those that are overtaken go into a map.
+// unanswered is the set of requests that the leader has received and not answered. Most are answered in order, so only overtaken ones go
+// into a map.
 type unanswered struct {
 	inOrder   pendingList
 	overtaken map[int32]pendingList // by opaque, which a client may use twice

@@ -12,8 +12,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// Worker has the proxies and guests of one event loop, to whose goroutine it belongs. The Attachment of its sessions is a *proxy for a client, and a
-// *guest for a stream from another node.
+// Worker has the proxies and forwarded sessions of one event loop, and belongs to that loop's goroutine. The Attachment of a session is a
+// *proxy for a client, and a *forwardedSession for a stream from another node.
 type Worker struct {
 	node    *Node
 	loop    *broker.Loop
@@ -29,8 +29,9 @@ func (n *Node) NewWorker(loop *broker.Loop, guard *auth.Guard, handler Handler) 
 	return &Worker{node: n, loop: loop, guard: guard, handler: handler}
 }
 
-// guest is a client whose requests another node passes on. They are served in one term only: none is stored behind one that was refused.
-type guest struct {
+// forwarded session is the leader's state for a client whose requests another node forwards. The requests are served in one term only, so
+// that none is stored after an earlier one was refused.
+type forwardedSession struct {
 	term     uint64
 	conn     Conn
 	identity *broker.Identity // see greeting
@@ -38,11 +39,11 @@ type guest struct {
 
 	entry netip.AddrPort // by which the client has reached the other node
 
-	inDoubt int              // so many of its next sends
-	earlier *sending.Earlier // for them
+	inDoubt int              // how many of its next sends are in doubt
+	earlier *sending.Earlier // the search result for those sends
 }
 
-// attachment returns the guest or the proxy of a session, and makes the proxy at first use.
+// attachment returns the forwarded session or the proxy of a session, and makes the proxy at first use.
 func (w *Worker) attachment(s *remoting.Session) any {
 	if s.Attachment == nil {
 		s.Attachment = w.newProxy(s)
@@ -63,12 +64,12 @@ func (w *Worker) Serve(s *remoting.Session, c *protocol.Command) {
 	switch a := w.attachment(s).(type) {
 	case *proxy:
 		a.serve(c)
-	case *guest:
-		w.serveGuest(a, s, c)
+	case *forwardedSession:
+		w.serveForwarded(a, s, c)
 	}
 }
 
-func (w *Worker) serveGuest(g *guest, s *remoting.Session, c *protocol.Command) {
+func (w *Worker) serveForwarded(g *forwardedSession, s *remoting.Session, c *protocol.Command) {
 	if g.conn == nil {
 		g.conn = w.handler.NewConn(s, nil)
 		caller := g.conn.Caller()
@@ -111,12 +112,12 @@ func (w *Worker) AfterFlush() {
 	}
 }
 
-// Closed ends the proxy or the guest of a session.
+// Closed ends the proxy or the forwarded session of a session.
 func (w *Worker) Closed(s *remoting.Session) {
 	switch a := s.Attachment.(type) {
 	case *proxy:
 		a.close()
-	case *guest:
+	case *forwardedSession:
 		if a.conn != nil {
 			w.left = append(w.left, a.conn)
 		}

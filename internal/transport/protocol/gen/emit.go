@@ -140,8 +140,8 @@ func emitHeader(b *bytes.Buffer, h *header) {
 	fmt.Fprintf(b, "type %s struct {\n", h.name)
 	for _, f := range h.fields {
 		fmt.Fprintf(b, "%s %s", camel(f.wire), kinds[f.kind].goType)
-		if note := f.note(); note != "" {
-			fmt.Fprintf(b, " // %s", note)
+		if remark := f.remark(); remark != "" {
+			fmt.Fprintf(b, " // %s", remark)
 		}
 		b.WriteByte('\n')
 		if f.flag {
@@ -198,7 +198,7 @@ func usersText(users []string) string {
 	return out.String()
 }
 
-func (f field) note() string {
+func (f field) remark() string {
 	var parts []string
 	if f.required {
 		parts = append(parts, "required")

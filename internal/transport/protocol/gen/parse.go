@@ -33,7 +33,7 @@ type header struct {
 	hot              bool // decoding goes on from the header before, as far as both are alike
 }
 
-// A field is one ext field, or with kind "use" a fragment to be put in its place.
+// A field is one ext field. With kind "use", it refers to a fragment whose fields replace it.
 type field struct {
 	wire, kind, doc          string
 	short, also, value       string // value is the default
@@ -187,8 +187,8 @@ func (p *parser) field(words []string, doc string) error {
 	} else if kinds[f.kind].goType == "" {
 		return p.errorf("%s is no type", f.kind)
 	}
-	for _, mark := range words[2:] {
-		name, value, _ := strings.Cut(mark, "=")
+	for _, option := range words[2:] {
+		name, value, _ := strings.Cut(option, "=")
 		switch name {
 		case "required":
 			f.required = true
@@ -203,7 +203,7 @@ func (p *parser) field(words []string, doc string) error {
 		case "default":
 			f.value = value
 		default:
-			return p.errorf("%s is no mark", mark)
+			return p.errorf("%s is no mark", option)
 		}
 	}
 	if f.flag && !kinds[f.kind].number || f.value != "" && !kinds[f.kind].number || f.required && f.kind == "field" {
@@ -213,7 +213,7 @@ func (p *parser) field(words []string, doc string) error {
 	return nil
 }
 
-// resolve puts fragments in their places and finds who uses a header.
+// resolve expands fragments, and finds the codes that use each header.
 func (p *parser) resolve() error {
 	numbers := map[string]string{}
 	for _, fam := range p.families {

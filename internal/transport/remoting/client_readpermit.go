@@ -13,28 +13,29 @@ const (
 	clientRead    = 8 << 10
 	clientReadMax = 512 << 10
 
-	minGiven       = 32 << 10 // of a frame that gets memory of its own
-	readAfterGiven = 1 << 10  // the next frame is probably large too, and what is read of it here has to be copied
+	minOwnBufferFrame = 32 << 10 // the frame size from which a frame gets its own buffer
+	readAfterGiven    = 1 << 10  // the next frame is probably large too, and what is read of it here has to be copied
 )
 
-// lent is how long nobody may read before the client's own goroutine does. A request of the server waits for twice as long at most.
-const lent = 10 * time.Millisecond
+// maxReadGap is how long the read permit may stay free before the client's own goroutine takes it back. A request of the server waits at most
+// twice as long.
+const maxReadGap = 10 * time.Millisecond
 
-// turns tells whose turn it is to read: the client's own goroutine's, or that of a Call which found nobody reading. Such a Call reads its answer
-// itself, and saves two changes of goroutine (and often of processor) on its way. What is not an answer to a Call it leaves to the client's goroutine:
-// callbacks may need locks that its caller holds. mu of the client guards the fields.
-type turns struct {
+// readPermit is the right to read the connection. It belongs to the client's own goroutine, or to a Call that found no goroutine reading. Such a
+// Call reads its answer itself, which saves two goroutine switches. The Call leaves all other frames to the client's goroutine, because
+// callbacks may need locks that its caller holds. Client.mu guards the fields.
+type readPermit struct {
 	own     chan struct{} // the client's goroutine may read
 	taken   bool          // somebody reads, or is about to
 	expects int           // callers of Expect who still wait
 	lends   int           // how often it became free
-	seen    int           // lends, when watch looked last
-	watch   *time.Timer   // looks whether nobody reads for too long
-	watches bool          // that runs
+	seen    int           // the value of lends at the last check
+	watch   *time.Timer   // checks whether the permit has been free for too long
+	watches bool          // the timer is running
 }
 
-// take has the client's own goroutine read, if nobody does.
-func (t *turns) take() {
+// take gives the permit to the client's own goroutine, if it is free.
+func (t *readPermit) take() {
 	if !t.taken {
 		t.taken = true
 		t.own <- struct{}{}
@@ -42,30 +43,30 @@ func (t *turns) take() {
 }
 
 // lend lets the next Call read.
-func (t *turns) lend() {
+func (t *readPermit) lend() {
 	t.taken = false
 	t.lends++
 	if !t.watches {
 		t.watches = true
-		t.watch.Reset(lent)
+		t.watch.Reset(maxReadGap)
 	}
 }
 
-// look takes the turn back when no Call has read since the last look.
-func (t *turns) look() {
+// look takes the permit back if no Call has read since the last check.
+func (t *readPermit) look() {
 	t.watches = false
 	switch {
-	case t.taken: // who reads lends it again, or passes it on
+	case t.taken: // the current reader will free the permit or pass it on
 	case t.lends == t.seen:
 		t.take()
 	default:
 		t.seen = t.lends
 		t.watches = true
-		t.watch.Reset(lent)
+		t.watch.Reset(maxReadGap)
 	}
 }
 
-// incoming is what has been read and is still to be dealt with. It belongs to whoever reads.
+// incoming is the input that has been read but not yet processed. It belongs to the goroutine with the read permit.
 type incoming struct {
 	buf      []byte
 	kept     int
@@ -122,7 +123,7 @@ func (in *incoming) drop(used int) {
 		return
 	case in.shared != nil:
 		buf, in.shared, in.given = in.shared, nil, true
-	case size >= minGiven && size > len(rest):
+	case size >= minOwnBufferFrame && size > len(rest):
 		buf, in.shared = in.allocate(size), buf
 	case len(rest) == len(buf), in.kept == len(buf) && len(buf) < clientReadMax:
 		buf = make([]byte, 2*len(buf))
@@ -137,8 +138,8 @@ func (in *incoming) drop(used int) {
 // readFor reads until ch has a result or ctx is over, if nobody else reads.
 func (c *Client) readFor(ctx context.Context, ch chan callResult) {
 	c.mu.Lock()
-	free := !c.turns.taken
-	c.turns.taken = true
+	free := !c.permit.taken
+	c.permit.taken = true
 	c.mu.Unlock()
 	if !free {
 		return
@@ -155,28 +156,29 @@ func (c *Client) readFor(ctx context.Context, ch chan callResult) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ours && c.idle() {
-		c.turns.lend()
+		c.permit.lend()
 		return
 	}
-	c.turns.own <- struct{}{}
+	c.permit.own <- struct{}{}
 }
 
-// Expect has requests of the server read as soon as they come, until done is called. Otherwise they may wait for twice the time of lent.
+// Expect makes the client read requests of the server as soon as they arrive, until done is called. Otherwise they may wait for twice
+// maxReadGap.
 func (c *Client) Expect() (done func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.turns.expects++
-	c.turns.take()
+	c.permit.expects++
+	c.permit.take()
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.turns.expects--
+		c.permit.expects--
 	}
 }
 
-// idle tells whether nobody waits for something to be read. mu is held.
+// idle reports whether nobody waits for something to be read. mu is held.
 func (c *Client) idle() bool {
-	return c.err == nil && c.in.err == nil && !c.ticked.Load() && c.calls.underWay() == 0 && c.turns.expects == 0
+	return c.err == nil && c.in.err == nil && !c.ticked.Load() && c.calls.underWay() == 0 && c.permit.expects == 0
 }
 
 // takeAnswers gives answers to Calls that wait for them. It is false when something else has come.

@@ -24,7 +24,7 @@ type NameServer interface {
 	Closed(s *remoting.Session)
 }
 
-// Options say what a door serves.
+// Options configure the server of the classic protocol.
 type Options struct {
 	Broker     *broker.Broker
 	NameServer NameServer // may be nil
@@ -40,13 +40,13 @@ type Options struct {
 	Log   *slog.Logger
 }
 
-// Door serves the classic protocol.
+// Door serves the classic protocol on the port of one shard.
 type Door struct {
 	opts     Options
 	b        *broker.Broker
 	table    map[int32]*handler
 	lowCodes [codes.TableSize]*handler // spares sends and pulls the map lookup
-	ctx      context.Context           // ends with the door
+	ctx      context.Context           // ends with the server
 	cancel   context.CancelFunc
 
 	parsers sync.WaitGroup // of large heartbeats
@@ -56,7 +56,7 @@ type Door struct {
 	node  *proxy.Node // nil: the node is alone
 }
 
-// New makes a door.
+// New returns a server for the classic protocol.
 func New(o Options) *Door {
 	o.Failures = cmp.Or(o.Failures, new(admission.Failures))
 	d := &Door{opts: o, b: o.Broker, parsing: make(chan struct{}, 1)}

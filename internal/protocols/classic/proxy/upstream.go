@@ -19,10 +19,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A hop is the stream over which a follower passes the frames of one client's connection to the leader, and back. It begins with a greeting in JSON, which
-// the leader answers with one byte as soon as it serves. If sends are in doubt, a [sending.Doubt] in JSON follows, and another byte once the leader has
-// searched its log.
-type hop struct {
+// An upstream is the connection over which a follower forwards the frames of one client to the leader, and receives the answers. It begins
+// with a greeting in JSON, which the leader answers with one byte as soon as it serves. If sends are in doubt, a [sending.Doubt] in JSON
+// follows, and another byte once the leader has searched its log.
+type upstream struct {
 	p      *proxy
 	cancel context.CancelFunc
 
@@ -43,10 +43,10 @@ type greeting struct {
 	Remote netip.AddrPort `json:"remote"` // the client
 	Local  netip.AddrPort `json:"local"`  // by which it has reached the follower
 
-	InDoubt int  `json:"inDoubt,omitempty"` // so many of the first sends
-	Marks   bool `json:"marks,omitempty"`   // the stream is no hop: see hearMarks
-	Revokes bool `json:"revokes,omitempty"` // always set on a hop: without it, a leader of 52fa6c68 sends no unregistrations
-	Replica bool `json:"replica,omitempty"` // with Marks: the follower's own log tells it when a mark is overdue
+	InDoubt int  `json:"inDoubt,omitempty"` // how many of the first sends are in doubt
+	Marks   bool `json:"marks,omitempty"`   // the stream carries watermarks instead of requests: see receiveWatermarks
+	Revokes bool `json:"revokes,omitempty"` // always set on an upstream: without it, a leader of 52fa6c68 sends no unregistrations
+	Replica bool `json:"replica,omitempty"` // with Marks: the follower's own log tells it when a watermark is overdue
 
 	// Identity is the client's.
 	Identity *broker.Identity `json:"identity,omitempty"`
@@ -61,14 +61,15 @@ const (
 )
 
 const (
-	maxGreeting = 1 << 10
-	maxDoubt    = maxGreeting + 2*(maxTold+message.MaxBatch)*len("9223372036854775807,")
-	hopBuffer   = 16 << 10
+	maxGreeting         = 1 << 10
+	maxDoubt            = maxGreeting + 2*(maxAcked+message.MaxBatch)*len("9223372036854775807,")
+	upstreamBufferBytes = 16 << 10
 )
 
-// Accept serves a stream that Options.Dial of another node has opened, by a server whose workers are the door's. It closes conn in the end.
+// Accept serves a stream that another node has opened with Options.Dial. srv must run the workers of this shard's classic server. Accept
+// closes conn in the end.
 func (n *Node) Accept(conn net.Conn, srv *remoting.Server) {
-	ctx, cancel := context.WithTimeout(n.ctx, n.hold)
+	ctx, cancel := context.WithTimeout(n.ctx, n.leaderWait)
 	defer cancel()
 	keep := context.AfterFunc(ctx, func() { conn.Close() })
 	var g greeting
@@ -77,7 +78,7 @@ func (n *Node) Accept(conn net.Conn, srv *remoting.Server) {
 	}
 	if g.Marks {
 		if _, err := conn.Write([]byte{helloUnderstood}); err == nil && keep() {
-			n.tellMarks(conn, &g, n.b.Shard(), n.b.Leader)
+			n.sendWatermarks(conn, &g, n.b.Shard(), n.b.Leader)
 		}
 		return
 	}
@@ -89,7 +90,7 @@ func (n *Node) Accept(conn net.Conn, srv *remoting.Server) {
 	if _, err := conn.Write([]byte{helloReady}); err != nil || !keep() {
 		return
 	}
-	client := &guest{term: g.Term, identity: g.Identity, beat: g.Beat, entry: g.Local, inDoubt: g.InDoubt, earlier: earlier}
+	client := &forwardedSession{term: g.Term, identity: g.Identity, beat: g.Beat, entry: g.Local, inDoubt: g.InDoubt, earlier: earlier}
 	// The client is told the address by which the follower has reached us, unless both nodes are on one machine.
 	if own, ok := conn.LocalAddr().(*net.TCPAddr); ok && (!own.IP.IsLoopback() || g.Local.Addr().IsLoopback()) {
 		g.Local = netip.AddrPortFrom(own.AddrPort().Addr().Unmap(), own.AddrPort().Port())
@@ -119,11 +120,11 @@ func (n *Node) greet(ctx context.Context, node uint64, g greeting) (net.Conn, er
 		return nil, err
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
-	return conn, say(conn, g)
+	return conn, sendJSON(conn, g)
 }
 
-// say writes JSON, and waits for the byte that answers it.
-func say(conn net.Conn, v any) error {
+// sendJSON writes JSON, and waits for the byte that answers it.
+func sendJSON(conn net.Conn, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return err
@@ -149,36 +150,36 @@ func (n *Node) serves(ctx context.Context, term uint64) bool {
 	}
 }
 
-// dial makes a hop to the leader, which opens in the background. in and beat may be nil.
-func (p *proxy) dial(in *inquiry, beat *broker.Identity) *hop {
+// dial returns an upstream connection to the leader, which opens in the background. in and beat may be nil.
+func (p *proxy) dial(in *inquiry, beat *broker.Identity) *upstream {
 	n, to := p.w.node, p.to
 	ctx, cancel := context.WithCancel(n.ctx)
-	h := &hop{p: p, cancel: cancel, more: make(chan struct{}, 1), finished: make(chan struct{})}
+	h := &upstream{p: p, cancel: cancel, more: make(chan struct{}, 1), finished: make(chan struct{})}
 	n.running.Go(func() {
 		defer cancel()
 		err := h.run(ctx, to, in, beat)
 		n.log.Debug("a client's stream to the leader has ended", "client", p.s.Remote(), "error", err)
 		h.tell(func() {
 			h.open = false
-			p.spend()
+			p.markLeaderUnusable()
 			p.advance()
 		})
 	})
 	return h
 }
 
-// tell calls f on the proxy's driver, if the hop is still the proxy's then.
-func (h *hop) tell(f func()) {
+// tell calls f on the proxy's driver, unless the proxy has replaced this upstream by then.
+func (h *upstream) tell(f func()) {
 	h.p.s.Run(func() {
-		if h.p.hop == h {
+		if h.p.upstream == h {
 			f()
 		}
 	})
 }
 
-func (h *hop) run(ctx context.Context, to broker.Leader, in *inquiry, beat *broker.Identity) error {
+func (h *upstream) run(ctx context.Context, to broker.Leader, in *inquiry, beat *broker.Identity) error {
 	n, s := h.p.w.node, h.p.s
-	slow := time.AfterFunc(n.hold, h.cancel)
+	slow := time.AfterFunc(n.leaderWait, h.cancel)
 	defer slow.Stop()
 	g := greeting{Term: to.Term, Remote: s.Remote(), Local: s.Local(), Revokes: true, Identity: new(auth.IdentityOf(s)), Beat: beat}
 	if in != nil {
@@ -186,7 +187,7 @@ func (h *hop) run(ctx context.Context, to broker.Leader, in *inquiry, beat *brok
 	}
 	conn, err := n.greet(ctx, to.ID, g)
 	if err == nil && in != nil {
-		err = say(conn, in.doubt)
+		err = sendJSON(conn, in.doubt)
 	}
 	if err != nil || !slow.Stop() {
 		return err
@@ -196,11 +197,12 @@ func (h *hop) run(ctx context.Context, to broker.Leader, in *inquiry, beat *brok
 		h.p.advance()
 	})
 	n.running.Go(func() { h.write(ctx, conn) })
-	return h.read(ctx, bufio.NewReaderSize(conn, hopBuffer))
+	return h.read(ctx, bufio.NewReaderSize(conn, upstreamBufferBytes))
 }
 
-// send has a frame written, which must not change any more. After that the proxy keeps so many bytes fewer. With none, any goroutine may call it.
-func (h *hop) send(frame []byte, free int) {
+// send queues a frame for writing; the frame must not change afterwards. Once it is written, free bytes are subtracted from the proxy's
+// memory count. If free is 0, any goroutine may call send.
+func (h *upstream) send(frame []byte, free int) {
 	if free > 0 {
 		h.owed += free
 	}
@@ -213,14 +215,14 @@ func (h *hop) send(frame []byte, free int) {
 	}
 }
 
-// finish ends the hop when the leader has read all that was sent.
-func (h *hop) finish() {
+// finish closes the upstream once the leader has read everything that was sent.
+func (h *upstream) finish() {
 	close(h.finished)
-	time.AfterFunc(h.p.w.node.hold, h.cancel)
+	time.AfterFunc(h.p.w.node.leaderWait, h.cancel)
 }
 
-func (h *hop) write(ctx context.Context, conn net.Conn) {
-	out := bufio.NewWriterSize(conn, hopBuffer)
+func (h *upstream) write(ctx context.Context, conn net.Conn) {
+	out := bufio.NewWriterSize(conn, upstreamBufferBytes)
 	for last := false; !last; {
 		select {
 		case <-h.more:
@@ -234,7 +236,7 @@ func (h *hop) write(ctx context.Context, conn net.Conn) {
 		h.frames, h.free = nil, 0
 		h.mu.Unlock()
 		for _, frame := range frames {
-			_, _ = out.Write(frame) // Flush tells
+			_, _ = out.Write(frame) // Flush reports the error
 		}
 		if out.Flush() != nil { // the reader comes to the end too, behind the last answers
 			return
@@ -251,29 +253,29 @@ func (h *hop) write(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// hopAnswer is an answer of the leader.
-type hopAnswer struct {
+// upstreamAnswer is an answer of the leader.
+type upstreamAnswer struct {
 	frame  []byte
 	opaque int32
 	Verdict
 }
 
-// verdictOf is that of an answer. Its positions are appended to room.
-func verdictOf(a *protocol.Command, room *[]message.Position) Verdict {
+// verdictOf classifies an answer of the leader. The positions of stored messages are appended to buffer.
+func verdictOf(a *protocol.Command, buffer *[]message.Position) Verdict {
 	if a.Code != protocol.RespSuccess {
 		detail := a.Ext.Text(protocol.FieldDetail)
 		return Verdict{Bounce: detail == protocol.DetailNoLeader, stopping: detail == protocol.DetailStopping}
 	}
 	ids, _ := a.Ext.Get("msgId")
-	first := len(*room)
-	*room = appendPositions(*room, ids)
-	return Verdict{Stored: (*room)[first:]}
+	first := len(*buffer)
+	*buffer = appendPositions(*buffer, ids)
+	return Verdict{Stored: (*buffer)[first:]}
 }
 
 // read passes on what the leader sends, as fast as the client takes it.
-func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
+func (h *upstream) read(ctx context.Context, in *bufio.Reader) error {
 	var c protocol.Command
-	var answers []hopAnswer
+	var answers []upstreamAnswer
 	var positions []message.Position
 	for bytes := 0; ; {
 		frame, err := nextFrame(in)
@@ -283,7 +285,7 @@ func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
 		switch {
 		case err != nil:
 		case c.IsResponse():
-			answers, bytes = append(answers, hopAnswer{frame, c.Opaque, verdictOf(&c, &positions)}), bytes+len(frame)
+			answers, bytes = append(answers, upstreamAnswer{frame, c.Opaque, verdictOf(&c, &positions)}), bytes+len(frame)
 		case c.Code == protocol.ReqUnregisterClient:
 			h.revoke(&c)
 		case c.IsOneway():
@@ -291,7 +293,7 @@ func (h *hop) read(ctx context.Context, in *bufio.Reader) error {
 		default:
 			h.p.w.node.running.Go(func() { h.ask(ctx, decoded(frame)) })
 		}
-		if len(answers) > 0 && (err != nil || in.Buffered() == 0 || bytes >= hopBuffer) {
+		if len(answers) > 0 && (err != nil || in.Buffered() == 0 || bytes >= upstreamBufferBytes) {
 			h.deliver(ctx, answers, bytes)
 			answers, positions, bytes = nil, positions[len(positions):], 0
 		}
@@ -315,17 +317,17 @@ func nextFrame(in *bufio.Reader) ([]byte, error) {
 	return frame, err
 }
 
-// deliver returns when the client's session has had room for some answers.
-func (h *hop) deliver(ctx context.Context, answers []hopAnswer, bytes int) {
+// deliver appends answers to the client's session, and waits until the session has capacity for them.
+func (h *upstream) deliver(ctx context.Context, answers []upstreamAnswer, bytes int) {
 	p, done := h.p, make(chan struct{})
 	var give func()
 	give = func() {
-		if p.hop == h && !p.s.Room(bytes) {
+		if p.upstream == h && !p.s.Room(bytes) {
 			p.s.Later(give)
 			return
 		}
 		for _, a := range answers {
-			if p.hop == h && p.answered(a.opaque, a.Verdict) {
+			if p.upstream == h && p.answered(a.opaque, a.Verdict) {
 				p.s.Out = append(p.s.Out, a.frame...)
 			}
 		}
@@ -343,7 +345,7 @@ func (h *hop) deliver(ctx context.Context, answers []hopAnswer, bytes int) {
 const clientTime = 15 * time.Second
 
 // ask passes a request of the leader to the client, and the answer back.
-func (h *hop) ask(ctx context.Context, c *protocol.Command) {
+func (h *upstream) ask(ctx context.Context, c *protocol.Command) {
 	ctx, cancel := context.WithTimeout(ctx, clientTime)
 	defer cancel()
 	if a, err := h.p.s.Request(ctx, c); err == nil {

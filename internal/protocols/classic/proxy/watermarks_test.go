@@ -28,9 +28,9 @@ func (l *growingLog) Applied() message.Position {
 
 func TestAMarkIsOverdueOnlyBehindAGrowingLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, log, overdue := &Node{hold: defaultHold}, &growingLog{moved: make(chan struct{})}, make(chan time.Time, 1)
+		r, log, overdue := &Node{leaderWait: defaultLeaderWait}, &growingLog{moved: make(chan struct{})}, make(chan time.Time, 1)
 		go func() {
-			r.awaitOverdueMark(t.Context(), log)
+			r.awaitOverdueWatermark(t.Context(), log)
 			overdue <- time.Now()
 		}()
 		<-time.After(time.Hour)
@@ -38,34 +38,34 @@ func TestAMarkIsOverdueOnlyBehindAGrowingLog(t *testing.T) {
 
 		log.applied.Store(100)
 		log.moved <- struct{}{}
-		<-time.After(r.hold / 2)
-		r.mark.Store(100)
+		<-time.After(r.leaderWait / 2)
+		r.watermark.Store(100)
 		<-time.After(time.Hour)
 		require.Empty(t, overdue)
 
 		log.applied.Store(200)
 		log.moved <- struct{}{}
 		begun := time.Now()
-		require.Equal(t, r.hold, (<-overdue).Sub(begun))
+		require.Equal(t, r.leaderWait, (<-overdue).Sub(begun))
 	})
 }
 
 // Otherwise the stream of an idle log keeps its node from stopping for up to a minute.
 func TestMarksEndWhenTheLeaderStepsDownInItsTerm(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		changed, told := make(chan struct{}), make(chan []byte)
+		changed, ackedPositions := make(chan struct{}), make(chan []byte)
 		var leader atomic.Pointer[broker.Leader]
 		leader.Store(&broker.Leader{ID: 1, Term: 7, Here: true, Changed: changed})
 		own, other := net.Pipe()
-		n := &Node{hold: defaultHold, ctx: t.Context()}
-		go n.tellMarks(own, &greeting{Term: 7, Replica: true}, new(growingLog), func() broker.Leader { return *leader.Load() })
-		go func() { marks, _ := io.ReadAll(other); told <- marks }()
+		n := &Node{leaderWait: defaultLeaderWait, ctx: t.Context()}
+		go n.sendWatermarks(own, &greeting{Term: 7, Replica: true}, new(growingLog), func() broker.Leader { return *leader.Load() })
+		go func() { marks, _ := io.ReadAll(other); ackedPositions <- marks }()
 		synctest.Wait()
 		leader.Store(&broker.Leader{Term: 7})
 		close(changed)
 		synctest.Wait()
 		select {
-		case marks := <-told:
+		case marks := <-ackedPositions:
 			require.Len(t, marks, 8)
 		default:
 			t.Fatal("the stream goes on")

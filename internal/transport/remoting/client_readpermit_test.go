@@ -14,7 +14,7 @@ func TestClientReadsWhileARequestIsExpected(t *testing.T) {
 		reads := func() bool {
 			c.mu.Lock()
 			defer c.mu.Unlock()
-			return c.turns.taken
+			return c.permit.taken
 		}
 		readsAfterCall := func() bool {
 			_, err := c.Call(t.Context(), &protocol.Command{Code: codeEcho})
