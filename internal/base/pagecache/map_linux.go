@@ -21,8 +21,8 @@ import (
 // later is read by a page fault. If that fails (an I/O error, or a truncated file), guard turns the fault into an error instead of a crash.
 type Map struct {
 	mem []byte
-	// seenResident has a bit for each page that was seen in the page cache after the time since. Many readers read nearby pages, and asking the
-	// kernel costs more than copying.
+	// seenResident has a bit for each page that was seen in the page cache after the time since. Many readers read nearby pages, and asking
+	// the kernel costs more than copying.
 	seenResident []atomic.Uint64
 	since        atomic.Int64 // ns of clock
 	// loading is a bit for each page that a Load is reading. The kernel reports such pages as absent.

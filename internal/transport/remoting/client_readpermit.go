@@ -17,13 +17,13 @@ const (
 	readAfterGiven    = 1 << 10  // the next frame is probably large too, and what is read of it here has to be copied
 )
 
-// maxReadGap is how long the read permit may stay free before the client's own goroutine takes it back. A request of the server waits at most
-// twice as long.
+// maxReadGap is how long the read permit may stay free before the client's own goroutine takes it back. A request of the server waits at
+// most twice as long.
 const maxReadGap = 10 * time.Millisecond
 
-// readPermit is the right to read the connection. It belongs to the client's own goroutine, or to a Call that found no goroutine reading. Such a
-// Call reads its answer itself, which saves two goroutine switches. The Call leaves all other frames to the client's goroutine, because
-// callbacks may need locks that its caller holds. Client.mu guards the fields.
+// readPermit is the right to read the connection. It belongs to the client's own goroutine, or to a Call that found no goroutine reading.
+// Such a Call reads its answer itself, which saves two goroutine switches. The Call leaves all other frames to the client's goroutine,
+// because callbacks may need locks that its caller holds. Client.mu guards the fields.
 type readPermit struct {
 	own     chan struct{} // the client's goroutine may read
 	taken   bool          // somebody reads, or is about to

@@ -14,8 +14,8 @@ import (
 // as often as it has bytes.
 const ownRead = 8 << 10
 
-// maxInputWhilePaused is how much of an unfinished frame a session may buffer while other sessions are paused. A larger request would have to wait
-// too.
+// maxInputWhilePaused is how much of an unfinished frame a session may buffer while other sessions are paused. A larger request would
+// have to wait too.
 const maxInputWhilePaused = 32 << 10
 
 // A consumer gets one answer for each queue in a pass, and a producer as many as it has sent. So after [Session.Behind], the next
@@ -25,8 +25,8 @@ const shortPasses, shortRead = 4, 16 << 10
 // Behind tells the driver that the peer is a lagging consumer, which needs more frequent passes to catch up. Only the worker may call it.
 func (s *Session) Behind() { s.core.shortPasses = shortPasses + 1 }
 
-// readBuffer returns the buffer for the next read of s, which fills b[kept:]. This is the driver's shared buffer, or the session's own buffer for
-// a long unfinished frame. The latter grows as bytes arrive, never by the length that the frame declares.
+// readBuffer returns the buffer for the next read of s, which fills b[kept:]. This is the driver's shared buffer, or the session's own
+// buffer for a long unfinished frame. The latter grows as bytes arrive, never by the length that the frame declares.
 func (c *core) readBuffer(s *Session) (b []byte, kept int) {
 	kept = len(s.in)
 	if kept < min(ownRead, len(c.buf)/2) {

@@ -101,8 +101,8 @@ func (h *upstream) revoke(c *protocol.Command) {
 	}
 }
 
-// isCurrent reports whether the client still sends heartbeats over the connection, and has not turned to another node: it has missed at most
-// one.
+// isCurrent reports whether the client still sends heartbeats over the connection, and has not turned to another node: it has missed at
+// most one.
 func (l *lastBeat) isCurrent(b *broker.Broker) bool {
 	return l.data != nil && time.Since(l.at) < b.Config().ClientExpiry/2
 }

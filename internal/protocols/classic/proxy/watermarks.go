@@ -93,7 +93,8 @@ type progress interface {
 	Applied() message.Position
 }
 
-// awaitOverdueWatermark returns when the watermark has stayed behind the replica's log for leaderWait, or ctx ends. An idle log needs no timer.
+// awaitOverdueWatermark returns when the watermark has stayed behind the replica's log for leaderWait, or ctx ends. An idle log needs no
+// timer.
 func (n *Node) awaitOverdueWatermark(ctx context.Context, log progress) {
 	for {
 		moved := log.Progressed()
@@ -154,8 +155,8 @@ func (b searchBound) with(o searchBound) searchBound {
 	return searchBound{min(b.term, o.term), min(b.from, o.from), min(b.after, o.after)}
 }
 
-// ackedPositions has the log positions that were acknowledged to a connection's sends, for as long as the record of an unanswered send may lie before
-// them.
+// ackedPositions has the log positions that were acknowledged to a connection's sends, for as long as the record of an unanswered send
+// may lie before them.
 type ackedPositions struct {
 	positions []message.Position
 	newest    message.Position
