@@ -1,11 +1,8 @@
-// Package catalog is what the views of configuration have in common: a table of
-// named rows that commands put and delete, which remembers what changed since the
-// last checkpoint and counts its changes.
+// Package catalog is the shared implementation of the configuration views: a table of named rows that commands put and delete. The table
+// counts its changes, and tracks which rows have changed since the last checkpoint.
 //
-// The main type is [Table]. Packages view/topic and view/group say by a [Definition]
-// what a row is, which commands change it, and under which prefix it is kept.
+// The main type is [Table]. A view such as view/topic or view/group supplies a [Definition]: the row type, the commands that change a row,
+// and the key prefix in the store.
 //
-// Read under the shard's state lock (shared), changed under it (exclusive).
-//
-// Files: table.go.
+// Readers hold the shard's state lock shared; folding holds it exclusively.
 package catalog

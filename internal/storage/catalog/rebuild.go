@@ -1,6 +1,6 @@
 package catalog
 
-// Lasting are prefixes of the table's keys in the store, see shard.Restorer.
+// Lasting returns the prefix of the table's keys in the store. It implements shard.Restorer.
 func (t *Table[T, R]) Lasting() []string { return []string{string([]byte{t.def.Prefix})} }
 
 // Reset makes the table empty again, see shard.Restorer.

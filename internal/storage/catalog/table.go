@@ -29,7 +29,7 @@ type Row[T any] interface {
 	ParseFields(b []byte) error
 }
 
-// Definition says what a table holds.
+// Definition describes the rows of a table, their key prefix and the commands that change them.
 type Definition[T any] struct {
 	What        string // of error texts: "topic"
 	Prefix      byte   // of the keys in the store
@@ -37,7 +37,7 @@ type Definition[T any] struct {
 	// ParsePut and ParseDelete read bodies of those commands.
 	ParsePut    func(body []byte) (name string, row *T, err error)
 	ParseDelete func(body []byte) (name string, err error)
-	// Equal says that a put changes nothing.
+	// Equal reports whether two rows are the same, so that a put changes nothing.
 	Equal func(a, b *T) bool
 }
 
@@ -47,7 +47,7 @@ type Version struct {
 	Time    int64 // ms of the last change
 }
 
-// Table holds rows by name. Its rows are immutable: a change makes a new one.
+// Table stores rows by name. Rows are immutable: a change creates a new row.
 type Table[T any, R Row[T]] struct {
 	def     Definition[T]
 	rows    map[string]*T
@@ -56,7 +56,7 @@ type Table[T any, R Row[T]] struct {
 	dirty   map[string]struct{}
 }
 
-// New makes an empty table.
+// New returns an empty table.
 func New[T any, R Row[T]](d Definition[T]) *Table[T, R] {
 	return &Table[T, R]{def: d, rows: map[string]*T{}, dirty: map[string]struct{}{}}
 }
@@ -64,7 +64,7 @@ func New[T any, R Row[T]](d Definition[T]) *Table[T, R] {
 // Get finds a row; nil when there is none. The name may alias anything.
 func (t *Table[T, R]) Get(name []byte) *T { return t.rows[string(name)] }
 
-// Names gives the names of all rows, in no order.
+// Names gives the names of all rows, in no particular order.
 func (t *Table[T, R]) Names() iter.Seq[string] { return maps.Keys(t.rows) }
 
 // Len is the number of rows.
@@ -79,7 +79,7 @@ func (t *Table[T, R]) Changes() int64 { return t.changes.Load() }
 // Commands are the kinds that Fold wants.
 func (t *Table[T, R]) Commands() []entry.Kind { return []entry.Kind{t.def.Put, t.def.Delete} }
 
-// Fold makes the table what a command says, which became true at a time in ms. The error is about a damaged command.
+// Fold applies a put or delete command with its time in ms. It fails only if the command is malformed.
 func (t *Table[T, R]) Fold(time int64, c entry.Raw) error {
 	switch c.Kind {
 	case t.def.Put:
@@ -139,7 +139,7 @@ func (t *Table[T, R]) Load(s *kv.Store) error {
 	return err
 }
 
-// Checkpoint takes down what changed since the last one: see shard.View.
+// Checkpoint captures the changes since the last checkpoint: see shard.View.
 func (t *Table[T, R]) Checkpoint() (write func(*kv.Batch), done func()) {
 	type change struct {
 		name string

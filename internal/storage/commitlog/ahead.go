@@ -24,18 +24,18 @@ const (
 
 var zeros [prewriteStep]byte
 
-// preparer allocates disk space and the next segment before they are needed, and (with Prewrite) fills blocks ahead of the tail with zeros; how far
-// ahead depends on how much is written. One goroutine (run); the tail's holder calls claim, take, pause and resume.
+// preparer allocates disk space and the next segment before they are needed. With Prewrite it also fills the blocks ahead of the tail with
+// zeros; the distance depends on the write rate. It has one goroutine (run); the log writer calls claim, take, pause and resume.
 //
-// Zeros never meet the tail: before each write the tail's holder claims everything up to the write's end and waits for a step of zeros that lies
-// below; a step of zeros is announced (busy) under the same mutex, and begins behind the claim.
+// Zeros never overwrite frames. Before each write, the log writer claims everything up to the write's end, and waits for any write of zeros
+// below that. A write of zeros is announced (busy) under the same mutex, and begins after the claimed range.
 type preparer struct {
 	log     *Log
-	kick    chan struct{} // there may be work; holds one
+	kick    chan struct{} // signals that there may be work; capacity 1
 	stop    chan struct{}
 	running sync.WaitGroup
 
-	mu      sync.Mutex       // guards the following; never held across the disk
+	mu      sync.Mutex       // guards the following; never held during disk I/O
 	changed sync.Cond        // busy or making ended
 	active  *segment         // takes the tail's writes
 	next    *segment         // follows, ready for use; nil when it was not made yet
@@ -71,7 +71,7 @@ func newPreparer(l *Log, active, next *segment, tail message.Position) *preparer
 	return p
 }
 
-// claim says that everything below end is, or is about to be, written by the tail's holder.
+// claim reserves everything below end for the log writer, so that no zeros are written there.
 func (p *preparer) claim(end message.Position) {
 	p.mu.Lock()
 	for p.busy >= 0 && p.busy < end {
@@ -105,7 +105,7 @@ func (p *preparer) distance() message.Position {
 	return min(prewriteAhead, max(leastAhead, p.claimed-p.began))
 }
 
-// wantsNext says whether it is time to make the next segment. REQUIRES: mu held.
+// wantsNext reports whether it is time to make the next segment. REQUIRES: mu held.
 func (p *preparer) wantsNext() bool {
 	if p.next != nil || p.making || p.paused || p.claimed < p.retry {
 		return false
@@ -150,7 +150,7 @@ func (p *preparer) pause() (next *segment) {
 	return next
 }
 
-// resume goes on with another segment that takes the writes.
+// resume goes on with another segment that receives the writes.
 func (p *preparer) resume(active *segment, tail message.Position) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -174,7 +174,7 @@ func (p *preparer) run() {
 	}
 }
 
-// step does one piece of work and says whether there may be more.
+// step does one piece of work and reports whether there may be more.
 func (p *preparer) step() (more bool) {
 	p.mu.Lock()
 	if s, to := p.dueForStep(), p.claimed+p.allocatedAhead(); s != nil {
@@ -331,7 +331,7 @@ func (p *preparer) close() error {
 // makeSegment makes the file of a segment, with its first blocks, its size and its name on the disk.
 func (l *Log) makeSegment(start message.Position) (*segment, error) {
 	s := newSegment(l.opts.FS, l.opts.Dir, start, l.opts.SegmentBytes)
-	if err := l.checkRoom(s.path, min(InitialBytes, s.size)); err != nil {
+	if err := l.checkFreeSpace(s.path, min(InitialBytes, s.size)); err != nil {
 		return nil, err
 	}
 	f, err := s.fs.Create(s.path, vfs.WriteCategoryUnspecified) // fresh: whatever had this name is gone

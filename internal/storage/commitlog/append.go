@@ -8,9 +8,9 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Reserve returns the memory of a whole frame with room for a payload, in the ring, and the position it will have. A frame that does not fit in
-// the rest of the segment goes to the start of the next one. Fill buf[HeaderSize:] and call [Log.Seal]; a frame that is reserved again before that was never
-// there. Errors: [ErrTooLarge], [ErrUnwritten], [ErrFailed]. Tail's holder only.
+// Reserve returns ring memory for a frame with the given payload size, and the frame's future position. A frame that does not fit in the
+// rest of the segment goes to the start of the next one. Fill buf[HeaderSize:] and call [Log.Seal]; another Reserve before that discards
+// the frame. Errors: [ErrTooLarge], [ErrUnwritten], [ErrFailed]. Only the log writer may call it.
 func (l *Log) Reserve(payload int) (buf []byte, pos message.Position, err error) {
 	if err := l.Err(); err != nil {
 		return nil, 0, err
@@ -24,7 +24,7 @@ func (l *Log) Reserve(payload int) (buf []byte, pos message.Position, err error)
 			return nil, 0, err
 		}
 	}
-	pos, pad := l.place(l.Tail(), n)
+	pos, pad := l.nextPosition(l.Tail(), n)
 	return l.reserve(pos, n, pad)
 }
 
@@ -33,9 +33,9 @@ func (l *Log) tooLarge(n int64) error {
 		ErrTooLarge, n, l.limit, l.opts.SegmentBytes, l.opts.RingBytes)
 }
 
-// place is the rule by which a frame of n bytes gets its position: at the tail, or at the start of the next segment when the rest is too small.
-// pad is the size of that rest.
-func (l *Log) place(tail message.Position, n int64) (pos message.Position, pad int64) {
+// nextPosition returns the position for a frame of n bytes: the tail, or the start of the next segment if the rest of this one is too
+// small. pad is the size of that rest.
+func (l *Log) nextPosition(tail message.Position, n int64) (pos message.Position, pad int64) {
 	rest := int64(l.segmentAfter(tail) - tail)
 	if n <= rest || rest == 0 {
 		return tail, 0
@@ -43,9 +43,9 @@ func (l *Log) place(tail message.Position, n int64) (pos message.Position, pad i
 	return tail + message.Position(rest), rest
 }
 
-// reserve makes room in the ring for a pad at the tail and a frame at pos.
+// reserve allocates ring memory for a pad at the tail and a frame at pos.
 func (l *Log) reserve(pos message.Position, n, pad int64) ([]byte, message.Position, error) {
-	t := &l.hold
+	t := &l.writer
 	if waits := int64(pos-l.Written()) + n; waits > l.ring.size/2 {
 		return nil, 0, fmt.Errorf("%w: %d bytes, limit %d", ErrUnwritten, waits, l.ring.size/2)
 	}
@@ -54,8 +54,8 @@ func (l *Log) reserve(pos message.Position, n, pad int64) ([]byte, message.Posit
 	return t.buf, pos, nil
 }
 
-// pad lays the rest of a segment into the ring: a header, if there is room for one, and zeros, as on the disk. What lay there once may be read
-// together with what is around it.
+// pad fills the rest of a segment in the ring as it is on the disk: with a header, if one fits, and zeros. Stale bytes must not remain,
+// because a read may span the pad.
 func (l *Log) pad(size int64) {
 	for done := int64(0); done < size; {
 		n := min(size-done, l.limit)
@@ -71,11 +71,11 @@ func (l *Log) pad(size int64) {
 }
 
 // Seal puts the header in front of a payload and makes the frame the end of the log: readable in the ring, on the disk with the next Write.
-// buf is what Reserve returned, or its beginning, when the payload became shorter. Of h, Size and Position are taken from buf, Group may be moved
-// back (see [Header.Group]). It panics when the caller breaks raft's order or seals what was not reserved: a log with such an entry would be cut there by the next recovery.
-// Tail's holder only.
+// buf is what Reserve returned, or its beginning, when the payload became shorter. Of h, Size and Position are taken from buf, Group may be
+// moved back (see [Header.Group]). It panics when the caller breaks raft's order or seals what was not reserved: a log with such an entry
+// would be cut there by the next recovery. Only the log writer may call it.
 func (l *Log) Seal(buf []byte, h Header) {
-	t := &l.hold
+	t := &l.writer
 	switch {
 	case len(buf) < HeaderSize || len(buf) > len(t.buf) || &buf[0] != &t.buf[0]:
 		panic("commitlog: sealed a frame that was not reserved last")
@@ -91,8 +91,8 @@ func (l *Log) Seal(buf []byte, h Header) {
 	l.seal(&h)
 }
 
-// follows says why an entry may not follow the one before.
-func (m mark) follows(h *Header) string {
+// follows returns the reason why the entry with header h cannot follow entry m, or "" if it can.
+func (m entryID) follows(h *Header) string {
 	switch {
 	case h.Index == 0:
 		return "its index is 0"
@@ -106,7 +106,7 @@ func (m mark) follows(h *Header) string {
 	return ""
 }
 
-// promise is what the frame may say in its field group: no more than what is true at this moment.
+// promise returns the value for the frame's group field, which must not claim more synced bytes than there are now.
 func (l *Log) promise(h *Header) uint32 {
 	if h.Flags&FlagAsync != 0 {
 		if !l.opts.Alone { // other replicas would have to sync in order to keep it
@@ -118,31 +118,32 @@ func (l *Log) promise(h *Header) uint32 {
 	return uint32(min(group, noPromise))
 }
 
-// TakeSyncRequest reports whether a frame with FlagSync was appended since the last call. It is for the tail's holder.
+// TakeSyncRequest reports whether a frame with FlagSync was appended since the last call. It is for the log writer.
 func (l *Log) TakeSyncRequest() bool {
-	requested := l.hold.syncRequested
-	l.hold.syncRequested = false
+	requested := l.writer.syncRequested
+	l.writer.syncRequested = false
 	return requested
 }
 
 // seal moves the tail behind a frame that lies in the ring with its header.
 func (l *Log) seal(h *Header) {
-	t := &l.hold
+	t := &l.writer
 	t.syncRequested = t.syncRequested || h.Flags&FlagSync != 0
 	if int64(h.Position)%l.opts.SegmentBytes == 0 {
 		t.cuts = append(t.cuts, l.Tail()) // the rest of the segment before, if any, is a pad or too small for one
 		t.firsts = append(t.firsts, segmentFirst{pos: h.Position, index: h.Index, time: h.Time, before: t.lastTime})
 	}
 	t.buf = nil
-	t.last = mark{h.Term, h.Index}
+	t.last = entryID{h.Term, h.Index}
 	t.lastTime = h.Time
 	l.ring.publish(h.Position, h.Size)
 	l.tail.Store(int64(h.end()))
 }
 
-// AppendFrame puts a frame of a leader at the tail. Its position must be the tail or, when it begins a segment, the next segment's start. The frame
-// is verified and copied as it is: logs are equal byte for byte on all replicas. What it promises about syncs is made true first, so this may write
-// and sync what was appended before. Errors: [ErrPosition], [ErrTooLarge], [ErrUnwritten], [ErrFull], [ErrFailed]. Tail's holder only.
+// AppendFrame puts a frame of a leader at the tail. Its position must be the tail or, when it begins a segment, the next segment's start.
+// The frame is verified and copied as it is: logs are equal byte for byte on all replicas. What it promises about syncs is made true first,
+// so this may write and sync what was appended before. Errors: [ErrPosition], [ErrTooLarge], [ErrUnwritten], [ErrFull], [ErrFailed]. Only
+// the log writer may call it.
 func (l *Log) AppendFrame(frame []byte) error {
 	if err := l.Err(); err != nil {
 		return err
@@ -164,10 +165,10 @@ func (l *Log) AppendFrame(frame []byte) error {
 	if h.Kind == KindPad {
 		return fmt.Errorf("%w: it is a pad", ErrPosition)
 	}
-	if why := l.hold.last.follows(&h); why != "" {
+	if why := l.writer.last.follows(&h); why != "" {
 		return fmt.Errorf("%w: %s", ErrPosition, why)
 	}
-	pos, pad := l.place(l.Tail(), n)
+	pos, pad := l.nextPosition(l.Tail(), n)
 	if pos < h.Position { // the leader may have left a rest in which this frame would have fit
 		pos = l.segmentAfter(l.Tail())
 		pad = int64(pos - l.Tail())
@@ -190,7 +191,8 @@ func (l *Log) AppendFrame(frame []byte) error {
 	return nil
 }
 
-// keepPromise makes true on this disk what a leader's frame says of syncs (see Header.Group): the bytes are not changed, they are equal on all replicas.
+// keepPromise syncs this disk as far as a leader's frame claims (see Header.Group). The frame cannot be changed instead, because frames are
+// identical on all replicas.
 func (l *Log) keepPromise(h *Header) error {
 	if h.synced() <= l.Synced() {
 		return nil
@@ -201,13 +203,13 @@ func (l *Log) keepPromise(h *Header) error {
 	return l.Sync()
 }
 
-// Write gives everything that was sealed to the operating system, with one pwrite (two at a segment's end). On [ErrFull] nothing was lost: call it
-// again, or drop what waits with [Log.Rollback]. Any other error is final. Tail's holder only.
+// Write gives everything that was sealed to the operating system, with one pwrite (two at a segment's end). On [ErrFull] nothing was lost:
+// call it again, or drop what waits with [Log.Rollback]. Any other error is final. Only the log writer may call it.
 func (l *Log) Write() error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	t := &l.hold
+	t := &l.writer
 	from, tail := l.Written(), l.Tail()
 	if from == tail {
 		return nil
@@ -249,14 +251,14 @@ func (l *Log) writePart(from, to message.Position) error {
 		return err
 	}
 	l.ahead.claim(to)
-	l.hold.dirty = max(l.hold.dirty, to)
+	l.writer.dirty = max(l.writer.dirty, to)
 	a, b := l.ring.parts(from, int64(to-from))
 	for _, part := range [2][]byte{a, b} { // one, but at the seam of a plain ring
 		if len(part) == 0 {
 			continue
 		}
 		if _, err := s.file.Load().WriteAt(part, int64(from-s.start)); err != nil {
-			return l.judge(&FailedError{Path: s.path, Op: "write", Err: err})
+			return l.classifyWriteError(&FailedError{Path: s.path, Op: "write", Err: err})
 		}
 		from += message.Position(len(part))
 	}
@@ -265,7 +267,7 @@ func (l *Log) writePart(from, to message.Position) error {
 
 // segmentFor returns the segment that takes writes at a position, which is in the active segment or begins the next one.
 func (l *Log) segmentFor(pos message.Position) (*segment, error) {
-	t := &l.hold
+	t := &l.writer
 	if pos < t.active.end() {
 		if s, ok := l.find(pos); ok { // after ErrFull, a part that was written may be written again
 			return s, nil
@@ -274,7 +276,7 @@ func (l *Log) segmentFor(pos message.Position) (*segment, error) {
 	}
 	s, err := l.ahead.take(t.active.end())
 	if err != nil {
-		return nil, l.judge(err)
+		return nil, l.classifyWriteError(err)
 	}
 	l.addSegment(s)
 	t.active = s
@@ -282,9 +284,9 @@ func (l *Log) segmentFor(pos message.Position) (*segment, error) {
 	return s, nil
 }
 
-// wrote makes a successful Write known.
+// wrote publishes the new written position after a successful Write.
 func (l *Log) wrote(tail message.Position) {
-	t := &l.hold
+	t := &l.writer
 	for _, f := range t.firsts {
 		if s, ok := l.find(f.pos); ok {
 			s.firstTime.Store(f.time)
@@ -301,8 +303,9 @@ func (l *Log) wrote(tail message.Position) {
 	l.written.Store(int64(tail))
 }
 
-// Sync puts everything that was written on the disk. Any error is final. Any goroutine: it may run beside the tail's holder, and covers what was written
-// when it began. While the disk takes no writes since the log was opened, nothing was written, and [Log.Synced] stays where it is.
+// Sync puts everything that was written on the disk. Any error is final. Any goroutine: it may run beside the log writer, and covers what
+// was written when it began. While the disk takes no writes since the log was opened, nothing was written, and [Log.Synced] stays where it
+// is.
 func (l *Log) Sync() error {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()

@@ -8,14 +8,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ErrDamaged says that bytes are asked for that are not what was written. Reading them again is no use.
+// ErrDamaged means that the requested bytes differ from what was written. A retry does not help.
 var ErrDamaged = errors.New("the disk has damaged what was written")
 
 // Span is the part [From, To) of the log.
 type Span struct{ From, To message.Position }
 
-// MarkDamaged has every read fail with [ErrDamaged] that touches a part of the log, until [Log.Check] finds it whole again. Any
-// goroutine.
+// MarkDamaged has every read fail with [ErrDamaged] that touches a part of the log, until [Log.Check] finds it whole again. Any goroutine
+// may call it.
 func (l *Log) MarkDamaged(s Span) {
 	for {
 		old := l.damaged.Load()
@@ -30,7 +30,7 @@ func (l *Log) MarkDamaged(s Span) {
 	}
 }
 
-// join adds a part to others, which are in order and apart, and stay so.
+// join adds s to a sorted list of disjoint spans, and keeps the list sorted and disjoint.
 func join(spans []Span, s Span) []Span {
 	i, _ := slices.BinarySearchFunc(spans, s.From, func(one Span, from message.Position) int { return int(one.To - from) })
 	k := i
@@ -40,7 +40,7 @@ func join(spans []Span, s Span) []Span {
 	return slices.Replace(spans, i, k, s)
 }
 
-// replaceDamaged forgets all marks but those of some parts.
+// replaceDamaged replaces the list of damaged spans with parts.
 func (l *Log) replaceDamaged(parts []Span) {
 	if len(parts) == 0 {
 		l.damaged.Store(nil)
@@ -53,7 +53,8 @@ func (l *Log) replaceDamaged(parts []Span) {
 	l.damaged.Store(&spans)
 }
 
-// Damaged lists the parts that are marked as damaged, in order; nil, at the cost of one look, while there are none. Any goroutine.
+// Damaged lists the parts that are marked as damaged, in order; nil, at the cost of one look, while there are none. Any goroutine may call
+// it.
 func (l *Log) Damaged() []Span {
 	if spans := l.damaged.Load(); spans != nil {
 		return *spans
@@ -61,7 +62,7 @@ func (l *Log) Damaged() []Span {
 	return nil
 }
 
-// DamagedBytes is how much is marked as damaged. Any goroutine.
+// DamagedBytes is how much is marked as damaged. Any goroutine may call it.
 func (l *Log) DamagedBytes() (n int64) {
 	for _, s := range l.Damaged() {
 		n += int64(s.To - s.From)
@@ -69,7 +70,7 @@ func (l *Log) DamagedBytes() (n int64) {
 	return n
 }
 
-// IsDamaged says whether a range touches a part that is marked as damaged. Any goroutine.
+// IsDamaged reports whether a range touches a part that is marked as damaged. Any goroutine may call it.
 func (l *Log) IsDamaged(pos message.Position, n int) bool {
 	spans := l.Damaged()
 	if spans == nil {
@@ -79,8 +80,8 @@ func (l *Log) IsDamaged(pos message.Position, n int) bool {
 	return i < len(spans) && spans[i].From < pos+message.Position(n)
 }
 
-// whole says why a range cannot be believed.
-func (l *Log) whole(pos message.Position, n int) error {
+// checkIntact returns an error if a range overlaps a damaged span.
+func (l *Log) checkIntact(pos message.Position, n int) error {
 	if l.IsDamaged(pos, n) {
 		return fmt.Errorf("%w: %d bytes at position %d of %s", ErrDamaged, n, pos, l.pathOf(pos))
 	}

@@ -29,7 +29,7 @@ func benchAppend(b *testing.B, size, syncEach int, prewrite bool) {
 		require.NoError(b, l.Write())
 		idle(l)
 	}
-	index := l.hold.last.index
+	index := l.writer.last.index
 	b.SetBytes(int64(size + HeaderSize))
 	b.ReportAllocs()
 	for b.Loop() {
@@ -123,7 +123,7 @@ func BenchmarkGather(b *testing.B) {
 // fillMore writes entries until the log has n more bytes.
 func fillMore(b *testing.B, l *Log, n int64) {
 	for end := int64(l.Tail()) + n; int64(l.Tail()) < end; {
-		add(b, l, 1, l.hold.last.index+1, 100<<10)
+		add(b, l, 1, l.writer.last.index+1, 100<<10)
 		require.NoError(b, l.Write())
 	}
 }
@@ -134,7 +134,7 @@ func BenchmarkRecover(b *testing.B) {
 	l, _, _, err := tryOpen(o, 0)
 	require.NoError(b, err)
 	for l.Tail() < 64<<20 {
-		add(b, l, 1, l.hold.last.index+1, 16<<10)
+		add(b, l, 1, l.writer.last.index+1, 16<<10)
 		require.NoError(b, l.Write())
 	}
 	require.NoError(b, l.Close())

@@ -11,11 +11,11 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Gap is a part of the log in which no valid frame lies, although entries that go on from those before it lie behind. It is closed with frames of
-// [KindEmpty], one for each entry that is missing, which take exactly its room: the log is whole again, every position behind it stays, and what the
-// disk made of the lost entries remains as the payload of these frames, but for 56 bytes of each. Whole messages in it still count: see [Frame.Saved].
+// Gap is a part of the log without valid frames that is followed by valid entries. A gap is closed with one [KindEmpty] frame for each
+// missing entry. These frames fill the gap exactly, so all later positions stay valid. The damaged bytes remain as their payload, except
+// for the 56 bytes of each header. Intact messages in a gap stay readable: see [Frame.Saved].
 type Gap struct {
-	File     string           // that holds From
+	File     string           // the segment file that contains From
 	From, To message.Position // where a frame should begin, and where the next one does
 	Why      string           // what is wrong at From
 	Mended   bool             // only a bit or a byte was wrong, and is known: nothing is missing
@@ -33,10 +33,10 @@ type patch struct {
 	bytes []byte
 }
 
-// errNoBridge says that a gap cannot be closed: what lies behind it does not belong to the log.
+// errNoBridge means that a gap cannot be closed: what lies behind it does not belong to the log.
 var errNoBridge = errors.New("the frames behind it do not go on from those before it")
 
-// Missing is how many entries the gap has cost. They are those from Before.Index+1 on.
+// Missing returns the number of entries lost in the gap. Their indexes begin at Before.Index+1.
 func (g *Gap) Missing() uint64 {
 	if g.Mended {
 		return 0
@@ -54,27 +54,27 @@ func (g *Gap) String() string {
 	return fmt.Sprintf("%s: %d entries are missing, from entry %d on, positions %d to %d: %s", g.File, g.Missing(), g.Before.Index+1, g.From, g.To, g.Why)
 }
 
-// room is the part of a gap that lies in one segment.
-type room struct {
+// gapPart is the part of a gap that lies in one segment.
+type gapPart struct {
 	pos   message.Position
 	size  int64
 	least uint64             // entries that must begin in it
 	slots []message.Position // where they may; nil: anywhere
 }
 
-// most is how many entries fit.
-func (r room) most() uint64 {
+// most returns how many entries fit in the part.
+func (r gapPart) most() uint64 {
 	if r.slots != nil {
 		return uint64(len(r.slots))
 	}
 	return uint64(r.size / HeaderSize)
 }
 
-// rooms parts the gap where segments end. A segment begins with an entry, and frames that do not end with one have no gaps between them.
-func (g *Gap) rooms(segment int64) (rooms []room) {
+// parts splits the gap at segment boundaries. A segment must begin with an entry, and the frames in it are contiguous.
+func (g *Gap) parts(segment int64) (rooms []gapPart) {
 	for pos := g.From; pos < g.To; {
 		end := min(g.To, (pos/message.Position(segment)+1)*message.Position(segment))
-		r := room{pos: pos, size: int64(end - pos), slots: g.slots(pos, end)}
+		r := gapPart{pos: pos, size: int64(end - pos), slots: g.slots(pos, end)}
 		if int64(pos)%segment == 0 || int64(end)%segment != 0 || r.slots != nil {
 			r.least = 1
 		}
@@ -87,8 +87,8 @@ func (g *Gap) rooms(segment int64) (rooms []room) {
 // bridge returns the headers of frames that fill the gap: an entry for each that is missing, all about as large as those were on average, and pads.
 func (g *Gap) bridge(segment int64) (frames []Header, err error) {
 	left := g.Missing()
-	rooms := g.rooms(segment)
-	least, most, size := uint64(0), uint64(0), int64(0) // of the rooms that follow
+	rooms := g.parts(segment)
+	least, most, size := uint64(0), uint64(0), int64(0) // totals of the remaining parts
 	for _, r := range rooms {
 		least, most, size = least+r.least, most+r.most(), size+r.size
 	}
@@ -106,8 +106,8 @@ func (g *Gap) bridge(segment int64) (frames []Header, err error) {
 	return frames, nil
 }
 
-// fill returns n frames, or a pad, that take a room.
-func (g *Gap) fill(r room, n, index uint64) (frames []Header) {
+// fill returns the headers of n frames, or of a pad, that exactly fill a part of the gap.
+func (g *Gap) fill(r gapPart, n, index uint64) (frames []Header) {
 	if n == 0 {
 		if r.size < HeaderSize {
 			return nil
@@ -148,7 +148,7 @@ func (g *Gap) close(segment int64, read func(b []byte, pos message.Position) err
 			return nil, err
 		}
 		if h.Count > 0 {
-			g.doubtOthers(b[HeaderSize:], h.Position+HeaderSize)
+			g.markUnsalvaged(b[HeaderSize:], h.Position+HeaderSize)
 		}
 		h.put(b)
 		g.patches = append(g.patches, patch{h.Position, b[:HeaderSize:HeaderSize]})
@@ -177,7 +177,7 @@ func FindGaps(dir string, fs vfs.FS) (gaps []Gap, err error) {
 			return gaps, err
 		}
 		if why == "" && h.Kind != KindPad {
-			why = mark{last.Term, last.Index}.follows(&h)
+			why = entryID{last.Term, last.Index}.follows(&h)
 		}
 		if why == "" {
 			pos = h.end()

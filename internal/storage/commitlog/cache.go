@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// LargeRecord is the size from which a record counts as large for a [Cache].
+// LargeRecord is the minimum size, in bytes, of a record that a [Cache] treats as large.
 const LargeRecord = 256 << 10
 
 // Cache bounds two parts of the page cache for all logs of a node: what [Log.Fetch] has read, and large records. The kernel cannot be told which
@@ -53,7 +53,8 @@ func (p *cachePart) size() int64 {
 	return p.bytes
 }
 
-// add makes room for ranges and notes them. They stay even if they alone exceed the limit, because their reader needs them.
+// add records ranges as cached, and evicts the oldest ones if necessary. The new ranges stay even if they alone exceed the limit, because
+// their reader needs them.
 func (p *cachePart) add(ranges ...cachedRange) {
 	for _, old := range p.replace(ranges) {
 		if old.segment.acquire() {
@@ -63,7 +64,7 @@ func (p *cachePart) add(ranges ...cachedRange) {
 	}
 }
 
-// replace notes ranges, and returns those that have to leave.
+// replace records ranges as cached, and returns the ranges to evict.
 func (p *cachePart) replace(ranges []cachedRange) (old []cachedRange) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -81,7 +82,7 @@ func (p *cachePart) replace(ranges []cachedRange) (old []cachedRange) {
 	return old
 }
 
-// CountLarge adds a synced record of at least [LargeRecord] bytes to the cache's part for such records. Any goroutine.
+// CountLarge adds a synced record of at least [LargeRecord] bytes to the cache's part for such records. Any goroutine may call it.
 func (l *Log) CountLarge(pos message.Position, n int) {
 	if s, ok := l.find(pos); ok {
 		off := int64(pos - s.start)
@@ -92,7 +93,7 @@ func (l *Log) CountLarge(pos message.Position, n int) {
 // evictStep is a multiple of the units in which the page cache gives memory up.
 const evictStep = 2 << 20
 
-// Evict asks the page cache to give up about a range that is synced. Ranges that follow each other leave no gap. Any goroutine.
+// Evict asks the page cache to give up about a range that is synced. Ranges that follow each other leave no gap. Any goroutine may call it.
 func (l *Log) Evict(from, to message.Position) {
 	for pos, end := max(from/evictStep*evictStep, l.Start()), to/evictStep*evictStep; pos < end; {
 		s, err := l.pin(pos)

@@ -20,20 +20,20 @@ type Damage struct {
 	Bytes []byte // what lies there now; nil when that is too much to look at
 }
 
-// maxLook is how much of a damaged part is looked at. One that is larger than any frame is a hole.
-const maxLook = 64 << 20
+// maxInspectedBytes is how much of a damaged part is looked at. One that is larger than any frame is a hole.
+const maxInspectedBytes = 64 << 20
 
-// Checker says how [Log.Check] goes about it.
+// Checker has the callbacks of [Log.Check].
 type Checker struct {
 	// Pace is called before n bytes are read, and may wait. Its error ends the check.
 	Pace func(n int) error
-	// Sound says whether what is in a frame can be what was written: the CRC has a say in what it was, but not the last.
+	// Sound reports whether a frame's content is plausible. A matching CRC alone does not prove that a repair is right.
 	Sound func(Frame) bool
-	// Found is told of each part that is damaged and cannot be put back, and returns what of it must not be read any more.
+	// Found is called for each damaged part that cannot be repaired, and returns the spans that must no longer be read.
 	Found func(Damage) []Span
 }
 
-// inspection is a Check that runs.
+// inspection is the state of a running Check.
 type inspection struct {
 	Checker
 	log     *Log
@@ -43,8 +43,9 @@ type inspection struct {
 	damaged []Span
 }
 
-// Check reads the synced log from the disk, once, from front to back, and verifies every frame. A damaged one is put back as it was, where that is known:
-// from memory, or because a single byte is wrong. Reads of others fail with [ErrDamaged] from then on. Any goroutine, but one at a time.
+// Check reads the synced log from the disk, once, from front to back, and verifies every frame. A damaged one is put back as it was, where
+// that is known: from memory, or because a single byte is wrong. Reads of others fail with [ErrDamaged] from then on. Any goroutine may
+// call it, but only one at a time.
 func (l *Log) Check(how Checker) error {
 	c := &inspection{Checker: how, log: l, limit: l.Synced(), fs: &Patient{FS: l.opts.FS, Pace: how.Pace, Unreadable: func(path string, off int64, err error) {
 		l.opts.Log.Error("the disk cannot read a part of the log", "file", path, "offset", off, "error", err)
@@ -112,16 +113,16 @@ func (c *inspection) frame(off int64) (f Frame, why string, unsupported bool, er
 	if err != nil {
 		return f, "", false, err
 	}
-	if h := readHeader(b); h.Kind != KindPad && int64(h.Size) > max(c.log.limit, maxLook) {
+	if h := readHeader(b); h.Kind != KindPad && int64(h.Size) > max(c.log.limit, maxInspectedBytes) {
 		return f, fmt.Sprintf("the frame's length %d is more than any has", h.Size), false, nil
 	}
 	return c.scan.frame(off)
 }
 
-// bad puts back what was in a part of a segment where no frame begins, or marks it.
+// bad repairs a part of a segment in which no valid frame begins, or marks the part as damaged.
 func (c *inspection) bad(s *segment, from, to int64, why string) error {
 	d := Damage{Span: Span{s.start + message.Position(from), s.start + message.Position(to)}, File: s.name(), Why: why}
-	if to-from <= maxLook {
+	if to-from <= maxInspectedBytes {
 		d.Bytes = make([]byte, to-from)
 		if err := s.readAt(d.Bytes, from); err != nil {
 			return err
@@ -143,27 +144,27 @@ func (c *inspection) bad(s *segment, from, to int64, why string) error {
 		return nil
 	}
 	for _, span := range c.Found(d) {
-		c.mark(span)
+		c.markDamaged(span)
 	}
 	return nil
 }
 
-func (c *inspection) mark(s Span) {
+func (c *inspection) markDamaged(s Span) {
 	c.damaged = append(c.damaged, s)
 	c.log.MarkDamaged(s)
 }
 
-// markLost marks what is not saved of a lost entry.
+// markLost marks the parts of a lost entry as damaged that were not salvaged.
 func (c *inspection) markLost(f *Frame) {
 	from := f.Position
 	for s := range f.Saved() {
 		if s.From > from {
-			c.mark(Span{from, s.From})
+			c.markDamaged(Span{from, s.From})
 		}
 		from = s.To
 	}
 	if f.end() > from {
-		c.mark(Span{from, f.end()})
+		c.markDamaged(Span{from, f.end()})
 	}
 }
 
@@ -179,7 +180,7 @@ func (c *inspection) original(d *Damage) []byte {
 	return nil
 }
 
-// wholeFrames says whether frames fill b, which lies at a position.
+// wholeFrames reports whether frames fill b, which lies at a position.
 func wholeFrames(b []byte, pos message.Position) bool {
 	for len(b) >= HeaderSize {
 		h, why := checkHeader(b, pos, int64(len(b)))

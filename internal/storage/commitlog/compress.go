@@ -25,11 +25,11 @@ const (
 	convertSyncBytes = 8 << 20
 )
 
-// ErrIncompressible says that compressing a segment would save less than a tenth.
+// ErrIncompressible means that compressing a segment would save less than a tenth.
 var ErrIncompressible = errors.New("the segment does not shrink")
 
-// Compress replaces the synced segment that starts at a position by its compressed form. pace is called before n bytes are read; it may wait, and
-// its error ends the work. After any error the segment stays as it was. Any goroutine, but one at a time.
+// Compress replaces the synced segment that starts at a position by its compressed form. pace is called before n bytes are read; it may
+// wait, and its error ends the work. After any error the segment stays as it was. Any goroutine may call it, but only one at a time.
 func (l *Log) Compress(start message.Position, pace func(n int) error) error {
 	s, err := l.pin(start)
 	if err != nil {
@@ -39,7 +39,7 @@ func (l *Log) Compress(start message.Position, pace func(n int) error) error {
 	if segs := l.segments(); s.end() > l.Synced() || s == segs[len(segs)-1] || s.compressed.Load() > 0 {
 		return nil
 	}
-	if err := l.checkRoom(s.path, s.size); err != nil {
+	if err := l.checkFreeSpace(s.path, s.size); err != nil {
 		return err
 	}
 	changes := s.changes.Load()
@@ -54,7 +54,7 @@ func (l *Log) Compress(start message.Position, pace func(n int) error) error {
 	return nil
 }
 
-// installCompressed puts the file that writeCompressed has made in the place of a segment, unless that was changed or dropped meanwhile.
+// installCompressed replaces a segment with the file from writeCompressed, unless the segment was changed or dropped meanwhile.
 func (l *Log) installCompressed(s *segment, stored, changes int64) error {
 	l.dropMu.Lock()
 	defer l.dropMu.Unlock()
@@ -215,7 +215,7 @@ func (l *Log) removeLeftovers(names []string) {
 	}
 }
 
-// SavedBytes is by how much compression has shrunk the log. Any goroutine.
+// SavedBytes is by how much compression has shrunk the log. Any goroutine may call it.
 func (l *Log) SavedBytes() int64 { return savedBytes(l.segments()) }
 
 func savedBytes(segs []*segment) (n int64) {

@@ -86,7 +86,7 @@ func (f *compressedFile) ReadAt(p []byte, off int64) (n int, err error) {
 		}
 		block, err := f.expand(off / blockBytes)
 		if errors.Is(err, errBadBlock) {
-			block = nothing[:f.plainBytes(off/blockBytes)]
+			block = zeroWindow[:f.plainBytes(off/blockBytes)]
 		} else if err != nil {
 			return n, err
 		}
@@ -108,7 +108,7 @@ func (f *compressedFile) block(number int64) (block []byte, cached bool, err err
 	return block, false, err
 }
 
-// cached says whether a range can be read without the file.
+// cached reports whether a range can be read without the file.
 func (f *compressedFile) cached(off, n int64) bool {
 	for number := off / blockBytes; number*blockBytes < off+n; number++ {
 		if _, ok := f.cache.Get(blockKey{f, number}); !ok {
@@ -220,7 +220,7 @@ func appendSkippable(dst []byte, n int) []byte {
 // appendBlock appends a block as it is stored.
 func appendBlock(dst []byte, codec *blocks.Codec, number int64, plain []byte) []byte {
 	at := len(dst)
-	dst = append(appendSkippable(dst, blockHeaderBytes-skippableBytes), nothing[:blockHeaderBytes-skippableBytes]...)
+	dst = append(appendSkippable(dst, blockHeaderBytes-skippableBytes), zeroWindow[:blockHeaderBytes-skippableBytes]...)
 	dst = codec.Compress(dst, plain)
 	b := dst[at:]
 	binary.BigEndian.PutUint32(b[atBlockNumber:], uint32(number))

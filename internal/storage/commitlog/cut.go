@@ -15,21 +15,24 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// The note of a cut (file cutName) says that everything from a position on is to be removed. It is on the disk before the first byte of synced
-// frames is zeroed, and gone before the log grows again; recovery completes a cut that it finds. Without it, a power cut in the middle would leave
-// zeros with good frames behind, which is what damage looks like. Layout: magic "MQCUT\x00\x00\x01", u64 position, u32 CRC-32C of the 16 bytes before.
+// The truncation record (file cutName) states that everything from a position on is to be removed. It is durable before the first synced
+// frame is zeroed, and is deleted before the log grows again. Recovery completes a truncation whose record it finds. Without the record, a
+// power cut would leave zeros followed by good frames, which looks like damage. Layout: magic "MQCUT\x00\x00\x01", u64 position, u32
+// CRC-32C of the 16 bytes before.
 const (
 	cutName  = "CUT"
 	cutMagic = "MQCUT\x00\x00\x01"
 	cutBytes = len(cutMagic) + 8 + 4
 )
 
-// Rollback removes the frames from a position on, which must be where a frame begins (or the tail). It is for frames that are not needed after
-// all, such as those that Write could not write; for those that were not written it touches memory only. Tail's holder only.
+// Rollback removes the frames from a position on, which must be where a frame begins (or the tail). It is for frames that are not needed
+// after all, such as those that Write could not write; for those that were not written it touches memory only. Only the log writer may call
+// it.
 func (l *Log) Rollback(to message.Position) error { return l.cut(to) }
 
-// Truncate removes the frames from a position on, which must be where a frame begins (or the tail), for good: when it returns, no crash brings
-// them back. For a follower whose leader says otherwise. Waits for readers in the ring and for a Sync that runs. Tail's holder only.
+// Truncate removes the frames from a position on, which must be where a frame begins (or the tail), for good: when it returns, no crash
+// brings them back. For a follower whose leader says otherwise. Waits for readers in the ring and for a Sync that runs. Only the log writer
+// may call it.
 func (l *Log) Truncate(to message.Position) error { return l.cut(to) }
 
 func (l *Log) cut(to message.Position) error {
@@ -50,21 +53,21 @@ func (l *Log) cut(to message.Position) error {
 	if to < l.Start() {
 		return fmt.Errorf("%w: cut at %d, the start is %d", ErrDropped, to, l.Start())
 	}
-	t := &l.hold
-	var active *segment // what takes the writes then, if that is another one
+	t := &l.writer
+	var active *segment // what receives the writes then, if that is another one
 	if to < l.Written() {
 		var err error
 		if keep := l.segmentOf(to); keep != t.active {
 			if active, err = keep.reopen(); err != nil {
-				return l.judge(err)
+				return l.classifyWriteError(err)
 			}
 		}
 		if to < l.Synced() {
-			if err = l.noteCut(to); err != nil {
+			if err = l.recordCut(to); err != nil {
 				if active != nil {
 					err = errors.Join(err, active.release())
 				}
-				return l.judge(err)
+				return l.classifyWriteError(err)
 			}
 		}
 	}
@@ -73,7 +76,7 @@ func (l *Log) cut(to message.Position) error {
 	t.buf = nil
 	t.cuts = slices.DeleteFunc(t.cuts, func(c message.Position) bool { return c >= to })
 	t.firsts = slices.DeleteFunc(t.firsts, func(f segmentFirst) bool { return f.pos >= to })
-	t.last = mark{}
+	t.last = entryID{}
 	if to >= l.Written() {
 		if to == l.Written() {
 			t.last = t.lastWritten
@@ -85,7 +88,7 @@ func (l *Log) cut(to message.Position) error {
 
 // cutUnwritten removes what a failed write may have left. If the disk is too full even for that, the next Write does it before anything else.
 func (l *Log) cutUnwritten() error {
-	t := &l.hold
+	t := &l.writer
 	t.stale, t.dirty = max(t.stale, t.dirty), 0
 	if err := l.clean(); err != nil && !errors.Is(err, ErrFull) {
 		return err
@@ -96,7 +99,7 @@ func (l *Log) cutUnwritten() error {
 // clean zeroes what was rolled back but may be on the disk, and syncs the zeros: were they written together with the frames that come next, a
 // power cut could keep old and new ones.
 func (l *Log) clean() error {
-	t := &l.hold
+	t := &l.writer
 	for pos := l.Written(); pos < t.stale; {
 		s, ok := l.find(pos)
 		if !ok {
@@ -105,7 +108,7 @@ func (l *Log) clean() error {
 		end := min(s.end(), t.stale)
 		l.ahead.claim(end)
 		if err := zero(s.file.Load(), s, int64(pos-s.start), int64(end-s.start)); err != nil {
-			return l.judge(err)
+			return l.classifyWriteError(err)
 		}
 		pos = s.end()
 	}
@@ -113,9 +116,9 @@ func (l *Log) clean() error {
 	return nil
 }
 
-// cutWritten removes frames from the disk; active, if any, takes the writes from then on. REQUIRES: syncMu held, to < written.
+// cutWritten removes frames from the disk; active, if any, receives the writes from then on. REQUIRES: syncMu held, to < written.
 func (l *Log) cutWritten(to message.Position, active *segment) error {
-	t := &l.hold
+	t := &l.writer
 	end := max(l.Written(), t.dirty, t.stale)
 	l.written.Store(int64(to))
 	l.synced.Store(int64(min(to, l.Synced())))
@@ -130,15 +133,16 @@ func (l *Log) cutWritten(to message.Position, active *segment) error {
 		a.firstTime.Store(0)
 		a.lastTime.Store(0)
 	}
-	t.dirty, t.stale, t.lastWritten = 0, 0, mark{}
+	t.dirty, t.stale, t.lastWritten = 0, 0, entryID{}
 	l.opts.Log.Info("log cut", "position", int64(to), "bytes", int64(end-to))
 	return nil
 }
 
-// cutSegments removes [to, end) from the disk: the segments behind the one that holds to, the newest first, and then the bytes in that one.
+// cutSegments removes [to, end) from the disk: first the segments after the one that contains to, newest first, then the bytes in that
+// segment.
 func (l *Log) cutSegments(to, end message.Position, active *segment) error {
 	if active == nil {
-		keep := l.hold.active
+		keep := l.writer.active
 		return zero(keep.file.Load(), keep, int64(to-keep.start), int64(min(end, keep.end())-keep.start))
 	}
 	next := l.ahead.pause()
@@ -146,7 +150,7 @@ func (l *Log) cutSegments(to, end message.Position, active *segment) error {
 	if next != nil {
 		gone = append(gone, next)
 	}
-	l.hold.active = active
+	l.writer.active = active
 	for i, s := range slices.Backward(gone) {
 		if i == 0 { // the old one of the same file
 			if err := s.release(); err != nil {
@@ -162,7 +166,8 @@ func (l *Log) cutSegments(to, end message.Position, active *segment) error {
 	return zero(active.file.Load(), active, int64(to-active.start), active.size)
 }
 
-// segmentOf returns the segment that is to take the writes when the tail is at a position: the one that holds it, or that ends there. REQUIRES: Start ≤ pos ≤ written.
+// segmentOf returns the segment that becomes active when the tail is at pos: the segment that contains pos or ends there. REQUIRES: Start ≤
+// pos ≤ written.
 func (l *Log) segmentOf(pos message.Position) *segment {
 	if s, ok := l.find(pos); ok {
 		return s
@@ -198,30 +203,31 @@ func zero(f vfs.File, s *segment, from, to int64) error {
 	return nil
 }
 
-// Disown notes that nothing counts that no sync has covered: whoever waited for it was told that it failed. The next Recover removes it, so that nothing is
-// built on what the disk may not have. It is for a log that has failed. Without the note, recovery writes again what it can read.
+// Disown records that the unsynced frames of a failed log are invalid, because their senders were told of a failure. The next Recover
+// removes these frames. Without the record, recovery rewrites whatever it can read.
 func (l *Log) Disown() {
 	to := l.Synced()
 	if to == l.Tail() {
 		return
 	}
-	if err := l.noteCut(to); err != nil {
+	if err := l.recordCut(to); err != nil {
 		l.opts.Log.Warn("what could not be synced stays in the log until it is opened again", "error", err)
 	}
 }
 
-// noteCut puts the note of a cut on the disk. After an error there is none, or the log has failed: a later start would cut what has been added since.
-func (l *Log) noteCut(to message.Position) error {
+// recordCut makes the truncation record durable. After an error, either no record exists or the log has failed, because a stale record
+// would make a later start remove newer frames.
+func (l *Log) recordCut(to message.Position) error {
 	b := binary.BigEndian.AppendUint64([]byte(cutMagic), uint64(to))
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
-	err := l.writeNote(b)
+	err := l.writeCutRecord(b)
 	if err == nil {
 		if err = l.syncNames(); err == nil {
 			return nil
 		}
 	}
-	if e := l.opts.FS.Remove(l.notePath()); e != nil && !errors.Is(e, iofs.ErrNotExist) {
-		return l.fail("remove", l.notePath(), errors.Join(err, e))
+	if e := l.opts.FS.Remove(l.cutRecordPath()); e != nil && !errors.Is(e, iofs.ErrNotExist) {
+		return l.fail("remove", l.cutRecordPath(), errors.Join(err, e))
 	}
 	if e := l.syncNames(); e != nil {
 		return l.fail("sync", l.opts.Dir, errors.Join(err, e))
@@ -229,11 +235,11 @@ func (l *Log) noteCut(to message.Position) error {
 	return err
 }
 
-func (l *Log) notePath() string { return l.opts.FS.PathJoin(l.opts.Dir, cutName) }
+func (l *Log) cutRecordPath() string { return l.opts.FS.PathJoin(l.opts.Dir, cutName) }
 
-// writeNote makes the file of a note.
-func (l *Log) writeNote(b []byte) error {
-	path := l.notePath()
+// writeCutRecord creates the file of the truncation record.
+func (l *Log) writeCutRecord(b []byte) error {
+	path := l.cutRecordPath()
 	f, err := l.opts.FS.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return &FailedError{Path: path, Op: "create", Err: err}
@@ -250,24 +256,24 @@ func (l *Log) writeNote(b []byte) error {
 	return nil
 }
 
-func (l *Log) blankNote() error {
-	f, err := l.opts.FS.OpenReadWrite(l.notePath(), vfs.WriteCategoryUnspecified)
+func (l *Log) zeroCutRecord() error {
+	f, err := l.opts.FS.OpenReadWrite(l.cutRecordPath(), vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return &FailedError{Path: l.notePath(), Op: "open", Err: err}
+		return &FailedError{Path: l.cutRecordPath(), Op: "open", Err: err}
 	}
 	_, err = f.WriteAt(zeros[:cutBytes], 0)
 	if err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
-		return &FailedError{Path: l.notePath(), Op: "sync", Err: err}
+		return &FailedError{Path: l.cutRecordPath(), Op: "sync", Err: err}
 	}
 	return nil
 }
 
-// readCut returns the position of the note of a cut; found is false when there is none, or one that was never completed (then nothing was cut yet).
+// readCut returns the position in the truncation record. found is false if the record is missing or incomplete; nothing was truncated then.
 func (l *Log) readCut() (to message.Position, found bool, err error) {
-	f, err := l.opts.FS.Open(l.notePath())
+	f, err := l.opts.FS.Open(l.cutRecordPath())
 	if errors.Is(err, iofs.ErrNotExist) {
 		return 0, false, nil
 	}
@@ -290,20 +296,20 @@ func parseCut(b []byte) (to message.Position, ok bool) {
 	return to, to >= 0 && crc32.Checksum(b[:cutBytes-4], castagnoli) == binary.BigEndian.Uint32(b[cutBytes-4:])
 }
 
-// forgetCut removes the note of a cut, if there is one, for good.
+// forgetCut durably removes the truncation record, if there is one.
 func (l *Log) forgetCut() error {
-	if _, err := l.opts.FS.Stat(l.notePath()); err != nil {
+	if _, err := l.opts.FS.Stat(l.cutRecordPath()); err != nil {
 		if errors.Is(err, iofs.ErrNotExist) {
 			return nil
 		}
-		return &FailedError{Path: l.notePath(), Op: "stat", Err: err}
+		return &FailedError{Path: l.cutRecordPath(), Op: "stat", Err: err}
 	}
-	// With zeros in it, it says nothing should its name come back. Without a file to spare for that, the name has to do.
-	if err := l.blankNote(); err != nil && !isPassing(err) {
+	// A zeroed record is harmless if its name reappears after a crash. If no file can be opened, removing the name has to suffice.
+	if err := l.zeroCutRecord(); err != nil && !isTemporary(err) {
 		return err
 	}
-	if err := l.opts.FS.Remove(l.notePath()); err != nil {
-		return &FailedError{Path: l.notePath(), Op: "remove", Err: err}
+	if err := l.opts.FS.Remove(l.cutRecordPath()); err != nil {
+		return &FailedError{Path: l.cutRecordPath(), Op: "remove", Err: err}
 	}
 	return l.syncNames()
 }

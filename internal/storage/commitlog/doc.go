@@ -1,10 +1,13 @@
-// Package commitlog is the log of a shard: segments of frames on the disk, and their newest part in a ring in memory. docs/formats/log.md has the layout.
+// Package commitlog is a shard's append-only log: segment files of frames on the disk, with the newest part also in a ring buffer in
+// memory. docs/formats/log.md describes the layout.
 //
-// A frame is one raft entry with a CRC. Its position follows from the sizes of those before it, so positions are equal on all replicas.
+// A frame is one Raft entry with a CRC. Its position follows from the sizes of the earlier frames, so positions are equal on all replicas.
 //
-// After [Open] and [Log.Recover], one caller at a time holds the tail: [Log.Reserve] and [Log.Seal] (a follower: [Log.AppendFrame]), then [Log.Write]. Any
-// goroutine may sync and read. Start ≤ Synced ≤ Written ≤ Tail: what is below Synced survives a power cut, below Written the end of the process.
+// After [Open] and [Log.Recover], one goroutine at a time may append: the log writer. It calls [Log.Reserve] and [Log.Seal] (on a follower,
+// [Log.AppendFrame]), and then [Log.Write]. Any goroutine may sync and read. Start ≤ Synced ≤ Written ≤ Tail: bytes below Synced survive a
+// power cut, and bytes below Written survive a crash of the process.
 //
-// A disk that takes no writes for a while is [ErrFull], and nothing is lost. Any other failed write or sync ends the log ([ErrFailed]). Damage
-// ([*CorruptError]) is never repaired silently. testdata/*.txt show recovery by example; `go test -run Stories -rewrite` writes them anew.
+// While the disk temporarily refuses writes, they fail with [ErrFull], and nothing is lost. Any other failed write or sync is fatal for the
+// log ([ErrFailed]). Damage ([*CorruptError]) is never repaired silently. testdata/*.txt show recovery by example; `go test -run Stories
+// -rewrite` regenerates them.
 package commitlog

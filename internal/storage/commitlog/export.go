@@ -13,12 +13,13 @@ const pieceBytes = 1 << 20
 type piece struct {
 	Position message.Position
 	Bytes    []byte
-	// Compressed says that the sender has the segment in that form. The receiver may not have room for all of them otherwise.
+	// Compressed is true if the sender stores the segment compressed. The receiver does the same, because the plain segments may not fit on
+	// its disk.
 	Compressed bool
 }
 
-// Export sends a committed part of the log as it lies in the files. Where retention overtakes it, it goes on with what is left; begin is where it did so
-// last, or from. Any goroutine.
+// Export sends a committed part of the log as it lies in the files. Where retention overtakes it, it goes on with what is left; begin is
+// where it did so last, or from. Any goroutine may call it.
 func (l *Log) Export(to *gob.Encoder, from, end message.Position) (begin message.Position, err error) {
 	begin = from
 	for buf, pos := make([]byte, pieceBytes), from; pos < end; {

@@ -8,10 +8,10 @@ import (
 // maxGap is how far apart ranges may lie for one read to cover both. Reading so much costs a disk about as much as one more request.
 const maxGap = 64 << 10
 
-// Fetch reads into the page cache what n ranges lack, and returns the bytes that this has taken from the disk. It reads up to spare bytes besides:
-// gaps between the ranges, which other queues need next, and what follows them. The kernel's own read-ahead could be neither charged to a
-// reader nor evicted. Where the page cache cannot be asked, Fetch reads nothing and returns the size of the ranges. Errors are left to the
-// [Log.Read] that follows. Any goroutine.
+// Fetch reads into the page cache what n ranges lack, and returns the bytes that this has taken from the disk. It reads up to spare bytes
+// besides: gaps between the ranges, which other queues need next, and what follows them. The kernel's own read-ahead could be neither
+// charged to a reader nor evicted. Where the page cache cannot be asked, Fetch reads nothing and returns the size of the ranges. Errors are
+// left to the [Log.Read] that follows. Any goroutine may call it.
 func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) (bytes int64) {
 	for i := 0; i < n; {
 		pos, size := at(i)
@@ -26,7 +26,7 @@ func (l *Log) Fetch(n int, at func(i int) (message.Position, int), spare int64) 
 			if pos, size = at(i); pos < s.start || pos >= s.end() {
 				break
 			}
-			if !l.ring.holds(pos, size) {
+			if !l.ring.contains(pos, size) {
 				f.add(int64(pos-s.start), int64(size))
 			}
 		}

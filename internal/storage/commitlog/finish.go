@@ -16,7 +16,7 @@ func (r *recovery) finish() error {
 	l := r.log
 	l.tail.Store(int64(r.Tail))
 	l.written.Store(int64(r.Tail))
-	l.synced.Store(int64(r.surely()))
+	l.synced.Store(int64(r.knownSynced()))
 	err := r.settle()
 	if errors.Is(err, ErrFull) {
 		l.opts.Log.Warn("log can be read, but not written yet", "error", err)
@@ -26,7 +26,7 @@ func (r *recovery) finish() error {
 	return err
 }
 
-// resume finishes a recovery for which the disk took no writes. Tail's holder only.
+// resume finishes a recovery for which the disk took no writes. Only the log writer may call it.
 func (l *Log) resume() error {
 	r := l.unfinished.Load()
 	if r == nil {
@@ -44,11 +44,12 @@ func (l *Log) resume() error {
 	return nil
 }
 
-// Settled says whether the disk has taken writes since the log was opened. Until then nothing can be synced. Any goroutine.
+// Settled reports whether the disk has accepted a write since the log was opened. Until then nothing can be synced. Any goroutine may call
+// it.
 func (l *Log) Settled() bool { return l.unfinished.Load() == nil }
 
-// surely is up to where the log is known to be on the disk: the checkpoint, or what the newest promise says.
-func (r *recovery) surely() message.Position { return min(r.Tail, max(r.From, r.synced)) }
+// knownSynced returns the position up to which the log is known to be durable, from the checkpoint or from the newest frame's group field.
+func (r *recovery) knownSynced() message.Position { return min(r.Tail, max(r.From, r.synced)) }
 
 // settle brings the disk to what recovery has found, and opens the log for writing. It can be done again.
 func (r *recovery) settle() error {
@@ -61,11 +62,11 @@ func (r *recovery) settle() error {
 	}
 	for _, g := range r.Gaps {
 		if err := l.write(g.patches); err != nil {
-			return l.judge(err)
+			return l.classifyWriteError(err)
 		}
 	}
 	if err := r.rewrite(); err != nil {
-		return l.judge(err)
+		return l.classifyWriteError(err)
 	}
 	if err := r.cut(r.Tail, r.dirty); err != nil {
 		return err
@@ -95,7 +96,7 @@ func (l *Log) write(patches []patch) error {
 // goes on to do so after a restart: they can be read, and a sync that succeeds says nothing of them.
 func (r *recovery) rewrite() error {
 	r.Rewritten = 0
-	for pos := r.surely(); pos < r.Tail; {
+	for pos := r.knownSynced(); pos < r.Tail; {
 		s, _ := r.log.find(pos)
 		end := min(s.end(), r.Tail)
 		if s.compressed.Load() > 0 { // it got its name after a sync
@@ -126,7 +127,8 @@ func (r *recovery) rewrite() error {
 	return nil
 }
 
-// cut removes [to, end) from the disk: the segments behind the one that holds to, the newest first, if any of them must go; then the bytes in that one.
+// cut removes [to, end) from the disk: first the affected segments after the one that contains to, newest first, then the bytes in that
+// segment.
 func (r *recovery) cut(to, end message.Position) error {
 	if to >= end {
 		return nil
@@ -150,7 +152,7 @@ func (r *recovery) cut(to, end message.Position) error {
 		return nil
 	})
 	if err != nil {
-		return l.judge(err)
+		return l.classifyWriteError(err)
 	}
 	return nil
 }
@@ -199,7 +201,7 @@ func (r *recovery) finishCut() error {
 		}
 	}
 	if err := l.forgetCut(); err != nil {
-		return l.judge(err)
+		return l.classifyWriteError(err)
 	}
 	return nil
 }
@@ -213,19 +215,19 @@ func (r *recovery) sync() error {
 		}
 		f, err := s.open()
 		if err != nil {
-			return l.judge(&FailedError{Path: s.path, Op: "open", Err: err})
+			return l.classifyWriteError(&FailedError{Path: s.path, Op: "open", Err: err})
 		}
 		if err := disk.Retry(f.SyncData); err != nil {
 			return l.fail("sync", s.path, err)
 		}
 	}
 	if err := l.syncNames(); err != nil {
-		return l.judge(err)
+		return l.classifyWriteError(err)
 	}
 	return nil
 }
 
-// activate opens the segment that takes the writes and the one made ahead, and starts the background work.
+// activate opens the segment that receives the writes and the one made ahead, and starts the background work.
 func (r *recovery) activate() error {
 	l := r.log
 	active, err := r.prepare(l.segmentOf(r.Tail))
@@ -250,8 +252,8 @@ func (r *recovery) activate() error {
 		}
 	}
 	l.synced.Store(int64(r.Tail))
-	last := mark{r.last.Term, r.last.Index}
-	l.hold = tailState{active: active, last: last, lastWritten: last, lastTime: r.LastTime}
+	last := entryID{r.last.Term, r.last.Index}
+	l.writer = tailState{active: active, last: last, lastWritten: last, lastTime: r.LastTime}
 	l.ahead = newPreparer(l, active, next, r.Tail)
 	return nil
 }
@@ -260,12 +262,12 @@ func (r *recovery) activate() error {
 func (r *recovery) prepare(old *segment) (*segment, error) {
 	s, err := old.reopen()
 	if err != nil {
-		return nil, r.log.judge(err)
+		return nil, r.log.classifyWriteError(err)
 	}
 	if err = s.allocate(); err == nil {
 		return s, nil
 	}
-	if err = r.log.judge(err); errors.Is(err, ErrFull) {
+	if err = r.log.classifyWriteError(err); errors.Is(err, ErrFull) {
 		r.log.opts.Log.Warn("segment could not be allocated", "error", err)
 		return s, nil
 	}

@@ -20,7 +20,7 @@ import (
 //	length    of the whole frame, header included
 //	ver       1, or 2 if the payload has packed records
 //	CRC-32C   Castagnoli, over the bytes [0, 8) and [12, length); of a pad over [0, 8) and [12, 56)
-//	position  of this frame's first byte in the log; under the CRC, so that a frame is valid at one place only
+//	position  of this frame's first byte in the log; under the CRC, so that a frame is valid at one position only
 //	time      milliseconds since 1970, the leader's clock
 //	group     a promise: everything before position-group had been synced, on this disk, when this frame was written; 2^32-1 promises nothing
 //	flags     bit 0: written under durability async; group is no promise then, unless bit 1 is set as well
@@ -65,9 +65,9 @@ const (
 const (
 	// FlagAsync marks a frame that was written under durability async. Without FlagPromise it says nothing about syncs.
 	FlagAsync uint32 = 1
-	// FlagPromise says that the field group of an async frame is a promise all the same. Programs that do not know it take it for none.
+	// FlagPromise means that the group field of an async frame is valid nevertheless. Older programs ignore the flag and the field.
 	FlagPromise uint32 = 2
-	// FlagLost marks an empty frame that takes the place of an entry that the disk has lost (see [Gap]).
+	// FlagLost marks an empty frame that replaces an entry lost to disk damage (see [Gap]).
 	FlagLost uint32 = 4
 	// FlagSync marks an async frame that each replica syncs before it confirms the frame.
 	FlagSync uint32 = 8
@@ -138,7 +138,7 @@ func checksum(b []byte) uint32 {
 	return crc32.Update(crc32.Checksum(b[:atCRC], castagnoli), castagnoli, b[atCount:])
 }
 
-// putPad writes a pad's header into b[:HeaderSize]. Its bytes follow from its place alone.
+// putPad writes a pad's header into b[:HeaderSize]. The bytes depend only on the pad's position and size.
 func putPad(b []byte, pos message.Position, size int64) {
 	h := Header{Kind: KindPad, Position: pos, Size: int(size)}
 	h.put(b[:HeaderSize])
@@ -153,9 +153,9 @@ func readHeader(b []byte) Header {
 	}
 }
 
-// checkHeader looks at the first HeaderSize bytes of a frame that should lie at pos with room bytes to the segment's end. It returns why they
-// are no header of this place. Version and kind are judged once the CRC was found right: see [checkSupported].
-func checkHeader(b []byte, pos message.Position, room int64) (h Header, why string) {
+// checkHeader validates the first HeaderSize bytes of a frame that is expected at pos, with remaining bytes left in the segment. why
+// describes the defect, if any. Version and kind are checked only after the CRC: see [checkSupported].
+func checkHeader(b []byte, pos message.Position, remaining int64) (h Header, why string) {
 	h = readHeader(b)
 	switch {
 	case binary.BigEndian.Uint16(b[atMagic:]) != magic:
@@ -164,9 +164,9 @@ func checkHeader(b []byte, pos message.Position, room int64) (h Header, why stri
 		return h, fmt.Sprintf("the frame says that it is at position %d", h.Position)
 	case h.Size < HeaderSize:
 		return h, fmt.Sprintf("the frame's length %d is less than a header", h.Size)
-	case int64(h.Size) > room:
+	case int64(h.Size) > remaining:
 		return h, fmt.Sprintf("the frame's length %d exceeds the segment", h.Size)
-	case h.Kind == KindPad && int64(h.Size) != room:
+	case h.Kind == KindPad && int64(h.Size) != remaining:
 		return h, fmt.Sprintf("the pad's length %d is not the rest of the segment", h.Size)
 	}
 	return h, ""

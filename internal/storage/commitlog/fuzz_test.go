@@ -58,7 +58,7 @@ func FuzzRecover(f *testing.F) {
 	torn := seedLog(f, 12, FlagAsync)
 	torn[300] ^= 1
 	f.Add(torn)
-	f.Add(bytes.Repeat(frameMark, 500))
+	f.Add(bytes.Repeat(frameMagic, 500))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		const segment = 64 << 10
 		fs := vfs.NewMem()

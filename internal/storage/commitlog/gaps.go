@@ -10,14 +10,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// finder reads a log out of order: it looks for what lies around a bad place. One goroutine.
+// finder reads a log at arbitrary positions to find the valid frames around damage. It is not safe for concurrent use.
 type finder struct {
 	segs []*segment
 	size int64 // of a segment
 	scan scanner
 }
 
-// at returns the segment that holds a position; nil when its file is missing.
+// at returns the segment that contains pos, or nil if its file is missing.
 func (f *finder) at(pos message.Position) *segment {
 	for _, s := range f.segs {
 		if s.start <= pos && pos < s.end() {
@@ -27,8 +27,8 @@ func (f *finder) at(pos message.Position) *segment {
 	return nil
 }
 
-// room is how many bytes the segment of a position has from there on.
-func (f *finder) room(pos message.Position) int64 { return f.size - int64(pos)%f.size }
+// remaining returns the number of bytes from pos to the end of its segment.
+func (f *finder) remaining(pos message.Position) int64 { return f.size - int64(pos)%f.size }
 
 // read fills b with what lies at a position, and with zeros where a file is missing.
 func (f *finder) read(b []byte, pos message.Position) error {
@@ -108,7 +108,7 @@ func (f *finder) next(from message.Position, before *Header) (h Header, found bo
 	return h, false, nil
 }
 
-// torn says whether a bad place is one that a power cut leaves: a disk writes blocks as a whole or not at all, and those that were not written are zeros.
+// torn reports whether a bad range looks like a write torn by a power cut: a disk writes whole blocks, and unwritten blocks are zeros.
 func (f *finder) torn(from, to message.Position) (bool, error) {
 	b := make([]byte, pageBytes)
 	for at := from; at < to; {
@@ -117,7 +117,7 @@ func (f *finder) torn(from, to message.Position) (bool, error) {
 		if err := f.read(part, at); err != nil {
 			return false, err
 		}
-		if len(part) >= HeaderSize && bytes.Equal(part, nothing[:len(part)]) {
+		if len(part) >= HeaderSize && bytes.Equal(part, zeroWindow[:len(part)]) {
 			return true, nil
 		}
 		at = end
@@ -125,9 +125,9 @@ func (f *finder) torn(from, to message.Position) (bool, error) {
 	return false, nil
 }
 
-// guesses is how many changes there may be of which one puts a frame back: a frame that is damaged in another way looks like one of them once in 4,096
-// times, and then what is in it has to make sense as well.
-const guesses = 1 << 20
+// maxRepairCandidates is how many changes there may be of which one puts a frame back: a frame that is damaged in another way looks like
+// one of them once in 4,096 times, and then what is in it has to make sense as well.
+const maxRepairCandidates = 1 << 20
 
 // mend returns the gap that a frame leaves in which a single bit is wrong, or a single byte if it is small, and the frame as it was; nil when it is not
 // that. after is the next entry that was found, or zero.
@@ -138,18 +138,18 @@ func (f *finder) mend(from message.Position, before, after *Header, why string) 
 	}
 	sizes := [2]int64{int64(binary.BigEndian.Uint32(length[:])), int64(after.Position - from)} // the length itself may be wrong
 	for _, n := range sizes {
-		if n < HeaderSize || n > min(f.room(from), guesses/8) {
+		if n < HeaderSize || n > min(f.remaining(from), maxRepairCandidates/8) {
 			continue
 		}
 		b := make([]byte, n)
 		if err := f.read(b, from); err != nil {
 			return nil, nil, err
 		}
-		if _, change, ok := wrongByte(b); !ok || n > guesses/255 && bits.OnesCount8(change) > 1 {
+		if _, change, ok := wrongByte(b); !ok || n > maxRepairCandidates/255 && bits.OnesCount8(change) > 1 {
 			continue
 		}
 		at, ok := mend(b, from, func(g Frame) bool {
-			return mark{before.Term, before.Index}.follows(&g.Header) == "" && (after.Index == 0 || g.Index < after.Index && g.Term <= after.Term) && sound(g)
+			return entryID{before.Term, before.Index}.follows(&g.Header) == "" && (after.Index == 0 || g.Index < after.Index && g.Term <= after.Term) && sound(g)
 		})
 		if !ok {
 			continue
@@ -162,7 +162,7 @@ func (f *finder) mend(from message.Position, before, after *Header, why string) 
 	return nil, nil, nil
 }
 
-// sound says whether the records that a frame should hold are whole.
+// sound reports whether the records in a frame are intact.
 func sound(f Frame) bool {
 	if f.Kind != KindMessages {
 		return true
@@ -204,13 +204,13 @@ func (g *Gap) begin(segment int64) {
 		return
 	}
 	n := 1 + uint64(g.To-g.From)>>20 // none is very large
-	for _, r := range g.rooms(segment) {
+	for _, r := range g.parts(segment) {
 		n += r.least
 	}
 	g.Before.Index = g.After.Index - min(n+1, g.After.Index)
 }
 
-// path is the file that holds a position, be it missing.
+// path returns the name of the segment file for pos, even if the file is missing.
 func (f *finder) path(pos message.Position) string {
 	first := f.segs[0]
 	return first.fs.PathJoin(first.fs.PathDir(first.path), segmentName(pos-pos%message.Position(f.size)))

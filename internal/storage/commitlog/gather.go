@@ -12,9 +12,9 @@ import (
 // maxSpan is how far apart records may lie for the page cache to be asked about all of them at once.
 const maxSpan = 4 << 20
 
-// Gather appends records in the classic encoding, fastest in ascending order, as far as they are in memory: in the ring, or in the page cache. Each
-// extent is a position and a classic size. Gather is false, and dst is as it was, when any record would need the disk or is damaged. It asks
-// the page cache once for neighbours, not once for each. Any goroutine.
+// Gather appends records in the classic encoding, fastest in ascending order, as far as they are in memory: in the ring, or in the page
+// cache. Each extent is a position and a classic size. Gather is false, and dst is as it was, when any record would need the disk or is
+// damaged. It asks the page cache once for neighbours, not once for each. Any goroutine may call it.
 func (l *Log) Gather(dst []byte, records []pagecache.Extent) ([]byte, bool) {
 	if l.Damaged() != nil {
 		for _, r := range records {
@@ -51,7 +51,8 @@ func (l *Log) readResident(dst []byte, pos message.Position, n int) ([]byte, err
 	return l.readIntact(dst, pos, n)
 }
 
-// gather appends the first records, as far as a mapped ring has them, and returns their number. One pin does for all. Any goroutine.
+// gather appends the first records, as far as a mapped ring has them, and returns their number. One pin does for all. Any goroutine may
+// call it.
 func (r *ring) gather(dst []byte, records []pagecache.Extent) (out []byte, n int) {
 	low := max(records[0].From-packed.MaxDistance, r.low.Load())
 	out = dst
@@ -121,8 +122,8 @@ func (l *Log) gatherBlock(dst []byte, records []pagecache.Extent) (out []byte, n
 // prefetched is how many records the processor is made to load before they are copied. One by one, it would wait for the memory at each.
 const prefetched = 32
 
-// appendRecords appends the first records that begin in mem, which lies at a position, as far as they can be read there, and returns their number.
-// resident, unless it is nil, says whether a base may be touched.
+// appendRecords appends the first records that begin in mem, which lies at a position, as far as they can be read there, and returns their
+// number. resident, unless it is nil, reports whether a base may be touched.
 func appendRecords(dst, mem []byte, origin int64, records []pagecache.Extent, resident func(at, size int) bool) (out []byte, n int) {
 	var expander packed.Expander
 	from, to, base := 0, 0, -1 // classic neighbours are copied in one piece

@@ -24,7 +24,7 @@ type Importer struct {
 	shrinks  bool             // the newest segment is to be compressed once the next one is there
 }
 
-// Resume says what earlier imports have left, and has the next one go on behind it.
+// Resume returns the part of the log that earlier imports have left, and makes the next import continue after it.
 func (m *Importer) Resume() (has Span, err error) {
 	if err := makeDir(m.FS, m.Dir); err != nil {
 		return has, err
@@ -70,7 +70,7 @@ func (m *Importer) Import(from *gob.Decoder) error {
 	}
 }
 
-// Complete makes sure, after the last import, that the log ends with a whole entry, and says where.
+// Complete checks, after the last import, that the log ends with a whole entry, and returns the end position.
 func (m *Importer) Complete() (message.Position, error) {
 	if m.verified != m.end {
 		return 0, m.damage("the frame's length exceeds the log")

@@ -24,13 +24,13 @@ type Log struct {
 	names vfs.File  // the directory, open for good: a name has to be synced even when no other file can be opened
 	ring  *ring
 
-	// table is the list of segments in order, without gaps; the last one takes the writes. It is replaced, never changed.
-	// A new one is made under tableMu.
+	// table is the list of segments in order, without gaps; the last one receives the writes. It is replaced, never changed. A new one is
+	// made under tableMu.
 	table   atomic.Pointer[[]*segment]
 	tableMu sync.Mutex
 	dropMu  sync.Mutex // one Drop at a time; taken before tableMu, held while names are removed
 
-	// tail ≥ written ≥ synced. Moved forward by the tail's holder (synced: under syncMu); moved back by cut under syncMu.
+	// tail ≥ written ≥ synced. Moved forward by the log writer (synced: under syncMu); moved back by cut under syncMu.
 	tail    atomic.Int64 // end of what is sealed
 	written atomic.Int64 // end of what pwrite has taken
 	synced  atomic.Int64 // end of what is on the disk
@@ -45,28 +45,28 @@ type Log struct {
 	syncMu  sync.Mutex
 	syncing atomic.Bool // Sync waits for the disk
 
-	hold  tailState
-	ahead *preparer
+	writer tailState
+	ahead  *preparer
 }
 
-// tailState is what only the tail's holder touches.
+// tailState is the state that only the log writer uses.
 type tailState struct {
 	reserved message.Position   // of the last Reserve: where its frame will be
 	buf      []byte             // what the last Reserve returned; nil once sealed
-	active   *segment           // takes the writes
+	active   *segment           // receives the writes
 	cuts     []message.Position // where the data of each segment that was left ends, between written and tail
 
 	syncRequested bool             // see TakeSyncRequest
 	firsts        []segmentFirst   // of segments begun between written and tail
-	dirty         message.Position // [written, dirty) of the segments may hold a write that failed
-	stale         message.Position // [written, stale) holds what was rolled back since: zeros go there before anything else
+	dirty         message.Position // [written, dirty) of the segments may contain a failed write
+	stale         message.Position // [written, stale) contains rolled-back frames, and is zeroed before the next write
 
-	last, lastWritten mark // the newest entry that is sealed, or written
+	last, lastWritten entryID // the newest entry that is sealed, or written
 	lastTime          int64
 }
 
-// mark is the place of an entry in raft's order; index 0 means unknown.
-type mark struct{ term, index uint64 }
+// entryID is the Raft term and index of an entry; index 0 means unknown.
+type entryID struct{ term, index uint64 }
 
 // segmentFirst is a segment's first entry.
 type segmentFirst struct {
@@ -147,7 +147,7 @@ func (l *Log) segments() []*segment {
 	return nil
 }
 
-// find returns the segment that holds a position.
+// find returns the segment that contains pos.
 func (l *Log) find(pos message.Position) (*segment, bool) {
 	segs := l.segments()
 	if len(segs) == 0 || pos < segs[0].start {
@@ -218,19 +218,20 @@ func (l *Log) syncNames() error {
 	return nil
 }
 
-// judge turns an error of making or writing a segment into ErrFull, after which the log goes on, or into its end.
-func (l *Log) judge(err error) error {
+// classifyWriteError classifies an error from creating or writing a segment: it returns ErrFull for a temporary one, and otherwise fails
+// the log.
+func (l *Log) classifyWriteError(err error) error {
 	if f := l.failed.Load(); f != nil {
 		return f
 	}
-	if f, ok := errors.AsType[*FailedError](err); ok && isPassing(f) {
+	if f, ok := errors.AsType[*FailedError](err); ok && isTemporary(f) {
 		return fmt.Errorf("%w: %s %s: %w", ErrFull, f.Op, f.Path, f.Err)
 	}
 	return l.fail("write", l.opts.Dir, err)
 }
 
-// Close stops the background work and lets go of files and memory. Readers that are under way finish; later calls return [ErrClosed]. The tail's
-// holder must have stopped. It syncs nothing: call [Log.Sync] before.
+// Close stops the background work and lets go of files and memory. Readers that are under way finish; later calls return [ErrClosed]. The
+// log writer must have stopped. It syncs nothing: call [Log.Sync] before.
 func (l *Log) Close() error {
 	if l.closed.Swap(true) {
 		return nil

@@ -6,9 +6,9 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// mend puts back the byte that is wrong in b, where a frame should lie at a position and fill it, and says which one that was. The CRC tells: of all
-// changes of one byte, each gives another sum. A larger damage looks like one of them now and then (n in 16 million frames of n bytes), so whoever
-// knows what is in a frame has to look at it: sound is asked for that. ok is false, and b as it was, when it is not one byte.
+// mend repairs a single wrong byte in b, which should be exactly the frame at pos, and returns the byte's index. The CRC identifies the
+// byte, because each single-byte change gives a different sum. Larger damage occasionally looks the same (n in 16 million frames of n
+// bytes), so sound has to confirm the content. Otherwise ok is false, and b is unchanged.
 func mend(b []byte, pos message.Position, sound func(Frame) bool) (at int, ok bool) {
 	if len(b) < HeaderSize {
 		return 0, false

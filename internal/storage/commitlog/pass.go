@@ -8,11 +8,11 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// pass decides what it means that no frame which may follow begins at r.bad: the end of the log (false), or damage that the log can do without (true).
+// pass decides whether the invalid frame at r.bad is the end of the log (false), or damage that recovery can skip (true).
 //
-// Without other replicas, what was written under durability async is kept behind a damaged place: the entries there are all that is left. Under durability
-// sync the bad place is damage if a promise says so (judgeEnd refuses to go on), and else part of a write that nobody was told of. Under both, what a power
-// cut tore ends the log, so that what is left is what had been written up to some moment.
+// Without other replicas, entries written with async durability are kept after damage, because no other copy exists. With sync durability,
+// the bad frame is damage if a later frame proves that it was synced (judgeEnd then fails); otherwise it belongs to an unacknowledged
+// write. In both modes a torn write ends the log, so that the remaining log is a prefix of what was written.
 func (r *recovery) pass(to *relay) (on bool, err error) {
 	if err := r.measure(); err != nil || r.dirty <= r.bad || !r.log.opts.Alone {
 		return false, err
@@ -55,8 +55,8 @@ func (r *recovery) pass(to *relay) (on bool, err error) {
 
 // goOn takes the frames of a gap for what the log says there, and goes on behind it.
 func (r *recovery) goOn(g *Gap, frames []Frame, to *relay) {
-	log := r.log.opts.Log.With("entries", g.Missing(), "file", g.File, "from", int64(g.From), "to", int64(g.To), "written_between", moment(g.Before.Time),
-		"and", moment(g.After.Time), "why", g.Why, "to_look_for_more", "metaq log verify "+r.log.opts.Dir)
+	log := r.log.opts.Log.With("entries", g.Missing(), "file", g.File, "from", int64(g.From), "to", int64(g.To), "written_between", formatTime(g.Before.Time),
+		"and", formatTime(g.After.Time), "why", g.Why, "to_look_for_more", "metaq log verify "+r.log.opts.Dir)
 	if g.Missing() == 0 {
 		log.Error("damage in the log was put right, nothing is lost")
 	} else {
@@ -70,8 +70,8 @@ func (r *recovery) goOn(g *Gap, frames []Frame, to *relay) {
 	}
 }
 
-// moment is a time of the log for people.
-func moment(ms int64) string {
+// formatTime formats a log timestamp for people.
+func formatTime(ms int64) string {
 	if ms == 0 {
 		return "unknown"
 	}

@@ -178,7 +178,7 @@ func TestACutWaitsForAReadOnlyFileSystem(t *testing.T) {
 	mem := vfs.NewMem()
 	all := asyncGroups(t, alone(mem), 60, 1)
 	l, _ := open(t, alone(mem))
-	require.NoError(t, l.noteCut(all[20].pos))
+	require.NoError(t, l.recordCut(all[20].pos))
 	require.NoError(t, l.Close())
 	disk := states()["read-only"]
 	disk.kinds = append(disk.kinds, errorfs.OpLock)

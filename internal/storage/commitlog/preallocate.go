@@ -69,7 +69,7 @@ func (l *Log) extend(s *segment, pos message.Position) error {
 	if from >= to || !s.acquire() {
 		return nil
 	}
-	if err := l.checkRoom(s.path, to-from); err != nil {
+	if err := l.checkFreeSpace(s.path, to-from); err != nil {
 		return errors.Join(err, s.release())
 	}
 	if err := preallocate(s.file.Load(), from, to-from); err != nil {
@@ -81,8 +81,8 @@ func (l *Log) extend(s *segment, pos message.Position) error {
 	return s.release()
 }
 
-// checkRoom refuses an allocation that would not fit: trying would take all that is left of the disk, from whoever else needs a little.
-func (l *Log) checkRoom(path string, n int64) error {
+// checkFreeSpace refuses an allocation that would not fit, because the attempt would use up the space that other writers need.
+func (l *Log) checkFreeSpace(path string, n int64) error {
 	u, err := l.opts.FS.GetDiskUsage(l.opts.Dir)
 	if err != nil || u.AvailBytes >= uint64(n) { // where nobody knows, allocating will tell
 		return nil
@@ -123,7 +123,7 @@ func (p *preparer) allocateStep(s *segment, to message.Position) {
 	}
 }
 
-// DiskBytes is the disk space that the log takes, including what is preallocated. Any goroutine.
+// DiskBytes is the disk space that the log takes, including what is preallocated. Any goroutine may call it.
 func (l *Log) DiskBytes() int64 {
 	segs := l.segments()
 	if len(segs) == 0 {

@@ -9,10 +9,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Read appends n bytes from a position on to dst, from the ring, a map of the page cache, or the disk, for which it waits. On an error dst is
-// returned as it was. Errors: [ErrDropped], [ErrBeyondTail], [ErrDamaged], [ErrClosed] or the disk's. Any goroutine.
+// Read appends n bytes from a position on to dst, from the ring, a map of the page cache, or the disk, for which it waits. On an error dst
+// is returned as it was. Errors: [ErrDropped], [ErrBeyondTail], [ErrDamaged], [ErrClosed] or the disk's. Any goroutine may call it.
 func (l *Log) Read(dst []byte, pos message.Position, n int) ([]byte, error) {
-	if err := l.whole(pos, n); err != nil {
+	if err := l.checkIntact(pos, n); err != nil {
 		return dst, err
 	}
 	return l.readIntact(dst, pos, n)
@@ -54,14 +54,14 @@ func (l *Log) readRange(dst []byte, pos message.Position, n int, intact bool) ([
 	return out, nil
 }
 
-// markBlock marks the block of a compressed segment that holds a position as damaged, and returns the reader's error.
+// markBlock marks the block of a compressed segment that contains pos as damaged, and returns the error for the reader.
 func (l *Log) markBlock(pos message.Position) error {
 	from := pos - message.Position(int64(pos)%l.opts.SegmentBytes%blockBytes)
 	if !l.IsDamaged(pos, 1) {
 		l.opts.Log.Error("the disk has damaged a block of a compressed segment: consumers do not get its messages", "file", l.pathOf(pos), "position", int64(from))
 	}
 	l.MarkDamaged(Span{from, min(from+blockBytes, l.segmentAfter(pos+1))})
-	return l.whole(pos, 1)
+	return l.checkIntact(pos, 1)
 }
 
 // readable says why a range cannot be read.
@@ -97,9 +97,9 @@ func (l *Log) readPart(dst []byte, pos message.Position, n int) ([]byte, error) 
 	return out, errors.Join(err, s.release())
 }
 
-// pin returns the segment that holds a position; the caller releases it.
+// pin acquires and returns the segment that contains pos. The caller releases the segment.
 func (l *Log) pin(pos message.Position) (*segment, error) {
-	for range 3 { // a Truncate may put another in its place
+	for range 3 { // a Truncate may replace the segment
 		s, ok := l.find(pos)
 		if ok && s.acquire() {
 			return s, nil
@@ -120,7 +120,7 @@ func (s *segment) read(dst []byte, off int64, n int) ([]byte, error) {
 	if f := s.openedCompressed(); f != nil {
 		block, _, err := f.block(off / blockBytes)
 		if err != nil {
-			block = nothing[:blockBytes]
+			block = zeroWindow[:blockBytes]
 		}
 		block = block[off%blockBytes:]
 		return append(dst, block[:min(n, len(block))]...), err
@@ -167,9 +167,10 @@ func (s *segment) mapped() *pagecache.Map {
 	return m
 }
 
-// Resident says whether a range can be read without the disk: it is in the ring, or in the page cache, or the disk is in memory anyway. Any goroutine.
+// Resident reports whether a range can be read without the disk: it is in the ring, or in the page cache, or the disk is in memory anyway.
+// Any goroutine may call it.
 func (l *Log) Resident(pos message.Position, n int) bool {
-	if n >= 0 && l.ring.holds(pos, n) {
+	if n >= 0 && l.ring.contains(pos, n) {
 		return true
 	}
 	if l.readable(pos, n) != nil {
@@ -217,14 +218,14 @@ func (s *segment) residentMap(off, n int64) *pagecache.Map {
 	return m
 }
 
-// FrameAt reads and verifies the frame at a position. The payload is the caller's. Damage is a [*CorruptError]. Any goroutine.
+// FrameAt reads and verifies the frame at a position. The payload is the caller's. Damage is a [*CorruptError]. Any goroutine may call it.
 func (l *Log) FrameAt(pos message.Position) (Frame, error) {
 	b, err := l.read(nil, pos, HeaderSize)
 	if err != nil {
 		return Frame{}, err
 	}
-	room := int64(l.segmentAfter(pos+1) - pos)
-	h, why := checkHeader(b, pos, room)
+	remaining := int64(l.segmentAfter(pos+1) - pos)
+	h, why := checkHeader(b, pos, remaining)
 	if why == "" && h.Kind != KindPad {
 		if b, err = l.read(b[:0], pos, h.Size); err != nil {
 			return Frame{}, err
@@ -242,7 +243,7 @@ func (l *Log) FrameAt(pos message.Position) (Frame, error) {
 	return Frame{Header: h, Payload: b[HeaderSize:]}, nil
 }
 
-// pathOf is the file that holds a position, for messages.
+// pathOf returns the name of the file that contains pos, for error messages.
 func (l *Log) pathOf(pos message.Position) string {
 	if s, ok := l.find(pos); ok {
 		return s.name()
@@ -250,20 +251,21 @@ func (l *Log) pathOf(pos message.Position) string {
 	return l.opts.Dir
 }
 
-// Iterate verifies the entries from a position on, where a frame must begin, up to the tail of this moment, and calls fn with each; pads are
-// passed over. The frame is valid until fn returns. An error of fn ends it and is returned. Damage is a [*CorruptError]. Any goroutine.
+// Iterate verifies the entries from a position on, where a frame must begin, up to the tail of this moment, and calls fn with each; pads
+// are skipped. The frame is valid until fn returns. An error of fn ends it and is returned. Damage is a [*CorruptError]. Any goroutine may
+// call it.
 func (l *Log) Iterate(from message.Position, fn func(Frame) error) error {
 	if err := l.readable(from, 0); err != nil {
 		return err
 	}
 	w := window{log: l, limit: l.Tail()}
 	for pos := from; pos < w.limit; {
-		room := int64(l.segmentAfter(pos+1) - pos)
-		if room < HeaderSize {
-			pos += message.Position(room)
+		remaining := int64(l.segmentAfter(pos+1) - pos)
+		if remaining < HeaderSize {
+			pos += message.Position(remaining)
 			continue
 		}
-		f, why, err := w.frame(pos, room)
+		f, why, err := w.frame(pos, remaining)
 		if err != nil {
 			return err
 		}
@@ -281,7 +283,7 @@ func (l *Log) Iterate(from message.Position, fn func(Frame) error) error {
 	return nil
 }
 
-// window reads the log from front to back in large pieces. One goroutine.
+// window reads the log from front to back in large pieces. It is not safe for concurrent use.
 type window struct {
 	log   *Log
 	limit message.Position // nothing is read behind
@@ -308,12 +310,12 @@ func (w *window) bytes(pos message.Position, n int) (b []byte, err error) {
 	return w.buf[:n], nil
 }
 
-func (w *window) frame(pos message.Position, room int64) (f Frame, why string, err error) {
+func (w *window) frame(pos message.Position, remaining int64) (f Frame, why string, err error) {
 	b, err := w.bytes(pos, HeaderSize)
 	if err != nil {
 		return f, "", err
 	}
-	h, why := checkHeader(b, pos, room)
+	h, why := checkHeader(b, pos, remaining)
 	if why != "" {
 		return f, why, nil
 	}

@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// MaxHead is how much of a record a reader may ask for who does not know its size. Any record is longer.
+	// MaxHead is how many bytes of a record can be read without knowing its size. Every record is longer.
 	MaxHead = 90
 	// sizeBytes is how much of a classic record message.RecordSize needs.
 	sizeBytes = 8
 )
 
 // ReadRecord is Read for the record at a position, in the classic encoding. n is the size of that, or at most [MaxHead] for its beginning.
-// A packed record that does not have the size is marked as damaged. Any goroutine.
+// A packed record that does not have the size is marked as damaged. Any goroutine may call it.
 func (l *Log) ReadRecord(dst []byte, pos message.Position, n int) ([]byte, error) {
-	if err := l.whole(pos, 1); err != nil {
+	if err := l.checkIntact(pos, 1); err != nil {
 		return dst, err
 	}
 	out, err := l.readRecord(dst, pos, n, l.readIntact)
@@ -38,13 +38,14 @@ func (l *Log) ReadRecord(dst []byte, pos message.Position, n int) ([]byte, error
 	return dst, fmt.Errorf("%w: position %d of %s: %w", ErrDamaged, pos, l.pathOf(pos), err)
 }
 
-// ResidentRecord says whether the record at a position can be read without the disk. Any goroutine.
+// ResidentRecord reports whether the record at a position can be read without the disk. Any goroutine may call it.
 func (l *Log) ResidentRecord(pos message.Position) bool {
 	head, err := l.readRecord(nil, pos, 4, l.readResident)
 	return err == nil && l.Resident(pos, l.clip(pos, int(binary.BigEndian.Uint32(head))))
 }
 
-// IsDamagedRecord says whether the record at a position is marked as damaged. Marks cover whole records, or their first byte. Any goroutine.
+// IsDamagedRecord reports whether the record at pos is marked as damaged. A damaged span covers a whole record or its first byte. Any
+// goroutine may call it.
 func (l *Log) IsDamagedRecord(pos message.Position) bool { return l.IsDamaged(pos, 1) }
 
 // clip shortens a range to what can belong to the frame at its start.

@@ -36,7 +36,7 @@ type Recovery struct {
 	Took      time.Duration
 }
 
-// recovery is a Recover that runs.
+// recovery is the state of a running Recover.
 type recovery struct {
 	log  *Log
 	scan scanner
@@ -48,9 +48,9 @@ type recovery struct {
 	bad    message.Position // where a frame should begin and none does
 	dirty  message.Position // end of the last byte behind bad that is not zero; 0 until somebody had to know
 	synced message.Position // up to which the entries say that the log had been synced
-	behind scanner          // looks at what lies behind a bad place
+	behind scanner          // scans the bytes after a bad frame
 
-	limit    message.Position // nothing counts from here on, says the note of a cut
+	limit    message.Position // from the truncation record: frames from here on are invalid
 	cutWaits bool             // the disk took no writes for finishCut
 }
 
@@ -128,7 +128,7 @@ func (r *recovery) begin() error {
 		}
 		s, err := l.makeSegment(0)
 		if err != nil {
-			return l.judge(err)
+			return l.classifyWriteError(err)
 		}
 		l.addSegment(s)
 		return nil
@@ -183,7 +183,7 @@ func (r *recovery) verify(to *relay) error {
 			return &CorruptError{File: s.path, Position: r.bad, Why: why, Newer: true}
 		}
 		if why == "" && f.Kind != KindPad {
-			why = mark{r.last.Term, r.last.Index}.follows(&f.Header)
+			why = entryID{r.last.Term, r.last.Index}.follows(&f.Header)
 		}
 		if why != "" {
 			r.Why = why
@@ -231,7 +231,7 @@ func (r *recovery) reaches() error {
 	r.scan.reset(s)
 	to := int64(r.From - s.start)
 	b, err := r.scan.bytes(max(0, to-HeaderSize), int(min(to, HeaderSize)))
-	if err != nil || !bytes.Equal(b, nothing[:len(b)]) {
+	if err != nil || !bytes.Equal(b, zeroWindow[:len(b)]) {
 		return err
 	}
 	off := int64(0)

@@ -8,15 +8,15 @@ const windows = 4
 // relay has other goroutines look at the frames of a scan, and take them, while the scan goes on. Frames lie in the windows that the scanner reads:
 // there are a few, and one is read into again when all frames in it were taken.
 type relay struct {
-	lot    lot // of the window that is being scanned
-	full   chan lot
-	done   chan lot
+	lot    frameBatch // of the window that is being scanned
+	full   chan frameBatch
+	done   chan frameBatch
 	failed atomic.Bool
 	err    error // of take; for who has seen done closed
 }
 
-// lot is a window and the frames in it.
-type lot struct {
+// frameBatch is a read buffer with the frames that lie in it.
+type frameBatch struct {
 	window []byte
 	frames []Frame
 }
@@ -24,13 +24,13 @@ type lot struct {
 // newRelay begins to hand frames to take, in order, until it fails. look, if there is one, is called with each before, from yet
 // another goroutine.
 func newRelay(look func(*Frame) any, take func(*Frame) error) *relay {
-	r := &relay{full: make(chan lot, windows), done: make(chan lot, windows)}
+	r := &relay{full: make(chan frameBatch, windows), done: make(chan frameBatch, windows)}
 	for range windows - 1 {
-		r.done <- lot{}
+		r.done <- frameBatch{}
 	}
 	seen := r.full
 	if look != nil {
-		seen = make(chan lot, windows)
+		seen = make(chan frameBatch, windows)
 		go func() {
 			defer close(seen)
 			for l := range r.full {

@@ -6,9 +6,9 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// EnsureRoom sees to it that frames of n bytes can be written: it allocates their disk space, and makes the next segment if
-// they need it. Whoever asks for more than it is going to write keeps a reserve for what must be written on a full disk. The
-// only error is [ErrFull]; for any other, Write tries again and is the one that says so. Tail's holder only.
+// EnsureRoom allocates disk space for n bytes of frames, and creates the next segment if necessary. A caller can keep a reserve for a full
+// disk by asking for more than it writes. The only error is [ErrFull]; Write retries and reports any other. Only the log writer may call
+// it.
 func (l *Log) EnsureRoom(n int64) error {
 	if l.ahead == nil {
 		if err := l.resume(); errors.Is(err, ErrFull) {
@@ -16,12 +16,12 @@ func (l *Log) EnsureRoom(n int64) error {
 		}
 		return nil // the next call says what it is
 	}
-	if l.hold.stale != 0 { // the last write was refused
+	if l.writer.stale != 0 { // the last write was refused
 		if err := l.clean(); errors.Is(err, ErrFull) {
 			return err
 		}
 	}
-	active, end := l.hold.active, l.Tail()+message.Position(n)
+	active, end := l.writer.active, l.Tail()+message.Position(n)
 	err := l.extend(active, end)
 	if err == nil && end > active.end() {
 		var next *segment
@@ -29,8 +29,8 @@ func (l *Log) EnsureRoom(n int64) error {
 			err = l.extend(next, next.start+message.Position(n)) // a frame is not split, so all n bytes may go there
 		}
 	}
-	if f, ok := errors.AsType[*FailedError](err); ok && (f.Op == "sync" || isPassing(f)) {
-		return l.judge(f)
+	if f, ok := errors.AsType[*FailedError](err); ok && (f.Op == "sync" || isTemporary(f)) {
+		return l.classifyWriteError(f)
 	}
 	return nil
 }

@@ -12,7 +12,7 @@ func TestEnsureRoomMakesTheNextSegmentOrSaysThatTheDiskIsFull(t *testing.T) {
 	l, _ := open(t, small(disk, false))
 	add(t, l, 1, 1, 1000)
 	require.NoError(t, l.Write())
-	left := int64(l.hold.active.end() - l.Tail())
+	left := int64(l.writer.active.end() - l.Tail())
 	disk.set(true, 0)
 	require.NoError(t, l.EnsureRoom(left), "it fits as it is")
 	require.ErrorIs(t, l.EnsureRoom(left+1), ErrFull)

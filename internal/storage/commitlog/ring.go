@@ -12,7 +12,7 @@ import (
 // ringChunks is the number of parts in which memory is taken back from readers.
 const ringChunks = 16
 
-// ring is the newest part of the log in memory: the byte of position p lies at p modulo size. One writer (the tail's holder) and any number of
+// ring is the newest part of the log in memory: the byte of position p lies at p modulo size. One writer (the log writer) and any number of
 // readers share it without a lock:
 //
 //   - [low, limit) is what may be read. The writer fills bytes above limit and then moves limit (publish).
@@ -31,7 +31,7 @@ type ring struct {
 	chunk  int64
 	mapped bool
 
-	free message.Position // tail's holder: bytes of all positions below may be overwritten
+	free message.Position // log writer only: bytes of all lower positions may be overwritten
 
 	low   atomic.Int64
 	limit atomic.Int64
@@ -96,7 +96,7 @@ func (r *ring) await(chunk int) {
 	}
 }
 
-// settle brings what the writer has filled, and what ran over the seam of a plain ring, to its place.
+// settle copies the bytes that the writer has put past the end of a plain ring to the ring's start.
 func (r *ring) settle(pos message.Position, n int) {
 	off := int64(pos) & (r.size - 1)
 	if over := off + int64(n) - r.size; !r.mapped && over > 0 {
@@ -131,15 +131,15 @@ func (r *ring) parts(pos message.Position, n int64) (a, b []byte) {
 	return r.mem[off:r.size], r.mem[:off+n-r.size]
 }
 
-// copyOut appends a range to dst if all of it is in the ring. Any goroutine.
+// copyOut appends a range to dst if all of it is in the ring. Any goroutine may call it.
 func (r *ring) copyOut(dst []byte, pos message.Position, n int) ([]byte, bool) {
-	if pos < 0 || n < 0 || !r.holds(pos, n) { // a first look, which costs readers of old positions no write
+	if pos < 0 || n < 0 || !r.contains(pos, n) { // a first look, which costs readers of old positions no write
 		return dst, false
 	}
 	dst = slices.Grow(dst, n)
 	pin := &r.pins[int64(pos)/r.chunk%ringChunks].n
 	pin.Add(1)
-	ok := r.holds(pos, n)
+	ok := r.contains(pos, n)
 	if ok {
 		a, b := r.parts(pos, int64(n))
 		dst = append(append(dst, a...), b...)
@@ -148,9 +148,10 @@ func (r *ring) copyOut(dst []byte, pos message.Position, n int) ([]byte, bool) {
 	return dst, ok
 }
 
-// view calls read with the beginning of a range, as far as a mapped ring has it, and reports whether that is anything. Any goroutine.
+// view calls read with the beginning of a range, as far as a mapped ring has it, and reports whether that is anything. Any goroutine may
+// call it.
 func (r *ring) view(from, to message.Position, read func(mem []byte)) bool {
-	if !r.mapped || from < 0 || !r.holds(from, 1) { // as in copyOut
+	if !r.mapped || from < 0 || !r.contains(from, 1) { // as in copyOut
 		return false
 	}
 	pin := &r.pins[int64(from)/r.chunk%ringChunks].n
@@ -164,8 +165,8 @@ func (r *ring) view(from, to message.Position, read func(mem []byte)) bool {
 	return true
 }
 
-// holds says whether a range may be read now.
-func (r *ring) holds(pos message.Position, n int) bool {
+// contains reports whether a range can be read from the ring now.
+func (r *ring) contains(pos message.Position, n int) bool {
 	return int64(pos) >= r.low.Load() && int64(pos)+int64(n) <= r.limit.Load()
 }
 

@@ -25,7 +25,7 @@ func mapTwice(size int) (mem []byte, err error) {
 	if err := unix.Ftruncate(fd, int64(size)); err != nil {
 		return nil, fmt.Errorf("size memory file of the ring: %w", err)
 	}
-	// The first call finds an address range with room for both; the others put the memory there.
+	// The first call finds an address range large enough for both mappings; the other calls map the memory there.
 	length := uintptr(size)
 	base, err := unix.MmapPtr(-1, 0, nil, 2*length, unix.PROT_NONE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_NORESERVE)
 	if err != nil {

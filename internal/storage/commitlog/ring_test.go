@@ -180,7 +180,7 @@ func TestHotBesideWrites(t *testing.T) {
 			switch rng.IntN(10) {
 			case 0:
 				require.NoError(t, l.Rollback(pos))
-				l.hold.last = mark{1, index - 1}
+				l.writer.last = entryID{1, index - 1}
 				continue
 			case 1, 2, 3, 4:
 				require.NoError(t, l.Write())

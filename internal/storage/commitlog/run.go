@@ -5,15 +5,16 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Run is records that lie one behind the other, so that a client can get their bytes as they are stored.
+// Run is a sequence of adjacent records, whose stored bytes can be sent to a client unchanged.
 type Run struct {
 	First, Count int // among those that FindRun was given
 	Position     message.Position
 	Bytes        int
 }
 
-// FindRun returns the first run among n ascending records, of which at gives the position and the classic size. It begins with a classic record, and
-// may have members if the client reads a [packed.Stream]. Count is 0 if the records have none in memory. Any goroutine.
+// FindRun returns the first run among n ascending records, of which at gives the position and the classic size. It begins with a classic
+// record, and may have members if the client reads a [packed.Stream]. Count is 0 if the records have none in memory. Any goroutine may call
+// it.
 func (l *Log) FindRun(n int, at func(i int) (message.Position, int), members bool) (run Run) {
 	if l.Damaged() != nil {
 		return run
@@ -64,13 +65,14 @@ func (l *Log) view(from, to message.Position, read func(mem []byte)) {
 	}
 }
 
-// AppendRun appends the bytes of a run, if they are in memory. Any goroutine.
+// AppendRun appends the bytes of a run, if they are in memory. Any goroutine may call it.
 func (l *Log) AppendRun(dst []byte, r Run) (_ []byte, ok bool) {
 	dst, err := l.readResident(dst, r.Position, r.Bytes)
 	return dst, err == nil
 }
 
-// A Loan is committed bytes in the file of a segment, which stays open until Close, also if retention deletes it. Any goroutine may use it.
+// A Loan is a range of committed bytes in a segment file. The file stays open until Close, even if retention deletes it. Any goroutine may
+// use it.
 type Loan struct {
 	log          *Log
 	segment      *segment
@@ -78,7 +80,7 @@ type Loan struct {
 	offset, size int64
 }
 
-// Lend lets the kernel send bytes of one frame from the page cache. It returns nil if they are not there. Any goroutine.
+// Lend lets the kernel send bytes of one frame from the page cache. It returns nil if they are not there. Any goroutine may call it.
 func (l *Log) Lend(pos message.Position, n int) *Loan {
 	s, err := l.pin(pos)
 	if err != nil {
@@ -97,7 +99,7 @@ func (l *Log) Lend(pos message.Position, n int) *Loan {
 // Range says where the bytes are.
 func (o *Loan) Range() (fd int, offset, size int64) { return o.fd, o.offset, o.size }
 
-// Resident says whether the page cache has the bytes, or had them a moment ago.
+// Resident reports whether the page cache has the bytes, or had them a moment ago.
 func (o *Loan) Resident() bool { return o.segment.residentMap(o.offset, o.size) != nil }
 
 // Load reads the bytes into the page cache again. It waits for the disk.

@@ -14,26 +14,28 @@ import (
 // Of a damaged entry the whole messages are saved, where they lie. Only a record's body has a checksum of its own; the rest of it is believed when the
 // entry's damage is seen somewhere else, and cannot have reached the record from there. docs/formats/log.md has the rules.
 
-// doubtAt is the byte of a classic record with the top bit of its body's CRC, which is never set. With it, a record is not saved and can still be named.
-const doubtAt, doubt = 8, 0x80
+// suspectAt is the byte of a classic record that has the top bit of the body's CRC, and suspectBit is that bit, which is normally 0.
+// Setting the bit excludes a record from salvage but leaves it identifiable.
+const suspectAt, suspectBit = 8, 0x80
 
 // remnant is a record in damaged bytes.
 type remnant struct{ packed.Remnant }
 
 func (r *remnant) span() Span { return Span{r.Position, r.End()} }
 
-// garbled says whether its names are no text.
+// garbled reports whether the record's names are not valid text.
 func (r *remnant) garbled() bool {
 	return slices.ContainsFunc([][]byte{r.Topic, r.Properties}, func(b []byte) bool { return !utf8.Valid(b) || bytes.IndexByte(b, 0) >= 0 })
 }
 
-// comesAgain says whether it is the copy of a half or delayed message. The command that ended the original is lost, so there would be two.
-func (r *remnant) comesAgain() bool {
+// wouldBeDuplicated reports whether it is the copy of a half or delayed message. The command that ended the original is lost, so there
+// would be two.
+func (r *remnant) wouldBeDuplicated() bool {
 	topic, _ := message.Property(r.Properties, message.PropertyRealTopic)
 	return r.PreparedOffset != 0 || bytes.Equal(topic, r.Topic)
 }
 
-// remnants are the records in b, which lies at a position, that can be read and are at their place.
+// remnants returns the readable records in b, which starts at pos, whose stored position matches their actual one.
 func remnants(b []byte, pos message.Position) (found []remnant) {
 	for r := range packed.Remnants(b, pos, 0, len(b)) {
 		found = append(found, remnant{*r})
@@ -41,7 +43,7 @@ func remnants(b []byte, pos message.Position) (found []remnant) {
 	return found
 }
 
-// Saved gives the messages that were saved in a frame with [FlagLost], in order: where each lies, and its record.
+// Saved yields the span and the record of each message that was salvaged in a frame with [FlagLost], in order.
 func (f *Frame) Saved() iter.Seq2[Span, *message.Record] {
 	return func(yield func(Span, *message.Record) bool) {
 		if f.Flags&FlagLost == 0 || f.Count == 0 {
@@ -58,7 +60,7 @@ func (f *Frame) Saved() iter.Seq2[Span, *message.Record] {
 // salvage returns where the whole messages of a gap lie.
 func (f *finder) salvage(g *Gap) (saved []Span, err error) {
 	var whole []remnant
-	for _, r := range g.rooms(f.size) {
+	for _, r := range g.parts(f.size) {
 		if f.at(r.pos) == nil {
 			continue
 		}
@@ -84,7 +86,7 @@ func (f *finder) salvage(g *Gap) (saved []Span, err error) {
 // untilHeader is how much of b, where a frame began at a position, comes before the next header that can still be told.
 func untilHeader(b []byte, pos message.Position) int {
 	for i := HeaderSize; i+HeaderSize <= len(b); i++ {
-		if hasMark(b[i:]) && readHeader(b[i:]).Position == pos+message.Position(i) {
+		if hasMagic(b[i:]) && readHeader(b[i:]).Position == pos+message.Position(i) {
 			return i
 		}
 	}
@@ -118,7 +120,7 @@ func wholeIn(b []byte, pos message.Position) (whole []remnant) {
 			seen = true
 		case !proven && r.garbled():
 			garbled++
-		case r.comesAgain(), uint64(r.QueueOffset) > uint64(r.Position/packed.MinBytes): // the log never had so many
+		case r.wouldBeDuplicated(), uint64(r.QueueOffset) > uint64(r.Position/packed.MinBytes): // the log never had so many
 		case r.Member && !bases[r.Base]: // a header may overwrite the base
 		case proven, followed, int(next-pos) == len(b), (seen || garbled > 0) && i == len(all)-1: // else the damage may begin in its properties
 			whole = append(whole, r)
@@ -137,8 +139,8 @@ func wholeIn(b []byte, pos message.Position) (whole []remnant) {
 // errDecided ends a walk.
 var errDecided = errors.New("enough was read")
 
-// inOrder says whether the offsets of records fit to each other, and to the next message of each queue in the log from a position on. One that is too large
-// would hide whole messages behind it.
+// inOrder reports whether the offsets of records fit to each other, and to the next message of each queue in the log from a position on.
+// One that is too large would hide whole messages behind it.
 func (f *finder) inOrder(records []remnant, from message.Position) (ok bool, err error) {
 	type queue struct {
 		topic string
@@ -188,7 +190,7 @@ func (g *Gap) savedIn(from, to message.Position) []Span {
 	return g.Saved[i:k]
 }
 
-// slots are places in [from, to) where headers destroy no saved message; nil when there is no such message.
+// slots returns the positions in [from, to) where a header would not overwrite a salvaged message; nil if no message is salvaged there.
 func (g *Gap) slots(from, to message.Position) (slots []message.Position) {
 	saved := g.savedIn(from, to)
 	if len(saved) == 0 {
@@ -203,16 +205,16 @@ func (g *Gap) slots(from, to message.Position) (slots []message.Position) {
 	return slots
 }
 
-// doubtOthers marks the records in the payload of a frame that [Frame.Saved] must not give.
-func (g *Gap) doubtOthers(payload []byte, pos message.Position) {
+// markUnsalvaged flags the records in a frame's payload that [Frame.Saved] must not return.
+func (g *Gap) markUnsalvaged(payload []byte, pos message.Position) {
 	for _, r := range remnants(payload, pos) {
 		if len(g.savedIn(r.Position, r.Position+1)) == 0 && r.CheckBody() == nil {
-			at := r.Position + doubtAt
+			at := r.Position + suspectAt
 			if r.Member {
 				at = r.Position + packed.CheckAt
 			}
 			b := payload[at-pos:][:1]
-			b[0] |= doubt
+			b[0] |= suspectBit
 			g.patches = append(g.patches, patch{at, b})
 		}
 	}

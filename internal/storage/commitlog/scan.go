@@ -10,7 +10,7 @@ import (
 // scanBytes is how much a scanner reads at once.
 const scanBytes = 512 << 10
 
-// scanner reads a segment from front to back through a window. One goroutine.
+// scanner reads a segment from front to back through a window. It is not safe for concurrent use.
 type scanner struct {
 	seg *segment
 	buf []byte // the bytes [at, at+len(buf)) of the segment
@@ -74,7 +74,7 @@ func (s *scanner) fill(b []byte, off int64) error {
 	return nil
 }
 
-// nextData is the first place at or behind off that may hold something; the segment's size when there is none.
+// nextData returns the first offset at or after off that is not in a file hole, or the segment's size if there is none.
 func (s *scanner) nextData(off int64) (int64, error) {
 	extents, ok := s.holes[s.seg.start]
 	if !ok {
@@ -89,7 +89,7 @@ func (s *scanner) nextData(off int64) (int64, error) {
 	return s.seg.size, nil
 }
 
-// dataEnd is the end of what the disk may hold something at.
+// dataEnd returns the offset after which the segment's file has only holes.
 func (s *scanner) dataEnd() int64 {
 	extents, ok := s.holes[s.seg.start]
 	if !ok {
@@ -126,15 +126,15 @@ func (s *scanner) bytes(off int64, n int) ([]byte, error) {
 	return s.buf[:n], nil
 }
 
-// frame reads and verifies the frame at off. why says what is wrong with it; unsupported that it is whole, but not for this program.
-// REQUIRES: at least a header's room behind off.
+// frame reads and verifies the frame at off. why describes a defect; unsupported means that the frame is intact but has a newer format.
+// REQUIRES: at least HeaderSize bytes remain after off.
 func (s *scanner) frame(off int64) (f Frame, why string, unsupported bool, err error) {
 	b, err := s.bytes(off, HeaderSize)
 	if err != nil {
 		return f, "", false, err
 	}
-	pos, room := s.seg.start+message.Position(off), s.seg.size-off
-	if f.Header, why = checkHeader(b, pos, room); why != "" {
+	pos, remaining := s.seg.start+message.Position(off), s.seg.size-off
+	if f.Header, why = checkHeader(b, pos, remaining); why != "" {
 		return f, why, false, nil
 	}
 	n := f.Size
@@ -154,12 +154,12 @@ func (s *scanner) frame(off int64) (f Frame, why string, unsupported bool, err e
 	return f, "", false, nil
 }
 
-// frameMark begins each frame behind its length.
-var frameMark = []byte{'M', 'Q'}
+// frameMagic follows the length field of each frame.
+var frameMagic = []byte{'M', 'Q'}
 
-// hasMark says whether a header has the magic and a known version.
-func hasMark(header []byte) bool {
-	return bytes.HasPrefix(header[atMagic:], frameMark) && (header[atVersion] == version || header[atVersion] == packedVersion)
+// hasMagic reports whether a header has the magic and a known version.
+func hasMagic(header []byte) bool {
+	return bytes.HasPrefix(header[atMagic:], frameMagic) && (header[atVersion] == version || header[atVersion] == packedVersion)
 }
 
 // nextFrame looks for a valid frame that begins at or behind off, wherever that is. found is false at the segment's end.
@@ -192,15 +192,15 @@ func (s *scanner) nextFrame(off int64) (f Frame, found bool, err error) {
 func (s *scanner) nextHeader(b []byte, off int64) (at int64, plausible bool) {
 	i := 0
 	for i+HeaderSize <= len(b) {
-		k := bytes.Index(b[i+atMagic:], frameMark)
+		k := bytes.Index(b[i+atMagic:], frameMagic)
 		if k < 0 {
 			break
 		}
 		if i += k; i+HeaderSize > len(b) {
 			break
 		}
-		place := off + int64(i)
-		if _, why := checkHeader(b[i:], s.seg.start+message.Position(place), s.seg.size-place); why == "" && hasMark(b[i:]) {
+		candidate := off + int64(i)
+		if _, why := checkHeader(b[i:], s.seg.start+message.Position(candidate), s.seg.size-candidate); why == "" && hasMagic(b[i:]) {
 			return int64(i), true
 		}
 		i++
@@ -208,7 +208,7 @@ func (s *scanner) nextHeader(b []byte, off int64) (at int64, plausible bool) {
 	return int64(len(b) - HeaderSize + 1), false // the window that follows repeats what may be a header's beginning
 }
 
-// skipHole moves off to the next byte that the disk may hold something at.
+// skipHole advances off past a hole in the file.
 func (s *scanner) skipHole(off int64) (int64, error) {
 	next, err := s.nextData(off)
 	if err != nil || next <= off {
@@ -217,8 +217,8 @@ func (s *scanner) skipHole(off int64) (int64, error) {
 	return max(off, next-HeaderSize), nil // a frame may begin with the zeros before it
 }
 
-// nothing is what most of a segment's end reads as.
-var nothing [scanBytes]byte
+// zeroWindow is what most of a segment's end reads as.
+var zeroWindow [scanBytes]byte
 
 // lastData returns the end of the last byte at or behind off that is not zero; off when there is none.
 func (s *scanner) lastData(off int64) (int64, error) {
@@ -236,7 +236,7 @@ func (s *scanner) lastData(off int64) (int64, error) {
 		if err != nil {
 			return last, err
 		}
-		if !bytes.Equal(b, nothing[:n]) {
+		if !bytes.Equal(b, zeroWindow[:n]) {
 			last = off + int64(len(bytes.TrimRight(b, "\x00")))
 		}
 		off += n

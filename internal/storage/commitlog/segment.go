@@ -20,8 +20,8 @@ const suffix = ".log"
 
 // segment is one file of the log.
 //
-// It lives as long as somebody refers to it: the table of segments holds one reference, each reader one while it reads. The last to let go closes
-// the file and the map, so that Drop, Truncate and Close never pull a file away from under a reader.
+// It is reference-counted: the segment table has one reference, and each active reader has one. The last release closes the file and the
+// memory map, so Drop, Truncate and Close never close a file that is being read.
 type segment struct {
 	fs    vfs.FS
 	path  string
@@ -203,7 +203,7 @@ func (s *segment) readAt(p []byte, off int64) error {
 	return nil
 }
 
-// inMemory says whether a file belongs to an in-memory disk.
+// inMemory reports whether a file belongs to an in-memory disk.
 func inMemory(f vfs.File) bool { return f.Fd() == vfs.InvalidFd }
 
 // makeDir makes a directory, and makes its name durable, as well as the names of those above it that were missing. Without that, a power cut could

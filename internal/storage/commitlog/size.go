@@ -53,7 +53,7 @@ func (o *Options) keepSize() error {
 	return nil
 }
 
-// inMemory says whether the files of the log, of which one begins at a position, belong to an in-memory disk.
+// inMemory reports whether the files of the log, of which one begins at a position, belong to an in-memory disk.
 func (o *Options) inMemory(start message.Position) (bool, error) {
 	f, err := o.FS.Open(o.FS.PathJoin(o.Dir, segmentName(start)))
 	if err != nil {

@@ -105,7 +105,7 @@ func (s *segment) readFirst() error {
 	return nil
 }
 
-// Segments lists the segments, the oldest first; the last one takes the writes. Any goroutine.
+// Segments lists the segments, the oldest first; the last one receives the writes. Any goroutine may call it.
 func (l *Log) Segments() []SegmentInfo {
 	segs := l.segments()
 	infos := make([]SegmentInfo, len(segs))
@@ -122,7 +122,7 @@ func (l *Log) Segments() []SegmentInfo {
 	return infos
 }
 
-// FirstIndex is that of the oldest entry; 0 when there is none. Any goroutine.
+// FirstIndex is that of the oldest entry; 0 when there is none. Any goroutine may call it.
 func (l *Log) FirstIndex() uint64 {
 	for _, s := range l.segments() {
 		if first := s.firstIndex.Load(); first != 0 {
@@ -132,8 +132,8 @@ func (l *Log) FirstIndex() uint64 {
 	return 0
 }
 
-// Drop removes the segments that lie wholly below a position, the oldest first, but never the one that takes the writes. It returns how many
-// went. Readers that are under way keep what they read. Any goroutine.
+// Drop removes the segments that lie wholly below a position, the oldest first, but never the one that receives the writes. It returns how
+// many went. Readers that are under way keep what they read. Any goroutine may call it.
 func (l *Log) Drop(before message.Position) (n int, err error) {
 	if err := l.Err(); err != nil {
 		return 0, err

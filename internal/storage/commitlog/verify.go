@@ -12,7 +12,7 @@ import (
 // maxProblems is how many problems Verify lists; it counts all.
 const maxProblems = 1000
 
-// Problem is something that Verify found, at a place.
+// Problem is a defect that Verify found, with its location.
 type Problem struct {
 	File     string
 	Position message.Position
@@ -39,13 +39,13 @@ type Report struct {
 	Count    int       // of problems
 }
 
-// verifier is a Verify that runs.
+// verifier is the state of a running Verify.
 type verifier struct {
 	Report
 	fs     vfs.FS
 	segs   []*segment
 	scan   scanner
-	last   mark
+	last   entryID
 	pos    message.Position
 	done   int64 // bytes that were reported to step
 	padded bool  // the last good frame is a pad
@@ -125,7 +125,7 @@ func (v *verifier) list(dir string) error {
 func (v *verifier) gap(s *segment) {
 	if v.pos < s.start {
 		v.problem(s, v.pos, "segments are missing before this one")
-		v.pos, v.last = s.start, mark{}
+		v.pos, v.last = s.start, entryID{}
 	}
 }
 
@@ -147,7 +147,7 @@ func (v *verifier) segment(i int) error {
 			v.good(f)
 		case unsupported:
 			v.problem(s, v.pos, why)
-			v.pos, v.last = f.end(), mark{}
+			v.pos, v.last = f.end(), entryID{}
 		default:
 			if err := v.bad(i, off, why); err != nil {
 				return err
@@ -195,7 +195,7 @@ func (v *verifier) skip(s *segment, f Frame, why string) {
 		why += "; nothing proves that it had been synced: recovery would end the log here"
 	}
 	v.problem(s, v.pos, why)
-	v.last = mark{}
+	v.last = entryID{}
 	if f.Position == v.pos { // whole, but out of order
 		v.good(f)
 		return
@@ -238,7 +238,7 @@ func (v *verifier) good(f Frame) {
 	if v.FirstIndex == 0 {
 		v.FirstIndex, v.FirstTime = f.Index, f.Time
 	}
-	v.last = mark{f.Term, f.Index}
+	v.last = entryID{f.Term, f.Index}
 	v.LastIndex, v.LastTime, v.Tail = f.Index, f.Time, f.end()
 }
 

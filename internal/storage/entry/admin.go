@@ -2,8 +2,7 @@ package entry
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// Note says what an administrator changed that is kept elsewhere: it changes nothing
-// itself, and is there for those who ask who did what.
+// Note is an audit record of an administrator's change that is stored elsewhere. The command itself changes no state.
 type Note struct {
 	What   string // "put KV configuration"
 	Detail string // "ORDER_TOPIC_CONFIG/orders=broker-a:4"
@@ -33,13 +32,13 @@ func (c *Note) ParseBody(b []byte) error {
 	})
 }
 
-// Actors of what servers do by themselves.
+// Actor names for changes that a server makes by itself.
 const (
 	ActorStart = "start" // what is always there is made
 	ActorTold  = "told"  // a reset has reached the group
 )
 
-// ActorOf tells which administrator asked for a change; "" for what nobody asked for, and for kinds that do not say it.
+// ActorOf returns the administrator who requested a command; "" if nobody did, or if the kind does not record an actor.
 func ActorOf(c Command) string {
 	if a := actorOf(c); a != ActorStart && a != ActorTold {
 		return a

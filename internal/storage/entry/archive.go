@@ -134,7 +134,7 @@ func (c *AddObject) ParseBody(b []byte) error {
 	return errors.Join(err, bad)
 }
 
-// ExpireObjects says that no queue reaches into some objects of a series any more, by their numbers. Their grace period begins.
+// ExpireObjects records that no queue refers to a range of a series' objects any more. Their grace period begins.
 type ExpireObjects struct {
 	Series          uint64
 	From, Before    int64
@@ -165,7 +165,7 @@ func (c *ExpireObjects) ParseBody(b []byte) error {
 	})
 }
 
-// ForgetObjects says that the expired objects of a series before a number are deleted, or an orphan.
+// ForgetObjects records that an orphan, or the expired objects of a series before a number, have been deleted.
 type ForgetObjects struct {
 	Series uint64
 	Before int64
@@ -195,7 +195,7 @@ func (c *ForgetObjects) ParseBody(b []byte) error {
 	})
 }
 
-// DisownObjects says that all objects so far belong to the cluster that this one is a restored copy of. They are read, and never deleted.
+// DisownObjects records that all existing objects belong to the cluster from which this one was restored. They are read, but never deleted.
 type DisownObjects struct{}
 
 // Kind implements Command.

@@ -11,7 +11,7 @@ import (
 // FormatBranches is the data format with XA branches.
 const FormatBranches = 11
 
-// Lease names a popped message that a group has.
+// Lease identifies a popped message that is leased to a group.
 type Lease struct {
 	Group, Topic string
 	Queue        int32
@@ -19,7 +19,7 @@ type Lease struct {
 	Time         int64 // ms, as its receipt says
 }
 
-// PrepareBranch holds the work of an XA branch until it ends. The commands that pin its leases stand in the same entry.
+// PrepareBranch stores the work of an XA branch until the branch ends. The commands that pin its leases are in the same entry.
 type PrepareBranch struct {
 	XID      string
 	Digest   uint64   // of the work, to tell a repeated request from another one
@@ -86,12 +86,12 @@ func (l *Lease) parse(b []byte) error {
 	})
 }
 
-// EndBranch commits an XA branch, prepared or not, or rolls it back. Its messages and the commands for its leases stand in the same entry.
+// EndBranch commits an XA branch, prepared or not, or rolls it back. Its messages and the commands for its leases are in the same entry.
 type EndBranch struct {
 	XID      string
 	Digest   uint64
 	Decision Decision // Commit or Rollback
-	// Heuristic says that an operator has decided. The branch stays listed until it ends again without this mark.
+	// Heuristic is true if an operator has decided. The branch stays listed until it is ended again without this flag.
 	Heuristic bool
 	Actor     string // of a heuristic decision
 }

@@ -77,7 +77,7 @@ type Command interface {
 	Kind() Kind
 	// AppendBody appends the protobuf encoding.
 	AppendBody(dst []byte) []byte
-	// ParseBody reads what AppendBody wrote; unknown fields are passed over. It may keep b.
+	// ParseBody reads what AppendBody wrote; unknown fields are skipped. It may keep b.
 	ParseBody(b []byte) error
 }
 

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Compact takes messages away from a queue of a topic that keeps the newest message of each key.
+// Compact removes superseded messages from a queue of a topic that keeps only the newest message of each key.
 type Compact struct {
 	Topic string
 	Queue int32
@@ -17,12 +17,13 @@ type Compact struct {
 	Before message.QueueOffset
 	Left   int64
 	Gone   []Superseded // in ascending order
-	// Marks says that the time of the tombstones before the offset Tombstones begins with this entry, since no older message has their keys. 0: there are none.
+	// Marks is true if this entry starts the expiry time of the tombstones before the offset Tombstones, because no older message has their
+	// keys. If Tombstones is 0, there are none.
 	Marks      bool
 	Tombstones message.QueueOffset
 }
 
-// Superseded is a message that goes.
+// Superseded identifies a message that compaction removes.
 type Superseded struct {
 	Offset   message.QueueOffset
 	Position message.Position

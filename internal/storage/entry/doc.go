@@ -1,24 +1,21 @@
-// Package entry defines what an entry of a shard's log says besides messages: its commands.
+// Package entry defines the commands that a log entry can contain besides messages.
 //
-// The payload of an entry's frame is a run of stored message records (as many as
-// the frame's header counts), followed by a run of commands:
+// The payload of an entry's frame is a sequence of message records, whose count is in the frame's header, followed by a sequence of
+// commands:
 //
 //	┌──────────┬──────────┬─────┬───────────┬───────────┬─────┐
 //	│ record 1 │ record 2 │  …  │ command 1 │ command 2 │  …  │
 //	└──────────┴──────────┴─────┴───────────┴───────────┴─────┘
 //	command:  kind u8 │ length uvarint │ body (protobuf wire format)
 //
-// Records and commands of one entry are true together or not at all: "publish
-// these messages and commit this offset" is one entry. Records fold first.
+// An entry is atomic: "publish these messages and commit this offset" is one entry. Its records are folded (applied to the views) before
+// its commands.
 //
-// Commands carry whatever is needed to fold them (the leader put it in); the time
-// is that of the frame. Those that come from an administrator carry who it was.
+// The leader puts everything into a command that folding needs; the time is the frame's timestamp. A command from an administrator also
+// names that administrator.
 //
-// The package is pure data: [Command] is what all commands can do, [Append]
-// writes one, [Reader] reads a run. docs/formats/entries.md lists all fields.
+// The package contains only data and its encoding. All commands implement [Command], [Append] encodes one, and [Reader] decodes a sequence.
+// docs/formats/entries.md lists all fields.
 //
 // The commands are encoded by hand. They are few and small, so a generator would cost more than it saves.
-//
-// Files: command.go (the run), topic.go, group.go, offset.go, compact.go, system.go, txn.go, pop.go,
-// popmode.go, own.go (the commands), parse.go, wire.go (protobuf fields).
 package entry

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Fence says which members of a group may go on from their own position in a queue, after a reset, a seek or a change of subscriptions.
+// Fence lists the members of a group that may continue from their own position in a queue after a reset, a seek or a subscription change.
 type Fence struct {
 	Queue int32
 	// Version orders the fences of a queue: the event loops of a leader may append them in another order than they were made.

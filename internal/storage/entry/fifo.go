@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Queued is a message that waits for its turn in its message group.
+// Queued is a message that waits behind the earlier messages of its message group.
 type Queued struct {
 	Offset message.QueueOffset
 	Place  Place
@@ -144,7 +144,7 @@ func nextOffset(previous message.QueueOffset, b []byte, first bool) (next messag
 	return next, b[n:], nil
 }
 
-// RequeuePop returns a message whose lease has ended to its place in its message group.
+// RequeuePop returns a message whose lease has ended to its original position in its message group.
 type RequeuePop struct {
 	Group, Topic string
 	Queue        int32
@@ -180,7 +180,7 @@ func (c *RequeuePop) ParseBody(b []byte) error {
 	})
 }
 
-// FilterQueued records what another filter says of messages that wait in their message groups.
+// FilterQueued records the result of a different filter for messages that wait in their message groups.
 type FilterQueued struct {
 	Group, Topic string
 	Queue        int32

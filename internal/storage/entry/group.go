@@ -32,12 +32,12 @@ type Group struct {
 	Forbidden []string
 }
 
-// Forbids says whether the group may not read a topic.
+// Forbids reports whether the group may not read a topic.
 func (g *Group) Forbids(topic []byte) bool {
 	return len(g.Forbidden) > 0 && slices.Contains(g.Forbidden, string(topic))
 }
 
-// DefaultGroup is what a group is when it is created by its first use.
+// DefaultGroup returns the configuration of a group that is created automatically on first use.
 func DefaultGroup(name string) Group {
 	return Group{
 		Name: name, ConsumeEnable: true, FromMinEnable: true, BroadcastEnable: true, RetryQueues: 1, RetryMaxTimes: 16,
@@ -45,7 +45,7 @@ func DefaultGroup(name string) Group {
 	}
 }
 
-// Equal says whether both have the same configuration. The ID is no part of that.
+// Equal reports whether both have the same configuration. The ID is no part of that.
 func (g *Group) Equal(o *Group) bool {
 	a, b := *g, *o
 	a.Attributes, b.Attributes = nil, nil

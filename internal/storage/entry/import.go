@@ -5,7 +5,7 @@ import "google.golang.org/protobuf/encoding/protowire"
 // FormatImport is the data format that is needed once another broker is imported.
 const FormatImport = 9
 
-// SkipOffsets has queues continue at higher offsets. A queue that is not compacted gives up the messages that it had.
+// SkipOffsets makes queues continue at higher offsets. A queue that is not compacted drops its earlier messages.
 type SkipOffsets struct {
 	Topic string
 	Items []QueueAt // the offsets of the next messages

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// QueueAt is a place in a queue.
+// QueueAt is a queue ID with an offset in that queue.
 type QueueAt struct {
 	Queue  int32
 	Offset message.QueueOffset
@@ -54,8 +54,7 @@ type ResetOffsets struct {
 	Group string
 	Topic string
 	Items []QueueAt
-	// Pending makes the reset bind: the next pull of each queue is told to
-	// continue there, and commits that come before it are void.
+	// Pending enforces the reset: the next pull of each queue is redirected to the new offset, and commits before that pull are ignored.
 	Pending bool
 	Actor   string
 }
@@ -163,7 +162,7 @@ func parseItems(n protowire.Number, f field, items []QueueAt) []QueueAt {
 	return items
 }
 
-// DeleteOffsets forgets how far a group has consumed a topic, and what it has popped of it.
+// DeleteOffsets deletes a group's offsets and popped messages for a topic.
 type DeleteOffsets struct {
 	Group, Topic string
 	Actor        string

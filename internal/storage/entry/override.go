@@ -35,7 +35,7 @@ func (o *Override) ParseFields(b []byte) error {
 	})
 }
 
-// PutOverride stores an override, in the place of an earlier one of its name.
+// PutOverride stores an override, and replaces an earlier one with the same name.
 type PutOverride struct{ Override }
 
 // Kind implements Command.

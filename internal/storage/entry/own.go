@@ -2,8 +2,8 @@ package entry
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// OwnQueues says that queues of a topic are a client's, which consumes them in order for its group. Without a client they are nobody's. It is
-// written when queues change hands; in a cluster also when a lease is renewed.
+// OwnQueues records which client consumes queues of a topic in order for its group. An empty client releases the queues. The command is
+// written when the owner changes, and in a cluster also when a lease is renewed.
 type OwnQueues struct {
 	Group, Topic string
 	Queues       []int32

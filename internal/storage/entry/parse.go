@@ -79,14 +79,14 @@ var formats = map[Kind]int{
 	KindRetainTopic: FormatRetention,
 }
 
-// Format is the format version that a data folder has to name before its log has a command of the kind: programs that know older formats only would
-// pass over it without a word.
+// Format returns the format version that a data folder must declare before its log contains this kind of command. Older programs would
+// otherwise skip the command silently.
 func (k Kind) Format() int { return max(formats[k], 1) }
 
 // Kinds are all kinds there are, in order. Tests go by it, so that none is forgotten.
 func Kinds() []Kind { return slices.Sorted(maps.Keys(kinds)) }
 
-// Known says whether this program knows the kind.
+// Known reports whether this program knows the kind.
 func (k Kind) Known() bool {
 	_, ok := kinds[k]
 	return ok

@@ -8,25 +8,24 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Popped is messages of a queue that a group has got for a while: those of 64
-// consecutive offsets at the most. The group goes on at Next if it stood at From;
-// else somebody was faster, and it has got nothing.
+// Popped describes the messages that one pop has leased from a queue, within 64 consecutive offsets. The group's offset moves from From to
+// Next. If the offset is not From, another pop was faster, and this one leases nothing.
 type Popped struct {
 	Queue      int32
 	From, Next message.QueueOffset // From is -1 when the group had no offset yet
 	Base       message.QueueOffset
 	Bits       uint64 // bit i: the message at Base+i; none: nothing there was for the group
-	Places     []byte // where their records are, see AppendPlace
+	Places     []byte // the encoded locations of the records, see AppendPlace
 }
 
-// Place is where the record of a message is, and its size in bytes.
+// Place is the location of a message's record in the log: its position, and its size in bytes.
 type Place struct {
 	Position message.Position
 	Size     int32
 }
 
-// AppendPlace appends a place to those of a Popped, of which the last is before (the first: the zero Place). It takes
-// about three bytes: the distance from there, doubled, and 1 more if the size is another one, which follows then.
+// AppendPlace appends the location p to an encoded list whose last location is before (the zero value for an empty list). The encoding
+// takes about three bytes: twice the distance from before, plus 1 if the size differs, in which case the size follows.
 func AppendPlace(dst []byte, before, p Place) []byte {
 	d := uint64(p.Position-before.Position) << 1
 	if p.Size == before.Size {
@@ -35,13 +34,13 @@ func AppendPlace(dst []byte, before, p Place) []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(dst, d|1), uint64(p.Size))
 }
 
-// Next reads the place behind p, which is at the beginning of places. At their end, or where they are damaged, rest is nil.
-func (p Place) Next(places []byte) (next Place, rest []byte) {
-	d, n := binary.Uvarint(places)
+// Next decodes the location that follows p from the start of encoded. rest is nil if encoded is empty or damaged.
+func (p Place) Next(encoded []byte) (next Place, rest []byte) {
+	d, n := binary.Uvarint(encoded)
 	if n <= 0 {
 		return p, nil
 	}
-	next, rest = Place{p.Position + message.Position(d>>1), p.Size}, places[n:]
+	next, rest = Place{p.Position + message.Position(d>>1), p.Size}, encoded[n:]
 	if d&1 == 1 {
 		size, n := binary.Uvarint(rest)
 		if n <= 0 || size > 1<<31-1 {
@@ -52,14 +51,13 @@ func (p Place) Next(places []byte) (next Place, rest []byte) {
 	return next, rest
 }
 
-// Pop says what a group has got in answer to one request. Time and Invisible are
-// what its receipts say.
+// Pop records the messages that one request has leased to a group. Time and Invisible are the values in the receipts.
 type Pop struct {
 	Group, Topic string
 	Time         int64 // ms
 	Invisible    int64 // ms; whatever is not acknowledged by then comes again
 	Items        []Popped
-	// Of a pop in order: the queue gives nothing more until all of it is acknowledged or its time is over.
+	// Order marks an ordered pop: the queue delivers nothing more until all messages are acknowledged or the lease expires.
 	Order   bool
 	Attempt string // names the request, which may be repeated
 	Count   int32  // so often the messages were popped before
@@ -169,7 +167,7 @@ func (r *RawPop) Parse(b []byte) error {
 	return err
 }
 
-// Acked is messages that one pop has given: bit i of Bits is the one at Base+i.
+// Acked is a set of messages from one pop: bit i of Bits stands for the offset Base+i.
 type Acked struct {
 	Queue int32
 	Time  int64 // of the pop, as the receipt says
@@ -177,7 +175,7 @@ type Acked struct {
 	Bits  uint64
 }
 
-// AckPops says that a group is done with messages that it has popped.
+// AckPops acknowledges popped messages of a group.
 type AckPops struct {
 	Group, Topic string
 	Items        []Acked
@@ -197,8 +195,7 @@ func (c *AckPops) ParseBody(b []byte) error {
 	return err
 }
 
-// ReturnPops says that messages whose time was over have left the pop: their copies
-// for the group's next attempt, or for its dead letters, stand in the same entry.
+// ReturnPops removes messages whose lease has expired. Their copies for the retry topic or the dead-letter topic are in the same entry.
 type ReturnPops struct {
 	Group, Topic string
 	Items        []Acked
@@ -271,8 +268,8 @@ func (r *RawAcks) Parse(b []byte) error {
 	return err
 }
 
-// HidePop changes how long a popped message stays with its group: Invisible from
-// Time on. Receipts say Time from then on; the one before, of the pop at Was, stays good.
+// HidePop changes the invisible time of a popped message to Invisible, counted from Time. New receipts carry Time; the earlier receipt,
+// from the pop at Was, stays valid.
 type HidePop struct {
 	Group, Topic    string
 	Queue           int32
@@ -316,9 +313,7 @@ func (c *HidePop) ParseBody(b []byte) error {
 	})
 }
 
-// EndPops says that the time of all pops is over that end before a time. What
-// comes later in the log does not acknowledge them any more, so that whoever
-// returns their messages knows which.
+// EndPops expires all leases that end before a time. Later entries cannot acknowledge these messages, so the set to redeliver is fixed.
 type EndPops struct {
 	Before int64 // ms
 	// Back says that the clock was set back by so many ms, and that all that is popped ends that much earlier.

@@ -15,7 +15,7 @@ const FormatProducers = 14
 // OffsetBytes is the size of [ProducerBatch.Offset], with which the command ends. The log's tail writes it in place.
 const OffsetBytes = 8
 
-// ProducerBatch says that the entry has the messages of a producer that numbers them.
+// ProducerBatch records the sequence numbers of the entry's messages from an idempotent producer.
 type ProducerBatch struct {
 	Topic        string
 	TopicID      uint64

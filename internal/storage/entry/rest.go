@@ -1,4 +1,4 @@
 package entry
 
-// Rest is what Next has not returned: after an error, the run from the command on that is cut off.
+// Rest returns the bytes that Next has not consumed. After an error, they begin with the truncated command.
 func (r *Reader) Rest() []byte { return r.rest }

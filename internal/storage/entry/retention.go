@@ -6,8 +6,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// DropLog says that everything before a position has been given up by retention:
-// the segments may be removed, and no queue reaches further back.
+// DropLog records that retention has expired the log before a position. Those segments may be deleted, and no queue refers to them.
 type DropLog struct {
 	Before message.Position
 	Reason string
@@ -34,7 +33,7 @@ func (c *DropLog) ParseBody(b []byte) error {
 	})
 }
 
-// TrimQueues says that a topic's own retention has given up what is before offsets of its queues.
+// TrimQueues records that a topic's own retention has expired the messages before given offsets of its queues.
 type TrimQueues struct {
 	Topic  string
 	Items  []QueueAt // the smallest offsets that are left
@@ -64,7 +63,7 @@ func (c *TrimQueues) ParseBody(b []byte) error {
 // FormatRetention is the data format of a topic that outlives the log without an archive, has changed its cleanup policy, or has its own times for compaction.
 const FormatRetention = 19
 
-// RetainTopic says what a later [DropLog] means for a topic.
+// RetainTopic sets whether a topic's messages survive a later [DropLog].
 type RetainTopic struct {
 	Topic string
 	// Retained says that each replica copies the topic's messages before it deletes their segment.

@@ -2,11 +2,12 @@ package entry
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// PutSetting records a change of a setting in the administrator's words, for the audit log. PutOverride is what lasts.
+// PutSetting records a change of a setting as the administrator wrote it, for the audit log. PutOverride stores the effective value.
 type PutSetting struct {
 	Name  string
 	Value string
-	// Scope, if it is set, says whose setting it is, and that all nodes of a cluster keep it. Else the command is only a note.
+	// Scope, if set, names the owner of the setting, and makes all nodes of a cluster store it. Otherwise the command is only an audit
+	// record.
 	Scope  string
 	Delete bool
 	Actor  string

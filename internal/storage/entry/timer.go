@@ -8,15 +8,15 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Outcome says what became of a message that waited for its time. Part of the on-disk format: do not renumber.
+// Outcome is the final result of a delayed message. Part of the on-disk format: do not renumber.
 type Outcome byte
 
 // The outcomes.
 const (
-	Delivered Outcome = 0 // its copy stands in the same entry
+	Delivered Outcome = 0 // its copy is in the same entry
 	Recalled  Outcome = 1
-	// Undelivered: its topic is gone, or it could not be read. Its copy, if there can be one, stands in the same entry, in the
-	// topic of undelivered messages.
+	// Undelivered: its topic is gone, or it could not be read. Its copy, if there can be one, is in the same entry, in the topic of
+	// undelivered messages.
 	Undelivered Outcome = 2
 )
 
@@ -36,8 +36,8 @@ func (o Outcome) String() string {
 // MarshalText implements encoding.TextMarshaler.
 func (o Outcome) MarshalText() ([]byte, error) { return []byte(o.String()), nil }
 
-// TimerDone says what became of a parked message. It stands in the entry that holds its copy, so that neither can be
-// without the other. A leader writes it for what is pending only, and once.
+// TimerDone records the outcome of a delayed message. It is in the same entry as the message's copy, so both are stored atomically. A
+// leader writes it once, and only for a pending message.
 type TimerDone struct {
 	Parked  message.Position // of the parked record
 	Due     int64            // ms

@@ -24,16 +24,17 @@ type Topic struct {
 	Shards map[string]Topic `json:",omitempty"`
 }
 
-// AttributeCleanup says what of a topic's messages goes when it is old: everything, or what has a newer one with its key. See RocketMQ's TopicAttributes.
+// AttributeCleanup is the topic attribute for the cleanup policy: delete all old messages, or only those superseded by a newer one with the
+// same key. See RocketMQ's TopicAttributes.
 const (
 	AttributeCleanup = "cleanup.policy"
 	Compaction       = "COMPACTION"
 )
 
-// Compacted says whether the topic keeps the newest message of each key.
+// Compacted reports whether the topic keeps the newest message of each key.
 func (t *Topic) Compacted() bool { return t.Attributes[AttributeCleanup] == Compaction }
 
-// Equal says whether both have the same configuration. The ID is no part of that.
+// Equal reports whether both have the same configuration. The ID is no part of that.
 func (t *Topic) Equal(o *Topic) bool {
 	return t.Name == o.Name && t.ReadQueues == o.ReadQueues && t.WriteQueues == o.WriteQueues && t.Perm == o.Perm &&
 		t.MultiTag == o.MultiTag && t.SysFlag == o.SysFlag && t.Order == o.Order && maps.Equal(t.Attributes, o.Attributes) &&
@@ -156,7 +157,7 @@ func (c *DeleteTopic) ParseBody(b []byte) error {
 	})
 }
 
-// PutLights makes light queues: they have no messages of their own, but those that name them.
+// PutLights creates light queues. A light queue stores no messages of its own, but indexes messages of other topics that name it.
 type PutLights struct{ Names []string }
 
 // Kind implements Command.

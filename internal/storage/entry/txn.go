@@ -13,12 +13,12 @@ type Decision byte
 
 // The decisions.
 const (
-	Commit   Decision = 1 // the message stands in the same entry
+	Commit   Decision = 1 // the message is in the same entry
 	Rollback Decision = 2
-	// GiveUp: nobody decided. The message stands in the same entry, in the topic of stale transactions.
+	// GiveUp: nobody decided. The message is in the same entry, in the topic of stale transactions.
 	GiveUp Decision = 3
-	// Resume: what was given up is to be decided after all. The position is that of the record in the topic of stale
-	// transactions; the new half message stands in the same entry.
+	// Resume: what was given up is to be decided after all. The position is that of the record in the topic of stale transactions; the new
+	// half message is in the same entry.
 	Resume Decision = 4
 )
 
@@ -40,9 +40,8 @@ func (d Decision) String() string {
 // MarshalText implements encoding.TextMarshaler.
 func (d Decision) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
 
-// EndTransaction says how a transaction ended; the first one for a half message
-// counts. It stands in the entry of the message that becomes of it, so that neither
-// can be without the other.
+// EndTransaction records the decision on a transaction; only the first decision for a half message counts. It is in the same entry as the
+// resulting message, so both are stored atomically.
 type EndTransaction struct {
 	Half     message.Position // of the half message's record
 	Decision Decision
@@ -79,7 +78,7 @@ func (c *EndTransaction) ParseBody(b []byte) error {
 	})
 }
 
-// CheckTransaction says that a producer is asked, and when to ask again.
+// CheckTransaction records a check with the producer of an open transaction, and the time of the next check.
 type CheckTransaction struct {
 	Half   message.Position // of the half message's record
 	Checks int32            // so many, this one included

@@ -7,8 +7,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Applied is the place in the log up to which the store is true: everything
-// before Position, the last entry being Index of Term.
+// Applied is the point in the log up to which the store is up to date: all entries before Position, the last of which has Index and Term.
 type Applied struct {
 	Position message.Position
 	Index    uint64

@@ -2,7 +2,7 @@ package kv
 
 import "fmt"
 
-// Batch is a set of changes that become true together. It belongs to one goroutine.
+// Batch is a set of changes that are committed atomically. It is not safe for concurrent use.
 type Batch struct {
 	b     opaque
 	store *Store
@@ -20,7 +20,7 @@ func (b *Batch) Delete(key []byte) { b.keep(pebbleBatch(b).Delete(key, nil)) }
 // DeleteRange removes all keys k with from <= k < to.
 func (b *Batch) DeleteRange(from, to []byte) { b.keep(pebbleBatch(b).DeleteRange(from, to, nil)) }
 
-// Fail makes the batch one that cannot be committed: something that belongs to it went wrong.
+// Fail records an error in preparing the batch, so that the batch cannot be committed.
 func (b *Batch) Fail(err error) { b.keep(err) }
 
 func (b *Batch) keep(err error) {

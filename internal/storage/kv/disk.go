@@ -11,9 +11,8 @@ import (
 	osdisk "github.com/metaqio/metaq/internal/base/disk"
 )
 
-// disk is where the engine keeps its files. The engine answers a full disk by trying again at once, for ever, and one
-// that fills up in the middle of a change to its list of files by ending the process. Here a write that finds the disk
-// full waits until there is room, which holds up checkpoints and nothing else.
+// disk is the file system of the storage engine. On a full disk the engine would retry in a busy loop, or end the process if it was
+// changing its manifest. This wrapper makes such a write wait for free space, which delays only checkpoints.
 type disk struct {
 	vfs.FS
 	state   *state
@@ -24,7 +23,7 @@ type disk struct {
 func (d *disk) Open(name string, o ...vfs.OpenOption) (f vfs.File, err error) {
 	var wait time.Duration
 	for {
-		if f, err = d.FS.Open(name, o...); err == nil || !passing(err) || !d.state.again(err, false, &wait) {
+		if f, err = d.FS.Open(name, o...); err == nil || !isTemporary(err) || !d.state.waitForRetry(err, false, &wait) {
 			break
 		}
 	}
@@ -33,19 +32,19 @@ func (d *disk) Open(name string, o ...vfs.OpenOption) (f vfs.File, err error) {
 
 // OpenReadWrite implements vfs.FS.
 func (d *disk) OpenReadWrite(name string, c vfs.DiskWriteCategory, o ...vfs.OpenOption) (f vfs.File, err error) {
-	err = d.state.patiently(func() error { f, err = d.FS.OpenReadWrite(name, c, o...); return err })
+	err = d.state.retryWrite(func() error { f, err = d.FS.OpenReadWrite(name, c, o...); return err })
 	return d.file(f, name), err
 }
 
 // ReuseForWrite implements vfs.FS.
 func (d *disk) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (f vfs.File, err error) {
-	err = d.state.patiently(func() error { f, err = d.FS.ReuseForWrite(from, to, c); return err })
+	err = d.state.retryWrite(func() error { f, err = d.FS.ReuseForWrite(from, to, c); return err })
 	return d.file(f, to), err
 }
 
 // Link implements vfs.FS.
 func (d *disk) Link(from, to string) error {
-	return d.state.patiently(func() error { return d.FS.Link(from, to) })
+	return d.state.retryWrite(func() error { return d.FS.Link(from, to) })
 }
 
 // OpenDir implements vfs.FS: what is synced through a directory must be heard of too.
@@ -97,7 +96,7 @@ func (f *diskFile) ReadAt(p []byte, off int64) (n int, err error) {
 
 // Write implements io.Writer. A full disk may have taken the beginning of p.
 func (f *diskFile) Write(p []byte) (n int, err error) {
-	err = f.state.patiently(func() error {
+	err = f.state.retryWrite(func() error {
 		k, err := f.File.Write(p[n:])
 		n += k
 		return err
@@ -107,7 +106,7 @@ func (f *diskFile) Write(p []byte) (n int, err error) {
 
 // WriteAt implements io.WriterAt.
 func (f *diskFile) WriteAt(p []byte, off int64) (n int, err error) {
-	err = f.state.patiently(func() error {
+	err = f.state.retryWrite(func() error {
 		k, err := f.File.WriteAt(p[n:], off+int64(n))
 		n += k
 		return err

@@ -6,8 +6,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// opaque holds a value of Pebble without naming its type. If a field or a method of an exported type named one, the compiler would instantiate
-// Pebble's generic code again in each of the hundred packages that reach a Store. That would be a third of the time of a build.
+// opaque stores a value of Pebble without naming its type. If a field or a method of an exported type named one, the compiler would
+// instantiate Pebble's generic code again in each of the hundred packages that reach a Store. That would be a third of the time of a build.
 // For the same reason, the short methods that call Pebble are marked go:noinline.
 type opaque = io.Closer
 

@@ -21,7 +21,7 @@ type Export struct {
 // pair is a key with its value. An export is lists of them up to an empty one, then for each file its name and pieces up to an empty one, then an empty name.
 type pair struct{ Key, Value []byte }
 
-// Export takes one, which has to be closed before the store.
+// Export captures the store and its files. Close the result before the store.
 func (s *Store) Export() (*Export, error) {
 	for {
 		e := &Export{snapshot: s.Snapshot(), files: map[string]File{}}
@@ -49,7 +49,7 @@ func (e *Export) openFiles(s *Store) error {
 	return err
 }
 
-// Close gives back what the export holds.
+// Close releases the snapshot and the files of the export.
 func (e *Export) Close() error {
 	err := e.snapshot.Close()
 	for _, f := range e.files {

@@ -61,7 +61,7 @@ func writeSynced(fs vfs.FS, dir, name string, write func(io.Writer) error) error
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// File is one that WriteFile made.
+// File is an open file that WriteFile has created.
 type File interface {
 	io.ReaderAt
 	io.Closer

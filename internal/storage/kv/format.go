@@ -10,15 +10,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 )
 
-// ErrNewer says that a newer program has made the store. Nothing was changed.
+// ErrNewer means that a newer program has made the store. Nothing was changed.
 var ErrNewer = errors.New("view store has a newer format")
 
 // format is the engine's format that new stores get. It is raised here, on purpose, and not by a newer library: programs that do not know it can't open
 // such a store any more. A store that is there keeps its own.
 const format = pebble.FormatValueSeparation
 
-// formatOf gives the format of the store in dir. For one that is not there yet it is noted first: else the engine makes it in its oldest format and
-// then goes through all later ones, with a sync of the folder for each.
+// formatOf returns the format of the store in dir. For a new store it first records the format. Otherwise the engine would create the store
+// in its oldest format and upgrade it step by step, with a sync of the folder for each step.
 func formatOf(fs vfs.FS, dir string) (pebble.FormatMajorVersion, error) {
 	if err := fs.MkdirAll(dir, 0o755); err != nil {
 		return 0, err
@@ -50,7 +50,7 @@ func formatOf(fs vfs.FS, dir string) (pebble.FormatMajorVersion, error) {
 	return pebble.FormatMajorVersion(n), nil
 }
 
-// exists says whether a store was made in dir, to the end.
+// exists reports whether a store was made in dir, to the end.
 func exists(fs vfs.FS, dir string) bool {
 	for _, marker := range []string{"format-version", "manifest"} {
 		if value, err := atomicfs.ReadMarker(fs, dir, marker); err != nil || value == "" {

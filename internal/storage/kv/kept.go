@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// keptKey is, with a position behind it, the key of a record that outlives its place in the log. Do not change.
+// keptKey, followed by a position, is the key of a record that is kept after retention has deleted its segment. Do not change.
 var keptKey = []byte{0, 'k'}
 
 const keptSize = 10
@@ -19,19 +19,19 @@ func KeptKey(pos message.Position) []byte {
 	return binary.BigEndian.AppendUint64(append(make([]byte, 0, keptSize), keptKey...), uint64(pos))
 }
 
-// Keep stores the record at a position of the log, which is about to go there.
+// Keep stores a copy of the record at pos, whose segment is about to be deleted.
 func (b *Batch) Keep(pos message.Position, record []byte) { b.Set(KeptKey(pos), record) }
 
-// Release says that a record is not needed any more, wherever it is. Nearly all still lie in the log, and cost nothing.
+// Release deletes the kept copy of a record that is no longer needed. Most records have no copy, and releasing them costs nothing.
 func (b *Batch) Release(pos message.Position) {
 	if int64(pos) < b.store.kept.Load() {
 		b.Delete(KeptKey(pos))
-		b.Set(keyOfReleased(pos), nil) // for the copy, see again.go
+		b.Set(keyOfReleased(pos), nil) // for the copy, see rebuild.go
 	}
 }
 
-// CommitKept makes records before a position visible, and safe with the next Flush. They are true for the whole log, so the
-// place up to which the store is true stays.
+// CommitKept makes the kept records before a position visible, and durable with the next Flush. It leaves the applied position unchanged,
+// because kept records do not depend on it.
 func (s *Store) CommitKept(b *Batch, before message.Position) error {
 	if int64(before) > s.kept.Load() {
 		s.kept.Store(int64(before))

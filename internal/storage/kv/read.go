@@ -7,10 +7,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Reader is what can be read: the store as it is, or a snapshot.
+// Reader reads either the live store or a snapshot.
 type Reader struct{ from opaque }
 
-// Snapshot is the store at one moment. It holds up the removal of what was deleted since, so it is to be closed soon.
+// Snapshot is a consistent view of the store at one moment. Close it soon, because it delays the removal of deleted data.
 type Snapshot struct {
 	Reader
 	of    opaque
@@ -25,7 +25,7 @@ func (s *Store) Snapshot() Snapshot {
 	return Snapshot{Reader{of}, of, s.state}
 }
 
-// Close ends the snapshot.
+// Close releases the snapshot.
 func (s Snapshot) Close() error {
 	if err := s.state.unlessAbandoned(s.of.Close); err != nil {
 		return fmt.Errorf("close snapshot of view store: %w", err)

@@ -21,7 +21,7 @@ func keyOfReleased(pos message.Position) []byte {
 	return binary.BigEndian.AppendUint64(append(make([]byte, 0, keptSize), releasedKey...), uint64(pos))
 }
 
-// SetUnfinished says whether the store is being made from something else, and means nothing should the process end now.
+// SetUnfinished sets or clears the flag that the store is being rebuilt. A store with the flag is invalid after a restart.
 func (b *Batch) SetUnfinished(is bool) {
 	if is {
 		b.Set(unfinishedKey, nil)
@@ -30,13 +30,13 @@ func (b *Batch) SetUnfinished(is bool) {
 	b.Delete(unfinishedKey)
 }
 
-// Unfinished says whether making the store was interrupted.
+// Unfinished reports whether making the store was interrupted.
 func (r Reader) Unfinished() (is bool, err error) {
 	err = r.Get(unfinishedKey, func([]byte) error { is = true; return nil })
 	return is, err
 }
 
-// Reached is the place in the log up to which what is read is true; ok is false when it has none.
+// Reached returns the point in the log up to which the reader's data is up to date. ok is false if none is stored.
 func (r Reader) Reached() (at Applied, ok bool, err error) {
 	err = r.Get(appliedKey, func(b []byte) (err error) { at, err = parseApplied(b); ok = true; return err })
 	return at, ok, err
@@ -53,7 +53,7 @@ func (r Reader) Copied() (before message.Position, err error) {
 	return before, err
 }
 
-// SetCopied notes that kept records of positions before one have been copied.
+// SetCopied records that the kept records before a position have been copied.
 func (b *Batch) SetCopied(before message.Position) {
 	b.Set(copiedKey, binary.BigEndian.AppendUint64(nil, uint64(before)))
 }
@@ -73,7 +73,7 @@ func (r Reader) EachReleased(f func(pos message.Position)) error {
 	})
 }
 
-// Unkeep removes a kept record from a copy, and ForgetReleased the note in the store that it was copied from.
+// Unkeep removes a kept record from a copy of the store. ForgetReleased removes the release marker from the original store.
 func (b *Batch) Unkeep(pos message.Position) { b.Delete(KeptKey(pos)) }
 
 // UnkeepFrom removes the kept and the retained records from a position on from a copy.
@@ -84,5 +84,5 @@ func (b *Batch) UnkeepFrom(pos message.Position) {
 	}
 }
 
-// ForgetReleased removes the note that a kept record was released.
+// ForgetReleased removes the release marker of a kept record.
 func (b *Batch) ForgetReleased(pos message.Position) { b.Delete(keyOfReleased(pos)) }

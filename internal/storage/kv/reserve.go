@@ -16,8 +16,8 @@ import (
 
 const reserveName = "reserve"
 
-// reserve is a file that takes room and has nothing in it. When the disk is full it is removed, so that a checkpoint can still be written: without
-// one, retention may not be allowed to remove what would make room. It is not synced: a power cut may cost it, and then it is made again.
+// reserve is a file that only occupies disk space. It is deleted when the disk is full, so that a checkpoint can still be written;
+// retention may need that checkpoint before it can free space. The file is not synced, and is created again if a power cut loses it.
 type reserve struct {
 	fs   vfs.FS
 	path string
@@ -64,7 +64,7 @@ func allocate(f vfs.File, bytes int64) error {
 	return err
 }
 
-// spend gives the reserve back to the disk, and says whether there was one.
+// spend gives the reserve back to the disk, and reports whether there was one.
 func (r *reserve) spend(log *slog.Logger) bool {
 	if !r.kept.CompareAndSwap(true, false) {
 		return false
@@ -77,17 +77,17 @@ func (r *reserve) spend(log *slog.Logger) bool {
 	return true
 }
 
-// Reserve keeps so many bytes of the disk for the time when it is full. It is called now and then, and does nothing while they are kept.
+// Reserve sets aside disk space for checkpoints on a full disk. It is called periodically, and does nothing while the reserve exists.
 func (s *Store) Reserve(bytes int64) {
 	if err := s.state.reserve.keep(bytes); err != nil {
 		s.state.log.Warn("no room on the disk is kept in reserve for the views", "dir", s.dir, "error", err)
 	}
 }
 
-// Reserved says whether there is a reserve, which the next write that finds the disk full will use.
+// Reserved reports whether there is a reserve, which the next write that finds the disk full will use.
 func (s *Store) Reserved() bool { return s.state.reserve.kept.Load() }
 
-// Pause is as long as a write waits on a full disk before it tries again. It says whether there is time for that, see [Store.Hurry].
+// Pause sleeps for the interval between write attempts on a full disk. It reports whether to try again: see [Store.Hurry].
 func (s *Store) Pause() (again bool) {
 	select {
 	case <-s.state.hurry:

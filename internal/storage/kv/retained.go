@@ -55,7 +55,7 @@ func parseRecordKey(key []byte) (owner uint64, pos message.Position) {
 
 // owners are those that may have records. A reader knows only a position, and tries the owner that was read last first.
 type owners struct {
-	mu   sync.Mutex // held by who replaces the list
+	mu   sync.Mutex // held while the list is replaced
 	list atomic.Pointer[[]uint64]
 }
 
@@ -208,7 +208,8 @@ func (b *Batch) FollowReleases(original Reader) error {
 	})
 }
 
-// ForgetRemoved deletes the notes of [Batch.ReleaseOne] that a snapshot has, once a copy has followed them, and reports whether there were any.
+// ForgetRemoved deletes a snapshot's release markers from [Batch.ReleaseOne] after a copy has applied them, and reports whether there were
+// any.
 func (b *Batch) ForgetRemoved(snapshot Reader) (found bool, err error) {
 	err = snapshot.Scan(removedPrefix, PrefixEnd(removedPrefix), func(key, _ []byte) bool {
 		b.Delete(key)

@@ -8,8 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// scratch has the files that the engine writes at each start and nobody reads: its write-ahead log, which is off and stays empty, and a description
-// of its options. They are kept in memory: on the disk they would cost syncs, and room when there is none.
+// scratch keeps in memory the files that the engine writes at each start and nobody reads: its write-ahead log, which is disabled, and its
+// options file. On the disk they would need syncs and free space.
 type scratch struct{ mem *vfs.MemFS }
 
 func newScratch() scratch { return scratch{vfs.NewMem()} }
@@ -25,7 +25,7 @@ func (d *disk) sweep(dir string) error {
 	return err
 }
 
-// has says whether a file is one of them.
+// has reports whether a file is one of them.
 func (scratch) has(fs vfs.FS, name string) bool {
 	name = fs.PathBase(name)
 	return strings.HasSuffix(name, ".log") || strings.HasSuffix(name, ".dbtmp") || strings.HasPrefix(name, "OPTIONS-")
@@ -42,7 +42,7 @@ func (d *disk) Create(name string, c vfs.DiskWriteCategory) (f vfs.File, err err
 	if d.scratch.has(d.FS, name) {
 		return d.scratch.mem.Create(d.PathBase(name), c)
 	}
-	err = d.state.patiently(func() error { f, err = d.FS.Create(name, c); return err })
+	err = d.state.retryWrite(func() error { f, err = d.FS.Create(name, c); return err })
 	return d.file(f, name), d.state.interceptFatal(name, err)
 }
 
@@ -51,7 +51,7 @@ func (d *disk) Rename(from, to string) error {
 	if d.scratch.has(d.FS, from) {
 		return d.scratch.mem.Rename(d.PathBase(from), d.PathBase(to))
 	}
-	return d.state.patiently(func() error { return d.FS.Rename(from, to) })
+	return d.state.retryWrite(func() error { return d.FS.Rename(from, to) })
 }
 
 // Remove implements vfs.FS. What a read-only file system keeps is removed by a later start.

@@ -24,9 +24,9 @@ const (
 // maxUnread is how many reads of the engine may fail in the background, each of them tried several times, until the table is taken for lost.
 const maxUnread = 100
 
-// state is what becomes of a store's disk.
+// state tracks the failures of a store's disk, and the writes that wait for it.
 type state struct {
-	fs      vfs.FS // without the store's patience
+	fs      vfs.FS // the underlying file system, without retries
 	dir     string
 	log     *slog.Logger
 	reserve reserve
@@ -37,7 +37,7 @@ type state struct {
 	lockRefused bool // somebody else has the store open
 
 	open    atomic.Bool   // the store is open: before that, every error is the opener's
-	hurry   chan struct{} // closed when nobody has time any more to wait for room
+	hurry   chan struct{} // closed when writes must stop waiting for free space
 	failed  chan struct{} // closed when the store takes nothing more
 	err     error         // why; set before failed is closed
 	ending  atomic.Bool   // failed is being closed
@@ -46,7 +46,7 @@ type state struct {
 	left    atomic.Bool   // the store was closed without its engine
 	broken  atomic.Pointer[error]
 	unread  atomic.Int64 // reads that failed in the background
-	waiting atomic.Int64 // writes that wait for room
+	waiting atomic.Int64 // writes that wait for free space
 }
 
 func newState(fs vfs.FS, dir string, log *slog.Logger) *state {
@@ -114,19 +114,19 @@ func (s *state) unlessAbandoned(call func() error) error {
 	}
 }
 
-// passing says whether an error is gone once somebody else has given something back: room on the disk, the right to write to it, or open files.
-func passing(err error) bool {
+// isTemporary reports whether an error ends once a resource is available again: disk space, write access or file descriptors.
+func isTemporary(err error) bool {
 	return isFull(err) || isReadOnly(err) || errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
 func isFull(err error) bool { return vfs.IsNoSpaceError(err) || errors.Is(err, syscall.EDQUOT) }
 
-// again says whether something that ended with err is to be tried once more, after a while.
-func (s *state) again(err error, write bool, wait *time.Duration) bool {
+// waitForRetry reports whether something that ended with err is to be tried once more, after a while.
+func (s *state) waitForRetry(err error, write bool, wait *time.Duration) bool {
 	if err == nil {
 		return false
 	}
-	if !passing(err) {
+	if !isTemporary(err) {
 		s.broken.CompareAndSwap(nil, &err)
 		return false
 	}
@@ -153,13 +153,13 @@ func (s *state) again(err error, write bool, wait *time.Duration) bool {
 	return true
 }
 
-// patiently does something until the disk has room for it.
-func (s *state) patiently(do func() error) error {
+// retryWrite calls do again and again while the disk is full.
+func (s *state) retryWrite(do func() error) error {
 	var wait time.Duration
 	for waits := false; ; {
 		s.admit()
 		err := do()
-		if !s.again(err, true, &wait) {
+		if !s.waitForRetry(err, true, &wait) {
 			if waits && s.waiting.Add(-1) == 0 {
 				s.log.Info("the views' checkpoint goes on", "dir", s.dir)
 			}
@@ -178,7 +178,7 @@ func (s *state) patiently(do func() error) error {
 // would come upon them again and again.
 const damagedName = "damaged"
 
-// damaged ends the store because of what is in one of its files, and leaves word for the next start.
+// damaged fails the store because a file is corrupt, and writes a marker file for the next start.
 func (s *state) damaged(err error) {
 	if !errors.Is(err, ErrDamaged) {
 		err = damage(err)
@@ -205,16 +205,16 @@ func (s *state) corrupted(i pebble.DataCorruptionInfo) {
 	s.damaged(fmt.Errorf("%w: %s: %w", ErrDamaged, i.Path, i.Details))
 }
 
-// Distrust has the next [Open] of the store in a folder say that it is damaged, and why.
+// Distrust makes the next [Open] of the store in a folder fail as damaged, with the reason why.
 func Distrust(fs vfs.FS, dir, why string) error {
 	return writeSynced(fs, dir, damagedName, func(w io.Writer) error { _, err := io.WriteString(w, why); return err })
 }
 
-// noted says what an earlier run has found damaged.
-func noted(fs vfs.FS, dir string) error {
+// recordedDamage returns the damage that an earlier run has recorded, or nil.
+func recordedDamage(fs vfs.FS, dir string) error {
 	f, err := fs.Open(fs.PathJoin(dir, damagedName))
 	if err != nil {
-		return nil //nolint:nilerr // there is no such note
+		return nil //nolint:nilerr // no damage was recorded
 	}
 	defer f.Close()
 	text, _ := io.ReadAll(io.LimitReader(f, 4096)) // that it is there says enough

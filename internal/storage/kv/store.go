@@ -17,12 +17,12 @@ const (
 	memTableBytes = 16 << 20
 )
 
-// ErrFull says that a checkpoint was given up because the disk is full and there was no time to wait (see [Store.Hurry]).
+// ErrFull means that a checkpoint was given up because the disk is full and there was no time to wait (see [Store.Hurry]).
 var ErrFull = errors.New("no room for the checkpoint of the views")
 
-// ErrDamaged says that the store's files do not go together: a power cut while it was made, or a bad disk. Views can be
-// folded again from the log. The error names the file. [Open] says it, and every read and write that comes upon the damage later; the store takes
-// nothing more then, and the next Open says it at once.
+// ErrDamaged means that the store's files are inconsistent, after a power cut during its creation or a disk fault. The error names the
+// file. [Open] returns it, as does any later read or write that finds damage; the store then accepts no more writes, and the next Open
+// fails at once. The views can be rebuilt from the log.
 var ErrDamaged = errors.New("view store is damaged")
 
 // Store is an ordered key-value store whose content is a prefix of the log.
@@ -58,7 +58,7 @@ func Open(fs vfs.FS, dir string, log *slog.Logger) (_ *Store, err error) {
 			err = fmt.Errorf("open view store %s: %w", dir, err)
 		}
 	}()
-	if err := noted(fs, dir); err != nil {
+	if err := recordedDamage(fs, dir); err != nil {
 		return nil, err
 	}
 	d := &disk{fs, state, newScratch()}
@@ -123,8 +123,7 @@ func (s *Store) loadApplied() error {
 	})
 }
 
-// Applied is the place in the log that the store had reached when it was opened;
-// zero for a new store.
+// Applied returns the point in the log that the store had reached when it was opened; zero for a new store.
 func (s *Store) Applied() Applied { return s.applied }
 
 // NewBatch begins a set of changes. Every batch ends in Commit.
@@ -132,8 +131,8 @@ func (s *Store) Applied() Applied { return s.applied }
 //go:noinline
 func (s *Store) NewBatch() *Batch { return &Batch{b: pebbleDB(s).NewBatch(), store: s} }
 
-// Commit makes the changes of b visible together, along with the place in the
-// log that they are true for. They are safe once Flush has returned.
+// Commit atomically applies b, together with the point in the log that its changes reflect. The changes are durable once Flush has
+// returned.
 func (s *Store) Commit(b *Batch, at Applied) error {
 	b.Set(appliedKey, at.append(nil))
 	return s.commit(b)
@@ -177,8 +176,8 @@ func (s *Store) Failed() <-chan struct{} { return s.state.failed }
 // Failure is nil while the store works.
 func (s *Store) Failure() error { return s.state.failure() }
 
-// Hurry makes a Flush give up with ErrFull where it would wait for room on the disk, now and later. It is for the end,
-// and called once.
+// Hurry makes current and later calls of Flush fail with ErrFull instead of waiting for free disk space. It is for shutdown, and may be
+// called once.
 func (s *Store) Hurry() { close(s.state.hurry) }
 
 // Close closes the store without flushing; what was not flushed is folded again. The engine of a disk that has failed is left alone: it can't be
@@ -216,7 +215,7 @@ func PrefixEnd(prefix []byte) []byte {
 // logger passes the engine's messages on; its progress reports are of no use to an operator.
 type logger struct{ *state }
 
-// fatalError is how the engine's last words travel to Open.
+// fatalError is the panic value that carries the engine's fatal message to Open.
 type fatalError string
 
 func (l logger) Infof(format string, args ...any) {}
@@ -237,7 +236,7 @@ func (l logger) Fatalf(format string, args ...any) {
 	panic(text)
 }
 
-// fatal gives the engine's last words their reason.
+// fatal combines the engine's fatal message with its cause.
 func (s *state) fatal(text fatalError) error {
 	if err := s.broken.Load(); err != nil {
 		return fmt.Errorf("%s: %w", text, *err)

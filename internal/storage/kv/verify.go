@@ -27,7 +27,7 @@ func Verify(fs vfs.FS, dir string) (err error) {
 			err = fmt.Errorf("verify view store %s: %w", dir, err)
 		}
 	}()
-	if err := noted(fs, dir); err != nil {
+	if err := recordedDamage(fs, dir); err != nil {
 		return err
 	}
 	o := options(&disk{fs, state, newScratch()}, state)

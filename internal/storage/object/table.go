@@ -24,7 +24,7 @@ const (
 	maxPart = 64 << 20
 )
 
-// ErrDamaged says that bytes are not those of an object.
+// ErrDamaged means that bytes are not those of an object.
 var ErrDamaged = errors.New("the object is damaged")
 
 // Table says what an object has, and where.
@@ -88,7 +88,7 @@ func ReadTable(codec *blocks.Codec, tail []byte, size int64) (*Table, error) {
 	return t, nil
 }
 
-// fills says whether the parts follow each other up to where the table begins.
+// fills reports whether the parts follow each other up to where the table begins.
 func (t *Table) fills(end int64) bool {
 	at, ok := int64(len(magic)), true
 	follows := func(p Part) { at, ok = p.End(), ok && p.At == at && p.Stored > 0 && p.Stored <= MaxBytes }

@@ -21,16 +21,16 @@ const (
 	fullPlain    = 512 << 20
 )
 
-// Writer makes one object in memory. One goroutine.
+// Writer makes one object in memory. It is not safe for concurrent use.
 type Writer struct {
-	codec  *blocks.Codec
-	table  Table
-	object entry.Object
-	base   message.Position
-	queues []queueWriter
-	places []uint64 // of each message: its distance from base, and its queue
-	held   int      // bytes in memory
-	plain  int
+	codec         *blocks.Codec
+	table         Table
+	object        entry.Object
+	base          message.Position
+	queues        []queueWriter
+	locations     []uint64 // of each message: its distance from base, and its queue
+	bufferedBytes int      // bytes in memory
+	plain         int
 }
 
 type queueWriter struct {
@@ -55,13 +55,13 @@ func (w *Writer) Add(record []byte, r *message.Record) {
 	if q.start < 0 {
 		q.start = r.QueueOffset
 	}
-	q.plain, w.held, w.plain = append(q.plain, record...), w.held+len(record), w.plain+len(record)
+	q.plain, w.bufferedBytes, w.plain = append(q.plain, record...), w.bufferedBytes+len(record), w.plain+len(record)
 	q.next = Block{Queue: r.QueueID, Messages: q.next.Messages + 1, End: r.QueueOffset + 1, Last: r.Position}
 	if len(q.plain) >= blockBytes {
 		w.endBlock(q)
 	}
 	count(&w.object, r)
-	w.places = append(w.places, uint64(r.Position-w.base)<<queueBits|uint64(r.QueueID))
+	w.locations = append(w.locations, uint64(r.Position-w.base)<<queueBits|uint64(r.QueueID))
 }
 
 // count adds a record to the description of its object.
@@ -74,7 +74,7 @@ func count(o *entry.Object, r *message.Record) {
 
 func (w *Writer) endBlock(q *queueWriter) {
 	q.stored, q.next.Part = w.appendPart(q.stored, q.plain)
-	w.held += q.next.Stored - q.next.Plain
+	w.bufferedBytes += q.next.Stored - q.next.Plain
 	q.blocks, q.plain, q.next = append(q.blocks, q.next), q.plain[:0], Block{}
 }
 
@@ -83,17 +83,17 @@ func (w *Writer) appendPart(dst, plain []byte) ([]byte, Part) {
 	return out, Part{At: int64(len(dst)), Stored: len(out) - len(dst), Plain: len(plain)}
 }
 
-// Empty says whether nothing was added.
+// Empty reports whether nothing was added.
 func (w *Writer) Empty() bool { return w.object.Messages == 0 }
 
-// Full says whether the object is large enough.
+// Full reports whether the object is large enough.
 func (w *Writer) Full() bool {
-	return w.held >= FullBytes || w.object.Messages >= fullMessages || w.plain >= fullPlain
+	return w.bufferedBytes >= FullBytes || w.object.Messages >= fullMessages || w.plain >= fullPlain
 }
 
 // Finish returns the file, and the command that records it, without a series.
 func (w *Writer) Finish() (content []byte, add entry.AddObject) {
-	content = append(make([]byte, 0, w.held+1<<20), magic...)
+	content = append(make([]byte, 0, w.bufferedBytes+1<<20), magic...)
 	for id := range w.queues {
 		q := &w.queues[id]
 		if len(q.plain) > 0 {
@@ -125,14 +125,14 @@ func (w *Writer) appendTable(content, text []byte) ([]byte, Part) {
 }
 
 func (w *Writer) appendPages(content []byte) []byte {
-	slices.Sort(w.places)
+	slices.Sort(w.locations)
 	var plain []byte
-	for places := range slices.Chunk(w.places, pageMessages) {
+	for places := range slices.Chunk(w.locations, pageMessages) {
 		var page Page
 		plain = plain[:0]
-		for _, place := range places {
-			pos := w.base + message.Position(place>>queueBits)
-			plain = binary.AppendUvarint(binary.AppendUvarint(plain, uint64(pos-page.Last)), place&(1<<queueBits-1))
+		for _, location := range places {
+			pos := w.base + message.Position(location>>queueBits)
+			plain = binary.AppendUvarint(binary.AppendUvarint(plain, uint64(pos-page.Last)), location&(1<<queueBits-1))
 			page.Last = pos
 		}
 		content, page.Part = w.appendPart(content, plain)

@@ -14,7 +14,7 @@ func (n *Node) commitAlone() error {
 		n.st.add(d)
 	}
 	n.staged = n.staged[:0]
-	if err := n.apart(n.flush); err != nil {
+	if err := n.withoutLock(n.flush); err != nil {
 		return err
 	}
 	for n.st.applied < n.st.last() {

@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// With durability async, all that a replica has confirmed is in the page cache, which outlives a killed process. While that is so, a file holds
-// Options.Boot. It needs no sync: whatever loses it also changes Boot.
+// With async durability, everything that a replica has confirmed is in the page cache, which outlives a killed process. While that is true,
+// a file contains Options.Boot. The file needs no sync, because whatever loses it also changes Boot.
 
 func (n *Node) bootPath() string { return n.opts.StatePath + ".boot" }
 
@@ -21,11 +21,11 @@ func (n *Node) cacheSurvived() bool {
 	return err == nil && string(b) == n.opts.Boot
 }
 
-// trustsCache says whether the file should be there.
+// trustsCache reports whether a restart may rely on the page cache, that is, whether the boot file should exist.
 func (n *Node) trustsCache() bool { return n.doubt.id == 0 && n.opts.Sync == nil && n.opts.Boot != "" }
 
-// noteBoot writes or removes the file. Only the removal has to succeed: a start without it is merely in doubt.
-func (n *Node) noteBoot(trusted bool) error {
+// recordBoot writes or removes the boot file. Only the removal has to succeed, because a start without the file is merely in doubt.
+func (n *Node) recordBoot(trusted bool) error {
 	if !trusted {
 		if err := n.opts.FS.Remove(n.bootPath()); err != nil && !errors.Is(err, iofs.ErrNotExist) {
 			return err
@@ -34,6 +34,6 @@ func (n *Node) noteBoot(trusted bool) error {
 		_, _ = f.Write([]byte(n.opts.Boot))
 		_ = f.Close()
 	}
-	n.bootNoted = trusted
+	n.bootRecorded = trusted
 	return nil
 }

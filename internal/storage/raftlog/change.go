@@ -10,9 +10,9 @@ import (
 	"github.com/metaqio/metaq/internal/storage/commitlog"
 )
 
-// ChangeMembers has the next Pump begin a change by joint consensus, which takes two entries. If the first is committed, whoever leads completes it; else it
-// may be lost with the lead. [Node.Status] tells. A new voter has to be a learner first, so that no commit waits for its copy.
-// Errors: [ErrNotLeader], [ErrMembers]. Any goroutine.
+// ChangeMembers makes the next Pump begin a membership change by joint consensus, which takes two entries. Once the first is committed, any
+// leader completes the change; before that, an election may cancel it. [Node.Status] shows the result. A new voter must be a learner first,
+// so that no commit waits for its snapshot. Errors: [ErrNotLeader], [ErrMembers]. Any goroutine may call it.
 func (n *Node) ChangeMembers(voters, learners []uint64) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -53,7 +53,7 @@ func (n *Node) proposeMembers() {
 		}
 		next = &Members{Voters: now.Voters, Learners: now.Learners}
 	}
-	if next == nil || n.apart(func() error { return n.opts.Log.EnsureRoom(int64(commitlog.HeaderSize + len(next.append(nil)))) }) != nil {
+	if next == nil || n.withoutLock(func() error { return n.opts.Log.EnsureRoom(int64(commitlog.HeaderSize + len(next.append(nil)))) }) != nil {
 		return
 	}
 	if n.rn.ProposeConfChange(&raftpb.ConfChangeV2{}) == nil { // the frame says what changes
@@ -64,7 +64,7 @@ func (n *Node) proposeMembers() {
 // adoptMembers makes a committed change count. It is on the disk first, behind its entry: retention takes that, and no start may go back to earlier members.
 func (n *Node) adoptMembers(index uint64, d desc) error {
 	r := n.replica
-	err := n.apart(func() error {
+	err := n.withoutLock(func() error {
 		f, err := n.opts.Log.FrameAt(d.pos)
 		if err != nil {
 			return err

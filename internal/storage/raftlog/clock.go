@@ -26,7 +26,7 @@ func (n *Node) hangs() bool { return n.clock.stalled >= 2*n.opts.ElectionTicks }
 // leads says what raft knows now; Node.leader follows with the next Pump.
 func (n *Node) leads() bool { return n.rn.BasicStatus().RaftState == raft.StateLeader }
 
-// Tick advances the clock and sends the leader's heartbeats. It says whether there may be something for Pump. Any goroutine.
+// Tick advances the clock and sends the leader's heartbeats. It reports whether there may be something for Pump. Any goroutine may call it.
 func (n *Node) Tick() (ready bool) {
 	if n.alone() {
 		return false
@@ -70,16 +70,16 @@ func (n *Node) tickElection() {
 	}
 }
 
-// firstTimeout is when the node campaigns first if a leader falls silent. The other voters take turns, two ticks apart, since a split vote would double the
-// pause. Later attempts are at random.
+// firstTimeout returns the ticks after which the node first campaigns if the leader falls silent. The timeouts of the voters are staggered
+// by two ticks, because a split vote would double the outage. Later timeouts are random.
 func (n *Node) firstTimeout(leader uint64) int {
-	turn := 0
+	rank := 0
 	for _, id := range n.replica.members.Voters {
 		if id < n.opts.ID && id != leader {
-			turn++
+			rank++
 		}
 	}
-	return n.opts.ElectionTicks + 1 + 2*turn // the one: the others' clocks may be a tick behind, and they would refuse
+	return n.opts.ElectionTicks + 1 + 2*rank // plus one, because voters whose clocks are a tick behind would refuse
 }
 
 // Campaign asks for votes now, if the node is a voter.
@@ -107,7 +107,8 @@ func (n *Node) sendHeartbeats() {
 	})
 }
 
-// Hear takes a message if it is a heartbeat of the current term or the answer to one; others are for Step. Pump has to follow some time. Any goroutine.
+// Hear handles a heartbeat of the current term, or the answer to one, and reports whether m was such a message. Pass other messages to
+// Step. A Pump has to follow eventually. Any goroutine may call it.
 func (n *Node) Hear(m Message) (taken bool) {
 	if kind := m.raft.GetType(); kind != raftpb.MsgHeartbeat && kind != raftpb.MsgHeartbeatResp {
 		return false

@@ -1,13 +1,18 @@
-// Package raftlog replicates a shard's log with go.etcd.io/raft/v3; the commit log is raft's storage.
+// Package raftlog replicates a shard's log with go.etcd.io/raft/v3, and uses the commit log as raft's storage.
 //
-// An entry is written once, as a frame. raft sees a 16-byte descriptor, and the bytes travel beside it ([Message.Frames]), so logs are equal on all replicas.
+// Each entry is written once, as a frame of the commit log. raft sees only a 16-byte descriptor. The frame itself is sent alongside
+// ([Message.Frames]), so the logs of all replicas are identical.
 //
 //	leader:   seal frames → Propose → Pump: send, sync → Apply
 //	follower: Step        → Pump: append, sync, answer → Apply
 //
-// A node without a network uses raft only to be elected; then it commits whatever it has stored.
+// A node without a network uses raft only for its election, and then commits each entry as soon as the entry is stored.
 //
-// A [Node] has no goroutine: whoever holds the shard's tail drives it. Only the clock and the heartbeats run beside that ([Node.Tick], [Node.Hear]).
+// A [Node] has no goroutine of its own: the shard's current log writer drives it. Only the clock and the heartbeats run concurrently with
+// that writer ([Node.Tick], [Node.Hear]).
+//
+// A replica is "in doubt" while it may have lost entries that it has confirmed, for example after a power cut with async durability. Until
+// it has caught up, its vote counts only if all voters agree.
 //
 // The node uses Ready and Advance, not asynchronous storage writes. That allocates less, and a leader still sends its entries before it
 // syncs them.

@@ -27,7 +27,7 @@ func (n *Node) beginDoubt(why string) {
 	n.opts.Logger.Warn("this replica may have lost entries that it confirmed: until it has caught up, its vote counts only if all voters agree", "reason", why)
 }
 
-// aim takes from a leader's message where the doubt ends.
+// aim sets the entry that ends the doubt from a leader's message.
 func (d *doubt) aim(m Message) {
 	if m.ends.id == d.id {
 		d.until = min(d.until, m.ends.until)
@@ -40,8 +40,8 @@ func (n *Node) reviewDoubt() error {
 		n.doubt = doubt{}
 		n.opts.Logger.Info("this replica has caught up", "entry", n.st.applied)
 	}
-	if trusted := n.trustsCache(); trusted != n.bootNoted {
-		if err := n.store(func() error { return n.noteBoot(trusted) }); err != nil {
+	if trusted := n.trustsCache(); trusted != n.bootRecorded {
+		if err := n.store(func() error { return n.recordBoot(trusted) }); err != nil {
 			return err
 		}
 	}
@@ -52,7 +52,7 @@ func (n *Node) reviewDoubt() error {
 	return n.saveReplica(r)
 }
 
-// unsure says whether a power cut at this moment would leave the replica in doubt.
+// unsure reports whether a power cut at this moment would leave the replica in doubt.
 func (n *Node) unsure() bool { return n.doubt.id != 0 || n.opts.Sync == nil }
 
 // countVote gives raft a vote or pre-vote for this node when it counts.
@@ -81,7 +81,7 @@ func (n *Node) countVote(m Message) error {
 	}
 	doubts := func(id uint64) bool { return doubtOf[id] != 0 && doubtOf[id] != n.firstDoubts[id] }
 	if !pre && !n.founding(term) && (majority(members.Voters, doubts) || majority(members.Outgoing, doubts)) {
-		n.noteLoss(term)
+		n.recordLoss(term)
 	}
 	for _, v := range n.votes {
 		if err := n.rn.Step(v.raft); err != nil {
@@ -102,8 +102,8 @@ type follower struct {
 	probe     probe
 }
 
-// noteAnswer notes what a follower says, and whether raft is to see it.
-func (n *Node) noteAnswer(m Message) (forRaft bool) {
+// recordAnswer updates a follower's state from its answer, and reports whether to pass the answer to raft.
+func (n *Node) recordAnswer(m Message) (forRaft bool) {
 	term, index := n.rn.BasicStatus().GetTerm(), m.raft.GetIndex()
 	if !n.leads() || m.raft.GetTerm() != term || !n.replica.members.has(m.From()) {
 		return true
@@ -113,7 +113,7 @@ func (n *Node) noteAnswer(m Message) (forRaft bool) {
 		f = &follower{term: term}
 		n.followers[m.From()] = f
 	}
-	n.noteLostProbe(f, m)
+	n.detectLostProbe(f, m)
 	switch f.heard, f.doubt = n.clock.now, m.doubt; {
 	case m.doubt == 0:
 	case m.raft.GetReject():

@@ -21,7 +21,8 @@ type received struct {
 	bytes []byte
 }
 
-// Step takes a message from another node. One that is refused changes nothing; [commitlog.ErrFull] says that there is no room for its entries.
+// Step processes a message from another node. A refused message changes nothing; [commitlog.ErrFull] means that the disk has no space for
+// its entries.
 func (n *Node) Step(m Message) error {
 	if m.parsed {
 		n.lent = append(n.lent, m.lent...)
@@ -32,7 +33,7 @@ func (n *Node) Step(m Message) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if m.isVote() {
-		n.noteFirstDoubts(m)
+		n.recordFirstDoubts(m)
 		if err := n.learnCommitted(m); err != nil {
 			return err
 		}
@@ -54,7 +55,7 @@ func (n *Node) keepFrames(m Message) error {
 			return fmt.Errorf("frame of entry %d term %d says entry %d term %d", e.GetIndex(), e.GetTerm(), f.Index, f.Term)
 		}
 		d := describe(f.Header)
-		if err := n.ensureRoom(d.end()); err != nil {
+		if err := n.ensureSpace(d.end()); err != nil {
 			return err
 		}
 		n.frames[entryID{f.Term, f.Index}] = received{d, m.Frames[i]}
@@ -80,7 +81,7 @@ func (n *Node) step(m Message) error {
 		}
 		n.doubt.aim(m)
 	case raftpb.MsgHeartbeatResp, raftpb.MsgAppResp:
-		if n.confirmsUnknownEntry(m.raft) || !n.noteAnswer(m) {
+		if n.confirmsUnknownEntry(m.raft) || !n.recordAnswer(m) {
 			return nil
 		}
 	case raftpb.MsgPreVoteResp, raftpb.MsgVoteResp:
@@ -119,8 +120,8 @@ func (n *Node) repeats(answer, before *raftpb.Message) bool {
 	return answer.GetTo() == before.GetTo() && (&Message{raft: answer}).Supersedes(&Message{raft: before, doubt: n.doubt.id})
 }
 
-// spare says that a follower is not needed for the next commit: enough others have confirmed more than it has. If they falter, it gets ahead of them.
-// Where each entry is synced none is spare, for nobody knows whose disk will be faster.
+// spare reports whether the next commit does not need a follower, because enough other followers are ahead of it. If every entry is synced,
+// no follower is spare, because any disk may be the faster one.
 func (n *Node) spare(follower uint64) bool {
 	members := &n.replica.members
 	if n.opts.Sync != nil || len(members.Outgoing) > 0 {
@@ -139,21 +140,21 @@ func (n *Node) spare(follower uint64) bool {
 	return own.State == tracker.StateReplicate && len(ahead) >= max(len(members.Voters)/2, 1)
 }
 
-// send completes a message and gives it to the network. One whose frames cannot be had is dropped, as the network might have done. Only the tail's holder
-// sends entries.
+// send completes a message and gives it to the network. One whose frames cannot be had is dropped, as the network might have done. Only the
+// log writer sends entries.
 func (n *Node) send(m Message) {
 	for _, e := range m.raft.GetEntries() {
 		d, err := n.st.lookup(e.GetIndex())
 		if err != nil || d.term != e.GetTerm() { // a later leader has replaced it
 			return
 		}
-		err = n.apart(func() error {
+		err = n.withoutLock(func() error {
 			frame, err := n.opts.Log.Read(m.Buffer(int(d.size))[:0], d.pos, int(d.size))
 			m.Frames = append(m.Frames, frame)
 			return err
 		})
 		if err != nil {
-			n.st.history.complain(e.GetIndex(), err)
+			n.st.history.logUnreadable(e.GetIndex(), err)
 			return
 		}
 	}
@@ -189,7 +190,8 @@ func (n *Node) match(follower uint64) (index uint64) {
 	return index
 }
 
-// Confirmed gives the newest entry that each other member has confirmed to this leader; 0 if it has not answered yet. Any goroutine.
+// Confirmed gives the newest entry that each other member has confirmed to this leader; 0 if it has not answered yet. Any goroutine may
+// call it.
 func (n *Node) Confirmed() map[uint64]uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -198,7 +200,8 @@ func (n *Node) Confirmed() map[uint64]uint64 {
 	return confirmed
 }
 
-// ConfirmedEnd is where the newest entry ends that a member has confirmed to this leader; 0 if that is not known without reading the log. Any goroutine.
+// ConfirmedEnd is where the newest entry ends that a member has confirmed to this leader; 0 if that is not known without reading the log.
+// Any goroutine may call it.
 func (n *Node) ConfirmedEnd(id uint64) message.Position {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -209,8 +212,9 @@ func (n *Node) ConfirmedEnd(id uint64) message.Position {
 // promiseStep is how many bytes a follower that is behind may append for each sync.
 const promiseStep = 1 << 20
 
-// Promise is up to where the next frames may say that the log is synced ([commitlog.Header.Group]). A follower has to make that true before it appends them,
-// so it is what all have confirmed already: then they sync once for everything that reaches them together. It lags by promiseStep at the most.
+// Promise returns the position up to which new frames may claim that the log is synced ([commitlog.Header.Group]). A follower must sync
+// that far before it appends them, so the result is a position that all followers have confirmed. They then need one sync for all frames
+// that arrive together. The result lags by at most promiseStep.
 func (n *Node) Promise() message.Position {
 	tail := n.opts.Log.Tail()
 	if n.alone() {

@@ -77,13 +77,13 @@ func TestOldEntriesAreNotSoughtFromTheStartAgain(t *testing.T) {
 
 func TestEntriesThatAreNotAppliedStayInMemory(t *testing.T) {
 	s := &storage{first: 1}
-	for range 3 * keep {
+	for range 3 * cachedDescriptors {
 		s.add(desc{})
 	}
 	require.EqualValues(t, 1, s.first)
 	s.applied = s.last()
 	s.add(desc{})
-	require.Len(t, s.descs, keep+1)
+	require.Len(t, s.descs, cachedDescriptors+1)
 }
 
 func TestAFollowerCatchesUpInBoundedSteps(t *testing.T) {

@@ -26,14 +26,14 @@ var errEnough = errors.New("enough")
 type history struct {
 	log    *commitlog.Log
 	logger *slog.Logger
-	marks  []mark // in order
-	first  uint64 // index of run[0]
-	run    []desc // that was read last
-	bad    uint64 // the entry that was complained of last
+	points []indexPoint // in order
+	first  uint64       // index of run[0]
+	run    []desc       // that was read last
+	bad    uint64       // the entry that was complained of last
 }
 
-// mark is where to look for an entry: at the end of the one before.
-type mark struct {
+// indexPoint is an entry of the sparse index: it locates a log entry by the end of the previous one.
+type indexPoint struct {
 	index uint64
 	pos   message.Position
 }
@@ -47,54 +47,54 @@ func (h *history) find(index, limit uint64) (desc, error) {
 		}
 		err := h.read(from, limit)
 		if len(h.run) == 0 {
-			h.complain(from.index, err)
+			h.logUnreadable(from.index, err)
 			return desc{}, raft.ErrCompacted
 		}
 	}
 	return h.run[index-h.first], nil
 }
 
-// before is the nearest known place at or before an entry; zero if retention has taken it.
-func (h *history) before(index uint64) (m mark) {
-	for len(h.marks) > 0 && h.marks[0].pos < h.log.Start() {
-		h.marks = h.marks[1:]
+// before returns the nearest index point at or before an entry; zero if retention has deleted the entry.
+func (h *history) before(index uint64) (m indexPoint) {
+	for len(h.points) > 0 && h.points[0].pos < h.log.Start() {
+		h.points = h.points[1:]
 	}
 	if i := h.behind(index); i > 0 {
-		m = h.marks[i-1]
+		m = h.points[i-1]
 	}
 	for _, s := range h.log.Segments() {
 		if s.FirstIndex > m.index && s.FirstIndex <= index {
-			m = mark{s.FirstIndex, s.Start}
+			m = indexPoint{s.FirstIndex, s.Start}
 		}
 	}
 	return m
 }
 
-// behind is the number of the first mark behind an entry.
+// behind returns the number of the first index point after an entry.
 func (h *history) behind(index uint64) int {
-	return sort.Search(len(h.marks), func(i int) bool { return h.marks[i].index > index })
+	return sort.Search(len(h.points), func(i int) bool { return h.points[i].index > index })
 }
 
-// read reads a run as far as it can, and marks its end. The error says why it went no further.
-func (h *history) read(from mark, limit uint64) error {
+// read reads as much of a run as possible, and adds an index point for its end. The error tells why reading stopped.
+func (h *history) read(from indexPoint, limit uint64) error {
 	h.first, h.run = from.index, h.run[:0]
 	next := from
 	err := h.log.Iterate(from.pos, func(f commitlog.Frame) error {
 		h.run = append(h.run, describe(f.Header))
-		next = mark{f.Index + 1, f.Position + message.Position(f.Size)}
+		next = indexPoint{f.Index + 1, f.Position + message.Position(f.Size)}
 		if next.index >= limit || len(h.run) == runEntries || next.pos-from.pos >= runBytes {
 			return errEnough
 		}
 		return nil
 	})
-	if i := h.behind(next.index); i == 0 || h.marks[i-1].index != next.index {
-		h.marks = slices.Insert(h.marks, i, next)
+	if i := h.behind(next.index); i == 0 || h.points[i-1].index != next.index {
+		h.points = slices.Insert(h.points, i, next)
 	}
 	return err
 }
 
-// complain tells of an entry that a follower needs and cannot get, unless it has just done so.
-func (h *history) complain(index uint64, err error) {
+// logUnreadable tells of an entry that a follower needs and cannot get, unless it has just done so.
+func (h *history) logUnreadable(index uint64, err error) {
 	if h.bad != index {
 		h.bad = index
 		h.logger.Warn("an entry cannot be read for another replica; it is tried again", "entry", index, "error", err)

@@ -49,7 +49,7 @@ func (n *Node) eachTrailing(f func(id uint64)) {
 	})
 }
 
-// Trailing lists the members that a leader does not know to be in sync, in order. Any goroutine.
+// Trailing lists the members that a leader does not know to be in sync, in order. Any goroutine may call it.
 func (n *Node) Trailing() (ids []uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -57,7 +57,7 @@ func (n *Node) Trailing() (ids []uint64) {
 	return ids
 }
 
-// Summary changes when Status or Trailing does, the end of the log aside. It is cheap to take and to compare.
+// Summary is a comparable value that changes whenever Status or Trailing does, except for the end of the log. It is cheap to compute.
 type Summary struct {
 	Term, Leader uint64
 	members      uint64 // the entry that made them
@@ -65,7 +65,7 @@ type Summary struct {
 	inDoubt      bool
 }
 
-// Summary may be called by any goroutine.
+// Summary returns the node's current [Summary]. Any goroutine may call it.
 func (n *Node) Summary() Summary {
 	n.mu.Lock()
 	defer n.mu.Unlock()

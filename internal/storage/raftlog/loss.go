@@ -10,7 +10,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Loss is an election that a replica won while a majority was in doubt. What was acknowledged behind its log of that moment is missing.
+// Loss describes an election that a replica won while a majority may have lost confirmed entries. Acknowledged entries beyond the end of
+// the winner's log are lost.
 type Loss struct {
 	Elected int64            // ms; 0: there was none
 	Entry   uint64           // the last one that was left
@@ -23,14 +24,15 @@ type Loss struct {
 // Fresh says that the node's folder had no file of members when the node was opened.
 func (n *Node) Fresh() bool { return n.fresh }
 
-// founding says whether an election in a term is for a new shard, which has nothing to lose. Its first leader may have failed before any commit.
+// founding reports whether an election in a term is for a new shard, which has nothing to lose. Its first leader may have failed before any
+// commit.
 func (n *Node) founding(term uint64) bool {
 	return n.fresh && n.rn.BasicStatus().GetCommit() == 0 || term == 1 && n.st.last() == 0
 }
 
-// noteFirstDoubts remembers the doubts with which replicas take part in an election among empty logs. A replica that still has the same doubt has run
-// since the shard began, and so has lost nothing.
-func (n *Node) noteFirstDoubts(m Message) {
+// recordFirstDoubts records the doubt ID with which each replica takes part in an election among empty logs. A replica that still has the
+// same ID has run since the shard was created, and so has lost nothing.
+func (n *Node) recordFirstDoubts(m Message) {
 	kind := m.raft.GetType()
 	if (kind == raftpb.MsgVote || kind == raftpb.MsgVoteResp) && !m.raft.GetReject() && m.raft.GetIndex() == 0 && n.fresh && n.st.last() == 0 {
 		n.firstDoubts[n.opts.ID], n.firstDoubts[m.From()] = n.doubt.id, m.doubt
@@ -43,7 +45,7 @@ func (n *Node) appendFirst(e *raftpb.Entry) error {
 	term, members := e.GetTerm(), n.replica.members
 	others := slices.ContainsFunc(slices.Concat(members.Voters, members.Outgoing), func(id uint64) bool { return id != n.opts.ID })
 	if n.opts.Refounded && n.st.last() == 0 || !others && n.doubt.id != 0 && !n.fresh && !n.founding(term) {
-		n.noteLoss(term)
+		n.recordLoss(term)
 	}
 	at := n.opts.Now()
 	if n.loss.term == term {
@@ -54,8 +56,9 @@ func (n *Node) appendFirst(e *raftpb.Entry) error {
 	return n.appendOwn(e, commitlog.KindMessages, at, entry.Append(nil, entry.PutLoss(n.opts.Log.Tail(), entry.LossMinutes)))
 }
 
-// noteRecordedLoss notes the loss if the next frame is the record of an election in which this node has voted. The winner may fail before its own report.
-func (n *Node) noteRecordedLoss(f received) {
+// detectRecordedLoss registers a loss if the next frame records an election in which this node has voted. The winner may fail before it
+// reports the loss itself.
+func (n *Node) detectRecordedLoss(f received) {
 	last := n.st.last()
 	newShard := last == 0 && !n.opts.Refounded // has that record for a reused name
 	if f.kind != commitlog.KindMessages || f.term != n.state.term || n.state.vote == 0 || newShard {
@@ -79,7 +82,7 @@ func (n *Node) lossAtEnd(term uint64, elected int64) Loss {
 	return l
 }
 
-func (n *Node) noteLoss(term uint64) {
+func (n *Node) recordLoss(term uint64) {
 	n.loss = n.lossAtEnd(term, n.opts.Now())
 	n.opts.Logger.Error("a majority of the replicas may have lost the end of the log. All voters chose this one as the most complete; "+
 		"what was acknowledged behind its end, if anything, is missing", "last_entry", n.loss.Entry, "log_ends_at", int64(n.loss.End))

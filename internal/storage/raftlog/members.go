@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// ErrMembers says that the members cannot be changed so, or not now.
+// ErrMembers means that the members cannot be changed so, or not now.
 var ErrMembers = errors.New("members cannot be changed")
 
 // maxMembers bounds the voters and learners of a shard.
@@ -28,7 +28,7 @@ func (m Members) votes(id uint64) bool {
 
 func (m Members) has(id uint64) bool { return m.votes(id) || slices.Contains(m.Learners, id) }
 
-// majority says whether something is true of most voters.
+// majority reports whether something is true of most voters.
 func majority(voters []uint64, f func(id uint64) bool) bool {
 	n := 0
 	for _, id := range voters {

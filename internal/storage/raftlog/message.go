@@ -25,7 +25,7 @@ type Message struct {
 	parsed bool        // so nobody else has it
 }
 
-// isVote says whether the message belongs to an election.
+// isVote reports whether the message belongs to an election.
 func (m *Message) isVote() bool {
 	kind := m.raft.GetType()
 	return kind == raftpb.MsgPreVote || kind == raftpb.MsgPreVoteResp || kind == raftpb.MsgVote || kind == raftpb.MsgVoteResp

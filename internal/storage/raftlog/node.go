@@ -16,13 +16,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ErrNotLeader says that only the leader may do that.
+// ErrNotLeader means that only the leader may do that.
 var ErrNotLeader = errors.New("shard is not led by this node")
 
 // maxMessage bounds the descriptors in a message, in bytes.
 const maxMessage = 2 << 10
 
-// Base is where the views' checkpoint ends: folding goes on from there.
+// Base is the point in the log at which the views' checkpoint ends and folding continues.
 type Base struct {
 	Position message.Position
 	Index    uint64
@@ -40,7 +40,7 @@ type Entry struct {
 	Frame *commitlog.Frame
 }
 
-// Options say how a node is made.
+// Options configure a [Node].
 type Options struct {
 	ID uint64
 	// Voters are the founders: the same on all replicas, also on those that join later.
@@ -62,7 +62,7 @@ type Options struct {
 	RequestedSync func() error
 	// Boot is the same in two processes only if all that the first has written is still there, synced or not; "" when that is not known.
 	Boot string
-	// AwaitRoom, if set, pauses after a write that a full disk has refused, and says whether to try again.
+	// AwaitRoom, if set, waits after a full disk has refused a write, and reports whether to try again.
 	AwaitRoom func(cause error) bool
 	// ElectionTicks is the shortest election timeout, in calls of Tick; 10 when zero.
 	ElectionTicks int
@@ -79,7 +79,7 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Node is one replica of a shard's log. It belongs to the tail's holder, but for what says otherwise.
+// Node is one replica of a shard's log. Only the log writer may call its methods, unless their comments say otherwise.
 type Node struct {
 	opts   Options
 	state  *state
@@ -88,10 +88,10 @@ type Node struct {
 	prop   *raftpb.Message      // of every proposal: raft copies its entry
 	fresh  bool                 // it has never had a network before
 
-	lent      buffers.Set // the memory of frames, see buffer.go
-	bootNoted bool        // see noteBoot
+	lent         buffers.Set // the memory of frames, see buffer.go
+	bootRecorded bool        // the boot file exists, see recordBoot
 
-	mu      sync.Mutex // guards the following; the holder gives it back while it waits for the disk, and reads without it what nobody else writes
+	mu      sync.Mutex // guards the following; the log writer unlocks it during disk I/O, and reads fields that only it writes without it
 	rn      *raft.RawNode
 	st      *storage
 	leader  bool
@@ -105,7 +105,7 @@ type Node struct {
 	beats   map[uint64]heardBeat
 
 	diverged    bool              // see diverged.go
-	firstDoubts map[uint64]uint64 // by replica; see noteFirstDoubts
+	firstDoubts map[uint64]uint64 // by replica; see recordFirstDoubts
 
 	// Of a leader.
 	leadFrom  uint64 // index of the empty entry that it began its term with
@@ -197,7 +197,7 @@ type Status struct {
 	Diverged bool
 }
 
-// Status may be called by any goroutine.
+// Status returns what this replica knows of its shard. Any goroutine may call it.
 func (n *Node) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -209,7 +209,7 @@ func (n *Node) Status() Status {
 	return Status{Members: n.replica.members, Term: s.GetTerm(), Leader: s.Lead, InDoubt: n.doubt.id != 0, Loss: n.loss, LastTerm: last.term, Diverged: n.diverged}
 }
 
-// Leading says whether the node leads and has applied everything that earlier leaders left: it may stamp and propose.
+// Leading reports whether the node leads and has applied everything that earlier leaders left: it may stamp and propose.
 func (n *Node) Leading() bool { return n.leader && n.leadFrom != 0 && n.st.applied >= n.leadFrom }
 
 // Term is the current term.
@@ -251,8 +251,8 @@ func (n *Node) Close() (err error) {
 			err = nil // the next start is in doubt
 		}
 	}
-	if n.bootNoted && n.opts.Log.Err() != nil { // the kernel may have dropped what it could not write
-		err = errors.Join(err, n.noteBoot(false))
+	if n.bootRecorded && n.opts.Log.Err() != nil { // the kernel may have dropped what it could not write
+		err = errors.Join(err, n.recordBoot(false))
 	}
 	return errors.Join(err, n.state.close())
 }

@@ -44,8 +44,9 @@ func (n *Node) omitEntriesInFlight(m *raftpb.Message) {
 	}
 }
 
-// noteLostProbe lets the next probe have entries again if an answer is that rejection, unless the follower first needs a refill.
-func (n *Node) noteLostProbe(f *follower, answer Message) {
+// detectLostProbe lets the next probe carry entries again if the answer shows that the last probe was lost, unless the follower first needs
+// a refill.
+func (n *Node) detectLostProbe(f *follower, answer Message) {
 	m := answer.raft
 	if m.GetReject() && m.GetIndex() == f.probe.last.index && (answer.doubt == 0 || m.GetRejectHint() >= n.match(m.GetFrom())) {
 		f.probe = probe{}

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Pump handles everything that is ready. An error is final for the node.
+// Pump does all of raft's pending work: it sends messages, stores entries and applies committed ones. An error is fatal for the node.
 func (n *Node) Pump() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -85,8 +85,8 @@ func (n *Node) handle(rd *raft.Ready) error {
 	return nil
 }
 
-// apart runs what may have to wait for the disk, while the clock and the heartbeats go on.
-func (n *Node) apart(f func() error) error {
+// withoutLock runs f, which may wait for the disk, with mu released, so that the clock and the heartbeats continue.
+func (n *Node) withoutLock(f func() error) error {
 	n.mu.Unlock()
 	defer n.mu.Lock()
 	return f()
@@ -120,7 +120,7 @@ func (n *Node) commit(index uint64) error {
 			return fmt.Errorf("change members by entry %d: %w", index, err)
 		}
 	}
-	return n.apart(func() error { return n.apply(index, d, nil) })
+	return n.withoutLock(func() error { return n.apply(index, d, nil) })
 }
 
 // apply hands a committed entry on, with its frame if that is at hand.
@@ -164,7 +164,7 @@ func (n *Node) appendOne(e *raftpb.Entry) error {
 	frame, ok := n.frames[entryID{e.GetTerm(), e.GetIndex()}]
 	switch {
 	case ok:
-		n.noteRecordedLoss(frame)
+		n.detectRecordedLoss(frame)
 		return n.appendFrame(frame)
 	case e.GetType() == raftpb.EntryConfChangeV2:
 		return n.appendOwn(e, commitlog.KindConfig, n.opts.Now(), n.changing.append(nil))

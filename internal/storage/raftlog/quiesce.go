@@ -45,8 +45,9 @@ func (n *Node) quiescent() bool {
 	return n.Leading() && n.idle()
 }
 
-// TickQuiescent advances the clock of a replica for which beats have taken the place of heartbeats, so that no timer is about to expire. For any
-// other it returns false, and Tick has to be called. So it has while the tail is held: only Tick notices a disk that hangs. Any goroutine.
+// TickQuiescent advances the clock of an idle replica for which beats have replaced heartbeats, so that no timer is about to expire. For
+// any other replica it returns false, and the caller must call Tick. Tick is also required while the log writer is active, because only
+// Tick notices a hanging disk. Any goroutine may call it.
 func (n *Node) TickQuiescent(ticks int) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -71,7 +72,8 @@ func (n *Node) followsByBeats() bool {
 	return false
 }
 
-// Beat is what this replica has to tell another node, if anything. A follower only answers: its beats prove that the leader's arrive. Any goroutine.
+// Beat is what this replica has to tell another node, if anything. A follower only answers: its beats prove that the leader's arrive. Any
+// goroutine may call it.
 func (n *Node) Beat(to uint64) (b Beat, ok bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -83,7 +85,7 @@ func (n *Node) Beat(to uint64) (b Beat, ok bool) {
 	return Beat{n.term, n.st.last(), n.leader}, ok && n.idle()
 }
 
-// HearBeat takes the beat of another replica. No Pump has to follow. Any goroutine.
+// HearBeat takes the beat of another replica. No Pump has to follow. Any goroutine may call it.
 func (n *Node) HearBeat(from uint64, b Beat) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

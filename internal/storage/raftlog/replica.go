@@ -14,7 +14,7 @@ import (
 // replicaMagic begins the file; its last byte is the number of the format. See docs/formats/raft.md.
 const replicaMagic = "MQRM\x01"
 
-// ErrReplica says that a node cannot start as the replica that its folder says it is.
+// ErrReplica means that a node cannot start as the replica that its folder says it is.
 var ErrReplica = errors.New("cannot start as this replica")
 
 // replica is what a node with a network keeps beside term and vote. One without has no such file.
@@ -98,7 +98,8 @@ func (n *Node) loadReplica() error {
 	return nil
 }
 
-// rejoin decides whether the node begins in doubt, and notes that before it confirms anything. cutFrames are the whole ones that recovery has removed.
+// rejoin decides whether the node starts in doubt, and stores the decision before the node confirms any entry. cutFrames is the number of
+// whole frames that recovery has removed.
 func (n *Node) rejoin(cutFrames int) error {
 	stored := n.replica
 	switch {
@@ -120,7 +121,7 @@ func (n *Node) rejoin(cutFrames int) error {
 		n.beginDoubt("whole entries followed a bad one at the end of its log")
 	}
 	n.st.committed = max(n.st.committed, n.replica.since)
-	if err := n.noteBoot(n.trustsCache()); err != nil {
+	if err := n.recordBoot(n.trustsCache()); err != nil {
 		return err
 	}
 	if !n.fresh && stored.since == n.replica.since && stored.unsure == n.unsure() { // so it starts on a full disk

@@ -16,10 +16,10 @@ type Seed struct {
 	Members Members
 }
 
-// ErrBehind says that a replica's snapshot would be older than what it or the receiver knows already.
+// ErrBehind means that a replica's snapshot would be older than what it or the receiver knows already.
 var ErrBehind = errors.New("the replica that is copied has not caught up")
 
-// Seed goes with the log as far as it is applied now. The error is [ErrBehind].
+// Seed returns the Raft state that belongs to a copy of the log as it is applied now. The only error is [ErrBehind].
 func (n *Node) Seed() (Seed, error) {
 	if n.st.applied < max(n.replica.since, 1) {
 		return Seed{}, ErrBehind
@@ -27,8 +27,8 @@ func (n *Node) Seed() (Seed, error) {
 	return Seed{n.term, n.replica.since, n.replica.members}, nil
 }
 
-// Plant writes the files of a replica. If it had a life before, with its state at formerPath, neither its term, its vote nor its members go back. It
-// starts in doubt, unless it was not then and the copy covers the log that it had.
+// Plant writes the Raft files of a replica that is created from a snapshot. If the replica existed before, with its state at formerPath,
+// its term, vote and members do not go back. It starts in doubt, unless it was not in doubt before and the snapshot covers its former log.
 func (s Seed) Plant(fs vfs.FS, statePath, formerPath string, id uint64, covers bool) error {
 	r, err := readReplica(fs, formerPath)
 	unsure := err != nil || r.unsure || !covers
@@ -68,8 +68,8 @@ func ReadSince(fs vfs.FS, statePath string) (uint64, error) {
 // seceded stands for the last entry in replica.since, until recovery has found that.
 const seceded = math.MaxUint64
 
-// Secede makes a replica that is closed the only member, with an id, or else one of some voters. All of its log counts then, so each voter's log
-// has to be a prefix of the longest one, and to have all its changes of members.
+// Secede makes a closed replica the only member, with the given id, or one of the given voters. Its whole log then counts as committed, so
+// each voter's log must be a prefix of the longest one and contain all its membership changes.
 func Secede(fs vfs.FS, statePath string, id uint64, voters ...uint64) error {
 	if len(voters) == 0 {
 		voters = []uint64{id}

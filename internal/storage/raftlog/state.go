@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// state file: two slots, written in turn; the valid one with the higher sequence counts
+// state file: two slots, written alternately; the valid one with the higher sequence counts
 // 0     ┌───────────────────┬──────────────┬──────────┬──────────┬────────────────┐
 //
 //	│ magic "MQRS" u32  │ sequence u64 │ term u64 │ vote u64 │ CRC-32C u32    │  32 bytes, big-endian,
@@ -177,7 +177,8 @@ func (s *state) save(term, vote uint64) error {
 
 func (s *state) close() error { return s.file.Close() }
 
-// CheckState says whether a file says term and vote, without changing it. fs is vfs.Default when nil. The error of one that does not is ErrState.
+// CheckState reports whether a file says term and vote, without changing it. fs is vfs.Default when nil. The error of one that does not is
+// ErrState.
 func CheckState(fs vfs.FS, path string) error {
 	if fs == nil {
 		fs = vfs.Default

@@ -10,8 +10,9 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// keep is how many of the newest descriptors stay in memory, besides all that are not applied; older ones are read from the log again.
-const keep = 1 << 16
+// cachedDescriptors is how many of the newest descriptors stay in memory, besides all that are not applied; older ones are read from the
+// log again.
+const cachedDescriptors = 1 << 16
 
 // maxEntriesBytes ends the entries of a message by the size of their frames, which raft does not see.
 const maxEntriesBytes = 256 << 10
@@ -51,8 +52,8 @@ func (s *storage) last() uint64 { return s.first + uint64(len(s.descs)) - 1 }
 
 // add appends the descriptor of the next entry.
 func (s *storage) add(d desc) {
-	if len(s.descs) >= 2*keep && s.applied >= s.first+keep {
-		drop := min(len(s.descs)-keep, int(s.applied-s.first))
+	if len(s.descs) >= 2*cachedDescriptors && s.applied >= s.first+cachedDescriptors {
+		drop := min(len(s.descs)-cachedDescriptors, int(s.applied-s.first))
 		s.baseTerm, s.baseEnd = s.descs[drop-1].term, s.descs[drop-1].end()
 		s.first += uint64(drop)
 		s.descs = append(s.descs[:0], s.descs[drop:]...)
@@ -154,9 +155,8 @@ func (s *storage) Term(i uint64) (uint64, error) {
 // LastIndex implements raft.Storage.
 func (s *storage) LastIndex() (uint64, error) { return s.last(), nil }
 
-// FirstIndex implements raft.Storage: the oldest entry that can be sent. raft wants to
-// know the term of the entry before it; so when the log does not begin at its
-// beginning any more, the oldest entry that a segment holds is that one.
+// FirstIndex implements raft.Storage, and returns the oldest entry that can be sent. raft needs the term of the preceding entry, so after
+// retention has deleted segments, the result is the second entry that remains.
 func (s *storage) FirstIndex() (uint64, error) {
 	switch first := s.history.log.FirstIndex(); {
 	case first == 0, first >= s.first:

@@ -6,11 +6,11 @@ import (
 	"slices"
 )
 
-// ErrNoSuccessor says that the lead cannot be given away.
+// ErrNoSuccessor means that no voter can take over the leadership.
 var ErrNoSuccessor = errors.New("no voter can take the lead")
 
-// MoveLead has the next Pump begin to give the lead to a voter; 0 means the one with the longest log. If that has not taken it within an election timeout,
-// this node goes on. Errors: [ErrNotLeader], [ErrNoSuccessor]. Any goroutine.
+// MoveLead makes the next Pump begin a leadership transfer to a voter; 0 means the voter with the longest log. If the transfer does not
+// succeed within an election timeout, this node remains the leader. Errors: [ErrNotLeader], [ErrNoSuccessor]. Any goroutine may call it.
 func (n *Node) MoveLead(to uint64) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -30,7 +30,7 @@ func (n *Node) MoveLead(to uint64) error {
 	return nil
 }
 
-// Moving says that the lead is being given away: proposals have to wait.
+// Moving reports whether a leadership transfer is in progress. Proposals have to wait meanwhile.
 func (n *Node) Moving() bool { return n.moving }
 
 func (n *Node) beginMove() {
@@ -50,7 +50,7 @@ func (n *Node) takeLead() error {
 	return n.rn.Step(offer)
 }
 
-// healthy says whether a member has answered this leader lately, and is not in doubt.
+// healthy reports whether a member has answered this leader lately, and is not in doubt.
 func (n *Node) healthy(id uint64) bool {
 	f := n.followers[id]
 	return id == n.opts.ID || f != nil && f.term == n.term && f.doubt == 0 && n.clock.now-f.heard <= n.opts.ElectionTicks

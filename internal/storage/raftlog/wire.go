@@ -10,10 +10,10 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// ErrMessage says that bytes are no message of another replica.
+// ErrMessage means that bytes are no message of another replica.
 var ErrMessage = errors.New("malformed raft message")
 
-// numbers are what a message says besides raft's part, in the order of the wire.
+// numbers returns the message's fields besides raft's own, in wire order.
 func (m *Message) numbers() []*uint64 {
 	return []*uint64{&m.doubt, &m.ends.id, &m.ends.until, &m.members.term, &m.members.index}
 }
@@ -71,7 +71,7 @@ func ParseHeader(b []byte) (Message, error) {
 	return m, nil
 }
 
-// NodeHeartbeat is a message between two nodes that belongs to no shard. The payload holds their beats.
+// NodeHeartbeat returns a message between two nodes that belongs to no shard. The payload contains the beats of their shards.
 func NodeHeartbeat(from, to uint64, payload []byte) Message {
 	return Message{raft: &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: &from, To: &to, Context: payload}}
 }

@@ -7,19 +7,19 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Admitter is a view that has a say in what the leader stores. The tail's holder shows it batches in the order of the log, before they are written and
-// without the state lock. Those among [Options.Views] see the batches that have claims; [Options.Queues] comes last and sees all.
+// Admitter is a view that helps to decide what the leader stores. The log writer passes it batches in log order, before they are written
+// and without the state lock. Admitters among [Options.Views] see the batches that have claims; [Options.Queues] comes last and sees all.
 //
-// What it notes of uncommitted batches is good for one term: nobody leads before everything that earlier leaders left is folded.
+// An admitter's state about uncommitted batches is valid for one term, because a replica leads only after folding all earlier entries.
 type Admitter interface {
-	// Admit may fill in parts of records and leave messages out ([Batch.Omit]). After [ErrCold] it keeps nothing of the batch and returns the positions of
-	// the records that it needs: the batch steps aside and comes again with them.
+	// Admit may fill in parts of records and omit messages ([Batch.Omit]). After [ErrCold] it keeps nothing of the batch, and returns the
+	// positions of the records that it needs. The shard reads these in the background and submits the batch again.
 	Admit(b *Batch, a *Admission) (needs []message.Position)
 	// Withdraw takes back the newest batch that it admitted, which will not be stored.
 	Withdraw(b *Batch)
 }
 
-// Claim is what a message asks of an [Admitter]. That makes it, and nobody else reads it.
+// Claim is a message's request to an [Admitter]. Only that admitter creates and reads the claim.
 type Claim struct {
 	On      any // a pointer, by whose type an admitter knows its claims
 	Value   uint64
@@ -27,7 +27,7 @@ type Claim struct {
 	At, Len int32 // a part of Batch.Records
 }
 
-// Admission is what an [Admitter] may know of the shard.
+// Admission is the shard's state that an [Admitter] may use.
 type Admission struct {
 	Term uint64
 	Now  func() int64 // ms
@@ -55,7 +55,7 @@ func (s *Shard) admit(batches []*Batch) (rest, emptied []*Batch) {
 	return rest, emptied
 }
 
-// admitOne is false when the batch has stepped aside.
+// admitOne passes a batch to the admitters. It returns false if the batch has to wait for records from the disk.
 func (s *Shard) admitOne(b *Batch, a *Admission) bool {
 	admitters := s.admittersOf(b)
 	for i, v := range admitters {

@@ -11,8 +11,9 @@ import (
 // aheadFile is in a shard's folder as long as clients may know more than the disk: while the shard is open with Async, and after a crash. It is empty.
 const aheadFile = "async"
 
-// Ahead says whether clients may know of messages that the shard has lost: it was open with Async and did not end in order. It is called before
-// anybody is told anything; Settle says that it has ended in order. With an error, a crash of this process is not noticed until Run has made up for it.
+// Ahead reports whether clients may have seen messages that the shard has lost, because it ran with Async and did not shut down cleanly.
+// Call it before serving clients, and call Settle after a clean shutdown. After an error, a crash of this process goes unnoticed until Run
+// has written the marker file.
 func Ahead(o Options) (lost bool, err error) {
 	o.ensureDefaults()
 	path := o.FS.PathJoin(o.Dir, aheadFile)
@@ -33,13 +34,13 @@ func Ahead(o Options) (lost bool, err error) {
 	return false, errors.Join(f.Close(), syncFolder(o.FS, o.Dir))
 }
 
-// markAhead makes the file if the disk did not take it at the start. REQUIRES: Async.
+// markAhead creates the marker file if that failed at startup. REQUIRES: Async.
 func (s *Shard) markAhead() {
 	_, err := Ahead(s.opts)
 	s.marked.Store(err == nil)
 }
 
-// Settle says that everything clients know is on the disk.
+// Settle removes the marker file of [Ahead], to record that everything clients have seen is on the disk.
 func Settle(o Options) error {
 	o.ensureDefaults()
 	path := o.FS.PathJoin(o.Dir, aheadFile)

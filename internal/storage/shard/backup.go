@@ -18,7 +18,7 @@ import (
 // A backup of a shard is its committed frames and, once retention has deleted the first ones, a base: what memory/ would have. The views are folded
 // from these. See docs/formats/backups.md.
 
-// Mark identifies a frame, and with it the whole log before.
+// Mark identifies a frame, and thereby the whole log up to that frame.
 type Mark struct {
 	Position message.Position `json:"position"`
 	Index    uint64           `json:"index"`
@@ -26,10 +26,10 @@ type Mark struct {
 	Time     int64            `json:"time"`
 }
 
-// MarkOf is the mark of a frame.
+// MarkOf returns the identity of the frame with header h.
 func MarkOf(h commitlog.Header) Mark { return Mark{h.Position, h.Index, h.Term, h.Time} }
 
-// Has says whether a frame is in the committed log. Retention may have deleted the frame, which counts as true.
+// Has reports whether a frame is in the committed log. Retention may have deleted the frame, which counts as true.
 func (s *Shard) Has(m Mark) (bool, error) {
 	if m.Position >= s.Applied() {
 		return false, nil
@@ -44,7 +44,8 @@ func (s *Shard) Has(m Mark) (bool, error) {
 	}
 }
 
-// ReadFrames returns verified frames of one segment between two positions: about limit bytes, one frame at least. It passes over what retention has deleted.
+// ReadFrames returns verified frames of one segment between two positions: about limit bytes, one frame at least. It skips what retention
+// has deleted.
 func (s *Shard) ReadFrames(from, to message.Position, limit int) (frames []byte, err error) {
 	for to = min(to, s.Applied()); ; {
 		if from = max(from, s.log.Start()); from >= to {
@@ -78,10 +79,10 @@ func (s *Shard) ReadFrames(from, to message.Position, limit int) (frames []byte,
 	}
 }
 
-// ErrInsideFrame says that a read has failed because of its position, and not because of damage.
+// ErrInsideFrame means that a read has failed because of its position, and not because of damage.
 var ErrInsideFrame = errors.New("no entry begins at this position")
 
-// insideFrame reads the segment up to a position, and says whether that part is intact and no frame ends there.
+// insideFrame reads the segment up to a position, and reports whether that part is intact and no frame ends there.
 func (s *Shard) insideFrame(pos message.Position) bool {
 	end := pos - pos%message.Position(s.opts.SegmentBytes)
 	err := s.log.Iterate(end, func(f commitlog.Frame) error {
@@ -206,7 +207,7 @@ func (c *Copy) AppendFrames(pos message.Position, frames []byte) error {
 
 // PutBase adds the base of a backup to the copy. The next Open folds the views from the base and the log.
 func (c *Copy) PutBase(r io.Reader) (err error) {
-	m, err := kv.Open(c.opts.FS, c.opts.FS.PathJoin(c.dir, memoryDir), c.opts.Log)
+	m, err := kv.Open(c.opts.FS, c.opts.FS.PathJoin(c.dir, backupStoreDir), c.opts.Log)
 	if err != nil {
 		return err
 	}

@@ -10,13 +10,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Errors of a batch. Doors turn them into codes.
+// Errors of a batch. The protocol handlers translate them into response codes.
 var (
 	// ErrStopped: the shard has failed or was closed; nothing is accepted any more.
 	ErrStopped = errors.New("shard is stopped")
 	// ErrNotLeader: another replica leads.
 	ErrNotLeader = raftlog.ErrNotLeader
-	// ErrFull: the disk has no room, or is read-only; the error around it has the cause. Nothing was stored; it may be tried again.
+	// ErrFull: the disk is full or read-only; the wrapping error has the cause. Nothing was stored, and the batch may be retried.
 	ErrFull = errors.New("disk takes no writes")
 	// ErrBusy: too much is under way that is not committed yet.
 	ErrBusy = errors.New("too many uncommitted bytes")
@@ -26,7 +26,7 @@ var (
 	ErrLost = errors.New("entry was replaced by another leader's")
 )
 
-// Target is a queue of [Options.Queues]. The tail's holder calls it, under the state lock.
+// Target is a queue of [Options.Queues]. The log writer calls it, under the state lock.
 type Target interface {
 	// Append indexes a message. It returns false when the target is not what the log
 	// would find under the message's topic and queue any more; the record is then folded by name.
@@ -59,8 +59,8 @@ type Key struct {
 	Msg  int32 // number of the message
 }
 
-// Batch is what one door submits together: message records with holes (queue offset,
-// position, store time), and commands. It is true as a whole or not at all.
+// Batch is the message records and commands that are submitted together and stored atomically. The shard fills in each record's queue
+// offset, position and store time.
 type Batch struct {
 	Records []byte
 	Msgs    []Msg
@@ -69,27 +69,27 @@ type Batch struct {
 	// Epoch tells a [BatchView] whether the claims were made for the state that it is in; 0: they were not.
 	Epoch    uint64
 	Commands []byte // run of commands, see package entry
-	// Lazy says that nobody is told that the batch is stored: it need not be synced before it counts.
+	// Lazy means that no client is told that the batch is stored, so it is committed without a sync.
 	Lazy bool
 	// Sync says that the batch is synced before it counts, also with durability Async.
 	Sync bool
-	// Late says that the batch may wait for the next one, a few ms at the most: nobody waits for it.
+	// Late lets the batch wait a few ms for the next one, because no client waits for it.
 	Late bool
 	// KeepsTimes says that the records have their store times already. The batch needs an [entry.Backdate].
 	KeepsTimes bool
 	// Exclusive gives a batch with messages an entry of its own, so that a reader of the log can tell which messages belong to its commands.
 	Exclusive bool
-	// Term, when it is not 0, is the leadership (see [Shard.LeadingTerm]) in which the batch makes sense: it was decided
-	// by what views said then. In another one it fails with ErrNotLeader.
+	// Term, if not 0, is the leader's term (see [Shard.LeadingTerm]) in which the views were read to build the batch. In any other term the
+	// batch fails with ErrNotLeader.
 	Term uint64
-	// Done is called exactly one time, when the batch has been folded or has failed (Err); on the
-	// submitting goroutine when it held the tail, else on the holder's. It must not block.
+	// Done is called exactly once, when the batch has been folded or has failed (Err). It runs on the goroutine of the log writer, which
+	// may be the submitter. It must not block.
 	Done func(*Batch)
-	// Stuck, when it is set, is called if Submit does not return because the disk hangs: somebody else has to do what the submitter would have done
-	// next, for Submit returns when the disk answers. It is called before Submit returns, and must neither block nor use the shard.
+	// Stuck, if set, is called when a hanging disk blocks Submit, so that another goroutine can take over the submitter's work. It is
+	// called before Submit returns, and must neither block nor use the shard.
 	Stuck func()
 
-	// What the tail says of it.
+	// The log writer sets the following fields.
 	Base message.Position // of Records[0] in the log
 	Time int64            // store time, ms
 	Err  error
@@ -97,12 +97,12 @@ type Batch struct {
 	slots   []offsetSlot
 	omitted []omission // in the order of Msgs
 	earlier []earlier  // records that were fetched for its admission
-	fetched bool       // it has stepped aside for them
+	fetched bool       // the batch has already waited for these records
 }
 
 // Reset makes the batch empty for the next use and keeps its memory.
 func (b *Batch) Reset() {
-	clear(b.Msgs) // no target is held by a batch that waits in a pool
+	clear(b.Msgs) // a pooled batch must not keep its targets alive
 	b.Records, b.Msgs, b.Keys, b.Commands = b.Records[:0], b.Msgs[:0], b.Keys[:0], b.Commands[:0]
 	clear(b.Claims)
 	clear(b.omitted)
@@ -111,13 +111,13 @@ func (b *Batch) Reset() {
 	b.Lazy, b.Sync, b.Late, b.KeepsTimes, b.Exclusive, b.Term, b.Base, b.Time, b.Err = false, false, false, false, false, 0, 0, 0, nil
 }
 
-// Empty says whether there is nothing in it.
+// Empty reports whether there is nothing in it.
 func (b *Batch) Empty() bool { return len(b.Msgs) == 0 && len(b.Commands) == 0 }
 
 // Command adds a command.
 func (b *Batch) Command(c entry.Command) { b.Commands = entry.Append(b.Commands, c) }
 
-// offsetSlot is a place in Batch.Commands for the offset of a message.
+// offsetSlot is an index in Batch.Commands at which the offset of a message is to be written.
 type offsetSlot struct{ at, msg int }
 
 // CommandWithOffset adds a command whose last [entry.OffsetBytes] get the offset of a message of the batch, or -1 if the message is omitted.

@@ -14,8 +14,8 @@ import (
 // leastCheck is how many bytes a round over the log takes the time for, however small the log is: an idle server is woken seldom.
 const leastCheck = 512 << 20
 
-// Check reads the log in the background, again and again, at Options.CheckRate, until ctx ends. What the disk has damaged is put back, where it is known; else
-// it is reported, and no reader gets it any more: see [commitlog.ErrDamaged].
+// Check scrubs the log in the background, repeatedly and at Options.CheckRate, until ctx ends. It repairs damage where the original bytes
+// are known. Other damage is reported, and reads of it fail with [commitlog.ErrDamaged].
 func (s *Shard) Check(ctx context.Context) error {
 	if s.opts.CheckRate <= 0 {
 		return nil
@@ -45,7 +45,7 @@ func (s *Shard) CheckNow(ctx context.Context) ([]Lost, error) {
 // errClosed ends a check with its shard.
 var errClosed = errors.New("shard is closed")
 
-// checker is a Check that runs.
+// checker is the state of a running Check.
 type checker struct {
 	shard *Shard
 	ctx   context.Context
@@ -72,7 +72,7 @@ func (c *checker) pace(n int) error {
 	return c.wait(int64(n))
 }
 
-// Paused says whether background work is to wait.
+// Paused reports whether background work is to wait.
 func (s *Shard) Paused() bool { return s.opts.Paused != nil && s.opts.Paused() }
 
 // wait takes the time that n bytes take, and then waits for the end of a pause.
@@ -111,13 +111,13 @@ func (c *checker) found(d commitlog.Damage) []commitlog.Span {
 	return bad
 }
 
-// around is how much of the log before and behind a damaged part is read to find out which messages were in it.
-const around = 32 << 20
+// damageContextBytes is how much of the log before and behind a damaged part is read to find out which messages were in it.
+const damageContextBytes = 32 << 20
 
 // missing names the messages in the bad parts of what is damaged: those that the offsets of the others around them leave out.
 func (c *checker) missing(d commitlog.Damage, bad []commitlog.Span) (lost []Lost) {
 	s, l, seen := c.shard, NewLosses(max(d.From, 1)), false
-	if d.From < around {
+	if d.From < damageContextBytes {
 		l = NewLosses(s.log.Start())
 	}
 	damaged := func() {
@@ -126,9 +126,9 @@ func (c *checker) missing(d commitlog.Damage, bad []commitlog.Span) (lost []Lost
 			l.damaged(d, bad)
 		}
 	}
-	end := min(s.log.Synced(), d.To+around)
+	end := min(s.log.Synced(), d.To+damageContextBytes)
 	fs := &commitlog.Patient{FS: s.opts.FS, Pace: c.pace}
-	err := commitlog.Walk(s.opts.FS.PathJoin(s.opts.Dir, "log"), fs, max(0, d.From-around), func(_ string, f commitlog.Frame) error {
+	err := commitlog.Walk(s.opts.FS.PathJoin(s.opts.Dir, "log"), fs, max(0, d.From-damageContextBytes), func(_ string, f commitlog.Frame) error {
 		if f.Position >= d.To {
 			damaged()
 		}
@@ -154,9 +154,9 @@ func (c *checker) missing(d commitlog.Damage, bad []commitlog.Span) (lost []Lost
 // errWalked ends a walk.
 var errWalked = errors.New("enough was read")
 
-// unproven is what is left of a damaged part without the records that prove to be whole: those that have their place and their body, and that a packed
-// record's check confirms, or behind which the next one begins, or a run of commands that can be read. If nothing follows, the damage may have begun in
-// the record's properties, which prove nothing.
+// unproven returns the spans of a damaged part that are not provably intact records. A record is intact if its position and body are right,
+// and if it is confirmed by a packed record's check, by a following record or by readable commands. If nothing follows, the damage may have
+// begun in the record's properties, which have no checksum.
 func unproven(d commitlog.Damage) (bad []commitlog.Span) {
 	var all []packed.Remnant
 	bases := map[message.Position]bool{}
@@ -210,7 +210,7 @@ func (l *Losses) damaged(d commitlog.Damage, bad []commitlog.Span) {
 	wholeUntil(len(d.Bytes))
 }
 
-// soundFrame says whether what is in a frame can be what was written: every record is at its place and has its body, and every command can be read.
+// soundFrame reports whether a frame's content is plausible: every record has the right position and body, and every command can be read.
 func soundFrame(f commitlog.Frame) bool {
 	if f.Kind != commitlog.KindMessages {
 		return true
@@ -226,7 +226,7 @@ func soundFrame(f commitlog.Frame) bool {
 	return soundCommands(records.Rest())
 }
 
-// soundCommands says whether every command of a run can be read.
+// soundCommands reports whether every command of a run can be read.
 func soundCommands(run []byte) bool {
 	commands := entry.NewReader(run)
 	for c, ok := commands.Next(); ok; c, ok = commands.Next() {

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// checkpoint is what belongs to writing checkpoints. Fields without a word belong to the tail's holder.
+// checkpoint is the state for writing checkpoints. Fields without a comment belong to the log writer.
 type checkpoint struct {
 	index, term uint64           // of the last folded entry
 	started     message.Position // of the last checkpoint that was begun
@@ -24,13 +24,12 @@ type checkpoint struct {
 	at          atomic.Int64     // position of the last one that is on the disk
 	writing     sync.WaitGroup
 	drop        atomic.Int64   // retention gave up everything before; segments follow when a checkpoint is past them
-	needed      []atomic.Int64 // for each of the views (Options.Views): it needs nothing before, see holders
+	needed      []atomic.Int64 // for each of Options.Views: the view needs no record before this position, see eachPinner
 	unread      entry.Place    // a record that is needed and could not be read; for who writes checkpoints
 	err         error          // why the last one was not written; for who has waited for writing
 }
 
-// beginCheckpoint takes down what the views say has changed and writes it in the
-// background. REQUIRES: the caller holds the tail.
+// beginCheckpoint collects the changes of the views and writes them in the background. REQUIRES: the caller is the log writer.
 func (s *Shard) beginCheckpoint() {
 	if s.checkpoint.busy.Load() || s.checkpoint.skipped.Load() || s.tail.failed {
 		return
@@ -53,7 +52,7 @@ func (s *Shard) beginCheckpoint() {
 	s.state.Unlock()
 	s.checkpoint.started = at.Position
 	s.inBackground(func() {
-		err := s.awaitRoom()
+		err := s.awaitFreeSpace()
 		if err == nil {
 			err = s.writeCheckpoint(at, writes)
 		}
@@ -71,12 +70,12 @@ func (s *Shard) beginCheckpoint() {
 		s.Stats.Checkpoints.Add(1)
 		s.Stats.Checkpoint.Observe(time.Since(start))
 		s.dropSegments(true)
-		s.renewMemory()
+		s.completeBackupStore()
 		s.reclaim()
 	})
 }
 
-// inBackground runs f, which the next checkpoint waits for. REQUIRES: the caller holds the tail, and none is being written.
+// inBackground runs f, which the next checkpoint waits for. REQUIRES: the caller is the log writer, and none is being written.
 func (s *Shard) inBackground(f func()) {
 	s.checkpoint.busy.Store(true)
 	finish := func() {
@@ -86,7 +85,7 @@ func (s *Shard) inBackground(f func()) {
 			s.do(s.beginCheckpoint)
 		}
 	}
-	if s.opts.Manual { // everything at its place in time
+	if s.opts.Manual { // run synchronously, so that tests are deterministic
 		finish()
 		return
 	}
@@ -96,9 +95,10 @@ func (s *Shard) inBackground(f func()) {
 // usualCheckpoint is more than most checkpoints take, in bytes.
 const usualCheckpoint = 16 << 20
 
-// awaitRoom returns when the disk has room for a checkpoint, or nobody has time any more. Segments that retention gave up make it, and need next to
-// nothing for that; so this is better than to find the disk full in the middle, where the store takes nothing else.
-func (s *Shard) awaitRoom() error {
+// awaitFreeSpace returns when the disk has space for a checkpoint, or the store stops waiting. Deleting expired segments frees space and
+// needs almost none. Waiting here is better than running out of space in the middle of a checkpoint, which blocks all other writes to the
+// store.
+func (s *Shard) awaitFreeSpace() error {
 	for waits := false; ; waits = true {
 		s.dropSegments(true)
 		total, free := s.DiskSize()
@@ -165,7 +165,7 @@ func (s *Shard) storeCheckpoint(at kv.Applied, writes []func(*kv.Batch)) error {
 	return s.store.Flush()
 }
 
-// foldDrop notes that retention gave up the oldest part of the log.
+// foldDrop records that retention has expired the oldest part of the log.
 func (s *Shard) foldDrop(c entry.Raw) error {
 	var d entry.DropLog
 	if err := d.ParseBody(c.Body); err != nil {
@@ -198,7 +198,7 @@ func (s *Shard) dropSegments(keep bool) {
 	}
 }
 
-// dropSome is a step of dropSegments, and says whether there may be more to do.
+// dropSome is a step of dropSegments, and reports whether there may be more to do.
 func (s *Shard) dropSome(keep bool) (more bool, err error) {
 	at := s.checkpoint.at.Load() // first: what views need is asked of this checkpoint or a later one
 	n, err := s.findNeeded(message.Position(min(s.checkpoint.drop.Load(), at)))
@@ -214,7 +214,7 @@ func (s *Shard) dropSome(keep bool) (more bool, err error) {
 	if before == n.starts[0] || !s.untaken(n.starts[1], at) {
 		return false, nil
 	}
-	s.remember(before)
+	s.updateBackupStore(before)
 	dropped := 0
 	for _, next := range n.starts[1:] {
 		if next > before || !s.untaken(next, at) {
@@ -232,7 +232,7 @@ func (s *Shard) dropSome(keep bool) (more bool, err error) {
 	return dropped > 0, nil
 }
 
-// untaken says whether what views needed before a position at the checkpoint that ends at another one is all that they need there now.
+// untaken reports whether what views needed before a position at the checkpoint that ends at another one is all that they need there now.
 func (s *Shard) untaken(before message.Position, at int64) bool {
 	s.state.RLock()
 	defer s.state.RUnlock()
@@ -247,8 +247,8 @@ func (s *Shard) untaken(before message.Position, at int64) bool {
 	return true
 }
 
-// CheckpointNow begins a checkpoint, or has one follow the one that is still being written. Segments that retention gave up
-// go even before: it may be waiting for the room that they take.
+// CheckpointNow begins a checkpoint, or schedules one after the running checkpoint. Expired segments are deleted first, because the running
+// checkpoint may be waiting for their space.
 func (s *Shard) CheckpointNow() {
 	s.do(func() {
 		s.checkpoint.again.Store(!s.opts.Manual) // first: it may end now

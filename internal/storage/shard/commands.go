@@ -10,16 +10,17 @@ import (
 )
 
 var (
-	// ErrNewer says that the log has a command that this program does not know. Whoever passes over it has other views than the program that wrote it.
+	// ErrNewer means that the log has a command that this program does not know. Skipping the command would make the views differ between
+	// replicas.
 	ErrNewer = errors.New("the log was written by a newer version of metaq")
-	// ErrOlderMember says that a command is not written because a node of the cluster could not read it.
+	// ErrOlderMember means that a command is not written because a node of the cluster could not read it.
 	ErrOlderMember = errors.New("a node of the cluster runs an older release")
-	// ErrUnreadable says that a command of a batch cannot be read: it has no effect, and the rest of the batch has.
+	// ErrUnreadable means that a command of a batch cannot be read: it has no effect, and the rest of the batch has.
 	ErrUnreadable = errors.New("command cannot be read")
 )
 
-// foldCommands folds a run. A command that cannot be read is passed over: every replica finds the same in the log, now and at each start. unread is about
-// the last one, and rest is the end of a run that is cut off in the middle of a command. With err, the shard cannot go on.
+// foldCommands folds a run. A command that cannot be read is skipped: every replica finds the same in the log, now and at each start.
+// unread is about the last one, and rest is the end of a run that is cut off in the middle of a command. With err, the shard cannot go on.
 func (s *Shard) foldCommands(at At, run []byte) (rest []byte, unread, err error) {
 	if len(run) == 0 {
 		return nil, nil, nil
@@ -28,7 +29,7 @@ func (s *Shard) foldCommands(at At, run []byte) (rest []byte, unread, err error)
 	for c, ok := r.Next(); ok; c, ok = r.Next() {
 		switch err := s.foldCommand(at, c); {
 		case errors.Is(err, entry.ErrMalformed):
-			unread = s.passOver(at, c.Kind, err)
+			unread = s.logSkippedCommand(at, c.Kind, err)
 		case err != nil:
 			return nil, nil, err
 		}
@@ -57,8 +58,8 @@ func (s *Shard) foldCommand(at At, c entry.Raw) error {
 	return nil
 }
 
-// passOver tells of a command that is malformed.
-func (s *Shard) passOver(at At, kind entry.Kind, why error) error {
+// logSkippedCommand tells of a command that is malformed.
+func (s *Shard) logSkippedCommand(at At, kind entry.Kind, why error) error {
 	s.Stats.Unreadable.Add(1)
 	s.opts.Log.Error("a command in the log cannot be read and is passed over: what it was to do has not been done, everything else is as it was",
 		"command", kind.String(), "kind", int(kind), "position", int64(at.Position), "entry", at.Index, "error", why)
@@ -91,11 +92,11 @@ func (s *Shard) foldOwnCommands(at At, batches []*Batch) error {
 // passOverCut tells of commands that end in the middle.
 func (s *Shard) passOverCut(at At, rest []byte) {
 	if len(rest) > 0 {
-		_ = s.passOver(at, entry.Kind(rest[0]), fmt.Errorf("%w: it is cut off after %d bytes", entry.ErrMalformed, len(rest)))
+		_ = s.logSkippedCommand(at, entry.Kind(rest[0]), fmt.Errorf("%w: it is cut off after %d bytes", entry.ErrMalformed, len(rest)))
 	}
 }
 
-// isUnreadable says whether an error is about a record that is none.
+// isUnreadable reports whether an error is about a record that is none.
 func isUnreadable(err error) bool {
 	_, ok := errors.AsType[*message.FormatError](err)
 	return ok
@@ -109,7 +110,7 @@ func (s *Shard) passOverRecord(at message.Position, why error) {
 		"position", int64(at), "error", why)
 }
 
-// raise notes that the log has something of a data format.
+// raise records that the log contains data of a format version.
 func (s *Shard) raise(format int) error {
 	if s.opts.Raise == nil || format <= s.raised {
 		return nil

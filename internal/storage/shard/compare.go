@@ -12,16 +12,16 @@ import (
 // A leader folds from what its batches say of their records, and parses nothing. A follower and a restart have only the records. With the build tag
 // invariants, and with the race detector, the leader reads each entry as they would, and stops if the views would be told anything else.
 
-// ErrDiverged says that a batch does not describe its records.
+// ErrDiverged means that a batch does not describe its records.
 var ErrDiverged = errors.New("the leader folds something else than its log says")
 
 // Comparer is a [Watcher] that the leader does not show every record that it watches.
 type Comparer interface {
-	// Agrees says whether message i of a batch has had the effect that its record has in FoldRecord.
+	// Agrees reports whether message i of a batch has had the effect that its record has in FoldRecord.
 	Agrees(b *Batch, i int, r *Record) bool
 }
 
-// compareFolds holds the batches of an entry against its frame. REQUIRES: state held; their messages are folded, their commands are not.
+// compareFolds checks the batches of an entry against its frame. REQUIRES: state held; their messages are folded, their commands are not.
 func (s *Shard) compareFolds(e raftlog.Entry, batches []*Batch) error {
 	f, err := s.readFrame(e)
 	if err != nil {
@@ -59,7 +59,7 @@ func (s *Shard) compareFolds(e raftlog.Entry, batches []*Batch) error {
 }
 
 // difference names what the log says otherwise of message i of a batch, if anything.
-func (s *Shard) difference(b *Batch, i int, logged *seenMsg) string {
+func (s *Shard) difference(b *Batch, i int, logged *parsedMsg) string {
 	m, r, at := &b.Msgs[i], &s.tail.record, At{}
 	switch {
 	case at.parse(r, logged.record) != nil || !bytes.Equal(b.Record(i), logged.record):

@@ -101,7 +101,7 @@ func (c *Copy) Compress() { c.log.Compress = true }
 // Close keeps the log that has arrived for the next attempt.
 func (c *Copy) Close() error { return c.log.Close() }
 
-// Discard deletes the data of a replica that is closed, to make room for a copy. Its term and vote are kept for that, whenever it crashes.
+// Discard deletes the data of a closed replica, to free space for a snapshot. The replica's term and vote are kept, even after a crash.
 func Discard(o Options) error {
 	o.ensureDefaults()
 	fs, old := o.FS, o.Dir+oldSuffix
@@ -113,7 +113,7 @@ func Discard(o Options) error {
 			return err
 		}
 		if h, err := commitlog.Newest(fs.PathJoin(old, "log"), fs); err == nil {
-			defer noteEnd(fs, old, h.Position+message.Position(h.Size)) // when there is room
+			defer recordEnd(fs, old, h.Position+message.Position(h.Size)) // deferred until space has been freed
 		}
 	} else if !errors.Is(err, iofs.ErrNotExist) {
 		return err
@@ -121,8 +121,8 @@ func Discard(o Options) error {
 	return errors.Join(keepOnly(fs, old, stateName), fs.RemoveAll(o.Dir), fs.RemoveAll(o.Dir+copySuffix))
 }
 
-// noteEnd writes down where a discarded log ended. If that is lost, the copy merely begins in doubt.
-func noteEnd(fs vfs.FS, old string, end message.Position) {
+// recordEnd stores the position at which a discarded log ended. If that file is lost, the new copy merely starts in doubt.
+func recordEnd(fs vfs.FS, old string, end message.Position) {
 	if f, err := fs.Create(fs.PathJoin(old, endName), vfs.WriteCategoryUnspecified); err == nil {
 		fmt.Fprintf(f, "%d.", int64(end))
 		_ = errors.Join(f.Sync(), f.Close(), syncFolder(fs, old))
@@ -140,7 +140,7 @@ func endedBy(fs vfs.FS, old string, pos message.Position) bool {
 	return errors.Join(err, f.Close()) == nil && end <= int64(pos)
 }
 
-// Discarded says that a replica needs a copy before it is opened, be it a founder.
+// Discarded reports whether a replica needs a snapshot before it can be opened, even if it is a founding member.
 func Discarded(o Options) bool {
 	o.ensureDefaults()
 	_, now := o.FS.Stat(o.FS.PathJoin(o.Dir, stateName))
@@ -202,7 +202,8 @@ func Secede(o Options, voters ...uint64) error {
 	return errors.Join(o.FS.RemoveAll(o.Dir+copySuffix), o.FS.RemoveAll(o.Dir+oldSuffix))
 }
 
-// Abandon sets the folder of a closed replica aside, with a number in its name, and returns that name; "" if there was none. Leftovers of copies are deleted.
+// Abandon renames the folder of a closed replica to a name that contains number, and returns that name; "" if there was no folder. It
+// deletes the remains of incomplete snapshots.
 func Abandon(o Options, number int) (folder string, err error) {
 	o.ensureDefaults()
 	switch _, err := o.FS.Stat(o.Dir); {

@@ -23,7 +23,7 @@ type DiskReport struct {
 	Applied message.Position `json:"applied,omitempty"`
 }
 
-// DiskReports passes reports between the retention of a replica and its connections to other nodes. Any goroutine.
+// DiskReports passes reports between the retention of a replica and its connections to other nodes. Any goroutine may use it.
 type DiskReports struct {
 	outgoing chan DiskReport
 

@@ -1,6 +1,6 @@
 package shard
 
-// Room is how many bytes of the disk under the shard are in use, by anybody, and how many are free; ok is false when the disk does not tell.
+// Room returns the used and free bytes of the whole disk that the shard is on. ok is false if they are unknown.
 func (s *Shard) Room() (used, free int64, ok bool) {
 	u, err := s.opts.FS.GetDiskUsage(s.opts.Dir)
 	if err != nil || u.UsedBytes+u.AvailBytes == 0 {

@@ -1,22 +1,24 @@
-// Package shard is one replicated log with the views that are folded from it. It knows what a view can do ([View]), but none of the views.
+// Package shard combines one replicated log with the views that are computed from it. The package knows the [View] interfaces, but no
+// concrete view. To "fold" is to apply committed entries to the views.
 //
 //	Submit(batch) → admit → lay out one frame → write → raft → sync → commit → fold → Done(batch)
 //
-// The tail has one holder at a time. Whoever submits while it is free takes everything that waits, stores it as one entry and answers everybody: group
-// commit without a timer or a hand-over. While the disk is slow, a goroutine of the shard holds it instead.
+// The tail is the end of the log. At any time, at most one goroutine has the right to append there: the log writer. A goroutine that
+// submits a [Batch] while there is no log writer takes that role. It stores all waiting batches as one entry and completes them, which
+// gives group commit without a timer or a hand-over. While the disk is slow, the shard's own goroutine is the log writer instead.
 //
-// Features decide what is stored through one seam, [Admitter]. Committed entries are folded in log order under the state lock, which readers of views
-// hold shared ([Shard.RLock]). Checkpoints are written in the background; a start loads the last one and folds the rest.
+// Features influence what is stored through one interface, [Admitter]. Committed entries are folded in log order under the state lock,
+// which readers of views hold shared ([Shard.RLock]). Checkpoints of the views are written in the background; at startup, the shard loads
+// the last checkpoint and folds the later entries.
 //
-// The tail is the end of the log with the exclusive right to append, and to fold is to apply committed entries to the views. Before
-// retention deletes a segment, the state that could no longer be replayed is saved in a second, small store, so the views can always be
-// rebuilt.
+// Before retention deletes a segment, the state that could no longer be replayed is saved in a second, small store, the backup store. The
+// views can therefore always be rebuilt.
 //
 // # Slow disks
 //
 // If syncs take more than 1 ms on average, the shard's goroutine writes, so the event loop keeps reading and sends are committed in groups.
 // If a sync hangs, another thread takes over the loop after 50 ms. Raft's heartbeats do not wait for the disk. A replicated leader whose
-// sync takes more than 1 s hands the lead to a follower.
+// sync takes more than 1 s transfers leadership to a follower.
 //
 // # Choices
 //
@@ -25,7 +27,7 @@
 //   - The goroutine that reads entries or confirmations from another node also appends and applies all that have arrived together, because
 //     waking a thread costs more than a small entry.
 //   - With async durability, a follower that the next commit does not need gets its entries up to 5 ms later, in one piece. If the faster
-//     follower stalls, a commit is late by that much, and the two followers change places.
+//     follower stalls, a commit is late by that much, and the two followers swap roles.
 //   - With sync durability, both followers get each entry at once: delaying one showed no gain. An entry does not wait for the entry before
 //     it. Waiting gains about 13 % on loopback, but adds up to a round trip between zones.
 //   - Each shard syncs its own log and has its own streams. A journal that a node's shards share gains about 11 % with three nodes on one

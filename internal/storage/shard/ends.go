@@ -17,7 +17,7 @@ import (
 // endsFile has Ends as JSON, in gzip for its checksum.
 const endsFile = "ends"
 
-// Ends is where queues ended at a start that may have lost messages (see Ahead), by topic and queue. What is missing ended at 0.
+// Ends maps topic and queue to the queue's end offset at a start that may have lost messages (see Ahead). A missing queue ended at 0.
 type Ends map[string]map[int32]message.QueueOffset
 
 // ReadEnds gives what WriteEnds has kept; nil when there is nothing. A file that is damaged says that all queues ended at 0, which skips no message.
@@ -65,7 +65,7 @@ func WriteEnds(o Options, ends Ends) error {
 	return syncFolder(o.FS, o.Dir)
 }
 
-// RemoveEnds says that consumers have had the time to come back.
+// RemoveEnds deletes the stored [Ends], once consumers have had time to reconnect.
 func RemoveEnds(o Options) error {
 	o.ensureDefaults()
 	if err := o.FS.Remove(o.FS.PathJoin(o.Dir, endsFile)); !errors.Is(err, iofs.ErrNotExist) {

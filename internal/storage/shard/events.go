@@ -18,7 +18,7 @@ type events struct {
 	mu   sync.Mutex // guards last
 	last replicaSummary
 
-	term    uint64 // of the last round; belongs to the tail's holder
+	term    uint64 // of the last round; belongs to the log writer
 	applied int64  // likewise
 }
 
@@ -60,10 +60,10 @@ func (s *Shard) StatusChanges() uint64 { return s.events.changes.Load() }
 // Progressed is closed when a replica has applied more of the log. Call it before reading Applied.
 func (s *Shard) Progressed() <-chan struct{} { return s.events.progress.wait() }
 
-// Running says that Run runs.
+// Running reports whether Run is active.
 func (s *Shard) Running() bool { return s.events.running.Load() }
 
-// announceStatus raises the signal if the status differs from the one announced last. Any goroutine.
+// announceStatus raises the signal if the status differs from the one announced last. Any goroutine may call it.
 func (s *Shard) announceStatus() {
 	e := &s.events
 	e.mu.Lock()
@@ -76,7 +76,7 @@ func (s *Shard) announceStatus() {
 	}
 }
 
-// announceProgress raises the signal if more of the log is applied. Tail's holder only.
+// announceProgress raises the signal if more of the log is applied. Only the log writer may call it.
 func (s *Shard) announceProgress() {
 	if e, applied := &s.events, s.applied.Load(); applied != e.applied {
 		e.applied = applied
@@ -84,7 +84,7 @@ func (s *Shard) announceProgress() {
 	}
 }
 
-// announceRound tells of elections at once; other changes wait for the next tick. Tail's holder only.
+// announceRound tells of elections at once; other changes wait for the next tick. Only the log writer may call it.
 func (s *Shard) announceRound(leadChanged bool) {
 	e := &s.events
 	if term := s.node.Term(); leadChanged || term != e.term || e.leaderless.Load() {

@@ -27,13 +27,13 @@ func (s *Shard) runEvictions(ctx context.Context) {
 			return
 		case <-progressed:
 		case <-due:
-			from, messages = s.evict(from), s.noteSends(messages)
+			from, messages = s.evict(from), s.reportSends(messages)
 		}
 	}
 }
 
-// noteSends tells the pacer if senders have waited for syncs since the shard had so many messages. It returns their number now.
-func (s *Shard) noteSends(before int64) int64 {
+// reportSends tells the pacer if senders have waited for syncs since the message count was before. It returns the current count.
+func (s *Shard) reportSends(before int64) int64 {
 	now := s.Stats.Messages.Load()
 	if now != before && s.opts.Durability == Sync && s.opts.Pacer != nil {
 		s.opts.Pacer.NoteSends()

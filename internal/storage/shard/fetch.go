@@ -11,7 +11,7 @@ import (
 // maxFetches is how many batches may wait for records at a time. The tail reads those of more itself, which slows down everybody.
 const maxFetches = 16
 
-// ErrCold says that the tail would have to wait for the disk to read a record.
+// ErrCold means that the tail would have to wait for the disk to read a record.
 var ErrCold = errors.New("record is not in memory")
 
 // earlier is a record that was read from the disk for the admission of a batch.
@@ -20,8 +20,8 @@ type earlier struct {
 	record   []byte
 }
 
-// Read returns the committed record at a position, which is valid until the next call. A batch that has stepped aside after [ErrCold] does not get that
-// error again.
+// Read returns the committed record at a position, which is valid until the next call. A batch that was resubmitted after [ErrCold] does
+// not get that error again.
 func (a *Admission) Read(b *Batch, pos message.Position) ([]byte, error) {
 	for i := range b.earlier {
 		if b.earlier[i].position == pos {
@@ -48,10 +48,10 @@ func (s *Shard) fetch(b *Batch, needs []message.Position) {
 		defer s.fetching.Add(-1)
 		slices.Sort(needs)
 		cold := slices.DeleteFunc(slices.Compact(needs), s.log.ResidentRecord)
-		for room := s.maxFrame(); len(cold) > 0 && room > 0; cold = cold[1:] {
+		for budget := s.maxFrame(); len(cold) > 0 && budget > 0; cold = cold[1:] {
 			if record, err := s.readRecord(nil, cold[0]); err == nil { // else the tail says what is wrong
 				b.earlier = append(b.earlier, earlier{cold[0], record})
-				room -= len(record)
+				budget -= len(record)
 			}
 		}
 		s.Submit(b)

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/raftlog"
 )
 
-// apply folds a committed entry. It is called by the tail's holder, in log order.
+// apply folds a committed entry. It is called by the log writer, in log order.
 func (s *Shard) apply(e raftlog.Entry) error {
 	start := clock()
 	f, own := s.takeProposal(e)
@@ -76,7 +76,7 @@ func (s *Shard) foldOwn(e raftlog.Entry, f proposal) error {
 			if counts && !m.Watched {
 				continue
 			}
-			if err := s.foldOdd(at, b, i, counts); err != nil {
+			if err := s.foldSlowPath(at, b, i, counts); err != nil {
 				return err
 			}
 		}
@@ -138,8 +138,8 @@ func (s *Shard) foldKeys(at At, b *Batch) {
 	}
 }
 
-// foldOdd folds a message that the quick way does not do: its target is out of date, or further views want it.
-func (s *Shard) foldOdd(at At, b *Batch, i int, counts bool) error {
+// foldSlowPath folds a message that the fast path cannot handle, because its target is out of date or other views watch it.
+func (s *Shard) foldSlowPath(at At, b *Batch, i int, counts bool) error {
 	m := &b.Msgs[i]
 	record := b.Record(i)
 	m.byName = !counts

@@ -18,10 +18,10 @@ type refusal struct {
 	bytes int64 // that they had
 }
 
-// Full says whether messages are refused because the disk takes no writes. Any goroutine.
+// Full reports whether messages are refused because the disk takes no writes. Any goroutine may call it.
 func (s *Shard) Full() bool { return s.full.Load() != nil }
 
-// WhyFull is the [ErrFull] that messages are refused with, or nil. Any goroutine.
+// WhyFull is the [ErrFull] that messages are refused with, or nil. Any goroutine may call it.
 func (s *Shard) WhyFull() error {
 	if r := s.full.Load(); r != nil {
 		return r.err
@@ -29,14 +29,14 @@ func (s *Shard) WhyFull() error {
 	return nil
 }
 
-// ReadOnly says whether the disk does not even take commands. Any goroutine.
+// ReadOnly reports whether the disk does not even take commands. Any goroutine may call it.
 func (s *Shard) ReadOnly() bool {
 	err := s.WhyFull()
 	return err != nil && (!s.Leads() || errors.Is(err, syscall.EROFS))
 }
 
-// noteFull notes that the log did not take so many bytes, and returns the error for their batches.
-func (s *Shard) noteFull(cause error, bytes int64) error {
+// recordFull records that the log has refused so many bytes, and returns the error for the affected batches.
+func (s *Shard) recordFull(cause error, bytes int64) error {
 	r := &refusal{fmt.Errorf("%w: %w", ErrFull, cause), bytes}
 	switch {
 	case s.full.Swap(r) != nil:
@@ -49,23 +49,24 @@ func (s *Shard) noteFull(cause error, bytes int64) error {
 	return r.err
 }
 
-func (s *Shard) noteRoom() {
+func (s *Shard) clearFull() {
 	s.full.Store(nil)
 	s.opts.Log.Info("the disk takes messages again", "dir", s.opts.Dir)
 }
 
-// lookForRoom finds out that the disk takes writes again: nobody may send to a server that is not ready. REQUIRES: the caller holds the tail.
-func (s *Shard) lookForRoom() {
+// checkDiskRecovered probes whether the disk accepts writes again, because no send may reach a server that is not ready. REQUIRES: the
+// caller is the log writer.
+func (s *Shard) checkDiskRecovered() {
 	largestWrite := int64(s.opts.RingBytes / 2)
 	if r := s.full.Load(); r != nil && s.log.EnsureRoom(min(r.bytes, largestWrite)+s.reserve()) == nil {
-		s.noteRoom()
+		s.clearFull()
 	}
 }
 
-// What a full disk leaves of the last segment is given out in order: messages leave a reserve, commands without messages a quarter of it, and the rest
-// is for retention's word, which makes room, and for a leader's first entry.
+// On a full disk, the rest of the last segment is rationed. Messages leave a reserve, and commands without messages leave a quarter of it.
+// The remainder is for retention's DropLog command, which frees space, and for a leader's first entry.
 
-// mayUseReserve says whether a batch may be stored although there is no room for messages.
+// mayUseReserve reports whether a batch may be stored although the disk is too full for messages.
 func (s *Shard) mayUseReserve(b *Batch) bool {
 	if len(b.Msgs) > 0 {
 		return false
@@ -77,9 +78,10 @@ func (s *Shard) mayUseReserve(b *Batch) bool {
 	return s.log.EnsureRoom(int64(b.size())+s.reserve()/4) == nil
 }
 
-// dropWithoutRoom makes retention's word true although the log has no room for it, as programs without the reserve have left it, and says whether a batch
-// was that. The only replica needs nobody's consent, and the start of its log says afterwards what the entry would have: see followStart.
-func (s *Shard) dropWithoutRoom(b *Batch, cause error) bool {
+// dropWithoutEntry applies retention's DropLog command although the log has no space for it, which happens after releases without the
+// reserve. It reports whether b was such a command. A sole replica needs no consensus, and the new start of its log replaces the entry: see
+// followStart.
+func (s *Shard) dropWithoutEntry(b *Batch, cause error) bool {
 	if !s.alone() || len(b.Msgs) > 0 || !vfs.IsNoSpaceError(cause) && !errors.Is(cause, syscall.EDQUOT) {
 		return false
 	}
@@ -89,7 +91,7 @@ func (s *Shard) dropWithoutRoom(b *Batch, cause error) bool {
 		return false
 	}
 	_, more := r.Next()
-	return !more && s.giveUp(d.Before) == nil
+	return !more && s.dropLogBefore(d.Before) == nil
 }
 
 // followStart tells the views of segments that are gone, if no entry and no checkpoint has.
@@ -97,33 +99,33 @@ func (s *Shard) followStart() error {
 	if s.opts.Queues.Start() >= s.log.Start() {
 		return nil
 	}
-	return s.giveUp(s.log.Start())
+	return s.dropLogBefore(s.log.Start())
 }
 
-// giveUp has the views give up the log before a position, without an entry. REQUIRES: the caller holds the tail.
-func (s *Shard) giveUp(before message.Position) error {
+// dropLogBefore makes the views drop the log before a position, without a log entry. REQUIRES: the caller is the log writer.
+func (s *Shard) dropLogBefore(before message.Position) error {
 	s.state.Lock()
 	defer s.state.Unlock()
 	_, _, err := s.foldCommands(At{Position: s.Applied(), Index: s.checkpoint.index}, entry.Append(nil, &entry.DropLog{Before: before}))
 	return err
 }
 
-// lead makes the only voter the leader. That takes a little room in the log: without any it serves reads, and is asked to lead again with each tick.
-// REQUIRES: the caller holds the tail.
+// lead makes the sole voter the leader, which needs a little space in the log. Without that space the shard serves reads, and retries with
+// each tick. REQUIRES: the caller is the log writer.
 func (s *Shard) lead() error {
 	if err := s.log.EnsureRoom(commitlog.HeaderSize); errors.Is(err, commitlog.ErrFull) {
-		_ = s.noteFull(err, 0)
+		_ = s.recordFull(err, 0)
 		return nil
 	}
 	if err := s.node.Campaign(); err != nil {
 		return fmt.Errorf("campaign: %w", err)
 	}
 	err := s.node.Pump()
-	s.noteLeading()
+	s.publishLeading()
 	return err
 }
 
-// leadAgain is lead after a start without room. REQUIRES: the caller holds the tail.
+// leadAgain retries lead after a start on a full disk. REQUIRES: the caller is the log writer.
 func (s *Shard) leadAgain() {
 	if s.node.Leading() {
 		return

@@ -27,7 +27,7 @@ const (
 	retainSegments = 8
 )
 
-// Taker is a [Holder] that may come to need records that the log has had for a while. The store does not know those before the next checkpoint.
+// Taker is a [Holder] that may begin to need old records at any time. The store does not list such records until the next checkpoint.
 type Taker interface {
 	Holder
 	// Taken is a position before which there is no record that the view has come to need since the last checkpoint that is on the disk. It is called
@@ -61,9 +61,9 @@ func (n *needed) until(bytes int64) message.Position {
 	return n.starts[len(n.starts)-1]
 }
 
-// holders calls f with each view that may need records between the start of the log and a position. What f returns is the
-// first position from which on that is so again.
-func (s *Shard) holders(before message.Position, f func(h Holder) (next message.Position, err error)) error {
+// eachPinner calls f with each view that may need records between the start of the log and before. f returns the next position from which
+// the view may need records.
+func (s *Shard) eachPinner(before message.Position, f func(h Holder) (next message.Position, err error)) error {
 	for i, v := range s.opts.Views {
 		h, ok := v.(Holder)
 		if !ok || s.checkpoint.needed[i].Load() >= int64(before) {
@@ -95,7 +95,7 @@ func (s *Shard) findNeeded(before message.Position) (n needed, err error) {
 		n.starts, before = n.starts[:retainSegments+1], n.starts[retainSegments]
 	}
 	n.bytes = make([]int64, len(n.starts))
-	err = s.holders(before, func(h Holder) (message.Position, error) {
+	err = s.eachPinner(before, func(h Holder) (message.Position, error) {
 		if err := s.retainedBy(h, start, before, func(_ uint64, pos message.Position, size int32) error { return n.add(pos, size) }); err != nil {
 			return 0, err
 		}
@@ -135,11 +135,11 @@ func (s *Shard) RetainsSince() (since message.Position) {
 // keepNeeded copies what views need of the log before a position, and says up to where that is done. It runs when a
 // checkpoint has been written, and the next one waits for it: so nothing is copied that was released meanwhile.
 func (s *Shard) keepNeeded(n *needed) (message.Position, error) {
-	room := s.roomToKeep()
-	before := n.until(min(keepStep, room))
+	budget := s.copyBudget()
+	before := n.until(min(keepStep, budget))
 	if before == n.starts[0] {
-		if n.bytes[0] > room {
-			s.opts.Log.Warn("old segments stay for now: there is no room for what is still needed of them", "bytes", n.bytes[0], "room", room)
+		if n.bytes[0] > budget {
+			s.opts.Log.Warn("old segments stay for now: there is no room for what is still needed of them", "bytes", n.bytes[0], "room", budget)
 			return before, nil
 		}
 		before = n.starts[1]
@@ -154,7 +154,7 @@ func (s *Shard) keepNeeded(n *needed) (message.Position, error) {
 			return k.done, nil
 		}
 	}
-	err := s.holders(before, func(h Holder) (message.Position, error) {
+	err := s.eachPinner(before, func(h Holder) (message.Position, error) {
 		_, err := h.Needed(s.store.Reader, n.starts[0], before, func(pos message.Position, size int32) error { return k.keep(noOwner, pos, size) })
 		if err == nil {
 			err = s.retainedBy(h, n.starts[0], before, k.keep)
@@ -167,15 +167,16 @@ func (s *Shard) keepNeeded(n *needed) (message.Position, error) {
 	if err == nil {
 		err = s.store.Flush()
 	}
-	if errors.Is(err, kv.ErrFull) { // at the end, when nobody waits for room any more: the segments stay
+	if errors.Is(err, kv.ErrFull) { // during shutdown the store does not wait for free space, so the segments stay
 		return n.starts[0], nil
 	}
 	s.opts.Log.Info("records of old segments are kept", "records", k.records, "bytes", k.total, "log_will_begin_at", int64(k.done))
 	return k.done, err
 }
 
-// roomToKeep is how many bytes may be copied into the store before segments go: with more, it might wait for the very room that they take.
-func (s *Shard) roomToKeep() int64 {
+// copyBudget returns how many bytes may be copied into the store before segments are deleted. A larger copy could wait for the very space
+// that these segments occupy.
+func (s *Shard) copyBudget() int64 {
 	total, free := s.DiskSize()
 	if total == 0 {
 		return math.MaxInt64
@@ -198,7 +199,7 @@ type keeper struct {
 	records, total int
 }
 
-// noOwner is that of the records that holders keep.
+// noOwner is the owner ID of individually kept records, as opposed to retained ones.
 const noOwner = 0
 
 func storeRecord(b *kv.Batch, owner uint64, pos message.Position, record []byte) {
@@ -237,7 +238,8 @@ func (k *keeper) keep(owner uint64, pos message.Position, size int32) error {
 	return err
 }
 
-// stays reads a record, and says whether its segment has to stay because it cannot be read now. What is known to be damaged reads as nothing.
+// stays reads a record, and reports whether its segment has to stay because it cannot be read now. What is known to be damaged reads as
+// nothing.
 func (k *keeper) stays(at entry.Place) bool {
 	var err error
 	for wait := 10 * time.Millisecond; ; wait *= 10 { // most such errors are over soon

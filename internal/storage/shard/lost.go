@@ -60,18 +60,18 @@ func DescribeLost(list []Lost) string {
 	return strings.Join(words, ", ")
 }
 
-// A Losses finds out which messages are missing in a log that has gaps. It is shown the whole log in order: the entries that are there, and what
-// is left of others. Offsets have no gaps, so what is missing between two messages of a queue is known for certain; before its first and behind its last one it
-// is told by what can still be read of the damaged bytes.
+// A Losses determines which messages are missing from a log with gaps. The caller passes it the whole log in order: the intact entries, and
+// the remains of the others. Offsets are consecutive, so losses between two messages of a queue are certain. Losses before a queue's first
+// or after its last message are inferred from the damaged bytes.
 type Losses struct {
-	topics  map[string]map[int32]*follow
-	begins  bool // the log has its first entry, so that each queue begins at 0
-	gaps    [][]Lost
-	room    message.QueueOffset // more messages than the gaps had room for: what a damaged offset says may be anything
-	blank   int                 // bytes of the gaps in which no record can be told
-	record  message.Record
-	records packed.Reader
-	saved   []commitlog.Span // the messages in the newest gap that count, as far as they are still to come
+	topics     map[string]map[int32]*follow
+	begins     bool // the log has its first entry, so that each queue begins at 0
+	gaps       [][]Lost
+	maxMissing message.QueueOffset // more messages than fit in the gaps; a bound for damaged offsets
+	blank      int                 // bytes of the gaps in which no record can be told
+	record     message.Record
+	records    packed.Reader
+	saved      []commitlog.Span // the messages in the newest gap that count, as far as they are still to come
 }
 
 // follow is how far a queue has come.
@@ -81,7 +81,7 @@ type follow struct {
 	gap    int                 // the first gap that its next message may be missing in
 }
 
-// claim is a message that damaged bytes seem to have held.
+// claim is a message that damaged bytes appear to have contained.
 type claim struct {
 	gap    int
 	offset message.QueueOffset
@@ -168,7 +168,7 @@ func (l *Losses) deleted(topic string) {
 func (l *Losses) whole(r *message.Record) {
 	q := l.queue(r.Topic, r.QueueID)
 	switch {
-	case len(l.gaps) > 0 && r.QueueOffset < q.next: // the queue was made anew, or the message before this one counted for nothing
+	case len(l.gaps) > 0 && r.QueueOffset < q.next: // the queue was recreated, or the message before this one counted for nothing
 		l.found(string(r.Topic), r.QueueID, r.QueueOffset)
 	case len(l.gaps) > q.gap && r.QueueOffset > q.next:
 		l.miss(q, string(r.Topic), r.QueueID, r.QueueOffset)
@@ -176,10 +176,11 @@ func (l *Losses) whole(r *message.Record) {
 	q.next, q.claims, q.gap = r.QueueOffset+1, nil, len(l.gaps)
 }
 
-// miss notes that the messages of a queue before an offset are missing, each in the gap that seems to have held it, or else in the last one.
+// miss records that a queue's messages before an offset are missing. Each is assigned to the gap that appears to have contained it, or else
+// to the last gap.
 func (l *Losses) miss(q *follow, topic string, id int32, to message.QueueOffset) {
 	from := q.next
-	claims := slices.DeleteFunc(q.claims, func(c claim) bool { return c.offset < max(from, to-l.room) || c.offset >= to })
+	claims := slices.DeleteFunc(q.claims, func(c claim) bool { return c.offset < max(from, to-l.maxMissing) || c.offset >= to })
 	if from < 0 { // nobody knows where the queue began
 		if len(claims) == 0 {
 			return
@@ -211,7 +212,7 @@ func (l *Losses) Gap() int {
 
 // Remains looks for messages that began in b[from:to]. b lies at a position, and that part of it in the newest gap.
 func (l *Losses) Remains(b []byte, at message.Position, from, to int) {
-	l.room += 1 + message.QueueOffset((to-from)/packed.MinBytes)
+	l.maxMissing += 1 + message.QueueOffset((to-from)/packed.MinBytes)
 	l.blank += to - from
 	for r := range packed.Remnants(b, at, from, to) {
 		l.blank -= int(min(r.End(), at+message.Position(to)) - r.Position)
@@ -221,7 +222,7 @@ func (l *Losses) Remains(b []byte, at message.Position, from, to int) {
 			continue
 		}
 		l.saved = l.saved[1:]
-		if step := r.QueueOffset - q.next; q.next < 0 || step >= 0 && step < l.room { // else its offset says nothing of others
+		if step := r.QueueOffset - q.next; q.next < 0 || step >= 0 && step < l.maxMissing { // else its offset says nothing of others
 			l.whole(&r.Record)
 			q.gap-- // which goes on behind it
 		}
@@ -270,7 +271,7 @@ func (s *Shard) tellLost(gaps []commitlog.Gap) {
 	if !slices.ContainsFunc(gaps, func(g commitlog.Gap) bool { return g.Missing() > 0 }) {
 		return
 	}
-	lost, err := lostFrom(max(0, gaps[0].From-around), s.opts.FS, s.logDir(), gaps, func(float64) {})
+	lost, err := lostFrom(max(0, gaps[0].From-damageContextBytes), s.opts.FS, s.logDir(), gaps, func(float64) {})
 	if err != nil {
 		s.opts.Log.Warn("what is around a damaged part of the log could not be read", "position", int64(gaps[0].From), "error", err)
 		return

@@ -6,14 +6,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Place is where a sender is told that its message is.
+// Place is the location of a stored message, as reported to its sender.
 type Place struct {
 	Position message.Position
 	Offset   message.QueueOffset
 	Queue    int32
 }
 
-// Substitute is an earlier message that stands for one that is left out.
+// Substitute is the earlier message that stands in for an omitted duplicate.
 type Substitute struct {
 	Place
 	// Batch and Msg name it while it is not committed. The shard finds its position and offset then.
@@ -35,7 +35,7 @@ func (b *Batch) Omit(i int32, by Substitute) {
 	b.omitted = append(b.omitted, omission{msg: i, cut: int32(b.cut()) + m.Size, by: by})
 }
 
-// Omitted says whether message i was left out, and where its substitute is. REQUIRES: the batch is done.
+// Omitted reports whether message i was left out, and where its substitute is. REQUIRES: the batch is done.
 func (b *Batch) Omitted(i int) (Place, bool) {
 	if !b.Msgs[i].Omitted {
 		return Place{}, false

@@ -14,8 +14,8 @@ import (
 // reserve is how much of the last segment is kept on a full disk for batches without messages, see mayUseReserve.
 func (s *Shard) reserve() int64 { return min(s.opts.SegmentBytes/8, 1<<20) }
 
-// fitting refuses batches with messages when the disk is full but for the reserve, and returns what is left.
-func (s *Shard) fitting(batches []*Batch) []*Batch {
+// rejectIfDiskFull refuses batches with messages when the disk is full but for the reserve, and returns what is left.
+func (s *Shard) rejectIfDiskFull(batches []*Batch) []*Batch {
 	size := int64(0)
 	for _, b := range batches {
 		size += int64(b.logSize())
@@ -33,8 +33,8 @@ func (s *Shard) fitting(batches []*Batch) []*Batch {
 			kept = append(kept, b)
 			continue
 		}
-		full := s.noteFull(err, size)
-		if !s.dropWithoutRoom(b, err) {
+		full := s.recordFull(err, size)
+		if !s.dropWithoutEntry(b, err) {
 			b.Err = full
 		}
 		b.Done(b)
@@ -86,7 +86,7 @@ func (s *Shard) proposeAll(batches []*Batch) (from int, err error) {
 	}
 	s.tail.lazy = lazy
 	if s.Full() && slices.ContainsFunc(batches, func(b *Batch) bool { return len(b.Msgs) > 0 }) {
-		s.noteRoom()
+		s.clearFull()
 	}
 	for _, g := range s.tail.groups {
 		index := s.node.NextIndex()
@@ -204,7 +204,7 @@ func (s *Shard) takeBack(batches []*Batch, begin message.Position, err error) er
 		s.failTail(err)
 		return s.Failure()
 	case errors.Is(err, commitlog.ErrFull):
-		return s.noteFull(err, 0)
+		return s.recordFull(err, 0)
 	}
 	return err
 }
@@ -220,7 +220,7 @@ func (s *Shard) sync() error {
 	return err
 }
 
-// syncInline is the sync of the tail's holder: it decides who holds the tail.
+// syncInline is the log writer's sync. Its duration decides whether submitters or the shard's goroutine write the log.
 func (s *Shard) syncInline() error {
 	if s.tail.lazy && s.alone() {
 		return nil // nobody is told, and nobody else counts on it

@@ -28,7 +28,7 @@ func FoldBytes(v RecordView, at At, record []byte) (counts bool, err error) {
 	return v.FoldRecord(at, &r)
 }
 
-// parse reads the record that lies at a place, and takes down its size.
+// parse decodes the record at at.Position into r, and sets at.Size.
 func (at *At) parse(r *Record, record []byte) error {
 	n, err := r.Parse(record)
 	if err != nil {

@@ -15,12 +15,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// refold makes the store of the views anew: from what is remembered, which was true when the log had come to a place (until), and from the log.
+// refold rebuilds the view store from the log and from the backup store, which reflects the log up to the position until.
 //
-// Views whose keys are remembered have nothing to learn from entries before that place. All others fold the log from its start, as far as it is there; so
-// does the index of the queues, which is told at that place where queues end that have no messages in the log.
+// Views whose keys are in the backup store skip the entries before that position. All other views fold the whole remaining log. So does the
+// queue index, which learns at that position where the queues without messages in the log end.
 //
-// Without anything remembered, every view folds what there is, and topics are made again for the messages that are found.
+// Without a backup store, every view folds the remaining log, and topics are recreated for the messages that are found.
 type refold struct {
 	s     *Shard
 	from  message.Position // the log begins there
@@ -39,13 +39,13 @@ type refold struct {
 	found   map[string]int32 // topics that were made for their messages, and their queues
 }
 
-// foldAgain makes the store anew and recovers the log. The messages are not affected, whatever the reason is.
-func (s *Shard) foldAgain(why error) (rec commitlog.Recovery, err error) {
+// rebuildViews rebuilds the view store and recovers the log. The messages are not affected, whatever the reason is.
+func (s *Shard) rebuildViews(why error) (rec commitlog.Recovery, err error) {
 	from := s.log.Start()
 	s.opts.Log.Warn("the views are folded again from the log: messages are safe, and the start takes longer", "reason", why, "log_begins_at", int64(from),
 		"segments", len(s.log.Segments()))
 	r := &refold{s: s, from: from, begun: time.Now(), told: time.Now(), deleted: map[string]bool{}, found: map[string]int32{}}
-	if err := r.setAside(errors.Is(why, errUnfit) && s.store != nil && s.store.Applied().Index == 0); err != nil {
+	if err := r.quarantineStore(errors.Is(why, errForeignStore) && s.store != nil && s.store.Applied().Index == 0); err != nil {
 		return rec, err
 	}
 	if !s.alone() && from > 0 {
@@ -60,13 +60,13 @@ func (s *Shard) foldAgain(why error) (rec commitlog.Recovery, err error) {
 		}
 		return s.openNode(kv.Applied{}, s.apply)
 	}
-	remembered := from > 0 || errors.Is(why, errUnfit)
+	remembered := from > 0 || errors.Is(why, errForeignStore)
 	if err = r.make(remembered); remembered && isDamage(err) {
 		if from > 0 && errors.Is(err, syscall.EIO) {
-			return rec, s.unreadable(memoryDir, err)
+			return rec, s.unreadable(backupStoreDir, err)
 		}
 		s.opts.Log.Warn("the second copy of settings and offsets cannot be used", "error", err)
-		if err = r.setAside(true); err == nil {
+		if err = r.quarantineStore(true); err == nil {
 			err = r.make(false)
 		}
 	}
@@ -83,8 +83,9 @@ func (s *Shard) foldAgain(why error) (rec commitlog.Recovery, err error) {
 	return rec, r.end()
 }
 
-// setAside closes the store and moves its folder out of the way, or removes it if it is worth nothing or there is no room for two.
-func (r *refold) setAside(worthless bool) error {
+// quarantineStore closes the store and renames its folder. It deletes the folder instead if it is worthless, or the disk has no space for
+// two stores.
+func (r *refold) quarantineStore(worthless bool) error {
 	s, fs, dir := r.s, r.s.opts.FS, r.s.viewsDir()
 	for _, v := range s.views() {
 		if v, ok := v.(Restorer); ok {
@@ -100,13 +101,13 @@ func (r *refold) setAside(worthless bool) error {
 	if _, err := fs.Stat(dir); err != nil {
 		return nil
 	}
-	aside := dir + ".damaged"
+	quarantined := dir + ".damaged"
 	if total, free := s.DiskSize(); !worthless && (total == 0 || free > 2*s.sizeOf(dir)) {
-		if err := fs.RemoveAll(aside); err != nil {
+		if err := fs.RemoveAll(quarantined); err != nil {
 			return fmt.Errorf("remove an older copy of damaged views: %w", err)
 		}
-		if fs.Rename(dir, aside) == nil {
-			s.opts.Log.Info("the damaged views are kept for whoever wants to look at them; the folder may be removed", "folder", aside)
+		if fs.Rename(dir, quarantined) == nil {
+			s.opts.Log.Info("the damaged views are kept for whoever wants to look at them; the folder may be removed", "folder", quarantined)
 			return makeFolder(fs, dir)
 		}
 	}
@@ -138,7 +139,7 @@ func (r *refold) make(remembered bool) (err error) {
 		return fmt.Errorf("%w: %w", errNewStore, err)
 	}
 	if remembered {
-		if err := r.copyMemory(); err != nil {
+		if err := r.copyBackupStore(); err != nil {
 			return err
 		}
 	}
@@ -169,15 +170,15 @@ func (s *Shard) createStore() (err error) {
 	return s.store.Flush() // before anything else can be on the disk
 }
 
-// copyMemory puts everything that is remembered into the new store.
-func (r *refold) copyMemory() (err error) {
+// copyBackupStore copies the content of the backup store into the new store.
+func (r *refold) copyBackupStore() (err error) {
 	s := r.s
-	if _, err := s.opts.FS.Stat(s.opts.FS.PathJoin(s.opts.Dir, memoryDir)); errors.Is(err, syscall.EIO) {
+	if _, err := s.opts.FS.Stat(s.opts.FS.PathJoin(s.opts.Dir, backupStoreDir)); errors.Is(err, syscall.EIO) {
 		return err
 	} else if err != nil {
 		return nil // nothing is
 	}
-	m, err := kv.Open(s.opts.FS, s.opts.FS.PathJoin(s.opts.Dir, memoryDir), s.opts.Log)
+	m, err := kv.Open(s.opts.FS, s.opts.FS.PathJoin(s.opts.Dir, backupStoreDir), s.opts.Log)
 	if err != nil {
 		return err
 	}
@@ -205,12 +206,12 @@ func (r *refold) restrict() {
 	s := r.s
 	r.folders, r.records = s.folders, s.records
 	s.folders = map[entry.Kind][]CommandView{}
-	all := r.until == 0 || r.blind()
+	all := r.until == 0 || r.hasUncoveredEntries()
 	for kind, views := range r.folders {
 		for _, v := range views {
 			switch {
-			case kind == entry.KindPlanObject && r.until == 0 && r.blind(): // later commands name series by numbers that are lost, so the objects would be deleted as orphans
-			case kind == entry.KindTimerDone && !(r.until > 0 && r.blind()):
+			case kind == entry.KindPlanObject && r.until == 0 && r.hasUncoveredEntries(): // later commands name series by numbers that are lost, so the objects would be deleted as orphans
+			case kind == entry.KindTimerDone && !(r.until > 0 && r.hasUncoveredEntries()):
 				s.folders[kind] = append(s.folders[kind], laterTimers{v, r.from})
 			case all || r.learns(v):
 				s.folders[kind] = append(s.folders[kind], v)
@@ -228,16 +229,16 @@ func (r *refold) restrict() {
 	}
 }
 
-// blind says whether there are entries that neither the log has nor what is remembered knows of.
-func (r *refold) blind() bool { return r.until < r.from }
+// hasUncoveredEntries reports whether some entries are covered neither by the log nor by the backup store.
+func (r *refold) hasUncoveredEntries() bool { return r.until < r.from }
 
-// learns says whether a view has something to learn from entries before the place up to which all is remembered.
+// learns reports whether a view has to fold the entries before the position of the backup store.
 func (r *refold) learns(v View) bool {
 	known, ok := v.(Restorer)
 	return v == View(r.s.opts.Queues) || !ok || len(known.Lasting()) == 0
 }
 
-// laterTimers passes over what became of delayed messages from before the start of the log: of these, the views know those that still wait.
+// laterTimers skips what became of delayed messages from before the start of the log: of these, the views know those that still wait.
 type laterTimers struct {
 	CommandView
 	start message.Position
@@ -285,7 +286,7 @@ func (r *refold) recall() error {
 	return errors.Join(err, failed)
 }
 
-// base is the place before the first entry of the log.
+// base returns the point just before the first entry of the log.
 func (r *refold) base() (at kv.Applied, err error) {
 	err = commitlog.Walk(r.s.logDir(), r.s.opts.FS, r.from, func(_ string, f commitlog.Frame) error {
 		at = kv.Applied{Position: r.from, Index: f.Index - 1, Term: f.Term}
@@ -305,10 +306,10 @@ func (r *refold) apply(e raftlog.Entry) error {
 	if r.over {
 		return r.s.apply(e)
 	}
-	if !r.settled && r.until > 0 && !r.blind() && e.Position >= r.until {
+	if !r.settled && r.until > 0 && !r.hasUncoveredEntries() && e.Position >= r.until {
 		r.settle()
 	}
-	if r.blind() && e.Frame != nil && e.Kind == commitlog.KindMessages {
+	if r.hasUncoveredEntries() && e.Frame != nil && e.Kind == commitlog.KindMessages {
 		if err := r.makeTopics(e.Frame); err != nil {
 			return err
 		}
@@ -330,7 +331,7 @@ func (r *refold) apply(e raftlog.Entry) error {
 	return r.save(kv.Applied{Position: at, Index: e.Index, Term: e.Term})
 }
 
-// settle is where what is remembered was true: from here on every view folds everything.
+// settle is called at the position of the backup store. From there on, every view folds every entry.
 func (r *refold) settle() {
 	s := r.s
 	s.state.Lock()
@@ -415,10 +416,10 @@ func (r *refold) end() error {
 func (r *refold) report() {
 	log, took := r.s.opts.Log, time.Since(r.begun).Round(time.Millisecond)
 	switch {
-	case !r.blind() && r.kept < r.from:
+	case !r.hasUncoveredEntries() && r.kept < r.from:
 		log.Warn("the views are folded again. Delayed, half and popped messages that were stored between two positions of the log are missing",
 			"took", took, "from", int64(r.kept), "to", int64(r.from))
-	case !r.blind():
+	case !r.hasUncoveredEntries():
 		log.Info("the views are folded again, and nothing of them is missing", "took", took)
 	case r.until > 0:
 		log.Warn("the views are folded again. Settings and offsets that were changed between two positions of the log, and not since, may be as they were "+
@@ -438,7 +439,7 @@ func (r *refold) report() {
 
 // makeTopics makes the topics that messages of a frame belong to and nobody has put, in what is left of the log.
 func (r *refold) makeTopics(f *commitlog.Frame) error {
-	n := f.Seen.(*seen)
+	n := f.Seen.(*parsedFrame)
 	var topic []byte
 	topics := n.topics
 	for i := range n.msgs {

@@ -21,7 +21,7 @@ const TickTime = tickTime
 // alone says that the shard has no other replica, and can get none before it is opened again.
 func (s *Shard) alone() bool { return s.opts.Send == nil }
 
-// pump has the tail's holder handle what raft has ready, soon.
+// pump makes the log writer process raft's pending work soon.
 func (s *Shard) pump() { s.do(func() {}) }
 
 // Tick advances raft's clock by one step, without waiting for the tail. Run calls it; so does who drives a shard by hand (Options.Manual)
@@ -50,7 +50,7 @@ func (s *Shard) HearBeat(from uint64, b raftlog.Beat) { s.node.HearBeat(from, b)
 // TickQuiescent is a cheaper Tick, for several steps. It does nothing and returns false unless the shard is quiescent.
 func (s *Shard) TickQuiescent(ticks int) bool {
 	s.mu.Lock()
-	free := !s.held && s.stopped == nil
+	free := !s.writerActive && s.stopped == nil
 	s.mu.Unlock()
 	quiescent := free && s.node.TickQuiescent(ticks)
 	if s.events.quiescent.Swap(quiescent) != quiescent { // the status does not change in between
@@ -82,7 +82,7 @@ func (s *Shard) Receive(messages ...raftlog.Message) {
 	s.doAs(inline || s.opts.Manual, func() {
 		for _, m := range messages {
 			if err := s.node.Step(m); errors.Is(err, commitlog.ErrFull) {
-				_ = s.noteFull(err, s.opts.SegmentBytes)
+				_ = s.recordFull(err, s.opts.SegmentBytes)
 			} else if err != nil {
 				s.opts.Log.Debug("message refused", "message", m.String(), "error", err)
 			}
@@ -90,9 +90,9 @@ func (s *Shard) Receive(messages ...raftlog.Message) {
 	})
 }
 
-// pauseForRoom is [raftlog.Options.AwaitRoom]. It gives up when the shard stops.
-func (s *Shard) pauseForRoom(cause error) bool {
-	_ = s.noteFull(cause, 0)
+// waitForSpace implements [raftlog.Options.AwaitRoom]. It gives up when the shard stops.
+func (s *Shard) waitForSpace(cause error) bool {
+	_ = s.recordFull(cause, 0)
 	time.Sleep(tickTime)
 	if s.hurried.Load() {
 		s.stop()
@@ -100,7 +100,7 @@ func (s *Shard) pauseForRoom(cause error) bool {
 	return s.Failure() == nil
 }
 
-// Hurry says that Close is to come: from now on the shard stops instead of waiting for room on the disk, so that Receive returns.
+// Hurry announces Close. From now on the shard stops instead of waiting for free disk space, so that Receive returns.
 func (s *Shard) Hurry() { s.hurried.Store(true) }
 
 // Confirmed is how far the other replicas are: see [raftlog.Node.Confirmed].
@@ -109,7 +109,7 @@ func (s *Shard) Confirmed() map[uint64]uint64 { return s.node.Confirmed() }
 // ConfirmedEnd is how far another replica is in the log: see [raftlog.Node.ConfirmedEnd].
 func (s *Shard) ConfirmedEnd(id uint64) message.Position { return s.node.ConfirmedEnd(id) }
 
-// Status is what this replica knows of the leader and the members. Any goroutine.
+// Status is what this replica knows of the leader and the members. Any goroutine may call it.
 func (s *Shard) Status() raftlog.Status { return s.node.Status() }
 
 // ChangeMembers begins a change of the replicas: see [raftlog.Node.ChangeMembers].
@@ -121,7 +121,7 @@ func (s *Shard) ChangeMembers(voters, learners []uint64) error {
 	return s.node.ChangeMembers(voters, learners)
 }
 
-// MoveLead begins to give the lead away: see [raftlog.Node.MoveLead]. Batches wait meanwhile, and fail with ErrNotLeader if it succeeds.
+// MoveLead begins a leadership transfer: see [raftlog.Node.MoveLead]. Batches wait meanwhile, and fail with ErrNotLeader if it succeeds.
 func (s *Shard) MoveLead(to uint64) error {
 	if err := s.Failure(); err != nil {
 		return err
@@ -147,18 +147,19 @@ func (s *Shard) Resign(ctx context.Context) error {
 	}
 }
 
-// Abandon answers what is not committed, and all later batches, with [ErrStopped]. It is for a replica that has failed or whose Run has ended: without
-// a clock it would never notice that it has lost its majority. It does not block.
+// Abandon fails all uncommitted and all later batches with [ErrStopped]. It is for a replica that has failed or whose Run has ended, which
+// has no clock and would never notice the loss of its majority. It does not block.
 func (s *Shard) Abandon() {
 	s.mu.Lock()
 	s.jobs = append(s.jobs, func() {
 		s.tail.abandoned = true
 		s.failProposals(cmp.Or(s.Failure(), ErrStopped))
 	})
-	s.unlockAndHold(s.opts.Manual, nil)
+	s.unlockAndWrite(s.opts.Manual, nil)
 }
 
-// leaveReplicas ends the work of the tail, and answers what is not committed: the others may still do that. REQUIRES: the caller holds the tail.
+// leaveReplicas stops the log writer and fails the uncommitted batches, which the other replicas may still commit. REQUIRES: the caller is
+// the log writer.
 func (s *Shard) leaveReplicas() {
 	s.tail.failed = true
 	s.failProposals(s.Failure())

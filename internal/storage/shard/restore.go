@@ -10,14 +10,15 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ErrNeedsSnapshot says that a replica cannot rebuild its views from its own files. Its log and its votes are unchanged.
+// ErrNeedsSnapshot means that a replica cannot rebuild its views from its own files. Its log and its votes are unchanged.
 var ErrNeedsSnapshot = errors.New("the views cannot be rebuilt, because retention has deleted the start of the log and memory/ does not cover that part. " +
 	"The shard has to be copied from another node")
 
 // restoreReplica rebuilds the views of a replica whose oldest segments are deleted, and recovers the log.
 //
-// The second copy was taken at a checkpoint, so all entries before its position are committed. They are folded here; Raft applies the later ones.
-// Unlike a single server, a replica must not go on with incomplete views: it would answer differently from the others once it leads.
+// The backup store was taken at a checkpoint, so all entries before its position are committed. They are folded here; Raft applies the
+// later ones. Unlike a single server, a replica must not go on with incomplete views: it would answer differently from the others once it
+// leads.
 func (r *refold) restoreReplica(why error) (rec commitlog.Recovery, err error) {
 	s := r.s
 	switch err := r.make(true); {
@@ -25,7 +26,7 @@ func (r *refold) restoreReplica(why error) (rec commitlog.Recovery, err error) {
 		return rec, fmt.Errorf("%w (%w; %w)", ErrNeedsSnapshot, why, err)
 	case err != nil:
 		return rec, fmt.Errorf("make the views anew: %w", err)
-	case r.blind() || r.kept < r.from:
+	case r.hasUncoveredEntries() || r.kept < r.from:
 		return rec, fmt.Errorf("%w (%w)", ErrNeedsSnapshot, why)
 	}
 	at, err := r.foldCommitted()
@@ -41,7 +42,7 @@ func (r *refold) restoreReplica(why error) (rec commitlog.Recovery, err error) {
 	return s.openNode(at, s.apply)
 }
 
-// foldCommitted folds the log up to the position of the second copy, or up to the first missing entry, and returns how far it got.
+// foldCommitted folds the log up to the position of the backup store, or up to the first missing entry, and returns how far it got.
 func (r *refold) foldCommitted() (kv.Applied, error) {
 	s := r.s
 	at, err := r.base()

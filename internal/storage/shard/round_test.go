@@ -17,8 +17,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// patience is how long a test waits for something that should happen soon.
-const patience = time.Minute
+// maxInlineSlowSyncs is how long a test waits for something that should happen soon.
+const maxInlineSlowSyncs = time.Minute
 
 // stall is a disk whose syncs of the log can be made to hang.
 type stall struct {
@@ -49,7 +49,7 @@ func await(t *testing.T, ch <-chan struct{}, what string) {
 	t.Helper()
 	select {
 	case <-ch:
-	case <-time.After(patience):
+	case <-time.After(maxInlineSlowSyncs):
 		require.FailNow(t, "this did not happen: "+what)
 	}
 }
@@ -220,12 +220,12 @@ func TestADiskThatHangsKeepsOnlyTheHolder(t *testing.T) {
 	second := &shard.Batch{Done: func(*shard.Batch) {}}
 	require.True(t, r.add(second, "T", 0, "y"), "views are read")
 	r.Submit(second)
-	require.Eventually(t, func() bool { return r.Hangs() != nil }, patience, 10*time.Millisecond)
+	require.Eventually(t, func() bool { return r.Hangs() != nil }, maxInlineSlowSyncs, 10*time.Millisecond)
 	require.ErrorIs(t, r.Hangs(), shard.ErrHangs)
 	require.ErrorContains(t, r.Hangs(), "every acknowledged message is safe")
 	disk.release()
 	await(t, done, "the batch is done")
-	require.Eventually(t, func() bool { return r.Hangs() == nil }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return r.Hangs() == nil }, maxInlineSlowSyncs, time.Millisecond)
 	require.NoError(t, errors.Join(b.Err, second.Err, r.Close()))
 }
 

@@ -37,13 +37,13 @@ func (s *Shard) Run(ctx context.Context) error {
 			}
 			if err := s.Hangs(); err != nil != hung {
 				hung = err != nil
-				s.noteHang(err)
+				s.logHang(err)
 			}
 			if s.opts.Durability == Async && !s.marked.Load() {
 				s.do(s.markAhead)
 			}
 			if s.Full() {
-				s.do(s.lookForRoom)
+				s.do(s.checkDiskRecovered)
 			}
 			if !s.opts.ExternalClock {
 				s.Tick()
@@ -58,7 +58,7 @@ func (s *Shard) Run(ctx context.Context) error {
 	}
 }
 
-func (s *Shard) noteHang(err error) {
+func (s *Shard) logHang(err error) {
 	if err != nil {
 		s.opts.Log.Error("the disk hangs", "error", err)
 		return
@@ -106,12 +106,12 @@ func (s *Shard) wakeSync() {
 	}
 }
 
-// Leads says whether this replica led when the tail was last processed. Any goroutine; it does not wait for the tail.
+// Leads reports whether this replica led when the tail was last processed. Any goroutine; it does not wait for the tail.
 func (s *Shard) Leads() bool { return s.leads.Load() != 0 }
 
-// LeadingTerm is the term in which this replica led, with everything folded that earlier leaders left, when the tail was
-// last processed; 0 when it did not. For Batch.Term: read it before the views. Any goroutine.
+// LeadingTerm is the term in which this replica led, with everything folded that earlier leaders left, when the tail was last processed; 0
+// when it did not. For Batch.Term: read it before the views. Any goroutine may call it.
 func (s *Shard) LeadingTerm() uint64 { return s.leads.Load() }
 
-// Leading says whether this replica leads and may take batches.
+// Leading reports whether this replica leads and may take batches.
 func (s *Shard) Leading() bool { return s.Leads() && s.Failure() == nil }

@@ -20,7 +20,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Durability says what an acknowledgement means.
+// Durability is the guarantee that an acknowledged write has.
 type Durability byte
 
 const (
@@ -30,7 +30,7 @@ const (
 	Async
 )
 
-// Options say how a shard is opened. Zero values mean defaults.
+// Options configure a shard. Zero values mean defaults.
 type Options struct {
 	FS  vfs.FS // the real one
 	Dir string // log/, views/ and raft are made in it
@@ -53,7 +53,7 @@ type Options struct {
 	CheckpointInterval time.Duration // when something changed; 30 s
 	// CheckRate is how many bytes of the log are read a second to find those that the disk has changed; 0: none.
 	CheckRate int64
-	// Paused, if set, says whether background work is to wait.
+	// Paused, if set, reports whether background work is to wait.
 	Paused func() bool
 	// SlowSync is how long a sync may take on average inside an event loop; 1 ms.
 	SlowSync time.Duration
@@ -64,15 +64,16 @@ type Options struct {
 	// Keys is the view that messages are found by their keys in, or nil; it is folded after the others.
 	Keys KeyIndex
 
-	// Folded is called after entries were folded, outside the state lock, by the tail's holder; it must not block.
+	// Folded is called after entries were folded, outside the state lock, by the log writer; it must not block.
 	Folded func()
 	// Failed is called with the first error that stops the shard. It must not block.
 	Failed func(error)
 	// Send gives messages for other replicas to the network, from any goroutine; it must not block or call the shard. Nil: there are none.
 	Send func(raftlog.Message)
-	// Raise, if set, notes in the data folder that the log needs a format. It is called before such a command is folded: a leader has written it.
+	// Raise, if set, records in the data folder that the log needs a format version. It is called before a command of that format is
+	// folded.
 	Raise func(format int) error
-	// Packs, if set, says whether new entries may have packed records. The data folder has their format then.
+	// Packs, if set, reports whether new entries may have packed records. The data folder has their format then.
 	Packs func() bool
 	// Boot is as in [raftlog.Options]; on the machine's disk, the kernel tells it.
 	Boot string
@@ -129,12 +130,12 @@ func (o *Options) ensureDefaults() {
 	}
 }
 
-// Stats are what the shard counts of its work.
+// Stats are the shard's counters.
 type Stats struct {
 	Messages, Bytes, Entries stats.Counter // committed
 	Dropped                  stats.Counter // messages that counted for nothing
 	Duplicates               stats.Counter // messages answered with a substitute
-	Unreadable               stats.Counter // commands and messages in the log that were passed over
+	Unreadable               stats.Counter // commands and messages in the log that were skipped
 	Append                   stats.Histogram
 	Sync                     stats.Histogram
 	Fold                     stats.Histogram
@@ -162,35 +163,35 @@ type Shard struct {
 
 	state sync.RWMutex // guards the views
 
-	mu      sync.Mutex // guards the following
-	waiting []*Batch
-	jobs    []func()
-	held    bool
-	late    bool // takeLate is to come
-	stopped error
-	crowd   crowd
+	mu           sync.Mutex // guards the following
+	waiting      []*Batch
+	jobs         []func()
+	writerActive bool
+	late         bool // takeLate is to come
+	stopped      error
+	backpressure backpressure
 
-	watch  watch  // over the tail's holder
-	syncs  effort // of all kinds
+	watch  watch       // detects that the log writer is stuck
+	syncs  hangTracker // of all kinds
 	events events
 
 	tailWake chan struct{} // wakes the tail's goroutine
-	slow     atomic.Bool   // syncs are slow: the tail is held by its goroutine
+	slow     atomic.Bool   // syncs are slow, so the shard's own goroutine writes the log
 
-	raised     int           // the format that Options.Raise was given last; belongs to the tail's holder
-	tail       tail          // belongs to the tail's holder
+	raised     int           // the format that Options.Raise was given last; belongs to the log writer
+	tail       tail          // belongs to the log writer
 	fetching   atomic.Int32  // batches that wait for records
 	resting    atomic.Bool   // everything is synced, and Run waits for wrote instead of its clock
 	wrote      chan struct{} // something is to be synced again
 	checkpoint checkpoint
-	// remembering is held while the second copy of what the log does not say any more is written.
+	// remembering is held while the backup store is written.
 	remembering sync.Mutex
-	remembered  atomic.Int64            // the second copy is known to replace the log before this position
+	remembered  atomic.Int64            // the backup store is known to replace the log before this position
 	applied     atomic.Int64            // position after the last folded frame
 	leads       atomic.Uint64           // term in which this replica leads, 0: it does not
 	full        atomic.Pointer[refusal] // nil while messages can be stored
-	marked      atomic.Bool             // see markAhead
-	hurried     atomic.Bool             // see Hurry
+	marked      atomic.Bool             // the marker file exists, see markAhead
+	hurried     atomic.Bool             // see StopWaitingForSpace
 	closing     sync.WaitGroup
 	closed      chan struct{}
 
@@ -214,15 +215,15 @@ func Open(o Options) (*Shard, commitlog.Recovery, error) {
 	}
 	s.closing.Go(s.runTail)
 	if o.Manual {
-		s.renewMemory()
+		s.completeBackupStore()
 	} else {
-		s.closing.Go(s.renewMemory)
+		s.closing.Go(s.completeBackupStore)
 		s.closing.Go(s.watchStore)
 	}
 	return s, rec, nil
 }
 
-// sortViews notes which views want what.
+// sortViews indexes the views by the commands and records that they fold.
 func (s *Shard) sortViews() {
 	for _, v := range s.views() {
 		if c, ok := v.(CommandView); ok {
@@ -239,7 +240,7 @@ func (s *Shard) sortViews() {
 		case BatchView:
 			s.records, s.batched = append(s.records, v), append(s.batched, v)
 		case RecordView:
-			w := v.(Watcher) // one that does not say what it watches must not be passed over
+			w := v.(Watcher) // one that does not say what it watches must not be skipped
 			s.records, s.unbatched = append(s.records, w), append(s.unbatched, w)
 		}
 	}
@@ -310,7 +311,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 		ro.Boot = bootOf(o.Dir)
 	}
 	if !s.alone() && !o.Manual {
-		ro.AwaitRoom = s.pauseForRoom
+		ro.AwaitRoom = s.waitForSpace
 	}
 	if o.Manual && o.ElectionTicks == 0 {
 		ro.ElectionTicks, ro.NoCheckQuorum = 1<<20, true
@@ -370,7 +371,7 @@ func (s *Shard) Close() error {
 	}
 	failed := false
 	s.finish(func() { failed = s.tail.failed }) // after everything that had been submitted
-	s.store.Hurry()                             // a checkpoint that waits for room on the disk has waited long enough
+	s.store.Hurry()                             // a checkpoint must no longer wait for free disk space
 	s.checkpoint.writing.Wait()
 	if !failed {
 		s.finish(s.beginCheckpoint)
@@ -388,7 +389,7 @@ func (s *Shard) Close() error {
 	return errors.Join(err, s.closeParts())
 }
 
-// finish runs f as the tail's holder and waits for it, although the shard is stopped.
+// finish runs f as the log writer and waits for it, although the shard is stopped.
 func (s *Shard) finish(f func()) {
 	done := make(chan struct{})
 	s.runJob(func() {
@@ -427,7 +428,8 @@ func (s *Shard) fail(err error) {
 	}
 }
 
-// failTail is fail for who holds the tail, which is the end of it. With sync, nobody was told that something is stored before it was synced, so the rest goes.
+// failTail is fail for the log writer, which stops writing. With sync durability the unsynced frames are discarded, because none of them
+// was acknowledged.
 func (s *Shard) failTail(err error) {
 	s.tail.failed = true
 	s.fail(err)

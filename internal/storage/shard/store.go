@@ -11,15 +11,15 @@ import (
 	"github.com/metaqio/metaq/internal/storage/kv"
 )
 
-// errUnfit says that the store of the views is whole, and not that of this log.
-var errUnfit = errors.New("views/ does not belong to this log")
+// errForeignStore means that the store of the views is whole, and not that of this log.
+var errForeignStore = errors.New("views/ does not belong to this log")
 
 // viewsName is the folder of the store, beside that of the log.
 const viewsName = "views"
 
 func (s *Shard) viewsDir() string { return s.opts.FS.PathJoin(s.opts.Dir, viewsName) }
 
-// recover opens the store of the views and the log, and folds what the store does not have. A store that cannot be believed is made anew.
+// recover opens the store of the views and the log, and folds what the store does not have. A store that cannot be believed is recreated.
 func (s *Shard) recover() (rec commitlog.Recovery, err error) {
 	if err = s.loadViews(); err == nil {
 		err = s.reachesLog()
@@ -30,18 +30,18 @@ func (s *Shard) recover() (rec commitlog.Recovery, err error) {
 		if errors.Is(err, kv.ErrDamaged) {
 			return rec, s.distrust(err)
 		}
-		if err = s.explainShort(at, err); !errors.Is(err, errUnfit) {
+		if err = s.explainShort(at, err); !errors.Is(err, errForeignStore) {
 			return rec, err
 		}
-		s.remember(s.log.Start()) // nothing knows offsets better than this store; if it fails, an older copy is there
+		s.updateBackupStore(s.log.Start()) // nothing knows offsets better than this store; if it fails, an older copy is there
 	}
 	if !isDamage(err) {
 		return rec, err
 	}
-	if s.alone() && errors.Is(err, syscall.EIO) && !s.memoryIsComplete() {
+	if s.alone() && errors.Is(err, syscall.EIO) && !s.backupStoreIsComplete() {
 		return rec, s.unreadable(viewsName, err)
 	}
-	return s.foldAgain(err)
+	return s.rebuildViews(err)
 }
 
 // unreadable is the error of a single server that would lose state by doing without one of its stores. The disk's error may pass.
@@ -50,10 +50,11 @@ func (s *Shard) unreadable(name string, err error) error {
 		"To start without them, move the folder %s away: %w", name, s.opts.FS.PathJoin(s.opts.Dir, name), err)
 }
 
-// ErrReopen says that the store turned out to be damaged when the views had folded a part of the log already. An Open with new views makes it anew.
+// ErrReopen means that the store turned out to be damaged when the views had folded a part of the log already. An Open with new views makes
+// it anew.
 var ErrReopen = errors.New("the views are folded again by the next start")
 
-// distrust marks the store as one to be made anew.
+// distrust marks the store as one to be recreated.
 func (s *Shard) distrust(why error) error {
 	s.opts.Log.Warn("the views do not agree with the log", "error", why)
 	b := s.store.NewBatch()
@@ -82,7 +83,7 @@ func (s *Shard) loadViews() (err error) {
 func (s *Shard) loadAll() error {
 	for _, v := range s.views() {
 		err := v.Load(s.store)
-		if l, ok := v.(Loser); ok && err == nil && l.Lost() != nil && s.memoryIsComplete() { // otherwise a rebuild would lose more
+		if l, ok := v.(Loser); ok && err == nil && l.Lost() != nil && s.backupStoreIsComplete() { // otherwise a rebuild would lose more
 			err = l.Lost()
 		}
 		if err == nil {
@@ -101,14 +102,14 @@ func (s *Shard) reachesLog() error {
 	at, start := s.store.Applied(), s.log.Start()
 	switch {
 	case at.Index == 0 && (start > 0 || len(s.log.Segments()) > 1 && s.canMakeStore()): // else the whole log is folded in memory
-		return fmt.Errorf("%w: it is missing, or empty", errUnfit)
+		return fmt.Errorf("%w: it is missing, or empty", errForeignStore)
 	case at.Position < start:
-		return fmt.Errorf("%w: it ends at position %d, and the log begins at %d. An old copy of views/ was put there", errUnfit, at.Position, start)
+		return fmt.Errorf("%w: it ends at position %d, and the log begins at %d. An old copy of views/ was put there", errForeignStore, at.Position, start)
 	}
 	return nil
 }
 
-// canMakeStore says whether the disk takes the files of a new store and its first checkpoint.
+// canMakeStore reports whether the disk takes the files of a new store and its first checkpoint.
 func (s *Shard) canMakeStore() bool {
 	const files = 8
 	disk, dir := s.opts.FS, s.viewsDir()+".probe"
@@ -137,15 +138,16 @@ func (s *Shard) explainShort(at kv.Applied, err error) error {
 		return err
 	}
 	return fmt.Errorf("%w: it ends at position %d, and the log at %d. An old copy of log/ was put there, or the disk has lost its end: messages behind are gone",
-		errUnfit, at.Position, bad.Position)
+		errForeignStore, at.Position, bad.Position)
 }
 
 func (s *Shard) logDir() string { return s.opts.FS.PathJoin(s.opts.Dir, "log") }
 
-// isDamage says whether an error is one that folding the views again mends. One that passes, or that an administrator has to see to, is not.
+// isDamage reports whether an error is one that folding the views again mends. One that passes, or that an administrator has to see to, is
+// not.
 func isDamage(err error) bool {
 	if errors.Is(err, errNewStore) {
 		return false
 	}
-	return errors.Is(err, kv.ErrDamaged) || errors.Is(err, errUnfit) || errors.Is(err, syscall.EIO) || errors.Is(err, fs.ErrNotExist)
+	return errors.Is(err, kv.ErrDamaged) || errors.Is(err, errForeignStore) || errors.Is(err, syscall.EIO) || errors.Is(err, fs.ErrNotExist)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// tail is what the holder works with.
+// tail is the log writer's working state.
 type tail struct {
 	batches   []*Batch // taken, being processed
 	spare     []*Batch
@@ -22,13 +22,13 @@ type tail struct {
 	abandoned bool       // see Shard.Abandon
 	slowness  time.Duration
 	lazy      bool // nothing of what is being proposed needs a sync
-	watched   bool // somebody wants to be told when the holder is stuck
+	watched   bool // a submitter wants to be told when the log writer is stuck
 	failed    bool
 	read      []byte // of entries that are folded from the log
 	record    Record // that is being folded: the views would make each one escape
 	admission Admission
 	packer    packed.Packer
-	compared  seen // see compareFolds
+	compared  parsedFrame // see compareFolds
 }
 
 // group is a run of batches that share a frame.
@@ -45,8 +45,8 @@ type proposal struct {
 	batches     []*Batch
 }
 
-// maxFrame bounds a frame's payload: a quarter of the ring at the most, so that a
-// frame is folded long before the ring overwrites it, and no more than a segment takes.
+// maxFrame bounds a frame's payload: a quarter of the ring at most, so that a frame is folded long before the ring overwrites it, and no
+// more than a segment takes.
 func (s *Shard) maxFrame() int {
 	return min(s.opts.RingBytes/8, 16<<20, int(s.opts.SegmentBytes)-commitlog.HeaderSize)
 }
@@ -70,13 +70,13 @@ const (
 	maxLate  = 64
 )
 
-// patience is how many slow syncs (Options.SlowSync) who may not wait for the disk holds the tail for others.
-const patience = 5
+// maxInlineSlowSyncs limits how long a goroutine that must not block writes the batches of others, in multiples of Options.SlowSync.
+const maxInlineSlowSyncs = 5
 
-// Submit gives a batch to the tail. Its Done is called in any case.
+// Submit queues a batch for the log, and writes it on the calling goroutine if no other is writing. The batch's Done is called in any case.
 func (s *Shard) Submit(b *Batch) { s.submit(b, true) }
 
-// Put gives a batch to the tail that is processed with the caller's next one, which has to follow immediately.
+// Put queues a batch without processing it. The caller must submit another batch immediately, and both are processed together.
 func (s *Shard) Put(b *Batch) {
 	s.mu.Lock()
 	if s.accept(b) {
@@ -84,7 +84,7 @@ func (s *Shard) Put(b *Batch) {
 	}
 }
 
-// Leave is Submit for who has something else to do: another goroutine processes the batch.
+// Leave is like Submit, but returns at once: another goroutine processes the batch.
 func (s *Shard) Leave(b *Batch) { s.submit(b, s.opts.Manual) }
 
 // accept adds a batch to those that wait; when the shard is stopped it answers instead, and gives mu back. REQUIRES: mu held.
@@ -96,7 +96,7 @@ func (s *Shard) accept(b *Batch) bool {
 		return false
 	}
 	s.waiting = append(s.waiting, b)
-	s.crowd.add(b.weight(), s.opts.RingBytes)
+	s.backpressure.add(b.weight(), s.opts.RingBytes)
 	return true
 }
 
@@ -105,8 +105,8 @@ func (s *Shard) submit(b *Batch, inline bool) {
 	if !s.accept(b) {
 		return
 	}
-	if !b.Late || s.held || len(s.waiting) == maxLate {
-		s.unlockAndHold(inline, b.Stuck)
+	if !b.Late || s.writerActive || len(s.waiting) == maxLate {
+		s.unlockAndWrite(inline, b.Stuck)
 		return
 	}
 	if !s.late {
@@ -124,7 +124,7 @@ func (s *Shard) takeLate() {
 		s.mu.Unlock()
 		return
 	}
-	s.unlockAndHold(true, nil)
+	s.unlockAndWrite(true, nil)
 }
 
 // Do submits b on behalf of a goroutine and waits for it. It yields first, so that
@@ -141,7 +141,7 @@ func (s *Shard) Do(ctx context.Context, b *Batch) error {
 		close(done)
 	}
 	runtime.Gosched()
-	s.Leave(b) // who holds the tail could not give up
+	s.Leave(b) // as the log writer, the caller could not return when ctx ends
 	select {
 	case <-done:
 		return b.Err
@@ -150,10 +150,10 @@ func (s *Shard) Do(ctx context.Context, b *Batch) error {
 	}
 }
 
-// do runs f as the tail's holder, soon; not at all when the shard is stopped.
+// do schedules f to run on the log writer. f does not run if the shard is stopped.
 func (s *Shard) do(f func()) { s.doAs(s.opts.Manual, f) }
 
-// doAs is do; with inline, the caller holds the tail if that is free.
+// doAs is like do. With inline, the caller becomes the log writer if there is none.
 func (s *Shard) doAs(inline bool, f func()) {
 	s.mu.Lock()
 	if s.stopped != nil {
@@ -161,72 +161,72 @@ func (s *Shard) doAs(inline bool, f func()) {
 		return
 	}
 	s.jobs = append(s.jobs, f)
-	s.unlockAndHold(inline, nil)
+	s.unlockAndWrite(inline, nil)
 }
 
 // runJob is do for a shard that is stopped.
 func (s *Shard) runJob(f func()) {
 	s.mu.Lock()
 	s.jobs = append(s.jobs, f)
-	s.unlockAndHold(true, nil)
+	s.unlockAndWrite(true, nil)
 }
 
-// unlockAndHold has what waits processed, unless somebody does already: by the caller (inline), or by the tail's goroutine. stuck is called when the disk
-// keeps the caller. REQUIRES: mu held.
-func (s *Shard) unlockAndHold(inline bool, stuck func()) {
-	if s.held {
+// unlockAndWrite releases mu and starts processing the waiting batches, unless a log writer is active. The caller does the work if inline
+// is set, otherwise the shard's goroutine. stuck is called if the disk blocks the caller. REQUIRES: mu held.
+func (s *Shard) unlockAndWrite(inline bool, stuck func()) {
+	if s.writerActive {
 		s.mu.Unlock()
 		return
 	}
-	s.held = true
+	s.writerActive = true
 	if !inline {
 		s.mu.Unlock()
-		s.tailWake <- struct{}{} // there is room: nobody else holds the tail
+		s.tailWake <- struct{}{} // does not block: there is no other log writer
 		return
 	}
 	s.watch.stuck = stuck
 	s.mu.Unlock()
 	s.tail.watched = stuck != nil
-	s.hold(false)
+	s.writeLoop(false)
 }
 
-// runTail holds the tail while syncs are too slow for an event loop, and for those who leave it.
+// runTail is the shard's goroutine. It writes the log while syncs are too slow for an event loop, and for asynchronous submitters.
 func (s *Shard) runTail() {
 	for {
 		select {
 		case <-s.tailWake:
 			s.tail.watched = false
-			s.hold(true)
+			s.writeLoop(true)
 		case <-s.closed:
 			return
 		}
 	}
 }
 
-// syncsSlowly says whether what waits has to wait for a disk that is slow. REQUIRES: mu held.
+// syncsSlowly reports whether what waits has to wait for a disk that is slow. REQUIRES: mu held.
 func (s *Shard) syncsSlowly() bool {
 	return s.slow.Load() && (len(s.jobs) > 0 || !s.alone() || slices.ContainsFunc(s.waiting, func(b *Batch) bool { return !b.Lazy }))
 }
 
-// hold processes what waits, a round after the other, until nothing does. Who may not wait for the disk leaves it to runTail when that takes long, and when
-// others go on submitting. REQUIRES: held was set by the caller.
-func (s *Shard) hold(mayWait bool) {
-	var own time.Time // when the first round was over, with what the holder had submitted
+// writeLoop processes waiting batches in rounds until none is left. A caller that must not block hands over to runTail when the work takes
+// long, or others keep submitting. REQUIRES: the caller has set writerActive.
+func (s *Shard) writeLoop(mayWait bool) {
+	var own time.Time // when the first round, with the caller's own batches, ended
 	for round := 0; ; round++ {
 		s.mu.Lock()
-		full := s.stopped == nil && s.crammed()
+		full := s.stopped == nil && s.mustWaitForReplicas()
 		if len(s.jobs) == 0 && (len(s.waiting) == 0 || full) {
-			s.held, s.watch.stuck = false, nil
+			s.writerActive, s.watch.stuck = false, nil
 			s.mu.Unlock()
 			return
 		}
 		if round == 1 {
 			own = time.Now()
 		}
-		if !mayWait && (s.syncsSlowly() || round > 1 && time.Since(own) > patience*s.opts.SlowSync) {
+		if !mayWait && (s.syncsSlowly() || round > 1 && time.Since(own) > maxInlineSlowSyncs*s.opts.SlowSync) {
 			s.watch.stuck = nil
 			s.mu.Unlock()
-			s.tailWake <- struct{}{} // there is room: nobody else holds the tail
+			s.tailWake <- struct{}{} // does not block: there is no other log writer
 			return
 		}
 		jobs := s.jobs
@@ -245,16 +245,17 @@ func (s *Shard) hold(mayWait bool) {
 	}
 }
 
-// crammed says that what waits has to wait until other replicas have taken more, or the lead. Tail's holder only.
-func (s *Shard) crammed() bool {
+// mustWaitForReplicas reports whether batches have to wait until followers have confirmed more entries, or a leadership transfer has ended.
+// Only the log writer may call it.
+func (s *Shard) mustWaitForReplicas() bool {
 	return !s.alone() && !s.tail.failed && !s.tail.abandoned && (s.node.Moving() || s.unfolded() > int64(s.opts.RingBytes/2)) && s.node.Leading()
 }
 
 // unfolded is how much of the log is not committed yet.
 func (s *Shard) unfolded() int64 { return int64(s.log.Tail()) - s.applied.Load() }
 
-// take moves as much of what waits as a round has room for into tail.batches, in order; nothing when the log is full of what is not committed. It returns who
-// is to be told that there is room again. REQUIRES: mu held.
+// take moves as many waiting batches as fit in a round into tail.batches, in order; none if too much of the log is uncommitted. It returns
+// the callbacks to call if an overload has ended. REQUIRES: mu held.
 func (s *Shard) take(full bool) (relieved []func()) {
 	n, size, limit := 0, 0, s.maxRound()
 	for ; n < len(s.waiting) && !full; n++ {
@@ -270,7 +271,7 @@ func (s *Shard) take(full bool) (relieved []func()) {
 		clear(s.waiting[rest:])
 		s.waiting = s.waiting[:rest]
 	}
-	return s.crowd.take(s.tail.batches, s.opts.RingBytes)
+	return s.backpressure.take(s.tail.batches, s.opts.RingBytes)
 }
 
 // process makes entries of the batches and handles whatever raft has ready.
@@ -283,7 +284,7 @@ func (s *Shard) process(batches []*Batch) {
 	}
 	if s.tail.abandoned {
 		s.refuse(batches, cmp.Or(s.Failure(), ErrStopped))
-	} else if batches = s.fitting(s.possible(batches)); len(batches) > 0 {
+	} else if batches = s.rejectIfDiskFull(s.rejectUnstorable(batches)); len(batches) > 0 {
 		if err := s.mayPropose(); err != nil {
 			s.refuse(batches, err)
 		} else {
@@ -298,7 +299,7 @@ func (s *Shard) process(batches []*Batch) {
 	}
 	s.tail.lazy = false
 	s.wakeSync()
-	s.noteLeading()
+	s.publishLeading()
 	s.opts.Folded()
 	if s.applied.Load()-int64(s.checkpoint.started) >= s.opts.CheckpointBytes {
 		s.beginCheckpoint()
@@ -321,8 +322,8 @@ func (s *Shard) failProposals(err error) {
 	s.tail.proposals = s.tail.proposals[:0]
 }
 
-// noteLeading tells everybody whether this replica leads now, and since which term.
-func (s *Shard) noteLeading() {
+// publishLeading publishes whether this replica leads now, and in which term.
+func (s *Shard) publishLeading() {
 	term := uint64(0)
 	if s.node.Leading() {
 		term = s.node.Term()
@@ -337,9 +338,9 @@ func (s *Shard) noteLeading() {
 	}
 }
 
-// possible refuses batches that can never be stored, and returns what is left: those that are too large, and those that were meant for another leadership.
-// Who reads the term, then the views, then submits, so knows that no other leader's entries came between what it saw and its batch.
-func (s *Shard) possible(batches []*Batch) []*Batch {
+// rejectUnstorable fails the batches that are too large or meant for another term, and returns the rest. A caller that reads the term, then
+// the views, and then submits thus knows that no other leader's entries came in between.
+func (s *Shard) rejectUnstorable(batches []*Batch) []*Batch {
 	kept := batches[:0]
 	for _, b := range batches {
 		switch size := b.size(); {

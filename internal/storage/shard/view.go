@@ -6,23 +6,21 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// At is the place and time of what is folded.
+// At is the log position and the time of the record or command that is being folded.
 type At struct {
-	Position message.Position // of the record, or of the frame that holds the command
+	Position message.Position // of the record, or of the frame that contains the command
 	Index    uint64
 	Time     int64 // ms, the leader's clock
 	Size     int32 // of the record
 }
 
-// View is a deterministic fold over the log: no clock, no random number, no
-// address, so that the same log gives the same view everywhere. Fold and
-// Checkpoint are called under the state lock by one goroutine at a time.
+// View is state that is computed from the log. It must be deterministic (no clock, random number or address), so that the same log gives
+// the same view on every replica. Fold and Checkpoint are called under the state lock by one goroutine at a time.
 type View interface {
 	// Load restores the view from the last checkpoint. It is called before anything else.
 	Load(s *kv.Store) error
-	// Checkpoint takes down what changed since the last call, without copying more
-	// than it must, and returns the function that writes it. That function runs in
-	// the background, beside later folds; done is called when its batch is durable.
+	// Checkpoint captures the changes since the last call, with as little copying as possible, and returns the function that writes them.
+	// That function runs in the background, concurrently with later folds. done is called when its batch is durable.
 	Checkpoint() (write func(*kv.Batch), done func())
 }
 
@@ -31,23 +29,23 @@ type CommandView interface {
 	View
 	// Commands are the kinds that FoldCommand wants; several views may want the same kind.
 	Commands() []entry.Kind
-	// FoldCommand folds one command. One that cannot be read ([entry.ErrMalformed]) changes nothing and is passed over. With any other error the
-	// shard stops.
+	// FoldCommand folds one command. One that cannot be read ([entry.ErrMalformed]) changes nothing and is skipped. With any other error
+	// the shard stops.
 	FoldCommand(at At, c entry.Raw) error
 }
 
 // RecordView is a view that folds message records.
 type RecordView interface {
 	View
-	// FoldRecord folds one stored record, which is valid until it returns. It says
-	// whether the record counts: a message to a topic that is gone does not.
+	// FoldRecord folds one stored record, which is valid until it returns. It reports whether the record counts: a message to a topic that
+	// is gone does not.
 	FoldRecord(at At, r *Record) (counts bool, err error)
 }
 
-// Watcher is a view that folds the records of some topics. FoldRecord passes over others.
+// Watcher is a view that folds the records of some topics. FoldRecord skips others.
 type Watcher interface {
 	RecordView
-	// Watches says whether it wants those of a topic. That changes only with commands.
+	// Watches reports whether it wants those of a topic. That changes only with commands.
 	Watches(topic []byte) bool
 }
 
@@ -67,10 +65,11 @@ type QueueView interface {
 	Target(topic []byte, queueID int32) Target
 	// Start is the position before which retention gave up the log.
 	Start() message.Position
-	// Lost says that messages are missing at this place of the log: queues go on where the next ones say, after each loss.
+	// Lost tells the view that messages are missing at this point of the log. After each loss, queues continue at the offsets of their next
+	// messages.
 	Lost()
-	// Refold has the index made anew from messages in the log, although the view knows topics and queues already, as they were when the log had come to a
-	// place. Settle is called there, and says where queues end that have no messages in the log any more.
+	// Refold starts rebuilding the index from the messages in the log, while the view already has the topics and queues as of a later
+	// position. Settle is called at that position, and restores the ends of the queues that have no messages left in the log.
 	Refold()
 	Settle(at message.Position)
 }
@@ -78,17 +77,17 @@ type QueueView interface {
 // KeyIndex is a view of the keys of messages. Its FoldRecord is Hashes and Append in one.
 type KeyIndex interface {
 	RecordView
-	// Topic is what the hashes of a topic's keys have in common. Any goroutine.
+	// Topic is what the hashes of a topic's keys have in common. Any goroutine may use it.
 	Topic(name []byte) uint64
-	// Hashes appends what stands for the keys of a message, given that of its topic. It knows nothing else. Any goroutine.
+	// Hashes appends what stands for the keys of a message, given that of its topic. It knows nothing else. Any goroutine may use it.
 	Hashes(dst []uint64, topic uint64, l *Labels) []uint64
-	// Append folds one key of the record at a place.
+	// Append indexes one key hash for the record at a position.
 	Append(hash uint64, at At)
 }
 
-// Holder is a view that refers to records in the log, and may need them for longer than the log has them. They can be read
-// with [Shard.ReadKept] until the batch of a checkpoint releases them ([kv.Batch.Release]), which the view has to do for
-// each record that it needs no more. A record belongs to one view.
+// Holder is a view that refers to records in the log, and may need them after retention has deleted their segment. [Shard.ReadKept] reads
+// such records until a checkpoint's batch releases them ([kv.Batch.Release]). The view must release each record that it no longer needs. A
+// record belongs to one view.
 type Holder interface {
 	View
 	// Needed calls f with the records between two positions that the view needs, in any order. next is the first position
@@ -97,8 +96,8 @@ type Holder interface {
 	Needed(s kv.Reader, from, to message.Position, f func(pos message.Position, size int32) error) (next message.Position, err error)
 }
 
-// Retainer is a [Taker] that also needs long runs of records. They are stored by their owner ([kv.Batch.Retain]), and apart from those that
-// holders keep, so a record may have both. [Shard.ReadKept] finds them until the batch of a checkpoint releases them.
+// Retainer is a [Taker] that also needs long runs of records. These are stored by owner ([kv.Batch.Retain]), separately from individually
+// kept records, so a record may be stored in both ways. [Shard.ReadKept] finds them until a checkpoint's batch releases them.
 type Retainer interface {
 	Taker
 	// Retained is like Needed for such records. It gives them in the order of the log.
@@ -109,31 +108,31 @@ type Retainer interface {
 	RetainsSince() message.Position
 }
 
-// Restorer is a view whose part of the store can be made anew. All are.
+// Restorer is a view whose part of the store can be rebuilt. All views implement it.
 type Restorer interface {
 	View
 	// Reset makes the view empty again, as it was before a Load that came upon damage.
 	Reset()
-	// Lasting are the prefixes of the keys in the store that the log does not say for ever: retention takes the entries that made them. They are kept
-	// a second time. A view without any can be folded from what the log still has, and from the records that are kept.
+	// Lasting returns the prefixes of the store keys that cannot be rebuilt once retention has deleted their entries. These keys are copied
+	// to the backup store. A view without such keys is rebuilt from the remaining log and the kept records.
 	Lasting() []string
 }
 
-// Truncater is a view whose lasting keys have positions in them.
+// Truncater is a view whose keys in the backup store contain log positions.
 type Truncater interface {
 	Restorer
 	// Truncate forgets what lay in the log from a position on: the log has lost it, and other entries will be written there.
 	Truncate(end message.Position)
 }
 
-// Recaller is a view that knows from a record that was kept what it is needed for.
+// Recaller is a view that can rebuild its state from kept records.
 type Recaller interface {
 	Restorer
 	// Recall folds such a record, which was stored before the start of the log, in order.
 	Recall(at At, r *Record) error
 }
 
-// Loser is a view that can go on without a part of what it had.
+// Loser is a view that can continue after it has lost a part of its stored data.
 type Loser interface {
 	Restorer
 	// Lost is why Load did not find everything, or nil.

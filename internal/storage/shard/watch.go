@@ -7,17 +7,17 @@ import (
 	"time"
 )
 
-// A disk that hangs (a stalled volume, a network file system whose server is away) keeps whoever waits for it, and nobody else: watch has the work of the
-// holder of the tail taken over, Hangs tells operators.
+// A hanging disk (a stalled volume, an unreachable network file system) must block only the goroutine that waits for it. watch lets another
+// goroutine take over the log writer's other work, and Hangs informs operators.
 
 const (
-	// stuckTime is how long a round may take before somebody else does what the tail's holder would have done next.
+	// stuckTime is how long a write round may take before another goroutine takes over the log writer's other work.
 	stuckTime = 50 * time.Millisecond
 	// hangTime is how long the disk may take before that is worth telling.
 	hangTime = time.Second
 )
 
-// ErrHangs says that the disk does not answer.
+// ErrHangs means that the disk does not answer.
 var ErrHangs = errors.New("the disk has not answered")
 
 var opened = time.Now()
@@ -25,26 +25,27 @@ var opened = time.Now()
 // clock is the monotonic time, more than 0.
 func clock() time.Duration { return time.Since(opened) }
 
-// watch looks after the round that the tail's holder is in.
+// watch monitors the duration of the log writer's current round.
 type watch struct {
 	since atomic.Int64 // when the round began; 0: there is none
-	looks atomic.Bool  // lookAfter is to come
-	stuck func()       // of the holder; guarded by Shard.mu
+	looks atomic.Bool  // checkStuck is to come
+	stuck func()       // the log writer's Batch.Stuck; guarded by Shard.mu
 }
 
-// beginRound notes that the holder may be kept by the disk from now on.
+// beginRound records the start of a round, in which the disk may block the log writer.
 func (s *Shard) beginRound() time.Duration {
 	now := clock()
 	s.watch.since.Store(int64(now))
 	if s.tail.watched && !s.watch.looks.Load() && s.watch.looks.CompareAndSwap(false, true) {
-		time.AfterFunc(stuckTime, s.lookAfter)
+		time.AfterFunc(stuckTime, s.checkStuck)
 	}
 	return now
 }
 
 func (s *Shard) endRound() { s.watch.since.Store(0) }
 
-// reportStuck calls the holder's Batch.Stuck once. The lock keeps the holder inside Submit: a later call would interrupt the holder's next pass.
+// reportStuck calls the log writer's Batch.Stuck once. The lock keeps the writer inside Submit, because a later call would interrupt its
+// next pass.
 func (s *Shard) reportStuck() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -54,8 +55,8 @@ func (s *Shard) reportStuck() {
 	}
 }
 
-// lookAfter tells who submitted when its round takes too long. It comes again only while there are rounds, so that an idle process sleeps.
-func (s *Shard) lookAfter() {
+// checkStuck tells who submitted when its round takes too long. It comes again only while there are rounds, so that an idle process sleeps.
+func (s *Shard) checkStuck() {
 	left := stuckTime
 	if since := s.watch.since.Load(); since != 0 {
 		if left -= clock() - time.Duration(since); left <= 0 {
@@ -63,35 +64,35 @@ func (s *Shard) lookAfter() {
 		}
 	}
 	if left > 0 && left < stuckTime {
-		time.AfterFunc(left, s.lookAfter)
+		time.AfterFunc(left, s.checkStuck)
 		return
 	}
 	s.watch.looks.Store(false)
 	// A round that has begun meanwhile may have seen that somebody looks.
 	if since := s.watch.since.Load(); since != 0 && clock()-time.Duration(since) < stuckTime && s.watch.looks.CompareAndSwap(false, true) {
-		time.AfterFunc(stuckTime, s.lookAfter)
+		time.AfterFunc(stuckTime, s.checkStuck)
 	}
 }
 
-// effort is something that several may do at the same time and that should take moments.
-type effort struct {
+// hangTracker tracks concurrent operations that should each finish quickly, in order to detect a hang.
+type hangTracker struct {
 	under atomic.Int32
 	since atomic.Int64 // when one of them began or ended last, while there are some
 }
 
-func (e *effort) begin(now time.Duration) {
+func (e *hangTracker) begin(now time.Duration) {
 	if e.under.Load() == 0 { // first, for who looks sees both
 		e.since.Store(int64(now))
 	}
 	e.under.Add(1)
 }
 
-func (e *effort) end(now time.Duration) {
+func (e *hangTracker) end(now time.Duration) {
 	e.since.Store(int64(now))
 	e.under.Add(-1)
 }
 
-// Hangs is not nil while the disk does not answer a write or a sync, for longer than that should ever take. It says since when, what is safe and what to do.
+// Hangs returns an error while a disk write or sync takes far too long. The error tells since when, which data is safe and what to do.
 func (s *Shard) Hangs() error {
 	now := clock()
 	oldest := now

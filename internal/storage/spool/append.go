@@ -36,7 +36,7 @@ func (s *Spool) Append(shard string, now time.Time, items []Item) (err error) {
 	return nil
 }
 
-// write writes and syncs a frame. The next frame takes the place of one that has failed, so a full disk does not lead to ever more files.
+// write writes and syncs a frame. The next frame overwrites a failed one, so a full disk does not lead to ever more files.
 func (f *file) write(frame []byte) error {
 	n, err := f.writer.WriteAt(frame, f.Bytes)
 	if err == nil {

@@ -68,7 +68,7 @@ func decodeItems(b []byte) (items []Item) {
 	return items
 }
 
-// A Reader reads the frames of a file in order. It passes over damaged ones, which leaves a gap in the numbers.
+// A Reader reads the frames of a file in order. It skips damaged ones, which leaves a gap in the numbers.
 type Reader struct {
 	file interface {
 		io.ReaderAt

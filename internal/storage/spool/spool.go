@@ -39,7 +39,7 @@ func (f *file) name() string {
 	return fmt.Sprintf("%06d+%d+%s+%s.spool", f.number, max(f.Began.UnixMilli(), 0), f.ID, f.Shard)
 }
 
-// count notes a frame that ends at an offset.
+// count adds a frame that ends at an offset to the file's totals.
 func (f *file) count(frame *Frame, end int64) {
 	f.Messages, f.Bytes = frame.First+int64(len(frame.Items)), end
 	for i := range frame.Items {

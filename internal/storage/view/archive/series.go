@@ -43,7 +43,7 @@ type Range struct {
 	End  message.QueueOffset `json:"end"`
 }
 
-// Moment is the place and time of a command.
+// Moment is the log position and the time of a command.
 type Moment struct {
 	Position message.Position `json:"position"`
 	Time     int64            `json:"time"`
@@ -76,7 +76,7 @@ func (s *Series) Missing(queue int32, in Range) (n int64) {
 	return n + int64(max(in.End-max(s.Queue(queue).End, in.From), 0))
 }
 
-// Reaches says whether any queue reaches into an object of the series, or into one before it.
+// Reaches reports whether any queue still refers to the object o of the series, or to an earlier one.
 func (s *Series) Reaches(o *entry.Object) bool {
 	return slices.ContainsFunc(o.Ends, func(end entry.QueueAt) bool { return end.Offset > s.Queue(end.Queue).From })
 }

@@ -34,7 +34,7 @@ type header struct {
 	Planned map[string]Moment `json:"planned"`
 }
 
-// ErrForgotten says that an object has been deleted since its series was looked up.
+// ErrForgotten means that an object has been deleted since its series was looked up.
 var ErrForgotten = errors.New("the object has expired")
 
 var _ shard.Truncater = (*View)(nil)

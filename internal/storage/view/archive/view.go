@@ -33,7 +33,7 @@ type rowKey struct {
 	number int64
 }
 
-// New makes an empty view.
+// New returns an empty view.
 func New() *View {
 	v := new(View)
 	v.Reset()

@@ -12,7 +12,7 @@ import (
 // Keys of the view in the store (big-endian; part of the on-disk format):
 //
 //	'b' 'o' XID        → time u64 (ms) │ heuristic decision u8 │ the fields of PrepareBranch
-//	'b' 'e' place u16  → number u64 │ hash of the XID, 16 bytes │ digest u64 │ decision u8
+//	'b' 'e' slot u16  → number u64 │ hash of the XID, 16 bytes │ digest u64 │ decision u8
 const (
 	prefix      = "b"
 	openPrefix  = prefix + "o"

@@ -68,7 +68,7 @@ type View struct {
 
 var _ shard.Restorer = (*View)(nil)
 
-// New makes an empty view.
+// New returns an empty view.
 func New() *View {
 	return &View{open: map[string]*Branch{}, numbers: map[xidHash]uint64{}, changed: map[string]bool{}}
 }
@@ -76,7 +76,7 @@ func New() *View {
 // Get finds a branch; nil if there is none.
 func (v *View) Get(xid string) *Branch { return v.open[xid] }
 
-// All yields the branches in no order.
+// All yields the branches in no particular order.
 func (v *View) All() iter.Seq[*Branch] { return maps.Values(v.open) }
 
 // Bytes is the sum of [Size].
@@ -119,7 +119,7 @@ func (v *View) FoldCommand(at shard.At, raw entry.Raw) error {
 	return nil
 }
 
-// change sets a branch, or removes it, and notes that for the next checkpoint.
+// change sets or removes a branch, and records the change for the next checkpoint.
 func (v *View) change(xid string, b *Branch) {
 	stored, known := v.changed[xid]
 	if stored = stored || !known && v.open[xid] != nil; b == nil && !stored {
@@ -141,7 +141,7 @@ func (v *View) set(xid string, b *Branch) {
 	}
 }
 
-// remember puts an outcome in the place of the oldest. Places are filled in their order.
+// remember stores an outcome in the ring, overwriting the oldest. Slots are filled in order.
 func (v *View) remember(number uint64, e ended) {
 	if at := number % MaxOutcomes; at == uint64(len(v.outcomes)) {
 		v.outcomes = append(v.outcomes, e)

@@ -54,8 +54,8 @@ func (w *Window) firstOf(alike []Alike, b *shard.Batch, key []byte, a *shard.Adm
 			continue
 		}
 		if m.Batch != nil {
-			if place, _, ok := w.match(m.Batch.Record(int(m.Msg)), key); ok {
-				oldest, first = m.Number, shard.Substitute{Place: place, Batch: m.Batch, Msg: m.Msg}
+			if location, _, ok := w.match(m.Batch.Record(int(m.Msg)), key); ok {
+				oldest, first = m.Number, shard.Substitute{Place: location, Batch: m.Batch, Msg: m.Msg}
 			}
 			continue
 		}
@@ -67,8 +67,8 @@ func (w *Window) firstOf(alike []Alike, b *shard.Batch, key []byte, a *shard.Adm
 			a.Log.Warn("a message could not be compared with an earlier one, and is stored", "earlier", int64(m.Position), "error", err)
 			continue
 		}
-		if place, ok := w.holds(record, key, a.Now()); ok {
-			oldest, first = m.Number, shard.Substitute{Place: place}
+		if location, ok := w.matchLive(record, key, a.Now()); ok {
+			oldest, first = m.Number, shard.Substitute{Place: location}
 		}
 	}
 	return first, oldest < math.MaxInt64, false

@@ -20,7 +20,8 @@ type arrival struct {
 // next is the number of the next one, if there are any.
 func (a *arrivals) next() int64 { return a.from + int64(len(a.list)) }
 
-// begin forgets those of another leadership, and makes room when all are folded. The window ends at a number.
+// begin discards the arrivals of another term, and reuses the list's memory when all are folded. end is the number at which the window
+// ends.
 func (a *arrivals) begin(term uint64, end int64) {
 	if a.term == term && a.head < len(a.list) {
 		return
@@ -50,7 +51,7 @@ func (a *arrivals) take(term uint64) int64 {
 	return a.from + int64(a.head-1)
 }
 
-// enter notes that a message of a batch is on its way.
+// enter records that a message of a batch is admitted but not yet folded.
 func (w *Window) enter(hash, term uint64, b *shard.Batch, msg int32) {
 	w.arrivals.begin(term, w.end)
 	number := w.arrivals.add(arrival{hash, b, msg})

@@ -8,7 +8,7 @@ import "slices"
 //
 // A hash's upper bits choose its line. A slot has 16 other bits of a hash, and the tag of a block. They are filled one after
 // the other, in a circle. The last one of a line has no hash: it says which is filled next, and has the tag of the newest
-// block for which there was no room, and which stands in the next line.
+// block for which there was no free slot, and which stands in the next line.
 type index struct {
 	lines []line
 	count int // of the messages that it is made for
@@ -41,8 +41,8 @@ func newIndex(count int) index {
 // tagOf is a block's number in 16 bits, and never 0.
 func tagOf(block int64) uint32 { return uint32(block%tags) + 1 }
 
-// span says which blocks count. The last one is never taken back: a message on its way into it may have come to nothing, but
-// lines say that there was no room for it.
+// span sets the range of live blocks. The last block never decreases: its message may have been withdrawn, but lines may already record an
+// overflow for it.
 func (x *index) span(first, last int64) {
 	last = max(last, x.last)
 	x.last, x.tag, x.width = last, int32(tagOf(last)), int32(last-first)
@@ -57,7 +57,7 @@ func (x *index) age(tag uint32) int32 {
 	return age
 }
 
-// live says whether a tag is that of a block that counts. One that is 65,535 blocks old seems to be; then nothing is found there.
+// live reports whether a tag is that of a block that counts. One that is 65,535 blocks old seems to be; then nothing is found there.
 func (x *index) live(tag uint32) bool { return tag != 0 && x.age(tag) <= x.width }
 
 // touch begins to load what a search for a hash needs.

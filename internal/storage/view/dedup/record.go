@@ -13,7 +13,7 @@ import (
 // Hash stands for a key. It is part of the on-disk format.
 func Hash(key []byte) uint64 { return xxhash.Sum64(key) }
 
-// Traits are what tells whether a message counts.
+// Traits are the properties of a message that decide whether it takes part in deduplication.
 type Traits struct {
 	Parked   bool // it lies in a topic for delayed messages
 	Timed    bool // it has been there: TIMER_OUT_MS
@@ -21,7 +21,7 @@ type Traits struct {
 	Attempts int32
 }
 
-// Counts says whether a message counts: it is not the delivered copy of one that did, and no retry.
+// Counts reports whether a message takes part in deduplication. Retries and the delivered copies of delayed messages do not.
 func (t Traits) Counts() bool { return t.Attempts == 0 && (t.Parked || !t.Timed && !t.Delay) }
 
 // origin is where a stored record was sent to.
@@ -31,7 +31,7 @@ type origin struct {
 	parked  bool
 }
 
-// parks says whether delayed messages wait in a topic.
+// parks reports whether delayed messages wait in a topic.
 func parks(topic []byte) bool {
 	return string(topic) == message.TopicSchedule || string(topic) == message.TopicTimer
 }
@@ -59,19 +59,19 @@ func (o *origin) counts(r *message.Record) bool {
 	return t.Counts()
 }
 
-// match says whether a record was sent to the window's topic with a key, what its sender is told, and its store time (ms).
-func (w *Window) match(record, key []byte) (place shard.Place, stamp int64, ok bool) {
+// match reports whether a record was sent to the window's topic with a key, what its sender is told, and its store time (ms).
+func (w *Window) match(record, key []byte) (location shard.Place, stamp int64, ok bool) {
 	var r message.Record
 	if _, err := r.Parse(record); err != nil {
-		return place, 0, false
+		return location, 0, false
 	}
 	o := originOf(&r)
 	has, _ := message.Property(r.Properties, w.settings.Property)
 	return shard.Place{Position: r.Position, Offset: r.QueueOffset, Queue: o.queueID}, r.StoreTime, string(o.topic) == w.topic && bytes.Equal(has, key)
 }
 
-// holds is match for a stored record, which has to be in the window at a time (ms).
-func (w *Window) holds(record, key []byte, now int64) (shard.Place, bool) {
-	place, stamp, ok := w.match(record, key)
-	return place, ok && !w.over(place.Position, stamp, now)
+// matchLive is match for a stored record, which must also still be in the window at now (ms).
+func (w *Window) matchLive(record, key []byte, now int64) (shard.Place, bool) {
+	location, stamp, ok := w.match(record, key)
+	return location, ok && !w.over(location.Position, stamp, now)
 }

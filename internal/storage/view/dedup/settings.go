@@ -58,7 +58,7 @@ func ParseSettings(attributes map[string]string) (s Settings, err error) {
 	return s, nil
 }
 
-// validProperty says whether a property may have that name.
+// validProperty reports whether a property may have that name.
 func validProperty(name string) bool {
 	return name != "" && len(name) <= 255 && !strings.ContainsAny(name, "\x01\x02,=")
 }

@@ -80,7 +80,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	}, func() {}
 }
 
-// save takes down what changed since the last checkpoint.
+// save captures what changed since the last checkpoint.
 func (w *Window) save() saving {
 	s := saving{id: w.id, end: w.end, behind: w.behind, cleared: w.cleared, before: w.first / blockItems}
 	be := binary.BigEndian

@@ -7,17 +7,17 @@ import "github.com/metaqio/metaq/message"
 // goes back and makes short steps only, and it keeps messages for some steps longer than it must.
 
 const (
-	timeSteps  = 8 // a step is this part of the window's time at the most
+	timeSteps  = 8 // a step is this part of the window's time at most
 	spareSteps = 4 // so many jumps forward within that time cost no message
 )
 
-// Age says how old the message at a position is that has a stamp, both in ms.
+// Age returns the age of the message with the given position and timestamp, both in ms.
 type Age func(at message.Position, stamp int64) int64
 
-// SetAge has ages told by f instead of the stamps. It is called before the view is used.
+// SetAge makes the view use f instead of the timestamps to compute ages. Call it before the view is used.
 func (v *View) SetAge(f Age) { v.age = f }
 
-// over says whether the time of a message in the window is over; stamp and now are in ms.
+// over reports whether the time of a message in the window is over; stamp and now are in ms.
 func (w *Window) over(at message.Position, stamp, now int64) bool {
 	age := now - stamp
 	if f := w.view.age; f != nil {

@@ -19,12 +19,12 @@ type View struct {
 	changed map[string]struct{} // topics whose row is to be written
 	dropped []uint64            // windows whose blocks are to be removed
 
-	// Of the tail's holder.
+	// Only the log writer uses these.
 	alike   []Alike
 	touched uint32 // keeps the loads of index.touch from being optimized away
 }
 
-// New makes a view without windows.
+// New returns a view without windows.
 func New() *View {
 	return &View{windows: map[string]*Window{}, nextID: 1, epoch: 1, changed: map[string]struct{}{}}
 }
@@ -35,7 +35,7 @@ func (v *View) Of(topic []byte) *Window { return v.windows[string(topic)] }
 // Epoch changes when a topic gets a window or loses one. It is for shard.Batch.Epoch.
 func (v *View) Epoch() uint64 { return v.epoch }
 
-// Usage is what all windows have: messages, bytes of memory, and how many messages there may be.
+// Usage returns the totals of all windows: messages, bytes of memory, and capacity in messages.
 func (v *View) Usage() (messages, bytes, limit int) {
 	for _, w := range v.windows {
 		messages += w.Len()

@@ -262,18 +262,18 @@ func TestWhatCounts(t *testing.T) {
 				return
 			}
 			require.Equal(t, []message.Position{99}, find(w, Hash([]byte("k"))))
-			first, ok := w.holds(c.record, []byte("k"), 1000+59_999)
+			first, ok := w.matchLive(c.record, []byte("k"), 1000+59_999)
 			require.True(t, ok)
 			queue := int32(3)
 			if name == "delayed" || name == "timed" {
 				queue = 5
 			}
 			require.Equal(t, shard.Place{Position: 99, Offset: 7, Queue: queue}, first)
-			_, ok = w.holds(c.record, []byte("k"), 1000+60_000)
+			_, ok = w.matchLive(c.record, []byte("k"), 1000+60_000)
 			require.False(t, ok, "it was too long ago")
-			_, ok = w.holds(c.record, []byte("l"), 1000)
+			_, ok = w.matchLive(c.record, []byte("l"), 1000)
 			require.False(t, ok, "it is another key")
-			_, ok = w.holds(c.record[:20], []byte("k"), 1000)
+			_, ok = w.matchLive(c.record[:20], []byte("k"), 1000)
 			require.False(t, ok)
 		})
 	}

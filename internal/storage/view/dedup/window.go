@@ -41,7 +41,7 @@ type Window struct {
 	blocks     []*block // the first one has number first
 	index      index
 	arrivals   arrivals     // from end on
-	indexBytes atomic.Int64 // the tail's holder may replace the index without the state lock
+	indexBytes atomic.Int64 // the log writer may replace the index without the state lock
 
 	saved   int64 // numbers before it are in the store
 	cleared int64 // blocks before it are not in the store any more
@@ -50,7 +50,7 @@ type Window struct {
 // maxAlike is how many messages with equal hashes are compared: the newest, since a key may be used again and again. See maxLines.
 const maxAlike = 8
 
-// On says what makes messages of the topic equal: the name of a property.
+// On returns the name of the property whose value is the deduplication key.
 func (w *Window) On() (property string) { return w.settings.Property }
 
 // Limit is how many messages the window may have.
@@ -63,7 +63,7 @@ func (w *Window) at(number int64) *item {
 	return &w.blocks[number/blockItems-w.first/blockItems].items[number%blockItems]
 }
 
-// Alike is a message that another may be a duplicate of, for their keys have one hash.
+// Alike is a message whose key has the same hash as a new message's key, so that the new message may be its duplicate.
 type Alike struct {
 	Number   int64            // in its window
 	Position message.Position // of its record, if that is folded
@@ -71,7 +71,7 @@ type Alike struct {
 	Msg      int32            // its number there
 }
 
-// Find appends the messages whose keys have a hash: a few at the most, and as a rule none. Tail's holder only.
+// Find appends the messages whose keys have a hash: a few at most, and as a rule none. Only the log writer may call it.
 func (w *Window) Find(dst []Alike, hash, term uint64) []Alike {
 	w.arrivals.begin(term, w.end)
 	limit, last := len(dst)+maxAlike, int64(-1)
@@ -183,7 +183,7 @@ func (w *Window) reindex() {
 	}
 }
 
-// out says whether the oldest message is out of the window.
+// out reports whether the oldest message is out of the window.
 func (w *Window) out(now int64) bool {
 	return w.end-w.first > int64(w.settings.Count) || now-w.blocks[0].last >= (timeSteps+spareSteps)*w.step() || w.at(w.first).pos < w.start
 }

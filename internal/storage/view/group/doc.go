@@ -1,9 +1,7 @@
 // Package group is the view of the consumer groups' configuration.
 //
-// It folds PutGroup and DeleteGroup and answers what a group is like. The data
-// version counts changes, as name servers and tools of RocketMQ expect.
+// It folds PutGroup and DeleteGroup into a table of package catalog. The table's data version counts the changes, as RocketMQ's name
+// servers and tools expect.
 //
-// Read under the shard's state lock (shared), changed under it (exclusive).
-//
-// The table itself is of package catalog. Files: view.go.
+// Readers hold the shard's state lock shared; folding holds it exclusively.
 package group

@@ -19,7 +19,7 @@ type View struct {
 	*catalog.Table[Group, *Group]
 }
 
-// New makes an empty table.
+// New returns an empty table.
 func New() *View {
 	return &View{catalog.New[Group, *Group](catalog.Definition[Group]{
 		What: "group", Prefix: prefix, Put: entry.KindPutGroup, Delete: entry.KindDeleteGroup,

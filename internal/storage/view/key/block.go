@@ -2,11 +2,11 @@ package key
 
 import "github.com/metaqio/metaq/message"
 
-// blockItems is how many items a block has room for: 128 KiB.
+// blockItems is the capacity of a block, in items: 128 KiB.
 const blockItems = 1 << 13
 
-// blocks are keys in memory, in the order of the log. None is empty, and one is never copied to make room for more: there may be millions
-// of keys after a restart. A block is about less of the log than a run may be.
+// blocks are the keys in memory, in log order. No block is empty, and none is copied in order to grow, because there may be millions of
+// keys after a restart. A block covers less of the log than a run may.
 type blocks [][]item
 
 func (b *blocks) add(i item) {

@@ -1,23 +1,15 @@
-// Package key is the view that finds messages by their keys: by the unique key that
-// every message has, and by the words of its property KEYS.
+// Package key is the index that finds messages by key: by the unique key that every message has, and by the words of the KEYS property.
 //
-// A key is kept as a hash of topic and key with the position of the record. Those
-// since the last checkpoint are in memory, in the order of the log; a checkpoint
-// sorts them by hash and writes them as a run, a file that is not changed any more.
-// Small runs that follow each other are merged, and runs go with the part of the log
-// that they are about. There is nothing in memory for what is in a run, and looking
-// there for a key takes two reads.
+// An index entry is a hash of topic and key, with the position of the record. Entries since the last checkpoint are in memory, in log
+// order. A checkpoint sorts them by hash and writes them to a run, which is an immutable file. Adjacent small runs are merged, and a run is
+// deleted with the part of the log that it covers. The entries of a run take no memory.
 //
-// Two keys may have the same hash, and a position may be before the start of the
-// log: who asks reads the records and compares.
+// Two keys may have the same hash, and a position may lie before the start of the log, so the caller must read the records and compare the
+// keys.
 //
-// The main types are [View] and [Search]. [Of] makes the hash of a key; on the
-// leader it comes with the batch (shard.Batch.Keys), elsewhere it is made from the
-// record.
+// The main types are [View] and [Search]. [Hash.Of] computes the hash of a key. The leader gets the hashes with the batch
+// (shard.Batch.Keys); other replicas compute them from the record.
 //
-// The runs are files beside Pebble, whose compactions would rewrite data in hash order again and again. A look-up takes two small reads for
-// each file, so Bloom filters are not worth their memory.
-//
-// Files: view.go (fold, checkpoint, load), search.go (look-ups), run.go (the file),
-// merge.go (sorting and merging), block.go (keys in memory), hash.go.
+// The runs are files outside Pebble, whose compactions would rewrite data in hash order again and again. A lookup takes two small reads for
+// each run, so Bloom filters are not worth their memory.
 package key

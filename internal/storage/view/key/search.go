@@ -15,7 +15,7 @@ type Search struct {
 	present map[*run]map[uint64]bool
 }
 
-// Search takes down the index as it is now. REQUIRES: the state lock, shared.
+// Search returns a snapshot of the index. REQUIRES: the state lock, shared.
 func (v *View) Search() *Search {
 	s := &Search{items: slices.Concat(v.writing, v.fresh), runs: slices.Clone(v.runs)}
 	for _, r := range s.runs {

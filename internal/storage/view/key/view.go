@@ -46,7 +46,7 @@ type View struct {
 	lost    error  // a run that Load could not open
 }
 
-// New makes an empty view. What is damaged is logged: then some messages are not found by their keys, and nothing else is wrong.
+// New returns an empty view. What is damaged is logged: then some messages are not found by their keys, and nothing else is wrong.
 func New(log *slog.Logger) *View { return &View{log: log} }
 
 // Append implements shard.KeyIndex.

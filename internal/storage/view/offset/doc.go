@@ -1,15 +1,11 @@
-// Package offset is the view of how far consumer groups have consumed.
+// Package offset is the view of the consumer groups' offsets. A group's offset in a queue is that of the next message to consume.
 //
-// It folds CommitOffsets, which never take an offset back, and ResetOffsets,
-// which set it to any value and name who asked for it. A reset may bind: until
-// the group has followed it, commits are void. Each queue may have a fence, which
-// says whose positions are valid; the view keeps the newest and does not read it.
+// The view folds CommitOffsets, which never lowers an offset, and ResetOffsets, which sets any value and names the requester. A reset can
+// be pending: commits are then ignored until the group has moved to the new offset. Each queue may also have a fence, which lists the
+// members whose own positions are valid. The view stores the newest fence without interpreting it.
 //
-// A commit that nobody waits for may be stored a little later. It is announced, so
-// that who asks for the offset meanwhile gets it; folding knows nothing of that.
+// A commit that no client waits for may be written to the log a little later. Such a commit is announced ([Table.Announce]), so that
+// readers get the new offset meanwhile. Announcements do not affect folding.
 //
-// An offset is the next message to be consumed. Read under the shard's state lock
-// (shared), changed under it (exclusive).
-//
-// Files: view.go (fold and queries), store.go (load and checkpoint), fence.go.
+// Readers hold the shard's state lock shared; folding holds it exclusively.
 package offset

@@ -14,7 +14,7 @@ import (
 // None is the offset of a queue that a group has not committed yet.
 const None message.QueueOffset = -1
 
-// Table holds the offsets of one group in one topic, indexed by queue.
+// Table contains the offsets of one group in one topic, indexed by queue.
 type Table struct {
 	offsets []message.QueueOffset  // None where nothing was committed
 	pending []bool                 // a reset binds
@@ -75,13 +75,13 @@ func (t *Table) AnnounceResetEnd(queue int32) {
 	}
 }
 
-// Announced says whether At gives an offset that is not in the log yet.
+// Announced reports whether At gives an offset that is not in the log yet.
 func (t *Table) Announced(queue int32) bool { return t.At(queue) != t.folded(queue) }
 
-// Reset tells the table's newest reset that binds from all others of this process. It is never 0.
+// Reset returns a number that identifies the table's newest enforced reset within this process. It is never 0.
 func (t *Table) Reset() uint64 { return t.reset + 1 }
 
-// Forget takes back everything that was announced, because some of it may not come. It is done with the state lock held shared.
+// Forget discards all announced commits and resets, because some may never reach the log. The caller holds the state lock shared.
 func (v *View) Forget() {
 	for _, topics := range v.groups {
 		for _, t := range topics {
@@ -93,7 +93,7 @@ func (v *View) Forget() {
 	}
 }
 
-// Pending says whether a reset of the queue has not reached the group yet. It knows of ends that were announced.
+// Pending reports whether a reset of the queue has not reached the group yet. It knows of ends that were announced.
 func (t *Table) Pending(queue int32) bool {
 	return t != nil && queue >= 0 && int(queue) < len(t.pending) && t.pending[queue] && atomic.LoadUint32(&t.ending[queue]) == 0
 }
@@ -114,7 +114,7 @@ type View struct {
 	parsed entry.RawOffsets      // of the command that is being folded
 }
 
-// New makes an empty view.
+// New returns an empty view.
 func New() *View {
 	return &View{groups: map[string]map[string]*Table{}, dirty: map[key]struct{}{}, gone: map[key]struct{}{}, fenced: map[fenceKey]struct{}{}}
 }
@@ -145,7 +145,7 @@ func (v *View) GroupsOf(topic string) (out []string) {
 // Groups lists all groups that have offsets.
 func (v *View) Groups() []string { return slices.Sorted(maps.Keys(v.groups)) }
 
-// Names is Groups in no order, without a copy.
+// Names is Groups in no particular order, without a copy.
 func (v *View) Names() iter.Seq[string] { return maps.Keys(v.groups) }
 
 // Commands implements shard.CommandView.
@@ -210,8 +210,8 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 	return nil
 }
 
-// Advance moves the offset of a group in a queue from one place to another, if it is at the first (None: it has none),
-// and says whether it was. A pop that begins where a reset has put the offset knows of the reset. It is for the fold.
+// Advance moves a group's offset in a queue from from (None: no offset) to to, and reports whether the offset was from. A pop that begins
+// at the offset of a reset ends that reset. Only folding calls it.
 func (v *View) Advance(group, topic []byte, queue int32, from, to message.QueueOffset) bool {
 	t := v.Of(group, topic)
 	if t.folded(queue) != from || queue < 0 || queue >= maxQueues {
@@ -228,7 +228,7 @@ func (v *View) Advance(group, topic []byte, queue int32, from, to message.QueueO
 // maxQueues bounds what a queue number in an entry can make the table grow to.
 const maxQueues = 1 << 16
 
-// reach makes room for a queue.
+// reach grows the table so that it includes a queue.
 func (t *Table) reach(queue int32) bool {
 	if queue < 0 || queue >= maxQueues {
 		return false

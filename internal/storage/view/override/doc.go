@@ -2,5 +2,5 @@
 //
 // It folds PutOverride and DeleteOverride, and does not know what names and values mean.
 //
-// Read under the shard's state lock (shared), changed under it (exclusive).
+// Readers hold the shard's state lock shared; folding holds it exclusively.
 package override

@@ -14,7 +14,7 @@ type View struct {
 	*catalog.Table[entry.Override, *entry.Override]
 }
 
-// New makes an empty table.
+// New returns an empty table.
 func New() *View {
 	return &View{catalog.New[entry.Override](catalog.Definition[entry.Override]{
 		What: "override", Prefix: prefix, Put: entry.KindPutOverride, Delete: entry.KindDeleteOverride,

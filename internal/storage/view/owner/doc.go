@@ -1,7 +1,5 @@
-// Package owner is the view of who consumes which queues in order: the last client to which a group's lock of a queue was given. For how long the
-// lock is its own is not in the log, and not here: see the broker's locks.
+// Package owner is the view of queue ownership for ordered consumption: for each group and queue, the client that was last granted the
+// queue's lock. The lock's expiry is not in the log or in this view; the broker keeps it in memory.
 //
-// It folds OwnQueues, and forgets what belongs to topics and groups that are deleted.
-//
-// Files: view.go (the table), store.go (its checkpoint).
+// The view folds OwnQueues, and removes the owners of deleted topics and groups.
 package owner

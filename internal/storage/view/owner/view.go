@@ -14,10 +14,10 @@ type View struct {
 	dirty  map[key]struct{}
 }
 
-// New makes an empty view.
+// New returns an empty view.
 func New() *View { return &View{owners: map[key]map[int32]string{}, dirty: map[key]struct{}{}} }
 
-// Each calls f with each queue that has an owner, in no order.
+// Each calls f with each queue that has an owner, in no particular order.
 func (v *View) Each(f func(group, topic string, queue int32, client string)) {
 	for k, queues := range v.owners {
 		for q, client := range queues {

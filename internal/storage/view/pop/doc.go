@@ -1,29 +1,22 @@
-// Package pop is the view of popped messages: those that a consumer group has got
-// for a while and has neither acknowledged nor lost again.
+// Package pop is the view of popped messages: messages that are leased to a consumer group, and are neither acknowledged nor returned for
+// redelivery.
 //
-// A pop is one command, whatever it gave: it moves the group's offset and says until
-// when the messages are the group's. It counts only if the offset was where the
-// leader thought it was. So two pops never give the same message, and what one that
-// was not stored would have given is still there for the next: see [View.Refused].
+// Each pop is one command, which advances the group's offset and sets the end of the lease. The command takes effect only if the offset is
+// still where the leader saw it. So two pops never deliver the same message, and the messages of a pop that was not stored remain for the
+// next pop: see [View.Refused].
 //
-// Whose time is over goes two steps. EndPops, which whoever leads puts into the log
-// when a pop is due, says that it is over for everything that ends before a time.
-// From there on nothing acknowledges these messages, so there is no doubt about what
-// is to be returned; ReturnPops stands in the entry of their copies.
+// A lease expires in two steps. When a lease is due, the leader appends EndPops, which expires all leases that end before a time. These
+// messages can no longer be acknowledged, so the set to redeliver is fixed. ReturnPops then removes them, in the same entry as their copies
+// for the next attempt.
 //
-// Pops in order keep the group's offset back until all of their messages are
-// acknowledged, and never go to a retry topic: the queue is blocked meanwhile, or
-// gives the rest of them again when their time is over.
+// An ordered pop does not advance the group's offset until all its messages are acknowledged, and never uses a retry topic. The queue is
+// blocked meanwhile, and delivers the unacknowledged messages again when the lease expires.
 //
-// Pops by message group move the offset and put each message that they read into
-// the list of its message group (FIFO). Only the front of a list without a lease is
-// leased, and RequeuePop drops an ended lease while the message keeps its place.
+// A pop by message group advances the offset, and appends each message that it reads to the list of its message group ([FIFO]). Only the
+// first messages of a list without a lease can be leased. RequeuePop drops an expired lease, and the message keeps its position in the
+// list.
 //
-// The view also knows how groups are to consume when they ask the server (PopMode).
+// The view also stores whether a group that asks the server is to pop or to pull (PopMode).
 //
-// Read under the shard's state lock (shared), changed under it (exclusive).
-//
-// Files: view.go (fold), lease.go (what one pop gave), queue.go (a queue's leases),
-// order.go (pops in order), fifo*.go (pops by message group),
-// keep.go (records that outlive the log), returned.go, query.go (questions), mode.go, store.go (load and checkpoint).
+// Readers hold the shard's state lock shared; folding holds it exclusively.
 package pop

@@ -72,9 +72,9 @@ func (q *queue) read(c *entry.PopFIFO) bool {
 		return false
 	}
 	if o := q.order; o != nil { // its messages were read again
-		q.gone(o.all, o.all, o.places)
+		q.gone(o.all, o.all, o.locations)
 		q.order = nil
-		q.mark()
+		q.markDirty()
 	}
 	if len(c.Read) == 0 {
 		return true
@@ -87,7 +87,7 @@ func (q *queue) read(c *entry.PopFIFO) bool {
 		}
 		q.enqueue(&Queued{Queued: m, Filter: c.Filter}, "")
 	}
-	q.mark()
+	q.markDirty()
 	q.table.unblock(q.view)
 	return true
 }
@@ -144,10 +144,10 @@ func (f *FIFO) lease(c *entry.PopFIFO) bool {
 		// A repeat ends the receipts of the lost answer, so that giving them back cannot take the messages from the client.
 		*l = lease{
 			queue: q, base: off, all: 1, left: 1, first: c.Time, popped: c.Time, due: c.Time + c.Invisible, single: true, fresh: true,
-			places: entry.AppendPlace(l.places[:0], entry.Place{}, m.Place),
+			locations: entry.AppendPlace(l.locations[:0], entry.Place{}, m.Place),
 		}
 		l.enterHeap(&q.view.due)
-		q.mark()
+		q.markDirty()
 	}
 	return true
 }
@@ -159,10 +159,10 @@ func (f *FIFO) find(off message.QueueOffset) *Queued {
 	return f.messages[off]
 }
 
-// running says whether a message has a lease that has not ended.
+// running reports whether a message has a lease that has not ended.
 func (f *FIFO) running(m *Queued) bool { return m.leased && !f.queue.singles[m.Offset].ended }
 
-// block notes that a message has got a lease.
+// block records that a message is leased, which blocks its message group.
 func (f *FIFO) block(m *Queued, attempt string) {
 	g := m.group
 	m.leased = true
@@ -180,7 +180,7 @@ func (f *FIFO) block(m *Queued, attempt string) {
 	}
 }
 
-// unblock notes that a message loses its lease.
+// unblock records that a message's lease has ended.
 func (f *FIFO) unblock(m *Queued) {
 	g := m.group
 	m.leased = false
@@ -198,7 +198,7 @@ func (f *FIFO) unblock(m *Queued) {
 	g.attempt = ""
 }
 
-// requeue drops a lease that has ended. The message keeps its place.
+// requeue drops a lease that has ended. The message keeps its position in its message group.
 func (f *FIFO) requeue(c *entry.RequeuePop) {
 	m := f.find(c.Offset)
 	if m == nil || !m.leased || f.running(m) {
@@ -229,7 +229,7 @@ func (f *FIFO) filter(c *entry.FilterQueued) {
 			f.remove(m)
 		default:
 			m.Filter = c.Filter
-			f.queue.mark()
+			f.queue.markDirty()
 			f.queue.table.unblock(f.queue.view)
 		}
 	}
@@ -270,7 +270,7 @@ func (f *FIFO) remove(m *Queued) {
 		v.over = append(v.over, m.Place.Position)
 	}
 	v.waiting--
-	q.mark()
+	q.markDirty()
 	q.table.unblock(v)
 }
 
@@ -308,7 +308,7 @@ func (f *FIFO) leave(base message.QueueOffset, b uint64, back bool) (stay uint64
 	return stay
 }
 
-// unblock notes that pops of the table may find something new: see [View.Unblocked].
+// unblock records that pops of the table may find new messages: see [View.Unblocked].
 func (t *table) unblock(v *View) {
 	if !t.unblocked {
 		t.unblocked = true

@@ -16,7 +16,7 @@ func (v *View) FIFO(group, topic []byte, queue int32) *FIFO {
 	return nil
 }
 
-// HasFIFO says whether any queue of a topic has message groups.
+// HasFIFO reports whether any queue of a topic has message groups.
 func (v *View) HasFIFO(group, topic []byte) bool {
 	return v.fifos[v.find(group, topic)] > 0
 }
@@ -37,7 +37,7 @@ func (f *FIFO) Len() int {
 	return len(f.messages)
 }
 
-// Has says whether a message group has messages.
+// Has reports whether a message group has messages.
 func (f *FIFO) Has(key uint64) bool { return f != nil && f.groups[key] != nil }
 
 // ReadyLen is how many message groups have no lease.
@@ -108,7 +108,7 @@ func (w *Waiting) add(f *FIFO) {
 // WaitingLen is how many messages wait in all message groups.
 func (v *View) WaitingLen() int { return v.waiting }
 
-// Waits says whether a message waits in its message group.
+// Waits reports whether a message waits in its message group.
 func (f *FIFO) Waits(off message.QueueOffset) bool {
 	m := f.find(off)
 	return m != nil && !m.leased

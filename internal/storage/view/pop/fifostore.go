@@ -54,15 +54,15 @@ func (q *queue) loadMessageGroup(r *reader) {
 }
 
 // eachWaiting is [View.eachOut] for the messages without a lease.
-func (f *FIFO) eachWaiting(out func(all, left uint64, places []byte)) {
+func (f *FIFO) eachWaiting(out func(all, left uint64, locations []byte)) {
 	if f == nil {
 		return
 	}
-	var places []byte
+	var locations []byte
 	for _, m := range f.messages {
 		if !m.leased {
-			places = entry.AppendPlace(places[:0], entry.Place{}, m.Place)
-			out(1, 1, places)
+			locations = entry.AppendPlace(locations[:0], entry.Place{}, m.Place)
+			out(1, 1, locations)
 		}
 	}
 }

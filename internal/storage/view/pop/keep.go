@@ -17,9 +17,10 @@ import (
 // none is a position behind all records.
 const none = message.Position(math.MaxInt64)
 
-// take notes that messages of a topic are popped. The first of them lies before the others. Those that are archived or retained need no segment.
-func (v *View) take(topic, places []byte) {
-	first, rest := (entry.Place{}).Next(places)
+// take records that messages of a topic are popped, so that their segments are needed. The first location is the lowest. Archived or
+// retained messages need no segment.
+func (v *View) take(topic, locations []byte) {
+	first, rest := (entry.Place{}).Next(locations)
 	if rest == nil || first.Position >= v.taken {
 		return
 	}
@@ -32,7 +33,8 @@ func (v *View) take(topic, places []byte) {
 // Taken implements [shard.Taker].
 func (v *View) Taken() message.Position { return min(v.taken, v.writing) }
 
-// foldDrop notes up to where the log is about to go. Little before is popped from then on: what was under way, or is in queues that are not trimmed yet.
+// foldDrop records the position before which the log is about to be deleted. Only pops in flight, and pops of queues that are not trimmed
+// yet, can still lease earlier messages.
 func (v *View) foldDrop(c entry.Raw) error {
 	var d entry.DropLog
 	if err := d.ParseBody(c.Body); err != nil {
@@ -45,21 +47,21 @@ func (v *View) foldDrop(c entry.Raw) error {
 // keptBefore bounds the queue's records that may be kept. Retention copies what the last checkpoint needs, also if it was finished since.
 func (q *queue) keptBefore() message.Position { return max(q.view.dropped, q.storedEnd) }
 
-// noteStored is called when the queue is written to a checkpoint or read from one.
-func (q *queue) noteStored() {
+// recordStored is called when the queue is written to a checkpoint or read from one.
+func (q *queue) recordStored() {
 	q.storedEnd = 0
-	q.eachOut(func(all, left uint64, places []byte) {
-		each(all, left, places, func(p entry.Place) { q.storedEnd = max(q.storedEnd, p.Position+1) })
+	q.eachOut(func(all, left uint64, locations []byte) {
+		each(all, left, locations, func(p entry.Place) { q.storedEnd = max(q.storedEnd, p.Position+1) })
 	})
 }
 
-// gone notes that a group has some messages no more; of interest are those whose records may be kept.
-func (q *queue) gone(all, b uint64, places []byte) {
+// gone records that a group no longer has some messages, so that their kept records can be released.
+func (q *queue) gone(all, b uint64, locations []byte) {
 	before := q.keptBefore()
-	if first, rest := (entry.Place{}).Next(places); rest == nil || first.Position >= before {
+	if first, rest := (entry.Place{}).Next(locations); rest == nil || first.Position >= before {
 		return
 	}
-	each(all, b, places, func(p entry.Place) {
+	each(all, b, locations, func(p entry.Place) {
 		if p.Position < before {
 			q.view.over = append(q.view.over, p.Position)
 		}
@@ -67,7 +69,7 @@ func (q *queue) gone(all, b uint64, places []byte) {
 }
 
 // eachOut calls f with everything that is out.
-func (v *View) eachOut(f func(all, left uint64, places []byte)) {
+func (v *View) eachOut(f func(all, left uint64, locations []byte)) {
 	for _, topics := range v.groups {
 		for _, t := range topics {
 			for _, q := range t.queues {
@@ -77,16 +79,16 @@ func (v *View) eachOut(f func(all, left uint64, places []byte)) {
 	}
 }
 
-func (q *queue) eachOut(f func(all, left uint64, places []byte)) {
+func (q *queue) eachOut(f func(all, left uint64, locations []byte)) {
 	for _, l := range q.runs {
-		f(l.all, l.left, l.places)
+		f(l.all, l.left, l.locations)
 	}
 	for _, l := range q.singles {
-		f(l.all, l.left, l.places)
+		f(l.all, l.left, l.locations)
 	}
 	q.fifo.eachWaiting(f)
 	if q.order != nil {
-		f(q.order.all, q.order.left, q.order.places)
+		f(q.order.all, q.order.left, q.order.locations)
 	}
 }
 
@@ -104,9 +106,9 @@ func (v *View) unneeded() map[message.Position]struct{} {
 	if len(over) == 0 {
 		return nil
 	}
-	v.eachOut(func(all, left uint64, places []byte) {
-		if first, _ := (entry.Place{}).Next(places); first.Position < v.dropped {
-			each(all, left, places, func(p entry.Place) { delete(over, p.Position) })
+	v.eachOut(func(all, left uint64, locations []byte) {
+		if first, _ := (entry.Place{}).Next(locations); first.Position < v.dropped {
+			each(all, left, locations, func(p entry.Place) { delete(over, p.Position) })
 		}
 	})
 	return over
@@ -120,8 +122,8 @@ func (v *View) Needed(s kv.Reader, from, to message.Position, f func(message.Pos
 		if bad = one.table(nil, nil).of(one, 0).load(b); bad != nil {
 			return false
 		}
-		one.eachOut(func(all, left uint64, places []byte) {
-			each(all, left, places, func(p entry.Place) {
+		one.eachOut(func(all, left uint64, locations []byte) {
+			each(all, left, locations, func(p entry.Place) {
 				if bad == nil && from <= p.Position && p.Position < to {
 					bad = f(p.Position, p.Size)
 				}

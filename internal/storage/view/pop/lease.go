@@ -6,14 +6,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// lease is what one pop gave of a queue, as far as it is still out: messages of 64 consecutive offsets at the most.
+// lease is what one pop gave of a queue, as far as it is still out: messages of 64 consecutive offsets at most.
 type lease struct {
 	queue         *queue
 	base          message.QueueOffset
 	all, left     uint64 // bit i: base+i was given; is still out
 	first, popped int64  // receipts say a time from the one to the other, in ms
 	due           int64  // ms
-	places        []byte // of all, see entry.AppendPlace
+	locations     []byte // the encoded locations of all messages, see entry.AppendPlace
 	single        bool   // one message that was hidden anew
 	fresh         bool   // one message of a message group that was not hidden anew
 	ended         bool   // its time is over: nothing acknowledges it any more
@@ -23,7 +23,7 @@ type lease struct {
 	at int
 }
 
-// named says whether a receipt that says a time is for the lease.
+// named reports whether a receipt that says a time is for the lease.
 func (l *lease) named(time int64) bool {
 	if l.due > PinnedFor/2 { // a clock that is set back makes it less
 		return time == PinnedTime
@@ -38,21 +38,21 @@ const (
 	PinnedTime = 1 << 62
 )
 
-// has says whether the message at an offset is still out.
+// has reports whether the message at an offset is still out.
 func (l *lease) has(off message.QueueOffset) bool {
 	return off >= l.base && off < l.base+64 && l.left>>(off-l.base)&1 == 1
 }
 
-// place is where the record of the message at base+i is; the zero Place if the log said something impossible.
-func (l *lease) place(i int) (at entry.Place) {
-	each(l.all, 1<<i, l.places, func(p entry.Place) { at = p })
+// location returns the log location of the message at base+i, or the zero value if the log's data was invalid.
+func (l *lease) location(i int) (at entry.Place) {
+	each(l.all, 1<<i, l.locations, func(p entry.Place) { at = p })
 	return at
 }
 
-// each calls f with the places of messages that were given: b has some of their bits.
-func each(all, b uint64, places []byte, f func(entry.Place)) {
+// each calls f with the location of each message of all whose bit is set in b.
+func each(all, b uint64, locations []byte, f func(entry.Place)) {
 	for p := (entry.Place{}); all != 0 && b != 0; all &= all - 1 {
-		if p, places = p.Next(places); places == nil {
+		if p, locations = p.Next(locations); locations == nil {
 			return // the log said something impossible
 		}
 		if one := all & -all; b&one != 0 {

@@ -15,7 +15,7 @@ type ordered struct {
 	first, popped int64  // receipts say a time from the one to the other, in ms
 	due           int64  // ms
 	own           []own  // messages with a time of their own
-	places        []byte // of all
+	locations     []byte // of all
 	attempt       string
 	count         int32 // so often they were popped before
 	uncounted     bool  // the next delivery counts no attempt
@@ -53,18 +53,18 @@ func (v *View) popInOrder(q *queue, r *entry.RawPop, p *entry.Popped) bool {
 	}
 	n := &ordered{
 		base: p.Base, next: p.Next, all: p.Bits, left: p.Bits, first: r.Time, popped: r.Time, due: r.Time + r.Invisible,
-		places: append([]byte(nil), p.Places...), attempt: string(r.Attempt), count: r.Count,
+		locations: append([]byte(nil), p.Places...), attempt: string(r.Attempt), count: r.Count,
 	}
 	if again {
 		n.first = o.first
 	}
 	if o != nil {
-		q.gone(o.all, o.all, o.places) // and is out again
+		q.gone(o.all, o.all, o.locations) // and is out again
 	} else {
 		v.take(r.Topic, p.Places)
 	}
 	q.order = n
-	q.mark()
+	q.markDirty()
 	return true
 }
 
@@ -83,9 +83,9 @@ func (v *View) ackInOrder(q *queue, a *entry.Acked) (stay uint64) {
 		return window(out, o.base, a.Base)
 	}
 	o.left &^= out
-	q.mark()
+	q.markDirty()
 	if o.left == 0 {
-		q.gone(o.all, o.all, o.places)
+		q.gone(o.all, o.all, o.locations)
 		v.offsets.Advance([]byte(q.table.group), []byte(q.table.topic), q.id, o.base, o.next)
 		q.order = nil
 	}
@@ -102,12 +102,12 @@ func (q *queue) hideInOrder(c *entry.HidePop) bool {
 	for i := range o.own {
 		if o.own[i].bit == h.bit {
 			o.own[i] = h
-			q.mark()
+			q.markDirty()
 			return true
 		}
 	}
 	o.own = append(o.own, h)
-	q.mark()
+	q.markDirty()
 	return true
 }
 

@@ -24,7 +24,7 @@ func (v *View) refuse(t *table, queue int32, time int64, from message.QueueOffse
 // Refused is what did not count of the entry that was folded last. It is for the Done of that entry's batches.
 func (v *View) Refused() []Refusal { return v.refused }
 
-// Held says what became of a popped message.
+// Held is the state of a popped message's lease.
 type Held byte
 
 // What may have become of it.
@@ -35,7 +35,7 @@ const (
 	HeldOther             // another pop gave it: the receipt is not the one
 )
 
-// Held says what became of a message that the receipt of a pop at a time is for.
+// Held returns the state of the lease that a receipt refers to. time is the pop time in the receipt.
 func (v *View) Held(group, topic []byte, queue int32, off message.QueueOffset, time int64) Held {
 	var l *lease
 	var o *ordered
@@ -107,7 +107,7 @@ type Ended struct {
 	Place        entry.Place // of its record
 	Popped       int64       // ms, when it was popped first
 	Uncounted    bool        // the next delivery counts no attempt
-	Queued       bool        // it has a place in a message group
+	Queued       bool        // it belongs to the list of a message group
 	Attempts     int32       // see [Queued]
 }
 
@@ -115,7 +115,7 @@ type Ended struct {
 func (l *lease) message(i int) Ended {
 	t := l.queue.table
 	e := Ended{
-		Group: t.group, Topic: t.topic, Queue: l.queue.id, Offset: l.base + message.QueueOffset(i), Place: l.place(i), Popped: l.first, Uncounted: l.uncounted,
+		Group: t.group, Topic: t.topic, Queue: l.queue.id, Offset: l.base + message.QueueOffset(i), Place: l.location(i), Popped: l.first, Uncounted: l.uncounted,
 	}
 	if m := l.queue.fifo.find(e.Offset); m != nil {
 		e.Queued, e.Attempts = true, m.Attempts
@@ -157,15 +157,15 @@ func (v *View) InOrder(group, topic []byte, queue int32) (o InOrder, ok bool) {
 	return InOrder{r.base, r.next, r.left, r.end(), r.attempt, r.count, r.popped, r.uncounted}, true
 }
 
-// Places appends where the records are of what is left of a pop in order.
+// Places appends the record locations of the unacknowledged messages of an ordered pop.
 func (v *View) Places(dst []entry.Place, group, topic []byte, queue int32) []entry.Place {
 	q := v.find(group, topic).queue(queue)
 	if q == nil || q.order == nil {
 		return dst
 	}
-	l := lease{all: q.order.all, places: q.order.places}
+	l := lease{all: q.order.all, locations: q.order.locations}
 	for rest := q.order.left; rest != 0; rest &= rest - 1 {
-		dst = append(dst, l.place(bits.TrailingZeros64(rest)))
+		dst = append(dst, l.location(bits.TrailingZeros64(rest)))
 	}
 	return dst
 }

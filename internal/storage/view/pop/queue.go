@@ -47,7 +47,7 @@ func (q *queue) find(off message.QueueOffset) *lease {
 	return q.runs[i]
 }
 
-// add notes what a pop gave.
+// add records the lease of a pop.
 func (q *queue) add(l *lease) {
 	if n := len(q.runs); n > 0 && l.base <= q.runs[n-1].base+63 && l.base < q.runs[n-1].base+message.QueueOffset(bits.Len64(q.runs[n-1].all)) {
 		q.goBack(l.base)
@@ -57,7 +57,7 @@ func (q *queue) add(l *lease) {
 	q.out += bits.OnesCount64(l.left)
 	q.view.out += bits.OnesCount64(l.left)
 	l.enterHeap(&q.view.due)
-	q.mark()
+	q.markDirty()
 }
 
 // goBack forgets what is out from an offset on, because it is about to be given again.
@@ -86,11 +86,11 @@ func (q *queue) take(l *lease, taken uint64) {
 		return
 	}
 	l.left &^= taken
-	q.gone(l.all, taken, l.places)
+	q.gone(l.all, taken, l.locations)
 	n := bits.OnesCount64(taken)
 	q.out -= n
 	q.view.out -= n
-	q.mark()
+	q.markDirty()
 	if l.left != 0 {
 		return
 	}
@@ -161,7 +161,7 @@ func (q *queue) hide(l *lease, c *entry.HidePop) {
 		one := q.view.lease()
 		i := int(c.Offset - l.base)
 		one.queue, one.base, one.all, one.left, one.first, one.popped, one.single = q, c.Offset, 1, 1, l.first, l.popped, true
-		one.places = entry.AppendPlace(one.places[:0], entry.Place{}, l.place(i))
+		one.locations = entry.AppendPlace(one.locations[:0], entry.Place{}, l.location(i))
 		q.take(l, 1<<i)
 		q.tidy()
 		if q.singles == nil {
@@ -176,7 +176,7 @@ func (q *queue) hide(l *lease, c *entry.HidePop) {
 	l.fresh = false
 	l.first, l.popped, l.due = min(l.first, c.Time), max(l.popped, c.Time), c.Time+c.Invisible // the clock may have been set back
 	l.enterHeap(&q.view.due)
-	q.mark()
+	q.markDirty()
 }
 
 // clear forgets everything that is out.
@@ -184,26 +184,26 @@ func (q *queue) clear() {
 	q.fifo.removeIf(func(*Queued) bool { return true })
 	for _, l := range q.runs {
 		if l.left != 0 {
-			q.gone(l.all, l.left, l.places)
+			q.gone(l.all, l.left, l.locations)
 			l.leaveHeap()
 		}
 	}
 	for _, l := range q.singles {
-		q.gone(l.all, l.left, l.places)
+		q.gone(l.all, l.left, l.locations)
 		l.leaveHeap()
 	}
 	if o := q.order; o != nil {
-		q.gone(o.all, o.all, o.places)
+		q.gone(o.all, o.all, o.locations)
 	}
 	if q.out > 0 || q.order != nil {
-		q.mark()
+		q.markDirty()
 	}
 	q.view.out -= q.out
 	q.runs, q.dead, q.singles, q.order, q.out = nil, 0, nil, nil, 0
 }
 
-// mark puts the queue into the list of what the next checkpoint writes.
-func (q *queue) mark() {
+// markDirty adds the queue to the list that the next checkpoint writes.
+func (q *queue) markDirty() {
 	if !q.dirty {
 		q.dirty = true
 		q.view.dirty = append(q.view.dirty, q)

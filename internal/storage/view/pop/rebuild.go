@@ -22,7 +22,7 @@ func (v *View) Reset() {
 func (v *View) Truncate(end message.Position) {
 	v.dropped = min(v.dropped, end)
 	for _, l := range slices.Concat(v.due, v.ended) {
-		l.queue.take(l, l.left&behind(end, l.all, l.places))
+		l.queue.take(l, l.left&behind(end, l.all, l.locations))
 	}
 	for _, topics := range v.groups {
 		for _, t := range topics {
@@ -30,7 +30,7 @@ func (v *View) Truncate(end message.Position) {
 				q.fifo.removeIf(func(m *Queued) bool { return m.Place.Position >= end })
 				q.tidy()
 				if o := q.order; o != nil {
-					v.ackInOrder(q, &entry.Acked{Time: o.first, Base: o.base, Bits: behind(end, o.all, o.places)})
+					v.ackInOrder(q, &entry.Acked{Time: o.first, Base: o.base, Bits: behind(end, o.all, o.locations)})
 				}
 			}
 		}
@@ -40,9 +40,9 @@ func (v *View) Truncate(end message.Position) {
 }
 
 // behind gives the bits of the messages that lie at a position or behind it.
-func behind(pos message.Position, all uint64, places []byte) uint64 {
+func behind(pos message.Position, all uint64, locations []byte) uint64 {
 	rest := all
-	each(all, all, places, func(p entry.Place) {
+	each(all, all, locations, func(p entry.Place) {
 		if p.Position < pos { // these come first
 			rest &= rest - 1
 		}

@@ -20,10 +20,10 @@ func (v *View) foldRenew(c *entry.RenewPops) {
 			if l := q.find(off); l.renews(a.Time) && l.due < c.Until {
 				l.due = c.Until
 				l.in.Fix(l.at)
-				q.mark()
+				q.markDirty()
 			} else if o := q.order; o.renews(off, a.Time) && o.due < c.Until {
 				o.due = c.Until
-				q.mark()
+				q.markDirty()
 			}
 		}
 	}

@@ -9,7 +9,7 @@ import (
 // A message that is not out was acknowledged, or was returned. Another acknowledgement is a success in the first case and late in
 // the second, so returns are remembered for a while. That changes answers only, never the state: it is not stored.
 
-// maxReturned is how many of the last returns are remembered at least; twice as many at the most.
+// maxReturned is how many of the last returns are remembered at least; twice as many at most.
 const maxReturned = 1 << 15
 
 // groupMessage is a message as one group has it.
@@ -22,7 +22,7 @@ type groupMessage struct {
 // returned has for messages that were returned the time of their last receipt, in ms: the newer ones, and the older.
 type returned [2]map[groupMessage]int64
 
-// add notes that messages of a lease are returned; bit i is the one at its base+i.
+// add records that messages of a lease are returned; bit i stands for the lease's base+i.
 func (r *returned) add(l *lease, b uint64) {
 	if r[0] == nil || len(r[0]) >= maxReturned {
 		r[0], r[1] = map[groupMessage]int64{}, r[0]

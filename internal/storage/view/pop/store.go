@@ -19,7 +19,7 @@ import (
 //	'p' 'm' group 00 topic                            → pop u8 │ share i32 (big-endian)
 //	'p' 'l'                                           → u64 (big-endian): retention gave the log up before this position
 //
-// A lease is: kind u8 │ base │ all │ left │ first │ popped │ due │ length of places, places; of one in order then: next │
+// A lease is: kind u8 │ base │ all │ left │ first │ popped │ due │ length of locations, locations; of one in order then: next │
 // count │ length of attempt, attempt │ number of own times, and of each: bit, due.
 const (
 	prefix    = 'p'
@@ -60,7 +60,7 @@ func (q *queue) value() (b []byte) {
 		b = q.singles[off].append(b)
 	}
 	if o := q.order; o != nil {
-		l := lease{base: o.base, all: o.all, left: o.left, first: o.first, popped: o.popped, due: o.due, places: o.places, uncounted: o.uncounted}
+		l := lease{base: o.base, all: o.all, left: o.left, first: o.first, popped: o.popped, due: o.due, locations: o.locations, uncounted: o.uncounted}
 		at := len(b)
 		b = l.append(b)
 		b[at] |= isOrdered
@@ -89,10 +89,10 @@ func (l *lease) append(b []byte) []byte {
 		kind |= isUncounted
 	}
 	b = append(b, kind)
-	for _, v := range [...]uint64{uint64(l.base), l.all, l.left, uint64(l.first), uint64(l.popped), uint64(l.due), uint64(len(l.places))} {
+	for _, v := range [...]uint64{uint64(l.base), l.all, l.left, uint64(l.first), uint64(l.popped), uint64(l.due), uint64(len(l.locations))} {
 		b = binary.AppendUvarint(b, v)
 	}
-	return append(b, l.places...)
+	return append(b, l.locations...)
 }
 
 // reader reads varints until one is missing.
@@ -136,7 +136,7 @@ func (q *queue) load(b []byte) error {
 		}
 		l := &lease{
 			queue: q, base: message.QueueOffset(r.num()), all: r.num(), left: r.num(), first: int64(r.num()), popped: int64(r.num()), due: int64(r.num()),
-			places: r.bytes(), single: kind&isSingle != 0, ended: kind&isEnded != 0, uncounted: kind&isUncounted != 0,
+			locations: r.bytes(), single: kind&isSingle != 0, ended: kind&isEnded != 0, uncounted: kind&isUncounted != 0,
 			fresh: kind&isFresh != 0,
 		}
 		if kind&isOrdered != 0 {
@@ -165,13 +165,13 @@ func (q *queue) load(b []byte) error {
 		return errStored
 	}
 	q.view.out += q.out
-	q.noteStored()
+	q.recordStored()
 	return nil
 }
 
 func loadOrdered(r *reader, l *lease) *ordered {
 	o := &ordered{
-		base: l.base, all: l.all, left: l.left, first: l.first, popped: l.popped, due: l.due, places: l.places, uncounted: l.uncounted,
+		base: l.base, all: l.all, left: l.left, first: l.first, popped: l.popped, due: l.due, locations: l.locations, uncounted: l.uncounted,
 		next: message.QueueOffset(r.num()), count: int32(r.num()), attempt: string(r.bytes()),
 	}
 	for n := r.num(); n > 0 && !r.bad; n-- {
@@ -219,7 +219,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	changes := make([]change, 0, len(v.dirty)+len(v.changed))
 	for _, q := range v.dirty { // of two with one name, the later one counts
 		q.dirty = false
-		q.noteStored()
+		q.recordStored()
 		changes = append(changes, change{q.key(), q.value()})
 	}
 	clear(v.dirty)

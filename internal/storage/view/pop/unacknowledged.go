@@ -7,7 +7,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Unacknowledged tells how many messages of a topic a group has popped in no order and in order, and where the oldest of the former is stored.
+// Unacknowledged tells how many messages of a topic a group has popped in no particular order and in order, and where the oldest of the
+// former is stored.
 func (v *View) Unacknowledged(group, topic string) (leased, inOrder int, oldest message.Position) {
 	t := v.groups[group][topic]
 	if t == nil {
@@ -21,12 +22,12 @@ func (v *View) Unacknowledged(group, topic string) (leased, inOrder int, oldest 
 		}
 		for _, l := range q.runs {
 			if l.left != 0 {
-				oldest = min(oldest, l.place(bits.TrailingZeros64(l.left)).Position)
+				oldest = min(oldest, l.location(bits.TrailingZeros64(l.left)).Position)
 				break
 			}
 		}
 		for _, l := range q.singles {
-			oldest = min(oldest, l.place(0).Position)
+			oldest = min(oldest, l.location(0).Position)
 		}
 	}
 	return leased, inOrder, oldest

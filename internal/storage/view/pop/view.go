@@ -9,7 +9,7 @@ import (
 
 // Offsets are the groups' offsets, which pops move. They are folded from the same log.
 type Offsets interface {
-	// Advance moves the offset of a group in a queue from one place to another, and says whether it was at the first (-1: there was none).
+	// Advance moves a group's offset in a queue from from (-1: no offset) to to, and reports whether the offset was from.
 	Advance(group, topic []byte, queue int32, from, to message.QueueOffset) bool
 }
 
@@ -47,7 +47,7 @@ type View struct {
 	acks  entry.RawAcks // likewise
 }
 
-// New makes an empty view that moves offsets.
+// New returns an empty view that moves offsets.
 func New(offsets Offsets) *View {
 	return &View{
 		offsets: offsets, groups: map[string]map[string]*table{}, modes: map[modeKey]Mode{}, changed: map[modeKey]struct{}{},
@@ -134,7 +134,7 @@ func (v *View) foldPop(r *entry.RawPop) {
 				l := v.lease()
 				l.queue, l.base, l.all, l.left = q, p.Base, p.Bits, p.Bits
 				l.first, l.popped, l.due = r.Time, r.Time, r.Time+r.Invisible
-				l.places = append(l.places[:0], p.Places...)
+				l.locations = append(l.locations[:0], p.Places...)
 				q.add(l)
 				v.take(r.Topic, p.Places)
 			}
@@ -189,7 +189,7 @@ func (v *View) foldEnd(before int64) {
 		l := v.due.Pop()
 		l.ended = true
 		l.enterHeap(&v.ended)
-		l.queue.mark()
+		l.queue.markDirty()
 	}
 }
 
@@ -197,7 +197,7 @@ func (v *View) foldEnd(before int64) {
 func (v *View) hasten(by int64) {
 	for _, l := range v.due { // their order stays
 		l.due -= by
-		l.queue.mark()
+		l.queue.markDirty()
 	}
 	for _, topics := range v.groups {
 		for _, t := range topics {
@@ -207,7 +207,7 @@ func (v *View) hasten(by int64) {
 					for i := range o.own {
 						o.own[i].due -= by
 					}
-					q.mark()
+					q.markDirty()
 				}
 			}
 		}
@@ -320,7 +320,7 @@ const maxSpare = 1 << 12
 
 func (v *View) release(l *lease) {
 	if len(v.spare) < maxSpare {
-		*l = lease{places: l.places[:0]}
+		*l = lease{locations: l.locations[:0]}
 		v.spare = append(v.spare, l)
 	}
 }

@@ -431,12 +431,12 @@ func BenchmarkFold(b *testing.B) {
 	ack := entry.AckPops{Group: "G", Topic: "T", Items: make([]entry.Acked, 1)}
 	var first, second []byte
 	from := message.QueueOffset(-1)
-	places := popped(0, 0, 0, 1<<32-1, 0).Places
+	locations := popped(0, 0, 0, 1<<32-1, 0).Places
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
 		base := message.QueueOffset(i) * 32
 		pop.Time = int64(i)
-		pop.Items[0] = entry.Popped{From: from, Next: base + 32, Base: base, Bits: 1<<32 - 1, Places: places}
+		pop.Items[0] = entry.Popped{From: from, Next: base + 32, Base: base, Bits: 1<<32 - 1, Places: locations}
 		ack.Items[0] = entry.Acked{Time: int64(i), Base: base, Bits: 1<<32 - 1}
 		first, second = pop.AppendBody(first[:0]), ack.AppendBody(second[:0])
 		if err := r.view.FoldCommand(shard.At{Index: uint64(i)}, entry.Raw{Kind: entry.KindPop, Body: first}); err != nil {

@@ -51,7 +51,7 @@ type View struct {
 	dirty map[Key]struct{}
 }
 
-// New makes an empty view.
+// New returns an empty view.
 func New() *View {
 	return &View{rows: map[string]map[Key]*list.Element{}, dirty: map[Key]struct{}{}}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Claim has message msg of a batch numbered in this light queue too. The offset is written over message.LightOffset digits at a place in the batch's
-// records. The message has to be watched: [Records] indexes it.
+// Claim requests an offset in this light queue for message msg of a batch. The offset overwrites message.LightOffset digits at index at of
+// the batch's records. The message must be watched, because [Records] indexes it.
 func (q *Queue) Claim(msg, at int) shard.Claim {
 	return shard.Claim{On: q, Msg: int32(msg), At: int32(at), Len: message.LightOffset}
 }
@@ -53,7 +53,7 @@ func (*View) Withdraw(b *shard.Batch) {
 	}
 }
 
-// Assign gives the next message its offset. In a new term, numbering begins again at what is folded. Tail's holder only.
+// Assign gives the next message its offset. In a new term, numbering begins again at what is folded. Only the log writer may call it.
 func (q *Queue) Assign(term uint64) message.QueueOffset {
 	if q.term != term {
 		q.term, q.next = term, q.end
@@ -62,5 +62,5 @@ func (q *Queue) Assign(term uint64) message.QueueOffset {
 	return q.next - 1
 }
 
-// Rewind takes back the assignments from an offset on. Tail's holder only.
+// Rewind takes back the assignments from an offset on. Only the log writer may call it.
 func (q *Queue) Rewind(off message.QueueOffset) { q.next = min(q.next, off) }

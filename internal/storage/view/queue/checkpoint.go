@@ -44,7 +44,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	c.trimmed, v.trimmed = v.trimmed, nil
 	v.mu.Unlock()
 	for _, g := range c.trimmed { // their smallest offset is to be written
-		g.q.mark()
+		g.q.markDirty()
 	}
 	for i := range c.removals {
 		if r := &c.removals[i]; r.q.topic.kind == dense {
@@ -69,7 +69,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	return c.write, c.done
 }
 
-// horizons are those of the topics whose oldest messages are gone. While the index is made anew, it does not know the oldest ones yet.
+// horizons are those of the topics whose oldest messages are gone. While the index is recreated, it does not know the oldest ones yet.
 func (v *View) horizons(trimmed []trimmed) (list []horizon) {
 	if v.refolding {
 		return nil

@@ -20,7 +20,7 @@ type Entry struct {
 
 type chunk [chunkEntries]indexed
 
-// indexed is an entry as a chunk has it: its place tells the offset.
+// indexed is an index entry in a chunk. Its slot in the chunk implies its offset.
 type indexed struct {
 	pos       message.Position
 	size, tag int32

@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// The queues of a topic that keeps the newest message of each key are compacted: entries of others are taken away, one by one, and offsets stay as they
-// are. Such a topic is retained. If it was created so, what it still has is kept when its segment goes (shard.Holder).
+// The queues of a topic that keeps the newest message of each key are compacted: entries of others are taken away, one by one, and offsets
+// stay as they are. Such a topic is retained. If it was created so, what it still has is kept when its segment goes (shard.Pinner).
 
 // Compactable reports whether compaction may remove messages of the topic, or may have done so. It needs no lock.
 func (t *Topic) Compactable() bool { return t.kind == newest || t.thinned.Load() }
@@ -90,7 +90,7 @@ func (v *View) compact(at shard.At, c *entry.Compact) {
 	if len(c.Gone) > 0 {
 		v.removals = append(v.removals, removal{q, c.Gone})
 	}
-	q.mark()
+	q.markDirty()
 }
 
 // remove releases the records, and takes the entries of a queue without chunks out of the store.
@@ -126,7 +126,7 @@ func (t *Topic) releaseKept(b *kv.Batch, from, to []byte) {
 	b.Fail(errors.Join(err, broken))
 }
 
-// Needed implements shard.Holder.
+// Needed implements shard.Pinner.
 func (*Records) Needed(s kv.Reader, from, to message.Position, f func(message.Position, int32) error) (next message.Position, err error) {
 	topics, err := retainedTopics(s, newest)
 	for _, t := range topics {

@@ -1,9 +1,9 @@
-// Package queue is the view that numbers messages ([View.Admit]) and finds them: which record stands at which offset of which queue.
+// Package queue is the queue index: the view that assigns offsets to messages ([View.Admit]) and maps each offset of a queue to its record
+// in the log.
 //
-// An index entry has 16 bytes in memory and about 3 in the store, in chunks of 64 offsets. Light and compacted queues are kept entry by entry
-// ([Records]). No queue has a file, timer or goroutine.
+// An index entry takes 16 bytes in memory and about 3 in the store, in chunks of 64 offsets. Light and compacted queues are stored entry by
+// entry ([Records]); many short light queues would leave chunks half empty. No queue has a file, timer or goroutine of its own.
 //
-// The shard's state lock guards everything that does not say otherwise. Entries that are not in memory are [ErrCold]; [Stored] reads them without a lock.
-//
-// Light queues have no chunks because many short queues would leave them half empty.
+// The shard's state lock guards everything unless a comment says otherwise. Reading an entry that is not in memory fails with [ErrCold];
+// [Stored] reads such entries without a lock.
 package queue

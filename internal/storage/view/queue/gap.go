@@ -9,13 +9,13 @@ import (
 // Messages may be missing in the log: the disk has damaged them, or retention took the part that they were in and the index is made again. Queues go on
 // where the next message says then. Otherwise an offset that is not the next one is that of a message to an older topic of the name, and counts for nothing.
 
-// maxGap bounds how many offsets of a queue may be missing at one place: there were never so many messages in what can be lost at once.
+// maxGap bounds how many consecutive offsets of a queue may be missing. No single loss can contain more messages.
 const maxGap = 1 << 26
 
 // Lost implements shard.QueueView.
 func (v *View) Lost() { v.losses++ }
 
-// made notes that a topic begins: offsets of one that had its name before are none of its.
+// made records where a topic was created, so that it does not inherit the offsets of an earlier topic with its name.
 func (t *Topic) made(at message.Position) {
 	_, follows := t.view.deleted[t.Name]
 	if follows {
@@ -26,7 +26,7 @@ func (t *Topic) made(at message.Position) {
 	}
 }
 
-// forgotten notes that a topic has ended, as long as that matters.
+// forgotten records that a topic was deleted, for as long as that matters.
 func (v *View) forgotten(t *Topic) {
 	if v.losses == 0 {
 		return
@@ -37,8 +37,8 @@ func (v *View) forgotten(t *Topic) {
 	v.deleted[t.Name] = struct{}{}
 }
 
-// leap says whether a message may come that is not the next one, and has the queue go on there. What is missing before it has entries without a size,
-// unless it is the first that the queue has.
+// leap reports whether a message may come that is not the next one, and has the queue go on there. What is missing before it has entries
+// without a size, unless it is the first that the queue has.
 func (q *Queue) leap(off message.QueueOffset, pos message.Position) bool {
 	t := q.topic
 	switch {
@@ -90,7 +90,7 @@ func (v *View) skip(c *entry.SkipOffsets) {
 			v.dropStored(q, int64(it.Offset/chunkEntries)+1)
 		}
 		q.end, q.next = it.Offset, max(q.next, it.Offset)
-		q.mark()
+		q.markDirty()
 	}
 }
 

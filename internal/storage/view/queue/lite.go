@@ -14,7 +14,7 @@ const (
 	litePrefix    = message.LightPrefix + liteSeparator
 )
 
-// LiteQueue returns the name of the light queue that holds a lite topic.
+// LiteQueue returns the name of the light queue that stores a lite topic.
 func LiteQueue(parent, name string) string { return litePrefix + parent + liteSeparator + name }
 
 // SplitLite is the inverse of LiteQueue. ok is false for the name of any other queue.

@@ -20,7 +20,7 @@ const (
 	packedTag  = 2
 )
 
-// errPacked says that the value of a chunk is not what pack makes.
+// errPacked means that the value of a chunk is not what pack makes.
 var errPacked = errors.New("a chunk of the queue index is damaged")
 
 // pack appends the first n entries of a chunk to dst.

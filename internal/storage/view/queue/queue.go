@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ErrCold says that entries are not in memory: read them with [Queue.Stored].
+// ErrCold means that entries are not in memory: read them with [Queue.Stored].
 var ErrCold = errors.New("index entries are not in memory")
 
 // Topic is a topic's queues. The slice only grows; a deleted topic is not reused.
@@ -38,7 +38,7 @@ type Topic struct {
 // Created is the position of the entry that created the topic, or 0 if that is unknown. What is before it was sent to an earlier topic of the name.
 func (t *Topic) Created() message.Position { return t.created }
 
-// Gone says whether the topic was deleted; who kept a pointer has to look it up again.
+// Gone reports whether the topic was deleted; who kept a pointer has to look it up again.
 func (t *Topic) Gone() bool { return t.gone }
 
 // Queue is one queue of a topic. It implements shard.Target.
@@ -65,7 +65,7 @@ type Queue struct {
 
 	compaction *compaction // nil until the first run, so that other queues stay small
 
-	next message.QueueOffset // belongs to the tail's holder: next offset to be assigned
+	next message.QueueOffset // belongs to the log writer: next offset to be assigned
 	term uint64              // likewise: the leadership that next is good for
 }
 
@@ -97,7 +97,7 @@ func (q *Queue) Append(off message.QueueOffset, pos message.Position, size, tag 
 	q.end = off + 1
 	q.bytes += int64(size)
 	if !q.dirty {
-		q.mark()
+		q.markDirty()
 	}
 	if !q.woken && !q.Waiters.Empty() {
 		q.woken = true
@@ -119,8 +119,8 @@ func (q *Queue) put(off message.QueueOffset, pos message.Position, size, tag int
 	return true
 }
 
-// mark puts the queue into the list of what the next checkpoint writes.
-func (q *Queue) mark() {
+// markDirty adds the queue to the list that the next checkpoint writes.
+func (q *Queue) markDirty() {
 	if !q.dirty {
 		q.dirty = true
 		q.topic.view.dirty = append(q.topic.view.dirty, q)

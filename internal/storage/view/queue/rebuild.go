@@ -6,9 +6,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// The index of a queue can be made anew from the messages in the log. What its topics are, and where queues end that have none there, cannot.
+// The index of a queue can be recreated from the messages in the log. What its topics are, and where queues end that have none there,
+// cannot.
 
-// known is what the view knew of a queue before its index was made anew.
+// known is what the view knew of a queue before its index was recreated.
 type known struct {
 	queue      *Queue
 	end, min   message.QueueOffset
@@ -66,7 +67,7 @@ func (v *View) Settle(at message.Position) {
 		}
 		q.raise(min(k.min, q.end))
 		q.compaction = k.compaction
-		q.mark()
+		q.markDirty()
 		if q.id == 0 && q.topic.owns() {
 			v.shrunk = append(v.shrunk, q.topic)
 		}

@@ -205,7 +205,7 @@ type horizon struct {
 	mins   []message.QueueOffset // of cold
 }
 
-// horizonOf takes down what a checkpoint needs. REQUIRES: the state lock.
+// horizonOf captures what a checkpoint needs. REQUIRES: the state lock.
 func horizonOf(t *Topic) horizon {
 	h := horizon{owner: t.id, before: kv.AllPositions}
 	for _, q := range t.Queues {

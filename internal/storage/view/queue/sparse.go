@@ -22,10 +22,10 @@ const (
 	newest kind = 2
 )
 
-// Light says whether the topic is a light queue, which is there without having been configured.
+// Light reports whether the topic is a light queue, which is there without having been configured.
 func (t *Topic) Light() bool { return t.kind == light }
 
-// Sparse says whether there may be no messages at some of the offsets.
+// Sparse reports whether there may be no messages at some of the offsets.
 func (q *Queue) Sparse() bool { return q.topic.kind != dense || q.topic.thinned.Load() }
 
 // lone is a topic with one queue, in one piece of memory.

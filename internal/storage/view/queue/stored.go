@@ -21,7 +21,7 @@ func (s Stored) Queue() *Queue { return s.q }
 // End is the offset up to which the store has everything.
 func (s Stored) End() message.QueueOffset { return s.end }
 
-// Stored takes down what is needed to read the store. REQUIRES: the state lock, shared.
+// Stored captures what is needed to read the store. REQUIRES: the state lock, shared.
 func (q *Queue) Stored() Stored {
 	return Stored{q: q, end: q.persisted}
 }
@@ -75,7 +75,7 @@ func (q *Queue) Min() message.QueueOffset {
 // Indexed is the smallest offset that the index has. Earlier messages are in the archive, or gone.
 func (q *Queue) Indexed() message.QueueOffset { return message.QueueOffset(q.min.Load()) }
 
-// Archived says whether the archive has messages of the queue.
+// Archived reports whether the archive has messages of the queue.
 func (q *Queue) Archived() bool { return q.archived.Load() > 0 }
 
 // SetArchived says which offsets the archive has. The view does not store that.
@@ -110,8 +110,8 @@ func (v *View) dropStored(q *Queue, before int64) {
 	v.trimmed = append(v.trimmed, trimmed{q, before})
 }
 
-// Bounds takes down what Trim needs of every queue that reaches back before the
-// start of the log, as far as is known. REQUIRES: the state lock, shared.
+// Bounds captures what Trim needs of every queue that reaches back before the start of the log, as far as is known. REQUIRES: the state
+// lock, shared.
 func (v *View) Bounds() (out []Bound) {
 	for _, t := range v.topics {
 		start := t.Start()

@@ -116,7 +116,7 @@ func (s Stored) readThinned(from message.QueueOffset, dst []Entry) (n int, err e
 	return n, nil
 }
 
-// leapThinned is leap while the index is made anew. A gap may have billions of offsets, so the chunks between get no memory.
+// leapThinned is leap while the index is recreated. A gap may have billions of offsets, so the chunks between get no memory.
 func (q *Queue) leapThinned(off message.QueueOffset, pos message.Position) bool {
 	fill := func(end message.QueueOffset) bool {
 		for ; q.end < end; q.end++ {

@@ -46,9 +46,9 @@ type View struct {
 	refolding  bool
 	recallFrom map[*Queue]message.QueueOffset // the smallest offsets of retained queues, while refolding
 
-	losses  int                 // places of the log where messages are missing, see leap
+	losses  int                 // points in the log where messages are missing, see leap
 	deleted map[string]struct{} // topics, since the first of them
-	known   []known             // while the index is made anew, see Refold
+	known   []known             // while the index is recreated, see Refold
 
 	mu      sync.Mutex // guards the following
 	trimmed []trimmed  // what retention gave up, to be removed by the next checkpoint
@@ -63,7 +63,7 @@ type trimmed struct {
 // maxQueues bounds what one command can make a topic grow to.
 const maxQueues = 1 << 16
 
-// New makes an empty view that keeps about memory bytes of index in memory.
+// New returns an empty view that keeps about memory bytes of index in memory.
 func New(memory int) *View {
 	v := &View{topics: map[string]*Topic{}, nextID: 1, taken: kv.AllPositions, writing: kv.AllPositions}
 	v.mem.limit = max(memory/chunkBytes, 1)
@@ -77,7 +77,7 @@ func (v *View) Topic(name []byte) *Topic { return v.topics[string(name)] }
 // Queues is the number of queues of all topics.
 func (v *View) Queues() int { return v.queues }
 
-// Arrived calls fn for each queue that got messages since the last call and has waiters. Tail's holder only.
+// Arrived calls fn for each queue that got messages since the last call and has waiters. Only the log writer may call it.
 func (v *View) Arrived(fn func(*Queue)) {
 	for i, q := range v.arrived {
 		q.woken = false

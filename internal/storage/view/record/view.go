@@ -27,7 +27,7 @@ type View struct {
 
 var _ shard.Restorer = (*View)(nil)
 
-// New makes an empty view.
+// New returns an empty view.
 func New() *View { return &View{tables: map[string]*Table{}, dirty: map[string]*Row{}} }
 
 // Table finds a table; one that was never written to may be nil.

@@ -1,3 +1,3 @@
-// Package setting is the view of what the name servers of a cluster keep in place of their files: text values by scope and name. It folds the PutSetting commands
-// that have a scope, and does not know what they mean.
+// Package setting is the view of the text values, by scope and name, that the name servers of a cluster store in the log instead of in
+// files. It folds the PutSetting commands that have a scope, and does not interpret the values.
 package setting

@@ -28,7 +28,7 @@ type View struct {
 
 var _ shard.Restorer = (*View)(nil)
 
-// New makes an empty view.
+// New returns an empty view.
 func New() *View {
 	return &View{Changed: make(chan struct{}, 1), values: map[Key]string{}, dirty: map[Key]struct{}{}}
 }

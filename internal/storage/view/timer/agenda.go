@@ -141,7 +141,7 @@ func (a *Agenda) setUntil(p Place) {
 	a.until = p
 }
 
-// trim forgets those that come last by their places.
+// trim forgets the messages that come last in delivery order.
 func (a *Agenda) trim() {
 	all := a.next
 	slices.SortFunc(all, func(p, q item) int { return p.Place.compare(q.Place) })

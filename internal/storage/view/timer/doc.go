@@ -1,17 +1,12 @@
-// Package timer is the view of messages that are to be delivered later.
+// Package timer is the view of delayed messages that wait for their delivery.
 //
-// A delayed message is an ordinary record in one of two topics of the broker
-// (SCHEDULE_TOPIC_XXXX for delay levels, rmq_sys_wheel_timer for other times), with
-// its destination and the time when it is due in its properties. The view folds
-// such records and TimerDone, which stands in the entry of the delivered copy.
+// A delayed message is an ordinary record in one of two system topics: SCHEDULE_TOPIC_XXXX for delay levels, and rmq_sys_wheel_timer for
+// other times. Its properties contain its destination and due time. The view folds these records and the command TimerDone, which is in the
+// same entry as the delivered copy.
 //
-// However many are pending, memory has little of them: what changed since the last
-// checkpoint ([View]) and, at the leader, the next ones in order ([Agenda]). All
-// others are in the store alone, in the order of delivery. A [Moment] shows all of
-// them, and reads the disk. Delivering is the leader's duty and the broker's work.
+// Memory use does not grow with the number of pending messages. Only the changes since the last checkpoint ([View]) and, on the leader, the
+// next messages due ([Agenda]) are in memory. All others are only in the store, in delivery order. A [Moment] is a snapshot of all pending
+// messages, and reads the disk. The leader's broker delivers the messages; this package does not.
 //
-// Read under the shard's state lock (shared), changed under it (exclusive).
-//
-// Files: view.go (fold), changes.go (since the checkpoint), store.go (load and
-// checkpoint), moment.go (queries), agenda.go (what comes next), order.go (its heap).
+// Readers hold the shard's state lock shared; folding holds it exclusively.
 package timer

@@ -19,8 +19,7 @@ func (v *View) Now() *Moment { return &Moment{store: v.store.Snapshot(), young: 
 // Close ends the use of a moment.
 func (m *Moment) Close() error { return m.store.Close() }
 
-// From returns what is pending from a place on, in the order of delivery: about limit messages, or all; next is the place
-// from which on there may be more.
+// From returns about limit pending messages, or all that remain, in delivery order and beginning at from. next is where to continue.
 func (m *Moment) From(from Place, limit int) (list []Parked, next Place, err error) {
 	next = end
 	stored := 0
@@ -61,11 +60,11 @@ func (m *Moment) From(from Place, limit int) (list []Parked, next Place, err err
 	return list, next, nil
 }
 
-// Pending finds those of some places at which a message is pending.
-func (m *Moment) Pending(places []Place) (map[Place]Parked, error) {
+// Pending returns the pending messages that have one of the given keys.
+func (m *Moment) Pending(keys []Place) (map[Place]Parked, error) {
 	found := map[Place]Parked{}
-	asked := make(map[Place]struct{}, len(places))
-	for _, p := range places {
+	asked := make(map[Place]struct{}, len(keys))
+	for _, p := range keys {
 		asked[p] = struct{}{}
 		err := m.store.Get(p.key(), func(b []byte) (err error) {
 			found[p], err = parse(p.key(), b)

@@ -42,7 +42,7 @@ func parse(k, b []byte) (Parked, error) {
 	}, nil
 }
 
-// scan calls f with what the store has from a place on, in order, until it returns false.
+// scan calls f with the stored messages in delivery order, beginning at from, until f returns false.
 func scan(s kv.Reader, from Place, f func(Parked) bool) error {
 	var bad error
 	err := s.Scan(from.key(), []byte{prefix + 1}, func(k, b []byte) bool {
@@ -93,7 +93,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	}, func() { v.old = changes{} }
 }
 
-// Needed implements shard.Holder.
+// Needed implements shard.Pinner.
 func (v *View) Needed(s kv.Reader, from, to message.Position, f func(message.Position, int32) error) (next message.Position, err error) {
 	next = -1
 	bad := scan(s, Place{}, func(p Parked) bool {

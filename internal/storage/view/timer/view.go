@@ -13,16 +13,16 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Place is where a parked message stands in the order of delivery: by time, then by position.
+// Place is the sort key of a delayed message in delivery order: the due time, then the log position.
 type Place struct {
 	Due      int64 // ms
 	Position message.Position
 }
 
-// end is behind all places.
+// end sorts after every message.
 var end = Place{Due: math.MaxInt64, Position: math.MaxInt64}
 
-// Last says whether nothing can come at the place, or behind it.
+// Last reports whether p is the end of the delivery order, which no message can reach.
 func (p Place) Last() bool { return p == end }
 
 func (p Place) before(q Place) bool { return p.compare(q) < 0 }
@@ -46,7 +46,7 @@ type View struct {
 	young changes // since the last checkpoint
 	old   changes // of the checkpoint that is being written
 	news  news
-	woken bool // the agenda is to be woken; tail's holder only
+	woken bool // the agenda is to be woken; log writer only
 
 	recalled []message.Position // of the latest recalls that were folded since the start
 }
@@ -54,7 +54,7 @@ type View struct {
 // maxRecalled bounds the recalls that are remembered for clients that repeat one.
 const maxRecalled = 1 << 14
 
-// RecalledLately says whether the message that was parked at a position is known to be recalled.
+// RecalledLately reports whether the message that was parked at a position is known to be recalled.
 func (v *View) RecalledLately(parked message.Position) bool {
 	return slices.Contains(v.recalled, parked)
 }
@@ -67,13 +67,13 @@ type news struct {
 	wake   int64 // and to be woken for what is due before
 }
 
-// New makes an empty view.
+// New returns an empty view.
 func New() *View { return &View{} }
 
 // Len is the number of pending messages.
 func (v *View) Len() int { return v.n }
 
-// Woken says whether the agenda was to be woken since the last call. Tail's holder only.
+// Woken reports whether the agenda was to be woken since the last call. Only the log writer may call it.
 func (v *View) Woken() bool {
 	was := v.woken
 	v.woken = false

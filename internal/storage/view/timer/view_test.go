@@ -37,7 +37,7 @@ func (v *View) finish(t testing.TB, p Place) {
 // at is a clock that stands.
 func at(now int64) func() int64 { return func() int64 { return now } }
 
-func places(ps []Parked) []Place {
+func keys(ps []Parked) []Place {
 	out := []Place{}
 	for _, p := range ps {
 		out = append(out, p.Place)
@@ -53,7 +53,7 @@ func (v *View) pending(t testing.TB, limit int) []Place {
 	for at := (Place{}); at != end; {
 		list, next, err := m.From(at, limit)
 		require.NoError(t, err)
-		at, out = next, append(out, places(list)...)
+		at, out = next, append(out, keys(list)...)
 	}
 	require.NoError(t, m.Close())
 	return out
@@ -175,7 +175,7 @@ func (p *player) deliver(n int) {
 			want = append(want, one)
 		}
 	}
-	require.Equal(p.t, want[:len(taken)], places(taken), "the earliest first")
+	require.Equal(p.t, want[:len(taken)], keys(taken), "the earliest first")
 	require.True(p.t, len(taken) > 0 || len(want) == 0 || p.a.Sleep(1<<50) <= p.now, "there is more to do")
 	for _, one := range taken {
 		if p.rng.IntN(10) == 0 {

@@ -14,7 +14,7 @@ type Topic struct {
 	entry.Topic
 }
 
-// Readable says whether consumers may read from the topic.
+// Readable reports whether consumers may read from the topic.
 func (t *Topic) Readable() bool { return t.Perm&PermRead != 0 }
 
 // Permission bits of a topic.
@@ -29,7 +29,7 @@ type View struct {
 	*catalog.Table[Topic, *Topic]
 }
 
-// New makes an empty table.
+// New returns an empty table.
 func New() *View {
 	return &View{catalog.New[Topic, *Topic](catalog.Definition[Topic]{
 		What: "topic", Prefix: prefix, Put: entry.KindPutTopic, Delete: entry.KindDeleteTopic,

@@ -1,19 +1,12 @@
-// Package txn is the view of transactions: half messages that nobody has decided
-// yet, and for a while those that were.
+// Package txn is the view of transactions: the half messages that are still undecided, and recently decided ones.
 //
-// A half message is an ordinary record in a topic of the broker
-// (RMQ_SYS_TRANS_HALF_TOPIC), with its destination in its properties. It is never
-// written again: how often its producer was asked is a command, CheckTransaction,
-// and how it ended is another, EndTransaction, which stands in the entry of the
-// message that becomes of it. The view folds all three and knows what is open, by
-// position and, for each group of producers, by the time when to ask next. Asking,
-// and giving up, is the leader's duty and the broker's work.
+// A half message is an ordinary record in the system topic RMQ_SYS_TRANS_HALF_TOPIC, with its destination in its properties. The record is
+// never rewritten. The command CheckTransaction records each check with the producer, and EndTransaction records the decision, in the same
+// entry as the resulting message. The view folds all three. It indexes open transactions by position and, for each producer group, by the
+// time of the next check. The leader's broker sends the checks and abandons transactions; this package does not.
 //
-// What ended is remembered for a bounded time and number, so that a second decision
-// gets a clear answer. Nothing depends on it: what is not open cannot be committed.
+// Decisions are remembered for a bounded time and number, so that a second decision gets a clear answer. Correctness does not depend on
+// that, because only an open transaction can be committed.
 //
-// Read under the shard's state lock (shared), changed under it (exclusive).
-//
-// Files: view.go (fold and queries), due.go (when to ask), sender.go (whom), ended.go (what
-// ended), store.go (load and checkpoint).
+// Readers hold the shard's state lock shared; folding holds it exclusively.
 package txn

@@ -32,9 +32,8 @@ func (v *View) Groups(immunity int64, f func(name string, next int64)) {
 	}
 }
 
-// Due appends up to limit transactions of a group whose producers are to be asked at now (ms), where the broker's
-// immunity is immunity (ms): first those that were asked before or have an immunity of their own, then the others,
-// for which half of the room is kept.
+// Due appends up to limit transactions of a group whose producers are due for a check at now, given the broker's immunity time (both in
+// ms). Transactions that were checked before or have their own immunity come first. Half of the limit is reserved for the others.
 func (v *View) Due(dst []Open, name string, now, immunity int64, limit int) []Open {
 	g := v.groups[name]
 	if g == nil {

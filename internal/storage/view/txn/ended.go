@@ -13,7 +13,7 @@ type Ended struct {
 	Time     int64 // ms
 }
 
-// What ended is remembered for so long, and so many at the most.
+// What ended is remembered for so long, and so many at most.
 const (
 	rememberTime  = 60 * 60 * 1000 // ms, of the entries' clock
 	rememberCount = 1 << 16

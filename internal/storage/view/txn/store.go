@@ -161,7 +161,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	}, func() {}
 }
 
-// Needed implements shard.Holder: half messages are needed as long as they are open.
+// Needed implements shard.Pinner: half messages are needed as long as they are open.
 func (v *View) Needed(s kv.Reader, from, to message.Position, f func(message.Position, int32) error) (next message.Position, err error) {
 	next = -1
 	bad := s.Scan(key(openKey, uint64(from)), []byte{prefix, openKey + 1}, func(k, b []byte) bool {

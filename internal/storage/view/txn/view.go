@@ -52,10 +52,10 @@ func (o *Open) Check(next int64) *entry.CheckTransaction {
 	return &entry.CheckTransaction{Half: o.Position, Checks: o.Checks, Next: next, Others: o.Others, Sender: int64(o.Sender)}
 }
 
-// young says whether the broker's immunity counts.
+// young reports whether the broker's immunity counts.
 func (o *Open) young() bool { return o.Next == 0 && o.Immunity == NoImmunity }
 
-// item is an open transaction in its places.
+// item is an open transaction as the view's indexes store it.
 type item struct {
 	Open
 	at    int // in the heap of its group
@@ -66,7 +66,7 @@ type item struct {
 // View is what is open, and what ended lately.
 type View struct {
 	open  map[message.Position]*item
-	order []*item // by position; it may still hold some that ended
+	order []*item // by position; may still contain ended transactions
 	dead  int     // so many
 	// groups are those with open transactions.
 	groups map[string]*group
@@ -76,7 +76,7 @@ type View struct {
 	gone    map[message.Position]struct{}
 }
 
-// New makes an empty view.
+// New returns an empty view.
 func New() *View {
 	return &View{
 		open: map[message.Position]*item{}, groups: map[string]*group{}, ended: newEnded(),
@@ -198,7 +198,7 @@ func immunity(props []byte) int64 {
 	return min(seconds, math.MaxInt32) * 1000
 }
 
-// add puts a transaction into its places. REQUIRES: its position is behind all others'.
+// add inserts a transaction into the view's indexes. REQUIRES: its position is higher than all others.
 func (v *View) add(it *item) {
 	v.open[it.Position] = it
 	v.order = append(v.order, it)
@@ -210,7 +210,7 @@ func (v *View) add(it *item) {
 	g.add(it)
 }
 
-// end takes a transaction out of its places.
+// end removes a transaction from the view's indexes.
 func (v *View) end(it *item) {
 	delete(v.open, it.Position)
 	g := v.groups[it.Group]

@@ -71,8 +71,8 @@ func FuzzSeen(f *testing.F) {
 
 func compareSeen(t *testing.T, first, second []byte) {
 	s := &Shard{opts: Options{Keys: keySums{}}}
-	alone := s.look(frameOf(second)).(*seen)
-	both := s.look(frameOf(first, second)).(*seen)
+	alone := s.look(frameOf(second)).(*parsedFrame)
+	both := s.look(frameOf(first, second)).(*parsedFrame)
 	if len(both.msgs) == 0 {
 		return // the first is bad
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/pagecache"
 )
 
-// Patient is a disk for who reads a log that may be damaged: a read that fails is tried again, and what cannot be read at all is zeros, page by page, so
-// that everything around it can. It leaves the page cache as it was.
+// Patient is a file system for reading a log that may be damaged. It retries failed reads, and returns zeros for each unreadable page so
+// that the surrounding pages can be read. It leaves the page cache unchanged.
 type Patient struct {
 	vfs.FS
 	// Pace is called before n bytes are read and may wait. Its error ends the read. May be nil.
@@ -27,11 +27,11 @@ func (p *Patient) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &patientFile{File: f, disk: p, path: name}, nil
+	return &retryingFile{File: f, disk: p, path: name}, nil
 }
 
-// patientFile is a file of a Patient.
-type patientFile struct {
+// retryingFile is a file whose failed reads are retried.
+type retryingFile struct {
 	vfs.File
 	disk *Patient
 	path string
@@ -41,7 +41,7 @@ type patientFile struct {
 var retryPauses = []time.Duration{0, 10 * time.Millisecond, 100 * time.Millisecond}
 
 // ReadAt implements io.ReaderAt.
-func (f *patientFile) ReadAt(b []byte, off int64) (int, error) {
+func (f *retryingFile) ReadAt(b []byte, off int64) (int, error) {
 	if f.disk.Pace != nil {
 		if err := f.disk.Pace(len(b)); err != nil {
 			return 0, err
@@ -49,13 +49,13 @@ func (f *patientFile) ReadAt(b []byte, off int64) (int, error) {
 	}
 	forget := pagecache.Uncached(f.File, off, int64(len(b)))
 	defer forget()
-	n, err := f.again(b, off)
+	n, err := f.readWithRetries(b, off)
 	if err == nil || errors.Is(err, io.EOF) {
 		return n, err
 	}
 	for at := 0; at < len(b); {
 		page := b[at:min(len(b), at+pageBytes-int((off+int64(at))%pageBytes))]
-		n, err := f.again(page, off+int64(at))
+		n, err := f.readWithRetries(page, off+int64(at))
 		if errors.Is(err, io.EOF) {
 			return at + n, err
 		}
@@ -70,8 +70,8 @@ func (f *patientFile) ReadAt(b []byte, off int64) (int, error) {
 	return len(b), nil
 }
 
-// again reads, and tries it again a few times.
-func (f *patientFile) again(b []byte, off int64) (n int, err error) {
+// readWithRetries reads, and tries it again a few times.
+func (f *retryingFile) readWithRetries(b []byte, off int64) (n int, err error) {
 	for _, pause := range retryPauses {
 		time.Sleep(pause)
 		if n, err = f.File.ReadAt(b, off); err == nil || errors.Is(err, io.EOF) || errors.Is(err, context.Canceled) {

@@ -9,24 +9,25 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Retention takes entries from the log that made topics, groups, offsets and much else. The store of the views has what came of them, and if the disk damages
-// that, the log cannot say it again. So it is kept a second time, in a small store of its own beside views/, which is open only while it is
-// renewed or read. It has the keys that views name ([Restorer]), as they were at the last checkpoint, and the
-// records that are needed for longer than the log has them. Of these, only what is new is copied, and only what was released is removed.
+// Retention deletes the entries that created topics, groups, offsets and much else. If the disk then damages the view store, the log cannot
+// rebuild that state. So the state has a second copy in the backup store, a small store beside views/ that is open only while it is updated
+// or read. It contains the keys that views name ([Restorer]) as of the last checkpoint, and the records that must outlive the log. Records
+// are copied and removed incrementally.
 
-// memoryDir is the folder of that store, in the shard's.
-const memoryDir = "memory"
+// backupStoreDir is the folder of the backup store, inside the shard's folder.
+const backupStoreDir = "memory"
 
-// memoryRoom is how many bytes have to be free for it to be written: it must not hold up what makes room.
-const memoryRoom = 32 << 20
+// backupStoreHeadroom is the free disk space, in bytes, that writing the backup store requires. The write must not delay the deletion of
+// segments.
+const backupStoreHeadroom = 32 << 20
 
-// remember keeps what the log will not say any more when its segments before a position are gone, so that the views can be folded again without them. It
-// is called before they are removed. If it fails, they are removed nevertheless, and renewMemory completes the copy from the views.
-func (s *Shard) remember(before message.Position) {
+// updateBackupStore updates the backup store before the segments before a position are deleted, so that the views can be rebuilt without
+// them. If it fails, the segments are deleted anyway, and completeBackupStore later completes the backup store from the views.
+func (s *Shard) updateBackupStore(before message.Position) {
 	s.remembering.Lock()
 	defer s.remembering.Unlock()
 	err := error(kv.ErrFull)
-	if s.hasRoomForMemory() {
+	if s.hasSpaceForBackupStore() {
 		err = s.copyLasting(before)
 	}
 	if err != nil {
@@ -34,24 +35,24 @@ func (s *Shard) remember(before message.Position) {
 	}
 }
 
-func (s *Shard) hasRoomForMemory() bool {
+func (s *Shard) hasSpaceForBackupStore() bool {
 	total, free := s.DiskSize()
-	return total == 0 || free >= memoryRoom
+	return total == 0 || free >= backupStoreHeadroom
 }
 
-// renewMemory completes a copy that does not reach the start of the log: after a failure, an upgrade or a snapshot.
-func (s *Shard) renewMemory() {
+// completeBackupStore completes a copy that does not reach the start of the log: after a failure, an upgrade or a snapshot.
+func (s *Shard) completeBackupStore() {
 	start := s.log.Start()
-	if s.remembered.Load() < int64(start) && s.hasRoomForMemory() && !s.memoryIsComplete() {
-		s.remember(start)
+	if s.remembered.Load() < int64(start) && s.hasSpaceForBackupStore() && !s.backupStoreIsComplete() {
+		s.updateBackupStore(start)
 	}
 }
 
-// memoryIsComplete reports whether the second copy and the log together have all that the views have.
-func (s *Shard) memoryIsComplete() bool {
+// backupStoreIsComplete reports whether the backup store and the log together have all that the views have.
+func (s *Shard) backupStoreIsComplete() bool {
 	s.remembering.Lock()
 	defer s.remembering.Unlock()
-	start, dir := s.log.Start(), s.opts.FS.PathJoin(s.opts.Dir, memoryDir)
+	start, dir := s.log.Start(), s.opts.FS.PathJoin(s.opts.Dir, backupStoreDir)
 	if _, err := s.opts.FS.Stat(dir); err != nil {
 		return start == 0
 	}
@@ -67,9 +68,9 @@ func (s *Shard) memoryIsComplete() bool {
 	return s.remembered.Load() >= int64(start)
 }
 
-// openMemory opens the second copy. One that is damaged itself is made anew.
-func (s *Shard) openMemory() (*kv.Store, error) {
-	dir := s.opts.FS.PathJoin(s.opts.Dir, memoryDir)
+// openBackupStore opens the backup store. One that is damaged itself is recreated.
+func (s *Shard) openBackupStore() (*kv.Store, error) {
+	dir := s.opts.FS.PathJoin(s.opts.Dir, backupStoreDir)
 	m, err := kv.Open(s.opts.FS, dir, s.opts.Log)
 	if errors.Is(err, kv.ErrDamaged) {
 		if err = s.opts.FS.RemoveAll(dir); err == nil {
@@ -79,7 +80,7 @@ func (s *Shard) openMemory() (*kv.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Hurry() // nobody waits for room on the disk here
+	m.Hurry() // do not wait for free disk space here
 	return m, nil
 }
 
@@ -90,7 +91,7 @@ func (s *Shard) copyLasting(before message.Position) (err error) {
 	if err != nil || !ok {
 		return err
 	}
-	m, err := s.openMemory()
+	m, err := s.openBackupStore()
 	if err != nil {
 		return err
 	}
@@ -132,7 +133,7 @@ func (s *Shard) copyLasting(before message.Position) (err error) {
 	return errors.Join(s.forgetReleased(from.Reader, released), m.Reclaim())
 }
 
-// forgetReleased deletes the notes of a snapshot about released records, which the second copy has followed.
+// forgetReleased deletes a snapshot's release markers, which the backup store has applied.
 func (s *Shard) forgetReleased(snapshot kv.Reader, released []message.Position) error {
 	b := s.store.NewBatch()
 	for _, pos := range released {
@@ -144,12 +145,12 @@ func (s *Shard) forgetReleased(snapshot kv.Reader, released []message.Position) 
 	return s.store.CommitKept(b, 0)
 }
 
-// reclaim frees the space of released records in both stores. On a quiet shard, nothing else would renew the second copy.
+// reclaim frees the space of released records in both stores. On a quiet shard, nothing else would renew the backup store.
 func (s *Shard) reclaim() {
-	if !s.store.Reclaimable() || !s.hasRoomForMemory() {
+	if !s.store.Reclaimable() || !s.hasSpaceForBackupStore() {
 		return
 	}
-	s.remember(s.log.Start())
+	s.updateBackupStore(s.log.Start())
 	if err := s.store.Reclaim(); err != nil {
 		s.opts.Log.Warn("the space of deleted messages is not free yet; it is tried again after the next checkpoint", "error", err)
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// seen is what folding has to know of a frame's records. It comes from the frame alone, so that recovery can look at the next
+// parsedFrame is the parsed records of a frame, as far as folding needs them. It depends only on the frame, so recovery can parse the next
 // frames while this one is folded.
-type seen struct {
-	msgs    []seenMsg
+type parsedFrame struct {
+	msgs    []parsedMsg
 	records packed.Reader
 	topics  [][]byte // of runs of messages
 	hashes  []uint64 // of the messages' keys
@@ -30,8 +30,8 @@ type seen struct {
 	keyAt  int    // where its unique key is in the tail; 0 without one
 }
 
-// seenMsg is a message of a frame.
-type seenMsg struct {
+// parsedMsg is a message of a frame.
+type parsedMsg struct {
 	offset  message.QueueOffset
 	record  []byte // in the classic encoding
 	at      int32  // where it is stored in the payload
@@ -41,17 +41,17 @@ type seenMsg struct {
 	another bool  // its topic is not that of the message before
 }
 
-// look takes down what folding has to know of a frame. Any goroutine.
+// look parses what folding needs from a frame. Any goroutine may call it.
 func (s *Shard) look(f *commitlog.Frame) any {
-	n, _ := s.looks.Get().(*seen)
+	n, _ := s.looks.Get().(*parsedFrame)
 	if n == nil {
-		n = &seen{}
+		n = &parsedFrame{}
 	}
 	n.look(f, s.opts.Keys)
 	return n
 }
 
-func (n *seen) look(f *commitlog.Frame, keys KeyIndex) {
+func (n *parsedFrame) look(f *commitlog.Frame, keys KeyIndex) {
 	n.begin(f.Payload)
 	if f.Kind == commitlog.KindMessages {
 		n.records.Reset(f.Payload)
@@ -60,13 +60,13 @@ func (n *seen) look(f *commitlog.Frame, keys KeyIndex) {
 }
 
 // begin forgets the records that were looked at.
-func (n *seen) begin(rest []byte) {
+func (n *parsedFrame) begin(rest []byte) {
 	clear(n.msgs)
 	n.msgs, n.topics, n.hashes, n.rest, n.err, n.keyAt = n.msgs[:0], n.topics[:0], n.hashes[:0], rest, nil, 0
 }
 
 // addAll looks at so many records, or up to one that cannot be read.
-func (n *seen) addAll(f *commitlog.Frame, count int, keys KeyIndex) {
+func (n *parsedFrame) addAll(f *commitlog.Frame, count int, keys KeyIndex) {
 	for i := 0; i < count && n.err == nil; i++ {
 		n.err = n.add(keys)
 	}
@@ -76,7 +76,7 @@ func (n *seen) addAll(f *commitlog.Frame, count int, keys KeyIndex) {
 }
 
 // add looks at the next record.
-func (n *seen) add(keys KeyIndex) error {
+func (n *parsedFrame) add(keys KeyIndex) error {
 	at, another := n.records.Offset(), false
 	b, err := n.records.Next()
 	if err != nil {
@@ -92,7 +92,7 @@ func (n *seen) add(keys KeyIndex) error {
 		n.hashes = keys.Hashes(n.hashes, n.topic, &n.record.Labels)
 	}
 	n.rest = n.records.Rest()
-	n.msgs = append(n.msgs, seenMsg{
+	n.msgs = append(n.msgs, parsedMsg{
 		offset: message.QueueOffset(binary.BigEndian.Uint64(b[message.RecordQueueOffsetAt:])), tag: n.tag, record: b, at: int32(at),
 		queueID: int32(binary.BigEndian.Uint32(b[message.RecordQueueIDAt:])), keys: int32(len(n.hashes) - before), another: another,
 	})
@@ -100,7 +100,7 @@ func (n *seen) add(keys KeyIndex) error {
 }
 
 // parse reads a record.
-func (n *seen) parse(b []byte, keys KeyIndex) (another bool, err error) {
+func (n *parsedFrame) parse(b []byte, keys KeyIndex) (another bool, err error) {
 	r := &n.record
 	topic := r.Topic
 	if _, err = r.ParseIndexed(b); err != nil {
@@ -120,8 +120,9 @@ func (n *seen) parse(b []byte, keys KeyIndex) (another bool, err error) {
 	return another, nil
 }
 
-// again tells whether a record has the topic and the properties of the one that was parsed last, but for the unique key, which it takes: most do.
-func (n *seen) again(b []byte) bool {
+// again reports whether a record has the topic and the properties of the one that was parsed last, but for the unique key, which it takes:
+// most do.
+func (n *parsedFrame) again(b []byte) bool {
 	at := message.TailAt(b)
 	if n.keyAt == 0 || at < 0 || len(b)-at != len(n.tail) || binary.BigEndian.Uint32(b[4:]) != n.magic {
 		return false
@@ -145,7 +146,7 @@ func (s *Shard) foldLog(e raftlog.Entry) error {
 		f = &frame
 		f.Seen = s.look(f)
 	}
-	n := f.Seen.(*seen)
+	n := f.Seen.(*parsedFrame)
 	defer s.looks.Put(n)
 	if f.Packed {
 		if err := s.raise(entry.FormatPacked); err != nil {
@@ -154,7 +155,7 @@ func (s *Shard) foldLog(e raftlog.Entry) error {
 	}
 	s.state.Lock()
 	defer s.state.Unlock()
-	if err := s.foldSeen(f, n); err != nil {
+	if err := s.foldParsed(f, n); err != nil {
 		return err
 	}
 	commands := n.rest
@@ -193,7 +194,7 @@ func (s *Shard) foldLost(e raftlog.Entry) error {
 			Header:  commitlog.Header{Kind: commitlog.KindMessages, Count: 1, Index: f.Index, Time: r.StoreTime, Position: at.From - commitlog.HeaderSize},
 			Payload: message.AppendRecord(nil, r),
 		}
-		if err := s.foldSeen(one, s.look(one).(*seen)); err != nil {
+		if err := s.foldParsed(one, s.look(one).(*parsedFrame)); err != nil {
 			return err
 		}
 	}
@@ -203,7 +204,7 @@ func (s *Shard) foldLost(e raftlog.Entry) error {
 
 // foldBehind folds the records of a frame behind one that cannot be read, and returns the commands. If that does not even say its size, there is no telling
 // where the next one begins: the rest of the entry is lost.
-func (s *Shard) foldBehind(f *commitlog.Frame, n *seen) (commands []byte, err error) {
+func (s *Shard) foldBehind(f *commitlog.Frame, n *parsedFrame) (commands []byte, err error) {
 	for left := int(f.Count); n.err != nil; {
 		s.passOverRecord(f.Position+message.Position(len(f.Payload)-len(n.rest))+commitlog.HeaderSize, n.err)
 		if len(n.records.Rest()) == len(n.rest) {
@@ -212,7 +213,7 @@ func (s *Shard) foldBehind(f *commitlog.Frame, n *seen) (commands []byte, err er
 		left -= len(n.msgs) + 1
 		n.begin(n.records.Rest())
 		n.addAll(f, left, s.opts.Keys)
-		if err := s.foldSeen(f, n); err != nil {
+		if err := s.foldParsed(f, n); err != nil {
 			return nil, err
 		}
 	}
@@ -232,8 +233,8 @@ func (s *Shard) readFrame(e raftlog.Entry) (commitlog.Frame, error) {
 	return commitlog.ParseFrame(frame)
 }
 
-// foldSeen folds the records of a frame. REQUIRES: state held.
-func (s *Shard) foldSeen(f *commitlog.Frame, n *seen) error {
+// foldParsed folds the records of a frame. REQUIRES: state held.
+func (s *Shard) foldParsed(f *commitlog.Frame, n *parsedFrame) error {
 	at := At{Index: f.Index, Time: f.Time}
 	topics, hashes, bytes := n.topics, n.hashes, 0
 	var topic []byte
@@ -264,7 +265,7 @@ func (s *Shard) foldSeen(f *commitlog.Frame, n *seen) error {
 	return nil
 }
 
-// watches says whether a view wants the records of a topic.
+// watches reports whether a view wants the records of a topic.
 func (s *Shard) watches(topic []byte) bool {
 	for _, v := range s.records {
 		if v.Watches(topic) {
