@@ -1,3 +1,3 @@
-// Package usecases holds what the server does beyond one shard: administration, users, approval, alarms, metrics, backups and spools.
-// A use case admits its caller, works on plain types, and knows no protocol. The HTTP API and the console call it.
+// Package usecases contains the server's features that span shards: administration, users, approval, alarms, metrics, backups and spools.
+// A use case authorizes its caller, works on plain types, and depends on no protocol. The HTTP API and the console call the use cases.
 package usecases

@@ -198,7 +198,7 @@ func TestThereIsAlwaysAWayToAdminister(t *testing.T) {
 }
 
 func TestGuessingIsBoundedAndLocksNobodyOut(t *testing.T) {
-	var g guesses
+	var g guessLimiter
 	now := time.Now()
 	passed := func(user, ip string, familiar bool) (n int) {
 		for i := range 100 {

@@ -16,7 +16,8 @@ import (
 type AccountChange struct {
 	Name   string
 	Create bool // the user must not exist yet; otherwise it must exist
-	// Administrator is nil to keep the role. A new user and a former administrator become services if it is not true; other people keep their role.
+	// Administrator is nil to keep the role. Unless it is true, a new user or a former administrator becomes a service; other people keep
+	// their role.
 	Administrator *bool
 	Disabled      *bool  // nil keeps the state
 	Secret        string // replaces all keys; empty keeps them, and is refused with Create
@@ -25,8 +26,8 @@ type AccountChange struct {
 var errFirstUser = refusal.New(refusal.Conflict, "this server has no users yet, and the first must be an enabled administrator (userType Super): "+
 	"create that one first, or run `metaq access init`")
 
-// PutAccount makes the whole change or none of it. A new user has no password. The server's first user must be an administrator. The reason is
-// Conflict if a user to be created exists, and NotFound if one to be changed does not.
+// PutAccount applies an account change atomically. A new user has no password. The server's first user must be an administrator. The error
+// has the reason Conflict if a user to be created exists, and NotFound if a user to be changed does not.
 func (s *Service) PutAccount(ctx context.Context, c *broker.Caller, change AccountChange) error {
 	on := admission.User.Named(change.Name)
 	if err := s.broker.Admit(c, admission.ManageServices, on); err != nil {
@@ -68,7 +69,7 @@ func (s *Service) applyAccountChange(a *account, change AccountChange) (*audit.C
 	case change.Create && change.Secret == "":
 		return nil, invalid("a new user needs a secret, with which its clients sign")
 	case change.Create:
-		if err := s.checkVacancy(a, first); err != nil {
+		if err := s.checkCanAddUser(a, first); err != nil {
 			return nil, err
 		}
 		event, *a = &audit.Change{Action: "create"}, account{User: User{Name: canonical(change.Name), Created: s.records.Now()}}

@@ -1,4 +1,7 @@
-// Package access manages users: people with passwords, sessions and API tokens, services, and the access keys and rules of both. A user is one record
-// of the control shard, and one more that all shards copy if the user has keys or rules. Both change in one log entry, so nothing outlives its user.
-// Passwords and tokens are stored as hashes, and the secrets of keys as signing states.
+// Package access manages users: people, who have passwords, sessions and API tokens, and service accounts. Both can have access keys and
+// access rules.
+//
+// A user is stored as one record in the control shard. A user with keys or rules has a second record, which all shards copy. Both records
+// change in one log entry, so no credential outlives its user. Passwords and tokens are stored as hashes, and the secrets of keys as
+// precomputed signing states.
 package access

@@ -26,8 +26,8 @@ import (
 const origins = records.Table[origin]("imported-users")
 
 type origin struct {
-	Created time.Time         `json:"created"` // of the account: a later one with its name is somebody else
-	Brokers map[string][]byte `json:"brokers"` // those that have the user, each with the digest of what it has said last
+	Created time.Time         `json:"created"` // when the account was created; a later account with the same name is another user
+	Brokers map[string][]byte `json:"brokers"` // the source brokers that have the user, each with the digest of its last report
 }
 
 // SourceUser is a user of a broker that is being imported.
@@ -39,21 +39,22 @@ type SourceUser struct {
 	Rules         []Rule `json:"rules,omitempty"`
 }
 
-// SourceUsers is what a broker says of its users.
+// SourceUsers describes the users of the source broker of an import.
 type SourceUsers struct {
 	Users  []SourceUser `json:"users,omitempty" doc:"Some or all of them."`
 	All    []string     `json:"all,omitempty" doc:"The names of all. If they are given, the others that the import has made are deleted."`
 	DryRun bool         `json:"dry_run,omitempty" doc:"Only list the users that cannot follow. The import need not have begun."`
 }
 
-// UserNote tells of a user that an import has changed or deleted, or that cannot follow its source.
+// UserNote is a remark about a user that an import has changed or deleted, or could not synchronize with the source broker.
 type UserNote struct {
 	User string `json:"user"`
 	Note string `json:"note"`
 }
 
-// Follow creates the users of a broker that is being imported, and applies what has changed on that broker since the last call. It never changes a user
-// that no import has made. Once the shard serves, it changes no user, and forgets which ones the broker has.
+// Follow synchronizes users from a broker that is being imported: it creates them, and applies the source's changes since the last call. It
+// never changes a user that was not created by an import. Once the shard serves clients, Follow changes no users, and forgets which users
+// the source has.
 func (s *Service) Follow(ctx context.Context, c *broker.Caller, shard string, in SourceUsers) ([]UserNote, error) {
 	if err := s.broker.Admit(c, admission.ManageUsers, admission.User.Any()); err != nil {
 		return nil, err
@@ -74,7 +75,7 @@ func (s *Service) Follow(ctx context.Context, c *broker.Caller, shard string, in
 		return nil, f.release(ctx)
 	}
 	for _, u := range in.Users {
-		if err := f.noteRefusal(u.Name, "is not copied", f.put(ctx, u)); err != nil {
+		if err := f.recordRefusal(u.Name, "is not copied", f.put(ctx, u)); err != nil {
 			return nil, err
 		}
 	}
@@ -83,36 +84,36 @@ func (s *Service) Follow(ctx context.Context, c *broker.Caller, shard string, in
 			return nil, err
 		}
 	}
-	return f.notes, nil
+	return f.remarks, nil
 }
 
-// follower is one call of Follow.
+// follower is the state of one call of Follow.
 type follower struct {
 	*Service
-	caller *broker.Caller
-	shard  string
-	begun  time.Time
-	dryRun bool
-	notes  []UserNote
+	caller  *broker.Caller
+	shard   string
+	begun   time.Time
+	dryRun  bool
+	remarks []UserNote
 }
 
-func (f *follower) note(user, format string, args ...any) {
-	f.notes = append(f.notes, UserNote{user, fmt.Sprintf(format, args...)})
+func (f *follower) addRemark(user, format string, args ...any) {
+	f.remarks = append(f.remarks, UserNote{user, fmt.Sprintf(format, args...)})
 }
 
-// noteRefusal returns only the errors that do not lie in one user.
-func (f *follower) noteRefusal(user, outcome string, err error) error {
+// recordRefusal records an error that concerns only one user as a remark. It returns all other errors.
+func (f *follower) recordRefusal(user, outcome string, err error) error {
 	if err == nil || errors.Is(err, records.ErrConflict) {
 		return err
 	}
 	if reason := refusal.Of(err).Reason; reason != refusal.InvalidParameter && reason != refusal.Conflict {
 		return err
 	}
-	f.note(user, "%s: %v", outcome, err)
+	f.addRemark(user, "%s: %v", outcome, err)
 	return nil
 }
 
-// change is upsert, or in a dry run only its function.
+// change calls upsert or, in a dry run, only calls edit.
 func (f *follower) change(ctx context.Context, name string, edit func(*account) (*audit.Change, error)) error {
 	if !f.dryRun {
 		return f.upsert(ctx, f.caller, name, edit)
@@ -124,7 +125,7 @@ func (f *follower) change(ctx context.Context, name string, edit func(*account) 
 func (f *follower) put(ctx context.Context, u SourceUser) error {
 	name := canonical(u.Name)
 	row, _ := origins.Get(f.records, name)
-	// With the beginning of the import, so that another import applies the user again. Text and times always have JSON.
+	// The import's start time is included, so that a later import applies the user again. Marshalling text and times cannot fail.
 	said, _ := json.Marshal([]any{f.begun, u})
 	digest := sha256.Sum256(said)
 	last, seen := row.Value.Brokers[f.shard]
@@ -170,7 +171,7 @@ func (f *follower) put(ctx context.Context, u SourceUser) error {
 		return nil
 	}
 	if err == nil && outcome != "" && !f.dryRun {
-		f.note(u.Name, "%s", outcome)
+		f.addRemark(u.Name, "%s", outcome)
 	}
 	return err
 }
@@ -209,7 +210,7 @@ func (f *follower) claimed() []records.Row[origin] {
 	return slices.DeleteFunc(slices.Collect(origins.Ascend(f.records, "")), func(r records.Row[origin]) bool { return r.Value.Brokers[f.shard] == nil })
 }
 
-// without is the change that takes the broker out of an origin.
+// without returns the record change that removes the source broker from an origin.
 func (f *follower) without(row records.Row[origin]) records.Change {
 	brokers := maps.Clone(row.Value.Brokers)
 	delete(brokers, f.shard)
@@ -235,7 +236,7 @@ func (f *follower) prune(ctx context.Context, all []string) error {
 	}
 	for _, row := range f.claimed() {
 		if !has[row.Key] {
-			if err := f.noteRefusal(row.Key, "is deleted on the source, and stays in MetaQ", f.remove(ctx, row)); err != nil {
+			if err := f.recordRefusal(row.Key, "is deleted on the source, and stays in MetaQ", f.remove(ctx, row)); err != nil {
 				return err
 			}
 		}
@@ -262,7 +263,7 @@ func (f *follower) remove(ctx context.Context, row records.Row[origin]) error {
 		return event, nil
 	})
 	if err == nil && outcome != "" {
-		f.note(row.Key, "%s", outcome)
+		f.addRemark(row.Key, "%s", outcome)
 	}
 	return err
 }

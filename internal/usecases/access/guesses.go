@@ -16,17 +16,18 @@ type bucket struct {
 	user  string
 	from  netip.Prefix
 	size  int
-	leaks time.Duration // one attempt in this time
+	leaks time.Duration // the time in which the bucket regains one attempt
 }
 
-// networkOf is the addresses that count as one: a single host often has a whole /64.
+// networkOf returns the network whose addresses count as one client: a single host often has a whole /64.
 func networkOf(a netip.Addr) netip.Prefix {
 	a = a.Unmap()
 	network, _ := a.Prefix(min(a.BitLen(), 64)) // which is in range
 	return network
 }
 
-// bucketsFor are those that an attempt counts against. The user's own does not apply to a familiar network, or others could lock the user out.
+// bucketsFor returns the token buckets that a sign-in attempt is charged to. The user's own bucket does not apply to a familiar network,
+// because others could otherwise lock the user out.
 func bucketsFor(user string, from netip.Prefix, familiar bool) []bucket {
 	buckets := []bucket{{user, from, 5, time.Minute}, {"", from, 20, 3 * time.Second}}
 	if !familiar {
@@ -35,16 +36,17 @@ func bucketsFor(user string, from netip.Prefix, familiar bool) []bucket {
 	return buckets
 }
 
-// guesses limits wrong passwords. Every bucket that stays has cost a hash and is full within minutes, which bounds their number.
-type guesses struct {
+// guessLimiter rate-limits wrong passwords. The number of buckets is bounded, because each bucket costs a password hash and refills within
+// minutes.
+type guessLimiter struct {
 	mu     sync.Mutex
-	began  time.Time // of the buckets' clock
+	began  time.Time // the zero point of the buckets' clock
 	tokens map[bucket]tokenbucket.Bucket
 	tidied time.Duration
 }
 
-// take counts an attempt before it is checked, so that parallel ones count too, or refuses it.
-func (g *guesses) take(at time.Time, buckets []bucket) error {
+// take charges an attempt, or refuses it. Charging precedes the password check, so that parallel attempts count too.
+func (g *guessLimiter) take(at time.Time, buckets []bucket) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.tokens == nil {
@@ -68,15 +70,15 @@ func (g *guesses) take(at time.Time, buckets []bucket) error {
 	return nil
 }
 
-// giveBack undoes take for an attempt that was no wrong guess.
-func (g *guesses) giveBack(at time.Time, buckets []bucket) {
+// giveBack refunds an attempt that turned out not to be a wrong guess.
+func (g *guessLimiter) giveBack(at time.Time, buckets []bucket) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.charge(at.Sub(g.began), buckets, -1)
 }
 
 // charge takes tokens from buckets. REQUIRES: mu.
-func (g *guesses) charge(now time.Duration, buckets []bucket, attempts float64) {
+func (g *guessLimiter) charge(now time.Duration, buckets []bucket, attempts float64) {
 	for _, b := range buckets {
 		t := g.tokens[b]
 		t.Burst = time.Duration(b.size-1) * b.leaks // the last attempt passes as debt
@@ -87,7 +89,7 @@ func (g *guesses) charge(now time.Duration, buckets []bucket, attempts float64) 
 }
 
 // forget resets the buckets of a user who has a new password.
-func (g *guesses) forget(user string) {
+func (g *guessLimiter) forget(user string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	maps.DeleteFunc(g.tokens, func(b bucket, _ tokenbucket.Bucket) bool { return b.user == user })

@@ -17,20 +17,19 @@ var errTooManyKeys = &refusal.Error{
 	Next: "Correct the access key and its secret, and try again in a minute.",
 }
 
-// KeyGuard checks secrets that are sent as they are, and limits guessing.
-//
-// Only a secret that is new from its network counts as a guess, because repeating one reveals nothing. So a client with an outdated secret
-// cannot lock out its neighbours, and a secret that has worked from a network is never held back there. No limit applies to a user as a whole.
+// KeyGuard verifies access key secrets that are sent unsigned, and rate-limits guessing. A secret counts as a guess only the first time
+// that a network sends it, because repeating it reveals nothing. So a client with an outdated secret cannot lock out its neighbours, and a
+// secret that has worked from a network is never throttled there. No limit applies to a user as a whole.
 type KeyGuard struct {
 	// Check is [broker.Broker.AuthenticateSecret].
 	Check func(c *broker.Caller, user, secret string) error
 
 	mu           sync.Mutex
-	guesses      guesses
-	right, wrong attemptSet // apart, so that wrong secrets do not displace right ones
+	guesses      guessLimiter
+	right, wrong attemptSet // separate sets, so that wrong secrets do not evict right ones
 }
 
-// attemptSet holds digests of network, user and secret.
+// attemptSet contains digests of network, user and secret.
 type attemptSet map[[sha256.Size]byte]bool
 
 // add drops an arbitrary element if the set is full.
@@ -47,7 +46,8 @@ func (s *attemptSet) add(attempt [sha256.Size]byte) {
 	(*s)[attempt] = true
 }
 
-// Authenticate makes a new caller the user who has a key with the secret. The reason of an error is Unauthenticated, or Throttled after too many.
+// Authenticate sets a new caller's identity to the user, if the user has a key with the secret. An error has the reason Unauthenticated, or
+// Throttled after too many failures.
 func (g *KeyGuard) Authenticate(c *broker.Caller, user, secret string) error {
 	user = canonical(user[:min(len(user), 2*maxName)])
 	from := networkOf(c.Addr.Addr())

@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// MaxKeys is the limit for a user: the key in use, and its successor.
+// MaxKeys is the most access keys that a user can have: the key in use, and its successor.
 const MaxKeys = 2
 
 const maxSecret = 1024 // bytes
@@ -127,7 +127,7 @@ func (s *Service) RevokeKey(ctx context.Context, c *broker.Caller, user, id stri
 // ManagesKeys reports whether a caller may create and revoke the keys of a user.
 func (s *Service) ManagesKeys(c *broker.Caller, u User) bool { return s.admitKeys(c, u) == nil }
 
-// admitKeys asks whether a caller may change the keys of a user. People need a session for their own keys: a key made with a token or another key
+// admitKeys checks whether a caller may change the keys of a user. People need a session for their own keys: a key made with a token or another key
 // would outlive that credential, and would not be limited by the token's scope.
 func (s *Service) admitKeys(c *broker.Caller, u User) error {
 	on := admission.User.Named(u.Name)

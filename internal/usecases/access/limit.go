@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
 )
 
-// SetLimit has change edit the rate limit of a user. Whoever may change topics may do so.
+// SetLimit updates the rate limit of a user by calling change. It requires the right to change topics.
 func (s *Service) SetLimit(ctx context.Context, c *broker.Caller, name string, change func(*limitconfig.Rate)) (u User, err error) {
 	if err := s.broker.Admit(c, admission.Change, admission.User.Named(name)); err != nil {
 		return u, err

@@ -19,10 +19,10 @@ const (
 	waitingHashes  = 64
 )
 
-// cost is that of new hashes: 19 MiB and two passes. Each hash names its own.
+// cost has the Argon2id parameters for new password hashes: 19 MiB and two passes. Each hash stores its own parameters.
 var cost = argon2id.Params{Memory: 19 << 10, Iterations: 2, Parallelism: 1, SaltLength: 16, KeyLength: 32}
 
-// hasher bounds the memory and the time that passwords take.
+// hasher hashes passwords, and bounds the memory and time that hashing takes.
 type hasher struct {
 	slots   chan struct{}
 	waiting atomic.Int32
@@ -42,7 +42,7 @@ func (h *hasher) run(ctx context.Context, f func() error) error {
 	}
 }
 
-// choose hashes a new password, or one that it generates if that is empty.
+// choose hashes a new password. If password is empty, it generates one.
 func (h *hasher) choose(ctx context.Context, password string) (generated, hash string, err error) {
 	if password == "" {
 		generated = rand.Text()
@@ -58,7 +58,7 @@ func (h *hasher) choose(ctx context.Context, password string) (generated, hash s
 	return generated, hash, err
 }
 
-// matches compares a password with a hash. Without one it takes just as long, so that the time does not tell which users exist.
+// matches reports whether a password matches a hash. An empty hash takes just as long, so that timing does not reveal which users exist.
 func (h *hasher) matches(ctx context.Context, password, hash string) (ok bool, err error) {
 	err = h.run(ctx, func() (err error) {
 		if hash == "" {

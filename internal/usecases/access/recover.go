@@ -13,12 +13,14 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// proofPath is an empty file whose name fits a secret. The server need not be able to read it, and who sees it learns nothing.
+// proofPath returns the path of the empty file whose name is derived from the secret proof. The server need not be able to read the file,
+// and the name does not reveal the secret.
 func proofPath(folder, proof string) string {
 	return filepath.Join(folder, "node+recover-"+digest(proof))
 }
 
-// Prove shows that this process can write to a data folder, and so could change everything anyway. The proof is good for one [Service.Recover].
+// Prove creates a proof that this process can write to a data folder, and so has full control of the server anyway. The proof is valid for
+// one [Service.Recover].
 func Prove(folder string) (proof string, withdraw func(), err error) {
 	proof = rand.Text()
 	path := proofPath(folder, proof)
@@ -28,7 +30,8 @@ func Prove(folder string) (proof string, withdraw func(), err error) {
 	return proof, func() { _ = os.Remove(path) }, nil // as a rule the server has removed it
 }
 
-// Recover makes a user an administrator with a new password, which it returns, and without sessions, tokens or keys. A missing user is made.
+// Recover restores administrative access: it makes a user an administrator, returns a new password, and revokes the user's sessions, tokens
+// and keys. A missing user is created.
 func (s *Service) Recover(ctx context.Context, c *broker.Caller, name, proof string) (password string, err error) {
 	u := User{Name: canonical(name), Role: admission.Administrator, Created: s.records.Now()}
 	if err := u.check(); err != nil {

@@ -34,7 +34,7 @@ func (s *Service) Rules(c *broker.Caller, user string) (list []UserRules, err er
 	return list, err
 }
 
-// PutRules stores all of some rules or none. Each replaces the user's rule with the same policy and resource.
+// PutRules stores rules atomically. Each rule replaces the user's rule with the same policy and resource.
 func (s *Service) PutRules(ctx context.Context, c *broker.Caller, user string, rules []Rule) error {
 	return s.updateAdmitted(ctx, c, user, s.admitRules, func(a *account) (*audit.Change, error) {
 		if len(rules) == 0 {
@@ -55,19 +55,19 @@ func compareRules(a, b Rule) int {
 // maxRuleBytes bounds the JSON of a user's rules. admission.MaxRules of them fit with the longest names, all actions and a dozen IPv6 networks each.
 const maxRuleBytes = 512 << 10
 
-// putRules is mergeRules that refuses more than a user's record has room for.
+// putRules calls mergeRules, and refuses a result that is too large for a user's record.
 func (s *Service) putRules(a *account, rules []Rule) (replaced, stored []Rule, err error) {
 	if replaced, stored, err = a.mergeRules(rules); len(stored) == 0 {
 		return nil, nil, err
 	}
-	encoded, _ := json.Marshal(a.rules)                    // they have only strings
-	room := s.broker.Shard().MaxBatch() - records.MaxBytes // the log entry also has the account and the audit event
+	encoded, _ := json.Marshal(a.rules)                        // they have only strings
+	capacity := s.broker.Shard().MaxBatch() - records.MaxBytes // the log entry also has the account and the audit event
 	const text = "the rules of %s would have %d bytes as JSON, and the limit is %d"
 	switch size := len(encoded); {
 	case size > maxRuleBytes:
-		return nil, nil, invalid(text+": cover several names with a prefix, or several sources with a network", a.Name, size, min(room, maxRuleBytes))
-	case size > room:
-		why := fmt.Sprintf(text+": raise ring-bytes to 8MiB or more", a.Name, size, room)
+		return nil, nil, invalid(text+": cover several names with a prefix, or several sources with a network", a.Name, size, min(capacity, maxRuleBytes))
+	case size > capacity:
+		why := fmt.Sprintf(text+": raise ring-bytes to 8MiB or more", a.Name, size, capacity)
 		return nil, nil, &refusal.Error{Reason: refusal.InvalidParameter, Setting: "ring-bytes", Text: why}
 	}
 	return replaced, stored, nil
@@ -147,7 +147,7 @@ func (s *Service) DeleteRules(ctx context.Context, c *broker.Caller, user, polic
 	})
 }
 
-// admitRules asks whether a caller may change the rules of a user.
+// admitRules checks whether a caller may change the rules of a user.
 func (s *Service) admitRules(c *broker.Caller, u User) error {
 	if u.IsAdministrator() {
 		return s.broker.Admit(c, admission.ManageUsers, admission.User.Named(u.Name))

@@ -11,19 +11,19 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// newSecret makes the secret of a session or a token. It names its user, in whose record the digest is.
+// newSecret generates the secret of a session or token. The secret contains the name of the user whose record stores its digest.
 func newSecret(user string) string {
 	return "mq_" + hex.EncodeToString([]byte(user)) + "_" + rand.Text()
 }
 
-// userOf is the user whom a secret names, which proves nothing.
+// userOf returns the user name contained in a secret, without verifying the secret.
 func userOf(secret string) string {
 	encoded, _, _ := strings.Cut(strings.TrimPrefix(secret, "mq_"), "_")
 	name, _ := hex.DecodeString(encoded) // what is malformed matches no digest
 	return string(name)
 }
 
-// digest is what is kept of a secret. Those are random, so it needs no salt, and the time of a comparison tells nothing about them.
+// digest returns the hash under which a secret is stored. Secrets are random, so the hash needs no salt and no constant-time comparison.
 func digest(secret string) string {
 	sum := sha256.Sum256([]byte(secret))
 	return hex.EncodeToString(sum[:])
@@ -33,8 +33,8 @@ var errWrongSecret = &refusal.Error{
 	Reason: refusal.Unauthenticated, Text: "the token or session is unknown, revoked or expired", Next: "Sign in again with `metaq login`, or use a new token.",
 }
 
-// Authenticate sets the user, role and token of a new caller by the secret of a session or a token; without one it is anonymous. As long as there are
-// no users, loopback may do everything and others may look.
+// Authenticate sets the user, role and token of a new caller from the secret of a session or token. Without a secret the caller is
+// anonymous. While the server has no users, loopback clients have all rights and other clients may only view.
 func (s *Service) Authenticate(c *broker.Caller, secret string) error {
 	c.User, c.Role, c.Token = "", "", ""
 	if !s.Enabled() {

@@ -55,37 +55,37 @@ func (a *account) setRole(role broker.Role) {
 
 func (a *account) administers() bool { return a.Role == admission.Administrator && !a.Disabled }
 
-// Options are all optional.
+// Options configure a [Service]. All fields are optional.
 type Options struct {
 	Folder string                // the data folder, for [Service.Recover]
-	Settle func(context.Context) // waits a moment for all shards to know that there are users, or of changed keys and rules
-	Spread func(context.Context) // waits a moment for all nodes to know of a changed account; may be nil
+	Settle func(context.Context) // waits briefly until all shards know that there are users, or know changed keys and rules
+	Spread func(context.Context) // waits briefly until all nodes know a changed account; may be nil
 	Log    *slog.Logger          // for failed sign-ins, which come at any rate, and short secrets
 }
 
-// Service has the use cases. They check the caller's role, and change something only at the leader.
+// Service manages users and their credentials. Its methods check the caller's role, and make changes only on the leader.
 type Service struct {
 	opts    Options
 	broker  *broker.Broker
 	records *records.Store
 	audit   *audit.Trail
 	hasher  hasher
-	guesses guesses
+	guesses guessLimiter
 
-	changing  sync.Mutex // so that changes do not fail for each other
+	changing  sync.Mutex // serializes changes, so that they do not conflict
 	following sync.Mutex // held during Follow, before changing
 }
 
-// New makes the service of the control shard's broker.
+// New creates a service that stores users through b, the broker of the control shard.
 func New(b *broker.Broker, o Options) *Service {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Service{opts: o, broker: b, records: b.Records, audit: b.Audit, hasher: hasher{slots: make(chan struct{}, parallelHashes)}}
 }
 
-// Enabled says whether there are users, so that people have to sign in.
+// Enabled reports whether there are users, so that people have to sign in.
 func (s *Service) Enabled() bool { return accounts.Len(s.records) > 0 }
 
-// canonical is a user's name as it is kept: case does not count.
+// canonical returns the stored form of a user name. Names are case-insensitive.
 func canonical(name string) string { return strings.ToLower(strings.TrimSpace(name)) }
 
 // update changes an account that exists.
@@ -98,7 +98,7 @@ func (s *Service) update(ctx context.Context, c *broker.Caller, name string, f f
 	})
 }
 
-// copyOf is an account with its keys and rules, for a dry run. One without a name is none.
+// copyOf returns a copy of an account with its keys and rules, for a dry run. The name is empty if the account does not exist.
 func (s *Service) copyOf(name string) *account {
 	stored, _ := accounts.Get(s.records, canonical(name))
 	principal, _ := principals.Get(s.records, stored.Key)
@@ -106,7 +106,8 @@ func (s *Service) copyOf(name string) *account {
 	return &stored.Value
 }
 
-// upsert has f change a copy of an account, and stores that with the change that f reports, if any. An account without a name is none.
+// upsert calls f on a copy of an account, and stores the result with the audit change that f returns, if any. The name is empty if the
+// account does not exist.
 func (s *Service) upsert(ctx context.Context, c *broker.Caller, name string, f func(*account) (*audit.Change, error)) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -183,7 +184,7 @@ func (s *Service) hasOtherAdministrator(than string) bool {
 	return false
 }
 
-// admitAccount asks whether a caller may change a user's account. A key gives no rights over its own user's account.
+// admitAccount checks whether a caller may change a user's account. A key gives no rights over its own user's account.
 func (s *Service) admitAccount(c *broker.Caller, name string) error {
 	if c.Key != "" {
 		return s.broker.Admit(c, admission.ManageUsers, admission.User.Named(name))

@@ -14,7 +14,7 @@ import (
 // maxServices is the limit for one owner, so that no owner can use up maxUsers.
 const maxServices = 200
 
-// NewService is a service to be added with its first key.
+// NewService describes a service account to create, with its first key.
 type NewService struct {
 	Name   string `json:"name" doc:"Also its access key."`
 	Owner  string `json:"owner,omitempty" doc:"Default: none for a caller who manages all services, otherwise the caller."`
@@ -47,7 +47,7 @@ func (s *Service) addService(ctx context.Context, c *broker.Caller, n NewService
 		return err
 	}
 	return s.upsert(ctx, c, u.Name, func(a *account) (*audit.Change, error) {
-		if err := s.checkVacancy(a, false); err != nil {
+		if err := s.checkCanAddUser(a, false); err != nil {
 			return nil, err
 		}
 		*a = account{User: u}
@@ -88,7 +88,8 @@ func (s *Service) servicesOf(owner string) (names []string) {
 	return names
 }
 
-// updateAdmitted is update for a right that depends on the user. It asks before it waits for other changes, and again for the account that it changes.
+// updateAdmitted is like update, but authorizes the caller with admit: once before waiting for other changes, and again for the account
+// that is changed.
 func (s *Service) updateAdmitted(ctx context.Context, c *broker.Caller, name string, admit func(*broker.Caller, User) error, f func(*account) (*audit.Change, error)) error {
 	u, ok := s.Lookup(name)
 	if !ok {

@@ -13,10 +13,10 @@ import (
 
 const (
 	sessionTime = 12 * time.Hour
-	maxSessions = 20 // of a user; another one ends the oldest
+	maxSessions = 20 // for each user; a further session ends the oldest
 )
 
-// Session is what signing in gives.
+// Session is the result of signing in.
 type Session struct {
 	Secret  string    `json:"secret" doc:"Is sent like a token."`
 	Expires time.Time `json:"expires"`

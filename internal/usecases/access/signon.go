@@ -15,12 +15,13 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Person is somebody whom the OpenID provider has authenticated.
+// Person is a user whom the OpenID provider has authenticated.
 type Person struct {
 	Subject     string // the issuer and its permanent ID of the person
 	Name, Email string
 	Role        broker.Role // by the person's groups; empty if none has a role
-	// GroupsUnknown says why the provider has not told the groups. Role is then that of everybody, which is no reason to take rights away.
+	// GroupsUnknown is the reason why the provider did not report the person's groups. Role is then the default role, and must not be used
+	// to take rights away.
 	GroupsUnknown string
 }
 
@@ -39,7 +40,7 @@ func (s *Service) SignOn(ctx context.Context, c *broker.Caller, p Person) (Sessi
 			Next: "Ask an administrator to check oidc-groups-claim and oidc-scopes or, if you are in no group any more, to lower your role.",
 		}
 	case p.Role == "":
-		return Session{}, s.turnAway(ctx, by, known)
+		return Session{}, s.refuseWithoutRole(ctx, by, known)
 	}
 	u.Email = p.Email
 	if u.check() != nil { // an unusable address must not keep the person out
@@ -76,8 +77,8 @@ func (s *Service) accountsOf(p Person) (known []User) {
 	return known
 }
 
-// nameFor returns the name of a person's account. That stays when the provider renames the person, because others refer to it. For a new
-// account, a name that is taken or not valid gets an end that follows from the subject.
+// nameFor returns the name of a person's account. The name stays when the provider renames the person, because other records refer to it.
+// For a new account, a name that is taken or invalid gets a suffix derived from the subject.
 func (s *Service) nameFor(p Person, known []User) string {
 	name := canonical(p.Name)
 	_, taken := accounts.Get(s.records, name)
@@ -88,11 +89,11 @@ func (s *Service) nameFor(p Person, known []User) string {
 		return known[0].Name
 	}
 	end := fmt.Sprintf("-%.4x", sha256.Sum256([]byte(p.Subject)))
-	name = strings.Trim(notInNames.ReplaceAllString(name, "-"), nameMarks)
+	name = strings.Trim(notInNames.ReplaceAllString(name, "-"), namePunctuation)
 	return cmp.Or(name[:min(len(name), maxName-len(end))], "user") + end
 }
 
-var notInNames = regexp.MustCompile(`[^a-z0-9` + nameMarks + `]+`)
+var notInNames = regexp.MustCompile(`[^a-z0-9` + namePunctuation + `]+`)
 
 // adopt brings an account up to date with what the provider says.
 func (s *Service) adopt(a *account, u User, subject string) (*audit.Change, error) {
@@ -121,8 +122,8 @@ func (s *Service) adopt(a *account, u User, subject string) (*audit.Change, erro
 	return &audit.Change{Action: "update", Before: before.audited(), After: a.audited()}, nil
 }
 
-// turnAway refuses a person without a role, and ends the sessions, tokens and keys that remain from an earlier one.
-func (s *Service) turnAway(ctx context.Context, by *broker.Caller, known []User) error {
+// refuseWithoutRole refuses a person who has no role, and revokes the sessions, tokens and keys that remain from an earlier role.
+func (s *Service) refuseWithoutRole(ctx context.Context, by *broker.Caller, known []User) error {
 	refused := &refusal.Error{
 		Reason: refusal.NoPermission, Text: by.User + " is in no group that has a role here", Setting: "oidc-roles",
 		Next: "Ask to be added to such a group, or have an administrator check the settings oidc-roles and oidc-groups-claim.",

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	maxTokens    = 50 // of a user
-	tokenDays    = 90 // by default
+	maxTokens    = 50 // for each user
+	tokenDays    = 90 // the default lifetime of a token
 	maxTokenDays = 3660
 )
 
@@ -31,7 +31,7 @@ type Token struct {
 	Expires time.Time   `json:"expires"`
 }
 
-// NewToken is a token to be made.
+// NewToken describes an API token to create.
 type NewToken struct {
 	Name    string      `json:"name" doc:"What it is for."`
 	Scope   broker.Role `json:"scope,omitempty" enum:"viewer,developer,operator,administrator" doc:"Default: viewer."`

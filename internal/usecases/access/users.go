@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	maxUsers  = 10_000
-	maxName   = 64
-	nameMarks = "._@-" // that a name may have behind its first character
-	maxEmail  = 254
+	maxUsers        = 10_000
+	maxName         = 64
+	namePunctuation = "._@-" // characters that a name may contain after its first character
+	maxEmail        = 254
 )
 
 // User is a person, or a program, with a role.
@@ -38,7 +38,7 @@ type User struct {
 // IsService reports whether the user is a program, which has keys and no password.
 func (u User) IsService() bool { return u.Role == admission.Service }
 
-// NewUser is a user to be added.
+// NewUser describes a user to create.
 type NewUser struct {
 	Name     string      `json:"name"`
 	Role     broker.Role `json:"role" enum:"service,viewer,developer,operator,administrator"`
@@ -47,7 +47,7 @@ type NewUser struct {
 	Owner    string      `json:"owner,omitempty" doc:"Of a service. Default: none for a caller who manages all services, otherwise the caller."`
 }
 
-// UserChange changes what is not nil.
+// UserChange is a partial update of a user. Nil fields stay unchanged.
 type UserChange struct {
 	Role     *broker.Role `json:"role,omitempty" enum:"service,viewer,developer,operator,administrator"`
 	Email    *string      `json:"email,omitempty"`
@@ -55,10 +55,10 @@ type UserChange struct {
 	Owner    *string      `json:"owner,omitempty" doc:"Of a service; empty for none."`
 }
 
-// CheckName says why a name in lower case cannot be that of a user.
+// CheckName returns an error if a lower-case name is not a valid user name.
 func CheckName(name string) error {
-	if name == "" || len(name) > maxName || strings.Contains(nameMarks, name[:1]) || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789"+nameMarks) != "" {
-		return invalid("%.100q is no name for a user: that has 1 to %d ASCII letters, digits and, behind the first, any of %s", name, maxName, nameMarks)
+	if name == "" || len(name) > maxName || strings.Contains(namePunctuation, name[:1]) || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789"+namePunctuation) != "" {
+		return invalid("%.100q is no name for a user: that has 1 to %d ASCII letters, digits and, behind the first, any of %s", name, maxName, namePunctuation)
 	}
 	return nil
 }
@@ -89,13 +89,13 @@ func checkRole(r broker.Role) error {
 	return nil
 }
 
-// Lookup finds a user for the server itself: it checks no role.
+// Lookup returns a user by name. It is for internal use by the server, and checks no role.
 func (s *Service) Lookup(name string) (User, bool) {
 	r, ok := accounts.Get(s.records, canonical(name))
 	return r.Value.User, ok
 }
 
-// Users lists all by name. Only administrators see the e-mail addresses of others.
+// Users lists all users by name. Only administrators see the e-mail addresses of other users.
 func (s *Service) Users(c *broker.Caller) (list []User, err error) {
 	if err := s.broker.Admit(c, admission.View, admission.User.Any()); err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func (s *Service) add(ctx context.Context, c *broker.Caller, n NewUser, first bo
 		return "", err
 	}
 	return generated, s.upsert(ctx, c, u.Name, func(a *account) (*audit.Change, error) {
-		if err := s.checkVacancy(a, first); err != nil {
+		if err := s.checkCanAddUser(a, first); err != nil {
 			return nil, err
 		}
 		*a = account{User: u, Password: hash}
@@ -152,8 +152,8 @@ func (s *Service) add(ctx context.Context, c *broker.Caller, n NewUser, first bo
 	})
 }
 
-// checkVacancy refuses a new user in place of an existing account or beyond the limit. first says whether it is to be the server's first user.
-func (s *Service) checkVacancy(existing *account, first bool) error {
+// checkCanAddUser refuses a new user in place of an existing account or beyond the limit. first says whether it is to be the server's first user.
+func (s *Service) checkCanAddUser(existing *account, first bool) error {
 	switch users := accounts.Len(s.records); {
 	case first && users > 0:
 		return errHasUsers
@@ -167,7 +167,7 @@ func (s *Service) checkVacancy(existing *account, first bool) error {
 	return nil
 }
 
-// audited is the user as everybody who reads the audit trail may see it.
+// audited returns the user without the fields that readers of the audit trail may not see.
 func (u User) audited() User {
 	if at := strings.LastIndexByte(u.Email, '@'); at > 0 {
 		u.Email = string([]rune(u.Email)[0]) + "…" + u.Email[at:]
@@ -209,8 +209,8 @@ func (s *Service) UpdateUser(ctx context.Context, c *broker.Caller, name string,
 	return u, err
 }
 
-// SetPassword sets a password, or generates and returns one, and ends the user's sessions. For one's own it needs the old one, except
-// from an administrator who has only a key so far.
+// SetPassword sets a password, or generates and returns one, and ends the user's sessions. Users who change their own password must give
+// the old one, except an administrator who so far has only a key.
 func (s *Service) SetPassword(ctx context.Context, c *broker.Caller, name, old, password string) (generated string, err error) {
 	if err := s.admitAccount(c, name); err != nil {
 		return "", err
@@ -254,7 +254,8 @@ func (s *Service) RemoveUser(ctx context.Context, c *broker.Caller, name string)
 // IsAdministrator reports whether the user has that role.
 func (u User) IsAdministrator() bool { return u.Role == admission.Administrator }
 
-// setAdministrator gives the role administrator or takes it away, which leaves a service. A new account becomes one of the two.
+// setAdministrator grants or removes the administrator role. An account that loses the role, or is new and does not get it, becomes a
+// service.
 func (a *account) setAdministrator(yes bool) {
 	if yes {
 		a.setRole(admission.Administrator)

@@ -17,13 +17,13 @@ type Question struct {
 	From   string `query:"from" doc:"The client's IP address. Without it, rules with sources do not count."`
 }
 
-// Explanation says what the user's key would be allowed while authentication is required.
+// Explanation answers a [Question]: what the user's access key would be allowed to do while authentication is required.
 type Explanation struct {
 	admission.Verdict
 	Notes []string `json:"notes,omitempty" doc:"What else can change the outcome."`
 }
 
-// Why names the rules and applications that decide a question.
+// Why returns the rules and applications that decide whether a user may perform an action.
 func (s *Service) Why(c *broker.Caller, q Question) (e Explanation, err error) {
 	var principal admission.Principal
 	if err := s.eachPrincipal(c, q.User, func(_ string, p *admission.Principal) { principal = *p }); err != nil {

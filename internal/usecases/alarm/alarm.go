@@ -8,12 +8,12 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
 )
 
-// State is how far an alarm has come.
+// State is the stage of an alarm's life cycle.
 type State string
 
-// The states.
+// The states of an alarm.
 const (
-	Pending  State = "pending" // its condition holds, but not long enough yet
+	Pending  State = "pending" // the condition is true, but not yet for long enough
 	Firing   State = "firing"
 	Resolved State = notify.Resolved
 )
@@ -24,7 +24,7 @@ const (
 	Critical = "critical"
 )
 
-// Alarm is one kind of trouble with one subject.
+// Alarm is one kind of problem with one subject, such as a group, a topic or a node.
 type Alarm struct {
 	ID          string `json:"id" doc:"The same whenever this subject has this kind of alarm"`
 	Kind        Kind   `json:"kind"`
@@ -51,7 +51,7 @@ type Alarm struct {
 	TakenBy       string    `json:"taken_by,omitempty"`
 }
 
-// ShownSubject returns the subject as people know it.
+// ShownSubject returns the display name of the alarm's subject.
 func (a *Alarm) ShownSubject() string { return notify.ShownSubject(a.SubjectKind, a.Subject) }
 
 // key names an alarm.
@@ -70,16 +70,16 @@ type tracked struct {
 	Alarm
 	Revision uint64    `json:"revision"`        // of the last change worth storing; 0: it has never fired
 	Event    int64     `json:"event,omitempty"` // the newest finding.event that it has fired for
-	Told     []string  `json:"told,omitempty"`  // receivers that know that it fires; never changed in place
+	Told     []string  `json:"told,omitempty"`  // the receivers that were notified that the alarm fires; never changed in place
 	ToldAt   time.Time `json:"told_at,omitzero"`
 	Text     Text      `json:"text,omitzero"`     // stores Alarm.Finding, which the API leaves out
 	Version  string    `json:"version,omitempty"` // finding.version
 
 	Labels map[string]*notify.Labels `json:"labels,omitempty"` // for the Alertmanagers in Told; never changed in place
 
-	users  []string  // finding.users
-	misses int       // samples since the condition last held
-	held   time.Time // when that was
+	users    []string  // finding.users
+	misses   int       // samples since the condition was last true
+	lastSeen time.Time // when the condition was last true
 }
 
 func (a *Alarm) notice(link string) notify.Alarm {

@@ -81,7 +81,7 @@ func judging(t *testing.T, test func(t *testing.T, w *watch)) {
 // after judges a sample after a while, and takes what the outbox has then.
 func (w *watch) after(d time.Duration, s *sample.Sample) (told []string) {
 	<-time.After(d)
-	w.judge(s)
+	w.evaluate(s)
 	for _, q := range w.queues {
 		for _, n := range q.notices {
 			told = append(told, fmt.Sprint(n.Receiver, " ", n.State, " ", n.Alarm.Subject))
@@ -308,7 +308,7 @@ func TestRulesAndRoutes(t *testing.T) {
 func TestRolesBadInputAndSecrets(t *testing.T) {
 	judging(t, func(t *testing.T, w *watch) {
 		ctx, ann, soon := t.Context(), person("ann", broker.Developer), time.Now().Add(time.Hour)
-		w.judge(lagging("anns", "bobs"))
+		w.evaluate(lagging("anns", "bobs"))
 		failure := func(_ any, err error) error { return err }
 		require.NoError(t, w.Take(ctx, ann, key{Lag, "anns"}.id()))
 		require.NoError(t, w.SetRule(ctx, ann, Rule{Kind: Lag, Subject: "anns"}))

@@ -1,6 +1,6 @@
-// Package alarm judges each sample of the cluster by rules, and tells people what is wrong.
+// Package alarm evaluates alarm rules against each sample of the cluster's state, and notifies receivers.
 //
-// It runs on the leader of the control shard. Rules, silences and receivers are records. Alarms and the outbox live in the leader's memory and
-// are copied to records before a notification leaves, so the next leader goes on where this one stopped. If that copy fails or hangs, the
-// notification leaves all the same: a full disk must not stop the alarm about it.
+// The [Service] runs on the leader of the control shard. Rules, silences and receivers are stored as records. Alarms and the outbox of
+// pending notifications are in the leader's memory, and are saved to records before a notification is sent, so that the next leader can
+// continue. If saving fails or hangs, the notification is still sent: a full disk must not suppress the alarm about the full disk.
 package alarm

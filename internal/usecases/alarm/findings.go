@@ -16,7 +16,7 @@ import (
 
 const maxSummary = 600 // bytes
 
-// finding is a condition that holds in a sample.
+// finding is an alarm condition that is true in a sample.
 type finding struct {
 	rule                  Rule
 	value                 float64
@@ -27,17 +27,18 @@ type finding struct {
 	old   bool
 
 	version string   // of an application; another one is announced again
-	users   []string // who are told besides the owner
+	users   []string // users to notify besides the owner
 }
 
-// findings collects what exceeds the rules.
+// findings collects the conditions in a sample that exceed their rules' thresholds.
 type findings struct {
 	rules ruleSet
 	owner func(kind, name string) string
 	found map[key]*finding
 }
 
-// check gives the finding to describe if a value exceeds its rule, and is the worst for the subject so far; else nil.
+// check returns a finding for the caller to describe, if value exceeds its rule's threshold and is the subject's worst so far. Otherwise it
+// returns nil.
 func (fs *findings) check(kind Kind, subject string, value float64) *finding {
 	if value <= 0 {
 		return nil
@@ -50,8 +51,8 @@ func (fs *findings) check(kind Kind, subject string, value float64) *finding {
 	return fs.found[k]
 }
 
-func oneIf(holds bool) float64 {
-	if holds {
+func oneIf(condition bool) float64 {
+	if condition {
 		return 1
 	}
 	return 0
@@ -96,7 +97,7 @@ func (fs *findings) examine(s *sample.Sample) {
 	}
 }
 
-// worst is the topic in which a group has most of something.
+// worst returns the topic for which the function of gives the highest value among a group's subscriptions.
 func worst(g *sample.Group, of func(*sample.Subscription) int64) (topic string) {
 	var most int64
 	for i := range g.Topics {
@@ -173,7 +174,7 @@ func (fs *findings) group(g *sample.Group, breakers []sample.Breaker) {
 	}
 }
 
-// slowed leaves out waits for the disk, which any large replay has.
+// slowed checks for throttling. It ignores waits for the disk, which occur in any large replay.
 func (fs *findings) slowed(x *sample.Slowing) {
 	if !x.Ongoing || x.Limit == sample.DiskLimit {
 		return
@@ -266,7 +267,7 @@ func (fs *findings) expiring(e Expiring) {
 	}
 }
 
-// Subscription is an application to consume a topic, of which the topic's owner is told.
+// Subscription is an application to consume a topic, about which the topic's owner is notified.
 type Subscription struct {
 	Name, Topic, Group, Owner, Purpose string
 	Pending                            bool

@@ -7,10 +7,10 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Kind names a condition.
+// Kind identifies the condition that an alarm reports.
 type Kind string
 
-// The kinds.
+// The kinds of alarms.
 const (
 	DeadLetters          Kind = "dead-letters"
 	Lag                  Kind = "lag"
@@ -70,7 +70,7 @@ const (
 	ofReceiver    = "receiver"
 )
 
-// KindInfo describes a kind. Its texts name no subject, so that no name becomes part of a command.
+// KindInfo describes a kind of alarm. Its texts contain no subject, so that a user-chosen name never becomes part of a command.
 type KindInfo struct {
 	Kind        Kind   `json:"kind"`
 	SubjectKind string `json:"subject_kind"`
@@ -181,7 +181,7 @@ var kinds = []KindInfo{
 // Kinds lists all kinds.
 func Kinds() []KindInfo { return slices.Clone(kinds) }
 
-// info is empty for a kind that this program does not know.
+// info returns the description of the kind, or the zero value for an unknown kind.
 func (k Kind) info() KindInfo {
 	for i := range kinds {
 		if kinds[i].Kind == k {

@@ -20,7 +20,7 @@ const (
 	lastPause  = time.Minute
 )
 
-// notice says that a receiver is to be told of an alarm. Only turn, most and alone change, under watch.mu.
+// notice is a pending notification of one receiver about one alarm. Only retryOrder, most and alone change, under watch.mu.
 type notice struct {
 	Revision uint64         `json:"revision"` // gives the order
 	Receiver string         `json:"receiver"`
@@ -30,31 +30,31 @@ type notice struct {
 	Labels   *notify.Labels `json:"labels,omitempty"` // stores Alarm.Labels, which webhooks leave out
 	Finding  Text           `json:"finding,omitzero"` // the summary, for its translation
 
-	refresh bool // it is no news, and is not stored
-	turn    int  // the queue's rejections when it was last in a rejected message; a lower one goes first
-	most    int  // notices in its next message, after a rejection
-	alone   bool // it was the only notice of a rejected message
+	refresh    bool // the notice only repeats a known alarm, and is not stored
+	retryOrder int  // the queue's rejection count when this notice was last rejected; lower values are sent first
+	most       int  // after a rejection, the most notices that the next message with this notice may have
+	alone      bool // it was the only notice of a rejected message
 }
 
 func (n *notice) key(state State) string { return n.Receiver + "/" + n.Alarm.ID + "/" + string(state) }
 
-// queue is what waits for one receiver: at most two notices for each alarm, however long the receiver is down.
+// queue has the pending notices of one receiver: at most two for each alarm, however long the receiver is down.
 type queue struct {
 	notices  map[string]*notice
-	running  bool // its goroutine
-	failures int  // in a row
+	running  bool // the queue's goroutine is running
+	failures int  // consecutive failed attempts
 	err      string
 
-	rejections int  // messages, ever
+	rejections int  // the total number of rejected messages
 	regrouped  bool // the halves of rejected messages that wait now have been joined once
 
 	pause *pause // while the goroutine waits after a failure
 }
 
-// due says whether a notice may be sent: a resolution waits for its firing.
+// due reports whether a notice may be sent. The notice that an alarm is resolved waits until the notice that it fired has been sent.
 func (q *queue) due(n *notice) bool { return n.State == Firing || q.notices[n.key(Firing)] == nil }
 
-// queue finds that of a receiver, or makes it. REQUIRES: w.mu.
+// queue returns the queue of a receiver, and creates it if needed. REQUIRES: w.mu.
 func (w *watch) queue(receiver string) *queue {
 	if w.queues[receiver] == nil {
 		w.queues[receiver] = &queue{notices: map[string]*notice{}}
@@ -62,7 +62,8 @@ func (w *watch) queue(receiver string) *queue {
 	return w.queues[receiver]
 }
 
-// enqueue puts the state of an alarm into the outbox, unless it fires and there is no room. REQUIRES: w.mu.
+// enqueue adds a notice with the alarm's state to the outbox. The notice of a firing alarm is dropped if the outbox is full. REQUIRES:
+// w.mu.
 func (w *watch) enqueue(receiver string, a *tracked, link string, refresh bool) bool {
 	q, n := w.queue(receiver), &notice{Receiver: receiver, Kind: a.Kind, State: a.State, Alarm: a.notice(link), Labels: a.Labels[receiver], Finding: a.Text, refresh: refresh}
 	switch waits := q.notices[n.key(a.State)] != nil; {
@@ -78,7 +79,7 @@ func (w *watch) enqueue(receiver string, a *tracked, link string, refresh bool) 
 	return true
 }
 
-// dispatch gives each queue a goroutine, so that a dead receiver holds up no other.
+// dispatch starts a goroutine for each queue, so that an unreachable receiver does not delay the others.
 func (w *watch) dispatch(ctx context.Context) {
 	w.resumeChanged()
 	w.mu.Lock()
@@ -104,7 +105,7 @@ func (w *watch) deliver(ctx context.Context, name string, q *queue) {
 		if ctx.Err() != nil {
 			return
 		}
-		w.settle(name, q, group, err)
+		w.recordAttempt(name, q, group, err)
 		if err == nil {
 			backoff = firstPause
 			continue
@@ -117,7 +118,8 @@ func (w *watch) deliver(ctx context.Context, name string, q *queue) {
 	}
 }
 
-// next is the oldest notice of a queue, rejected ones last, with others of its kind, state and turn. It removes a queue that is empty, and gives nil.
+// next returns the notices for the next message: the oldest notice, with rejected ones last, and others of the same kind, state and
+// retryOrder. If the queue is empty, next removes it and returns nil.
 func (w *watch) next(name string, q *queue) (group []*notice) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -127,14 +129,14 @@ func (w *watch) next(name string, q *queue) (group []*notice) {
 	}
 	due := slices.DeleteFunc(slices.Collect(maps.Values(q.notices)), func(n *notice) bool { return !q.due(n) })
 	first := slices.MinFunc(due, func(a, b *notice) int {
-		return cmp.Or(cmp.Compare(a.turn, b.turn), cmp.Compare(a.Revision, b.Revision))
+		return cmp.Or(cmp.Compare(a.retryOrder, b.retryOrder), cmp.Compare(a.Revision, b.Revision))
 	})
 	group = append(group, first)
 	for _, n := range due {
 		if len(group) == cmp.Or(first.most, maxGrouped) {
 			break
 		}
-		if n != first && n.Kind == first.Kind && n.State == first.State && n.turn == first.turn {
+		if n != first && n.Kind == first.Kind && n.State == first.State && n.retryOrder == first.retryOrder {
 			group = append(group, n)
 		}
 	}
@@ -162,14 +164,14 @@ func (w *watch) send(ctx context.Context, r Receiver, group []*notice) error {
 	return w.opts.Sender.Send(ctx, r.target(), m)
 }
 
-// settle notes the outcome of an attempt.
-func (w *watch) settle(name string, q *queue, group []*notice, err error) {
+// recordAttempt records the outcome of a delivery attempt.
+func (w *watch) recordAttempt(name string, q *queue, group []*notice, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if errors.Is(err, notify.ErrRejected) { // halving finds the notice that is to blame, or a size that fits
 		q.rejections++
 		for _, n := range group {
-			n.turn, n.most, n.alone = q.rejections, (len(group)+1)/2, len(group) == 1
+			n.retryOrder, n.most, n.alone = q.rejections, (len(group)+1)/2, len(group) == 1
 		}
 	}
 	if err != nil {
@@ -185,7 +187,7 @@ func (w *watch) settle(name string, q *queue, group []*notice, err error) {
 	}
 	q.regroup(group)
 	q.failures = 0
-	if !q.holdsRejected() { // else receiver-failing has to tell of it
+	if !q.hasRejected() { // else receiver-failing has to tell of it
 		q.err = ""
 	}
 	if slices.ContainsFunc(group, func(n *notice) bool { return !n.refresh }) {
@@ -199,29 +201,29 @@ func (q *queue) regroup(accepted []*notice) {
 	recovered := slices.ContainsFunc(accepted, func(n *notice) bool { return n.alone })
 	var split []*notice
 	for _, n := range q.notices {
-		if n.turn > 0 && (recovered || !n.alone) {
+		if n.retryOrder > 0 && (recovered || !n.alone) {
 			split = append(split, n)
 		}
 	}
 	if len(split) > 0 && (recovered || !q.regrouped) {
 		q.rejections++
 		for _, n := range split {
-			n.turn, n.most, n.alone = q.rejections, 0, false
+			n.retryOrder, n.most, n.alone = q.rejections, 0, false
 		}
 	}
 	q.regrouped = len(split) > 0
 }
 
-func (q *queue) holdsRejected() bool {
+func (q *queue) hasRejected() bool {
 	for _, n := range q.notices {
-		if n.turn > 0 {
+		if n.retryOrder > 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// Backlog is what waits for a receiver.
+// Backlog describes the pending notifications of a receiver.
 type Backlog struct {
 	Receiver string `json:"receiver"`
 	Waiting  int    `json:"waiting"`

@@ -97,7 +97,7 @@ func TestARejectedNoticeStaysAndHoldsUpNoOther(t *testing.T) {
 		for q := w.queue("ops"); len(got) < 4; {
 			group := w.next("ops", q)
 			r, _ := w.receiver("ops")
-			w.settle("ops", q, group, w.send(t.Context(), r, group))
+			w.recordAttempt("ops", q, group, w.send(t.Context(), r, group))
 			require.Contains(t, w.backlogs()[0].Error, "400", "receiver-failing goes by this")
 			if got = append(got, "rejected"); len(h.got) > 0 {
 				got[len(got)-1] = <-h.got
@@ -105,10 +105,10 @@ func TestARejectedNoticeStaysAndHoldsUpNoOther(t *testing.T) {
 		}
 		return got
 	}
-	w.judge(lagging("poison", "G"))
+	w.evaluate(lagging("poison", "G"))
 	require.ElementsMatch(t, []string{"rejected", "firing lag 1", "rejected", "rejected"}, attempts())
 	for range calmSamples {
-		w.judge(lagging("H"))
+		w.evaluate(lagging("H"))
 	}
 	require.Equal(t, []string{"firing lag 1", "resolved lag 1", "rejected", "rejected"}, attempts(), "no resolution overtakes its firing")
 	require.Equal(t, 2, w.backlogs()[0].Waiting)
@@ -141,7 +141,7 @@ func TestANodeWithoutALeaderSaysSo(t *testing.T) {
 
 func TestAlarmsThatNobodyGetsAreNotStored(t *testing.T) {
 	w := newService(t, vfs.NewMem()).load()
-	w.judge(&sample.Sample{Replicas: []sample.Replica{{Node: "n", DamagedBytes: 1}}})
+	w.evaluate(&sample.Sample{Replicas: []sample.Replica{{Node: "n", DamagedBytes: 1}}})
 	require.Equal(t, Firing, w.alarms[key{Damage, "n"}].State)
 	changes, _ := w.unsaved()
 	require.Empty(t, changes)
@@ -168,7 +168,7 @@ func BenchmarkAlarms(b *testing.B) {
 	for b.Loop() {
 		r := *br.Sampler.Count(ctx)
 		r.Replica = br.Sampler.Health()
-		w.judge(sample.Merge(r.At, []string{r.Shard}, []sample.Node{{Readings: []*sample.Reading{&r}}}, &sample.Sample{}))
+		w.evaluate(sample.Merge(r.At, []string{r.Shard}, []sample.Node{{Readings: []*sample.Reading{&r}}}, &sample.Sample{}))
 	}
 	require.GreaterOrEqual(b, len(w.alarms), 10_000)
 	require.GreaterOrEqual(b, w.backlogs()[0].Waiting, 10_000)

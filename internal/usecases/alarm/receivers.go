@@ -20,7 +20,7 @@ const (
 	receivers    = records.Table[Receiver]("alarm-receivers")
 	maxReceivers = 500
 	maxName      = 64
-	// UserPrefix and a user's name are the receiver that every user with an e-mail address is.
+	// UserPrefix followed by a user's name is the implicit receiver of every user who has an e-mail address.
 	UserPrefix = "user:"
 )
 
@@ -53,7 +53,7 @@ func (s *Service) receiver(name string) (Receiver, bool) {
 	return row.Value, ok
 }
 
-// router gives the function that lists the receivers for an owner's alarms.
+// router returns the function that lists the receivers for an owner's alarms.
 func (s *Service) router() func(owner string) []Receiver {
 	own, routes := map[string][]Receiver{}, map[string][]Receiver{}
 	for row := range receivers.Ascend(s.records, "") {
@@ -73,7 +73,7 @@ func (s *Service) router() func(owner string) []Receiver {
 	}
 }
 
-// Receivers lists them by name, without their secrets.
+// Receivers lists the receivers by name, without their secrets.
 func (s *Service) Receivers(c *broker.Caller) (list []Receiver, err error) {
 	if err := s.admit(c, admission.View, admission.Alarm.Any()); err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (s *Service) Receivers(c *broker.Caller) (list []Receiver, err error) {
 	return list, nil
 }
 
-// SetReceiver adds a receiver or replaces it. A new one is told of the alarms that fire already.
+// SetReceiver adds or replaces a receiver. A new receiver is notified of the alarms that are already firing.
 func (s *Service) SetReceiver(ctx context.Context, c *broker.Caller, r Receiver) error {
 	if err := cmp.Or(s.admit(c, admission.ChangeReceivers, admission.Alarm.Named(r.Name)), checkText("owner", r.Owner)); err != nil {
 		return err
@@ -151,7 +151,7 @@ func (s *Service) CanAddReceiver() bool {
 	return len(s.UsableChannels()) > 0 && receivers.Len(s.records) < maxReceivers
 }
 
-// CheckReceiver says why this server's settings keep notifications from a receiver, or returns nil.
+// CheckReceiver returns an error if this server's settings prevent notifications to a receiver.
 func (s *Service) CheckReceiver(name string) error {
 	r, ok := s.receiver(name)
 	if !ok {
@@ -164,7 +164,7 @@ func noReceiver(name string) error {
 	return refusal.New(refusal.NotFound, "there is no receiver %.100q: see metaq alarm receiver list", name)
 }
 
-// DeleteReceiver removes a receiver, and what waits for it in the outbox.
+// DeleteReceiver removes a receiver and its pending notifications.
 func (s *Service) DeleteReceiver(ctx context.Context, c *broker.Caller, name string) error {
 	if err := s.admit(c, admission.ChangeReceivers, admission.Alarm.Named(name)); err != nil {
 		return err
@@ -177,7 +177,8 @@ func (s *Service) DeleteReceiver(ctx context.Context, c *broker.Caller, name str
 	return s.opts.Broker.Audit.Record(ctx, c, change, receivers.Delete(name))
 }
 
-// Test sends a notification to a receiver at once, and says why it was not accepted. After a success, what waits for the receiver follows.
+// Test sends a test notification to a receiver immediately, and returns an error if it is not accepted. After a success, the receiver's
+// pending notifications are sent.
 func (s *Service) Test(ctx context.Context, c *broker.Caller, name string) error {
 	r, ok := s.receiver(name)
 	if err := s.admit(c, admission.HandleAlarm, admission.Alarm.Named(name).OwnedBy(r.Owner)); err != nil {
@@ -188,9 +189,9 @@ func (s *Service) Test(ctx context.Context, c *broker.Caller, name string) error
 	}
 	m := s.message("test", Firing)
 	m.Meaning, m.Next = "This is a test: alarms reach you here.", "Nothing."
-	summary := "A test by " + who(c)
+	summary := "A test by " + callerName(c)
 	if translate := s.translate(r, m); translate != nil {
-		summary = newText("A test by %s", who(c)).In(translate)
+		summary = newText("A test by %s", callerName(c)).In(translate)
 	}
 	m.Alarms = []notify.Alarm{{
 		ID: "test", SubjectKind: ofReceiver, Subject: name, Severity: Warning, Summary: summary, FiredAt: time.Now().UTC(), Link: m.Link,

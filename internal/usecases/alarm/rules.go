@@ -22,7 +22,7 @@ const (
 	maxFor   = 24 * 60 * 60
 )
 
-// Rule says when a kind of alarm fires. Of those that match a subject, the most specific one counts.
+// Rule defines when a kind of alarm fires. If several rules match a subject, the most specific rule applies.
 type Rule struct {
 	Kind       Kind    `json:"kind"`
 	Subject    string  `json:"subject,omitempty" doc:"A name, or a prefix that ends with *; empty for all"`
@@ -35,13 +35,13 @@ type Rule struct {
 
 func (r *Rule) key() string { return string(r.Kind) + "/" + r.Subject }
 
-// matches says whether the subject of a rule or silence covers a name.
+// matches reports whether the subject of a rule or silence covers a name.
 func matches(pattern, name string) bool {
 	prefix, wild := strings.CutSuffix(pattern, "*")
 	return pattern == "" || pattern == name || wild && strings.HasPrefix(name, prefix)
 }
 
-// covers is matches for either spelling of an alarm's subject.
+// covers reports whether a pattern matches the stored name or the display name of an alarm's subject.
 func covers(pattern string, a *Alarm) bool {
 	return matches(pattern, a.Subject) || strings.ContainsAny(a.Subject, "|%") && matches(pattern, a.ShownSubject())
 }
@@ -117,13 +117,13 @@ func (s *Service) Rules(c *broker.Caller) (list []Rule, err error) {
 	return list, nil
 }
 
-// DefaultRule is the rule of a kind that counts until somebody sets one.
+// DefaultRule returns the rule that applies to a kind of alarm until another rule is set.
 func DefaultRule(kind Kind) Rule {
 	k := kind.info()
 	return Rule{Kind: kind, Threshold: k.threshold, ForSeconds: k.forSeconds, Severity: k.severity, Default: true}
 }
 
-// Checked returns the rule as it would be stored, or why it cannot be.
+// Checked validates the rule, and returns it in the form in which it would be stored.
 func (r Rule) Checked() (Rule, error) {
 	err := cmp.Or(r.Kind.check(), checkPattern(r.Subject))
 	r.Subject = r.Kind.StoredSubject(r.Subject)

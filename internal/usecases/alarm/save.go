@@ -11,11 +11,11 @@ const (
 	alarms = records.Table[tracked]("alarms")
 	outbox = records.Table[notice]("alarm-outbox")
 
-	// patience is how long a notification waits for a disk that does not answer, and the pause after one that refuses.
-	patience = 5 * time.Second
+	// saveTimeout is how long a notification waits for a stalled save, and also the pause after a failed save.
+	saveTimeout = 5 * time.Second
 )
 
-// load makes a watch of what the last leader has stored.
+// load creates a watch from the records that the previous leader has stored.
 func (s *Service) load() *watch {
 	w := s.newWatch()
 	for row := range alarms.Ascend(s.records, "") {
@@ -30,7 +30,7 @@ func (s *Service) load() *watch {
 	return w
 }
 
-// change has the saver look, and gives the new revision. REQUIRES: w.mu.
+// change wakes the saver, and returns the new revision. REQUIRES: w.mu.
 func (w *watch) change() uint64 {
 	select {
 	case w.wake <- struct{}{}:
@@ -40,7 +40,7 @@ func (w *watch) change() uint64 {
 	return w.revision
 }
 
-// runSaver keeps the records like the memory until ctx ends.
+// runSaver saves changes of the in-memory state to the records until ctx ends.
 func (w *watch) runSaver(ctx context.Context) {
 	var retry <-chan time.Time
 	for {
@@ -57,7 +57,7 @@ func (w *watch) runSaver(ctx context.Context) {
 		}
 		retry = nil
 		if err != nil {
-			retry = time.After(patience)
+			retry = time.After(saveTimeout)
 		}
 		w.mu.Lock()
 		close(w.attempt)
@@ -66,7 +66,7 @@ func (w *watch) runSaver(ctx context.Context) {
 	}
 }
 
-// unsaved is how the memory differs from the records. New notices come before their alarms, so a crash in between loses none.
+// unsaved returns the record changes that are not saved yet. New notices come before their alarms, so a crash in between loses no notice.
 func (w *watch) unsaved() (changes []records.Change, revision uint64) {
 	oldNotices, oldAlarms := map[string]uint64{}, map[string]uint64{}
 	for row := range outbox.Ascend(w.records, "") {
@@ -108,7 +108,7 @@ func (w *watch) unsaved() (changes []records.Change, revision uint64) {
 
 // awaitSave returns when all changes so far are stored, or that has failed or takes too long.
 func (w *watch) awaitSave(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 	defer cancel()
 	w.mu.Lock()
 	defer w.mu.Unlock()

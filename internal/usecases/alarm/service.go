@@ -21,15 +21,16 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/approval"
 )
 
-// Options are what alarms need. The functions may be nil.
+// Options configure a [Service]. The functions may be nil.
 type Options struct {
-	Broker   *broker.Broker // of the control shard
+	Broker   *broker.Broker // the broker of the control shard
 	Sender   *notify.Sender
 	Interval time.Duration // between samples
-	// Clustered has all alarms stored that fire, so that the next leader knows them. A single server stores them once somebody gets or takes one.
+	// Clustered makes the service store all firing alarms, so that the next leader knows them. A single server stores an alarm only once a
+	// receiver is notified or a user takes it.
 	Clustered bool
 
-	URL      func() string                  // at which people reach the server, without a slash at the end
+	URL      func() string                  // returns the server's external URL, without a trailing slash
 	Owner    func(kind, name string) string // of a "topic", "group" or "producer"; "" if it has none
 	Email    func(user string) string       // "" if there is none
 	Expiring func() []Expiring
@@ -37,19 +38,19 @@ type Options struct {
 	// Translate gives the text under a key in the language of chats and mails. It is nil for English.
 	Translate func(key, english string) string
 
-	Subscriptions func() []Subscription // that are news
+	Subscriptions func() []Subscription // lists the pending and recently approved subscriptions
 	Applications  func() iter.Seq[*approval.Application]
 	Reviewers     func() []string // the users who decide on applications
 }
 
-// Service is the alarms of a cluster. Its methods check the caller's role.
+// Service manages the alarms of a cluster. Its methods check the caller's role.
 type Service struct {
 	opts    Options
 	records *records.Store
 	leading atomic.Pointer[watch]
 }
 
-// New makes the service; [Service.Lead] raises alarms.
+// New creates the service. Alarms are raised only while [Service.Lead] runs.
 func New(o Options) *Service {
 	if o.URL == nil {
 		o.URL = func() string { return "" }
@@ -79,7 +80,7 @@ func New(o Options) *Service {
 // link is the console's list of alarms.
 func (s *Service) link() string { return s.opts.URL() + "/console/alarms" }
 
-// current is the running watch, or else what the records say.
+// current returns the running watch, or else a watch loaded from the records.
 func (s *Service) current() *watch {
 	if w := s.leading.Load(); w != nil {
 		return w
@@ -103,7 +104,7 @@ func (f *Filter) matches(a *Alarm, quiet []Silence) bool {
 
 var states = []State{Firing, Pending, Resolved}
 
-// List gives a page of alarms, firing and critical ones first; the cursor of the next page, if any; and how many match in all.
+// List returns a page of alarms, firing and critical ones first, the cursor of the next page if any, and the total number of matches.
 func (s *Service) List(c *broker.Caller, f Filter) (list []Alarm, next string, total int, err error) {
 	if err := s.admit(c, admission.View, admission.Alarm.Any()); err != nil {
 		return nil, "", 0, err
@@ -117,11 +118,11 @@ func (s *Service) List(c *broker.Caller, f Filter) (list []Alarm, next string, t
 	if f.Silenced != "" && f.Silenced != "true" && f.Silenced != "false" {
 		return nil, "", 0, refusal.New(refusal.InvalidParameter, "silenced is %.40q: use true or false", f.Silenced)
 	}
-	type place struct {
+	type sortEntry struct {
 		cursor string
 		alarm  *tracked
 	}
-	var places []place
+	var entries []sortEntry
 	describe, quiet, w := s.describer(), s.activeSilences(), s.current()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -129,21 +130,21 @@ func (s *Service) List(c *broker.Caller, f Filter) (list []Alarm, next string, t
 		if f.matches(&a.Alarm, quiet) {
 			total++
 			if cursor := strconv.Itoa(slices.Index(states, a.State)) + a.Severity + "," + a.Subject + "," + string(a.Kind); cursor > f.After {
-				places = append(places, place{cursor, a})
+				entries = append(entries, sortEntry{cursor, a})
 			}
 		}
 	}
-	slices.SortFunc(places, func(a, b place) int { return strings.Compare(a.cursor, b.cursor) })
-	if limit := min(cmp.Or(max(f.Limit, 0), 100), 1000); len(places) > limit {
-		places, next = places[:limit], places[limit-1].cursor
+	slices.SortFunc(entries, func(a, b sortEntry) int { return strings.Compare(a.cursor, b.cursor) })
+	if limit := min(cmp.Or(max(f.Limit, 0), 100), 1000); len(entries) > limit {
+		entries, next = entries[:limit], entries[limit-1].cursor
 	}
-	for _, p := range places {
+	for _, p := range entries {
 		list = append(list, describe(p.alarm))
 	}
 	return list, next, total, nil
 }
 
-// describer gives the function that adds to an alarm what is not stored with it.
+// describer returns a function that fills in the fields of an alarm that are not stored.
 func (s *Service) describer() func(*tracked) Alarm {
 	link, quiet := s.link(), s.activeSilences()
 	return func(t *tracked) Alarm {
@@ -172,9 +173,9 @@ func (s *Service) Get(c *broker.Caller, id string) (Alarm, error) {
 	}
 }
 
-// Take says that the caller sees to an alarm, which ends its reminders.
+// Take acknowledges an alarm on behalf of the caller, which stops its reminders.
 func (s *Service) Take(ctx context.Context, c *broker.Caller, id string) error {
-	return s.assign(ctx, c, id, "take", who(c))
+	return s.assign(ctx, c, id, "take", callerName(c))
 }
 
 // Release undoes Take.
@@ -209,14 +210,14 @@ func (s *Service) assign(ctx context.Context, c *broker.Caller, id, action, to s
 	return nil
 }
 
-// who names a caller, also on a server without users.
-func who(c *broker.Caller) string { return cmp.Or(c.User, c.Addr.Addr().String()) }
+// callerName returns the caller's user name, or the caller's address on a server without users.
+func callerName(c *broker.Caller) string { return cmp.Or(c.User, c.Addr.Addr().String()) }
 
 func (s *Service) admit(c *broker.Caller, action admission.Action, on admission.Resource) error {
 	return s.opts.Broker.Admit(c, action, on)
 }
 
-// admitScope asks whether a caller may set a rule or silence. Only those for one kind of alarm of a group have an owner.
+// admitScope checks whether a caller may set a rule or silence. Only those for one kind of alarm of a group have an owner.
 func (s *Service) admitScope(c *broker.Caller, kind Kind, subject string) error {
 	if kind.info().SubjectKind != ofGroup {
 		return s.admit(c, admission.HandleAlarm, admission.Alarm.Any())

@@ -20,7 +20,7 @@ const (
 	maxSilenceDays = 90
 )
 
-// Silence holds back the notifications of alarms. Those that still fire when it ends are announced then.
+// Silence suppresses the notifications of matching alarms. Alarms that still fire when the silence ends are announced then.
 type Silence struct {
 	ID      string    `json:"id,omitempty" readOnly:"true"`
 	Kind    Kind      `json:"kind,omitempty" doc:"Empty for all"`
@@ -50,7 +50,7 @@ func silencedUntil(list []Silence, a *Alarm) (until time.Time) {
 	return until
 }
 
-// Silences lists those that have not ended, by ID.
+// Silences lists the silences that have not ended, by ID.
 func (s *Service) Silences(c *broker.Caller) ([]Silence, error) {
 	if err := s.admit(c, admission.View, admission.Alarm.Any()); err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (s *Service) Silence(ctx context.Context, c *broker.Caller, q Silence) (Sil
 	if len(s.activeSilences()) >= maxSilences {
 		return q, tooMany("silences", maxSilences)
 	}
-	q.ID, q.By, q.Until = strings.ToLower(rand.Text()[:12]), who(c), q.Until.UTC()
+	q.ID, q.By, q.Until = strings.ToLower(rand.Text()[:12]), callerName(c), q.Until.UTC()
 	changes := []records.Change{silences.Put(q.ID, q)}
 	for row := range silences.Ascend(s.records, "") {
 		if !row.Value.Until.After(now) {

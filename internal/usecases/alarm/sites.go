@@ -6,7 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
-// takeoverNotice ends the alarm of a takeover whose old disks are gone for good.
+// takeoverNotice is how long the alarm about a takeover lasts, so that the alarm ends even if the old disks are lost permanently.
 const takeoverNotice = 24 * time.Hour
 
 func (fs *findings) sites(s *sample.Sample) {

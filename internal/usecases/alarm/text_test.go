@@ -20,7 +20,7 @@ func TestTextIsTranslatedWithoutItsValues(t *testing.T) {
 
 func TestTheNextLeaderCanTranslateAFinding(t *testing.T) {
 	judging(t, func(t *testing.T, w *watch) {
-		w.judge(&sample.Sample{Replicas: []sample.Replica{{Node: "n", Shard: "a", DamagedBytes: 7}}})
+		w.evaluate(&sample.Sample{Replicas: []sample.Replica{{Node: "n", Shard: "a", DamagedBytes: 7}}})
 		changes, _ := w.unsaved()
 		require.NoError(t, w.records.WriteAll(t.Context(), changes...))
 		w.leading.Store(nil)

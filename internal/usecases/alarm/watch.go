@@ -18,27 +18,27 @@ const (
 	calmSamples  = 3 // without its condition end an alarm, pending or firing, so that intermittent trouble fires and does not flap
 	remindAfter  = 4 * time.Hour
 	keepResolved = 24 * time.Hour
-	crowded      = 20_000 // alarms, above which resolved ones are forgotten at once
-	logLines     = 20     // for one sample
+	crowded      = 20_000 // the number of alarms above which resolved alarms are dropped immediately
+	logLines     = 20     // the most log lines for one sample
 )
 
-// watch is the alarms and the outbox of one leadership.
+// watch has the alarms and the outbox in memory during one term of leadership.
 type watch struct {
 	*Service
-	alone   bool // there is no leader: see Alone
+	alone   bool // the node knows no leader
 	workers sync.WaitGroup
-	wake    chan struct{} // the saver
+	wake    chan struct{} // wakes the saver
 	found   int           // findings in the last sample
 
-	mu        sync.Mutex // guards the following, and what they hold
+	mu        sync.Mutex // guards the following fields and their contents
 	alarms    map[key]*tracked
 	queues    map[string]*queue // by receiver
 	revision  uint64            // counts changes, across leaderships
 	attempted uint64            // the revision that the saver has stored, or failed to
-	attempt   chan struct{}     // closed when that changes
-	stored    bool              // changes are stored: this is a cluster, or somebody gets or has taken an alarm
-	refreshed time.Time         // Alertmanager
-	logged    int               // lines for this sample
+	attempt   chan struct{}     // closed when attempted changes
+	stored    bool              // changes are saved: this is a cluster, or an alarm has been sent or taken
+	refreshed time.Time         // when alarms were last repeated to Alertmanager
+	logged    int               // the lines logged for this sample
 }
 
 func (s *Service) newWatch() *watch {
@@ -54,7 +54,8 @@ func (s *Service) Lead(ctx context.Context, take func(context.Context) *sample.S
 	w.run(ctx, take)
 }
 
-// Alone is Lead for a node that knows no leader, when perhaps nobody else can speak. It raises only no-leader and disk-full, and stores nothing.
+// Alone is like Lead, for a node that knows no leader and may be the only node able to notify. It raises only no-leader and disk-full, and
+// stores nothing.
 func (s *Service) Alone(ctx context.Context, take func(context.Context) *sample.Sample) {
 	select {
 	case <-ctx.Done(): // an ordinary election
@@ -72,7 +73,7 @@ func (w *watch) run(ctx context.Context, take func(context.Context) *sample.Samp
 	for {
 		s := take(ctx)
 		if ctx.Err() == nil {
-			w.judge(s)
+			w.evaluate(s)
 			w.dispatch(ctx)
 		}
 		select {
@@ -117,8 +118,8 @@ type audience struct {
 	environment   string
 }
 
-// judge moves the alarms on by a sample, and fills the outbox.
-func (w *watch) judge(s *sample.Sample) {
+// evaluate updates the alarms from a sample, and adds notifications to the outbox.
+func (w *watch) evaluate(s *sample.Sample) {
 	found, quiet, now := w.find(s), w.activeSilences(), time.Now()
 	to := &audience{route: w.router(), alertmanagers: w.alertmanagers(), link: w.link(), environment: w.environment()}
 	w.mu.Lock()
@@ -161,7 +162,7 @@ func (w *watch) judge(s *sample.Sample) {
 	}
 }
 
-// hidden says that a sample cannot tell whether an alarm is over.
+// hidden reports whether a sample lacks the data to tell if an alarm has ended.
 func hidden(s *sample.Sample, a *Alarm) bool {
 	switch a.SubjectKind {
 	case ofGroup, ofLimit:
@@ -174,9 +175,9 @@ func hidden(s *sample.Sample, a *Alarm) bool {
 	return a.Kind == DeclarationExceeded && len(s.Missing) > 0
 }
 
-// awaitsSync says that a node whose syncs were slow a short while ago has made none, which says nothing about its disk.
+// awaitsSync reports whether a node whose syncs were recently slow has made no sync since, so that the state of its disk is unknown.
 func awaitsSync(s *sample.Sample, a *tracked, now time.Time) bool {
-	return a.Kind == SlowSync && now.Sub(a.held) < sample.Recent &&
+	return a.Kind == SlowSync && now.Sub(a.lastSeen) < sample.Recent &&
 		!slices.ContainsFunc(s.Replicas, func(r sample.Replica) bool { return r.Node == a.Subject && r.Sync > 0 })
 }
 
@@ -195,7 +196,7 @@ func (w *watch) raise(k key, f *finding, now time.Time) {
 		a.Alarm = Alarm{ID: k.id(), Kind: k.kind, SubjectKind: k.kind.info().SubjectKind, Subject: k.subject, State: Pending, Since: now}
 	}
 	a.Value, a.Summary, a.Topic, a.Owner, a.misses = f.value, f.summary, f.topic, f.owner, 0
-	a.Threshold, a.Severity, a.held, a.Text = f.rule.Threshold, f.rule.Severity, now, f.text
+	a.Threshold, a.Severity, a.lastSeen, a.Text = f.rule.Threshold, f.rule.Severity, now, f.text
 	if a.State == Firing && a.Version != f.version { // a reminder is due at once
 		a.FiredAt, a.ToldAt, a.TakenBy, a.Revision = now, time.Time{}, "", w.change()
 	}
@@ -218,7 +219,7 @@ func (w *watch) resolve(a *tracked, link string, now time.Time) {
 	w.log().Info("an alarm is resolved", "event", "alarm-resolved", "alarm", a.ID, "subject", a.Subject)
 }
 
-// announce tells those receivers of a firing alarm who do not know of it, or are due a reminder.
+// announce enqueues a firing alarm for the receivers that have not been notified, or are due a reminder.
 func (w *watch) announce(a *tracked, to *audience, now time.Time) {
 	remind := a.TakenBy == "" && now.Sub(a.ToldAt) >= remindAfter
 	for _, r := range a.recipients(to.route) {

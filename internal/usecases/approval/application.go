@@ -13,10 +13,10 @@ import (
 
 const applications = records.Table[Application]("applications")
 
-// State is how far an application has come.
+// State is the stage of an application's life cycle.
 type State string
 
-// The states.
+// The states of an application.
 const (
 	Pending  State = "pending" // a reviewer has to decide
 	Approved State = "approved"
@@ -24,7 +24,7 @@ const (
 	Ended    State = "ended"
 )
 
-// Request is what is applied for.
+// Request is the content of an application: the topic or group that a user asks for.
 type Request struct {
 	Kind           Kind   `json:"kind" enum:"topic,group,producer,subscription"`
 	Name           string `json:"name" doc:"Of a subscription: TOPIC@GROUP."`
@@ -38,7 +38,7 @@ type Request struct {
 	Broadcast      bool   `json:"broadcast,omitempty" doc:"Each member of the consumer group gets every message."`
 }
 
-// Application is the latest request for a topic or a group, and what became of it.
+// Application is the latest request for a topic or a group, with its outcome.
 type Application struct {
 	Request
 	State     State     `json:"state" enum:"pending,approved,rejected,ended"`
@@ -67,7 +67,7 @@ type Application struct {
 	Usage   []Usage      `json:"usage,omitempty" doc:"What is approved, and what the last sample has measured. Only when one application is read."`
 }
 
-// InForce is what is approved at the moment, or nil.
+// InForce returns the currently approved request, or nil.
 func (a *Application) InForce() *Request {
 	if a.State == Approved {
 		return &a.Request
@@ -78,7 +78,7 @@ func (a *Application) InForce() *Request {
 // AwaitsRights reports whether the application is approved, but gives no rights until an operator approves it too.
 func (a *Application) AwaitsRights() bool { return a.State == Approved && a.Rights == Withheld }
 
-// live says whether the application claims its name.
+// live reports whether the application currently claims its name.
 func (a *Application) live() bool { return a.State == Pending || a.State == Approved }
 
 func (a *Application) belongsTo(c *broker.Caller) bool {
@@ -95,12 +95,12 @@ func (s *Service) MayChange(c *broker.Caller, a *Application) bool {
 	return s.b.Admit(c, admission.Apply, admission.Application.Named(a.Kind.key(a.Name))) == nil && s.requireOwner(c, a) == nil
 }
 
-// NeedsAdoption reports whether a new request has to adopt what an application is for: it exists, and nothing is approved.
+// NeedsAdoption reports whether the application's topic or group exists without an approval, so that a new request must adopt it.
 func (s *Service) NeedsAdoption(a *Application) bool {
 	return (a.Kind == Topic || a.Kind == Group) && a.InForce() == nil && s.exists(a.Kind, a.Name)
 }
 
-// requireOwner lets those act who own the application or have made it, and reviewers.
+// requireOwner refuses a caller who is neither the application's owner, nor its applicant, nor a reviewer.
 func (s *Service) requireOwner(c *broker.Caller, a *Application) error {
 	if a.belongsTo(c) || s.mayReview(c, a) {
 		return nil
@@ -138,7 +138,7 @@ func (s *Service) Get(c *broker.Caller, kind Kind, name string) (Application, er
 	return a, nil
 }
 
-// List gives a page of applications by kind and name, and the cursor of the next one if there is more.
+// List returns a page of applications by kind and name, and the cursor of the next one if there is more.
 func (s *Service) List(c *broker.Caller, q Query) (list []Application, next string, err error) {
 	if err := s.b.Admit(c, admission.View, admission.Application.Any()); err != nil {
 		return nil, "", err
@@ -156,7 +156,7 @@ func (s *Service) List(c *broker.Caller, q Query) (list []Application, next stri
 	return list, "", nil
 }
 
-// Owner is that of an approved topic or group, else "".
+// Owner returns the owner of an approved topic or group, or "".
 func (s *Service) Owner(kind Kind, name string) string {
 	if r := s.approved(kind, name); r != nil {
 		return r.Owner

@@ -16,18 +16,18 @@ import (
 )
 
 const (
-	maxApplications = 200_000
-	maxUnapproved   = 1000 // of one applicant, so that nobody fills the table alone
-	maxNoted        = 10   // refusals of one user in an hour
+	maxApplications    = 200_000
+	maxUnapproved      = 1000 // of one applicant, so that nobody fills the table alone
+	maxAuditedRefusals = 10   // refusals of one user in an hour
 )
 
-// Apply applies for something new, or changes one's application. If the rules approve it, the topic or consumer group is there when it returns; else it is
-// pending. A refusal names the rules and what would pass, and changes nothing.
+// Apply submits a new application, or changes the caller's application. If the rules approve it, the topic or consumer group exists when
+// Apply returns; otherwise the application is pending. A refusal changes nothing, and names the rules and the values that would pass.
 func (s *Service) Apply(ctx context.Context, c *broker.Caller, r Request) (Application, error) {
 	return s.apply(ctx, c, r, "apply")
 }
 
-// Adopt is Apply for what was made without an application. Its configuration stays.
+// Adopt is like Apply, for a topic or group that was created without an application. The existing configuration stays.
 func (s *Service) Adopt(ctx context.Context, c *broker.Caller, r Request) (Application, error) {
 	return s.apply(ctx, c, r, "adopt")
 }
@@ -50,7 +50,7 @@ func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action
 		case !adopt && exists && a.InForce() == nil:
 			return refusal.New(refusal.Conflict, "the %s %s exists already, and has no owner: adopt it (--adopt)", r.Kind, r.Name)
 		}
-		if err := s.checkRoom(c, a); err != nil {
+		if err := s.checkCapacity(c, a); err != nil {
 			return err
 		}
 		old := *a
@@ -63,7 +63,7 @@ func (s *Service) apply(ctx context.Context, c *broker.Caller, r Request, action
 	})
 }
 
-// decide has the rules judge an application that replaces old.
+// decide evaluates the rules for an application that replaces old.
 func (s *Service) decide(ctx context.Context, c *broker.Caller, old, a *Application) (err error) {
 	if a.Adopted {
 		a.Queues, a.RetentionHours = 0, 0 // what it has counts
@@ -72,7 +72,7 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, old, a *Applicat
 		return err
 	}
 	if a.Findings, err = judge(s.Environment().Rules, s.factsOf(c, a.Request)); err != nil {
-		s.noteRefusal(ctx, c, a, err)
+		s.auditRefusal(ctx, c, a, err)
 		return err
 	}
 	if a.Kind == Subscription {
@@ -103,12 +103,12 @@ func (s *Service) decide(ctx context.Context, c *broker.Caller, old, a *Applicat
 	return s.grant(ctx, c, a, rights)
 }
 
-// noteRefusal audits a user's first refusals in an hour: more could push real changes out of the trail. REQUIRES: changing.
-func (s *Service) noteRefusal(ctx context.Context, c *broker.Caller, a *Application, why error) {
+// auditRefusal audits a user's first refusals in an hour: more could push real changes out of the trail. REQUIRES: changing.
+func (s *Service) auditRefusal(ctx context.Context, c *broker.Caller, a *Application, why error) {
 	if now := s.records.Now(); now.Sub(s.refusalsSince).Abs() >= time.Hour {
 		s.refusals, s.refusalsSince = map[string]int{}, now
 	}
-	if s.refusals[c.User]++; s.refusals[c.User] <= maxNoted {
+	if s.refusals[c.User]++; s.refusals[c.User] <= maxAuditedRefusals {
 		s.b.Audit.Note(ctx, c, audit.Change{Action: "refuse", Kind: "application", Name: a.Kind.key(a.Name), After: map[string]any{"request": a.Request, "refusal": why.Error()}})
 	}
 }
@@ -116,7 +116,7 @@ func (s *Service) noteRefusal(ctx context.Context, c *broker.Caller, a *Applicat
 // DefaultMessageBytes is the size that a request without one declares.
 const DefaultMessageBytes = 1024
 
-// Check fills in the defaults and the stored name of a request, and refuses what no server could grant.
+// Check fills in the defaults and the stored name of a request, and refuses a request that is invalid on any server.
 func (r *Request) Check() error {
 	r.Name = r.Kind.stored(r.Name)
 	validName := message.ValidGroup
@@ -142,7 +142,7 @@ func (r *Request) Check() error {
 	)
 }
 
-// check is [Request.Check] with what no reviewer could grant on this server.
+// check calls [Request.Check], and also refuses a request that this server's limits rule out.
 func (s *Service) check(r *Request) error {
 	conf := s.b.Config()
 	switch {
@@ -154,7 +154,7 @@ func (s *Service) check(r *Request) error {
 	return cmp.Or(r.Check(), s.checkOwnerName(&r.Owner))
 }
 
-// checkOwnerName spells an owner as a user is spelled, who may be added later.
+// checkOwnerName normalizes an owner's name like a user name, because a user of that name may be added later.
 func (s *Service) checkOwnerName(owner *string) error {
 	*owner = strings.ToLower(*owner)
 	if u, _ := s.opts.Access.Lookup(*owner); u.IsService() {
@@ -180,8 +180,8 @@ func hours(d time.Duration) int64 {
 	return min(int64(math.Ceil(d.Hours())), forEver)
 }
 
-// checkRoom refuses an application that would be one record too many.
-func (s *Service) checkRoom(c *broker.Caller, a *Application) error {
+// checkCapacity refuses an application that would exceed the limit on the number of applications.
+func (s *Service) checkCapacity(c *broker.Caller, a *Application) error {
 	if a.State != "" {
 		return nil
 	}

@@ -55,8 +55,8 @@ func (s *Service) checkUndeclaredBroadcast(a *Application) error {
 	}
 }
 
-// presentBans returns the changes by which each group goes on as it consumes now, when the environment becomes controlled. A group with
-// neither members nor offsets may be a broadcast group that is stopped, so it gets no ban.
+// presentBans returns the bans that preserve each group's current consumption mode when the environment becomes controlled. A group with
+// neither members nor offsets may be a stopped broadcast group, so it gets no ban.
 func (s *Service) presentBans() (changes []records.Change) {
 	admin := s.b.Admin(onBehalfOf(""))
 	for _, name := range s.names(Group) {

@@ -1,5 +1,7 @@
-// Package approval has the environment of a server, and the applications for topics, consumer groups and producer groups. Rules approve an
-// application, refuse it or leave it to a reviewer. The outcome is a permit, which each shard's broker enforces by itself.
+// Package approval implements the approval workflow for topics, consumer groups and producer groups. The server's [Environment] says
+// whether approval is required. An [Application] is a user's request for a topic or group. Rules approve the application, refuse it, or
+// leave it to a reviewer.
 //
-// The broker keeps the permits in memory, and caches the answer with the topic.
+// An approval results in a permit, which each shard's broker enforces locally. The broker keeps the permits in memory, and caches the
+// result of the check with the topic.
 package approval

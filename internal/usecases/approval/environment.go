@@ -27,11 +27,11 @@ const (
 // The modes of an environment.
 const (
 	Open       = "open"       // no application is needed
-	Trial      = "trial"      // what nobody adopts expires
+	Trial      = "trial"      // topics and groups expire unless they are adopted
 	Controlled = "controlled" // nothing is used before it is approved
 )
 
-// Environment says how topics and groups come to be.
+// Environment is the server's policy for creating topics and groups: its mode and its approval rules.
 type Environment struct {
 	Name         string `json:"name,omitempty" doc:"Like production; default: the mode."`
 	Mode         string `json:"mode" enum:"open,trial,controlled"`
@@ -53,7 +53,7 @@ func (e *Environment) IsProduction() bool {
 	return e.Mode == Controlled || strings.HasPrefix(strings.ToLower(e.Name), "prod")
 }
 
-// Checked returns the environment with its defaults, or says what is wrong with it.
+// Checked validates the environment, and returns it with defaults filled in.
 func (e Environment) Checked() (Environment, error) {
 	if e.Mode = strings.ToLower(e.Mode); !slices.Contains([]string{Open, Trial, Controlled}, e.Mode) {
 		return e, invalid("mode is %.100q; open, trial and controlled are possible", e.Mode)
@@ -92,7 +92,7 @@ func (e Environment) Checked() (Environment, error) {
 	return e, nil
 }
 
-// Environment is the one in force: open, until one is set. Its rules must not be changed.
+// Environment returns the current environment, which is open until another is set. The caller must not modify its rules.
 func (s *Service) Environment() Environment {
 	if r, ok := environments.Get(s.records, environmentKey); ok {
 		return r.Value
@@ -101,7 +101,8 @@ func (s *Service) Environment() Environment {
 	return e
 }
 
-// SetEnvironment replaces the environment. What is in use goes on working: when it becomes controlled, so do the producer groups that are connected.
+// SetEnvironment replaces the environment. Resources in use keep working: when the environment becomes controlled, connected producer
+// groups get permits.
 func (s *Service) SetEnvironment(ctx context.Context, c *broker.Caller, e Environment) (Environment, error) {
 	e, err := e.Checked()
 	if err := cmp.Or(s.b.Admit(c, admission.Configure, admission.Cluster.Any()), err); err != nil {

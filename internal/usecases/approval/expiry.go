@@ -13,10 +13,10 @@ const trials = records.Table[trial]("trials")
 
 const (
 	sweepEvery = time.Minute
-	closedDays = 90 // for which a rejected or ended application is kept, and then for as long as its topic or group
+	closedDays = 90 // days to keep a rejected or ended application; it also stays as long as its topic or group exists
 )
 
-// trial is something that nobody has adopted.
+// trial is the record of a topic or group without an application, which expires unless it is adopted.
 type trial struct {
 	Resource
 	Warned bool `json:"warned,omitempty"`
@@ -52,8 +52,8 @@ func (s *Service) report(ctx context.Context, err error) {
 	}
 }
 
-// Sweep warns of what expires soon, and ends what has expired. A warning that begins late still has its full time.
-// One failure does not hold up the rest; the first is returned.
+// Sweep warns about resources that expire soon, and ends those that have expired. A warning that begins late still lasts its full period.
+// Sweep continues after a failure, and returns the first error.
 func (s *Service) Sweep(ctx context.Context) error {
 	err := s.exclusively(func() error { return s.trackTrials(ctx) })
 	for r := range trials.Ascend(s.records, "") {
@@ -63,13 +63,13 @@ func (s *Service) Sweep(ctx context.Context) error {
 	}
 	for r := range applications.Ascend(s.records, "") {
 		if (!r.Value.Expires.IsZero() || !r.Value.live() || s.orphaned(&r.Value)) && ctx.Err() == nil {
-			err = cmp.Or(err, s.exclusively(func() error { return s.age(ctx, r.Key) }))
+			err = cmp.Or(err, s.exclusively(func() error { return s.expireIfDue(ctx, r.Key) }))
 		}
 	}
 	return err
 }
 
-// trackTrials begins a trial for all that is new, forgets those of what is gone, and begins warnings. REQUIRES: changing.
+// trackTrials starts trials for new resources, drops the trials of deleted resources, and starts warnings. REQUIRES: changing.
 func (s *Service) trackTrials(ctx context.Context) error {
 	e, now := s.Environment(), s.records.Now()
 	horizon, current := now.AddDate(0, 0, e.WarnDays), map[string]bool{}
@@ -101,7 +101,7 @@ func (s *Service) trackTrials(ctx context.Context) error {
 	return s.records.WriteAll(ctx, changes...)
 }
 
-// endTrial deletes something if its time is over. REQUIRES: changing.
+// endTrial deletes a topic or group whose trial has expired. REQUIRES: changing.
 func (s *Service) endTrial(ctx context.Context, key string) error {
 	r, _ := trials.Get(s.records, key)
 	t := r.Value
@@ -116,8 +116,8 @@ func (s *Service) endTrial(ctx context.Context, key string) error {
 	return s.remove(ctx, t.Kind, t.Name)
 }
 
-// age does to an application what time does. REQUIRES: changing.
-func (s *Service) age(ctx context.Context, key string) error {
+// expireIfDue applies the time-based state changes, such as expiry, to an application. REQUIRES: changing.
+func (s *Service) expireIfDue(ctx context.Context, key string) error {
 	old, ok := applications.Get(s.records, key)
 	a, now := withRights(old.Value), s.records.Now()
 	switch horizon := now.AddDate(0, 0, s.Environment().WarnDays); {
@@ -144,7 +144,7 @@ func (s *Service) age(ctx context.Context, key string) error {
 	return nil
 }
 
-// Expiring lists what expires soon unless it is adopted (it has no owner) or renewed.
+// Expiring lists the resources that expire soon unless they are adopted (if they have no owner) or renewed.
 func (s *Service) Expiring() (list []Resource) {
 	for r := range trials.Ascend(s.records, "") {
 		if r.Value.Warned {

@@ -90,21 +90,21 @@ func (s *Service) authenticates() bool {
 
 // checkRights returns a finding if a request would give its owner rights that only a reviewer can give. old is the stored application.
 func (s *Service) checkRights(c *broker.Caller, old *Application, r *Request) *Finding {
-	held := old.InForce()
-	if held == nil && old.State == Ended && old.Lapsed && r.Kind != Subscription && old.belongsTo(c) {
-		held = &old.Request
+	inForce := old.InForce()
+	if inForce == nil && old.State == Ended && old.Lapsed && r.Kind != Subscription && old.belongsTo(c) {
+		inForce = &old.Request
 	}
-	entitled := held != nil && withRights(*old).Rights == Granted
+	entitled := inForce != nil && withRights(*old).Rights == Granted
 	switch {
-	case r.Kind == Producer, entitled && held.Owner == r.Owner:
+	case r.Kind == Producer, entitled && inForce.Owner == r.Owner:
 		return nil
 	case r.Kind == Subscription:
 		topic, _ := SplitSubscription(r.Name)
 		return &Finding{"rights", fmt.Sprintf("%s would get the messages of topic %s", r.Owner, topic), "only a person's decision"}
-	case entitled && held.Owner == c.User, !s.inUse(r.Kind, r.Name), s.mayReview(c, &Application{Request: *r}):
+	case entitled && inForce.Owner == c.User, !s.inUse(r.Kind, r.Name), s.mayReview(c, &Application{Request: *r}):
 		return nil
 	case entitled:
-		return &Finding{"rights", fmt.Sprintf("the rights would pass from %s to %s", held.Owner, r.Owner), "a request by " + held.Owner}
+		return &Finding{"rights", fmt.Sprintf("the rights would pass from %s to %s", inForce.Owner, r.Owner), "a request by " + inForce.Owner}
 	}
 	return &Finding{"rights", fmt.Sprintf("%s would get the rights to a %s that exists already", r.Owner, r.Kind), "a new name"}
 }
@@ -116,7 +116,7 @@ func (s *Service) inUse(kind Kind, name string) bool {
 
 // checkProducers returns a finding if services of others are connected with a producer group that gets a new owner.
 func (s *Service) checkProducers(old *Application, r *Request) *Finding {
-	if held := old.InForce(); r.Kind != Producer || held != nil && held.Owner == r.Owner {
+	if inForce := old.InForce(); r.Kind != Producer || inForce != nil && inForce.Owner == r.Owner {
 		return nil
 	}
 	var others []string

@@ -13,7 +13,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// change has f change an application, which is empty if there is none, and stores it with its permit, its grant and the audit event.
+// change calls f to change an application, which is empty if none exists, and stores the application with its permit, its grant and the
+// audit event.
 func (s *Service) change(ctx context.Context, c *broker.Caller, action string, kind Kind, name string, f func(*Application) error) (a Application, err error) {
 	err = s.exclusively(func() error {
 		old, _ := applications.Get(s.records, kind.key(name))
@@ -24,7 +25,7 @@ func (s *Service) change(ctx context.Context, c *broker.Caller, action string, k
 		}
 		a.Superseded = nil
 		if action != "approve" && action != "reject" {
-			a.noteSuperseded(&before)
+			a.recordSuperseded(&before)
 		}
 		return s.save(ctx, c, action, old, &a)
 	})
@@ -49,7 +50,7 @@ func (s *Service) save(ctx context.Context, c *broker.Caller, action string, old
 	return s.b.Audit.Record(ctx, c, change, writes...)
 }
 
-// step is change for the owner, or an operator, of an application that is in one of some states.
+// step is like change, but requires the owner or an operator, and an application in one of the given states.
 func (s *Service) step(ctx context.Context, c *broker.Caller, action string, kind Kind, name string, from []State, f func(*Application) error) (Application, error) {
 	if err := s.b.Admit(c, admission.Apply, admission.Application.Named(kind.key(name))); err != nil {
 		return Application{}, err
@@ -72,10 +73,10 @@ func wrongState(action string, a *Application) error {
 	return refusal.New(refusal.Conflict, "cannot %s the application for %s %s: it is %s", action, a.Kind, a.Name, a.State)
 }
 
-// grant approves an application. What it is for is made first: if that fails, nothing is approved.
+// grant approves an application. The topic or group is created first, so nothing is approved if that fails.
 func (s *Service) grant(ctx context.Context, c *broker.Caller, a *Application, rights Rights) error {
 	if !a.Adopted || !s.exists(a.Kind, a.Name) {
-		if err := s.provide(ctx, c, &a.Request); err != nil {
+		if err := s.provision(ctx, c, &a.Request); err != nil {
 			return err
 		}
 	}
@@ -94,7 +95,7 @@ func (s *Service) beginTerm(a *Application) {
 	}
 }
 
-// Verdict is what a reviewer says with a decision.
+// Verdict is a reviewer's input to a decision.
 type Verdict struct {
 	Comment string `json:"comment,omitempty"`
 	Version string `json:"version,omitempty" doc:"Of the application as the reviewer has read it. An approval needs it if the application was changed while it waited."`
@@ -113,7 +114,7 @@ func (s *Service) Approve(ctx context.Context, c *broker.Caller, kind Kind, name
 	})
 }
 
-// Reject turns a pending application down. If it is a change, what was approved before stays.
+// Reject rejects a pending application. If the application is a change, the earlier approval stays in force.
 func (s *Service) Reject(ctx context.Context, c *broker.Caller, kind Kind, name string, v Verdict) (Application, error) {
 	name = kind.stored(name)
 	return s.review(ctx, c, "reject", kind, name, v, func(a *Application) error {
@@ -171,7 +172,8 @@ func (a *Application) end() {
 	a.State, a.Previous, a.Expires, a.Warned = Ended, nil, time.Time{}, false
 }
 
-// Transfer hands an approved application over. The rules about owners apply; what they would leave to a reviewer needs an operator.
+// Transfer gives an approved application to a new owner. The rules about owners apply; a transfer that they would leave to a reviewer needs
+// an operator.
 func (s *Service) Transfer(ctx context.Context, c *broker.Caller, kind Kind, name, owner string) (Application, error) {
 	name = kind.stored(name)
 	return s.step(ctx, c, "transfer", kind, name, []State{Approved}, func(a *Application) error {

@@ -20,23 +20,23 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Kind is what can be applied for.
+// Kind is the kind of resource that an application is for.
 type Kind string
 
-// The kinds.
+// The kinds of resources.
 const (
 	Topic    Kind = "topic"
-	Group    Kind = "group"    // of consumers
-	Producer Kind = "producer" // a group of them
+	Group    Kind = "group"    // a consumer group
+	Producer Kind = "producer" // a producer group
 
-	Subscription Kind = "subscription" // of a consumer group to a topic of another owner
+	Subscription Kind = "subscription" // a consumer group's subscription to a topic of another owner
 )
 
 const retentionAttribute = entry.AttributeRetentionTime
 
 var permitTables = map[Kind]records.Table[bool]{Topic: admission.TopicPermits, Group: admission.GroupPermits, Producer: admission.ProducerPermits}
 
-// permits is "" for a subscription, which restricts nobody.
+// permits returns the table of permits for the kind, or "" for a subscription, which needs no permit.
 func (k Kind) permits() records.Table[bool] { return permitTables[k] }
 
 func (k Kind) key(name string) string { return string(k) + "/" + name }
@@ -61,7 +61,7 @@ type Resource struct {
 	Expires time.Time `json:"expires,omitzero"`
 }
 
-// reserved says whether a name is the server's or a tool's own. Those are neither applied for nor do they expire.
+// reserved reports whether a name is the server's or a tool's own. Those are neither applied for nor do they expire.
 func (s *Service) reserved(kind Kind, name string) bool {
 	switch kind {
 	case Subscription:
@@ -77,7 +77,7 @@ func (s *Service) reserved(kind Kind, name string) bool {
 		name == c.Cluster || name == c.Name || name == message.ReplyTopic(c.Cluster) || name == message.TopicUndelivered || slices.Contains(s.b.Registry.Shards(), name)
 }
 
-// exists says whether a topic or a consumer group is there, or a producer group may send.
+// exists reports whether a topic or a consumer group is there, or a producer group may send.
 func (s *Service) exists(kind Kind, name string) (ok bool) {
 	switch kind {
 	case Topic:
@@ -108,7 +108,7 @@ func (s *Service) names(kind Kind) (names []string) {
 	return names
 }
 
-// unowned lists the names of a kind that no application claims, in order, behind a key.
+// unowned lists, in order, the names of a kind that come after a key and that no application claims.
 func (s *Service) unowned(kind Kind, after string) []string {
 	names := slices.DeleteFunc(s.names(kind), func(name string) bool {
 		key := kind.key(name)
@@ -122,7 +122,7 @@ func (s *Service) unowned(kind Kind, after string) []string {
 	return names
 }
 
-// Unowned gives a page of what can be adopted, by kind and name. The query's state and owner do not count.
+// Unowned returns a page of the resources that can be adopted, by kind and name. The query's state and owner are ignored.
 func (s *Service) Unowned(c *broker.Caller, q Query) (list []Resource, next string, err error) {
 	if err := s.b.Admit(c, admission.View, admission.Application.Any()); err != nil {
 		return nil, "", err
@@ -151,13 +151,14 @@ func (s *Service) MayAdopt(c *broker.Caller, kind Kind, name string) bool {
 		(!a.Value.live() || s.requireOwner(c, &a.Value) == nil)
 }
 
-// onBehalfOf is the server as it acts for a user, or by itself. It has no address, and therefore needs no permit.
+// onBehalfOf returns the server's internal caller, acting for user if one is given. The caller has no address, and therefore needs no
+// permit.
 func onBehalfOf(user string) *broker.Caller {
 	return &broker.Caller{Identity: broker.Identity{Protocol: admission.Approval, User: cmp.Or(user, audit.Server), Role: admission.Operator}}
 }
 
-// provide makes a topic or a consumer group as it was applied for, or changes it.
-func (s *Service) provide(ctx context.Context, c *broker.Caller, r *Request) error {
+// provision creates or updates a topic or consumer group as the request specifies.
+func (s *Service) provision(ctx context.Context, c *broker.Caller, r *Request) error {
 	admin := s.b.Admin(onBehalfOf(c.User))
 	switch r.Kind {
 	case Topic:
@@ -197,12 +198,12 @@ func (s *Service) provided(r *Request, old *entry.Topic, exists bool) *entry.Top
 	return &t
 }
 
-// limitOf is the messages a second that the environment allows an approved topic; 0: it sets no limit.
+// limitOf returns the limit in messages per second that the environment gives an approved topic, or 0 for no limit.
 func (s *Service) limitOf(r *Request) int64 {
 	return (r.Rate*int64(s.Environment().LimitPercent) + 99) / 100
 }
 
-// reconfigures says whether provide would change something that exists.
+// reconfigures reports whether provision would change an existing topic or group.
 func (s *Service) reconfigures(r *Request) bool {
 	switch r.Kind {
 	case Topic:

@@ -16,13 +16,13 @@ const (
 	maxRuleText = 300 // bytes of a pattern or a hint
 )
 
-// What becomes of an application that does not pass a rule.
+// Outcomes for an application that fails a rule.
 const (
 	refuse = "refuse"
 	review = "review"
 )
 
-// The checks that are no measures.
+// The checks that do not compare a number with a limit.
 const (
 	checkName     = "name"
 	checkOwner    = "owner-exists"
@@ -46,27 +46,27 @@ var defaultRules = []Rule{
 	{Check: checkAdoption},
 }
 
-// Finding is a rule that an application does not pass.
+// Finding describes a rule that an application fails.
 type Finding struct {
 	Rule    string `json:"rule"`
 	Problem string `json:"problem"`
 	Passes  string `json:"passes" doc:"What would pass."`
 }
 
-// String says it in a sentence.
+// String describes the finding in one sentence.
 func (f Finding) String() string {
 	return fmt.Sprintf("rule %s: %s; what passes: %s", f.Rule, f.Problem, f.Passes)
 }
 
-// facts are what rules judge: a request with the server's defaults, and what is known of its owner.
+// facts are the input of the rules: a request with the server's defaults, and what is known about its owner.
 type facts struct {
 	Request
 	ownerExists bool
 	adopts      bool  // it takes what exists and has no owner, where an owner can stop it
-	owned       int64 // of the same kind, with this one
+	owned       int64 // the owner's resources of the same kind, including this one
 }
 
-// measures are the checks of a number.
+// measures are the checks that compare a number with a limit.
 var measures = map[string]struct {
 	unit  string
 	only  Kind
@@ -121,7 +121,7 @@ func (r *Rule) matches(name string) bool {
 	return ok
 }
 
-// judge says what is wrong with an application and what would pass; nothing if it passes.
+// judge describes why an application fails the rule, and what would pass. Both results are empty if the application passes.
 func (r *Rule) judge(f *facts) (problem, passes string) {
 	switch m, measured := measures[r.Check]; {
 	case r.Kind != "" && r.Kind != f.Kind:

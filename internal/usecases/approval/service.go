@@ -17,9 +17,9 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/access"
 )
 
-// Options say what a service works on. Broker and Access are required.
+// Options are the dependencies of a [Service]. Broker and Access are required.
 type Options struct {
-	Broker *broker.Broker // of the control shard
+	Broker *broker.Broker // the broker of the control shard
 	Access *access.Service
 	// Producers lists the producer groups that are connected to any shard.
 	Producers func(context.Context) ([]string, error)
@@ -27,25 +27,25 @@ type Options struct {
 	ProducerUsers func(group string) []string
 	// Sample returns the latest sample of the cluster.
 	Sample func() *sample.Sample
-	// Settle waits a moment for all shards to have what the control shard has.
+	// Settle waits briefly for all shards to catch up with the control shard.
 	Settle func(context.Context)
 	URL    func() string // for an environment that names none, without a slash at the end
 	Log    *slog.Logger
 }
 
-// Service has the use cases. They check the caller's role, and change something only at the leader.
+// Service manages the environment and the applications. Its methods check the caller's role, and make changes only on the leader.
 type Service struct {
 	opts    Options
 	b       *broker.Broker
 	records *records.Store
 
-	changing sync.Mutex // held from a look at the records until what follows from it is stored
+	changing sync.Mutex // held from reading the records until the resulting change is stored
 
 	refusals      map[string]int // by user; guarded by changing
 	refusalsSince time.Time
 }
 
-// New makes a service.
+// New creates a service.
 func New(o Options) *Service {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.Settle == nil {

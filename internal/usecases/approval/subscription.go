@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// announceFor is how long an approved subscription stays news for the owner of its topic.
+// announceFor is how long the owner of a topic is alerted to an approved subscription.
 const announceFor = time.Hour
 
 // SplitSubscription splits the name of a subscription, TOPIC@GROUP.

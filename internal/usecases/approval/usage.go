@@ -9,7 +9,7 @@ import (
 // recordOverhead is subtracted from the mean size of stored messages: applicants declare bodies, and a record also has a header and properties.
 const recordOverhead = 512
 
-// Usage is what is measured of a declared quantity.
+// Usage compares a declared quantity with its measured value.
 type Usage struct {
 	Field    string  `json:"field" enum:"rate,message_bytes,members"`
 	Declared int64   `json:"declared"`

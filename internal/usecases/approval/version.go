@@ -113,8 +113,8 @@ func presented(a Application) Application {
 	return a
 }
 
-// noteSuperseded keeps the request that a reviewer may have read before the application changed, until a reviewer decides.
-func (a *Application) noteSuperseded(old *Application) {
+// recordSuperseded keeps the request that a reviewer may have read before the application changed, until a reviewer decides.
+func (a *Application) recordSuperseded(old *Application) {
 	a.Superseded = old.Superseded
 	if old.AwaitsReview() && (!a.AwaitsReview() || a.Request != old.Request || a.Adopted != old.Adopted) {
 		a.Superseded = new(old.Request)

@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// Space is what messages take.
+// Space is the storage space that messages use.
 type Space struct {
 	DiskBytes     int64 `json:"disk_bytes" doc:"On each replica, in all shards together. Topics share the log, so that of a topic is an estimate."`
 	ArchiveBytes  int64 `json:"archive_bytes"`
@@ -32,7 +32,7 @@ func (s *Space) add(o Space) {
 	s.RetainedBytes += o.RetainedBytes
 }
 
-// ArchiveStatus is the archive of a cluster.
+// ArchiveStatus is the status of a cluster's archive.
 type ArchiveStatus struct {
 	Address string `json:"address,omitempty" doc:"Absent if the setting archive is empty."`
 	Space
@@ -41,7 +41,7 @@ type ArchiveStatus struct {
 	Missing []string       `json:"missing,omitempty" doc:"Shards that did not answer."`
 }
 
-// ShardArchive is the archive of a shard.
+// ShardArchive is the status of a shard's archive.
 type ShardArchive struct {
 	Shard string `json:"shard"`
 	Space
@@ -154,7 +154,7 @@ func (t TopicSpace) key() string {
 	return fmt.Sprintf("%02d %s", 64-math.Ilogb(float64(t.DiskBytes+t.ArchiveBytes+1)), t.Topic)
 }
 
-// ArchiveStatus says what the logs and the archive hold, and how uploads get on.
+// ArchiveStatus returns the space used in the logs and the archive, and the progress of uploads.
 func (m *Service) ArchiveStatus(ctx context.Context, c *broker.Caller) (s ArchiveStatus, err error) {
 	if err := m.manage.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return s, err
@@ -181,7 +181,7 @@ func (m *Service) ArchiveStatus(ctx context.Context, c *broker.Caller) (s Archiv
 	return s, err
 }
 
-// TopicSpaces lists what topics take on the disk and in the archive, large ones first.
+// TopicSpaces lists the space that topics use on disk and in the archive, largest first.
 func (m *Service) TopicSpaces(ctx context.Context, c *broker.Caller, p manage.Paging) (page manage.Page[TopicSpace], err error) {
 	if err := m.manage.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return page, err
@@ -192,7 +192,7 @@ func (m *Service) TopicSpaces(ctx context.Context, c *broker.Caller, p manage.Pa
 	return page, err
 }
 
-// ArchiveUse is what depends on the address of the archive.
+// ArchiveUse describes what depends on the archive's current address.
 type ArchiveUse struct {
 	Topic   string   // a topic that needs the archive, if there is one
 	Newest  []string // the newest object of each shard
@@ -223,7 +223,7 @@ type VerifyRequest struct {
 	Cursor string `json:"cursor,omitempty" maxLength:"255" doc:"The field next of the previous step."`
 }
 
-// VerifyStep is what a step has read.
+// VerifyStep is the result of one step of a verification.
 type VerifyStep struct {
 	Objects  int64              `json:"objects"`
 	Messages int64              `json:"messages"`
@@ -266,7 +266,7 @@ type GiveUpRequest struct {
 	DryRun bool `json:"dry_run,omitempty" doc:"Only count them."`
 }
 
-// GivenUp is the messages that are lost, or would be.
+// GivenUp describes the unarchived messages that were deleted, or would be in a dry run.
 type GivenUp struct {
 	Messages map[string]int64 `json:"messages" doc:"By topic."`
 	Missing  []string         `json:"missing,omitempty" doc:"Shards that did not answer."`
@@ -276,7 +276,7 @@ var giveUpOp = manage.Define("give-up-unarchived", func(ctx context.Context, s m
 	return s.Admin(s.Caller).GiveUpUnarchived(ctx, dryRun)
 })
 
-// GiveUpUnarchived deletes, once, the segments that are due and stay only for the archive.
+// GiveUpUnarchived deletes, once, the segments that are past retention and are kept only because they are not archived yet.
 func (m *Service) GiveUpUnarchived(ctx context.Context, c *broker.Caller, r GiveUpRequest) (GivenUp, error) {
 	if err := m.manage.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
 		return GivenUp{}, err
@@ -291,7 +291,7 @@ func (m *Service) GiveUpUnarchived(ctx context.Context, c *broker.Caller, r Give
 	return sum, err
 }
 
-// OwnerRequest settles which of the copies of a server may delete the objects of the archive.
+// OwnerRequest decides which copy of a server owns the archive's objects, and so may delete them.
 type OwnerRequest struct {
 	Disown bool `json:"disown,omitempty" doc:"Leave the objects so far to another copy. Otherwise this one becomes their owner."`
 }
@@ -335,7 +335,7 @@ var recoverArchiveOp = manage.Define("recover-archive",
 		return s.Admin(s.Caller).RecoverArchive(ctx, topic)
 	})
 
-// RecoverArchive reads the next objects of a topic, and at last puts those into the catalog that are missing there.
+// RecoverArchive reads the next objects of a topic. The last step adds the objects that are missing to the catalog.
 func (m *Service) RecoverArchive(ctx context.Context, c *broker.Caller, r RecoverArchiveRequest) (ArchiveRecovery, error) {
 	if err := m.manage.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
 		return ArchiveRecovery{}, err

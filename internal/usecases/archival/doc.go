@@ -1,4 +1,4 @@
-// Package archival has the use cases of the archive, which keeps old messages as objects outside the nodes' logs. It shows what topics take
-// on the disks and in the archive, verifies objects, recovers lost entries of their catalog, and settles which copy of a server owns them.
-// Package broker/lifecycle/archiving uploads and deletes the objects.
+// Package archival has the use cases of the archive, which stores old messages as objects outside the nodes' logs. The use cases report
+// the space that topics use on disk and in the archive, verify objects, recover lost catalog entries, and decide which copy of a server
+// owns the objects. Package broker/lifecycle/archiving uploads and deletes the objects.
 package archival

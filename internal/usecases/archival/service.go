@@ -9,11 +9,11 @@ import (
 
 // Options are what the use cases need besides the shards.
 type Options struct {
-	// Owner is that of a topic; empty if it has none. It may be nil.
+	// Owner returns the owner of a topic, or "". It may be nil.
 	Owner func(topic string) string
 }
 
-// Service has the use cases. Its methods may block, and be called by any goroutine.
+// Service has the use cases of the archive. Its methods may block, and are safe for concurrent use.
 type Service struct {
 	opts    Options
 	router  *leader.Router
@@ -21,7 +21,7 @@ type Service struct {
 	manage  *manage.Service
 }
 
-// New makes a service. m is that of the same router.
+// New creates a service. m must use the same router.
 func New(router *leader.Router, m *manage.Service, o Options) *Service {
 	return &Service{opts: o, router: router, catalog: router.Catalog(), manage: m}
 }

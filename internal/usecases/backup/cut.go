@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Cut is the whole cluster at one moment.
+// Cut is a consistent snapshot point of the cluster: the end of each shard's log at one time.
 type Cut struct {
 	Series  string                       `json:"series"`
 	Time    time.Time                    `json:"time"`
@@ -37,8 +37,8 @@ type ShardCut struct {
 	RingBytes    int64            `json:"ring_bytes"`
 }
 
-// moment is a position in a log, and a time in ms.
-type moment struct {
+// timedPosition is a position in a log, and a time in ms.
+type timedPosition struct {
 	Position message.Position
 	Time     int64
 }
@@ -49,12 +49,12 @@ type cutResult struct {
 }
 
 var (
-	markOp = leader.Op[struct{}, moment]{Name: "backup-mark", Repeatable: true}
-	cutOp  = leader.Op[moment, cutResult]{Name: "backup-cut", Repeatable: true}
+	committedEndOp = leader.Op[struct{}, timedPosition]{Name: "backup-mark", Repeatable: true}
+	cutOp          = leader.Op[timedPosition, cutResult]{Name: "backup-cut", Repeatable: true}
 )
 
-// mark says where the committed log ends now. A deposed leader may lack the end, so a replica has to write first.
-func (s *Service) mark(ctx context.Context, at leader.Shard, _ struct{}) (m moment, err error) {
+// committedEnd returns the current end of the committed log. A deposed leader may lack the end, so the replica first has to write an entry.
+func (s *Service) committedEnd(ctx context.Context, at leader.Shard, _ struct{}) (m timedPosition, err error) {
 	m.Position = at.Shard().Applied()
 	if s.router.Clustered() {
 		m.Position, err = at.Fence(ctx)
@@ -63,15 +63,16 @@ func (s *Service) mark(ctx context.Context, at leader.Shard, _ struct{}) (m mome
 	return m, err
 }
 
-// cut moves a mark forward to a time.
-func (s *Service) cut(_ context.Context, at leader.Shard, m moment) (cutResult, error) {
+// cut advances an end position to the given time.
+func (s *Service) cut(_ context.Context, at leader.Shard, m timedPosition) (cutResult, error) {
 	log := at.Shard().Log()
 	end, err := at.Shard().EndAt(m.Position, m.Time)
 	return cutResult{ShardCut{at.Name, log.Start(), end, log.SegmentBytes(), log.RingBytes()}, s.opts.Format()}, err
 }
 
-// Cut ends all logs at one time, without stopping any: the latest of the leaders' clocks. No log ends before what it had acknowledged when Cut began,
-// and no entry is included without the entries of other shards that may have caused it, as far as the clocks agree.
+// Cut chooses an end for every log at one time, the latest of the leaders' clocks, without pausing writes. Each log includes all that was
+// acknowledged when Cut began. As far as the clocks agree, no entry is included without the entries of other shards that may have caused
+// it.
 func (s *Service) Cut(ctx context.Context, c *broker.Caller) (cut Cut, err error) {
 	if err := s.admit(c); err != nil {
 		return cut, err
@@ -81,15 +82,15 @@ func (s *Service) Cut(ctx context.Context, c *broker.Caller) (cut Cut, err error
 	}
 	shards := s.router.Shards()
 	cut.ClusterID, cut.Epochs = s.opts.Identity()
-	marks, errs := leader.Each(shards, func(name string) (moment, error) {
-		return markOp.Call(ctx, s.router, leader.Target{Shard: name, Identity: c.Identity}, struct{}{})
+	ends, errs := leader.Each(shards, func(name string) (timedPosition, error) {
+		return committedEndOp.Call(ctx, s.router, leader.Target{Shard: name, Identity: c.Identity}, struct{}{})
 	})
 	if err := cmp.Or(errs...); err != nil {
 		return cut, err
 	}
-	latest := slices.MaxFunc(marks, func(a, b moment) int { return cmp.Compare(a.Time, b.Time) }).Time
+	latest := slices.MaxFunc(ends, func(a, b timedPosition) int { return cmp.Compare(a.Time, b.Time) }).Time
 	results, errs := leader.Each(shards, func(name string) (cutResult, error) {
-		return cutOp.Call(ctx, s.router, leader.Target{Shard: name, Identity: c.Identity}, moment{marks[slices.Index(shards, name)].Position, latest})
+		return cutOp.Call(ctx, s.router, leader.Target{Shard: name, Identity: c.Identity}, timedPosition{ends[slices.Index(shards, name)].Position, latest})
 	})
 	if err := cmp.Or(errs...); err != nil {
 		return cut, err

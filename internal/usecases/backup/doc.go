@@ -1,9 +1,10 @@
-// Package backup is the server's side of a backup: it chooses where the shards' logs are cut, and hands out their bytes. Package archive stores them.
+// Package backup is the server side of a backup: it chooses a consistent end position for each shard's log (a [Cut]), and serves the logs'
+// bytes. Package archive stores the backup.
 //
-// A backup copies committed frames from each shard's leader. Frames never change, so a later backup appends to an earlier one after it has
-// compared the last frame. Views are not copied. Once retention has deleted the start of a log, a backup takes a base: the small store from
-// which the views are rebuilt (docs/formats/views.md).
+// A backup copies committed frames from each shard's leader. Frames are immutable, so a later backup compares the last frame of an earlier
+// backup and then appends. Views are not copied. Once retention has deleted the start of a log, a backup also copies a base: the small
+// store from which the views are rebuilt (docs/formats/views.md).
 //
-// All logs are cut at one time, without stopping any of them. Each leader first says where its log ends and what its clock shows. Then each
-// leader moves its end forward to the latest of these times.
+// All logs are cut at the same point in time, without pausing writes. First each leader reports the end of its log and its clock. Then
+// each leader advances its end position to the latest of the reported times.
 package backup

@@ -95,7 +95,7 @@ func (s *Service) Base(ctx context.Context, c *broker.Caller, name string, w io.
 	})
 }
 
-// writerFunc is an io.Writer.
+// writerFunc adapts a function to io.Writer.
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }

@@ -16,24 +16,24 @@ import (
 	"github.com/metaqio/metaq/internal/leader"
 )
 
-// Options are what a node keeps outside its logs.
+// Options supply the state that a node keeps outside its logs.
 type Options struct {
-	Format func() int                          // of the data folder
+	Format func() int                          // returns the format version of the data folder
 	Names  func() map[string]map[string]string // the name server's key-value configuration, unless the log has it
 	// Identity returns the cluster's ID, and the epoch of each shard besides the control shard. A single server has neither.
 	Identity func() (cluster string, epochs map[string]int)
 }
 
-// Service has the use cases. All but [Service.Log] and [Service.Base] run at the control shard's leader.
+// Service has the use cases of backups. All except [Service.Log] and [Service.Base] run on the control shard's leader.
 type Service struct {
 	router *leader.Router
 	opts   Options
 }
 
-// New makes the service, before the router serves.
+// New creates the service, before the router serves.
 func New(r *leader.Router, o Options) *Service {
 	s := &Service{r, o}
-	leader.Handle(r, markOp, s.mark)
+	leader.Handle(r, committedEndOp, s.committedEnd)
 	leader.Handle(r, cutOp, s.cut)
 	leader.Handle(r, logOp, readLog)
 	leader.Handle(r, baseOp, writeBase)
@@ -51,7 +51,7 @@ type Status struct {
 	Restored   *health.Restore `json:"restored,omitempty" doc:"The restore that the cluster comes from."`
 }
 
-// Status tells of the newest backup.
+// Status returns the newest backup and its age.
 func (s *Service) Status(c *broker.Caller) (Status, error) {
 	control := s.router.Catalog()
 	if err := control.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
@@ -65,7 +65,7 @@ func (s *Service) Status(c *broker.Caller) (Status, error) {
 	return shown, nil
 }
 
-// Release says that a restored cluster replaces the original, and returns the restore as it was before. It may be repeated.
+// Release declares that a restored cluster replaces the original, and returns the previous restore state. It is idempotent.
 func (s *Service) Release(ctx context.Context, c *broker.Caller) (health.Restore, error) {
 	if err := s.admit(c); err != nil {
 		return health.Restore{}, err
@@ -84,7 +84,7 @@ func (s *Service) Release(ctx context.Context, c *broker.Caller) (health.Restore
 	return row.Value, control.Audit.Record(ctx, c, change, backups.Restores.Put(backups.Key, released))
 }
 
-// series returns the identity of the cluster's backups, and draws it for the first one.
+// series returns the ID that all backups of the cluster share, and generates it for the first backup.
 func (s *Service) series(ctx context.Context) (string, error) {
 	for store := s.router.Catalog().Records; ; {
 		if row, ok := backups.Table.Get(store, backups.Key); ok {
@@ -97,7 +97,7 @@ func (s *Service) series(ctx context.Context) (string, error) {
 	}
 }
 
-// Finish notes that a backup is complete. An older backup than the newest changes nothing.
+// Finish records that a backup is complete. A backup older than the newest changes nothing.
 func (s *Service) Finish(ctx context.Context, c *broker.Caller, b backups.Backup) error {
 	if err := s.admit(c); err != nil {
 		return err

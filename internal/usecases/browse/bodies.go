@@ -26,13 +26,13 @@ var serverProperties = []string{
 	message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient, message.PropertyDLQAttempts, message.PropertyErrorKind,
 }
 
-// hide removes the user properties of a message that has got no body.
+// hide removes the user properties of a message whose body is withheld from the caller.
 func (m *Message) hide() {
 	m.Hidden = true
 	maps.DeleteFunc(m.Properties, func(name, _ string) bool { return !slices.Contains(serverProperties, name) })
 }
 
-// WholeMessage is [Service.Message] for a use that needs the body: it refuses a caller from whom that is hidden.
+// WholeMessage is like [Service.Message], but refuses a caller who may not see the body.
 func (m *Service) WholeMessage(ctx context.Context, c *broker.Caller, at manage.Ref) (Message, error) {
 	found, err := m.Message(ctx, c, at)
 	if err != nil || !found.Hidden {
@@ -41,7 +41,7 @@ func (m *Service) WholeMessage(ctx context.Context, c *broker.Caller, at manage.
 	return Message{}, cmp.Or(m.catalog.AdmitBodies(c, found.Topic), refusal.New(refusal.Unavailable, "shard %s has not yet copied a change of rights", at.Shard))
 }
 
-// NoteLook audits the bodies that a caller is about to get, with one event for each topic, if bodies are restricted.
+// NoteLook audits that a caller is about to get message bodies, with one event for each topic, if bodies are restricted.
 func (m *Service) NoteLook(ctx context.Context, c *broker.Caller, messages ...Message) error {
 	if !m.catalog.Config().RestrictBodies {
 		return nil
@@ -60,8 +60,8 @@ func (m *Service) NoteLook(ctx context.Context, c *broker.Caller, messages ...Me
 	return nil
 }
 
-// noteReading is noteLook for a stream, which is audited once a minute.
-func (m *Service) noteReading(ctx context.Context, c *broker.Caller, topic string, messages []Message) error {
+// auditStreamRead audits access to message bodies by a stream, once a minute.
+func (m *Service) auditStreamRead(ctx context.Context, c *broker.Caller, topic string, messages []Message) error {
 	shown := slices.ContainsFunc(messages, func(one Message) bool { return !one.Hidden })
 	if !shown || !m.catalog.Config().RestrictBodies || !m.catalog.Audit.LookIsDue(c, topic) {
 		return nil

@@ -33,7 +33,7 @@ type BodyQuery struct {
 	Bound int    `query:"bound" minimum:"1" maximum:"1000000" default:"100000" doc:"Answer after about so many messages; after 3 s in any case."`
 }
 
-// BodyMatches is a page of such messages, with the progress of the search.
+// BodyMatches is a page of the messages that match a [BodyQuery], with the progress of the search.
 type BodyMatches struct {
 	manage.Page[Message]
 	Searched  int64 `json:"searched" doc:"Messages before the cursor, in all pages so far."`
@@ -44,7 +44,7 @@ type BodyMatches struct {
 type bodyFilter struct {
 	text     []byte
 	field    string // if set, the text is the value of this field
-	unpacked int    // bytes
+	unpacked int    // bytes decompressed so far
 	meter    *memory.Meter
 }
 
@@ -89,8 +89,8 @@ func fieldEquals(value json.RawMessage, path string, text []byte) bool {
 	return bytes.Equal(value, text)
 }
 
-// spent reports whether a scan has decompressed as much as it may.
-func (f *bodyFilter) spent() bool { return f.unpacked >= 2*maxUnpacked || f.meter.Short() }
+// budgetExhausted reports whether a scan has reached its limit on decompression.
+func (f *bodyFilter) budgetExhausted() bool { return f.unpacked >= 2*maxUnpacked || f.meter.Short() }
 
 // searchBodiesOp is scanOp for a search in bodies.
 var searchBodiesOp = manage.DefineRead("search-bodies", scanShard)
@@ -167,7 +167,7 @@ func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic stri
 		if err != nil {
 			return found, err
 		}
-		page := manage.Merge(parts, missing, s.At, s.Limit, (*Message).place)
+		page := manage.Merge(parts, missing, s.At, s.Limit, (*Message).sortKey)
 		for i := range page.Items {
 			size += len(page.Items[i].Body) + len(page.Items[i].BodyBase64)
 		}

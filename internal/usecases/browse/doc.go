@@ -1,8 +1,8 @@
-// Package browse reads stored messages without consuming them. It lists those of a topic, finds them by ID, key or a text in the body,
-// follows a topic as messages arrive, and tells how far each group has got with a message. Package broker/observe/search has the index.
+// Package browse reads stored messages without consuming them. It lists a topic's messages, finds messages by ID, key or body text, tails
+// a topic, and reports whether each group has consumed a message. Package broker/observe/search has the key index.
 //
-// Messages are listed in the order of the log, so a cursor is one position for each shard, however many queues there are.
-// With the setting restrict-bodies, a caller without the right gets no bodies, and the bodies that others get are audited.
+// Messages are listed in log order, so a cursor has one position for each shard, regardless of the number of queues. With the setting
+// restrict-bodies, only authorized callers get message bodies, and their reads are audited.
 //
-// A [Scan] is a checked query as the shards' leaders get it. Package deadletters builds its lists and changes on scans too.
+// A [Scan] is a validated query in the form that is sent to the shards' leaders. Package deadletters also uses scans.
 package browse

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// FindQuery asks for messages of any topic.
+// FindQuery selects messages of any topic.
 type FindQuery struct {
 	ID        string `query:"id" maxLength:"1000" doc:"A unique key or an offset ID."`
 	Key       string `query:"key" maxLength:"1000"`
@@ -59,7 +59,7 @@ func (m *Service) FindMessages(ctx context.Context, c *broker.Caller, q FindQuer
 	return page, err
 }
 
-// findInAll takes q.ID for a key too, with orKey.
+// findInAll searches all topics. With orKey, q.ID also matches as a key.
 func (m *Service) findInAll(ctx context.Context, c *broker.Caller, q FindQuery, orKey bool) (page manage.Page[Message], err error) {
 	if err := m.manage.Admit(c, admission.Browse, anyMessage); err != nil {
 		return page, err
@@ -144,7 +144,8 @@ func (m *Service) findAnywhere(ctx context.Context, c *broker.Caller, q FindQuer
 	return m.findInAll(ctx, c, q, orKey)
 }
 
-// Original chooses among messages with one ID, given the oldest first: the newest that is not a retry, a dead letter or waiting for its time; else the oldest.
+// Original returns the original among messages with one ID, which are given oldest first: the newest that is not a retry, a dead letter or
+// a delayed message, or else the oldest.
 func Original(found []Message) Message {
 	for _, m := range slices.Backward(found) {
 		if !message.IsRetryTopic(m.Topic) && !message.IsDLQTopic(m.Topic) && !message.IsSystemTopic(m.Topic) {

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	followWait  = 5 * time.Second       // of a shard for messages; queues that were added are seen after it
-	followPause = 10 * time.Millisecond // for more to arrive, so that a busy topic is not read message by message
+	followWait  = 5 * time.Second       // how long a shard waits for messages; new queues are seen after this time
+	followPause = 10 * time.Millisecond // lets more messages arrive, so that a busy topic is not read message by message
 	followBeat  = 15 * time.Second
 )
 
-// Follow calls each with the messages of a topic as they arrive, until ctx ends or either fails. It calls at once, and at least every 15 s. Every
-// page has a cursor at which Follow can go on. Without one, and without a place, it begins at the end.
+// Follow tails a topic: it calls each with new messages until ctx ends or an error occurs. The first call is immediate, and further calls
+// come at least every 15 s. Every page has a cursor for resuming. Without a cursor or a start position, Follow begins at the end.
 func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q MessageQuery, each func(manage.Page[Message]) error) error {
 	if q.From == "" && q.Cursor == "" {
 		q.From = manage.Latest
@@ -50,7 +50,7 @@ func (m *Service) Follow(ctx context.Context, c *broker.Caller, topic string, q 
 			}
 		}
 		page.Next = s.At.String()
-		if err := m.noteReading(ctx, c, topic, page.Items); err != nil {
+		if err := m.auditStreamRead(ctx, c, topic, page.Items); err != nil {
 			return err
 		}
 		if err := each(page); err != nil {
@@ -74,7 +74,7 @@ type followedPart struct {
 	release func()
 }
 
-// followShard outlasts a shard's outage.
+// followShard tails one shard, and retries while the shard is unavailable.
 func (m *Service) followShard(ctx context.Context, c *broker.Caller, name string, s *Scan, parts chan<- followedPart) error {
 	for ctx.Err() == nil {
 		step, release := memory.Part(ctx)

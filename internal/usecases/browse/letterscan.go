@@ -54,13 +54,13 @@ func (q *Scan) Read(
 	ended, body := false, bodyFilter{text: []byte(q.Body), field: q.BodyField, meter: meter}
 	each := func(r *message.Record) bool {
 		if ended = q.End.Kind == manage.AtTime && r.StoreTime >= q.End.At; ended || !q.wants(s, r) || !body.matches(r) {
-			return !ended && !body.spent()
+			return !ended && !body.budgetExhausted()
 		}
 		var state letters.State
 		if q.State != "" {
 			state = a.Letters.StateOf(letters.LetterOf(r))
 		}
-		return visit(r, state) && !body.spent()
+		return visit(r, state) && !body.budgetExhausted()
 	}
 	var res admin.Scanned
 	if q.State != "" && (q.ID != "" || len(q.Letters) > 0) {

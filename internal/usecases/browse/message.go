@@ -46,7 +46,7 @@ type Message struct {
 	State       letters.State     `json:"state,omitempty" enum:"new,resent,dismissed" doc:"Of a dead letter, in the routes for those and for one position."`
 }
 
-// Bytes is the body.
+// Bytes returns the message's body.
 func (m Message) Bytes() []byte {
 	if m.BodyBase64 != nil {
 		return m.BodyBase64
@@ -54,7 +54,7 @@ func (m Message) Bytes() []byte {
 	return []byte(m.Body)
 }
 
-func (m *Message) place() (time.Time, manage.Mark) { return m.Stored, manage.Mark{m.Position} }
+func (m *Message) sortKey() (time.Time, manage.Mark) { return m.Stored, manage.Mark{m.Position} }
 
 // maxUnpacked bounds the bytes of a decompressed body, and about those of an answer's messages from one shard.
 const maxUnpacked = 16 << 20
@@ -80,13 +80,13 @@ func Describe(ctx context.Context, count int, record func(i int) (shard string, 
 type reader struct {
 	shard     string
 	bodyLimit int
-	decodes   bool          // GBK
-	size      int           // so far
+	decodes   bool          // convert bodies from GBK
+	size      int           // bytes read so far
 	meter     *memory.Meter // may be nil
 	viewer    *admin.Admin  // decides which bodies are shown; nil: the records were delivered to a group
 }
 
-// What a described message takes of memory.
+// Estimates of the memory that a decoded [Message] needs.
 const (
 	bodyCopies     = 2 // one more is made while the body is converted, downloaded or passed to another node
 	propertyCopies = 4 // for the map

@@ -19,10 +19,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// MaxExamined is how many messages of a shard a filter is tried on for one page.
+// MaxExamined is the most messages of a shard that are tested against a filter for one page.
 const MaxExamined = 4096
 
-// MessageQuery asks for messages of a topic.
+// MessageQuery selects messages of a topic.
 type MessageQuery struct {
 	manage.Paging
 	ID        string  `query:"id" doc:"A unique key or an offset ID."`
@@ -36,7 +36,7 @@ type MessageQuery struct {
 	BodyLimit int     `query:"body_limit" minimum:"0" doc:"Cut bodies at so many bytes."`
 }
 
-// Scan is a MessageQuery that was checked.
+// Scan is a validated MessageQuery.
 type Scan struct {
 	MessageQuery
 	Topic      string
@@ -57,7 +57,8 @@ func (m *Service) newScan(c *broker.Caller, topic string, q MessageQuery) (*Scan
 	return s, cmp.Or(m.AdmitScan(c, s), err)
 }
 
-// AdmitScan asks for the right to the messages of a scan. A condition on what is hidden from the caller would reveal that.
+// AdmitScan checks the caller's right to read the messages of a scan. A filter on data that is hidden from the caller is refused, because
+// it would reveal the data.
 func (m *Service) AdmitScan(c *broker.Caller, s *Scan) error {
 	if err := m.manage.Admit(c, admission.Browse, admission.Topic.Named(s.Topic)); err != nil || s.SQL+s.Body == "" {
 		return err
@@ -85,7 +86,7 @@ func (m *Service) CheckFilter(s *Scan) error {
 	return err
 }
 
-// Expression is a filter as the broker wants it.
+// Expression converts a tag or SQL filter to the broker's expression type and text.
 func Expression(tag, sql string) (kind, text []byte, err error) {
 	switch {
 	case sql == "":
@@ -96,7 +97,7 @@ func Expression(tag, sql string) (kind, text []byte, err error) {
 	return []byte("SQL92"), []byte(sql), nil
 }
 
-// at is the scan in a shard.
+// at returns the scan in the form that one shard executes.
 func (q *Scan) at(s manage.Shard) (*admin.Scan, error) {
 	a := &admin.Scan{Topic: q.Topic, Queues: q.Queue, Until: math.MaxInt64, UntilOffset: math.MaxInt64, Max: q.PageSize(), Wait: q.Wait}
 	if q.ID+q.Key+q.Tag+q.SQL+q.Body != "" || len(q.Equal) > 0 {
@@ -198,7 +199,8 @@ func (q *Scan) lookUp(ctx context.Context, s manage.Shard, d *reader) (p manage.
 	return p, err
 }
 
-// Messages lists messages, the oldest first. Those with an id or key, and those without a place to begin at, are the newest ones, in a single page.
+// Messages lists messages, the oldest first. A query with an ID or key, or without a start position, returns the newest messages in a
+// single page.
 func (m *Service) Messages(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (manage.Page[Message], error) {
 	found, err := m.Search(ctx, c, topic, q)
 	return found.Page, err
@@ -211,7 +213,7 @@ type Found struct {
 	GaveUp   bool // a shard stopped before it had a full page, and has older messages
 }
 
-// Search is [Service.Messages] for those who tell their readers what was left out.
+// Search is like [Service.Messages], and also reports how far back the search went.
 func (m *Service) Search(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (Found, error) {
 	found, err := m.search(ctx, c, topic, q)
 	if err == nil {
@@ -242,10 +244,10 @@ func (m *Service) search(ctx context.Context, c *broker.Caller, topic string, q 
 	return found, err
 }
 
-// NextPage reads on in all shards, and moves the cursor of the scan.
+// NextPage reads the next page from all shards, and advances the scan's cursor.
 func (m *Service) NextPage(ctx context.Context, c *broker.Caller, s *Scan) (manage.Page[Message], error) {
 	parts, missing, err := scanOp.Some(ctx, m.manage, c, s.Shard, s)
-	page := manage.Merge(parts, missing, s.At, s.PageSize(), (*Message).place)
+	page := manage.Merge(parts, missing, s.At, s.PageSize(), (*Message).sortKey)
 	page.Total = 0
 	return page, err
 }

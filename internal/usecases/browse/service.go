@@ -7,14 +7,14 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// Service has the use cases. Its methods may block, and be called by any goroutine.
+// Service reads stored messages. Its methods may block, and are safe for concurrent use.
 type Service struct {
 	router  *leader.Router
 	catalog *broker.Broker // this node's broker of the control shard
 	manage  *manage.Service
 }
 
-// New makes a service. m is that of the same router.
+// New creates a service. m must use the same router.
 func New(router *leader.Router, m *manage.Service) *Service {
 	return &Service{router: router, catalog: router.Catalog(), manage: m}
 }

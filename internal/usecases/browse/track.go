@@ -16,21 +16,21 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// TrackState says what has become of a message in a group. The values are those of the type of this name in client/admin.
+// TrackState is the consumption state of a message in a group. The values match the type of the same name in client/admin.
 type TrackState string
 
-// The states.
+// The consumption states.
 const (
 	TrackConsumed     TrackState = "consumed"     // the group's offset is beyond the message
 	TrackFiltered     TrackState = "filtered"     // the group does not want the message
-	TrackPulled       TrackState = "pulled"       // a member has got it, and the group has not committed it
-	TrackNotYet       TrackState = "not-yet"      // nobody has got it
+	TrackPulled       TrackState = "pulled"       // a member has received the message, and the group has not committed it
+	TrackNotYet       TrackState = "not-yet"      // no member has received the message
 	TrackOffline      TrackState = "offline"      // the group's offset is not beyond it, and no member is connected
 	TrackBroadcasting TrackState = "broadcasting" // each member gets it, and only the members know
 	TrackUncommitted  TrackState = "uncommitted"  // a Kafka group has not committed it
 )
 
-// Consumption is what has become of a message in a group.
+// Consumption is the consumption state of a message in one group.
 type Consumption struct {
 	Group      string `json:"group"`
 	State      string `json:"state" enum:"consumed,filtered,pulled,not-yet,offline,broadcasting,uncommitted"`
@@ -74,7 +74,7 @@ func consumption(s manage.Shard, group string, r *message.Record) Consumption {
 	return c
 }
 
-// Track says what has become of a message in a group.
+// Track returns the consumption state of a message in a group.
 func Track(s manage.Shard, group string, r *message.Record) TrackState {
 	r, subscribed := asConsumed(s, group, r)
 	if !subscribed {
@@ -101,7 +101,7 @@ func Track(s manage.Shard, group string, r *message.Record) TrackState {
 	return TrackNotYet
 }
 
-// Track tells whether each group of its topic has got past a message.
+// Track returns the consumption state of a message in each group that consumes its topic.
 func (m *Service) Track(ctx context.Context, c *broker.Caller, at manage.Ref) ([]Consumption, error) {
 	return trackOp.Admitted(ctx, m.manage, c, admission.View, admission.Topic.Any(), at.Shard, at.Position)
 }
@@ -131,7 +131,8 @@ func (m *Service) Trace(ctx context.Context, c *broker.Caller, id, traceTopic st
 	return events, nil
 }
 
-// asConsumed returns a message with the place at which a group reads it. ok is false if the group's lite topics do not have the message.
+// asConsumed returns a message with the queue and offset at which a group reads it. ok is false if the group's lite topics do not have the
+// message.
 func asConsumed(s manage.Shard, group string, r *message.Record) (_ *message.Record, ok bool) {
 	queues := s.ConsumedLiteQueues(group, string(r.Topic))
 	if len(queues) == 0 {

@@ -29,7 +29,7 @@ type DeadLetterCount struct {
 	Newest    time.Time `json:"newest,omitzero" doc:"Of the new ones."`
 }
 
-// DeadLetterGroupQuery asks for groups with dead letters.
+// DeadLetterGroupQuery selects groups with dead letters.
 type DeadLetterGroupQuery struct {
 	manage.NameQuery
 	State string `query:"state" enum:"new,resent,dismissed,all" doc:"Groups that have dead letters in this state; new unless given."`
@@ -117,7 +117,7 @@ func (m *Service) DeadLetterGroups(
 	return page, err
 }
 
-// Reasons says why the newest of a group's new dead letters have died.
+// Reasons summarizes why a group's latest new dead letters failed.
 type Reasons struct {
 	Reasons   []ReasonCount `json:"reasons" doc:"The most frequent first."`
 	Examined  int64         `json:"examined" doc:"Up to 4,096 in each shard."`
@@ -128,7 +128,7 @@ type Reasons struct {
 	Missing   []string      `json:"missing,omitempty" doc:"Shards that did not answer."`
 }
 
-// ReasonCount is how many messages of a topic have died for a reason.
+// ReasonCount is the number of a topic's messages that became dead letters for one reason.
 type ReasonCount struct {
 	Reason    string `json:"reason"`
 	Topic     string `json:"topic"`
@@ -181,11 +181,11 @@ func (m *Service) DeadLetterReasons(ctx context.Context, c *broker.Caller, group
 	}
 	all.AsOf = ends.String()
 	slices.SortStableFunc(all.Reasons, func(a, b ReasonCount) int { return cmp.Compare(b.Count, a.Count) })
-	return all, m.unlessNoneDied(group, err)
+	return all, m.ignoreMissingTopic(group, err)
 }
 
-// unlessNoneDied drops the error that a group has no topic of dead letters.
-func (m *Service) unlessNoneDied(group string, err error) error {
+// ignoreMissingTopic returns err, unless it only says that the group has no dead letter topic.
+func (m *Service) ignoreMissingTopic(group string, err error) error {
 	if !refusal.Is(err, refusal.TopicNotFound) {
 		return err
 	}
@@ -239,7 +239,7 @@ type DeadLetterSelection struct {
 	Letters []manage.Ref `json:"letters,omitempty" minItems:"1" maxItems:"1000" doc:"Only these, as far as they match the rest."`
 }
 
-// DeadLetterQuery asks for dead letters.
+// DeadLetterQuery selects dead letters.
 type DeadLetterQuery struct {
 	manage.Paging
 	DeadLetterFilter
@@ -280,10 +280,10 @@ func (m *Service) DeadLetters(ctx context.Context, c *broker.Caller, group strin
 	if err == nil {
 		err = m.browse.NoteLook(ctx, c, page.Items...)
 	}
-	return manage.Page[DeadLetter]{Items: deadLetters(s, page.Items), Next: page.Next, Missing: page.Missing}, m.unlessNoneDied(group, err)
+	return manage.Page[DeadLetter]{Items: deadLetters(s, page.Items), Next: page.Next, Missing: page.Missing}, m.ignoreMissingTopic(group, err)
 }
 
-// allDead prepares a walk through the dead letters that a group has now, and returns the counts of the shards. Those that die meanwhile are not among them.
+// allDead prepares a scan of the dead letters that a group has now, and returns each shard's count. Later dead letters are not included.
 func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f DeadLetterFilter) (*browse.Scan, []deadCounts, error) {
 	s, err := m.deadScan(c, group, DeadLetterQuery{DeadLetterFilter: f})
 	if err != nil {

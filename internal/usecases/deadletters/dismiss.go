@@ -23,7 +23,7 @@ type DismissRequest struct {
 	DryRun bool `json:"dry_run,omitempty" doc:"Only count them."`
 }
 
-// Dismissal is the result of such a request.
+// Dismissal is the result of a [DismissRequest].
 type Dismissal struct {
 	Dismissed int64  `json:"dismissed" doc:"In a dry run, how many would be."`
 	AsOf      string `json:"as_of" doc:"Limits a later request to the dead letters that this one has seen."`

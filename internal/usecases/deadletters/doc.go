@@ -1,7 +1,7 @@
-// Package deadletters has the use cases of dead letters, which are the messages that a consumer group has given up. It counts, lists and
-// exports them, dismisses them, and sends them to their group again. Package browse reads them, and broker/delivery/letters keeps their
-// states.
+// Package deadletters has the use cases of dead letters: messages that a consumer group has failed to process and no longer retries. The
+// use cases count, list, export, dismiss and resend dead letters. Package browse reads the messages, and broker/delivery/letters stores
+// their states.
 //
-// A [Resend] of many letters is a record in the log of the control shard, whose leader runs it in steps. Each shard stores its own
-// progress with the copies, so the next leader continues where the last one stopped.
+// A bulk [Resend] is a record in the control shard, whose leader runs the resend in steps. Each shard stores its progress together with
+// the resent copies, so a new leader continues where the previous leader stopped.
 package deadletters

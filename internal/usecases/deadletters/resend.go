@@ -24,8 +24,8 @@ import (
 const (
 	defaultResendRate = 100
 	maxResendRate     = 10_000
-	maxResending      = 16  // at a time
-	maxResends        = 100 // that are remembered
+	maxResending      = 16  // resends that may run concurrently
+	maxResends        = 100 // resends that are remembered
 )
 
 // States of a [Resend].
@@ -36,14 +36,14 @@ const (
 	ResendFailed    = "failed"
 )
 
-// ResendRequest says which dead letters a group is to get again.
+// ResendRequest selects the dead letters to redeliver to a group.
 type ResendRequest struct {
 	DeadLetterSelection
 	Rate   int  `json:"rate,omitempty" minimum:"1" maximum:"10000" doc:"Messages a second, at most; 100 unless given."`
 	DryRun bool `json:"dry_run,omitempty" doc:"Only count them, before the answer."`
 }
 
-// Resend is the progress of such a request. It is kept in the log of the control shard, whose leader runs it.
+// Resend is the progress of a [ResendRequest]. It is stored in the control shard, whose leader runs the resend.
 type Resend struct {
 	ID       string                `json:"id"`
 	Group    string                `json:"group"`
@@ -102,7 +102,7 @@ var resendOp = manage.Define("resend", func(ctx context.Context, s manage.Shard,
 	return s.Admin(s.Caller).Resend(ctx, in.Name, message.Position(in.Request))
 })
 
-// ResendDeadLetter gives a group one of its dead letters again, whatever its state is.
+// ResendDeadLetter redelivers one dead letter to its group, whatever the letter's state.
 func (m *Service) ResendDeadLetter(ctx context.Context, c *broker.Caller, group string, at manage.Ref) error {
 	_, err := resendOp.Admitted(ctx, m.manage, c, admission.Redeliver, admission.Group.Named(group), at.Shard,
 		manage.Named[int64]{Name: group, Request: at.Position})
@@ -114,7 +114,8 @@ func (m *Service) CanResend(c *broker.Caller, group string) bool {
 	return m.manage.HasGroup(group) || group == letters.SpoolGroup && m.manage.Permits(c, admission.RecoverShard, admission.Shard.Any())
 }
 
-// StartResend begins to give a group its dead letters again; [Service.RunResends] does the work. It is audited once, not for each message.
+// StartResend starts redelivering dead letters to a group; [Service.RunResends] does the work. The resend is audited once, not for each
+// message.
 func (m *Service) StartResend(ctx context.Context, c *broker.Caller, group string, r ResendRequest) (Resend, error) {
 	r.Topic = m.manage.StoredTopic(r.Topic)
 	if err := cmp.Or(m.manage.Admit(c, admission.Redeliver, admission.Group.Named(group)),
@@ -176,7 +177,7 @@ func (m *Service) admitResend(group string) (forget []records.Change, _ error) {
 	return forget, nil
 }
 
-// resends lists all, the newest first.
+// resends lists all resends, the newest first.
 func (m *Service) resends() []Resend {
 	list := []Resend{}
 	for row := range resendTable.Ascend(m.catalog.Records, "") {
@@ -186,7 +187,7 @@ func (m *Service) resends() []Resend {
 	return list
 }
 
-// Resends lists those of a group ("": of all), the newest first.
+// Resends lists the resends of a group, or of all groups for "", the newest first.
 func (m *Service) Resends(_ context.Context, c *broker.Caller, group string) ([]Resend, error) {
 	if err := m.manage.Admit(c, admission.View, admission.Group.Named(group)); err != nil {
 		return nil, err
@@ -194,7 +195,7 @@ func (m *Service) Resends(_ context.Context, c *broker.Caller, group string) ([]
 	return slices.DeleteFunc(m.resends(), func(r Resend) bool { return group != "" && group != r.Group }), nil
 }
 
-// Resend tells how far one has come.
+// Resend returns the progress of a resend.
 func (m *Service) Resend(_ context.Context, c *broker.Caller, id string) (Resend, error) {
 	row, ok := resendTable.Get(m.catalog.Records, id)
 	// A key may have the right to start a resend without the right to view the group.
@@ -209,7 +210,7 @@ func (m *Service) Resend(_ context.Context, c *broker.Caller, id string) (Resend
 	return row.Value.shown(), nil
 }
 
-// AwaitResend is [Service.Resend] once the resend has ended, or after a time.
+// AwaitResend waits until a resend has ended or wait has passed, and returns its progress.
 func (m *Service) AwaitResend(ctx context.Context, c *broker.Caller, id string, wait time.Duration) (Resend, error) {
 	ctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
@@ -227,7 +228,7 @@ func (m *Service) AwaitResend(ctx context.Context, c *broker.Caller, id string, 
 	}
 }
 
-// CancelResend stops one, unless it has ended. A step that is under way is completed, and counted.
+// CancelResend stops a resend, unless it has ended. A step in progress is completed and counted.
 func (m *Service) CancelResend(ctx context.Context, c *broker.Caller, id string) error {
 	r, err := m.Resend(ctx, c, id)
 	if err := cmp.Or(m.manage.Admit(c, admission.Redeliver, admission.Group.Named(r.Group)), err); err != nil || r.State != ResendRunning {

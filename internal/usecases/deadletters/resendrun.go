@@ -100,15 +100,15 @@ func (m *Service) leadResends(ctx context.Context, deposed <-chan struct{}) {
 	}
 }
 
-// runResend takes steps in all shards in turn, until the resend has ended or ctx ends. A shard without a leader does not hold up the others.
+// runResend runs steps on the shards round-robin, until the resend or ctx ends. A shard without a leader does not delay the others.
 func (m *Service) runResend(ctx context.Context, id string) {
-	for turn, stalled := 0, 0; ctx.Err() == nil; turn++ {
+	for round, stalled := 0, 0; ctx.Err() == nil; round++ {
 		row, _ := resendTable.Get(m.catalog.Records, id)
 		job, began := row.Value, time.Now()
 		if job.State != ResendRunning {
 			return
 		}
-		change, pending, err := m.stepResend(ctx, &job, turn)
+		change, pending, err := m.stepResend(ctx, &job, round)
 		if ctx.Err() != nil {
 			return
 		}
@@ -131,7 +131,7 @@ func (m *Service) runResend(ctx context.Context, id string) {
 }
 
 // stepResend takes a step in one of the pending shards. It returns the change for the resend's record, and an error if the step has to be tried again.
-func (m *Service) stepResend(ctx context.Context, job *resendJob, turn int) (change func(*resendJob), pending int, _ error) {
+func (m *Service) stepResend(ctx context.Context, job *resendJob, round int) (change func(*resendJob), pending int, _ error) {
 	itself := &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, Role: broker.Operator}} // the request was admitted at its start
 	selection := job.shown().Request.DeadLetterSelection
 	selection.From, selection.Until, selection.AsOf = job.From, job.Until, job.AsOf
@@ -144,7 +144,7 @@ func (m *Service) stepResend(ctx context.Context, job *resendJob, turn int) (cha
 	if len(shards) == 0 {
 		return (*resendJob).finish, 0, nil
 	}
-	shard := shards[turn%len(shards)]
+	shard := shards[round%len(shards)]
 	known := job.Shards[shard]
 	known.Resend = job.ID
 	progress, err := resendStepOp.On(ctx, m.manage, itself, shard, resendStep{job.Group, s, known})

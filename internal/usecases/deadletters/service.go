@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// Service has the use cases. Its methods may block, and be called by any goroutine.
+// Service has the use cases of dead letters. Its methods may block, and are safe for concurrent use.
 type Service struct {
 	router  *leader.Router
 	catalog *broker.Broker // this node's broker of the control shard
@@ -20,7 +20,7 @@ type Service struct {
 	startingResend sync.Mutex // held from checking the limits of resends until the new one is stored
 }
 
-// New makes a service. m and b are those of the same router.
+// New creates a service. m and b must use the same router.
 func New(router *leader.Router, m *manage.Service, b *browse.Service) *Service {
 	return &Service{router: router, catalog: router.Catalog(), manage: m, browse: b}
 }

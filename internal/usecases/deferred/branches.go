@@ -41,7 +41,7 @@ func (m *Service) Branches(ctx context.Context, c *broker.Caller, p manage.Pagin
 	return page, err
 }
 
-// Branch shows one.
+// Branch returns one XA branch.
 func (m *Service) Branch(ctx context.Context, c *broker.Caller, at BranchRef) (branches.Branch, error) {
 	all, err := branchesOp.Admitted(ctx, m.manage, c, admission.View, admission.Producer.Any(), at.Shard, struct{}{})
 	if i := slices.IndexFunc(all, func(b branches.Branch) bool { return b.XID == at.XID }); i >= 0 {

@@ -2,8 +2,8 @@ package deferred
 
 import "github.com/metaqio/metaq/internal/usecases/manage"
 
-// Service has the use cases. Its methods may block, and be called by any goroutine.
+// Service has the use cases of delayed messages, open transactions and XA branches. Its methods may block, and are safe for concurrent use.
 type Service struct{ manage *manage.Service }
 
-// New makes a service.
+// New creates a service.
 func New(m *manage.Service) *Service { return &Service{m} }

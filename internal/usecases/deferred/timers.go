@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Timer is a message that waits for its time.
+// Timer is a delayed message that is not yet delivered.
 type Timer struct {
 	manage.Ref
 	Due     time.Time `json:"due"`
@@ -35,30 +35,30 @@ func describeTimers(s manage.Shard, l timers.List) (list []Timer) {
 	return list
 }
 
-// TimerQuery asks for timers.
+// TimerQuery selects timers.
 type TimerQuery struct {
 	manage.Paging
 	Topic string `query:"topic"`
 }
 
-// listing asks the shards for their parts of a page.
+// listing is the request for a shard's part of a page.
 type listing struct {
 	At    manage.Cursor
 	Limit int
 	Of    string // a topic or a group; "": all
 }
 
-// list makes such a page.
+// list merges the shards' parts into one page.
 func list[T any](
 	ctx context.Context, m *Service, c *broker.Caller, op manage.Op[listing, manage.Part[T]], p manage.Paging, kind admission.Kind, of string,
-	place func(*T) (time.Time, manage.Mark),
+	sortKey func(*T) (time.Time, manage.Mark),
 ) (manage.Page[T], error) {
 	at, err := manage.ParseCursor(p.Cursor)
 	if err := cmp.Or(m.manage.Admit(c, admission.View, kind.Named(of)), err); err != nil {
 		return manage.Page[T]{}, err
 	}
 	parts, missing, err := op.All(ctx, m.manage, c, listing{at, p.PageSize(), of})
-	page := manage.Merge(parts, missing, at, p.PageSize(), place)
+	page := manage.Merge(parts, missing, at, p.PageSize(), sortKey)
 	if of != "" { // the shards count all
 		page.Total = 0
 	}

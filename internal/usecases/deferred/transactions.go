@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Transaction is one that nobody has decided.
+// Transaction is an open transaction: neither committed nor rolled back.
 type Transaction struct {
 	manage.Ref
 	Group     string    `json:"group" doc:"Of producers."`
@@ -28,7 +28,7 @@ type Transaction struct {
 	Problem   string    `json:"problem,omitempty" doc:"Why its message cannot be read."`
 }
 
-// TransactionQuery asks for open transactions.
+// TransactionQuery selects open transactions.
 type TransactionQuery struct {
 	manage.Paging
 	Group string `query:"group" doc:"Of producers."`
@@ -66,7 +66,7 @@ var transactionOp = manage.DefineRead("transaction", func(_ context.Context, s m
 	return Transaction{}, refusal.New(refusal.NoTransaction, "no transaction is open at position %d of shard %s", position, s.Name)
 })
 
-// Transaction shows one, while it is open.
+// Transaction returns one open transaction.
 func (m *Service) Transaction(ctx context.Context, c *broker.Caller, at manage.Ref) (Transaction, error) {
 	return transactionOp.Admitted(ctx, m.manage, c, admission.View, admission.Producer.Any(), at.Shard, at.Position)
 }
@@ -93,7 +93,7 @@ var resumeOp = manage.Define("resume-transaction", func(ctx context.Context, s m
 	return done, manage.Blame(s.Admin(s.Caller).ResumeTransaction(ctx, message.Position(position)), refusal.NoTransaction)
 })
 
-// ResumeTransaction has producers asked again about a message in [message.TopicTransactionStale].
+// ResumeTransaction restarts the status checks with producers for a message in [message.TopicTransactionStale].
 func (m *Service) ResumeTransaction(ctx context.Context, c *broker.Caller, at manage.Ref) error {
 	_, err := resumeOp.Admitted(ctx, m.manage, c, admission.Intervene, admission.Producer.Any(), at.Shard, at.Position)
 	return err

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Request asks for some definitions to be true. What it does not name stays as it is.
+// Request asks to apply a set of definitions. Topics and groups that it does not name stay unchanged.
 type Request struct {
 	Set
 	KeepExisting bool `json:"keep_existing,omitempty" doc:"Only create what is missing."`
@@ -22,7 +22,7 @@ const (
 	Refuse = "refuse"
 )
 
-// Change is how one thing differs from its definition.
+// Change describes how a topic or group differs from its definition.
 type Change struct {
 	Action  string   `json:"action" enum:"create,update,refuse"`
 	Kind    string   `json:"kind"`

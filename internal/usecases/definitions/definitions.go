@@ -11,7 +11,7 @@ import (
 // Bits of a topic's permission.
 const permTemplate, permWrite, permRead = 1, 2, 4
 
-// Set is some topics and groups.
+// Set is a set of topic and group definitions.
 type Set struct {
 	Topics []Topic `json:"topics,omitempty"`
 	Groups []Group `json:"groups,omitempty"`
@@ -38,7 +38,7 @@ type TopicSettings struct {
 	Attributes  map[string]string `json:"attributes,omitempty"`
 }
 
-// unless returns nil for a default value.
+// unless returns a pointer to value, or nil if value equals the default usual.
 func unless[T comparable](usual, value T) *T {
 	if value == usual {
 		return nil
@@ -79,7 +79,7 @@ func TopicOf(row *entry.Topic) Topic {
 	return t
 }
 
-// Entry undoes SettingsOf.
+// Entry converts the settings to a topic entry. It is the inverse of SettingsOf.
 func (s *TopicSettings) Entry(name string, defaultQueues int32) entry.Topic {
 	queues := or(s.Queues, defaultQueues)
 	t := entry.Topic{
@@ -124,7 +124,7 @@ func GroupOf(g *entry.Group, pop map[string]int32) Group {
 	}
 }
 
-// Entry undoes GroupOf.
+// Entry converts the definition to a group entry. It is the inverse of GroupOf.
 func (g *Group) Entry() entry.Group {
 	e := entry.DefaultGroup(g.Name)
 	e.ConsumeEnable, e.BroadcastEnable, e.FromMinEnable = or(g.Consume, e.ConsumeEnable), or(g.Broadcast, e.BroadcastEnable), or(g.FromMin, e.FromMinEnable)

@@ -1,2 +1,3 @@
-// Package definitions describes topics and groups as files and imports name them: whole, and with nothing that has its default value.
+// Package definitions has the declarative form of topics and groups that files and imports use. A definition describes a whole topic or
+// group, and omits fields that have their default values.
 package definitions

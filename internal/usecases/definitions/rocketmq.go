@@ -34,7 +34,7 @@ func GroupEntry(c *protocol.SubscriptionGroupConfig) entry.Group {
 	return g
 }
 
-// CheckRetryPolicy says why the text is none.
+// CheckRetryPolicy returns an error if the group's retry policy is invalid.
 func (g *Group) CheckRetryPolicy() error {
 	if g.RetryPolicy == "" {
 		return nil
@@ -49,7 +49,7 @@ func (g *Group) CheckRetryPolicy() error {
 	return nil
 }
 
-// forbiddenRead is RocketMQ's bit of what a group may not read.
+// forbiddenRead is RocketMQ's permission bit that forbids a group to read a topic.
 const forbiddenRead = 1 << 2
 
 // FromGroups describes the groups of RocketMQ that are not its own, in order. hasTopic selects the topics that they may name.
@@ -70,12 +70,12 @@ func FromGroups(w *protocol.SubscriptionGroupWrapper, pop map[string]map[string]
 	return groups
 }
 
-// IsSystemGroup says whether brokers or tools make a group for themselves.
+// IsSystemGroup reports whether brokers or tools make a group for themselves.
 func IsSystemGroup(name string) bool {
 	return message.IsSystemGroup(name) || message.IsPredefinedGroup(name) || message.IsLight(name)
 }
 
-// IsSystemTopic says whether a broker makes a topic for itself. own are the names of the brokers and their clusters.
+// IsSystemTopic reports whether a broker makes a topic for itself. own are the names of the brokers and their clusters.
 func IsSystemTopic(name string, own ...string) bool {
 	group, isRetry := message.GroupOfRetryTopic(name)
 	return message.IsSystemTopic(name) || message.IsLight(name) || isRetry && IsSystemGroup(group) || name == message.TopicUndelivered ||
@@ -85,8 +85,8 @@ func IsSystemTopic(name string, own ...string) bool {
 // ErrNoMetadata says that a text is none of RocketMQ's files of topics and groups.
 var ErrNoMetadata = errors.New("it has neither topicConfigTable nor subscriptionGroupTable")
 
-// ReadMetadata reads topics.json, subscriptionGroup.json or a file of `mqadmin exportMetadata`. It leaves out system topics, retries and dead letters.
-// The export of a cluster has the sum of all brokers' queues, which is divided among so many shards; summed says so.
+// ReadMetadata parses topics.json, subscriptionGroup.json or a file of `mqadmin exportMetadata`, and omits system, retry and dead letter
+// topics. A cluster's export has the sum of all brokers' queues. That sum is divided by shards, and summed is then true.
 func ReadMetadata(text []byte, shards int32) (set Set, summed bool, err error) {
 	var file struct {
 		Topics     map[string]protocol.TopicConfig             `json:"topicConfigTable"`
@@ -126,7 +126,7 @@ func ReadMetadata(text []byte, shards int32) (set Set, summed bool, err error) {
 	return set, summed, nil
 }
 
-// checkMetadata refuses what an edit has spoilt, and the parser would replace with a default as Java does.
+// checkMetadata refuses malformed values that the parser would silently replace with defaults, as Java does.
 func checkMetadata(text []byte, topics map[string]protocol.TopicConfig, groups map[string]protocol.SubscriptionGroupConfig) error {
 	var given struct {
 		Topics map[string]struct {

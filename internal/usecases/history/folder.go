@@ -46,7 +46,7 @@ func (f *folder) spans() []Span {
 	return spans
 }
 
-// scan lists the files, unless it has. REQUIRES: f.mu.
+// scan lists the files, unless they have been listed already. REQUIRES: f.mu.
 func (f *folder) scan() error {
 	if f.sizes != nil {
 		return nil

@@ -30,7 +30,7 @@ type key struct {
 type point struct {
 	Span
 	values   []float32 // by the index of the series; zero beyond its length
-	overflow bool      // some series had no room, so a zero may be wrong
+	overflow bool      // some series did not fit, so a zero may be wrong
 }
 
 func (p *point) value(index int) float32 {
@@ -58,7 +58,7 @@ func merge(points []*point) *point {
 	return merged
 }
 
-// History is the part in memory. It is safe for concurrent use, and its zero value is empty.
+// History has the points that are in memory. It is safe for concurrent use, and its zero value is empty.
 type History struct {
 	mu      sync.RWMutex
 	indexes map[key]int
@@ -88,7 +88,7 @@ func (h *History) Add(s *sample.Sample) (due bool) {
 	if len(h.recent) == recentSamples {
 		if h.unsaved == recentSamples { // the disk is slow
 			h.seal()
-			h.thin(now)
+			h.downsample(now)
 		}
 		h.recent = slices.Delete(h.recent, 0, 1)
 	}
@@ -142,7 +142,7 @@ func (h *History) register(k key) (index int) {
 	return index
 }
 
-// seal makes a point of the samples that are in none yet. REQUIRES: h.mu.
+// seal combines the samples since the last point into a new point. REQUIRES: h.mu.
 func (h *History) seal() {
 	if h.unsaved > 0 {
 		h.insert(merge(h.recent[len(h.recent)-h.unsaved:]))
@@ -160,8 +160,8 @@ func (h *History) insert(p *point) {
 	h.points = slices.Insert(h.points, at, p)
 }
 
-// thin merges the points that have aged, and drops those that have expired. REQUIRES: h.mu.
-func (h *History) thin(now int64) {
+// downsample merges the points that have aged, and drops those that have expired. REQUIRES: h.mu.
+func (h *History) downsample(now int64) {
 	for _, r := range resolutions {
 		length, thinned := r.length.Milliseconds(), make([]*point, 0, len(h.points))
 		for rest := h.points; len(rest) > 0; {
@@ -206,11 +206,11 @@ func (h *History) checkpoint() (now int64, spans []Span) {
 	return h.now(), spans
 }
 
-// age is thin for those who do not hold the lock.
+// age takes the lock and calls downsample.
 func (h *History) age(now int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.thin(now)
+	h.downsample(now)
 }
 
 // reset frees all memory.

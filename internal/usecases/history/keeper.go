@@ -17,7 +17,7 @@ type Request struct {
 	Now  int64 // the leader's time, by which files expire
 	Get  *Span
 	Put  *Span
-	File []byte // to be put
+	File []byte // the content of the file to store
 }
 
 // Answer is a node's answer to a [Request].
@@ -32,12 +32,12 @@ type Peer func(context.Context, Request) (Answer, error)
 // Options are what a Keeper needs.
 type Options struct {
 	FS    vfs.FS
-	Path  string        // of the folder, which is made with the first file
+	Path  string        // the folder's path; the folder is created with the first file
 	Peers func() []Peer // the other nodes
 	Log   *slog.Logger
 }
 
-// Keeper saves the history on the disks of all nodes, and loads it when its node begins to lead.
+// Keeper saves the history on the disks of all nodes, and loads the history when its node becomes leader.
 type Keeper struct {
 	// History has the points while the node leads.
 	History History
@@ -148,7 +148,7 @@ func (k *Keeper) loadFiles(ctx context.Context, now int64) {
 	}
 }
 
-// exchange takes the points that only a peer has, and gives it those that it lacks.
+// exchange fetches the points that only the peer has, and sends the points that the peer lacks.
 func (k *Keeper) exchange(ctx context.Context, peer Peer, now int64) error {
 	theirs, err := peer(ctx, Request{Now: now})
 	if err != nil {
@@ -183,7 +183,7 @@ func (k *Keeper) exchange(ctx context.Context, peer Peer, now int64) error {
 	return nil
 }
 
-// Serve answers the leader.
+// Serve handles a [Request] from the leader.
 func (k *Keeper) Serve(r Request) (a Answer, err error) {
 	switch {
 	case r.Get != nil:
@@ -199,7 +199,7 @@ func (k *Keeper) Serve(r Request) (a Answer, err error) {
 	return a, err
 }
 
-// report counts and logs an error of the disk, and is true if there is none.
+// report counts and logs a disk error. It returns true if err is nil.
 func (k *Keeper) report(err error) bool {
 	if err != nil {
 		k.Errors.Add(1)

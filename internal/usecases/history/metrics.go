@@ -62,7 +62,7 @@ func (m Metric) stored(subject string) string {
 	return names.Stored(kind, subject)
 }
 
-// measure reports the values of a sample, those first that matter most when not all can be kept.
+// measure calls put for each value of a sample, the most important first, in case not all series can be kept.
 func measure(s *sample.Sample, put func(m Metric, subject string, value float64)) {
 	all := &s.Totals
 	put(In, "", all.InRate)

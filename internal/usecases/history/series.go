@@ -30,7 +30,7 @@ type Series struct {
 	Unit   Unit      `json:"unit"`
 }
 
-// Series returns a metric of a subject. Its caller has admitted a viewer. That of an unknown subject is zero throughout.
+// Series returns the values of a metric for a subject. The caller must have checked the right to view. An unknown subject has only zeros.
 func (h *History) Series(q Query) (Series, error) {
 	if !slices.Contains(metrics, q.Metric) {
 		return Series{}, refusal.New(refusal.NotFound, "there is no metric %.64q, only %v", q.Metric, metrics)

@@ -1,6 +1,6 @@
 package history
 
-// Unit is what the values of a metric count.
+// Unit is the unit of a metric's values.
 type Unit string
 
 // The units.

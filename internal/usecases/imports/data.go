@@ -33,7 +33,7 @@ type ImportedOffsets struct {
 	DryRun  bool               `json:"dry_run,omitempty"`
 }
 
-// The methods of [importing.Service].
+// Operations that call the methods of [importing.Service] on a shard's leader.
 var (
 	ImportContents = defineImportRead("import-contents", func(_ context.Context, s manage.Shard, _ struct{}) (importing.Contents, error) {
 		return s.Importer.Contents(), nil

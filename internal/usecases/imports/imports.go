@@ -23,7 +23,7 @@ import (
 
 // The use cases that begin, change and end an import run at the control shard's leader.
 
-// Imports lists them all.
+// Imports lists all imports.
 func (m *Service) Imports(c *broker.Caller) (list []importing.Import, err error) {
 	if err := m.manage.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return nil, err
@@ -67,7 +67,8 @@ var (
 	reservedNames = []string{"lock", "node", "nameserver"}
 )
 
-// BeginImport gives a broker a shard that takes nothing else: a new one, or an empty one of its name. For an import that does not serve yet it updates the source.
+// BeginImport starts importing a broker into a dedicated shard: a new shard, or an empty shard with the broker's name. For an existing
+// import that does not serve clients yet, it updates the source.
 func (m *Service) BeginImport(ctx context.Context, c *broker.Caller, r NewImport) (importing.Import, error) {
 	if err := m.manage.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
 		return importing.Import{}, err
@@ -130,7 +131,7 @@ func checkSource(s *importing.Source) error {
 	return nil
 }
 
-// checkShard says why there can be no empty shard of a name.
+// checkShard returns an error if an empty shard with the given name is not possible.
 func (m *Service) checkShard(ctx context.Context, c *broker.Caller, shard string) error {
 	all := m.router.Shards()
 	switch _, isTopic := m.catalog.CatalogTopic(shard); {
@@ -187,14 +188,14 @@ func (m *Service) addShard(ctx context.Context, c *broker.Caller, shard string) 
 	return nil
 }
 
-// ImportChange is what an importer has done.
+// ImportChange is an importer's report of its progress.
 type ImportChange struct {
 	Phase    importing.Phase     `json:"phase,omitempty" enum:"switching,sweeping,moved" doc:"The next one. There is no way back from sweeping."`
 	Held     *[]string           `json:"held,omitempty" doc:"The topics that take no sends yet."`
 	Progress *importing.Progress `json:"progress,omitempty"`
 }
 
-// ChangeImport notes progress, or takes an import to its next phase.
+// ChangeImport records progress, or moves an import to its next phase.
 func (m *Service) ChangeImport(ctx context.Context, c *broker.Caller, shard string, ch ImportChange) (importing.Import, error) {
 	row, err := m.admitImporter(c, shard)
 	if err != nil {
@@ -302,7 +303,7 @@ func (m *Service) emptyShard(ctx context.Context, c *broker.Caller, shard string
 	return err
 }
 
-// FinishImport makes a moved broker an ordinary shard, which no longer registers with the source's name servers.
+// FinishImport turns an imported broker into an ordinary shard, which no longer registers with the source's name servers.
 func (m *Service) FinishImport(ctx context.Context, c *broker.Caller, shard string) error {
 	row, err := m.admitImport(c, shard)
 	if err != nil {

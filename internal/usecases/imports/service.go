@@ -13,14 +13,14 @@ import (
 
 // Options are what the use cases need of their node. Operator and Dropped are required in a cluster.
 type Options struct {
-	Operator func() operator.Client // of this node
+	Operator func() operator.Client // returns this node's operator client
 	// Dropped is the epoch in which a shard of that name was last dropped, or 0.
 	Dropped func(shard string) int
-	// Reach says why this node could not register with name servers. It may be nil.
+	// Reach returns an error if this node could not register with the name servers. It may be nil.
 	Reach func(ctx context.Context, nameservers []string) error
 }
 
-// Service has the use cases. Its methods may block, and be called by any goroutine.
+// Service has the use cases of imports. Its methods may block, and are safe for concurrent use.
 type Service struct {
 	opts    Options
 	router  *leader.Router
@@ -30,7 +30,7 @@ type Service struct {
 	importing sync.Mutex // held while an import begins or is abandoned
 }
 
-// New makes a service. m is that of the same router.
+// New creates a service. m must use the same router.
 func New(router *leader.Router, m *manage.Service, o Options) *Service {
 	return &Service{opts: o, router: router, catalog: router.Catalog(), manage: m}
 }

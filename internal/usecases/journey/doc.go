@@ -1,6 +1,6 @@
-// Package journey tells what has become of a message in each group.
+// Package journey reconstructs the delivery history of a message in each consumer group.
 //
-// Nothing is recorded for it while messages flow. A journey is pieced together on request, from the copies that retries and
-// dead letters leave in the log, from offsets and leases, and from the traces of clients that write any. So it cannot tell an
-// acknowledgement from a reset past the message, nor see retries that stay inside a client, as those of ordered consumers do.
+// Nothing extra is recorded while messages flow. A [Journey] is assembled on request from the copies that retries and dead letters leave
+// in the log, from offsets and leases, and from client traces if there are any. A journey therefore cannot distinguish an acknowledgement
+// from an offset reset past the message, and does not show retries inside a client, such as the retries of ordered consumers.
 package journey

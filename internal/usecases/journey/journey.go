@@ -13,10 +13,10 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// Kind says what a step is.
+// Kind is the kind of a [Step].
 type Kind string
 
-// Events, which have a time.
+// Kinds of steps that are events, and have a time.
 const (
 	Sent          Kind = "sent"     // by the producer's clock
 	Prepared      Kind = "prepared" // as the half message of a transaction
@@ -31,7 +31,7 @@ const (
 	HandlerFailed Kind = "handler-failed"
 )
 
-// States. One of them, or Dead, is the last step in a group.
+// Kinds of steps that are current states. The last step in a group has one of these kinds, or Dead.
 const (
 	RetryPending Kind = "retry-pending"
 	Waiting      Kind = "waiting"
@@ -41,7 +41,7 @@ const (
 	Passed       Kind = "passed"      // acknowledged, or skipped by a reset
 	Filtered     Kind = "filtered"
 	Broadcast    Kind = "broadcast"
-	Recalled     Kind = "recalled" // its retry was
+	Recalled     Kind = "recalled" // the retry was recalled
 )
 
 // Expired is the reason for the retry of a popped message.
@@ -57,7 +57,7 @@ type Query struct {
 	Limit int    `query:"limit" minimum:"0" maximum:"50" doc:"Of groups; 50 unless given."`
 }
 
-// Journey is what is known of a message.
+// Journey is the delivery history of a message.
 type Journey struct {
 	ID            string `json:"id"`
 	Topic         string `json:"topic"`
@@ -84,7 +84,7 @@ type Step struct {
 	Message *manage.Ref `json:"message,omitempty" doc:"The copy that was stored."`
 }
 
-// Of tells a viewer the journey of a message. It reads the disk, within the budget of searches.
+// Of returns the journey of a message to a caller who may view it. It reads the disk, within the budget for searches.
 func Of(ctx context.Context, m *manage.Service, b *browse.Service, c *broker.Caller, q Query) (Journey, error) {
 	if err := m.Admit(c, admission.View, admission.Topic.Any()); err != nil {
 		return Journey{}, err
@@ -105,7 +105,7 @@ func Of(ctx context.Context, m *manage.Service, b *browse.Service, c *broker.Cal
 	return j, nil
 }
 
-// addTraces sorts what the group's consumers have reported in before the last step.
+// addTraces inserts the trace events of the group's consumers, in time order, before the last step.
 func (p *Path) addTraces(events []tracedata.TraceEvent) {
 	requests := map[string]bool{} // older clients name the group only before they consume
 	for _, e := range events[max(len(events)-2*maxCopies, 0):] {
@@ -131,7 +131,7 @@ func (s Step) precedes(report Step) bool {
 	return s.Time.Before(report.Time) || s.Time.Equal(report.Time) && s.Kind != SentBack && s.Kind != Dead
 }
 
-// moment converts milliseconds, which may be a client's. What JSON cannot hold is unknown.
+// moment converts Unix milliseconds, which may come from a client. A time that JSON cannot represent is treated as unknown.
 func moment(ms int64) time.Time {
 	if t := time.UnixMilli(ms).UTC(); ms > 0 && t.Year() <= 9999 {
 		return t

@@ -28,7 +28,7 @@ type inquiry struct {
 	Journey
 	shard manage.Shard
 	asked *message.Record
-	err   error // of the first search that failed
+	err   error // the error of the first failed search
 }
 
 var fromLog = manage.DefineRead("journey", func(ctx context.Context, s manage.Shard, q Query) (Journey, error) {
@@ -115,7 +115,8 @@ func (in *inquiry) step(kind Kind, r *message.Record) Step {
 	return Step{Kind: kind, Time: moment(r.StoreTime), Message: &manage.Ref{Shard: in.shard.Name, Position: int64(r.Position)}}
 }
 
-// arrival tells how the message came into its queue, and returns it there; nil if it is not there yet, or no longer.
+// arrival adds the steps by which the message reached its queue, and returns the record in the queue. It returns nil if the record is not
+// there yet, or was deleted.
 func (in *inquiry) arrival(ctx context.Context, parked []*message.Record) (stored *message.Record) {
 	for _, r := range parked {
 		switch {
@@ -135,7 +136,7 @@ func (in *inquiry) arrival(ctx context.Context, parked []*message.Record) (store
 	return stored
 }
 
-// path tells the attempts of a group, and where the last one stands.
+// path reconstructs a group's delivery attempts, and the state of the last attempt.
 func (in *inquiry) path(ctx context.Context, group string, stored *message.Record, parked []*message.Record) (steps []Step) {
 	retries := message.RetryTopic(group)
 	copies := in.copies(ctx, retries, message.PopRetryTopicV2(group, in.Topic), message.DLQTopic(group))
@@ -168,7 +169,7 @@ func (in *inquiry) path(ctx context.Context, group string, stored *message.Recor
 	return append(steps, in.state(group, last))
 }
 
-// state is where a record stands now in a group.
+// state returns the current state of a record in a group.
 func (in *inquiry) state(group string, r *message.Record) Step {
 	a := in.shard.Admin(in.shard.Caller)
 	if string(r.Topic) != destination(r) {

@@ -88,7 +88,7 @@ func (s *Service) Breaker(ctx context.Context, c *broker.Caller, group string) (
 	return b, err
 }
 
-// OperateBreaker keeps a group's breaker open, or closes it in all shards, whoever has opened it.
+// OperateBreaker forces a group's breaker open, or closes it in all shards regardless of what opened it.
 func (s *Service) OperateBreaker(ctx context.Context, c *broker.Caller, group string, open bool) error {
 	g, err := s.group(c, admission.Change, group)
 	if err != nil {

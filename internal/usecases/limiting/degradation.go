@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// Auto is the value of manage.DegradationStep with which each node chooses its step.
+// Auto is the value of manage.DegradationStep that lets each node choose its degradation level.
 const Auto = "auto"
 
 // Degradation is how far the nodes have reduced other work to keep sends fast.
@@ -32,7 +32,7 @@ func (d Degradation) Outdated() bool {
 	})
 }
 
-// NodeStep is the degradation of one node.
+// NodeStep is the degradation level of one node.
 type NodeStep struct {
 	Node       string    `json:"node"`
 	Step       int       `json:"step" doc:"0 to 4. Each step includes those before it."`
@@ -44,7 +44,7 @@ type NodeStep struct {
 	HeldBytes  int64     `json:"held_bytes" doc:"Of the sends that wait for a limit."`
 }
 
-// Degradation shows the step of each node.
+// Degradation returns the degradation level of each node.
 func (s *Service) Degradation(ctx context.Context, c *broker.Caller) (Degradation, error) {
 	settings, err := s.Manage.Settings(ctx, c)
 	if err != nil {
@@ -65,7 +65,7 @@ func (s *Service) Degradation(ctx context.Context, c *broker.Caller) (Degradatio
 	return d, nil
 }
 
-// Steps lists what can be pinned, and Auto first.
+// Steps lists Auto, followed by the degradation levels that can be pinned.
 func Steps() []string {
 	steps := []string{Auto}
 	for step := range limitconfig.StepTexts {
@@ -74,7 +74,7 @@ func Steps() []string {
 	return steps
 }
 
-// CheckStep refuses what is neither Auto nor a step.
+// CheckStep returns an error unless step is Auto or a degradation level.
 func CheckStep(step string) error {
 	if !slices.Contains(Steps(), step) {
 		return invalid("the step is %.40q, but it has to be one of %s", step, strings.Join(Steps(), ", "))
@@ -82,7 +82,7 @@ func CheckStep(step string) error {
 	return nil
 }
 
-// Pin keeps all nodes at a step, or with Auto lets each choose again.
+// Pin fixes all nodes at a degradation level or, with Auto, lets each node choose again.
 func (s *Service) Pin(ctx context.Context, c *broker.Caller, step string) error {
 	if err := cmp.Or(s.Manage.Admit(c, admission.Operate, admission.Cluster.Any()), CheckStep(step)); err != nil {
 		return err

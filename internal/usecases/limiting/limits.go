@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// Service has the use cases, for the leader of the control shard. All fields are required.
+// Service has the use cases of rate limits, breakers and degradation. It runs on the leader of the control shard. All fields are required.
 type Service struct {
 	Catalog *broker.Broker // this node's broker of the control shard
 	Manage  *manage.Service
@@ -27,14 +27,14 @@ type Service struct {
 	Samples *sample.Feed
 }
 
-// The kinds of what has limits.
+// The kinds of resources that can have limits.
 const (
 	Topic = "topic"
 	Group = "group"
 	User  = "user"
 )
 
-// Kinds lists the kinds.
+// Kinds lists the kinds of resources that can have limits.
 var Kinds = []string{Topic, Group, User}
 
 var resources = map[string]admission.Kind{Topic: admission.Topic, Group: admission.Group, User: admission.User}
@@ -46,7 +46,7 @@ var Attributes = map[string][]string{
 	User:  {limitconfig.Messages, limitconfig.Bytes},
 }
 
-// Limits are those of a topic, group or user. A missing value is no limit.
+// Limits are the rate limits of a topic, group or user. A missing value means no limit.
 type Limits struct {
 	Kind  string `json:"kind" enum:"topic,group,user"`
 	Name  string `json:"name"`
@@ -55,7 +55,7 @@ type Limits struct {
 	Warning string `json:"warning,omitempty" doc:"Why the limits do not act on the present consumers of a group."`
 }
 
-// Values are the figures of limits.
+// Values are the numeric values of limits.
 type Values struct {
 	limitconfig.Rate
 	Size       int64  `json:"size,omitempty" doc:"Of a topic: the largest body, in bytes."`
@@ -78,7 +78,7 @@ func groupValues(attributes map[string]string) Values {
 	return v
 }
 
-// Query selects limits, or who is slowed. An empty field matches all.
+// Query selects limits, or throttled topics, groups and users. An empty field matches all.
 type Query struct {
 	manage.Paging
 	Kind string `query:"kind" enum:"topic,group,user"`

@@ -35,7 +35,7 @@ func (s Slowed) key() string {
 	return fmt.Sprint(s.Kind, " ", s.Name, " ", s.Reads, " ", s.Limit, " ", s.Shard)
 }
 
-// Slowed lists who is slowed according to the last sample, by kind and name.
+// Slowed lists the topics, groups and users that are throttled according to the last sample, by kind and name.
 func (s *Service) Slowed(c *broker.Caller, q Query) (manage.Page[Slowed], error) {
 	list, missing, err := s.AllSlowed(c, q)
 	page := manage.PageOf(list, q.Paging, Slowed.key)

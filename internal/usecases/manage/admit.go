@@ -7,12 +7,12 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 )
 
-// Admit asks admission at this node's replica of the control shard.
+// Admit authorizes an action against this node's replica of the control shard.
 func (m *Service) Admit(c *broker.Caller, action admission.Action, on admission.Resource) error {
 	return m.catalog.Admit(c, action, on)
 }
 
-// Permits is Admit for a question that is no request, and is therefore not listed among the denials.
+// Permits reports whether Admit would allow an action, without recording a denial.
 func (m *Service) Permits(c *broker.Caller, action admission.Action, on admission.Resource) bool {
 	return m.catalog.Permits(c, action, on)
 }

@@ -17,14 +17,14 @@ import (
 // askTime is how long a client may take to answer.
 const askTime = 10 * time.Second
 
-// question is for a member of a group.
+// question is a query to a member of a group.
 type question struct {
 	Group, Client string
 	Threads       bool
 	Position      int64
 }
 
-// ask has a member asked, and reads its answer.
+// ask sends the question to a member, and decodes the answer.
 func (q *question) ask(ctx context.Context, s Shard, into any, ask func(context.Context) (clients.Told, error)) error {
 	if ids := s.Clients.MemberIDs(q.Group); q.Client == "" && len(ids) > 0 {
 		q.Client = ids[0]
@@ -53,14 +53,14 @@ func (q *question) read(answer []byte, into any) error {
 	return nil
 }
 
-// Running is what a member of a group says that it is doing.
+// Running is the runtime state that a member of a group reports about itself.
 type Running struct {
 	Properties map[string]string `json:"properties,omitempty"`
 	Queues     []HeldQueue       `json:"queues"`
 	Threads    string            `json:"threads,omitempty" doc:"Their stack traces."`
 }
 
-// HeldQueue is a queue that it consumes.
+// HeldQueue is a queue that a member of a group is consuming.
 type HeldQueue struct {
 	Topic       string    `json:"topic"`
 	Shard       string    `json:"shard"`
@@ -111,7 +111,7 @@ func (m *Service) Running(ctx context.Context, c *broker.Caller, group, client s
 	return r, err
 }
 
-// Consumed is how a member has fared with a message.
+// Consumed is the result of making a member consume a message directly.
 type Consumed struct {
 	Result string `json:"result" doc:"As the client says it, such as CR_SUCCESS or CR_LATER."`
 	Remark string `json:"remark,omitempty"`
@@ -130,7 +130,7 @@ var consumeOp = Define("consume-now", func(ctx context.Context, s Shard, q quest
 	return Consumed{result.ConsumeResult, result.Remark, result.SpentTimeMills}, err
 })
 
-// ConsumeNow has a member of a group ("": any) consume a message, outside of its queue.
+// ConsumeNow makes a member of a group, or any member for "", consume a message directly, bypassing the queue.
 func (m *Service) ConsumeNow(ctx context.Context, c *broker.Caller, group, client string, at Ref) (Consumed, error) {
 	return consumeOp.Admitted(ctx, m, c, admission.Redeliver, admission.Group.Named(group), at.Shard,
 		question{Group: group, Client: client, Position: at.Position})

@@ -15,7 +15,7 @@ var auditOp = Define("audit", func(ctx context.Context, s Shard, change audit.Ch
 	return done, s.Audit.Record(ctx, s.Caller, change)
 })
 
-// Audit records a change that no broker has made.
+// Audit writes an audit event for a change that no broker audits itself.
 func (m *Service) Audit(ctx context.Context, c *broker.Caller, change audit.Change) error {
 	_, err := auditOp.On(ctx, m, c, m.Control(), change)
 	return err

@@ -32,7 +32,7 @@ func (d Denial) key() string {
 	return fmt.Sprintf("%s %s %s %t %s", d.Address, d.User, d.Protocol, d.Enforced, d.Reason)
 }
 
-// Denials are those of the last day, as far as the current leaders have seen them.
+// Denials lists the denials of the last day, as far as the current leaders have seen them.
 type Denials struct {
 	Items   []Denial `json:"items" doc:"The latest first; at most 1000."`
 	Total   int      `json:"total"`
@@ -88,7 +88,7 @@ func mergeDenials(rows []Denial) []Denial {
 	return slices.SortedFunc(maps.Values(merged), func(a, b Denial) int { return cmp.Or(b.Last.Compare(a.Last), cmp.Compare(a.Address, b.Address)) })
 }
 
-// Authentication is what the server asks of its clients.
+// Authentication has the server's authentication settings.
 type Authentication struct {
 	Mode         string `json:"mode" enum:"false,observe,true" doc:"The setting require-authentication."`
 	EnforceRules bool   `json:"enforce_rules" doc:"The setting enforce-rules."`

@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Broadcaster is how far a broadcast member is in a topic.
+// Broadcaster is the progress of a broadcast member in a topic.
 type Broadcaster struct {
 	Member       string `json:"member" doc:"The client ID."`
 	Topic        string `json:"topic"`
@@ -83,7 +83,7 @@ func (m *Service) Broadcasters(ctx context.Context, c *broker.Caller, group, top
 	return list, missing, err
 }
 
-// BroadcasterQuery asks for a page of [Service.Broadcasters].
+// BroadcasterQuery selects a page of [Service.Broadcasters].
 type BroadcasterQuery struct {
 	Paging
 	Topic string `query:"topic" maxLength:"255"`

@@ -15,7 +15,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Caveats say which controls of a group act only in part on its present consumers, or not at all. A control that acts has none.
+// Caveats are warnings about the group's controls that affect its current consumers only partly, or not at all. A fully effective control
+// has no caveat.
 type Caveats struct {
 	Hold    string `json:"hold,omitempty" doc:"For an open breaker, and for consume set to false."`
 	Limits  string `json:"limits,omitempty"`
@@ -60,7 +61,7 @@ func CaveatTexts() (texts []string) {
 	return slices.DeleteFunc(texts, func(text string) bool { return text == "" })
 }
 
-// add adds those of another shard, which may know more: an ordered consumer has locks only in the shards of its queues.
+// add merges the caveats of another shard, which may know more: an ordered consumer has locks only in the shards of its queues.
 func (c *Caveats) add(o Caveats) {
 	if *c == (Caveats{}) || *c == classicJavaCaveats {
 		*c = cmp.Or(o, *c)

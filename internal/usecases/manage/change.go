@@ -16,7 +16,7 @@ type Named[T any] struct {
 	Request T
 }
 
-// defineChange makes an operation that reads and changes what the control shard keeps for all. They run one at a time.
+// defineChange defines an operation that reads and changes the cluster-wide state in the control shard. Such operations run one at a time.
 func defineChange[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
 	return Define(name, func(ctx context.Context, s Shard, in In) (out Out, err error) {
 		defer func() {
@@ -62,8 +62,8 @@ func (m *Service) CatchUp(ctx context.Context, c *broker.Caller) error {
 	return nil
 }
 
-// Blame gives a refusal of an [admin.Admin] a reason if it has none: the classic protocol answers many mistakes with "system error".
-// Limits keep theirs.
+// Blame sets reason on a refusal of an [admin.Admin] that has none, because the classic protocol reports many mistakes as "system error".
+// Refusals by limits keep their reason.
 func Blame(err error, reason refusal.Reason) error {
 	if why, ok := errors.AsType[*refusal.Error](err); ok && why.Reason == refusal.Internal && why.Setting == "" {
 		return &refusal.Error{Reason: reason, Text: why.Text}
@@ -71,15 +71,15 @@ func Blame(err error, reason refusal.Reason) error {
 	return err
 }
 
-// set changes a value if another one is given.
+// set copies *to into *value, unless to is nil.
 func set[T any](value, to *T) {
 	if to != nil {
 		*value = *to
 	}
 }
 
-// signed is how attributes are to change, as the broker wants it: "+name" sets, and "-name" removes.
-func signed(old, changes map[string]string) map[string]string {
+// attributeEdits converts attribute changes to the broker's format: "+name" sets an attribute, and "-name" removes it.
+func attributeEdits(old, changes map[string]string) map[string]string {
 	out := map[string]string{}
 	for name, value := range changes {
 		switch value {

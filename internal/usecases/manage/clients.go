@@ -28,7 +28,7 @@ type Client struct {
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`
 }
 
-// Subscription is what a consumer wants of a topic.
+// Subscription is a consumer's subscription to a topic, with its filter.
 type Subscription struct {
 	Topic      string `json:"topic"`
 	Type       string `json:"type"`
@@ -57,7 +57,7 @@ func (s Shard) members(group string) (list []Client) {
 	return list
 }
 
-// pageOfClients has each once, although they connect to all shards.
+// pageOfClients returns a page in which each client appears once, although clients connect to all shards.
 func pageOfClients(all []Client, p Paging) Page[Client] {
 	byKey := make(map[string]Client, len(all))
 	for _, c := range slices.Backward(all) {
@@ -67,7 +67,7 @@ func pageOfClients(all []Client, p Paging) Page[Client] {
 		func(key string) Client { return byKey[key] })
 }
 
-// ClientQuery asks for connected clients.
+// ClientQuery selects connected clients.
 type ClientQuery struct {
 	Paging
 	Kind   string `query:"kind" enum:"consumer,producer"`

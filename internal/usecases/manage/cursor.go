@@ -10,10 +10,10 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Mark is a place in what one shard has of a list.
+// Mark is a position in one shard's part of a list.
 type Mark [2]int64
 
-// Cursor is a place in a list that several shards contribute to.
+// Cursor is a position in a list that is merged from several shards. It has one [Mark] for each shard.
 type Cursor map[string]Mark
 
 // ParseCursor reads the field Next of a page. The empty text is the beginning of a list.
@@ -39,21 +39,21 @@ func (at Cursor) String() string {
 type Part[T any] struct {
 	Shard string
 	Items []T
-	Next  Mark // behind them
+	Next  Mark // the position after the items
 	More  bool
 	Total int
 }
 
-// Merge makes a page of parts, and moves a cursor behind it.
-// place gives the time by which items are ordered, and the mark in front of an item.
-func Merge[T any](parts []Part[T], missing []string, at Cursor, limit int, place func(*T) (time.Time, Mark)) Page[T] {
+// Merge merges the shards' parts into a page, and advances the cursor past the page. sortKey returns the time by which items are ordered,
+// and the position just before an item.
+func Merge[T any](parts []Part[T], missing []string, at Cursor, limit int, sortKey func(*T) (time.Time, Mark)) Page[T] {
 	page := Page[T]{Items: []T{}, Missing: missing}
 	for len(page.Items) < limit {
 		var first *Part[T]
 		var least time.Time
 		for i := range parts {
 			if p := &parts[i]; len(p.Items) > 0 {
-				if t, _ := place(&p.Items[0]); first == nil || t.Before(least) {
+				if t, _ := sortKey(&p.Items[0]); first == nil || t.Before(least) {
 					first, least = p, t
 				}
 			}
@@ -69,7 +69,7 @@ func Merge[T any](parts []Part[T], missing []string, at Cursor, limit int, place
 	for _, p := range parts {
 		at[p.Shard] = p.Next
 		if len(p.Items) > 0 {
-			_, at[p.Shard] = place(&p.Items[0])
+			_, at[p.Shard] = sortKey(&p.Items[0])
 		}
 		page.Total, more = page.Total+p.Total, more || p.More || len(p.Items) > 0
 	}
@@ -79,7 +79,7 @@ func Merge[T any](parts []Part[T], missing []string, at Cursor, limit int, place
 	return page
 }
 
-// ConvertPage makes a page of other items.
+// ConvertPage converts each item of a page with f.
 func ConvertPage[T, U any](p Page[T], f func(T) U) Page[U] {
 	out := Page[U]{Items: make([]U, len(p.Items)), Next: p.Next, Total: p.Total, Missing: p.Missing}
 	for i, item := range p.Items {
@@ -88,7 +88,7 @@ func ConvertPage[T, U any](p Page[T], f func(T) U) Page[U] {
 	return out
 }
 
-// RequireAll is the error of something that needs all shards, if some are missing.
+// RequireAll returns err or, if any shards are missing, an error that names them.
 func RequireAll(missing []string, err error) error {
 	if err != nil || len(missing) == 0 {
 		return err

@@ -18,7 +18,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Definitions describes all topics and groups but the system's, retries and dead letters, in order.
+// Definitions returns the sorted definitions of all topics and groups, except system, retry and dead letter topics and system groups.
 func (m *Service) Definitions(c *broker.Caller) (set definitions.Set, err error) {
 	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return set, err
@@ -67,8 +67,8 @@ func popped(a *admin.Admin) map[string]map[string]int32 {
 	return all
 }
 
-// Define makes topics and groups what their definitions say, and returns the changes. If it refuses one definition, it changes nothing.
-// It runs at the control shard's leader.
+// Define applies definitions to topics and groups, and returns the changes. If one definition is refused, nothing changes. It runs on the
+// control shard's leader.
 func (m *Service) Define(ctx context.Context, c *broker.Caller, r definitions.Request) ([]definitions.Change, error) {
 	if err := m.Admit(c, admission.Configure, admission.Cluster.Any()); err != nil {
 		return nil, err
@@ -105,8 +105,8 @@ type definer struct {
 	groups  []definitions.Group
 }
 
-// note lists a change, and says whether it is to be stored. before is nil for something new.
-func (d *definer) note(c definitions.Change, before, after any, err error) bool {
+// recordChange adds a change to the result, and reports whether it is to be stored. before is nil for a new topic or group.
+func (d *definer) recordChange(c definitions.Change, before, after any, err error) bool {
 	switch {
 	case err != nil:
 		c.Action, c.Details = definitions.Refuse, []string{names.ShownInText(err.Error())}
@@ -139,7 +139,7 @@ func (d *definer) planTopics() {
 			err = invalid("it has shards, so each of them needs its own settings, and the topic has none")
 		}
 		if err != nil {
-			d.note(definitions.Change{Kind: "topic", Name: t.Name}, nil, nil, err)
+			d.recordChange(definitions.Change{Kind: "topic", Name: t.Name}, nil, nil, err)
 			continue
 		}
 		row, exists := d.catalog.CatalogTopic(t.Name)
@@ -167,7 +167,7 @@ func (d *definer) planTopic(t entry.Topic, shard string, before any, created int
 	if err == nil {
 		after = definitions.TopicOf(stored)
 	}
-	if d.note(definitions.Change{Kind: "topic", Name: t.Name, Shard: shard}, before, after, err) {
+	if d.recordChange(definitions.Change{Kind: "topic", Name: t.Name, Shard: shard}, before, after, err) {
 		d.topics[shard] = append(d.topics[shard], t)
 	}
 }
@@ -194,7 +194,7 @@ func (d *definer) planGroups() {
 				err = cmp.Or(err, invalid("pop of %.255s is %d: write 0 to share a queue with all members", topic, g.Pop[topic]))
 			}
 		}
-		if d.note(definitions.Change{Kind: "group", Name: g.Name}, before, definitions.GroupOf(&next, g.Pop), err) {
+		if d.recordChange(definitions.Change{Kind: "group", Name: g.Name}, before, definitions.GroupOf(&next, g.Pop), err) {
 			d.groups = append(d.groups, g)
 		}
 		if !exists {
@@ -224,7 +224,7 @@ func (d *definer) store(ctx context.Context) error {
 			}
 			maps.Copy(changes, groups[i].Attributes)
 			entries[i] = groups[i].Entry()
-			entries[i].Attributes = signed(old.Attributes, changes)
+			entries[i].Attributes = attributeEdits(old.Attributes, changes)
 		}
 		if err := d.admin.PutGroups(ctx, entries); err != nil {
 			return err

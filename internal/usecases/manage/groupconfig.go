@@ -35,7 +35,7 @@ func groupConfig(g *entry.Group) GroupConfig {
 	}
 }
 
-// GroupChange says how a group is to differ from the defaults, or from what it is.
+// GroupChange is a partial group configuration, which is applied to the defaults or to the current configuration.
 type GroupChange struct {
 	Consume        *bool             `json:"consume,omitempty"`
 	Broadcast      *bool             `json:"broadcast,omitempty"`
@@ -78,7 +78,7 @@ func (ch *GroupChange) store(ctx context.Context, s Shard, g entry.Group) (Group
 	set(&g.RetryMaxTimes, ch.RetryMax)
 	set(&g.RetryQueues, ch.RetryQueues)
 	set(&g.TimeoutMinutes, ch.TimeoutMinutes)
-	g.Attributes = signed(g.Attributes, ch.Attributes)
+	g.Attributes = attributeEdits(g.Attributes, ch.Attributes)
 	err := s.admin().PutGroup(ctx, g)
 	g, _ = s.Group(g.Name)
 	return groupConfig(&g), Blame(err, refusal.InvalidParameter)
@@ -116,13 +116,13 @@ func (m *Service) UpdateGroup(ctx context.Context, c *broker.Caller, name string
 	return config, err
 }
 
-// GroupDeletion says what goes with a group.
+// GroupDeletion has the options for deleting a group: what is deleted with it.
 type GroupDeletion struct {
 	KeepOffsets bool `query:"keep_offsets" doc:"A new group of that name goes on from there."`
 	Topics      bool `query:"topics" doc:"Also delete its retries and dead letters."`
 }
 
-// BelongsToGroup reports whether a topic holds the retries or dead letters of a group.
+// BelongsToGroup reports whether a topic contains the retries or dead letters of a group.
 func BelongsToGroup(topic, group string) bool {
 	return topic == message.RetryTopic(group) || topic == message.DLQTopic(group) || strings.HasPrefix(topic, message.PopRetryTopicV2(group, ""))
 }

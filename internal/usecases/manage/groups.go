@@ -25,13 +25,13 @@ type GroupSummary struct {
 	System      bool   `json:"system,omitempty"`
 }
 
-// add adds what another shard says. Members are connected to all.
+// add merges another shard's summary. Members are connected to all shards.
 func (g *GroupSummary) add(p GroupSummary) {
 	g.Members, g.LagMillis = max(g.Members, p.Members), max(g.LagMillis, p.LagMillis)
 	g.Lag, g.Lost, g.DeadLetters = g.Lag+p.Lag, g.Lost+p.Lost, g.DeadLetters+p.DeadLetters
 }
 
-// Progress is how far a group is in a queue.
+// Progress is a group's progress in one queue.
 type Progress struct {
 	Topic         string `json:"topic"`
 	Shard         string `json:"shard"`
@@ -51,7 +51,7 @@ type Progress struct {
 
 func (p Progress) key() string { return fmt.Sprintf("%s %s %05d", p.Topic, p.Shard, p.Queue) }
 
-// progress tells how far a group, or a member that broadcasts, is in topics.
+// progress returns the progress of a group, or of a broadcast member, in the given topics.
 func (s Shard) progress(name string, topics ...string) (list []Progress) {
 	a := s.admin()
 	for _, topic := range topics {

@@ -11,12 +11,12 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// NoTopic is the refusal for a topic that does not exist.
+// NoTopic returns the error for a topic that does not exist.
 func NoTopic(name string) error {
 	return refusal.Missing(refusal.TopicNotFound, "there is no topic %.255q", name)
 }
 
-// NoGroup is the refusal for a group that does not exist.
+// NoGroup returns the error for a group that does not exist.
 func NoGroup(name string) error {
 	return refusal.Missing(refusal.GroupNotFound, "there is no group %.255q", name)
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// NameQuery asks for topics or groups.
+// NameQuery selects topics or groups.
 type NameQuery struct {
 	Paging
 	Search string `query:"search" maxLength:"255" doc:"A part of the name, in any case."`
 	System bool   `query:"system" doc:"Include the server's own, with retries and dead letters."`
 }
 
-// Select chooses among names, which it may reorder.
+// Select returns the page of names that match the query. It may reorder all.
 func (q NameQuery) Select(all []string, system func(string) bool) Page[string] {
 	part := strings.ToLower(q.Search)
 	all = slices.DeleteFunc(all, func(name string) bool {
@@ -30,7 +30,7 @@ func (q NameQuery) Select(all []string, system func(string) bool) Page[string] {
 	return PageOf(all, q.Paging, func(name string) string { return name })
 }
 
-// SystemTopics gives the test for the topics that the server has made for itself.
+// SystemTopics returns a function that reports whether a topic is one of the server's own.
 func (m *Service) SystemTopics() func(string) bool {
 	reserved := m.ReservedTopics()
 	return func(name string) bool {
@@ -38,7 +38,7 @@ func (m *Service) SystemTopics() func(string) bool {
 	}
 }
 
-// ReservedTopics gives the test for the system topics that can be neither changed nor deleted.
+// ReservedTopics returns a function that reports whether a topic is a system topic that cannot be changed or deleted.
 func (m *Service) ReservedTopics() func(string) bool {
 	c := m.catalog.Config()
 	own := append([]string{c.Cluster, message.ReplyTopic(c.Cluster)}, m.shards()...)
@@ -61,7 +61,7 @@ func systemGroup(name string) bool {
 	return message.IsSystemGroup(name) || message.IsPredefinedGroup(name)
 }
 
-// Names are those of all that users have made, sorted.
+// Names has the sorted names of the topics and groups that users have created.
 type Names struct{ Topics, Groups, Producers []string }
 
 var producersOp = DefineRead("producer-groups", func(_ context.Context, s Shard, _ struct{}) ([]string, error) {

@@ -34,7 +34,7 @@ var offsetsOp = DefineRead("offsets", func(_ context.Context, s Shard, o offsets
 	return s.progress(o.name(), o.Topic), o.check(s)
 })
 
-// Offsets lists how far a group is in the queues of a topic; with a member, how far that one is.
+// Offsets lists a group's progress in the queues of a topic or, if member is set, that broadcast member's progress.
 func (m *Service) Offsets(ctx context.Context, c *broker.Caller, group, topic, member string, p Paging) (Page[Progress], error) {
 	if err := m.Admit(c, admission.View, admission.Consumption(group, topic)); err != nil {
 		return Page[Progress]{}, err
@@ -52,7 +52,7 @@ var deleteOffsetsOp = Define("delete-offsets", func(ctx context.Context, s Shard
 	return done, s.admin().DeleteOffsets(ctx, o.name(), o.Topic)
 })
 
-// DeleteOffsets forgets how far a group, or a member, has consumed a topic. That is refused while members subscribe it.
+// DeleteOffsets deletes the offsets of a group, or of a member, in a topic. It is refused while members subscribe to the topic.
 func (m *Service) DeleteOffsets(ctx context.Context, c *broker.Caller, group, topic, member string) error {
 	if err := m.Admit(c, admission.ChangeOffsets, admission.Consumption(group, topic)); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/leader"
 )
 
-// Shard is where an operation runs, and for whom.
+// Shard is the context of an operation: the shard on which it runs, and the caller.
 type Shard struct {
 	*broker.Broker
 	Name   string
@@ -37,7 +37,7 @@ type Op[In, Out any] struct{ op leader.Op[In, Out] }
 // handlers add the operations to the router of a new service. They do not change once the program is initialized.
 var handlers []func(*Service)
 
-// Define makes an operation that changes something. It is for the initializer of a package-level variable.
+// Define defines an operation that changes state. Call it only to initialize a package-level variable.
 func Define[In, Out any](name string, run func(context.Context, Shard, In) (Out, error)) Op[In, Out] {
 	op := Declare[In, Out](name)
 	handlers = append(handlers, func(m *Service) { op.Handle(m, run) })
@@ -56,7 +56,7 @@ func Declare[In, Out any](name string) Op[In, Out] {
 	return Op[In, Out]{leader.Op[In, Out]{Name: name, Large: true}}
 }
 
-// Handle gives an operation of [Declare] its code, which runs after the shard has confirmed its lead.
+// Handle registers the handler of an operation from [Declare]. The handler runs after the shard has confirmed its leadership.
 func (op Op[In, Out]) Handle(m *Service, run func(context.Context, Shard, In) (Out, error)) {
 	op.register(m, func(ctx context.Context, s Shard, in In) (out Out, err error) {
 		if err := s.ConfirmLead(ctx); err != nil {
@@ -86,7 +86,7 @@ func (op Op[In, Out]) All(ctx context.Context, m *Service, c *broker.Caller, in 
 	return op.Some(ctx, m, c, "", in)
 }
 
-// Some is All, or the same for one shard if that is named.
+// Some runs the operation on the named shard or, for "", on all shards as [Op.All] does.
 func (op Op[In, Out]) Some(
 	ctx context.Context, m *Service, c *broker.Caller, only string, in In,
 ) (outs []Out, missing []string, err error) {

@@ -5,7 +5,7 @@ import (
 	"sort"
 )
 
-// How many items a page has.
+// Page sizes, in items.
 const (
 	DefaultLimit = 100
 	MaxLimit     = 1000

@@ -14,10 +14,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// PendingKind is a kind of state that a change of a topic's shape can strand.
+// PendingKind is a kind of data that removing queues or shortening retention could leave undelivered.
 type PendingKind string
 
-// The kinds.
+// The kinds of pending data.
 const (
 	PendingUnread     PendingKind = "unread"
 	PendingLeased     PendingKind = "leased"
@@ -30,7 +30,7 @@ const (
 	PendingWrites     PendingKind = "write-queues"
 )
 
-// Pending is how much of a kind a shard has.
+// Pending is the amount of one kind of pending data on a shard.
 type Pending struct {
 	Kind  PendingKind `json:"kind" enum:"unread,leased,delayed,half,dead,kept,expired,partitions,write-queues" doc:"Consuming does not finish kept messages: they are archived, retained, compacted or in lite topics. Expired ones are those of them that a shorter retention deletes."`
 	Shard string      `json:"shard"`
@@ -46,7 +46,7 @@ const (
 	dueSoon = time.Minute
 )
 
-// shardCut is what a change takes from a topic on one shard.
+// shardCut describes what a change removes from a topic on one shard.
 type shardCut struct {
 	From   int32         // the first queue that is no longer read
 	Whole  bool          // the shard loses the topic
@@ -66,7 +66,7 @@ var pendingOp = DefineRead("topic-pending", func(ctx context.Context, s Shard, r
 		return nil, err
 	}
 	t, there := s.Topic(r.Topic)
-	if hold := s.Config().Hold; !there || hold.Covers(r.Topic) && !hold.Removes() { // the source of an import still has the messages
+	if writeBlock := s.Config().Hold; !there || writeBlock.Covers(r.Topic) && !writeBlock.Removes() { // the source of an import still has the messages
 		return nil, nil
 	}
 	p := pendingCount{Shard: s, topic: t, cut: r.Cuts[s.Name], groups: r.Groups}
@@ -90,7 +90,7 @@ var pendingOp = DefineRead("topic-pending", func(ctx context.Context, s Shard, r
 	return p.list, nil
 })
 
-// pendingCount counts what a cut takes.
+// pendingCount counts the pending data that a shardCut would remove.
 type pendingCount struct {
 	Shard
 	topic  entry.Topic

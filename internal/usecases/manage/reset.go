@@ -20,7 +20,7 @@ import (
 // MaxResetOffsets is how many offsets one [Reset] can list.
 const MaxResetOffsets = 500
 
-// Reset says where a group is to go on.
+// Reset is a request to move a group's offsets.
 type Reset struct {
 	Topic       string        `json:"topic" maxLength:"255"`
 	To          string        `json:"to,omitempty" example:"earliest" doc:"earliest, latest, an offset, an RFC 3339 time, or an age like 90m or 2d."`
@@ -40,7 +40,7 @@ type QueueOffset struct {
 	Offset int64  `json:"offset" minimum:"0"`
 }
 
-// Moves is what a reset does.
+// Moves describes the effect of an offset reset.
 type Moves struct {
 	Queues   []Move       `json:"queues"`
 	Repeated int64        `json:"repeated" doc:"Messages that are consumed again; in a broadcast group, the sum over its members."`
@@ -79,7 +79,7 @@ type shardMoves struct {
 	Ineffective bool // the group is made for broadcast members, and has none in the topic
 }
 
-// Move is what it does in a queue.
+// Move is the effect of an offset reset on one queue.
 type Move struct {
 	Shard    string `json:"shard"`
 	Queue    int32  `json:"queue"`
@@ -90,7 +90,7 @@ type Move struct {
 	Lag      int64  `json:"lag,omitempty" doc:"Messages from the new offset on."`
 }
 
-// reset is a Reset that was checked.
+// reset is a validated Reset.
 type reset struct {
 	Reset
 	Of           offsetsOf
@@ -239,7 +239,7 @@ func resetShard(ctx context.Context, s Shard, r reset) (moves shardMoves, _ erro
 }
 
 var (
-	// One function has three names, because nodes of 52fa6c68 call all three.
+	// One handler is registered under three names, because nodes of an older release call all three.
 	resetOp          = Define("reset-offsets", resetShard)
 	extendedResetOp  = Define("reset-offsets-extended", resetShard)
 	broadcastResetOp = Define("reset-offsets-broadcast", resetShard)

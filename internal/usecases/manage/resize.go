@@ -18,7 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// ResizeRequest asks for other write queues of a topic.
+// ResizeRequest is a request to change the write queues of a topic.
 type ResizeRequest struct {
 	Shards    int   `json:"shards,omitempty" minimum:"1" doc:"On how many the topic is written; as now unless given."`
 	Queues    int32 `json:"queues,omitempty" minimum:"1" maximum:"65536" doc:"On each shard; as now unless given."`
@@ -70,7 +70,8 @@ var resizeOp = defineChange("resize-topic", func(ctx context.Context, s Shard, i
 	return r, nil
 })
 
-// ResizeTopic gives a topic other write queues. If that keeps the order of keys it only begins, and [Topic.Resize] shows how far it is.
+// ResizeTopic changes a topic's write queues. A resize that preserves the order of keys continues in the background, and [Topic.Resize]
+// shows its progress.
 func (m *Service) ResizeTopic(ctx context.Context, c *broker.Caller, name string, r ResizeRequest) (Resize, error) {
 	run := func(r ResizeRequest) (Resize, error) {
 		return resizeOp.Admitted(ctx, m, c, admission.Change, admission.Topic.Named(name), m.Control(), Named[ResizeRequest]{name, r})
@@ -139,7 +140,7 @@ var (
 	})
 )
 
-// orphanAge is after what time a barrier without a resize is taken for one that a restore or a takeover has left behind.
+// orphanAge is the age after which a barrier without a resize is considered left over from a restore or a takeover.
 const orphanAge = time.Minute
 
 // MayPass is a [barrier.Check].
@@ -153,7 +154,7 @@ func (m *Service) MayPass(ctx context.Context, q barrier.Question, awaits map[st
 	return !slices.Contains(finished, false)
 }
 
-// resizePause is the time between two looks at the resizes.
+// resizePause is the interval at which resizes are checked.
 const resizePause = 250 * time.Millisecond
 
 // RunResizes takes the steps of the resizes while this node leads the control shard, until ctx ends. It sleeps while there are none.
@@ -175,7 +176,8 @@ func (m *Service) RunResizes(ctx context.Context) error {
 	}
 }
 
-// resizeStep has the term, because producers get no routes while there is no leader: the next one waits anew.
+// resizeStep identifies a step of a resize. It includes the term, because producers get no routes while there is no leader, so a new leader
+// restarts the wait.
 type resizeStep struct {
 	topic string
 	key   barrier.Key

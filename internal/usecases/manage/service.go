@@ -18,26 +18,26 @@ type Options struct {
 	RouteAge  func() time.Duration
 	Throttled *slog.Logger
 	Settle    func(context.Context) // waits a moment for all shards to have what the control shard has
-	// Settings lists those of the process, and Set changes them.
+	// Settings lists the settings of the process, and Set changes them.
 	Settings func() []protocol.Setting
 	Set      func(context.Context, map[string]string, *broker.Caller) error
 	// Host is the store host of a shard's messages.
 	Host func(shard string) netip.AddrPort
 	// ForgetShard deletes the settings of a shard that is dropped.
 	ForgetShard func(ctx context.Context, shard string) error
-	// Assignment is that of a Kafka group.
+	// Assignment returns the partition assignment of a Kafka group.
 	Assignment func(group string) Assignment
 }
 
-// Service has the use cases. Its methods may block, and be called by any goroutine.
+// Service has the administrative use cases. Its methods may block, and are safe for concurrent use.
 type Service struct {
 	opts     Options
 	router   *leader.Router
 	catalog  *broker.Broker // this node's broker of the control shard
-	changing chan struct{}  // taken by who reads a configuration to change it
+	changing chan struct{}  // a lock that serializes changes of configurations
 }
 
-// New makes a service, and adds its operations to the router.
+// New creates a service, and adds its operations to the router.
 func New(router *leader.Router, o Options) *Service {
 	m := &Service{opts: o, router: router, catalog: router.Catalog(), changing: make(chan struct{}, 1)}
 	for _, define := range handlers {
@@ -46,13 +46,13 @@ func New(router *leader.Router, o Options) *Service {
 	return m
 }
 
-// shards names them all, the control shard first.
+// shards returns the names of all shards, the control shard first.
 func (m *Service) shards() []string { return m.router.Shards() }
 
-// Control names the shard whose log has what concerns the whole cluster.
+// Control returns the name of the control shard, whose log has the cluster-wide state.
 func (m *Service) Control() string { return m.router.Control() }
 
-// Settle waits a moment for all shards to have what the control shard has.
+// Settle waits briefly for all shards to catch up with the control shard.
 func (m *Service) Settle(ctx context.Context) {
 	if m.opts.Settle != nil {
 		m.opts.Settle(ctx)

@@ -8,14 +8,14 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Setting is one of the server's.
+// Setting is a server setting with its value.
 type Setting struct {
 	Name   string `json:"name"`
 	Value  string `json:"value"`
 	Source string `json:"source" doc:"Where the value comes from."`
 }
 
-// Settings lists those of this node, by name.
+// Settings lists this node's settings, by name.
 func (m *Service) Settings(_ context.Context, c *broker.Caller) (list []Setting, _ error) {
 	if err := m.Admit(c, admission.View, admission.Cluster.Any()); err != nil || m.opts.Settings == nil {
 		return nil, err
@@ -39,10 +39,10 @@ func (m *Service) ChangeSettings(ctx context.Context, c *broker.Caller, values m
 	return err
 }
 
-// DegradationStep is the setting that pins a step of degradation.
+// DegradationStep is the name of the setting that pins a degradation level.
 const DegradationStep = "degradation-step"
 
-// PinDegradation changes the one setting that operators may change too.
+// PinDegradation sets the degradation level. Unlike other settings, it needs only the operator role.
 func (m *Service) PinDegradation(ctx context.Context, c *broker.Caller, step string) error {
 	_, err := settingsOp.Admitted(ctx, m, c, admission.Operate, admission.Cluster.Any(), m.Control(), map[string]string{DegradationStep: step})
 	return err

@@ -21,7 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/definitions"
 )
 
-// Plan lists what a change of a topic's shape would take or strand.
+// Plan lists the data that a change to a topic's queues or retention would delete or leave undelivered.
 type Plan struct {
 	Pending []Pending `json:"pending"`
 	Missing []string  `json:"missing,omitempty" doc:"Shards that did not answer."`
@@ -66,7 +66,7 @@ func (p Plan) Lines() (lines []string) {
 	return lines
 }
 
-// PlanChange says what is pending where a topic would lose queues.
+// PlanChange returns the data that is pending in the queues that a change would remove from a topic.
 func (m *Service) PlanChange(ctx context.Context, c *broker.Caller, name string, q PlanQuery) (Plan, error) {
 	if err := m.Admit(c, admission.View, admission.Topic.Named(name)); err != nil {
 		return Plan{}, err
@@ -167,7 +167,8 @@ func (m *Service) groupsOf(ctx context.Context, topic string) (groups []string, 
 	return groups, err
 }
 
-// guard runs a change that leaves a topic in use. It refuses while anything is pending, unless the caller discards that. The audit trail then has the list.
+// guard runs a change that removes part of a topic. It refuses while data is pending there, unless the caller discards the data; the audit
+// trail then lists what was discarded.
 func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, cuts []map[string]shardCut, discard bool, change func() error) error {
 	var lines []string
 	drains := false
@@ -199,15 +200,15 @@ func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, c
 	}
 	err := change()
 	if err == nil {
-		_, noteErr := noteDiscardOp.On(ctx, m, c, m.Control(), Named[[]string]{t.Name, lines})
-		if noteErr != nil {
-			m.opts.Throttled.Warn("the audit trail lacks what a change has discarded", "topic", t.Name, "pending", lines, "error", noteErr)
+		_, auditErr := auditDiscardOp.On(ctx, m, c, m.Control(), Named[[]string]{t.Name, lines})
+		if auditErr != nil {
+			m.opts.Throttled.Warn("the audit trail lacks what a change has discarded", "topic", t.Name, "pending", lines, "error", auditErr)
 		}
 	}
 	return err
 }
 
-var noteDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, in Named[[]string]) (none struct{}, _ error) {
+var auditDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, in Named[[]string]) (none struct{}, _ error) {
 	s.Audit.Note(ctx, s.Caller, audit.Change{Action: "discard pending", Kind: "topic", Name: in.Name, After: map[string]any{"pending": in.Request}})
 	return none, nil
 })
@@ -228,7 +229,7 @@ func (ch *TopicChange) cuts(m *Service, t *entry.Topic) (cuts []map[string]shard
 	return cuts
 }
 
-// parseRetention returns 0 for ever, and for a value that the change is going to refuse.
+// parseRetention parses a retention time. It returns 0 for unlimited retention, and for an invalid value, which the change refuses later.
 func parseRetention(text string) time.Duration {
 	keep, _ := units.ParseDuration(text)
 	return keep

@@ -32,7 +32,7 @@ func topicConfig(t *entry.Topic) TopicConfig {
 	return TopicConfig{t.ReadQueues, t.WriteQueues, t.Perm&config.PermRead != 0, t.Perm&config.PermWrite != 0, t.Order, t.MultiTag, maps.Clone(t.Attributes), nil, ""}
 }
 
-// TopicChange says how a topic is to differ from the defaults, or from what it is.
+// TopicChange is a partial topic configuration, which is applied to the defaults or to the current configuration.
 type TopicChange struct {
 	Queues      *int32            `json:"queues,omitempty" minimum:"1" maximum:"65536" doc:"For reading and writing, in each shard."`
 	ReadQueues  *int32            `json:"read_queues,omitempty" minimum:"0" maximum:"65536"`
@@ -68,13 +68,13 @@ func (ch *TopicChange) apply(t entry.Topic) (*entry.Topic, error) {
 			t.Perm ^= bit
 		}
 	}
-	t.Attributes = signed(t.Attributes, ch.Attributes)
+	t.Attributes = attributeEdits(t.Attributes, ch.Attributes)
 	return &t, nil
 }
 
 // store edits a topic on the shards that the change is for, and returns the result.
 func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit admin.TopicEdit) (TopicConfig, error) {
-	note, err := s.admin().EditTopic(ctx, name, ch.Shard, edit)
+	remark, err := s.admin().EditTopic(ctx, name, ch.Shard, edit)
 	if err != nil {
 		return TopicConfig{}, Blame(err, refusal.InvalidParameter)
 	}
@@ -84,7 +84,7 @@ func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit adm
 		changed = t.Any()
 	}
 	result := topicConfig(&changed)
-	result.Shards, result.Note = slices.Sorted(maps.Keys(t.Configs(s.m.shards()))), note
+	result.Shards, result.Note = slices.Sorted(maps.Keys(t.Configs(s.m.shards()))), remark
 	return result, nil
 }
 

@@ -125,7 +125,7 @@ func (t *Topic) ConfigOn(shard string) TopicConfig {
 	return t.Config
 }
 
-// Queue is what a queue holds.
+// Queue describes the contents of one queue.
 type Queue struct {
 	Shard      string    `json:"shard"`
 	Queue      int32     `json:"queue"`
@@ -157,7 +157,7 @@ var topicOp = DefineRead("topic", func(ctx context.Context, s Shard, name string
 	return t, err
 })
 
-// cut leaves maxQueues of a list, and counts the others.
+// cut truncates a list to maxQueues items, and counts the rest in omitted.
 func cut[T any](list []T, omitted *int) []T {
 	n := min(len(list), maxQueues)
 	*omitted += len(list) - n

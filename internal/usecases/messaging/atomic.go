@@ -25,7 +25,7 @@ type Addressed struct {
 	Outgoing
 }
 
-// AckAndSend acknowledges messages and sends others: all of that, or nothing.
+// AckAndSend acknowledges messages and sends others atomically.
 func (s *Service) AckAndSend(ctx context.Context, c *broker.Caller, group, topic string, a Atomic) error {
 	session, err := s.consumer(c, group, topic)
 	if err != nil {

@@ -15,14 +15,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Outcome is what has become of one of several messages.
+// Outcome is the result of sending one message of a batch.
 type Outcome struct {
 	Sent    *Sent            `json:"sent,omitempty"`
 	Problem *problem.Problem `json:"error,omitempty"`
 }
 
-// alone says whether a message needs what the broker does only for those that are not in a batch.
-func (p *encoded) alone(t *entry.Topic) bool {
+// needsOwnRequest reports whether a message needs a feature that the broker does not support in batches.
+func (p *encoded) needsOwnRequest(t *entry.Topic) bool {
 	for name := range message.Properties(p.properties) {
 		switch string(name) {
 		case message.PropertyDelayLevel, message.PropertyTimerDelaySec, message.PropertyTimerDelayMs, message.PropertyTimerDeliverMs, message.PropertyPriority:
@@ -36,32 +36,33 @@ func (p *encoded) alone(t *entry.Topic) bool {
 // memberBytes is more than a message takes in a batch besides its body and properties.
 const memberBytes = 32
 
-// bundle says which messages go together, by their indexes. Those for one queue keep their order.
+// bundle groups messages into batches, and returns their indexes. Messages for one queue keep their order.
 func bundle(list []encoded, t *entry.Topic, maxBytes int) (bundles [][]int) {
-	type open struct{ bundle, room int }
+	type open struct{ bundle, free int }
 	last := map[gateway.Queue]open{}
 	for i := range list {
 		p := &list[i]
 		to, size := p.to, len(p.body)+len(p.properties)+memberBytes
-		if p.alone(t) {
+		if p.needsOwnRequest(t) {
 			size = maxBytes
 		}
 		o := last[to]
-		if size > o.room {
+		if size > o.free {
 			o, bundles = open{len(bundles), maxBytes}, append(bundles, nil)
 		}
-		bundles[o.bundle], last[to] = append(bundles[o.bundle], i), open{o.bundle, o.room - size}
+		bundles[o.bundle], last[to] = append(bundles[o.bundle], i), open{o.bundle, o.free - size}
 	}
 	return bundles
 }
 
-// withoutBody refuses to take a missing body for an empty one, which deletes its key in a compacted topic.
+// withoutBody returns the error for a missing body. A missing body is not treated as empty, because an empty body deletes its key in a
+// compacted topic.
 func withoutBody(i int) error {
 	return invalid(`messages[%d] has no body, so nothing was stored: give it body or body_base64, or "body": "" for an empty message`, i)
 }
 
-// SendAll stores messages, those for one queue together. It fails if it has stored none. Else it stops at the first error, so that no message
-// overtakes another one, and the outcomes say which are stored.
+// SendAll stores messages, batched by queue. It returns an error if none was stored. Otherwise it stops at the first error to preserve
+// order, and the outcomes say which messages were stored.
 func (s *Service) SendAll(ctx context.Context, c *broker.Caller, topic string, messages []Outgoing) ([]Outcome, error) {
 	session, err := s.producer(c, topic)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ofFirstSend are the properties, beside those of timers, that concern one send and not its content.
-var ofFirstSend = []string{
+// perSendProperties are the properties, besides those of timers, that describe one send and not the message's content.
+var perSendProperties = []string{
 	message.PropertyUniqueKey, message.PropertyDelayLevel, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyHalf,
 	message.PropertyProducerGroup, message.PropertyTransactionID, message.PropertyTransactionChecks, message.PropertyPreparedQueueOffset,
 	message.PropertyRegion, message.PropertyTraceOn, message.PropertyCluster, message.PropertyCRC32, "__STARTDELIVERTIME",
@@ -31,7 +31,7 @@ func (s *Service) SendCopy(ctx context.Context, c *broker.Caller, at manage.Ref)
 	}
 	var pairs [][2]string
 	for name, value := range old.Properties {
-		if !slices.Contains(ofFirstSend, name) && !strings.HasPrefix(name, "TIMER_") {
+		if !slices.Contains(perSendProperties, name) && !strings.HasPrefix(name, "TIMER_") {
 			pairs = append(pairs, [2]string{name, value})
 		}
 	}

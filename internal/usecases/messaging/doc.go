@@ -1,2 +1,3 @@
-// Package messaging sends and receives messages in the plain types of the HTTP API and the console. It checks and converts; the gateway does the rest.
+// Package messaging sends and receives messages for the HTTP API and the console. It validates and converts requests, and passes them to
+// the gateway.
 package messaging

@@ -22,7 +22,8 @@ func parseReceipt(group, topic, text string) (popping.Receipt, error) {
 	return r, err
 }
 
-// Ack says that a group is done with messages. A repeat succeeds. If a receipt is over, that is the error, and the others count all the same.
+// Ack acknowledges messages for a group, and is idempotent. An expired receipt is returned as the error, but the other receipts are still
+// acknowledged.
 func (s *Service) Ack(ctx context.Context, c *broker.Caller, group, topic string, receipts []string) error {
 	session, err := s.consumer(c, group, topic)
 	if err != nil {
@@ -43,7 +44,7 @@ func (s *Service) Ack(ctx context.Context, c *broker.Caller, group, topic string
 	return cmp.Or(session.Ack(ctx, parsed...), foreign)
 }
 
-// ChangeInvisible has a message come again so long from now, and gives its new receipt. An error text says that the attempt has failed.
+// ChangeInvisible sets a message to become visible again after d, and returns its new receipt. An error text marks the attempt as failed.
 func (s *Service) ChangeInvisible(ctx context.Context, c *broker.Caller, group, topic, receipt string, d time.Duration, errorText string) (string, error) {
 	session, err := s.consumer(c, group, topic)
 	r, malformed := parseReceipt(group, topic, receipt)

@@ -14,14 +14,14 @@ import (
 // MaxWait is how long a request may wait for messages.
 const MaxWait = 20 * time.Second
 
-// Receive asks for messages that nobody else of a group gets for a while.
+// Receive is a request to receive messages, which then stay invisible to the rest of the group for a time.
 type Receive struct {
 	Topic, Group    string
 	Max             int32
 	Wait, Invisible time.Duration
 	Tag, SQL        string
-	Ordered         bool   // a queue gives nothing more until what it gave is acknowledged
-	Attempt         string // names such a request, so that it can be repeated
+	Ordered         bool   // a queue delivers nothing more until its delivered messages are acknowledged
+	Attempt         string // identifies an ordered request, so that it can be retried
 	FromLatest      bool   // a new group skips old messages
 	Shard           string
 	Queue           *int32
@@ -44,7 +44,7 @@ func (r *Receive) Request() (*popping.Request, error) {
 	}, err
 }
 
-// Deliveries describes what a group has received. It fails if a limit has kept messages back.
+// Deliveries converts the messages that a group has received. It returns an error if a limit has withheld messages.
 func Deliveries(ctx context.Context, got broker.Received, group string, conf *broker.Config) ([]Delivery, error) {
 	if err := got.Limit(group, conf); err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func Deliveries(ctx context.Context, got broker.Received, group string, conf *br
 	return list, err
 }
 
-// Receive gives messages of one shard, as soon as any has some. Those that are not acknowledged in time come again.
+// Receive returns messages from the first shard that has any. Messages that are not acknowledged in time are redelivered.
 func (s *Service) Receive(ctx context.Context, c *broker.Caller, r Receive) ([]Delivery, error) {
 	session, err := s.consumer(c, r.Group, r.Topic)
 	if err != nil {

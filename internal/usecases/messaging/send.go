@@ -31,7 +31,7 @@ type Outgoing struct {
 	Queue       *int32            `json:"queue,omitempty" minimum:"0"`
 }
 
-// Sent says where a message is stored; of a duplicate, where the original is.
+// Sent is the location of a stored message. For a duplicate, it is the location of the original.
 type Sent struct {
 	manage.Ref
 	ID     string `json:"id"`
@@ -42,7 +42,7 @@ type Sent struct {
 	Spooled bool `json:"spooled,omitempty" doc:"The message waits on one node's disk for a leader. Position and offset are then -1."`
 }
 
-// properties encodes those of a message. Its fields win over Properties.
+// properties encodes the properties of a message. The message's fields override entries of Properties.
 func (o *Outgoing) properties() (all []byte, err error) {
 	var delay, due string
 	if o.DelayMillis != 0 {

@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// Service has the use cases. Its methods may block, and be called by any goroutine.
+// Service sends and receives messages. Its methods may block, and are safe for concurrent use.
 type Service struct {
 	gateway *gateway.Gateway
 	manage  *manage.Service
@@ -20,7 +20,7 @@ type Service struct {
 	catalog gateway.Catalog
 }
 
-// New makes a service. b finds the messages that are copied.
+// New creates a service. b finds the messages that are copied.
 func New(g *gateway.Gateway, m *manage.Service, b *browse.Service) *Service {
 	return &Service{g, m, b, g.Catalog()}
 }
@@ -61,7 +61,7 @@ func invalid(format string, args ...any) error {
 	return refusal.New(refusal.InvalidParameter, format, args...)
 }
 
-// queueOrAny is the ID of a queue that may be named; negative if it is not.
+// queueOrAny returns *id, or a negative value, meaning any queue, if id is nil.
 func queueOrAny(id *int32) int32 {
 	if id == nil {
 		return -1

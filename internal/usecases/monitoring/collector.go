@@ -17,7 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// readingTime is how long a scrape waits for a reading that is under way, before it takes the one before.
+// readingTime is how long a scrape waits for a reading in progress, before it uses the previous reading.
 const readingTime = 3 * time.Second
 
 // scrape is what was read for the metrics of the node, or of one of its shards.
@@ -112,7 +112,7 @@ func (s *scrape) appendShard(series [][]*dto.Metric, leads bool) {
 	}
 }
 
-// ranked says that a family chooses among all topics, groups or clients, which is done once for a reading.
+// ranked reports whether a family shows only the top topics, groups or clients. The ranking is computed once for each reading.
 func (f *family) ranked() bool {
 	return len(f.labels) > 0 && slices.Contains([]string{"group", "consumer_group", "topic", "language"}, f.labels[0])
 }

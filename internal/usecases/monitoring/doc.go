@@ -1,6 +1,6 @@
-// Package monitoring turns what a node counts into metrics: for Prometheus at /metrics, and pushed by OTLP.
+// Package monitoring exports a node's metrics: to Prometheus at /metrics, and by OTLP push.
 //
-// Metrics are counted elsewhere, in plain atomics (package stats and its users). families.go and rocketmq.go have the table of them: name, help,
-// unit and how to read each. collector.go reads all at once for a scrape, ranking.go bounds the series of topics and groups, and docs/reference/metrics.md
-// is generated from the same table.
+// The counters are plain atomics in other packages (see package stats). families.go and rocketmq.go have the table of metrics, with the
+// name, help text, unit and read function of each. collector.go reads all metrics for a scrape, and ranking.go limits the number of series
+// for topics and groups. docs/reference/metrics.md is generated from the same table.
 package monitoring

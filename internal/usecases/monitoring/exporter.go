@@ -38,7 +38,7 @@ type Options struct {
 	GRPC GRPC
 	// Kafka counts the requests, connections and groups of Kafka's protocol. It may be nil.
 	Kafka Kafka
-	// Ready says why the node is not ready, as /readyz does.
+	// Ready returns an error if the node is not ready, as /readyz does.
 	Ready func() error
 	// Failures says why replicas on this node are closed, by shard.
 	Failures func() map[string]string
@@ -46,7 +46,7 @@ type Options struct {
 	Links func() (encrypted, plain int)
 	// Standby lists what standby nodes lack of the shards that this node leads. It may be nil.
 	Standby func() []sample.Standby
-	// Takeover reports the last one. It may be nil.
+	// Takeover returns the latest takeover. It may be nil.
 	Takeover func() sample.Takeover
 	// CertificateExpires is when the certificate for clients ends; zero without one from a file.
 	CertificateExpires func() time.Time
@@ -63,7 +63,7 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Config holds the limits that may change while the server runs.
+// Config has the limits that may change while the server runs.
 type Config struct {
 	MaxLags int // pairs of group and topic with a lag series
 	Top     int // topics, groups or pairs with series of their own in the other metrics
@@ -82,7 +82,7 @@ type Exporter struct {
 	busiest map[string]*busiest // of the shards that this node leads
 }
 
-// New makes an exporter. It starts no goroutine.
+// New creates an exporter. It starts no goroutine.
 func New(o Options) *Exporter {
 	if o.Brokers == nil {
 		o.Brokers = slices.Values([]*broker.Broker(nil))

@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// kind is what a metric is.
+// kind is the type of a metric, such as counter or gauge.
 type kind byte
 
 const (
@@ -31,7 +31,8 @@ func (k kind) metricType() *dto.MetricType {
 	return [...]dto.MetricType{dto.MetricType_COUNTER, dto.MetricType_GAUGE, dto.MetricType_HISTOGRAM}[k].Enum()
 }
 
-// family is a metric: what it is called, what it says, and how it is read: by value, by each for one with labels, a histogram by times or spread.
+// family defines a metric: its name, help text and read function. The read function is value, or each for a metric with labels, or times or
+// spread for a histogram.
 type family struct {
 	heading string // in the documentation
 	name    string
@@ -47,7 +48,7 @@ type family struct {
 	spread func(s *scrape, emit func(h *dto.Histogram, labels ...string))
 }
 
-// The headings.
+// The headings under which the documentation groups metrics.
 const (
 	aboutMessages    = "Sends and pulls"
 	aboutTimers      = "Delayed messages and retries"
@@ -66,33 +67,33 @@ var families = slices.Concat(messageFamilies(), timerFamilies(), popFamilies(), 
 	connectionFamilies(), protocolFamilies(), grpcFamilies(), kafkaFamilies(), floodFamilies(), standbyFamilies(), takeoverFamilies(), importFamilies(), backupFamilies(), archiveFamilies(), processFamilies(), historyFamilies(), spoolFamilies(),
 	memoryFamilies(), rocketTrafficFamilies(), rocketShardFamilies(), rocketTimingFamilies())
 
-// count is a counter that a broker keeps.
+// count defines a metric for one of a broker's counters.
 func count(heading, name, help string, of func(*metrics.Stats) *stats.Counter) family {
 	return family{heading: heading, name: name, help: help, kind: counter, shard: true, value: func(s *scrape) float64 {
 		return float64(of(s.broker.Stats).Load())
 	}}
 }
 
-// shardCount is a counter that a shard keeps.
+// shardCount defines a metric for one of a shard's counters.
 func shardCount(heading, name, help string, of func(*shard.Stats) *stats.Counter) family {
 	return family{heading: heading, name: name, help: help, kind: counter, shard: true, value: func(s *scrape) float64 {
 		return float64(of(&s.broker.Shard().Stats).Load())
 	}}
 }
 
-// duration is a histogram that a shard keeps.
+// duration defines a metric for one of a shard's duration histograms.
 func duration(name, help string, of func(*shard.Stats) *stats.Histogram) family {
 	return family{heading: aboutLog, name: name, help: help, kind: histogram, shard: true, times: func(s *scrape) stats.Snapshot {
 		return of(&s.broker.Shard().Stats).Snapshot()
 	}}
 }
 
-// now is something that a shard or broker has at the moment.
+// now defines a gauge for a current value of a shard or broker.
 func now(heading, name, help string, value func(s *scrape) float64) family {
 	return family{heading: heading, name: name, help: help, kind: gauge, shard: true, value: value}
 }
 
-// position is a place in the log.
+// position defines a gauge for a position in the log.
 func position(name, help string, of func(sh *shard.Shard, l *commitlog.Log) float64) family {
 	return now(aboutLog, name, help, func(s *scrape) float64 { return of(s.broker.Shard(), s.broker.Shard().Log()) })
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Protocol is what a node counts of a client protocol.
+// Protocol has a node's counters for one client protocol.
 type Protocol struct {
 	Name           string
 	SignInFailures int64

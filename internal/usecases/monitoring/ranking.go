@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// others labels the sum of what has no series of its own. No topic or group can have that name.
+	// others is the label of the series that sums all subjects without a series of their own. No topic or group can have that name.
 	others = "(other)"
 	// halfLife is how fast a ranking forgets; slowly, so that series do not come and go with each scrape.
 	halfLife = 10 * time.Minute
@@ -32,8 +32,8 @@ type ranked struct {
 	summed        bool    // it was among the others then
 }
 
-// ranking bounds the series of counters: the busiest subjects keep their own. The sum of the others takes over growth, not values, so it
-// never falls when a subject rises or is deleted.
+// ranking limits the number of counter series: only the busiest subjects get their own. The series of the others accumulates increments,
+// not totals, so it never decreases when a subject gets its own series or is deleted.
 type ranking struct {
 	all   map[subject]*ranked
 	round int
@@ -70,8 +70,8 @@ func (r *ranking) rank(n int) {
 		x.score = x.score*decay + float64(x.grown[0])
 	}
 	n = best(r.seen, n, func(a, b *ranked) int { return cmp.Or(cmp.Compare(b.score, a.score), a.order-b.order) })
-	for place, x := range r.seen {
-		if x.summed || place >= n { // the first value of a series is no growth to Prometheus
+	for index, x := range r.seen {
+		if x.summed || index >= n { // the first value of a series is no growth to Prometheus
 			if r.rest == nil {
 				r.rest = make([]int64, len(x.grown))
 			}
@@ -79,7 +79,7 @@ func (r *ranking) rank(n int) {
 				r.rest[i] += by
 			}
 		}
-		x.summed = place >= n
+		x.summed = index >= n
 	}
 	r.shown = slices.Clone(r.seen[:n])
 	if r.rest != nil {
@@ -95,7 +95,7 @@ func (r *ranking) rank(n int) {
 	r.round, r.at, r.seen = r.round+1, time.Now(), r.seen[:0]
 }
 
-// best sorts a list, and says how many of its first n there are.
+// best sorts a list, and returns the smaller of n and its length.
 func best[T any](list []T, n int, order func(a, b T) int) int {
 	slices.SortFunc(list, order)
 	return min(n, len(list))
@@ -124,7 +124,7 @@ type busiest struct {
 	sizesSum int64
 }
 
-// rank chooses from a reading, unless it has.
+// rank selects the busiest topics and groups of a reading, once for each reading.
 func (s *scrape) rank(r *sample.Reading) {
 	if r != s.reading || s.conf != s.limits {
 		s.reading, s.limits, s.series = r, s.conf, map[*family][]*dto.Metric{}
@@ -142,7 +142,7 @@ func (s *scrape) rankCounters() {
 			s.sizesSum += grown[1]
 		}
 	}
-	latencies, room := s.broker.Meters.Latencies(), make([]int64, 0, 1+2*latencyCounters)
+	latencies, scratch := s.broker.Meters.Latencies(), make([]int64, 0, 1+2*latencyCounters)
 	for i := range s.reading.Groups {
 		g, out := &s.reading.Groups[i], int64(0)
 		if g.Deleted {
@@ -155,7 +155,7 @@ func (s *scrape) rankCounters() {
 		}
 		s.dead.see(subject{group: g.Name}, g.Died)
 		if l := latencies[g.Name]; l != nil {
-			s.timed.see(subject{group: g.Name}, appendLatency(appendLatency(append(room, out), &l.Delivery), &l.Ack)...)
+			s.timed.see(subject{group: g.Name}, appendLatency(appendLatency(append(scratch, out), &l.Delivery), &l.Ack)...)
 		}
 	}
 	for _, r := range []*ranking{&s.in, &s.out, &s.dead, &s.timed} {

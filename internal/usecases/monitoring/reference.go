@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Reference returns the documentation of all metrics of ours as Markdown: a table for each heading.
+// Reference returns the documentation of MetaQ's own metrics as Markdown, with a table for each heading.
 func Reference() string {
 	var b strings.Builder
 	heading := ""

@@ -176,7 +176,7 @@ func rocketTimingFamilies() []family {
 	}
 }
 
-// connection is what the series of connections tell apart.
+// connection has the label values of a series of connections.
 type connection struct{ group, language, version, mode, protocol string }
 
 func connectionOf(c *clients.Client) connection {

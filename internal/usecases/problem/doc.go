@@ -1,2 +1,3 @@
-// Package problem is how errors look over HTTP: problem details (RFC 9457) with a stable code, the limit that was hit, its setting and a next step.
+// Package problem represents errors in HTTP responses as problem details (RFC 9457). A [Problem] has a stable code, a suggested next step
+// and, if a limit was exceeded, the limit and its setting.
 package problem

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// causeOf words a refusal for people: with the dots of names, and without RocketMQ's texts for a missing topic or group.
+// causeOf returns the text of a refusal for people: with display names, and without RocketMQ's texts for a missing topic or group.
 func causeOf(why *refusal.Error) string {
 	switch {
 	case why.Detail != refusal.Absent:

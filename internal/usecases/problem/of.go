@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// kinds has the status and the usual next step of a reason. The others are the client's mistakes.
+// kinds maps a refusal reason to its HTTP status and usual next step. Reasons without an entry are client errors.
 var kinds = [refusal.Reasons]struct {
 	status int
 	next   string
@@ -44,7 +44,7 @@ var (
 	namedSetting = regexp.MustCompile(`\((?:\w+, )?([a-z]+(?:-[a-z]+)+)[,)]`)
 )
 
-// Of describes any error.
+// Of converts any error to a [Problem].
 func Of(err error) *Problem {
 	if p, ok := errors.AsType[*Problem](err); ok {
 		return p

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// MediaType is that of a [Problem].
+// MediaType is the media type of a [Problem].
 const MediaType = "application/problem+json"
 
 // Starting is the code with which a server refuses all requests until it is open.
@@ -30,7 +30,7 @@ type Problem struct {
 // maxCause bounds the characters of a cause, which may quote what a client has sent.
 const maxCause = 2000
 
-// New makes a problem that is no refusal of a use case.
+// New creates a problem for an error that does not come from a use case.
 func New(status int, code, cause, next string) *Problem {
 	return &Problem{Status: status, Title: http.StatusText(status), Code: code, Cause: fmt.Sprintf("%.*s", maxCause, cause), Next: next}
 }
@@ -49,7 +49,7 @@ func (p *Problem) GetStatus() int { return p.Status }
 // ContentType tells the API's library the media type.
 func (*Problem) ContentType(string) string { return MediaType }
 
-// SetHeaders sets those that the status calls for.
+// SetHeaders sets the response headers that the problem's status requires.
 func (p *Problem) SetHeaders(h http.Header) {
 	switch p.Status {
 	case http.StatusUnauthorized:

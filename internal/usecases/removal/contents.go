@@ -36,7 +36,7 @@ type contents struct {
 	Salvaged map[string]takeover.Salvaged
 }
 
-// inheritance is the changes that give the control shard the records of a shard that is dropped.
+// inheritance returns the changes that copy a dropped shard's records to the control shard.
 func (c *contents) inheritance() (changes []records.Change) {
 	for i := range c.Spools {
 		changes = append(changes, c.Spools[i].Put())

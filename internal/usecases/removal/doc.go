@@ -1,3 +1,3 @@
-// Package removal takes shards out of a cluster: first out of producers' routes, then closed to all sends, and dropped when nothing is left.
-// The state is in the cluster's layout, so any leader of the control shard continues a removal.
+// Package removal removes shards from a cluster. A shard is first taken out of producers' routes, then closed to all sends, and finally
+// dropped when it is drained. The state is stored in the cluster's layout, so any leader of the control shard can continue a removal.
 package removal

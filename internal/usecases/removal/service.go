@@ -27,7 +27,7 @@ const (
 	quietTime = 3 * time.Second
 )
 
-// server is the caller of the work in the background.
+// server is the caller identity of the background work.
 var server = &broker.Caller{Identity: broker.Identity{Protocol: admission.Rebalance}}
 
 // Options are what the service needs of its node.
@@ -44,7 +44,7 @@ type Options struct {
 	Log        *slog.Logger
 }
 
-// Service removes shards. Any goroutine may use it.
+// Service removes shards. It is safe for concurrent use.
 type Service struct {
 	opts     Options
 	changing sync.Mutex // held from reading the layout to storing the next one
@@ -62,10 +62,10 @@ type check struct {
 	emptySince time.Time
 }
 
-// New makes a service.
+// New creates a service.
 func New(o Options) *Service { return &Service{opts: o, checks: map[string]check{}} }
 
-// HoldOf says which sends a shard refuses during its removal.
+// HoldOf returns the write block that says which sends a shard refuses during its removal.
 func HoldOf(r placement.Removal) *config.Hold {
 	h := &config.Hold{Removing: r.Since}
 	if r.Closed {
@@ -76,20 +76,20 @@ func HoldOf(r placement.Removal) *config.Hold {
 
 // Remaining lists what the removal of a shard waits for; nil if the shard stays. Only the control shard's leader knows the details.
 func (s *Service) Remaining(shard string) []string {
-	place := s.opts.Layout().Find(shard)
-	if place == nil || !place.Removal.Begun() {
+	target := s.opts.Layout().Find(shard)
+	if target == nil || !target.Removal.Begun() {
 		return nil
 	}
-	return s.lastCheck(place).left
+	return s.lastCheck(target).left
 }
 
-func (s *Service) lastCheck(place *placement.Shard) check {
+func (s *Service) lastCheck(target *placement.Shard) check {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := s.checks[place.Name]; c.of == place.Removal {
+	if c := s.checks[target.Name]; c.of == target.Removal {
 		return c
 	}
-	return check{of: place.Removal, left: []string{"its contents are being counted"}}
+	return check{of: target.Removal, left: []string{"its contents are being counted"}}
 }
 
 // Run advances the removals until ctx ends. It is for the control shard's leader, and sleeps while there are none.
@@ -97,12 +97,12 @@ func (s *Service) Run(ctx context.Context) error {
 	for refillPause := checkPeriod; ; {
 		changed, checks := s.opts.Changed(), map[string]check{}
 		var due <-chan time.Time
-		for _, place := range s.opts.Layout().Shards {
-			if place.Removal.Begun() {
-				checks[place.Name], due = s.advance(ctx, &place), time.After(checkPeriod)
+		for _, target := range s.opts.Layout().Shards {
+			if target.Removal.Begun() {
+				checks[target.Name], due = s.advance(ctx, &target), time.After(checkPeriod)
 			}
 		}
-		if due != nil { // new queues must not land on a shard that goes
+		if due != nil { // new queues must not be put on a shard that is being removed
 			refillPause = checkPeriod
 		} else if err := s.refill(ctx); err != nil {
 			s.opts.Log.Warn("Kafka's partitions of a removed shard have no new queues yet; it is tried again", "error", err)
@@ -132,18 +132,18 @@ func (s *Service) refill(ctx context.Context) error {
 }
 
 // advance reads a shard, and closes or drops it if the time has come.
-func (s *Service) advance(ctx context.Context, place *placement.Shard) check {
-	if place.Removal.Resizing {
-		return s.withdrawOrdered(ctx, place)
+func (s *Service) advance(ctx context.Context, target *placement.Shard) check {
+	if target.Removal.Resizing {
+		return s.withdrawOrdered(ctx, target)
 	}
-	last, c := s.lastCheck(place), check{of: place.Removal}
-	found, err := s.read(ctx, s.opts.Layout(), place.Name)
-	c.left, c.arrivals = found.obstacles(place.Removal.Discard), found.Arrivals
+	last, c := s.lastCheck(target), check{of: target.Removal}
+	found, err := s.read(ctx, s.opts.Layout(), target.Name)
+	c.left, c.arrivals = found.obstacles(target.Removal.Discard), found.Arrivals
 	switch {
 	case err != nil:
-	case !place.Removal.Closed:
-		if s.opts.Control.Records.Now().Sub(time.UnixMilli(place.Removal.Since)) >= s.opts.DrainTime() {
-			err = s.change(ctx, place, s.close)
+	case !target.Removal.Closed:
+		if s.opts.Control.Records.Now().Sub(time.UnixMilli(target.Removal.Since)) >= s.opts.DrainTime() {
+			err = s.change(ctx, target, s.close)
 		}
 		c.left = append(c.left, fmt.Sprintf("producers get %v to learn the new routes (shard-drain-time)", s.opts.DrainTime()))
 	case len(c.left) > 0:
@@ -155,29 +155,29 @@ func (s *Service) advance(ctx context.Context, place *placement.Shard) check {
 		}
 		if time.Since(c.emptySince) >= quietTime {
 			if err = s.opts.Control.Records.WriteAll(ctx, found.inheritance()...); err == nil {
-				err = s.change(ctx, place, s.drop)
+				err = s.change(ctx, target, s.drop)
 			}
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		s.opts.Log.Warn("the removal of a shard waits; it is tried again", "shard", place.Name, "error", err)
+		s.opts.Log.Warn("the removal of a shard waits; it is tried again", "shard", target.Name, "error", err)
 		c.left = []string{err.Error()}
 	}
 	return c
 }
 
-// withdrawOrdered has the ordered topics leave all shards that go. Then the removal of a shard goes on.
-func (s *Service) withdrawOrdered(ctx context.Context, place *placement.Shard) check {
+// withdrawOrdered moves the ordered topics off all shards that are being removed. The removal of a shard continues after that.
+func (s *Service) withdrawOrdered(ctx context.Context, target *placement.Shard) check {
 	going, admin := leaving(s.opts.Layout()), s.opts.Control.Admin(server)
 	topics := admin.OrderedOn(going)
 	err := admin.WithdrawOrdered(ctx, topics, going)
 	if len(topics) == 0 {
-		err = s.change(ctx, place, s.beginDrain)
+		err = s.change(ctx, target, s.beginDrain)
 	}
 	if err != nil {
-		return check{of: place.Removal, left: []string{err.Error()}}
+		return check{of: target.Removal, left: []string{err.Error()}}
 	}
-	return check{of: place.Removal, left: []string{fmt.Sprintf("%d ordered topics are moving their keys to other shards", len(topics))}}
+	return check{of: target.Removal, left: []string{fmt.Sprintf("%d ordered topics are moving their keys to other shards", len(topics))}}
 }
 
 // leaving names the shards that are being removed.
@@ -192,7 +192,7 @@ func (s *Service) beginDrain(ctx context.Context, l placement.Layout, shard stri
 	return s.opts.Save(ctx, l)
 }
 
-// read lists the contents of a shard, in a layout that says which shards go.
+// read lists the contents of a shard. The layout l says which shards are being removed.
 func (s *Service) read(ctx context.Context, l placement.Layout, shard string) (contents, error) {
 	found, err := contentsOp.On(ctx, s.opts.Manage, server, shard, struct{}{})
 	l.Shards = slices.DeleteFunc(slices.Clone(l.Shards), func(s placement.Shard) bool { return s.Removal.Begun() })
@@ -210,14 +210,14 @@ func (c *contents) obstacles(discard bool) []string {
 }
 
 // change takes a step of a removal, unless an operator has changed the removal since it was read.
-func (s *Service) change(ctx context.Context, place *placement.Shard, step func(context.Context, placement.Layout, string) error) error {
+func (s *Service) change(ctx context.Context, target *placement.Shard, step func(context.Context, placement.Layout, string) error) error {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	l := s.opts.Layout()
-	if now := l.Find(place.Name); now == nil || now.Removal != place.Removal {
+	if now := l.Find(target.Name); now == nil || now.Removal != target.Removal {
 		return nil
 	}
-	return step(ctx, l, place.Name)
+	return step(ctx, l, target.Name)
 }
 
 func (s *Service) close(ctx context.Context, l placement.Layout, shard string) error {

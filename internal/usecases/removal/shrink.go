@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
-// Shrink is [cluster.Options.Shrink]. The shard that is named goes, or else the last ones of the layout.
+// Shrink implements [cluster.Options.Shrink]. It removes the named shard, or else the last shards of the layout.
 func (s *Service) Shrink(ctx context.Context, r cluster.Shrinking) (report string, waiting bool, err error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
@@ -74,22 +74,22 @@ func (s *Service) plan(l placement.Layout, r cluster.Shrinking) placement.Layout
 // preview says what the shards have, or why their removal must not begin.
 func (s *Service) preview(ctx context.Context, l placement.Layout, going []placement.Shard) (string, error) {
 	var lines []string
-	for _, place := range going {
-		if _, ok := importing.Imports.Get(s.opts.Control.Records, place.Name); ok {
-			return "", fmt.Errorf("%s is being imported: finish or abandon the import first", place.Name)
+	for _, target := range going {
+		if _, ok := importing.Imports.Get(s.opts.Control.Records, target.Name); ok {
+			return "", fmt.Errorf("%s is being imported: finish or abandon the import first", target.Name)
 		}
-		found, err := s.read(ctx, l, place.Name)
-		switch left := found.obstacles(place.Removal.Discard); {
+		found, err := s.read(ctx, l, target.Name)
+		switch left := found.obstacles(target.Removal.Discard); {
 		case err != nil:
-			return "", fmt.Errorf("the contents of %s cannot be counted: %w", place.Name, err)
+			return "", fmt.Errorf("the contents of %s cannot be counted: %w", target.Name, err)
 		case len(found.Permanent) > 0:
-			return "", fmt.Errorf("%s\nCopy these topics to others, and delete them", describe(place.Name+" cannot be removed", found.Permanent))
+			return "", fmt.Errorf("%s\nCopy these topics to others, and delete them", describe(target.Name+" cannot be removed", found.Permanent))
 		case len(left) > 0:
-			lines = append(lines, describe(place.Name+" would take no new messages, and be dropped when none of this holds", left))
+			lines = append(lines, describe(target.Name+" would take no new messages, and be dropped when none of this holds", left))
 		default:
-			lines = append(lines, fmt.Sprintf("%s would be dropped, with %d consumed messages", place.Name, found.Consumed))
+			lines = append(lines, fmt.Sprintf("%s would be dropped, with %d consumed messages", target.Name, found.Consumed))
 		}
-		if lost := s.partitionsOn(place.Name); len(lost) > 0 {
+		if lost := s.partitionsOn(target.Name); len(lost) > 0 {
 			lines = append(lines, describe("These Kafka partitions would hold their producers back until the shard is dropped, and then begin at offset 0 on other shards", lost))
 		}
 	}

@@ -1,3 +1,3 @@
-// Package signon asks an OpenID Connect provider who a person is: the authorization code flow with PKCE, state and nonce.
-// The server keeps nothing between the two steps, so different nodes may serve them.
+// Package signon implements single sign-on with an OpenID Connect provider: the authorization code flow with PKCE, state and nonce. The
+// server keeps no state between [Provider.Begin] and [Provider.Finish], so different nodes may serve the two steps.
 package signon

@@ -31,7 +31,7 @@ const (
 	maxAnswer   = 1 << 20          // bytes of an answer of the provider
 )
 
-// Options are the settings oidc-….
+// Options have the values of the settings whose names begin with "oidc-".
 type Options struct {
 	Issuer, ClientID, ClientSecret string
 	Scopes                         []string // besides openid
@@ -40,7 +40,7 @@ type Options struct {
 	Log                            *slog.Logger              // for failed sign-ins, which come at any rate
 }
 
-// Provider is the client of one provider.
+// Provider is the client of one OpenID Connect provider.
 type Provider struct {
 	opts       Options
 	client     *http.Client
@@ -48,7 +48,7 @@ type Provider struct {
 	waiting    atomic.Int32
 }
 
-// New makes a client. It connects at the first sign-in, so the server starts while the provider is down.
+// New creates a client. It connects at the first sign-in, so the server starts while the provider is down.
 func New(o Options) *Provider {
 	transport := boundedTransport{&http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}}
 	return &Provider{opts: o, client: &http.Client{Timeout: requestTime, Transport: transport}}

@@ -1,13 +1,14 @@
-// Package spooling is a node's side of available topics: it keeps sends on the node's disk while their shard has no leader in reach, delivers them
-// when one is back, and reports what has become of them.
+// Package spooling implements store-and-forward for topics that prefer availability ("available topics"). While a shard has no reachable
+// leader, a node stores sends on its own disk. The node delivers them when a leader is back, and reports the outcome.
 //
-// One log cannot have a quorum for each topic, so the choice is made where a send enters. The classic proxy and the gateway hand over a
-// send that no leader can have received. This package runs the leader's checks against the node's replica of the control shard, and syncs
-// the messages to a file (docs/formats/spool.md). Sends that arrive together share one write. While there is a leader, none of this is on
-// the path of a send.
+// One log cannot have a different quorum for each topic, so the node that receives a send decides whether to spool it. The classic proxy
+// and the gateway pass on only sends that no leader can have received. This package runs the leader's checks against the node's replica of
+// the control shard, and syncs the messages to a file (docs/formats/spool.md). Concurrent sends share one write. While there is a leader,
+// sends do not pass through this package.
 //
-// The node delivers each file in order. The leader writes the messages in one entry with the record of the file, and
-// answers with the number of the next message. Any leader may therefore get any delivery again. The report consists of the same records.
+// The node delivers each file in order. The leader writes the messages and the file's progress record in one log entry, and returns the
+// number of the next message that it expects. Deliveries are therefore idempotent, also across leaders. A [Report] is built from the same
+// records.
 //
-// A salvage reads the files of a stopped node, and makes the same deliveries through the HTTP API.
+// A salvage reads the spool files of a stopped node, and makes the same deliveries through the HTTP API.
 package spooling

@@ -13,12 +13,12 @@ import (
 	"github.com/metaqio/metaq/internal/storage/spool"
 )
 
-// lookPause is between two looks for a leader, and errorPause follows a failed delivery.
-const lookPause, errorPause = 100 * time.Millisecond, time.Second
+// leaderPollInterval is the interval between checks for a leader, and errorPause is the pause after a failed delivery.
+const leaderPollInterval, errorPause = 100 * time.Millisecond, time.Second
 
 var deliverOp = leader.Op[*spooled.Delivery, spooled.Spool]{Name: "deliver-spool", Repeatable: true}
 
-// drain is how the files of one shard get on.
+// drain is the state of the delivery of one shard's spool files.
 type drain struct {
 	id          string // of the file that is being delivered
 	next        int64  // in it
@@ -65,7 +65,7 @@ func (s *Service) update(shard string, change func(*drain)) {
 func (s *Service) drain(ctx context.Context, shard string) {
 	s.opts.Log.Warn("messages of available topics wait on this node's disk for a leader", "shard", shard)
 	for pause := time.Duration(0); period.Sleep(ctx, pause); {
-		pause = lookPause
+		pause = leaderPollInterval
 		if s.router.Leader(s.destination(shard)).ID == 0 {
 			continue
 		}
@@ -76,7 +76,7 @@ func (s *Service) drain(ctx context.Context, shard string) {
 		pause = 0
 		if err != nil {
 			pause = errorPause
-			s.noteProblem(shard, err)
+			s.recordProblem(shard, err)
 		}
 	}
 	s.mu.Lock()
@@ -85,7 +85,7 @@ func (s *Service) drain(ctx context.Context, shard string) {
 	s.signal() // a file may have been made meanwhile
 }
 
-func (s *Service) noteProblem(shard string, err error) {
+func (s *Service) recordProblem(shard string, err error) {
 	known := false
 	s.update(shard, func(d *drain) {
 		known, d.problem, d.unreachable = d.failed, err.Error(), refusal.NotExecuted(err) || refusal.OutcomeUnknown(err)
@@ -115,7 +115,7 @@ func (s *Service) deliverOldest(ctx context.Context, shard string) (left bool, e
 	if err := s.opts.Spool.Remove(file.ID, done.Lost > 0); err != nil {
 		return true, err
 	}
-	s.noteEnd(&done)
+	s.recordFileRemoved(&done)
 	return true, nil
 }
 
@@ -140,8 +140,8 @@ func describe(f spool.Info, node string) spooled.Spool {
 	return spooled.Spool{ID: f.ID, Node: node, Shard: f.Shard, Began: f.Began.UTC(), Kept: f.Messages}
 }
 
-// noteEnd counts and logs a file that is removed.
-func (s *Service) noteEnd(done *spooled.Spool) {
+// recordFileRemoved counts and logs a spool file that has been removed.
+func (s *Service) recordFileRemoved(done *spooled.Spool) {
 	if done.Kept == 0 {
 		return
 	}

@@ -17,7 +17,7 @@ const (
 	maxQueued = 64 << 20
 	// frameBytes is the size at which a write takes no further send.
 	frameBytes = 1 << 20
-	// reserveShare: the last of so many parts of the limit is for the topics that have less than one part.
+	// reserveShare divides the spool's limit into equal parts. The last part is reserved for topics that use less than one part.
 	reserveShare = 10
 )
 
@@ -125,15 +125,15 @@ func (s *Service) add(f *frame, one send) error {
 		item := spool.Item{Owner: topic, Data: m}
 		items, bytes = append(items, item), bytes+item.Size()
 	}
-	if err := s.checkRoom(topic, bytes); err != nil {
+	if err := s.checkCapacity(topic, bytes); err != nil {
 		return err
 	}
 	f.sends, f.answers, f.items, f.bytes = append(f.sends, one), append(f.answers, accepted.Sent), items, bytes
 	return nil
 }
 
-// checkRoom refuses bytes beyond the limit. A reserve keeps one busy topic from shutting out the others.
-func (s *Service) checkRoom(topic string, more int64) error {
+// checkCapacity refuses bytes that would exceed the spool's limit. A reserve keeps one busy topic from shutting out the others.
+func (s *Service) checkCapacity(topic string, more int64) error {
 	limit := s.opts.Limit()
 	all, own := s.opts.Spool.Usage(topic)
 	if reserve := limit / reserveShare; all+more <= limit-reserve || all+more <= limit && own < reserve {

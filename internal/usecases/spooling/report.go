@@ -21,7 +21,7 @@ type Report struct {
 	Discarded  []Discarded `json:"discarded,omitempty" doc:"Nodes that were removed with their spools in the last 30 days."`
 }
 
-// Partition is the spools that had messages at the same time.
+// Partition is a period without a reachable leader, with the spools that had messages during that period.
 type Partition struct {
 	Began     time.Time       `json:"began" doc:"When the first message was kept."`
 	Ended     time.Time       `json:"ended,omitzero" doc:"When the last one reached a leader; absent while some wait."`
@@ -110,7 +110,7 @@ func (s *Service) filesOf(ctx context.Context, node string, id uint64) ([]spoole
 	return filesOp.Attempt(ctx, s.router, leader.Target{}, broker.Leader{ID: id, Here: node == s.opts.Self}, struct{}{})
 }
 
-// partitionGap is the least time between two partitions.
+// partitionGap is the minimum time between two periods that are reported as separate partitions.
 const partitionGap = 2 * time.Second
 
 // partitions groups spools whose times overlap.

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/spool"
 )
 
-// Options are what a service stands on.
+// Options are the dependencies of a [Service].
 type Options struct {
 	Router   *leader.Router
 	Spool    *spool.Spool
@@ -26,7 +26,7 @@ type Options struct {
 	Log      *slog.Logger              // may be nil
 }
 
-// Service is the spool of a node. Any goroutine may use it.
+// Service is the spool of a node. It is safe for concurrent use.
 type Service struct {
 	opts    Options
 	router  *leader.Router
@@ -42,7 +42,7 @@ type Service struct {
 	totals  sample.Spool       // only the counters and the last refusal
 }
 
-// New makes a service, and adds its operations to the router.
+// New creates a service, and adds its operations to the router.
 func New(o Options) *Service {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	s := &Service{opts: o, router: o.Router, catalog: o.Router.Catalog(), wake: make(chan struct{}, 1), absent: map[string]absence{}, drains: map[string]*drain{}}
@@ -73,7 +73,7 @@ func (s *Service) Run(ctx context.Context) error {
 // electionTime is how long a shard may be without a leader before sends stop waiting for one.
 const electionTime = time.Second
 
-// absence is a time without a leader.
+// absence is a period during which a shard has no leader.
 type absence struct {
 	changed <-chan struct{} // tells this one from the next
 	since   time.Time
@@ -95,7 +95,7 @@ func (s *Service) absentFor(shard string) time.Duration {
 	return time.Since(a.since)
 }
 
-// watchControl notes when the control shard loses its leader, so that the first send on a node that was cut off long ago does not wait.
+// watchControl records when the control shard loses its leader, so that the first send on a node that was cut off long ago does not wait.
 func (s *Service) watchControl(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed := s.router.Leader(s.router.Control()).Changed
@@ -118,7 +118,7 @@ func (s *Service) CutOff(shard string) bool {
 	return d != nil && d.unreachable
 }
 
-// Isolated says whether this node knows no leader of any shard.
+// Isolated reports whether this node knows no leader of any shard.
 func (s *Service) Isolated() bool {
 	return !slices.ContainsFunc(s.router.Shards(), func(shard string) bool { return s.router.Leader(shard).ID != 0 })
 }

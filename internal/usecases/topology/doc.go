@@ -1,6 +1,7 @@
-// Package topology has the use cases that show and change the shape of a cluster: its nodes, its shards and their leaders. It admits and
-// audits an operator's request, and passes it on to package cluster/operator.
+// Package topology has the use cases that show and change a cluster's nodes, shards and leaders. A use case authorizes and audits an
+// operator's request, and passes the request to package cluster/operator.
 //
-// It also completes a takeover, in which the surviving nodes form a new cluster. The control shard keeps a record of each takeover, adopts
-// the topics and groups that only other shards have, and notes which nodes of the former cluster have stopped and which logs are salvaged.
+// The package also completes a takeover, in which the surviving nodes form a new cluster. The control shard keeps a record of each
+// takeover, and adopts the topics and groups that only other shards have. It also records which nodes of the former cluster have stopped,
+// and which logs have been salvaged.
 package topology

@@ -46,7 +46,7 @@ var shardOp = manage.DefineRead("shard", func(_ context.Context, s manage.Shard,
 	return info, nil
 })
 
-// Shards lists them all, the control shard first.
+// Shards lists all shards, the control shard first.
 func (m *Service) Shards(ctx context.Context, c *broker.Caller) (page manage.Page[ShardInfo], err error) {
 	if err = m.manage.Admit(c, admission.View, admission.Shard.Any()); err == nil {
 		page.Items, page.Missing, err = shardOp.All(ctx, m.manage, c, struct{}{})
@@ -115,12 +115,13 @@ func (m *Service) operate(ctx context.Context, c *broker.Caller, action, node st
 	return outcome, nil
 }
 
-// AuditCommand records a change of the cluster that was authorised by its secret, as operate records those of users.
+// AuditCommand audits a cluster change that was authorized by the cluster's secret. Changes by users are audited by operate.
 func (m *Service) AuditCommand(ctx context.Context, c cluster.Command) error {
 	return m.manage.Audit(ctx, &broker.Caller{Identity: broker.Identity{Protocol: admission.ClusterTask, Addr: c.From}}, audit.Change{Action: c.Action, Kind: "node", Name: c.Node, After: c.Outcome})
 }
 
-// MoveLeader gives the lead of a shard ("": the control shard) to the node at an address ("": any other).
+// MoveLeader transfers the leadership of a shard to the node at an address. An empty shard means the control shard, and an empty node means
+// any other node.
 func (m *Service) MoveLeader(ctx context.Context, c *broker.Caller, shard, node string, dryRun bool) (string, error) {
 	return m.operate(ctx, c, "move leader", node, dryRun, func(o operator.Client) (string, error) {
 		o.Shard = shard
@@ -162,8 +163,8 @@ func (m *Service) ReplaceNode(ctx context.Context, c *broker.Caller, node, by st
 	})
 }
 
-// Rebalance returns when there are so many shards (0: as now) or the named one is gone, and they are spread evenly. With discard, consumed messages
-// do not delay the removal of a shard.
+// Rebalance changes the number of shards (0 keeps it) or removes the named shard, and returns when the shards are spread evenly. With
+// discard, consumed messages do not delay the removal of a shard.
 func (m *Service) Rebalance(ctx context.Context, c *broker.Caller, shards int, remove string, discard, dryRun bool) (string, error) {
 	if shards != 0 && remove != "" {
 		return "", invalid("give either a number of shards or the one to remove")

@@ -15,13 +15,13 @@ import (
 // Options are what the use cases need of a node in a cluster. All are nil on a single server.
 type Options struct {
 	Operator func() operator.Client // of this node
-	// Takeovers lists those that have led to the cluster.
+	// Takeovers lists the takeovers that have led to this cluster.
 	Takeovers func() []takeover.Takeover
 	// Remaining lists what delays the removal of a shard; nil if the shard stays.
 	Remaining func(shard string) []string
 }
 
-// Service has the use cases. Its methods may block, and be called by any goroutine.
+// Service has the use cases of nodes, shards and takeovers. Its methods may block, and are safe for concurrent use.
 type Service struct {
 	opts    Options
 	router  *leader.Router
@@ -31,11 +31,11 @@ type Service struct {
 	changingTakeover sync.Mutex
 }
 
-// New makes a service, and gives fencedOp its code. m is that of the same router.
+// New creates a service, and registers the handler of fencedOp. m must use the same router.
 func New(router *leader.Router, m *manage.Service, o Options) *Service {
 	s := &Service{opts: o, router: router, catalog: router.Catalog(), manage: m}
 	fencedOp.Handle(m, func(ctx context.Context, _ manage.Shard, n fencedNode) (done struct{}, _ error) {
-		return done, s.noteFenced(ctx, n)
+		return done, s.recordFenced(ctx, n)
 	})
 	return s
 }

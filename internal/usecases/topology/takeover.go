@@ -45,12 +45,12 @@ var (
 	})
 )
 
-// clusterCaller is who acts for the cluster itself.
+// clusterCaller returns the caller identity under which the cluster itself acts.
 func clusterCaller() *broker.Caller {
 	return &broker.Caller{Identity: broker.Identity{Protocol: admission.ClusterTask}}
 }
 
-// Takeover has the nodes in reach form a new cluster. It returns when that has begun; the new cluster writes the audit event.
+// Takeover makes the reachable nodes form a new cluster, and returns once that has begun. The new cluster writes the audit event.
 func (m *Service) Takeover(ctx context.Context, c *broker.Caller, dryRun bool) (string, error) {
 	if err := m.manage.Admit(c, admission.RecoverShard, admission.Shard.Any()); err != nil {
 		return "", err
@@ -61,7 +61,7 @@ func (m *Service) Takeover(ctx context.Context, c *broker.Caller, dryRun bool) (
 	})
 }
 
-// StoredTakeovers lists those in this node's replica of the control shard.
+// StoredTakeovers lists the takeovers in this node's replica of the control shard.
 func (m *Service) StoredTakeovers() (list []takeover.Takeover) {
 	for row := range takeoverTable.Ascend(m.catalog.Records, "") {
 		list = append(list, row.Value)
@@ -76,7 +76,7 @@ func (m *Service) takeovers() []takeover.Takeover {
 	return m.opts.Takeovers()
 }
 
-// Takeovers lists those that have led to this cluster, oldest first.
+// Takeovers lists the takeovers that have led to this cluster, oldest first.
 func (m *Service) Takeovers(c *broker.Caller) ([]takeover.Takeover, error) {
 	if err := m.manage.Admit(c, admission.View, admission.Cluster.Any()); err != nil {
 		return nil, err
@@ -104,7 +104,8 @@ func (m *Service) changeTakeover(ctx context.Context, from string, change func(*
 	return m.catalog.Records.Write(ctx, takeoverTable.Put(from, t))
 }
 
-// CompleteTakeovers does what is left for the new cluster, until that has succeeded or ctx ends. It is a duty of the control shard's leader.
+// CompleteTakeovers finishes the remaining work of takeovers in the new cluster, and retries until it succeeds or ctx ends. It runs on the
+// control shard's leader.
 func (m *Service) CompleteTakeovers(ctx context.Context, failed func(error)) {
 	for _, t := range m.takeovers() {
 		for !t.Complete {
@@ -147,7 +148,8 @@ func (m *Service) completeTakeover(ctx context.Context, t *takeover.Takeover) er
 	return m.changeTakeover(ctx, t.From, func(stored *takeover.Takeover) { stored.Complete = true })
 }
 
-// adopt notes the names first: the next leader would find no orphans any more.
+// adopt adds orphaned topics and groups to the control shard. It records their names first, because a later leader would no longer see them
+// as orphans.
 func (m *Service) adopt(ctx context.Context, from string, o broker.Orphans) error {
 	err := m.changeTakeover(ctx, from, func(t *takeover.Takeover) {
 		for _, topic := range o.Topics {
@@ -168,8 +170,9 @@ func (m *Service) NoteFenced(ctx context.Context, cluster, address string) error
 	return err
 }
 
-// noteFenced also has consumers' offsets checked anew: those of that node come over now, however long ago the takeover was.
-func (m *Service) noteFenced(ctx context.Context, n fencedNode) error {
+// recordFenced records a fenced node, and has consumer offsets checked again: that node's consumers move over now, however long ago the
+// takeover was.
+func (m *Service) recordFenced(ctx context.Context, n fencedNode) error {
 	t, err := m.findTakeover(n.Cluster)
 	if err != nil || slices.Contains(t.Fenced, n.Address) {
 		return err
@@ -198,9 +201,9 @@ func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, log strin
 	if !slices.Contains(m.router.Shards(), shard) {
 		shard = m.manage.Control()
 	}
-	before, noted := t.Salvaged[log]
+	before, recorded := t.Salvaged[log]
 	if shard != log {
-		if len(messages) == 0 && !noted { // any name would be noted
+		if len(messages) == 0 && !recorded { // otherwise any name would be recorded
 			return done, nil
 		}
 		if err := m.catalog.RequireFormat(ctx, salvaging.Format); err != nil {
@@ -208,7 +211,7 @@ func (m *Service) Salvage(ctx context.Context, c *broker.Caller, from, log strin
 		}
 		r.Log = log
 	}
-	if done, err = salvageOp.On(ctx, m.manage, c, shard, r); err != nil || noted && !done.After(before) {
+	if done, err = salvageOp.On(ctx, m.manage, c, shard, r); err != nil || recorded && !done.After(before) {
 		return done, err
 	}
 	if err := m.manage.Audit(ctx, c, audit.Change{Action: "salvage", Kind: "shard", Name: log, Before: before, After: done}); err != nil {

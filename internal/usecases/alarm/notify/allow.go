@@ -44,7 +44,7 @@ func parseAllowed(entry string) (a allowed, err error) {
 	return a, nil
 }
 
-// portNumber is 0 for what is no port.
+// portNumber parses a port, and returns 0 if the text is not a port.
 func portNumber(text string) uint16 {
 	n, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
@@ -65,7 +65,7 @@ func (a allowed) names(host string) bool {
 
 type allowList []allowed
 
-// permits says whether a host may be reached at one of its addresses.
+// permits reports whether a host may be reached at one of its addresses.
 func (l allowList) permits(host string, at netip.AddrPort) bool {
 	ip := at.Addr().Unmap()
 	return slices.ContainsFunc(l, func(a allowed) bool {
@@ -73,7 +73,7 @@ func (l allowList) permits(host string, at netip.AddrPort) bool {
 	})
 }
 
-// mayPermit is false if permits would be, whatever the DNS says.
+// mayPermit reports whether the host could be permitted at all, before its name is resolved.
 func (l allowList) mayPermit(host string, port uint16) bool {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return l.permits(host, netip.AddrPortFrom(ip, port))

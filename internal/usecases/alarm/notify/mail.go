@@ -22,10 +22,11 @@ import (
 
 const (
 	mailBytes = 256 << 10
-	mailConns = 4 // at a time: one outage may concern hundreds of owners
+	mailConns = 4 // concurrent connections: one outage may concern hundreds of owners
 
 	loginTime = time.Minute // from the connection to the answer to AUTH
-	// submitTime ends with the answer to the final dot. A client that gives up earlier causes duplicates (RFC 5321, 4.5.3.2.6).
+	// submitTime limits a mail transaction up to the reply to the final dot. A client that gives up earlier causes duplicates (RFC 5321,
+	// 4.5.3.2.6).
 	submitTime = 10 * time.Minute
 	quitTime   = 2 * time.Second
 	// permanentPause follows a 5xx answer. Frequent attempts with a stale password or a dead address can lock the account.
@@ -40,7 +41,7 @@ type mailer struct {
 	user     string
 	password string
 	from     *mail.Address
-	turns    chan struct{}
+	permits  chan struct{}
 	refused  atomic.Pointer[refusedLogin]
 }
 
@@ -68,7 +69,7 @@ func newMailer(o *Options) (*mailer, error) {
 	m := &mailer{
 		address: net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), ports[u.Scheme])), implicit: u.Scheme == "smtps",
 		tls:  &tls.Config{ServerName: u.Hostname(), RootCAs: o.MailRoots, InsecureSkipVerify: o.MailUnverified},
-		user: u.User.Username(), password: o.MailPassword, turns: make(chan struct{}, mailConns),
+		user: u.User.Username(), password: o.MailPassword, permits: make(chan struct{}, mailConns),
 	}
 	if m.from, err = mail.ParseAddress(o.MailFrom); err != nil {
 		return nil, fmt.Errorf("alarm-mail-from: %w", err)
@@ -79,8 +80,8 @@ func newMailer(o *Options) (*mailer, error) {
 // mail sends one mail. A test tries the login even if that was refused a short while ago.
 func (s *Sender) mail(ctx context.Context, to string, m *Message, test bool) error {
 	select {
-	case s.mailer.turns <- struct{}{}:
-		defer func() { <-s.mailer.turns }()
+	case s.mailer.permits <- struct{}{}:
+		defer func() { <-s.mailer.permits }()
 	case <-ctx.Done():
 		return fmt.Errorf("wait for the mail server: %w", ctx.Err())
 	}

@@ -7,29 +7,29 @@ import (
 	"unicode"
 )
 
-// Resolved is the state of alarms that are over.
+// Resolved is the state of alarms that have ended.
 const Resolved = "resolved"
 
-// Message tells of one or more alarms of the same kind and state. Its JSON is the body of a webhook.
+// Message is a notification about one or more alarms of the same kind and state. Its JSON is the body of a webhook.
 type Message struct {
 	Cluster string  `json:"cluster"`
 	Kind    string  `json:"kind"`
 	State   string  `json:"state"`
 	Meaning string  `json:"meaning"`
 	Next    string  `json:"next"`
-	Link    string  `json:"link"` // to all alarms
+	Link    string  `json:"link"` // the URL of the list of alarms
 	Alarms  []Alarm `json:"alarms"`
 
-	Environment string `json:"environment,omitempty"` // its name, once one is set
+	Environment string `json:"environment,omitempty"` // the name of the environment, if one is set
 	Restored    bool   `json:"restored,omitempty"`    // the cluster is a restored copy, and the original may still run
 
 	Words *Words `json:"-"` // nil: English
 }
 
-// Words are the fixed parts of a message for people, in another language than English.
+// Words are the translated fixed texts of a human-readable message.
 type Words struct {
 	Kind, State, Restored, Next, Was string
-	AndMore, More                    string // formats
+	AndMore, More                    string // format strings
 }
 
 func (m *Message) words() Words {
@@ -39,7 +39,7 @@ func (m *Message) words() Words {
 	return Words{Kind: m.Kind, State: strings.ToUpper(m.State), Restored: ", restored copy", Next: "Next: ", Was: "It was: ", AndMore: " and %d more", More: "%d more: %s"}
 }
 
-// Alarm is an alarm in a message. ID, FiredAt and the message's State tell a repetition from news.
+// Alarm is an alarm in a message. A receiver can detect duplicates by ID, FiredAt and the message's State.
 type Alarm struct {
 	ID          string    `json:"id"`
 	SubjectKind string    `json:"subject_kind"`
@@ -63,7 +63,7 @@ type Labels struct {
 	Owner       string `json:"owner,omitempty"`
 }
 
-// Line makes anybody's text one line of printable UTF-8, cut after limit bytes.
+// Line sanitizes untrusted text to one line of printable UTF-8, truncated after limit bytes.
 func Line(text string, limit int) string {
 	plain := 0
 	for plain < len(text) && ' ' <= text[plain] && text[plain] <= '~' {
@@ -96,7 +96,7 @@ func (m *Message) title() string {
 	return Line(fmt.Sprintf("[MetaQ %s] %s %s: %s", origin, words.State, words.Kind, about), 250)
 }
 
-// text is the message for people, with as many alarms as fit into limit bytes. Escape disarms the channel's markup.
+// text renders the message for people, with as many alarms as fit into limit bytes. escape neutralizes the channel's markup.
 func (m *Message) text(limit int, escape func(string) string) string {
 	words := m.words()
 	advice, prefix := "\n"+m.Meaning+"\n"+words.Next+m.Next+"\n", ""

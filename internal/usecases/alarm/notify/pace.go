@@ -32,12 +32,12 @@ func (p *pacer) reserve(address string) *rate.Reservation {
 
 // wait returns when the next message to an address may be sent.
 func (p *pacer) wait(ctx context.Context, address string) error {
-	turn := p.reserve(address)
+	slot := p.reserve(address)
 	select {
-	case <-time.After(turn.Delay()):
+	case <-time.After(slot.Delay()):
 		return nil
 	case <-ctx.Done():
-		turn.Cancel()
+		slot.Cancel()
 		return fmt.Errorf("wait for earlier messages to the chat: %w", ctx.Err())
 	}
 }

@@ -26,7 +26,7 @@ const (
 	alertsPath   = "/api/v2/alerts"
 )
 
-// Refresh is how often Alertmanager has to hear of an alarm that still fires.
+// Refresh is how often a firing alarm must be sent to Alertmanager again.
 const Refresh = time.Minute
 
 // Chats have markup for mentions and links even in plain text. Only Slack's can be escaped.
@@ -37,7 +37,7 @@ var (
 
 type object = map[string]any
 
-// payload is a message as a channel wants it.
+// payload returns a message in the request format of the target's channel.
 func payload(t Target, m *Message, now time.Time) any {
 	switch t.Channel {
 	case Alertmanager:

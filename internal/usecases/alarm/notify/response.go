@@ -19,7 +19,7 @@ const (
 )
 
 // receiverCodes are the error codes that concern the bot, whatever the message: overload, rate limits, credentials, and a bot or chat that
-// is gone. Any other code counts as a rejection, so that one unacceptable alarm cannot hold up the rest.
+// is gone. Any other code counts as a rejection, so that one unacceptable alarm cannot block the rest.
 var receiverCodes = map[string][]int{
 	DingTalk: {-1, 90030, 130101, 410100, 300001, 300005, 310000, 400013, 400101, 400102, 400106},
 	Feishu:   {2200, 9499, 11232, 19001, 19007, 19021, 19022},

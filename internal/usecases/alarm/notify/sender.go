@@ -29,7 +29,7 @@ const (
 	WeCom        = "wecom"
 )
 
-// Channels lists them.
+// Channels lists all notification channels.
 var Channels = []string{Webhook, Email, Alertmanager, Slack, DingTalk, Feishu, WeCom}
 
 // TakesSecret reports whether a channel signs or authenticates its requests.
@@ -44,7 +44,7 @@ const (
 	maxSecret  = 1024
 )
 
-// ErrRejected is in the error of a receiver that works, and may take other messages than this one.
+// ErrRejected is wrapped in the error of a working receiver that has rejected this message, but may accept others.
 var ErrRejected = errors.New("message rejected")
 
 // Options are the operator's settings.
@@ -65,7 +65,7 @@ type Target struct {
 	Secret  string // signs or authenticates a request; may be empty
 }
 
-// Sender sends messages. Any goroutine may use it.
+// Sender sends messages. It is safe for concurrent use.
 type Sender struct {
 	opts   Options
 	allow  allowList
@@ -75,7 +75,7 @@ type Sender struct {
 	mailer *mailer // nil without a mail server
 }
 
-// New makes a sender. An error names the setting that is wrong.
+// New creates a sender. An error names the invalid setting.
 func New(o Options) (s *Sender, err error) {
 	if o.Dial == nil {
 		o.Dial = new(net.Dialer).DialContext
@@ -100,7 +100,7 @@ func New(o Options) (s *Sender, err error) {
 	return s, err
 }
 
-// Mails says whether there is a mail server.
+// Mails reports whether a mail server is configured.
 func (s *Sender) Mails() bool { return s.mailer != nil }
 
 // Usable lists the channels that the settings allow at least one address for.
@@ -108,7 +108,7 @@ func (s *Sender) Usable() []string {
 	return slices.DeleteFunc(slices.Clone(Channels), func(c string) bool { return c == Email && !s.Mails() || c != Email && len(s.allow) == 0 })
 }
 
-// Check says what is wrong with a target, as far as that is known without the network.
+// Check validates a target without using the network.
 func (s *Sender) Check(t Target) error {
 	switch {
 	case !slices.Contains(Channels, t.Channel):
@@ -138,13 +138,13 @@ func (s *Sender) Check(t Target) error {
 	return nil
 }
 
-// Send returns nil once the target has accepted a message. Errors hold neither the secret nor the path of the URL. A slow mail server
+// Send returns nil once the target has accepted a message. Errors contain neither the secret nor the path of the URL. A slow mail server
 // can take minutes.
 func (s *Sender) Send(ctx context.Context, t Target, m *Message) error {
 	return s.send(ctx, t, m, false)
 }
 
-// Test is Send for a caller who waits. It ends within 18 s, and also tries a mail server that has refused the login a short while ago.
+// Test is like Send, for an interactive test. It returns within 18 s, and also tries a mail server that has recently refused the login.
 func (s *Sender) Test(ctx context.Context, t Target, m *Message) error {
 	ctx, cancel := context.WithTimeout(ctx, testTime)
 	defer cancel()
@@ -161,7 +161,7 @@ func (s *Sender) send(ctx context.Context, t Target, m *Message, test bool) erro
 	return s.post(ctx, t, m)
 }
 
-// Redacted is the address without path, query and user: those of a chat's webhook are its password.
+// Redacted returns the target's address without path, query and user, because these parts of a chat's webhook URL are secret.
 func (t Target) Redacted() string {
 	if t.Channel == Email {
 		return t.Address

@@ -2,7 +2,7 @@ package notify
 
 import "github.com/metaqio/metaq/internal/base/names"
 
-// ShownSubject returns the subject of an alarm as people know it.
+// ShownSubject returns the display name of an alarm's subject.
 func ShownSubject(kind, subject string) string {
 	if kind == "application" || kind == "limit" {
 		return names.ShownKey(subject)

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/units"
 )
 
-// Place is a place in queues.
+// Place is a position in a queue: the earliest or latest offset, a given offset, or a time.
 type Place struct {
 	Kind string // "", or one of the following
 	At   int64  // an offset, or ms since 1970
@@ -21,7 +21,7 @@ const (
 	AtTime   = "time"
 )
 
-// ParsePlace reads the value of a field: earliest, latest, an offset, a time, or an age.
+// ParsePlace parses a queue position: earliest, latest, an offset, a time, or an age. field names the parameter in errors.
 func (m *Service) ParsePlace(field, text string) (Place, error) {
 	if text == "" || text == Earliest || text == Latest {
 		return Place{Kind: text}, nil
@@ -39,13 +39,13 @@ func (m *Service) ParsePlace(field, text string) (Place, error) {
 		field, text)
 }
 
-// lastMoment is the end of the year 9999: JSON has no later times.
-const lastMoment = 253402300799999
+// maxJSONMillis is the end of the year 9999: JSON has no later times.
+const maxJSONMillis = 253402300799999
 
-// Moment is a time in ms since 1970, which a client may have made up; zero if there is none.
+// Moment converts Unix milliseconds, which may come from a client, to a time that JSON can represent. It returns the zero time for ms <= 0.
 func Moment(ms int64) time.Time {
 	if ms <= 0 {
 		return time.Time{}
 	}
-	return time.UnixMilli(min(ms, lastMoment)).UTC()
+	return time.UnixMilli(min(ms, maxJSONMillis)).UTC()
 }
