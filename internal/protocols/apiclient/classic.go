@@ -16,9 +16,9 @@ import (
 // maxAnswer bounds the frame that carries a response.
 const maxAnswer = 64 << 20
 
-// ClassicError says that a server has refused the classic request that carries an API request.
+// ClassicError reports that a server has refused the classic request that wraps an API request.
 type ClassicError struct {
-	Code   int32 // of the answer
+	Code   int32 // the response code
 	Remark string
 	Detail string // see protocol.FieldDetail
 }

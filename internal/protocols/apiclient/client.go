@@ -21,16 +21,17 @@ import (
 
 // Client calls one server or cluster. It keeps no connection open.
 type Client struct {
-	// Address is host:port of any of the server's ports, or the URL of a proxy. Of several, separated by ";", the first that serves is used.
+	// Address is the host:port of any of the server's ports, or the URL of a proxy. Several addresses, separated by ";", are tried in
+	// order.
 	Address string
 	Token   string        // may be empty
-	Timeout time.Duration // of each request; 0: none
+	Timeout time.Duration // for each request; 0 means no timeout
 	TLS     *tls.Config   // nil: plain text, unless Address is an https URL
-	// DialTimeout bounds connecting, if not half of Timeout.
+	// DialTimeout limits the time for connecting. The default is half of Timeout.
 	DialTimeout time.Duration
 	// AccessKey and SecretKey are a credential in place of Token.
 	AccessKey, SecretKey string
-	// Classic sends requests inside the classic protocol. Without a credential they then have the rights of its administration.
+	// Classic wraps requests in the classic protocol. Requests without a credential then have the rights of classic administration.
 	Classic bool
 	// Dial, if it is set, makes the connections of plain HTTP.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -39,17 +40,17 @@ type Client struct {
 // DropCredential makes further requests anonymous. A route that needs no credential still refuses one that has expired.
 func (c *Client) DropCredential() { c.Token, c.AccessKey, c.SecretKey = "", "", "" }
 
-// Bytes is the body of a request that is sent as it is.
+// Bytes is a request body that is sent unchanged, without JSON encoding.
 type Bytes []byte
 
-// Reading takes the place of a result, and reads the body of the answer itself.
+// Reading is a function that reads the response body itself. Pass it to [Client.Do] instead of a value to decode into.
 type Reading func(body io.Reader) error
 
 // Query is the body of a request that changes nothing although its method is not GET.
 type Query struct{ Body any }
 
-// Do sends in as JSON to a path below /api/v1, and reads the answer into out; both may be nil. A refusal is a [*problem.Problem].
-// A request goes on to the next address if it has not been served, and one that only reads also if its answer is lost.
+// Do sends in as JSON to a path below /api/v1, and decodes the response into out; both may be nil. An error response is returned as a
+// [*problem.Problem]. Do tries the next address if the request was not served or, for a read-only request, if the response was lost.
 func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err error) {
 	query, reads := in.(Query)
 	if reads {
@@ -63,7 +64,7 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) (err 
 			return err
 		}
 	}
-	var answered error // says more than that a later address is down
+	var answered error // more informative than an error that a later address is down
 	for address := range strings.SplitSeq(strings.Trim(c.Address, "; "), ";") {
 		if address = strings.TrimSpace(address); !strings.Contains(address, "://") {
 			address = c.scheme() + address

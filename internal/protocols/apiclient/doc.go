@@ -1,3 +1,4 @@
-// Package apiclient is how commands and tests call the HTTP API of a server. It sends and reads JSON, follows cursors, and returns refusals as
-// problems. It knows no route: callers bring the path and the types.
+// Package apiclient is the client with which commands and tests call a server's HTTP API. A [Client] sends and reads JSON, and returns
+// error responses as problem details. [All] follows pagination cursors. The package defines no routes: callers supply the path and the
+// types.
 package apiclient

@@ -19,7 +19,7 @@ import (
 // handshakeTime is how long a TLS handshake runs before the server is asked whether it is starting.
 const handshakeTime = 250 * time.Millisecond
 
-// Starting returns the refusal of the server at host:port if that is starting, and otherwise nil. It sends no credential.
+// Starting returns the server's error response if the server at host:port is still starting, and otherwise nil. It sends no credential.
 func Starting(ctx context.Context, address string, timeout time.Duration) error {
 	plain := Client{Address: address, Timeout: timeout}
 	if err := plain.Do(ctx, http.MethodGet, "/version", nil, nil); isStarting(err) {

@@ -56,7 +56,7 @@ func (v *view) accessRules() (*ui.Page, error) {
 	return p.Add(kit.Panel(v.Filters(v.Field("User or resource", "q", "")), t), v.why()), nil
 }
 
-// address is that of an action on the rule.
+// address returns the URL of an action on the rule.
 func (r ruleRow) address(action string) string {
 	resource := r.Resource // two rules may look alike, and a deletion must name one
 	if action == "set" {
@@ -65,7 +65,7 @@ func (r ruleRow) address(action string) string {
 	return kit.With(at("keys", "rules", action), "user", r.user, "policy", r.Policy, "resource", resource)
 }
 
-// why is a form that asks for the deciding rule, with the answer to the last question.
+// why renders the form that asks which rule decides a request, and the answer to the submitted question.
 func (v *view) why() ui.Block {
 	form := ui.Form{Submit: v.Link("Check access", ""), Fields: []ui.Field{
 		v.Field("User", "user", "").Needed(), v.Choice("Action", "action", "Pub", v.NamedOptions(nil, "Pub", "Sub", "Create", "Update", "Delete", "Get", "List")...),
@@ -77,7 +77,7 @@ func (v *view) why() ui.Block {
 	}
 	e, err := v.Access.Why(v.caller, access.Question{User: v.Param("user"), Action: v.Param("action"), Topic: v.Param("topic"), Group: v.Param("group"), From: v.Param("from")})
 	if err != nil {
-		card.Blocks = append(card.Blocks, v.trouble(err))
+		card.Blocks = append(card.Blocks, v.errorBlock(err))
 		return card
 	}
 	t := v.Table("Resource", "Action", "Result", "Reason")
@@ -98,7 +98,7 @@ func (v *view) words(name string) []string {
 	return strings.Fields(strings.NewReplacer(",", " ", "，", " ").Replace(v.Param(name)))
 }
 
-// storedRule is the rule that the address names, or else the preset of a new one.
+// storedRule returns the rule that the URL names, or else the defaults for a new rule.
 func (v *view) storedRule() access.Rule {
 	list, _ := v.Access.Rules(v.caller, v.Param("user")) // an unknown user is reported by the change
 	for _, u := range list {

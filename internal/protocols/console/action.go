@@ -11,25 +11,25 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// action is a change. GET explains it and shows its form, and POST to the same address makes it.
+// action is a change that the user confirms. A GET explains the change and shows its form, and a POST to the same URL performs it.
 type action struct {
-	title   string // also on the button
+	title   string // the page title and the button label
 	subject string
-	effect  string // what it will do
-	undo    string // how to take it back
+	effect  string // describes what the action will do
+	undo    string // describes how to undo the action
 	danger  bool
 	back    string     // where the reader came from
 	then    string     // where the reader goes afterwards, if not back
 	preview []ui.Block // above the form
 	fields  []ui.Field
-	// do makes the change, and is not called after bad input. Without it there is nothing to confirm yet.
+	// do performs the change. It is not called after invalid input. If do is nil, there is nothing to confirm yet.
 	do func() error
 	// result is set by do to show something once, such as a secret, instead of going back.
 	result ui.Block
 }
 
-// acting makes a page of an action.
-func acting(describe func(*view) (*action, error)) page {
+// actionPage returns the page that explains and performs an action.
+func actionPage(describe func(*view) (*action, error)) page {
 	return func(v *view) (*ui.Page, error) {
 		if v.r.Method == http.MethodPost {
 			if err := v.Manage.CatchUp(v.ctx, v.caller); err != nil {
@@ -73,7 +73,7 @@ func (v *view) finish(a *action, p *ui.Page) (*ui.Page, error) {
 	return v.redirect(cmp.Or(a.then, a.back))
 }
 
-// confirmByName makes the reader type the name of what cannot be brought back.
+// confirmByName makes the user type the name of the resource to confirm an irreversible action.
 func (v *view) confirmByName(a *action) *action {
 	a.danger = true
 	kind := sectionKinds[v.section()]

@@ -85,7 +85,7 @@ func (v *view) finding(a *alarm.Alarm) string {
 	return a.Finding.In(func(format string) string { return v.Lookup(format, format) })
 }
 
-// quantity writes the value or the threshold of an alarm.
+// quantity formats the value or the threshold of an alarm.
 func (v *view) quantity(x float64, unit string) string {
 	switch unit {
 	case "":
@@ -138,7 +138,7 @@ func (v *view) alarms() (*ui.Page, error) {
 	return v.alarmsPage().Add(kit.Panel(form, v.Continued(t, next, total))), nil
 }
 
-// firingAlarms are the worst firing alarms that are not silenced, how many of those there are, and how many are silenced.
+// firingAlarms has the most severe firing alarms that are not silenced, and the counts of unsilenced and silenced alarms.
 type firingAlarms struct {
 	worst           []alarm.Alarm
 	total, silenced int
@@ -172,7 +172,7 @@ func (v *view) alarmSteps(list []alarm.Alarm) ui.Block {
 	return steps
 }
 
-// alarm is where a notification leads. It brings the evidence along, so that the remedy is a click away.
+// alarm renders the page that a notification links to: one alarm with its evidence and remedy.
 func (v *view) alarm() (*ui.Page, error) {
 	a, err := v.Alarms.Get(v.caller, v.name())
 	if err != nil {
@@ -193,9 +193,9 @@ func (v *view) alarm() (*ui.Page, error) {
 	p.Add(notice)
 	if a.SubjectKind == "group" && v.Manage.HasGroup(a.Subject) {
 		if g, err := v.Manage.Group(v.ctx, v.caller, a.Subject); err != nil {
-			p.Add(v.trouble(err))
+			p.Add(v.errorBlock(err))
 		} else {
-			p.Add(v.missing(g.Missing), v.obstacle(&g), v.hanging(&g, ""), v.groupTiles(&g))
+			p.Add(v.missing(g.Missing), v.lagCause(&g), v.stuckMessagesBlock(&g, ""), v.groupTiles(&g))
 		}
 	}
 	return p.Add(ui.Columns{
@@ -207,7 +207,7 @@ func (v *view) alarm() (*ui.Page, error) {
 	}), nil
 }
 
-// evidence leads to the page that shows most about an alarm.
+// evidence returns a link to the page with the most detail about an alarm's cause.
 func (v *view) evidence(a *alarm.Alarm) ui.Link {
 	switch {
 	case a.Kind == alarm.DeadLetters && v.Manage.HasTopic(message.DLQTopic(a.Subject)):

@@ -32,7 +32,7 @@ func (v *view) adoptButton(kind approval.Kind, name string) ui.Cell {
 	return kit.Buttons(v.Link("Adopt", kit.With(at("applications", "adopt"), "kind", string(kind), "name", names.Shown(string(kind), name))))
 }
 
-// owner leads to the application for a topic or group, or offers to adopt it.
+// owner returns a cell that links to the application for a topic or group, or offers to adopt the topic or group.
 func (v *view) owner(kind approval.Kind, name string) ui.Cell {
 	if owner := v.Approval.Owner(kind, name); owner != "" {
 		return kit.Text(owner).To(applicationAt(kind, name))
@@ -124,7 +124,7 @@ func (v *view) application() (*ui.Page, error) {
 	}, v.usageCard(&a)), nil
 }
 
-// applicationActions are those that the caller may perform on an application in its state.
+// applicationActions returns links to the actions that the caller may perform on an application in its current state.
 func (v *view) applicationActions(a *approval.Application) (links []ui.Link) {
 	address, mayChange := applicationAt(a.Kind, a.Name), v.Approval.MayChange(v.caller, a)
 	if closed := a.State == approval.Ended || a.State == approval.Rejected; mayChange || closed {

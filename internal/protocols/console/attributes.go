@@ -9,13 +9,14 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// withoutInput are the attributes of topics that have no effect.
-var withoutInput = []string{"queue.type", "reserve.time"}
+// ineffectiveAttributes are the topic attributes that have no effect, and therefore get no form field.
+var ineffectiveAttributes = []string{"queue.type", "reserve.time"}
 
-// attributeFields has an input for each attribute of a topic, but those that are named. Fixed ones have an input only for a new topic.
+// attributeFields returns a form field for each topic attribute that is not in except. Immutable attributes get a field only for a new
+// topic.
 func (v *view) attributeFields(old map[string]string, creating bool, except ...string) (fields []ui.Field) {
 	for _, a := range admin.TopicAttributes() {
-		if a.Fixed && !creating || slices.Contains(except, a.Name) || slices.Contains(withoutInput, a.Name) {
+		if a.Fixed && !creating || slices.Contains(except, a.Name) || slices.Contains(ineffectiveAttributes, a.Name) {
 			continue
 		}
 		f := v.Field("Value", "attribute."+a.Name, old[a.Name]).Hinting(v.Lookup("attribute/"+a.Name, a.Help))
@@ -31,7 +32,8 @@ func (v *view) attributeFields(old map[string]string, creating bool, except ...s
 	return fields
 }
 
-// enteredAttributes returns those that differ from old. A removed one has the value "". The parameter attributes has lines of name=value.
+// enteredAttributes returns the submitted attributes that differ from old. A removed attribute has the value "". The parameter "attributes"
+// has lines of name=value.
 func (v *view) enteredAttributes(old map[string]string) map[string]string {
 	changed := map[string]string{}
 	for field := range v.r.Form {

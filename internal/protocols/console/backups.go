@@ -14,7 +14,7 @@ func (v *view) backups() ui.Block {
 	}
 	status, err := v.Backups.Status(v.caller)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	t := v.Table("Backup", "Made", "Place", "Size")
 	t.Empty = v.Empty("No backup has been made.", "metaq backup create --to PLACE")
@@ -24,7 +24,7 @@ func (v *view) backups() ui.Block {
 	return v.Card("Newest backup", t)
 }
 
-// restoredNotice says that the cluster is a copy, and what it holds back.
+// restoredNotice returns a notice that the cluster was restored from a backup, and which functions are blocked.
 func (v *view) restoredNotice() ui.Block {
 	if v.Backups == nil {
 		return nil

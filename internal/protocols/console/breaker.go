@@ -45,13 +45,13 @@ func (v *view) breakerTable(list []sample.Breaker) *ui.Table {
 	return t
 }
 
-// breaker is the card of a group's breaker, and a notice unless that is closed.
+// breaker returns the card of a group's circuit breaker and, unless the breaker is closed, a notice.
 func (v *view) breaker(group string) (notice, card ui.Block) {
 	b, err := v.Limits.Breaker(v.ctx, v.caller, group)
 	if err != nil {
-		return nil, v.trouble(err)
+		return nil, v.errorBlock(err)
 	}
-	hold := v.buttonIf(v.may(admission.Change) && !b.KeptOpen, "", "Hold delivery", at("groups", group, "hold"))
+	keepOpen := v.buttonIf(v.may(admission.Change) && !b.KeptOpen, "", "Hold delivery", at("groups", group, "hold"))
 	c := v.Card("Breaker", v.Note("When most first deliveries fail, an alarm is raised. With the attribute breaker.mode=hold, delivery is also held."))
 	switch {
 	case b.Caveats.Breaker != "":
@@ -61,7 +61,7 @@ func (v *view) breaker(group string) (notice, card ui.Block) {
 	}
 	tripped := slices.DeleteFunc(b.Shards, func(s sample.Breaker) bool { return s.State == sample.BreakerClosed })
 	if len(tripped) > 0 {
-		n := ui.Notice{Tone: ui.Warn, Title: v.T("Most deliveries fail"), Text: v.T("Delivery goes on, so messages may become dead letters."), Actions: []ui.Link{hold}}
+		n := ui.Notice{Tone: ui.Warn, Title: v.T("Most deliveries fail"), Text: v.T("Delivery goes on, so messages may become dead letters."), Actions: []ui.Link{keepOpen}}
 		if tripped[0].State != sample.BreakerFailing {
 			n.Title, n.Text = v.T("Delivery held"), v.T("The breaker is open. Messages wait in their queues, and keep their attempts.")
 			if b.Caveats.Hold != "" {
@@ -78,7 +78,7 @@ func (v *view) breaker(group string) (notice, card ui.Block) {
 		}
 		c.Blocks = append(c.Blocks, t)
 	}
-	return notice, c.With(hold)
+	return notice, c.With(keepOpen)
 }
 
 func (v *view) openBreaker() (*action, error) {

@@ -41,7 +41,7 @@ func (v *view) memberState(connected bool) ui.Cell {
 func (v *view) broadcastCard(g *manage.Group) ui.Block {
 	list, err := v.broadcasters(g)
 	if err != nil {
-		return v.Card("Broadcast members", v.trouble(err))
+		return v.Card("Broadcast members", v.errorBlock(err))
 	}
 	if len(list) == 0 {
 		return nil
@@ -65,12 +65,12 @@ func (v *view) broadcastCard(g *manage.Group) ui.Block {
 		reset := v.button(admission.ChangeOffsets, "", "Reset member", kit.With(at("groups", g.Name, "reset"), "topic", b.Topic, "member", b.Member))
 		t.Add(member, topicLink(b.Topic), state, kit.Number(b.Lag), v.Age(b.LagMillis), kit.Buttons(reset))
 	}
-	note := v.Note("Each member gets every message. The group's lag and alarms follow the slowest connected member of each queue.")
-	note += ui.Note(" " + v.caveat(g.Caveats.Lag))
+	remark := v.Note("Each member gets every message. The group's lag and alarms follow the slowest connected member of each queue.")
+	remark += ui.Note(" " + v.caveat(g.Caveats.Lag))
 	if g.Config.Attributes[clients.AttributeProgress] != "server" {
-		return v.Card("Broadcast members", note, v.Note("To see and reset members that are not connected, give the group the attribute broadcast.progress=server."), t)
+		return v.Card("Broadcast members", remark, v.Note("To see and reset members that are not connected, give the group the attribute broadcast.progress=server."), t)
 	}
-	return v.Card("Broadcast members", note, t)
+	return v.Card("Broadcast members", remark, t)
 }
 
 // memberChoice offers all broadcast members, or one.

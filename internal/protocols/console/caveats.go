@@ -20,7 +20,7 @@ func (v *view) caveat(texts ...string) string {
 	return strings.Join(translated, " ")
 }
 
-// caveatNotice is nil without a caveat.
+// caveatNotice returns a notice with the caveats, or nil if there are none.
 func (v *view) caveatNotice(texts ...string) ui.Block {
 	text := v.caveat(texts...)
 	if text == "" {
@@ -29,7 +29,8 @@ func (v *view) caveatNotice(texts ...string) ui.Block {
 	return ui.Notice{Tone: ui.Warn, Title: v.T("This does not act on all consumers of the group."), Text: text}
 }
 
-// ineffectiveSettings warns of a group's settings that do not act on its consumers. A hold has its caveat in its own notice.
+// ineffectiveSettings warns about group settings that have no effect on the group's consumers. The caveat about a breaker that pauses
+// delivery is in the breaker's notice.
 func (v *view) ineffectiveSettings(g *manage.Group) ui.Block {
 	text := v.caveat(slices.DeleteFunc(g.Caveats.Of(&g.Config), func(text string) bool { return text == g.Caveats.Hold })...)
 	if text == "" {

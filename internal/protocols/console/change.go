@@ -68,7 +68,7 @@ func (v *view) undoHint(e *audit.Event) string {
 	return v.T("Set the values before.")
 }
 
-// change shows one event of the audit trail with all that it has.
+// change renders the details of one audit event.
 func (v *view) change() (*ui.Page, error) {
 	e, err := v.Manage.Change(v.ctx, v.caller, v.name())
 	if err != nil {

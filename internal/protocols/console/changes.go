@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// The words of the audit trail. Others are shown as they are.
+// Display names for the terms of the audit trail. Other terms are shown unchanged.
 var (
 	changeActions = map[string]kit.Phrase{
 		"create": "Create", "update": "Edit", "delete": "Delete", "set": "Edit", "apply": "Request approval", "adopt": "Adopt", "approve": "Approve", "reject": "Reject",
@@ -65,11 +65,11 @@ func shardOf(e *audit.Event) string {
 	return ""
 }
 
-// recentChanges are the newest changes of one thing, or of everything.
+// recentChanges returns a card with the latest audit events of one resource, or of all resources.
 func (v *view) recentChanges(title kit.Phrase, kind, name string) *ui.Card {
 	list, err := v.Manage.Changes(v.ctx, v.caller, audit.Query{Kind: kind, Name: name, Limit: kit.FewRows})
 	if err != nil {
-		return v.Card(title, v.trouble(err))
+		return v.Card(title, v.errorBlock(err))
 	}
 	if len(list.Items)+len(list.Missing) == 0 {
 		return v.Card(title, v.Empty("No change is on record.", ""))

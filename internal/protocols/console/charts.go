@@ -11,10 +11,10 @@ import (
 
 const (
 	rangeCookie = "metaq_range"
-	trendPoints = 24 // of a chart in a table
+	trendPoints = 24 // points of a small chart in a table
 )
 
-// chartRange is a choice of how far charts reach back.
+// chartRange is a time range that the user can choose for charts.
 type chartRange struct {
 	name  string
 	reach time.Duration
@@ -29,7 +29,7 @@ var (
 	}
 )
 
-// chosenRange is the range in the address, or else the one that this browser has used last, or an hour.
+// chosenRange returns the chart range from the URL, or else the range that this browser used last, or else one hour.
 func (v *view) chosenRange() chartRange {
 	for _, name := range []string{v.Param("range"), kit.Cookie(v.r, rangeCookie)} {
 		if i := slices.IndexFunc(chartRanges, func(r chartRange) bool { return r.name == name }); i >= 0 {

@@ -82,14 +82,14 @@ func (v *view) consumer() (*ui.Page, error) {
 		Title: cmp.Or(id, v.T("Consumer")), Parent: ui.Link{Text: names.ShownGroup(g.Name), URL: at("groups", g.Name)},
 		Tabs: []ui.Link{v.Variant("State", "threads", ""), v.Variant("Threads", "threads", "true")},
 	}
-	p.Add(v.missing(g.Missing), v.hanging(&g, id))
+	p.Add(v.missing(g.Missing), v.stuckMessagesBlock(&g, id))
 	if g.Kafka {
 		return v.kafkaMember(p, &g, id), nil
 	}
 	running, err := v.Manage.Running(v.ctx, v.caller, g.Name, id, threads)
 	switch {
 	case err != nil:
-		return p.Add(v.trouble(err)), nil
+		return p.Add(v.errorBlock(err)), nil
 	case v.On("download"):
 		_, _ = io.WriteString(v.download("threads.txt"), running.Threads) // the browser notices
 		return nil, nil
@@ -138,7 +138,7 @@ func (v *view) threads(dump string) ui.Block {
 func (v *view) clientsWithKey(user, id string) ui.Block {
 	list, err := v.Manage.Clients(v.ctx, v.caller, manage.ClientQuery{Paging: manage.Paging{Limit: kit.FewRows}, User: user, Key: id})
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	if len(list.Items) == 0 {
 		return v.missing(list.Missing)

@@ -44,7 +44,7 @@ const (
 
 // Options are what the console shows. All are required, except those of single sign-on.
 type Options struct {
-	// Identify says who makes a request.
+	// Identify returns the caller of a request.
 	Identify    func(*http.Request) (*broker.Caller, error)
 	Manage      *manage.Service
 	Archival    *archival.Service
@@ -78,7 +78,7 @@ type Console struct {
 	mux  func() *http.ServeMux
 }
 
-// New makes a console.
+// New creates a console.
 func New(o Options) *Console {
 	c := &Console{opts: o}
 	c.mux = sync.OnceValue(c.opts.routes) // not at the server's start
@@ -99,7 +99,8 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.mux().ServeHTTP(w, r)
 }
 
-// ServeError answers a request that could not be passed on to that leader. It identifies nobody, and shows nothing but the error.
+// ServeError shows an error page for a request that could not be forwarded to the control shard's leader. It does not authenticate the
+// caller.
 func (c *Console) ServeError(w http.ResponseWriter, r *http.Request, err error) {
 	if strings.HasPrefix(r.URL.Path, root+"assets/") || r.URL.Path == at("preferences") { // the page needs them, and they need no leader
 		c.ServeHTTP(w, r)
@@ -113,7 +114,7 @@ func (c *Console) ServeError(w http.ResponseWriter, r *http.Request, err error) 
 	v.render(p.Add(v.fail(err), ui.Code("metaq cluster status")))
 }
 
-// view is one request for a page.
+// view is the state of one request for a console page.
 type view struct {
 	*Options
 	*kit.Kit
@@ -127,10 +128,10 @@ type view struct {
 	charted bool
 }
 
-// page makes a page, or returns nil if it has answered the request itself.
+// page builds a page. It returns nil if it has already written the response.
 type page func(*view) (*ui.Page, error)
 
-// serve makes a handler of a page for callers that may perform an action.
+// serve returns the HTTP handler of a page. The handler admits only callers that may perform the action needs.
 func (o *Options) serve(needs admission.Action, build page) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), pageTime)

@@ -19,13 +19,13 @@ import (
 const (
 	// resendWait is how long a confirmation waits for its resend, so that the next page shows a short one as done.
 	resendWait = 2 * time.Second
-	// maxCounted is up to how many dead letters a confirmation tries its filter on. More could take longer than a page may.
+	// maxCounted is the most dead letters that a confirmation page tests its filter on. More could make the page too slow.
 	maxCounted = 20_000
 )
 
 func letterName(ref manage.Ref) string { return ref.Shard + "/" + kit.Digits(ref.Position) }
 
-// selectedLetters reads the letters that were ticked in a list; nil if the reader has not come from a selection.
+// selectedLetters returns the dead letters that the user selected in a list, or nil if there is no selection.
 func (v *view) selectedLetters() (list []manage.Ref) {
 	for _, name := range v.r.Form["letter"] {
 		shard, number, _ := strings.Cut(name, "/")

@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// reasons are why an attempt or a message has failed.
+// reasons maps the reasons for a failed attempt or message to their display texts.
 var reasons = map[string]kit.Phrase{
 	"MAX_ATTEMPTS": "All retries failed", "GIVEN_UP": "The consumer gave it up", "NO_ROOM": "Too large for a retry",
 	journey.Expired: "Failed, or not acknowledged in time", "failed": "The handler returned an error", "exception": "The handler threw an exception",
@@ -35,7 +35,7 @@ func (v *view) letterBadge(state letters.State) ui.Cell {
 	return ui.Cell{Text: v.Named(letterStates, string(state)), Tone: letterTones[state]}
 }
 
-// letterState is the state that the page is about.
+// letterState returns the dead letter state that the page is filtered by.
 func (v *view) letterState() string { return cmp.Or(v.Param("state"), string(letters.New)) }
 
 func inState(r *deadletters.Reasons, state string) int64 {
@@ -69,7 +69,7 @@ func (v *view) deadLetterFilter() deadletters.DeadLetterFilter {
 
 func (v *view) deadLetterForm() ui.Form {
 	return v.Filters(v.AnyOf("Reason", "reason", reasons, "MAX_ATTEMPTS", "GIVEN_UP", "NO_ROOM"), v.topicField(), v.Field("Kind of error", "error_kind", ""),
-		v.Field("Message ID", "id", ""), v.Field("Key", "key", ""), v.Field("Tag", "tag", ""), v.placeField("From time or offset", "from"), v.placeField("Until time or offset", "until"), v.Hidden("state"))
+		v.Field("Message ID", "id", ""), v.Field("Key", "key", ""), v.Field("Tag", "tag", ""), v.positionField("From time or offset", "from"), v.positionField("Until time or offset", "until"), v.Hidden("state"))
 }
 
 func (v *view) deadLetters() (*ui.Page, error) {
@@ -116,7 +116,7 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 	list, err := v.DeadLetters.DeadLetters(v.ctx, v.caller, group,
 		deadletters.DeadLetterQuery{Paging: v.paging(), DeadLetterFilter: v.deadLetterFilter(), BodyLimit: previewBytes})
 	if err != nil {
-		return []ui.Block{v.trouble(err)}
+		return []ui.Block{v.errorBlock(err)}
 	}
 	t := v.Table("Stored at", "State", "Topic", "Reason", "Error", "Keys", "Body")
 	t.Empty = v.Empty("No dead letter is in this state.", "", "reason", "topic", "error_kind", "id", "key", "tag", "from", "until")
@@ -151,7 +151,7 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 func (v *view) resends(group string) ui.Block {
 	jobs, err := v.DeadLetters.Resends(v.ctx, v.caller, group)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	if len(jobs) == 0 {
 		return nil

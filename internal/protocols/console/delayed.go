@@ -20,7 +20,7 @@ func (v *view) delayed() (*ui.Page, error) {
 	t := v.Table("Message", "Topic", "Due", "Stored at", "Actions")
 	t.Empty = v.Empty("No message waits for its time.", sendCommand("reminders")+" --property TIMER_DELAY_SEC=600", "topic")
 	for _, m := range list.Items {
-		t.Add(heldMessage(m.Ref, m.ID, m.Keys), topicLink(m.Topic), v.When(m.Due), v.When(m.Stored),
+		t.Add(pendingMessageCell(m.Ref, m.ID, m.Keys), topicLink(m.Topic), v.When(m.Due), v.When(m.Stored),
 			kit.Buttons(v.button(admission.Intervene, ui.Bad, "Recall", at("delayed", m.Shard, kit.Digits(m.Position), "recall"))))
 	}
 	return v.LivePage("Delayed messages", "Messages and retries that wait for their time, the next one first.").Add(v.missing(list.Missing, t),
@@ -28,8 +28,8 @@ func (v *view) delayed() (*ui.Page, error) {
 		kit.Panel(v.Filters(v.Field("Topic", "topic", "")), v.Continued(t, list.Next, 0))), nil
 }
 
-// heldMessage links to a message that is not in its queue yet.
-func heldMessage(ref manage.Ref, id, keys string) ui.Cell {
+// pendingMessageCell returns a cell that links to a message that is not in its queue yet.
+func pendingMessageCell(ref manage.Ref, id, keys string) ui.Cell {
 	return kit.Mono(ui.Clip(previewBytes, cmp.Or(id, kit.Digits(ref.Position)))).To(messageAt(ref)).Noting(ui.Clip(previewBytes, keys))
 }
 

@@ -21,7 +21,7 @@ var (
 func (v *view) mode() ui.Block {
 	a, err := v.Manage.Authentication(v.caller)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	n := ui.Notice{Tone: modeTones[a.Mode], Title: v.Named(modeTitles, a.Mode), Text: v.Named(modeTexts, a.Mode)}
 	if a.Mode != "false" && !a.EnforceRules {

@@ -17,10 +17,10 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// hangAge is the age from which a message that is delivered and not acknowledged is pointed out, unless an alarm has fired earlier.
+// hangAge is the age at which a delivered but unacknowledged message is shown as stuck, unless an alarm fires earlier.
 const hangAge = 15 * time.Second
 
-// hotShare of a group's lag in one of several queues makes that queue the cause.
+// hotShare is the share of a group's lag above which one of several queues is named as the cause.
 const hotShare = 0.8
 
 // groupAlarms shows the alarms that fire for a group.
@@ -32,10 +32,10 @@ func (v *view) groupAlarms(group string) ui.Block {
 	return v.Card("Firing alarms", v.alarmSteps(kit.Head(firing, kit.FewRows)))
 }
 
-// obstacle names the likely cause of a group's lag, unless its breaker or a stuck message says more.
-func (v *view) obstacle(g *manage.Group) ui.Block {
+// lagCause shows the likely cause of a group's lag, unless the breaker or a stuck message explains it better.
+func (v *view) lagCause(g *manage.Group) ui.Block {
 	s := cmp.Or(v.sample.Group(g.Name), &sample.Group{})
-	held := g.Config.Attributes[breaker.AttributeOpen] == "true" ||
+	paused := g.Config.Attributes[breaker.AttributeOpen] == "true" ||
 		slices.ContainsFunc(v.sample.BreakersOf(g.Name), func(b sample.Breaker) bool { return b.State != sample.BreakerFailing })
 	switch {
 	case !g.Config.Consume:
@@ -43,12 +43,12 @@ func (v *view) obstacle(g *manage.Group) ui.Block {
 			Tone: ui.Warn, Title: v.T("Consuming is switched off for this group."), Text: v.caveat(g.Caveats.Hold),
 			Actions: []ui.Link{v.button(admission.Change, "", "Change group", at("groups", g.Name, "edit"))},
 		}
-	case g.Members == 0 && g.Lag > 0 && !g.Kafka && s.OutRate == 0 && !held && !hasInFlight(g): // a consumer over HTTP is no member
+	case g.Members == 0 && g.Lag > 0 && !g.Kafka && s.OutRate == 0 && !paused && !hasInFlight(g): // a consumer over HTTP is no member
 		return ui.Notice{Tone: ui.Warn, Title: v.T("No consumer of this group is connected."), Text: v.T("Start one. It goes on where the group has stopped.")}
 	case len(s.Conflicts) > 0:
 		return ui.Notice{Tone: ui.Warn, Title: v.T("The members of this group conflict with each other or with a topic."), Text: v.withShownNames(strings.Join(s.Conflicts, "; "))}
 	}
-	if patience := v.patience(g); held || g.LagMillis < patience.Milliseconds() || len(stuckQueues(g.Queues, patience)) > 0 {
+	if threshold := v.stuckThreshold(g); paused || g.LagMillis < threshold.Milliseconds() || len(stuckQueues(g.Queues, threshold)) > 0 {
 		return nil
 	}
 	if g.Kafka {
@@ -94,8 +94,9 @@ func (v *view) slowedNotice() ui.Block {
 	return ui.Notice{Tone: ui.Warn, Title: v.T("A limit slows this group."), Actions: []ui.Link{v.Link("Limits", at("limits"))}}
 }
 
-// patience is hangAge, or the lower threshold of the group's firing alarm.
-func (v *view) patience(g *manage.Group) time.Duration {
+// stuckThreshold returns the age at which a message counts as stuck: hangAge, or the threshold of the group's firing alarm if that is
+// lower.
+func (v *view) stuckThreshold(g *manage.Group) time.Duration {
 	raised, _, _, err := v.Alarms.List(v.caller, alarm.Filter{Kind: string(alarm.LagAge), Subject: g.Name, State: string(alarm.Firing)})
 	if err != nil || len(raised) == 0 {
 		return hangAge
@@ -103,26 +104,27 @@ func (v *view) patience(g *manage.Group) time.Duration {
 	return min(hangAge, time.Duration(raised[0].Threshold*float64(time.Second)))
 }
 
-// stuckQueues returns the queues that have stood at one message for half of patience, the oldest first. A slow group leaves queues standing too,
+// stuckQueues returns the queues that have stood at one message for half of threshold, the oldest first. A slow group leaves queues standing too,
 // while it works on others, so a queue does not count if one with a message of comparable age advances.
-func stuckQueues(queues []manage.Progress, patience time.Duration) []manage.Progress {
+func stuckQueues(queues []manage.Progress, threshold time.Duration) []manage.Progress {
 	stands := func(q manage.Progress) bool {
-		return q.StalledMillis > 0 && q.StalledMillis >= patience.Milliseconds()/2
+		return q.StalledMillis > 0 && q.StalledMillis >= threshold.Milliseconds()/2
 	}
-	var advancing int64 // the greatest age
+	var advancing int64 // the greatest lag age among the queues that advance
 	for _, q := range queues {
 		if q.InFlight > 0 && !stands(q) {
 			advancing = max(advancing, q.LagMillis)
 		}
 	}
 	return slices.DeleteFunc(oldestFirst(queues), func(q manage.Progress) bool {
-		return !stands(q) || q.LagMillis < max(patience.Milliseconds(), 2*advancing)
+		return !stands(q) || q.LagMillis < max(threshold.Milliseconds(), 2*advancing)
 	})
 }
 
-// hanging lists the messages at which queues of a group stand, with what can be done about them. With a client, it lists only that member's.
-func (v *view) hanging(g *manage.Group, client string) ui.Block {
-	queues := slices.DeleteFunc(stuckQueues(g.Queues, v.patience(g)), func(q manage.Progress) bool { return client != "" && q.Client != client })
+// stuckMessagesBlock lists the messages that block queues of a group, with possible remedies. If client is set, it lists only that member's
+// messages.
+func (v *view) stuckMessagesBlock(g *manage.Group, client string) ui.Block {
+	queues := slices.DeleteFunc(stuckQueues(g.Queues, v.stuckThreshold(g)), func(q manage.Progress) bool { return client != "" && q.Client != client })
 	if len(queues) == 0 {
 		return nil
 	}

@@ -1,6 +1,6 @@
-// Package console serves the web console. It decides nothing: a page calls the same use cases as the HTTP API, which check
-// roles and audit, and arranges their results with the packages kit and ui.
+// Package console serves the web console. The console has no business logic: a page calls the same use cases as the HTTP API, and lays out
+// the results with the packages kit and ui. The use cases check roles and write the audit trail.
 //
-// A page is a method of view and a line in routes.go. Whatever changes something is an action, which has to say what it does
-// and how to undo it. Texts are written in English as phrases; kit/zh.json translates them, and a test finds those that it lacks.
+// Each page is a method of the type view, registered in routes.go. Every change is an action, which must describe its effect and how to
+// undo it. Texts are written in English as kit.Phrase values. kit/zh.json has the translations, and a test finds missing ones.
 package console

@@ -70,7 +70,8 @@ func (v *view) environment() (*ui.Page, error) {
 		v.Card("Rules for applications", t).With(v.button(admission.Configure, "", "Add rule", at("environment", "rules", "new")))), nil
 }
 
-// admitEnvironmentChange comes before the checks of a form, so that nobody corrects input in vain.
+// admitEnvironmentChange checks the caller's rights before the form is validated, so that a user without rights is not asked to correct
+// input.
 func (v *view) admitEnvironmentChange() error {
 	return v.Manage.Admit(v.caller, admission.Configure, admission.Cluster.Any())
 }

@@ -82,7 +82,7 @@ func (v *view) preferences() (*ui.Page, error) {
 	return v.redirect(v.next())
 }
 
-// next is where the reader wanted to go, if that is in the console.
+// next returns the URL that the user wanted to open, provided that it is within the console.
 func (v *view) next() string {
 	u, err := url.ParseRequestURI(v.Param("next"))
 	if err != nil || u.Host != "" || !strings.HasPrefix(u.Path, root) || u.Path != path.Clean(u.Path) {

@@ -51,7 +51,7 @@ func (v *view) groups() (*ui.Page, error) {
 	return p.Add(v.missing(v.sample.Missing), kit.Panel(v.Filters(v.Field("Name", "q", ""), show, v.Hidden("sort")), t)), nil
 }
 
-// oldestWaiting stands out from the age at which a message may hang.
+// oldestWaiting returns a cell with the age of a group's oldest waiting message, highlighted if the message may be stuck.
 func (v *view) oldestWaiting(g *sample.Group) ui.Cell {
 	c := v.trend(history.GroupLagAge, g.Name, g.LagAge.Seconds(), v.Duration)
 	if g.LagAge >= hangAge {
@@ -91,7 +91,7 @@ func (v *view) group() (*ui.Page, error) {
 	}
 	config = append(config, v.Properties(g.Config.Attributes)...)
 	notice, breaker := v.breaker(g.Name)
-	return p.Add(v.missing(g.Missing), v.groupAlarms(g.Name), notice, v.obstacle(&g), v.ineffectiveSettings(&g), v.hanging(&g, ""), v.groupTiles(&g),
+	return p.Add(v.missing(g.Missing), v.groupAlarms(g.Name), notice, v.lagCause(&g), v.ineffectiveSettings(&g), v.stuckMessagesBlock(&g, ""), v.groupTiles(&g),
 		v.broadcastCard(&g), v.queuesCard(&g), v.Card("Members", v.members(&g)), breaker, v.configuration("group", g.Name, config)), nil
 }
 

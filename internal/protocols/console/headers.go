@@ -49,7 +49,7 @@ func isText(b []byte) bool {
 	return utf8.Valid(b) && !strings.ContainsFunc(string(b), unicode.IsControl)
 }
 
-// readable is text as it is, and other bytes in hex.
+// readable returns text unchanged, and other bytes in hex.
 func readable(b []byte) string {
 	if isText(b) {
 		return string(b)

@@ -14,7 +14,7 @@ import (
 func (v *view) imports() ui.Block {
 	all, err := v.Imports.Imports(v.caller)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	if len(all) == 0 {
 		return nil
@@ -36,7 +36,8 @@ func (v *view) imports() ui.Block {
 	return card
 }
 
-// copiedShare is in whole percent, rounded down, so that 100 % means all. Before the first report nothing is known to be copied.
+// copiedShare returns the progress of an import in whole percent, rounded down so that 100 % means complete. It is 0 before the first
+// report.
 func copiedShare(i *importing.Import) float64 {
 	switch p := i.Progress; {
 	case p.Messages > 0:

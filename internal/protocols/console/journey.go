@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	journeyGroups = 6  // on one page
-	journeySteps  = 12 // of one group, unless it is shown alone
+	journeyGroups = 6  // groups shown on one page
+	journeySteps  = 12 // steps shown for one group, unless the group is shown alone
 )
 
 func (v *view) journey(ref manage.Ref) ui.Block {
 	j, err := journey.Of(v.ctx, v.Manage, v.Browse, v.caller, journey.Query{Ref: ref, Group: v.Param("group"), Limit: journeyGroups})
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	card := v.Card("Journey", v.steps(j.Steps))
 	var groups ui.Columns

@@ -18,7 +18,7 @@ func (v *view) accessPage(lead kit.Phrase) *ui.Page {
 	return p.Add(v.mode())
 }
 
-// noUsers stands in for the keys and rules of a server without users.
+// noUsers is shown instead of the keys and rules on a server without users.
 func (v *view) noUsers() ui.Block {
 	return kit.Panel(v.Empty("Keys belong to users, and there are none. This command creates the first administrator and turns sign-in on. Clients need a key only after you change the mode.",
 		"metaq access init"))

@@ -108,7 +108,7 @@ func TestEveryPhraseIsTranslated(t *testing.T) {
 		needed["setting/"+s.Name] = true
 	}
 	for _, a := range admin.TopicAttributes() {
-		if !slices.Contains(withoutInput, a.Name) {
+		if !slices.Contains(ineffectiveAttributes, a.Name) {
 			needed["attribute/"+a.Name] = true
 		}
 	}

@@ -68,7 +68,7 @@ func (v *view) slowedTable(list []limiting.Slowed) *ui.Table {
 	return t
 }
 
-// optional is a figure that is empty for 0.
+// optional returns a cell with a formatted number, or an empty cell for 0.
 func optional(n int64, format func(float64) string) ui.Cell {
 	if n == 0 {
 		return kit.Figure("")
@@ -100,7 +100,7 @@ func (v *view) limitTable(list []limiting.Limits) *ui.Table {
 func (v *view) degradation() ui.Block {
 	d, err := v.Limits.Degradation(v.ctx, v.caller)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	t := v.Table("Node", "Step", "Sends wait", "Held sends")
 	t.Empty = v.Empty("Not measured yet", "metaq limit degradation")
@@ -114,7 +114,7 @@ func (v *view) degradation() ui.Block {
 	return v.Card("Degradation", t).With(v.button(admission.Operate, "", "Pin a step", at("limits", "pin")))
 }
 
-// setLimits first asks whose limits, and then shows those that the kind can have.
+// setLimits first asks which topic, group or user to limit, and then shows the limits that apply to that kind.
 func (v *view) setLimits() (*action, error) {
 	kind, name := v.Param("kind"), names.Stored(v.Param("kind"), v.Param("subject"))
 	a := &action{

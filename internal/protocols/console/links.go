@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 )
 
-// at is the address of a page.
+// at returns the URL of the console page with the given path segments.
 func at(segments ...string) string {
 	escaped := make([]string, len(segments))
 	for i, s := range segments {
@@ -25,7 +25,7 @@ func at(segments ...string) string {
 	return root + strings.Join(escaped, "/")
 }
 
-// dotted is the shown name for an address, unless that has a slash, which proxies may decode.
+// dotted returns the display name for use in a URL, unless the name has a slash, which proxies may decode.
 func dotted(kind, stored string) string {
 	if shown := names.Shown(kind, stored); !strings.Contains(shown, "/") {
 		return shown
@@ -35,7 +35,7 @@ func dotted(kind, stored string) string {
 
 func messageAt(ref manage.Ref) string { return at("messages", ref.Shard, kit.Digits(ref.Position)) }
 
-// sentTo is where a message that was just sent can be seen.
+// sentTo returns the URL at which a message that was just sent can be viewed.
 func sentTo(sent messaging.Sent) string {
 	if sent.Spooled {
 		return at("nodes")
@@ -43,7 +43,7 @@ func sentTo(sent messaging.Sent) string {
 	return messageAt(sent.Ref)
 }
 
-// subjectAt is the page of what an alarm, an application or a change is about, or "".
+// subjectAt returns the URL of the subject of an alarm, an application or an audit event, or "".
 func subjectAt(kind, name string) string {
 	switch kind {
 	case "topic", "group":
@@ -79,7 +79,7 @@ func (v *view) name() string {
 	return names.Stored(cmp.Or(sectionKinds[v.section()], v.r.PathValue("kind")), v.r.PathValue("name"))
 }
 
-// shownName is name as people know it.
+// shownName returns the display form of the name in the page's path.
 func (v *view) shownName() string { return names.Shown(sectionKinds[v.section()], v.name()) }
 
 // ref is the message in the page's path.

@@ -33,7 +33,7 @@ func (v *view) chosenMessage() (browse.Message, error) {
 	return v.Browse.Message(v.ctx, v.caller, ref)
 }
 
-// wholeMessage is chosenMessage for a download, which needs the body.
+// wholeMessage returns the message that the URL names, including the body, for a download.
 func (v *view) wholeMessage() (browse.Message, error) {
 	ref, err := v.ref()
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	previewBytes = 100 // of a body in a list
+	previewBytes = 100 // bytes of a body that a list shows
 	tailRefresh  = 2   // seconds
 )
 
@@ -36,7 +36,7 @@ func (v *view) messagesPage() *ui.Page {
 
 func (v *view) messages() (*ui.Page, error) {
 	form := v.Filters(v.topicField(), v.Field("Message ID", "id", ""), v.Field("Key", "key", ""), v.Field("Text in the body", "text", ""),
-		v.Field("In the JSON field", "field", ""), v.Field("Tag", "tag", ""), v.Field("SQL92 filter", "sql", ""), v.placeField("From time or offset", "from"), v.placeField("Until time or offset", "until"),
+		v.Field("In the JSON field", "field", ""), v.Field("Tag", "tag", ""), v.Field("SQL92 filter", "sql", ""), v.positionField("From time or offset", "from"), v.positionField("Until time or offset", "until"),
 		v.Field("Shard", "shard", ""), v.Field("Queue", "queue", "").As("number"))
 	p := v.messagesPage().Add(kit.Panel(form, ui.Note(v.PlaceHint())))
 	q := browse.MessageQuery{

@@ -12,12 +12,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// This file converts between stored names and those that people know. Use cases get stored names, and readers see the others.
+// This file converts between stored names and display names. Use cases get stored names, and users see display names.
 
-// sectionKinds say what the names below a section of the console stand for.
+// sectionKinds maps a section of the console to the kind of resource that its URLs name.
 var sectionKinds = map[string]string{"topics": "topic", "groups": "group", "dead-letters": "group"}
 
-// shownScope is the subject of a rule or a silence as people know it. That of a silence for all kinds is kept as it was entered.
+// shownScope returns the display name of the subject of a rule or silence. The subject of a silence for all kinds is shown as it was
+// entered.
 func shownScope(kind alarm.Kind, subject string) string {
 	for _, k := range alarm.Kinds() {
 		if k.Kind == kind {
@@ -55,7 +56,7 @@ func shownTopics(stored []string) []string {
 	return shown
 }
 
-// titled names the page of a topic or group, and says the stored name if that differs.
+// titled sets the title of a topic's or group's page, and adds the stored name if it differs from the display name.
 func (v *view) titled(p *ui.Page, kind, stored string) *ui.Page {
 	if p.Title = names.Shown(kind, stored); p.Title != stored {
 		p.Lead = v.T("RocketMQ's clients use the stored name %s.", stored)
@@ -71,7 +72,8 @@ func (v *view) nearest(kind, text string) string {
 	return v.Manage.Nearest(v.caller, kind, names.Stored(kind, text))
 }
 
-// suggestion leads from the error about a missing topic or group to the nearest name. It has no address if there is nothing to suggest.
+// suggestion returns a link to the most similar name for an error about a missing topic or group. The link has no URL if nothing is
+// similar.
 func (v *view) suggestion(err error) ui.Link {
 	kind := map[refusal.Reason]string{refusal.TopicNotFound: "topic", refusal.GroupNotFound: "group"}[refusal.Of(err).Reason]
 	if kind == "" {

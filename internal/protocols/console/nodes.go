@@ -30,7 +30,7 @@ func (v *view) nodes() (*ui.Page, error) {
 	).Add(v.sites(&status)...).Add(v.Card("Replicas", v.replicas(&status)), v.backups()), nil
 }
 
-// tolerance says what further failure the cluster survives.
+// tolerance shows which further failures the cluster can survive.
 func (v *view) tolerance(status *health.Status) ui.Block {
 	var down []string
 	for _, n := range status.Nodes {
@@ -92,10 +92,10 @@ func (v *view) nodeTable(status *health.Status) *ui.Table {
 	return t
 }
 
-// urgencies order the rows of a table by their states.
+// urgencies ranks states, to sort table rows with problems first.
 var urgencies = map[ui.Tone]float64{ui.Bad: 2, ui.Warn: 1}
 
-// linkKinds are by whether they are encrypted.
+// linkKinds has the display texts for encrypted and unencrypted links between nodes.
 var linkKinds = map[string]kit.Phrase{"true": "Encrypted", "false": "Plain text"}
 
 // nodeState is the worst state of a node's replicas.
@@ -132,7 +132,7 @@ func (v *view) problem(text string) string {
 	return text
 }
 
-// listedReplica is a replica with its state. One that is absent has no figures.
+// listedReplica is a replica with its state. An absent replica has no measurements.
 type listedReplica struct {
 	sample.Replica
 	state  ui.Cell

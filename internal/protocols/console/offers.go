@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// This file decides which buttons and links a page offers. One that can only lead to a refusal is left out.
+// This file decides which buttons and links a page shows. A button whose action would be refused is omitted.
 
 // may reports whether a user with the caller's role may perform an action, at least on resources of their own.
 func (v *view) may(action admission.Action) bool {
@@ -25,7 +25,7 @@ func (v *view) may(action admission.Action) bool {
 // anonymous stands in for a missing user name, so that the console applies the roles of users to a server that has none.
 const anonymous = "anonymous"
 
-// mayOwned is may for a resource with a known owner.
+// mayOwned reports whether the caller may perform an action on a resource that belongs to owner.
 func (v *view) mayOwned(action admission.Action, owner string) bool {
 	user := &broker.Caller{Identity: v.caller.Identity}
 	user.Protocol, user.User = admission.HTTP, cmp.Or(user.User, anonymous)

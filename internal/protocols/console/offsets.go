@@ -70,7 +70,7 @@ func (v *view) chosenReset(to string) manage.Reset {
 	return manage.Reset{Topic: v.Param("topic"), Member: v.Param("member"), Shard: v.Param("shard"), Queue: v.Optional("queue"), To: to}
 }
 
-// tryReset makes a dry run. If that succeeds, the action shows its result and can be confirmed.
+// tryReset runs a reset as a dry run. If the dry run succeeds, the action shows the result and can be confirmed.
 func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
 	dry := reset
 	dry.DryRun = true
@@ -106,7 +106,7 @@ func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
 	return moves, nil
 }
 
-// futureNotice warns of a reset to a time that has not come, which often is a time of another zone.
+// futureNotice warns that a reset's time is in the future, which often means that the user meant another time zone.
 func (v *view) futureNotice() ui.Block {
 	return ui.Notice{
 		Tone: ui.Bad, Title: v.T("This time is in the future"),

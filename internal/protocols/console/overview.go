@@ -41,7 +41,7 @@ func (v *view) overview() (*ui.Page, error) {
 		}), nil
 }
 
-// health says in one sentence what is worst.
+// health returns a one-sentence notice about the most severe current problem.
 func (v *view) health(firing firingAlarms) ui.Notice {
 	nodes := []ui.Link{v.Link("Look at the nodes", at("nodes"))}
 	full := slices.IndexFunc(v.sample.Replicas, func(r sample.Replica) bool { return r.DiskFull != "" })
@@ -73,12 +73,12 @@ func (v *view) health(firing firingAlarms) ui.Notice {
 // top picks the few items with the highest positive values. It leaves out what has been deleted since the sample.
 func top[T any](items []T, value func(*T) float64, exists func(*T) bool) (best []*T) {
 	for i := range items {
-		x, place := value(&items[i]), len(best)
-		for place > 0 && value(best[place-1]) < x {
-			place--
+		x, index := value(&items[i]), len(best)
+		for index > 0 && value(best[index-1]) < x {
+			index--
 		}
-		if x > 0 && place < kit.FewRows && exists(&items[i]) {
-			best = kit.Head(slices.Insert(best, place, &items[i]), kit.FewRows)
+		if x > 0 && index < kit.FewRows && exists(&items[i]) {
+			best = kit.Head(slices.Insert(best, index, &items[i]), kit.FewRows)
 		}
 	}
 	return best

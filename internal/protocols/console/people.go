@@ -29,7 +29,7 @@ func (v *view) people() (*ui.Page, error) {
 func (v *view) users() ui.Block {
 	list, err := v.Access.Users(v.caller)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	t := v.Table("Name", "Role", "Created", "Actions")
 	for _, u := range kit.Paged(v.Kit, t, "users", kit.PageRows, list) {
@@ -51,7 +51,7 @@ func (v *view) users() ui.Block {
 func (v *view) tokens() ui.Block {
 	list, err := v.Access.Tokens(v.caller)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	t := v.Table("Name", "User", "Role", "Ends", "Actions")
 	t.Empty = v.Empty("There are no tokens. With one, a program or the command line acts in your name.", "metaq access token create deploy --scope developer --days 30")

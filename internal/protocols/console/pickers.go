@@ -33,8 +33,8 @@ func (v *view) suggestTopics() (*ui.Page, error) {
 	return nil, err
 }
 
-// placeField is an input for [view.place], with common ages to pick from and a calendar.
-func (v *view) placeField(label kit.Phrase, name string) ui.Field {
+// positionField returns a form field for a position in a queue, with a list of common ages and a calendar.
+func (v *view) positionField(label kit.Phrase, name string) ui.Field {
 	f := v.Field(label, name, "")
 	for _, age := range []struct {
 		text   string

@@ -21,7 +21,7 @@ func receiversAt(verb, name string) string {
 	return kit.With(at("alarms", "receivers", verb), "receiver", name)
 }
 
-// receiverRow is a receiver with what waits for it.
+// receiverRow is a receiver with its pending notifications.
 type receiverRow struct {
 	alarm.Receiver
 	backlog alarm.Backlog

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// pages change nothing. Paths are below root.
+// pages maps paths below root to the read-only pages.
 var pages = map[string]page{
 	"{$}":                        (*view).overview,
 	"search":                     (*view).search,
@@ -54,7 +54,7 @@ const (
 	applicationPath = "applications/{kind}/{name}"
 )
 
-// actions are explained by GET, and made by POST.
+// actions maps paths to actions. A GET explains an action, and a POST performs it.
 var actions = map[string]func(*view) (*action, error){
 	"topics-new":                               (*view).createTopic,
 	"topics/{name}/edit":                       (*view).editTopic,
@@ -128,8 +128,8 @@ func (o *Options) routes() *http.ServeMux {
 		mux.Handle(get+path, o.serve(admission.View, p))
 	}
 	for path, a := range actions { // their use cases ask admission for the change itself
-		mux.Handle(get+path, o.serve(admission.View, acting(a)))
-		mux.Handle(post+path, o.serve(admission.View, acting(a)))
+		mux.Handle(get+path, o.serve(admission.View, actionPage(a)))
+		mux.Handle(post+path, o.serve(admission.View, actionPage(a)))
 	}
 	mux.HandleFunc(get+"assets/{name}", ui.ServeAsset)
 	mux.Handle(get+"suggestions/topics", o.serve(admission.View, (*view).suggestTopics))

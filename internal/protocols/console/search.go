@@ -34,8 +34,8 @@ func (v *view) search() (*ui.Page, error) {
 	}
 	inBodies := v.Filters(v.topicField().Needed(), v.Field("Text in the body", "text", q))
 	inBodies.URL = at("messages")
-	note := v.Note("No topic or group has such a name, and no message has such an ID or key. To search in bodies, name a topic.")
-	return p.Add(v.nearNames(q), v.Card("Not found", note, inBodies)), nil
+	remark := v.Note("No topic or group has such a name, and no message has such an ID or key. To search in bodies, name a topic.")
+	return p.Add(v.nearNames(q), v.Card("Not found", remark, inBodies)), nil
 }
 
 // hasKey reports whether a message has each word of a key. Kafka's keys may have several.

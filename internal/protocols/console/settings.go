@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// Setting is one of the server's, under the manual's name.
+// Setting is a server setting, under the name that the manual uses.
 type Setting struct {
 	Name, Value, Source, Default, Help, Range string
 	Aliases                                   []string // RocketMQ's keys
@@ -30,7 +30,7 @@ func (v *view) settingSource(s *Setting) string {
 	return v.Named(map[string]kit.Phrase{"default": "Default"}, s.Source)
 }
 
-// settings lists all of them, or those that are searched for. Those that are not at their defaults come first.
+// settings lists all settings, or the settings that match the search. Settings with non-default values come first.
 func (v *view) settings() (*ui.Page, error) {
 	q := strings.ToLower(v.Param("q"))
 	all := slices.DeleteFunc(v.Settings(), func(s Setting) bool {
@@ -52,7 +52,7 @@ func (v *view) settings() (*ui.Page, error) {
 func (v *view) shardSettings() ui.Block {
 	all, err := v.Manage.Settings(v.ctx, v.caller)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	t := v.Table("Setting", "Shard", "Value")
 	for _, s := range all {

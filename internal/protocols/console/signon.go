@@ -61,7 +61,8 @@ func (v *view) finishSignOn() (*ui.Page, error) {
 	return v.redirect(v.next())
 }
 
-// attempt returns to external-url, or else to the address that the browser uses. The provider accepts only addresses that are registered with it.
+// attempt describes a sign-on whose redirect URL is based on external-url, or else on the browser's address. The provider accepts only
+// registered URLs.
 func (v *view) attempt(secret string) signon.Attempt {
 	origin := v.ExternalURL
 	switch {

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// sites says whether the loss of each zone is survived, and how far standby regions are behind.
+// sites reports whether the loss of each zone is survived, and how far standby regions are behind.
 func (v *view) sites(status *health.Status) (cards []ui.Block) {
 	if len(status.Zones) > 0 {
 		t := v.Table("Zone", "Nodes", "State")

@@ -8,14 +8,14 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// spools is the card of the partitions in which nodes have kept messages, if there were any.
+// spools returns the card of the network partitions during which nodes spooled messages, if there were any.
 func (v *view) spools() ui.Block {
 	if v.Spool == nil {
 		return nil
 	}
 	r, err := v.Spool.Report(v.ctx, v.caller)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	if len(r.Partitions)+len(r.Discarded) == 0 {
 		return nil

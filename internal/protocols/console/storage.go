@@ -134,7 +134,7 @@ func (v *view) retention(attributes map[string]string) ui.Cell {
 	return v.keptFor(attributes[entry.AttributeCleanup] == entry.Compaction, entry.RetentionTime(attributes))
 }
 
-// keptFor is a topic's own time, or else the server's.
+// keptFor returns a cell with a topic's own retention time, or else the server's.
 func (v *view) keptFor(compacted bool, own time.Duration) ui.Cell {
 	kept, _ := units.ParseDuration(v.setting("retention-time").Value)
 	switch {

@@ -11,7 +11,7 @@ import (
 func (v *view) takeovers() ui.Block {
 	all, err := v.Topology.Takeovers(v.caller)
 	if err != nil {
-		return v.trouble(err)
+		return v.errorBlock(err)
 	}
 	if len(all) == 0 {
 		return nil

@@ -28,7 +28,7 @@ func sendCommand(topic string) string {
 	return "metaq message send --topic " + quoted(names.ShownTopic(topic)) + " --body hello"
 }
 
-// quoted makes a name one word of a shell.
+// quoted quotes a name as one shell word.
 func quoted(name string) string { return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'" }
 
 // subscribeCommand gives a group offsets in a topic. It asks before it changes anything.
@@ -57,7 +57,7 @@ func (v *view) topics() (*ui.Page, error) {
 			t.Add(topicLink(s.Name).Noting(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), owner)
 			continue
 		}
-		t.Add(topicLink(s.Name).Noting(v.warningNote(s.Warnings)), v.trend(history.TopicIn, s.Name, s.InRate, kit.Rate), v.trend(history.TopicOut, s.Name, s.OutRate, kit.Rate),
+		t.Add(topicLink(s.Name).Noting(v.warningSummary(s.Warnings)), v.trend(history.TopicIn, s.Name, s.InRate, kit.Rate), v.trend(history.TopicOut, s.Name, s.OutRate, kit.Rate),
 			v.trend(history.TopicStored, s.Name, float64(s.Stored), kit.Amount), kit.Figure(storedSize(s.Size)), kit.Number(s.Queues), owner)
 	}
 	p := v.LivePage("Topics", "What is sent where, and how fast.")
@@ -165,7 +165,7 @@ func (v *view) shardField() ui.Field {
 	return v.Field("Shard", "shard", "").Hinting(v.T("Only on this shard. Leave it empty for all shards."))
 }
 
-// configuration shows that of a topic or a group beside its history.
+// configuration shows the configuration of a topic or group beside its change history.
 func (v *view) configuration(kind, name string, facts ui.Facts) ui.Block {
 	address, edit, remove := subjectAt(kind, name), v.may(admission.Change), v.may(admission.Delete)
 	if kind == "topic" {
@@ -216,7 +216,7 @@ func (v *view) senders(topic *manage.Topic) *ui.Table {
 
 func queueName(shard string, queue int32) string { return shard + " / " + kit.Digits(queue) }
 
-// queueAt is the page with the messages of a queue from a place on.
+// queueAt returns the URL of the page that lists a queue's messages, starting at from.
 func queueAt(topic, shard string, queue int32, from string) string {
 	return kit.With(at("messages"), "topic", topic, "shard", shard, "queue", kit.Digits(queue), "from", from)
 }

@@ -13,11 +13,11 @@ import (
 // fail shows an error that concerns the whole request, and sets its status.
 func (v *view) fail(err error) ui.Block {
 	v.status = problem.Of(err).Status
-	return v.trouble(err)
+	return v.errorBlock(err)
 }
 
-// trouble shows an error, with its cause and a next step, in place of a part of the page.
-func (v *view) trouble(err error) ui.Block {
+// errorBlock shows an error, with its cause and a next step, in place of a part of the page.
+func (v *view) errorBlock(err error) ui.Block {
 	near := v.suggestion(err)
 	if near.URL == "" { // the name is not in the address, so no link can replace it
 		err = v.Manage.Suggest(v.caller, err)
@@ -41,7 +41,7 @@ func (v *view) trouble(err error) ui.Block {
 	return n
 }
 
-// advice is what can be said about any error with an HTTP status.
+// advice returns a generic title and next step for an HTTP error status.
 func (v *view) advice(status int) (title, next string) {
 	switch {
 	case status == http.StatusUnauthorized:
@@ -58,7 +58,7 @@ func (v *view) advice(status int) (title, next string) {
 	return v.T("Refused"), v.T("Correct the input and try again.")
 }
 
-// missing warns of shards that did not answer, if there are any. Their tables then no longer claim that there is nothing.
+// missing returns a warning about shards that did not answer, if any, and stops the tables from claiming that they are empty.
 func (v *view) missing(shards []string, tables ...*ui.Table) ui.Block {
 	if len(shards) == 0 {
 		return nil

@@ -28,16 +28,16 @@ func (v *view) sendWarnings(w sample.SendWarnings) (notices []ui.Block) {
 	return notices
 }
 
-// warningNote is the short form of sendWarnings, for a list of topics.
-func (v *view) warningNote(w sample.SendWarnings) string {
-	var notes []string
+// warningSummary returns the short form of sendWarnings, for a list of topics.
+func (v *view) warningSummary(w sample.SendWarnings) string {
+	var warnings []string
 	if w.LargeBodies > 0 {
-		notes = append(notes, v.largeBodies(w))
+		warnings = append(warnings, v.largeBodies(w))
 	}
 	if w.AmbiguousTags > 0 {
-		notes = append(notes, v.ambiguousTags(w))
+		warnings = append(warnings, v.ambiguousTags(w))
 	}
-	return strings.Join(notes, " · ")
+	return strings.Join(warnings, " · ")
 }
 
 func (v *view) ambiguousTags(w sample.SendWarnings) string {

@@ -35,7 +35,7 @@ func (rule routeRule) resourceOf(r *http.Request) admission.Resource {
 	return admission.Resource{Kind: rule.resource, Unresolved: rule.resource == admission.Topic || rule.resource == admission.Group}
 }
 
-// readmit judges a request again that has waited, by the credential with which it came.
+// readmit authorizes a request again after it has waited, using the request's original credential.
 func (a *API) readmit(x *exchange) error {
 	c, err := a.Caller(x.r)
 	if err != nil {

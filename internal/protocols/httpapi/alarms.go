@@ -27,7 +27,7 @@ type AlarmQuery struct {
 	Silenced string `query:"silenced" enum:"true,false" doc:"Only alarms that a silence covers, or only the others."`
 }
 
-// inPages serves a list that is sorted by key.
+// inPages adds pagination to a use case that returns a whole list sorted by key.
 func inPages[T any](all func(*broker.Caller) ([]T, error), key func(T) string) func(context.Context, *broker.Caller, *manage.Paging) (manage.Page[T], error) {
 	return func(_ context.Context, c *broker.Caller, p *manage.Paging) (manage.Page[T], error) {
 		list, err := all(c)

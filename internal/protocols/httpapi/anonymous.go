@@ -32,7 +32,7 @@ func (a *API) admitCaller(r *http.Request, op *huma.Operation) (*broker.Caller, 
 		return c, err
 	}
 	if signsIn(op) {
-		if op.Path == "/access/init" && a.requiresAuthentication() && !a.hasUsers() && r.Header[strangeHostHeader] == nil {
+		if op.Path == "/access/init" && a.requiresAuthentication() && !a.hasUsers() && r.Header[unknownHostHeader] == nil {
 			c.Role = admission.RoleWithoutUsers(c.Addr) // loopback can make the first user although authentication is required
 		}
 		return c, nil

@@ -30,13 +30,13 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/topology"
 )
 
-// Where the API and the console are.
+// URL prefixes of the API and the console.
 const (
 	Prefix        = "/api/v1"
 	ConsolePrefix = "/console/"
 )
 
-// Options are what the routes call.
+// Options are the services and hooks that the routes call.
 type Options struct {
 	Router      *leader.Router
 	Messaging   *messaging.Service
@@ -54,26 +54,28 @@ type Options struct {
 	Spool       *spooling.Service // may be nil
 	Backups     *backup.Service   // may be nil
 
-	// Authenticate gives a caller its user and role, by a secret that may be empty. If it is nil, loopback has all rights, and others may look.
+	// Authenticate sets a caller's user and role from a secret, which may be empty. If Authenticate is nil, loopback clients have all
+	// rights and other clients may only view.
 	Authenticate func(c *broker.Caller, secret string) error
 	// AuthenticateKey makes a caller the user of an access key. It may be nil.
 	AuthenticateKey func(c *broker.Caller, user, secret string) error
 	// AuthenticateCertificate makes a caller the user whom a client certificate names, if there is one. It may be nil.
 	AuthenticateCertificate func(c *broker.Caller, name string)
-	// RequiresAuthentication says whether require-authentication is true. It may be nil.
+	// RequiresAuthentication reports whether require-authentication is true. It may be nil.
 	RequiresAuthentication func() bool
-	// Current says whether this node knows the current users and topics. If not, messages go by way of the control shard's leader. It may be nil.
+	// Current reports whether this node's replica of users and topics is up to date. If not, messaging requests are forwarded to the
+	// control shard's leader. It may be nil.
 	Current func() bool
 
 	Console http.Handler // may be nil
 	History *history.History
 
 	Config  Config
-	Version string       // of the program
-	Log     *slog.Logger // for what clients can cause at any rate; may be nil
+	Version string       // the version of the program
+	Log     *slog.Logger // for events that clients can trigger at any rate; may be nil
 }
 
-// Config is what may change while the API serves.
+// Config has the settings that can change while the API is running.
 type Config struct {
 	Hosts           []string // names of this server besides localhost; "*" stands for any
 	ExternalURL     string   // at which browsers reach the server, possibly through a proxy; may be empty
@@ -86,10 +88,10 @@ type API struct {
 	conf    atomic.Pointer[Config]
 	mux     func() *http.ServeMux
 	origins http.CrossOriginProtection
-	streams atomic.Int64 // that are open
+	streams atomic.Int64 // the number of open streams
 }
 
-// New makes the API, and has the router give it the requests that other nodes forward.
+// New creates the API, and registers it with the router for requests that other nodes forward.
 func New(o Options) *API {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	o.History = cmp.Or(o.History, new(history.History))
@@ -102,13 +104,13 @@ func New(o Options) *API {
 	return a
 }
 
-// Configure puts a configuration into force.
+// Configure applies a new configuration.
 func (a *API) Configure(c Config) { a.conf.Store(&c) }
 
-// HasConsole says whether a console is served.
+// HasConsole reports whether a console is served.
 func (a *API) HasConsole() bool { return a.opts.Console != nil }
 
-// ServeHTTP serves a client.
+// ServeHTTP serves a request that a client has sent directly to this node.
 func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if p := a.checkOrigin(r); p != nil {
 		problem.Write(w, p)
@@ -123,13 +125,13 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // serve answers a request at this node.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // requests without an address share one part of the memory
-	held := a.hold(r.Context(), w, from.Addr())
-	defer held.memory.Release()
+	budgeted := a.newBudgetedWriter(r.Context(), w, from.Addr())
+	defer budgeted.memory.Release()
 	if a.HasConsole() && strings.HasPrefix(r.URL.Path, ConsolePrefix) {
-		a.opts.Console.ServeHTTP(held, r.WithContext(&held.memory))
+		a.opts.Console.ServeHTTP(budgeted, r.WithContext(&budgeted.memory))
 		return
 	}
 	w.Header().Set("Cache-Control", "no-store")
 	w.Header().Set("X-Content-Type-Options", "nosniff")
-	a.mux().ServeHTTP(held, r)
+	a.mux().ServeHTTP(budgeted, r)
 }

@@ -20,17 +20,17 @@ import (
 
 // Limits of the bodies of requests, in bytes.
 const (
-	maxBody    = 256 << 10 // unless it has messages
+	maxBody    = 256 << 10 // for a request without messages
 	maxRules   = 2 << 20   // with access rules: four times what a user can have, for white space
-	maxBulk    = 20 << 20  // of an import
-	firstBytes = 16 << 10  // that have to arrive before a large body gets memory, so that announcing one takes nothing from others
+	maxBulk    = 20 << 20  // for a request of an import
+	firstBytes = 16 << 10  // must arrive before memory is reserved for a large body, so that merely announcing a body reserves nothing
 )
 
-// How much memory a large body takes until it is answered.
+// Estimates of the memory that a large request body needs until the request is answered.
 const (
 	bytesCopies = 3   // the body, the log's batch, and the frame to another node
 	jsonCopies  = 6   // also huma's buffer, and the decoding for validation and for use
-	valueBytes  = 128 // more for each value in JSON
+	valueBytes  = 128 // extra bytes for each JSON value
 )
 
 // Limits of large JSON, whose decoding takes far more memory than its text. Neither 1,000 messages nor 50,000 definitions need as much.
@@ -43,17 +43,17 @@ const (
 // readTime is how long a client may take for a body that has waited for memory.
 const readTime = 30 * time.Second
 
-// messageRoom is the key in an operation's metadata that says how many times max-message-bytes its body may have.
-const messageRoom = "messageRoom"
+// messageSizeFactor is the key of the operation metadata that gives the body size limit as a multiple of max-message-bytes.
+const messageSizeFactor = "messageRoom"
 
-// bulkBody is the key of the operations to which an administrator may send maxBulk bytes.
+// bulkBody is the metadata key of the operations that accept up to maxBulk bytes from an administrator.
 const bulkBody = "bulkBody"
 
 // rulesBody is the key of the operations whose body may have maxRules bytes.
 const rulesBody = "rulesBody"
 
 // readBody reads the body of a request. A body above maxBody first waits for its memory.
-func (a *API) readBody(w *heldAnswer, r *http.Request, op *huma.Operation, c *broker.Caller) ([]byte, error) {
+func (a *API) readBody(w *budgetedWriter, r *http.Request, op *huma.Operation, c *broker.Caller) ([]byte, error) {
 	if r.ContentLength == 0 {
 		return nil, nil
 	}
@@ -87,7 +87,7 @@ func (a *API) readBody(w *heldAnswer, r *http.Request, op *huma.Operation, c *br
 // bodyLimit is the size of the largest body of an operation, with the setting that decides it.
 func (a *API) bodyLimit(op *huma.Operation, c *broker.Caller) (limit int64, setting string) {
 	limit = maxBody
-	if times, ok := op.Metadata[messageRoom].(int); ok {
+	if times, ok := op.Metadata[messageSizeFactor].(int); ok {
 		limit, setting = int64(times*a.conf.Load().MaxMessageBytes), "max-message-bytes"
 	}
 	if op.Metadata[rulesBody] != nil {
@@ -108,8 +108,8 @@ func errTooLarge(unit string, limit int64, setting string) error {
 	return p
 }
 
-// readLarge takes the memory for a body, and reads on until an error, its end, or the first byte beyond the limit.
-func readLarge(w *heldAnswer, r *http.Request, op *huma.Operation, buffer *bytes.Buffer, limit int64) (err error) {
+// readLarge reserves memory for a large body, and reads until an error, the end of the body, or the first byte beyond the limit.
+func readLarge(w *budgetedWriter, r *http.Request, op *huma.Operation, buffer *bytes.Buffer, limit int64) (err error) {
 	size, copies := limit, int64(bytesCopies)
 	if r.ContentLength > 0 {
 		size = r.ContentLength
@@ -135,8 +135,9 @@ func readLarge(w *heldAnswer, r *http.Request, op *huma.Operation, buffer *bytes
 	return err
 }
 
-// admitValues takes the memory for the values of a large JSON body before they are decoded. It returns the body in UTF-8, in which they are counted.
-func admitValues(held *memory.Hold, body []byte, op *huma.Operation) ([]byte, error) {
+// admitValues reserves memory for the values of a large JSON body before they are decoded. It returns the body converted to UTF-8, which
+// counting the values requires.
+func admitValues(reservation *memory.Hold, body []byte, op *huma.Operation) ([]byte, error) {
 	body, err := toUTF8(body)
 	if err != nil {
 		return nil, err
@@ -150,14 +151,14 @@ func admitValues(held *memory.Hold, body []byte, op *huma.Operation) ([]byte, er
 	case counts.Values > maxValues:
 		return nil, errTooLarge("values", maxValues, "")
 	}
-	return body, held.Take(held, valueBytes*counts.Values)
+	return body, reservation.Take(reservation, valueBytes*counts.Values)
 }
 
 func takesJSON(op *huma.Operation) bool {
 	return op.RequestBody != nil && op.RequestBody.Content["application/json"] != nil
 }
 
-// ofBytes says that the body of an operation is not JSON.
-func ofBytes(op *huma.Operation) {
+// withBinaryBody declares that the request body of an operation is raw bytes, not JSON.
+func withBinaryBody(op *huma.Operation) {
 	op.RequestBody = &huma.RequestBody{Content: map[string]*huma.MediaType{bytesType: {Schema: &huma.Schema{Type: "string", Format: "binary"}}}}
 }

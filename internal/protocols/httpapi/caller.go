@@ -14,19 +14,19 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
-// SessionCookie has the secret of a person who has signed in.
+// SessionCookie is the name of the cookie with the session secret of a signed-in user.
 const SessionCookie = "metaq_session"
 
-// strangeHostHeader marks a request for a name that the node which the client has reached does not know as its own.
-const strangeHostHeader = "Metaq-Strange-Host"
+// unknownHostHeader marks a request whose Host the receiving node does not recognise as one of its own names.
+const unknownHostHeader = "Metaq-Strange-Host"
 
-// inspect notes in a request what only the first node can see.
+// inspect records in a request the facts that only the receiving node can see, before the request may be forwarded.
 func (a *API) inspect(r *http.Request) {
 	if r.TLS != nil {
 		r.Header.Set("X-Forwarded-Proto", "https")
 	}
-	if !a.knows(r.Host) {
-		r.Header.Set(strangeHostHeader, "1")
+	if !a.isOwnHost(r.Host) {
+		r.Header.Set(unknownHostHeader, "1")
 	}
 	for _, name := range []string{"Forwarded", "X-Forwarded-For", "X-Real-Ip"} {
 		if r.Header[name] != nil && remoteAddr(r).Addr().IsLoopback() { // a proxy on this machine speaks for anybody
@@ -43,8 +43,9 @@ func remoteAddr(r *http.Request) netip.AddrPort {
 	return netip.AddrPortFrom(from.Addr().Unmap(), from.Port())
 }
 
-// knows says whether a Host header names this server. A web page can point a name of its own at it (DNS rebinding), but not an address.
-func (a *API) knows(hostPort string) bool {
+// isOwnHost reports whether a Host header names this server. A web page can point its own host name at the server (DNS rebinding), but
+// cannot do so with an IP address.
+func (a *API) isOwnHost(hostPort string) bool {
 	host := strings.TrimSuffix((&url.URL{Host: hostPort}).Hostname(), ".")
 	if _, err := netip.ParseAddr(host); err == nil || host == "" || strings.EqualFold(host, "localhost") {
 		return true
@@ -52,7 +53,7 @@ func (a *API) knows(hostPort string) bool {
 	return slices.ContainsFunc(a.conf.Load().Hosts, func(name string) bool { return name == "*" || strings.EqualFold(name, host) })
 }
 
-// Caller finds out who makes a request that has come through the API. One who has to sign in and has not has no role.
+// Caller identifies the caller of a request that has come through the API. A caller who must sign in and has not done so gets no role.
 func (a *API) Caller(r *http.Request) (*broker.Caller, error) {
 	if c, ok := r.Context().Value(classicCallerKey{}).(*broker.Caller); ok {
 		return c, nil
@@ -64,7 +65,7 @@ func (a *API) Caller(r *http.Request) (*broker.Caller, error) {
 	if c.User == "" && a.requiresAuthentication() { // also while there are no users
 		c.Role = ""
 	}
-	if c.User == "" && c.Role != "" && r.Header[strangeHostHeader] != nil { // a page under another name has nobody's secret
+	if c.User == "" && c.Role != "" && r.Header[unknownHostHeader] != nil { // a page under another name has nobody's secret
 		c.Role = ""
 		p := problem.New(http.StatusForbidden, "unknown-host", fmt.Sprintf("this server has no users, and does not know %.100q as its name", r.Host),
 			"use its IP address, add the name to the setting http-hosts, or run `metaq access init`")

@@ -9,11 +9,11 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// ClientCertificate is what the node that a client has reached found in its certificate. It travels beside the headers, because a client can
-// send any header.
+// ClientCertificate is what the receiving node found in a client's certificate. It is forwarded separately from the headers, because a
+// client can forge any header.
 type ClientCertificate struct {
 	Name    string // the common name, if the certificate is valid
-	Problem string // why it is not
+	Problem string // why the certificate is invalid
 }
 
 type certificateKey struct{}

@@ -26,10 +26,10 @@ func (a *API) ServeClassic(ctx context.Context, c *broker.Caller, request []byte
 	}
 	w := &bufferedResponse{header: http.Header{}, status: http.StatusOK}
 	ctx = context.WithValue(ctx, classicCallerKey{}, &broker.Caller{Identity: c.Identity})
-	held := a.hold(ctx, w, c.Addr.Addr())
-	defer held.memory.Release()
-	w.memory = &held.memory
-	a.mux().ServeHTTP(held, r.WithContext(ctx))
+	budgeted := a.newBudgetedWriter(ctx, w, c.Addr.Addr())
+	defer budgeted.memory.Release()
+	w.memory = &budgeted.memory
+	a.mux().ServeHTTP(budgeted, r.WithContext(ctx))
 	response := http.Response{
 		StatusCode: w.status, ProtoMajor: 1, ProtoMinor: 1, Header: w.header, ContentLength: int64(w.Len()), Body: io.NopCloser(w),
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 )
 
-// Consumer is a group that consumes a topic.
+// Consumer names a consumer group and the topic that it consumes.
 type Consumer struct {
 	TopicName
 	Group string `query:"group" required:"true" maxLength:"255" example:"billing"`
@@ -73,7 +73,7 @@ func (a *API) consumeRoutes(r routes) {
 	routeNoContent(r, "POST /topics/{topic}/ack-and-send", "acknowledge-and-send", "Acknowledge messages and send others, all or nothing",
 		func(ctx context.Context, c *broker.Caller, in *atomic) (none, error) {
 			return none{}, m.AckAndSend(ctx, c, in.Group, in.Topic, in.Body)
-		}, func(op *huma.Operation) { op.Metadata = map[string]any{messageRoom: 2} })
+		}, func(op *huma.Operation) { op.Metadata = map[string]any{messageSizeFactor: 2} })
 	route(r, "POST /topics/{topic}/extend", "change-invisible", "Keep a message longer, or give it back sooner",
 		func(ctx context.Context, c *broker.Caller, in *extension) (receipt, error) {
 			d := in.Invisible.value

@@ -1,14 +1,15 @@
-// Package httpapi serves /api/v1: JSON over HTTP, described by an OpenAPI document that is made from the Go types. It decides nothing: a route
-// finds out who asks, and calls a use case. It also guards the console, and in a cluster passes the administrative requests of both on to
-// the leader of the control shard.
+// Package httpapi serves /api/v1: JSON over HTTP, described by an OpenAPI document that is generated from the Go types. The package has no
+// business logic: a route identifies the caller and calls a use case. The package also checks requests for the console and, in a cluster,
+// forwards the administrative requests of both API and console to the leader of the control shard.
 //
-// Each subject has a file with its routes, and a line in routes.go. The routes are built at the first request, so that they do not slow the start.
+// Each subject has a file with its routes, which is registered in routes.go. The routes are built at the first request, to keep startup
+// fast.
 //
-// The node that a client reaches checks the origin of the request. It serves sends, receives and acknowledgements itself, through the
-// gateway, and authenticates them by its own replica of the control shard. A change of a user or a topic waits up to 1 s for those
-// replicas. A node whose replica trails, or has not been confirmed by the leader for 10 s, passes messaging on like administration.
+// The node that receives a request checks the request's origin. That node serves sends, receives and acknowledgements itself, through the
+// gateway, and authenticates them against its own replica of the control shard. A change to a user or a topic waits up to 1 s for these
+// replicas. If a node's replica lags, or the leader has not confirmed it for 10 s, the node forwards messaging requests too.
 //
-// The metaq commands make the same requests. The commands that also work with Apache RocketMQ wrap them in a classic request (CALL_API),
-// which carries their token or signature, or else has the rights of classic administration. That request reaches only the routes that
+// The metaq commands use the same API. Commands that also work with Apache RocketMQ wrap the HTTP request in a classic request (CALL_API).
+// The classic request carries a token or a signature, or else has the rights of classic administration. It can reach only the routes that
 // rules.go marks as classic.
 package httpapi

@@ -14,19 +14,20 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
-// errorPages is a console that can tell a reader why the leader does not answer.
+// errorPages is implemented by a console that can show why the leader is unreachable.
 type errorPages interface {
 	ServeError(http.ResponseWriter, *http.Request, error)
 }
 
-// servedHere says whether this node answers a request, whoever leads the control shard. Administration needs that leader's memory and log.
+// servedHere reports whether this node serves a request even if it does not lead the control shard. Administration needs the leader's
+// memory and log.
 func (a *API) servedHere(rule routeRule) bool {
 	return rule.anyNode || rule.messaging && (a.opts.Current == nil || a.opts.Current())
 }
 
-// forward has the leader of the control shard answer a request. It is false if that is this node.
+// forward forwards a request to the leader of the control shard. It returns false if this node is the leader.
 func (a *API) forward(w http.ResponseWriter, r *http.Request, rule routeRule) bool {
-	router, here, client := a.opts.Router, false, &relay{w: longAnswer{w}, body: r.Body}
+	router, here, client := a.opts.Router, false, &relay{w: slidingDeadlineWriter{w}, body: r.Body}
 	to := leader.Target{Shard: router.Control(), Identity: admission.ServerIdentity(), Callback: leader.NewCallback(client.take)}
 	request := ForwardedRequest{r.Method, r.URL.RequestURI(), r.Host, r.RemoteAddr, r.Header, r.ContentLength, certificateOf(r)}
 	err := router.Do(r.Context(), to.Shard, rule.repeatable, func(ctx context.Context, l broker.Leader) error {
@@ -53,11 +54,11 @@ func (a *API) forward(w http.ResponseWriter, r *http.Request, rule routeRule) bo
 	return true
 }
 
-// relay is the client's side of a forwarded request.
+// relay is the state of a forwarded request on the node that has the client's connection.
 type relay struct {
 	w     http.ResponseWriter
 	body  io.Reader
-	begun bool // the answer
+	begun bool // the response has begun
 }
 
 // take writes a part of the answer, or reads the next part of the request's body.

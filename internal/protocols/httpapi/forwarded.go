@@ -22,7 +22,8 @@ type ForwardedRequest struct {
 	Certificate                   ClientCertificate
 }
 
-// AnswerPart is a part of an answer, or asks for the next part of the request's body. The first has the status and the header.
+// AnswerPart is a chunk of a forwarded response, or a request for the next chunk of the request body. The first chunk has the status and
+// the headers.
 type AnswerPart struct {
 	WantsBody bool
 	Status    int
@@ -95,7 +96,7 @@ type forwardedAnswer struct {
 	client    *leader.Callback
 	header    http.Header
 	begun     bool
-	failed    bool // a part is lost
+	failed    bool // a chunk could not be delivered
 	part      AnswerPart
 }
 

@@ -17,7 +17,7 @@ type seriesQuery struct {
 	Range   string         `query:"range" maxLength:"40" example:"6h" doc:"How far back from the newest sample: 1h unless given, and 24h at most."`
 }
 
-// historyRoutes tell the past: of a number, and of a message.
+// historyRoutes registers the routes for the history of a metric and the journey of a message.
 func (a *API) historyRoutes(r routes) {
 	route(r, "GET /history/{metric}", "get-history", "Show up to 24 hours of a metric", func(_ context.Context, _ *broker.Caller, in *seriesQuery) (history.Series, error) {
 		reach, err := units.ParseDuration(cmp.Or(in.Range, "1h"))

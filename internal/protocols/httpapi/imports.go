@@ -77,13 +77,13 @@ func (a *API) importDataRoutes(r routes) {
 		}, bulk)
 	routeNoContent(r, "POST /imports/{shard}/copy", "copy-messages", "Store messages at their offsets", func(ctx context.Context, c *broker.Caller, in *ImportedShard) (none, error) {
 		return imports.ImportCopy.On(ctx, m, c, in.Shard, exchangeOf(ctx).body)
-	}, bulk, ofBytes)
+	}, bulk, withBinaryBody)
 	route(r, "POST /imports/{shard}/adopt", "adopt-messages", "Take over late, delayed and half messages",
 		func(ctx context.Context, c *broker.Caller, in *ImportedShard) (importing.Adopted, error) {
 			return imports.ImportAdopt.On(ctx, m, c, in.Shard, exchangeOf(ctx).body)
-		}, bulk, ofBytes)
+		}, bulk, withBinaryBody)
 	route(r, "POST /imports/{shard}/compare", "compare-messages", "List the messages that the shard does not have",
 		func(ctx context.Context, c *broker.Caller, in *ImportedShard) (manage.Page[importing.Difference], error) {
 			return listed(imports.ImportCompare.On(ctx, m, c, in.Shard, exchangeOf(ctx).body))
-		}, bulk, ofBytes)
+		}, bulk, withBinaryBody)
 }

@@ -33,7 +33,7 @@ type (
 	}
 )
 
-// withRules lets a request have all rules of a user.
+// withRules raises an operation's body limit, so that a request can contain all access rules of a user.
 func withRules(op *huma.Operation) { op.Metadata = map[string]any{rulesBody: true} }
 
 func keyRoutes(r routes, s *access.Service) {

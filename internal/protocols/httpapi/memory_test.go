@@ -33,11 +33,11 @@ func (r *rig) exhaustMemory() (release func()) {
 	return h.Release
 }
 
-func (r *rig) awaitMemory(held, waiting int64) {
+func (r *rig) awaitMemory(reserved, waiting int64) {
 	r.t.Helper()
 	require.Eventually(r.t, func() bool {
 		s := r.api.opts.Router.Memory().Stats()
-		return (held < 0 || s.Held == held) && s.Waiting == waiting
+		return (reserved < 0 || s.Held == reserved) && s.Waiting == waiting
 	}, time.Minute, time.Millisecond)
 }
 

@@ -67,7 +67,7 @@ type following struct {
 	LastID string `header:"Last-Event-ID" doc:"Go on behind that event."`
 }
 
-// follow sends an event "message" for each, and "cursor" at the start and while none come.
+// follow streams an event "message" for each new message, and an event "cursor" at the start and while the topic is idle.
 func (a *API) follow(ctx context.Context, s *stream, in *following) error {
 	in.Cursor = cmp.Or(in.LastID, in.Cursor)
 	events := Events(s)

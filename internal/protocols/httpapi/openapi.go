@@ -34,7 +34,7 @@ func (a *API) build() *http.ServeMux {
 			}},
 			Security: []map[string][]string{{"token": {}}, {"key": {}}, {}},
 		},
-		Formats: map[string]huma.Format{"application/json": format, "json": format}, Transformers: []huma.Transformer{reword},
+		Formats: map[string]huma.Format{"application/json": format, "json": format}, Transformers: []huma.Transformer{toProblem},
 		RejectUnknownQueryParameters: true, // a mistyped dry_run must not do the real thing
 	}, adapter{mux, a, schemas})
 	a.register(routes{api, a})
@@ -83,8 +83,8 @@ const seeDescription = "see " + Prefix + descriptionPath
 
 var expectedLimit = regexp.MustCompile(`[<>]= (\S+)$`)
 
-// reword turns what huma finds wrong with a request into a problem. Values are not repeated: they may be large, or passwords.
-func reword(_ huma.Context, _ string, v any) (any, error) {
+// toProblem converts huma's validation errors into a problem. Submitted values are not echoed, because they may be large or secret.
+func toProblem(_ huma.Context, _ string, v any) (any, error) {
 	e, ok := v.(*huma.ErrorModel)
 	if !ok {
 		return v, nil

@@ -12,19 +12,19 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// The types of parameters are exported because huma passes over embedded ones that are not.
+// The parameter types are exported because huma ignores unexported embedded types.
 
-// TopicName is a topic in a path.
+// TopicName is the path parameter that names a topic.
 type TopicName struct {
 	Topic string `path:"topic" maxLength:"255" example:"orders"`
 }
 
-// GroupName is a consumer group in a path.
+// GroupName is the path parameter that names a consumer group.
 type GroupName struct {
 	Group string `path:"group" maxLength:"255" example:"billing"`
 }
 
-// QueueChoice is a queue in a query.
+// QueueChoice has the query parameters that select a queue.
 type QueueChoice struct {
 	Shard string `query:"shard"`
 	Queue int32  `query:"queue" minimum:"-1" maximum:"65535" default:"-1" doc:"-1 is any."`
@@ -45,17 +45,17 @@ func (s *span) UnmarshalText(text []byte) (err error) {
 	return nil
 }
 
-// listed makes a page of a whole list.
+// listed wraps a whole list in a single page.
 func listed[T any](items []T, err error) (manage.Page[T], error) {
 	return manage.Page[T]{Items: append([]T{}, items...)}, err
 }
 
-// status sets that of a route's answer.
+// status returns an option that sets the HTTP status of a route's response.
 func status(code int) func(*huma.Operation) {
 	return func(op *huma.Operation) { op.DefaultStatus = code }
 }
 
-// direct makes a route's function of a use case that takes all parameters in one value.
+// direct adapts a use case that takes all parameters in one value to a route handler.
 func direct[In, Out any](useCase func(context.Context, *broker.Caller, In) (Out, error)) func(context.Context, *broker.Caller, *In) (Out, error) {
 	return func(ctx context.Context, c *broker.Caller, in *In) (Out, error) { return useCase(ctx, c, *in) }
 }

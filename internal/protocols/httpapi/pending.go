@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// pendingRoutes are those of the messages that wait: for their time, or for a decision.
+// pendingRoutes registers the routes for delayed messages and open transactions.
 func (a *API) pendingRoutes(r routes) {
 	m := a.opts.Deferred
 	route(r, "GET /timers", "list-timers", "List delayed messages", direct(m.Timers))

@@ -26,10 +26,10 @@ func (a *API) produceRoutes(r routes) {
 		ID string `json:"id"`
 	}
 	route(r, "POST /topics/{topic}/messages", "send", "Send the request's body as a message", a.send, func(op *huma.Operation) {
-		op.Metadata = map[string]any{messageRoom: 1}
-	}, ofBytes)
+		op.Metadata = map[string]any{messageSizeFactor: 1}
+	}, withBinaryBody)
 	op := operation("POST /topics/{topic}/batch", "send-batch", "Send several messages")
-	op.Metadata = map[string]any{messageRoom: 2} // base64 and JSON take room
+	op.Metadata = map[string]any{messageSizeFactor: 2} // base64 and JSON add overhead
 	huma.Register(r.API, op, a.sendBatch)
 	responses := r.OpenAPI().Paths[op.Path].Post.Responses
 	responses["207"] = &huma.Response{Description: "Only some are stored", Content: responses["200"].Content}

@@ -18,7 +18,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/problem"
 )
 
-// routes is what routes are added to.
+// routes is the registry to which routes are added.
 type routes struct {
 	huma.API
 	a *API
@@ -27,7 +27,7 @@ type routes struct {
 // none is the input of a route without parameters, or the result of one that answers 204.
 type none struct{}
 
-// exchange is a request that is being served. Its context has it.
+// exchange is the state of a request that is being served. It is stored in the request's context.
 type exchange struct {
 	w      http.ResponseWriter
 	r      *http.Request
@@ -106,8 +106,8 @@ func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
 			problem.Write(w, err)
 			return
 		}
-		held := w.(*heldAnswer) //nolint:forcetypeassert // the mux gets no other writer
-		body, err := d.a.readBody(held, r, op, c)
+		budgeted := w.(*budgetedWriter) //nolint:forcetypeassert // the mux gets no other writer
+		body, err := d.a.readBody(budgeted, r, op, c)
 		if err == nil {
 			body, err = normalizeJSON(body, op, d.schemas)
 		}
@@ -118,14 +118,14 @@ func (d adapter) Handle(op *huma.Operation, serve func(huma.Context)) {
 			problem.Write(w, err)
 			return
 		}
-		r = r.WithContext(context.WithValue(&held.memory, exchangeKey{}, &exchange{w, r, c, body, rule}))
+		r = r.WithContext(context.WithValue(&budgeted.memory, exchangeKey{}, &exchange{w, r, c, body, rule}))
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		r.Header.Del("Content-Type") // it is JSON, whatever curl -d says
 		serve(humago.NewContext(op, r, w))
 	})
 }
 
-// checkText refuses a URL of which parts would be dropped or changed unnoticed.
+// checkText refuses a URL in which parsing would silently drop or change parts.
 func checkText(u *url.URL) error {
 	query, err := url.QueryUnescape(u.RawQuery)
 	if err != nil || strings.Contains(u.RawQuery, ";") || !utf8.ValidString(query) || !utf8.ValidString(u.Path) {

@@ -8,17 +8,17 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 )
 
-// routeRule says what a route does.
+// routeRule describes how a route is authorized and where it is served.
 type routeRule struct {
 	// admitRoute enforces these. For a topic, a group in the path stands for its dead letters.
 	action   admission.Action
 	resource admission.Kind
 	lesser   admission.Action // is enough to reach the use case, which knows whether it is a dry run and who owns the resource
 
-	repeatable     bool // it changes nothing, so it may be served twice
-	anyNode        bool // it works without a leader, so it is never forwarded
-	messaging      bool // producers and consumers call it
-	survivesClient bool // it counts even if the client has closed the connection
+	repeatable     bool // the route changes nothing, so a request may be served twice
+	anyNode        bool // the route works without a leader, so it is never forwarded
+	messaging      bool // producers and consumers call the route
+	survivesClient bool // a request is executed even if the client has closed the connection
 	// classic: the commands may call it by the classic protocol, without a login. Set it only if that protocol can do the same with its own requests.
 	classic bool
 }

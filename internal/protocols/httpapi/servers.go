@@ -37,13 +37,13 @@ func (a *API) serverRoutes(r routes) {
 	}, eventsType)
 }
 
-// NodeChange is about one node.
+// NodeChange is a request that changes one node.
 type NodeChange struct {
 	Node   string `json:"node" minLength:"1" maxLength:"300" doc:"Its address, as the cluster's status has it."`
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
-// NodeRemoval is about a node that is taken out.
+// NodeRemoval is a request to remove a node from the cluster.
 type NodeRemoval struct {
 	NodeChange
 	DiscardSpool bool `json:"discard_spool,omitempty" doc:"Go on although the node has, or may have, messages that it has not delivered. It needs an administrator."`

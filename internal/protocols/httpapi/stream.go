@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	maxStreams  = 1024        // answers that go on, at a time
-	watchPeriod = time.Second // between two looks at what a client watches
+	maxStreams  = 1024        // concurrent streaming responses
+	watchPeriod = time.Second // the polling interval of watch
 )
 
-// stream is an answer that a route writes itself.
+// stream is a streaming response, which the route writes itself.
 type stream struct {
 	http.ResponseWriter
 	*exchange
@@ -39,13 +39,13 @@ func (s *stream) Write(p []byte) (int, error) {
 // Unwrap is for [http.ResponseController].
 func (s *stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
-// check fails when the caller's credential or right has ended meanwhile.
+// check returns an error if the caller's credential or right has ended since the stream began.
 func (s *stream) check() error { return s.a.readmit(s.exchange) }
 
 const eventsType = "text/event-stream"
 
-// streamRoute is route for such an answer, which has one of some media types. An error after its beginning is the last event, or breaks the
-// connection, so that a part is not taken for the whole.
+// streamRoute registers a route with a streaming response in one of the given media types. An error after the response has begun is sent as
+// the last event, or aborts the connection, so that the client does not mistake a partial response for a complete one.
 func streamRoute[In any](r routes, pattern, id, summary string, serve func(context.Context, *stream, *In) error, mediaTypes ...string) {
 	op := operation(pattern, id, summary)
 	op.Responses = map[string]*huma.Response{"200": {Description: "OK", Content: map[string]*huma.MediaType{}}}
@@ -74,12 +74,12 @@ func streamRoute[In any](r routes, pattern, id, summary string, serve func(conte
 	})
 }
 
-// Lasting is the parameter of all streams of events.
+// Lasting has the query parameter that limits the duration of an event stream.
 type Lasting struct {
 	For span `query:"for" example:"1s" doc:"End the stream after so long."`
 }
 
-// run runs a stream for as long as is wanted. follow calls begin with each event: the time counts from the first.
+// run runs a stream for the requested duration. follow calls begin with each event; the duration counts from the first call.
 func (l Lasting) run(ctx context.Context, follow func(ctx context.Context, begin func()) error) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -92,7 +92,8 @@ func (l Lasting) run(ctx context.Context, follow func(ctx context.Context, begin
 	return err
 }
 
-// watch sends what look gives, whenever that has changed and now and then if not, until look gives io.EOF with it.
+// watch polls look, and sends its result as an event on every change and periodically otherwise. It ends after look returns a result with
+// io.EOF.
 func watch[T any](ctx context.Context, s *stream, l Lasting, event string, look func(context.Context) (T, error)) error {
 	return l.run(ctx, func(ctx context.Context, begin func()) error {
 		var last T

@@ -27,5 +27,5 @@ func (a *API) takeoverRoutes(r routes) {
 	route(r, "POST /takeovers/{cluster}/salvage/{shard}", "salvage-messages", "Store messages that only a former cluster had",
 		func(ctx context.Context, c *broker.Caller, in *salvagedShard) (takeover.Salvaged, error) {
 			return m.Salvage(ctx, c, in.Cluster, in.Shard, exchangeOf(ctx).body)
-		}, bulk, ofBytes)
+		}, bulk, withBinaryBody)
 }

@@ -22,7 +22,7 @@ type state struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// writeJSON answers with a value. Nothing here may be kept by anybody in between.
+// writeJSON writes v as a JSON response that must not be cached.
 func writeJSON(w http.ResponseWriter, status int, v any) {
 	b, err := json.Marshal(v)
 	if err != nil { // a value of ours that has no JSON

@@ -1,20 +1,17 @@
-// Package httpserver serves what a node says over HTTP/1: metrics, health and readiness, a page that names them, and
-// profiles when a setting allows that. It decides nothing about messages.
+// Package httpserver is a node's HTTP/1 server. It serves metrics, health and readiness probes, an index page and, if enabled, profiles.
+// It also mounts the HTTP API and the console. The package has no messaging logic.
 //
-// Every port of the server speaks HTTP: the classic protocol's server recognises it by the first bytes and gives such
-// connections to [Door.ServeConn], which puts them before the http.Server of [Door.Run].
+// Every port of a node accepts HTTP: the classic protocol's server recognises HTTP by the first bytes, and passes the connection to
+// [Server.ServeConn]. The http.Server started by [Server.Run] then serves the connection, with one goroutine for each connection.
 //
-//	/           what there is
-//	/api/, /console/  given to Options.API
-//	/metrics    given to Options.Metrics
-//	/healthz    200 while the process lives and its shard has not failed, else 503 with the reason
-//	/readyz     200 while sends are accepted, else 503 with the reason
-//	/transactions  transactions that nobody has decided yet; group, after (a position) and limit choose
-//	/debug/pprof/…  profiles, for clients on the same machine, with the setting profiling
+//	/                 the index page
+//	/api/, /console/  handled by Options.API
+//	/metrics          handled by Options.Metrics
+//	/healthz          200 while the process runs and its shard has not failed, else 503 with the reason
+//	/readyz           200 while sends are accepted, else 503 with the reason
+//	/transactions     open transactions, selected by the parameters group, after (a position) and limit
+//	/timers           delayed messages that are not yet delivered
+//	/debug/pprof/…    profiles, only for clients on the same machine and with the setting profiling
 //
 // Errors are JSON: {"error":"not-found","message":"…"}.
-//
-// Goroutines: those of http.Server, one a connection.
-//
-// Files: door.go (life), listener.go (connections from elsewhere), http2.go, routes.go, transactions.go and answer.go (what is served).
 package httpserver

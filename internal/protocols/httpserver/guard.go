@@ -9,7 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// restricted serves a page to those who may view: by the request's credentials or, without any, like classic administration.
+// restricted wraps a handler so that it requires the right to view. A request without credentials is authorized like classic
+// administration.
 func (d *Door) restricted(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if d.admit(w, r, admission.View, admission.Topic.Any()) {

@@ -18,7 +18,7 @@ const (
 	consolePath = "/console/"
 )
 
-// pages are what there is, as / names it.
+// pages lists the endpoints for the index page.
 var pages = []struct{ Path, Help string }{
 	{"/metrics", "metrics for Prometheus"},
 	{"/healthz", "200 while the process lives and its control shard has not failed"},
@@ -31,12 +31,12 @@ var pages = []struct{ Path, Help string }{
 
 func (d *Door) routes() http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/{$}", reading(d.index))
-	mux.Handle("/metrics", reading(d.opts.Metrics.ServeHTTP))
-	mux.Handle("/healthz", reading(d.health))
-	mux.Handle("/readyz", reading(d.ready))
-	mux.Handle(transactionsPath, reading(d.restricted(d.ofShard(d.transactions))))
-	mux.Handle(timersPath, reading(d.restricted(d.ofShard(d.timers))))
+	mux.Handle("/{$}", getOnly(d.index))
+	mux.Handle("/metrics", getOnly(d.opts.Metrics.ServeHTTP))
+	mux.Handle("/healthz", getOnly(d.health))
+	mux.Handle("/readyz", getOnly(d.ready))
+	mux.Handle(transactionsPath, getOnly(d.restricted(d.ofShard(d.transactions))))
+	mux.Handle(timersPath, getOnly(d.restricted(d.ofShard(d.timers))))
 	mux.Handle(profilePath, http.HandlerFunc(d.profiles))
 	mux.HandleFunc("/", d.unknown)
 	if d.opts.API != nil {
@@ -45,11 +45,11 @@ func (d *Door) routes() http.Handler {
 	if d.opts.Console {
 		mux.Handle(consolePath, d.opts.API)
 	}
-	return d.safely(d.trustProxies(d.boundAnonymous(d.requireTLS(mux))))
+	return d.recoverPanics(d.trustProxies(d.boundAnonymous(d.requireTLS(mux))))
 }
 
-// safely answers 500 when a handler panics, and logs it.
-func (d *Door) safely(next http.Handler) http.Handler {
+// recoverPanics answers 500 when a handler panics, and logs it.
+func (d *Door) recoverPanics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			switch p := recover(); p {
@@ -65,8 +65,8 @@ func (d *Door) safely(next http.Handler) http.Handler {
 	})
 }
 
-// reading serves GET and HEAD.
-func reading(serve http.HandlerFunc) http.Handler {
+// getOnly wraps a handler so that it accepts only GET and HEAD.
+func getOnly(serve http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			w.Header().Set("Allow", "GET, HEAD")
@@ -83,7 +83,7 @@ func (d *Door) health(w http.ResponseWriter, _ *http.Request) {
 
 func (d *Door) ready(w http.ResponseWriter, _ *http.Request) { writeState(w, d.Readiness()) }
 
-// Readiness says why the server is not ready, or nil.
+// Readiness returns nil if the server is ready, and otherwise the reason.
 func (d *Door) Readiness() (err error) {
 	if d.opts.Broker != nil {
 		err = d.opts.Broker.Ready()
@@ -133,7 +133,7 @@ func (d *Door) index(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// profiles serves profiles, which say what is in memory, to whoever could as well ask the process itself.
+// profiles serves runtime profiles. Profiles reveal memory contents, so only local clients get them.
 func (d *Door) profiles(w http.ResponseWriter, r *http.Request) {
 	if !d.admitIfRequired(w, r, admission.Configure) {
 		return
@@ -161,8 +161,7 @@ func (d *Door) profiles(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// local says whether a request comes from this machine and was meant for it: a page in a browser can send requests here
-// under a name of its own that it has pointed to this machine.
+// local reports whether a request comes from this machine and is addressed to it. The second check defeats DNS rebinding by a web page.
 func local(r *http.Request) bool {
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil || !from.Addr().Unmap().IsLoopback() {
@@ -179,7 +178,7 @@ func local(r *http.Request) bool {
 	return err == nil && to.Unmap().IsLoopback()
 }
 
-// callerOf is who makes a request.
+// callerOf returns the caller of a request.
 func callerOf(r *http.Request) *broker.Caller {
 	from, _ := netip.ParseAddrPort(r.RemoteAddr) // none where the listener is not TCP
 	return &broker.Caller{Identity: broker.Identity{Protocol: admission.HTTP, Addr: from}}

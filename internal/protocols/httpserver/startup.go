@@ -6,13 +6,13 @@ import (
 	apiproblem "github.com/metaqio/metaq/internal/usecases/problem"
 )
 
-// NewStartup makes the door that answers probes while a server has no broker yet. Options.Ready says what it waits for.
-// The door has no TLS, so it tells that in plain text whatever tls-mode says.
+// NewStartup creates the HTTP server that answers probes while the node has no broker yet. Options.Ready reports what startup is waiting
+// for. This server has no TLS, so it answers in plain text regardless of tls-mode.
 func NewStartup(o Options) *Door {
 	d, mux := New(o), http.NewServeMux()
-	mux.Handle("/metrics", d.requireTLS(reading(o.Metrics.ServeHTTP)))
-	mux.Handle("/healthz", reading(func(w http.ResponseWriter, _ *http.Request) { writeState(w, nil) }))
-	mux.Handle("/readyz", reading(d.ready))
+	mux.Handle("/metrics", d.requireTLS(getOnly(o.Metrics.ServeHTTP)))
+	mux.Handle("/healthz", getOnly(func(w http.ResponseWriter, _ *http.Request) { writeState(w, nil) }))
+	mux.Handle("/readyz", getOnly(d.ready))
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		why := o.Ready().Error()
 		p := apiproblem.New(http.StatusServiceUnavailable, apiproblem.Starting, why, "try another node, or again later")
@@ -22,7 +22,7 @@ func NewStartup(o Options) *Door {
 			problem
 		}{p, problem{Error: "unavailable", Message: why}})
 	})
-	d.server.Handler = d.safely(mux)
-	d.server.SetKeepAlivesEnabled(false) // the next request may be for the real door
+	d.server.Handler = d.recoverPanics(mux)
+	d.server.SetKeepAlivesEnabled(false) // the next request may be for the main HTTP server
 	return d
 }

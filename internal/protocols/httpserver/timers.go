@@ -16,16 +16,16 @@ const timersPath = "/timers"
 // timerList is the answer of /timers. Times are ms since 1970.
 type timerList struct {
 	Shard   string     `json:"shard"`
-	Pending int        `json:"pending"` // so many are there, for all topics
+	Pending int        `json:"pending"` // the number of pending timers in all topics
 	Timers  []timerRow `json:"timers"`
-	Next    string     `json:"next,omitempty"` // the next ones come with from=this
+	Next    string     `json:"next,omitempty"` // the value of the parameter "from" for the next page
 }
 
 type timerRow struct {
-	Position     int64  `json:"position"` // of the message, in the broker's log
+	Position     int64  `json:"position"` // the message's position in the log
 	Due          int64  `json:"due"`
 	Size         int32  `json:"size"`
-	Topic        string `json:"topic,omitempty"` // it is for
+	Topic        string `json:"topic,omitempty"` // the destination topic
 	Queue        int32  `json:"queue"`
 	Level        int32  `json:"level,omitempty"` // delay level, if it has one
 	Stored       int64  `json:"stored,omitempty"`
@@ -33,13 +33,13 @@ type timerRow struct {
 	Keys         string `json:"keys,omitempty"`
 	Born         int64  `json:"born,omitempty"`
 	RecallHandle string `json:"recall_handle,omitempty"`
-	Problem      string `json:"problem,omitempty"` // why it cannot be read
+	Problem      string `json:"problem,omitempty"` // why the message cannot be read
 }
 
-// timers lists messages that wait for their time, the next ones first, or the one at a position.
+// timers lists delayed messages, the earliest due first, or shows the delayed message at a position.
 func (d *Door) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
 	q := listQuery{Values: r.URL.Query()}
-	at, limit, from := q.number("position", 0, 1<<62, -1), q.limit(), q.place("from")
+	at, limit, from := q.number("position", 0, 1<<62, -1), q.limit(), q.timerCursor("from")
 	if q.refused(w) {
 		return
 	}
@@ -56,7 +56,7 @@ func (d *Door) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) 
 	}
 	list := timerList{Shard: b.Config().Name, Pending: found.Pending, Timers: []timerRow{}}
 	if found.More {
-		list.Next = placeText(found.Next)
+		list.Next = formatTimerCursor(found.Next)
 	}
 	for _, t := range found.Timers {
 		list.Timers = append(list.Timers, timerRow{
@@ -67,11 +67,11 @@ func (d *Door) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) 
 	writeJSON(w, http.StatusOK, list)
 }
 
-// placeText is a place in the order of delivery: time and position.
-func placeText(p timer.Place) string { return fmt.Sprintf("%d-%d", p.Due, p.Position) }
+// formatTimerCursor formats a cursor in the delivery order of timers: the due time and the log position.
+func formatTimerCursor(p timer.Place) string { return fmt.Sprintf("%d-%d", p.Due, p.Position) }
 
-// place reads a parameter that placeText has made.
-func (q *listQuery) place(name string) timer.Place {
+// timerCursor parses a parameter in the format of formatTimerCursor.
+func (q *listQuery) timerCursor(name string) timer.Place {
 	due, at, _ := strings.Cut(q.Get(name), "-")
 	return timer.Place{Due: q.parse(name, due, 0, 1<<62, 0), Position: message.Position(q.parse(name, at, 0, 1<<62, 0))}
 }

@@ -20,7 +20,7 @@ func TestMessagesThatWaitAreListed(t *testing.T) {
 	for _, name := range []string{"T", "U"} {
 		require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: name, ReadQueues: 2, WriteQueues: 2, Perm: 6}))
 	}
-	d := newDoor(b, Config{})
+	d := newServer(b, Config{})
 	list := func(query string) (l timerList) {
 		t.Helper()
 		w := ask(d, http.MethodGet, "/timers"+query)

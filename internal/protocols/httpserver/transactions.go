@@ -13,22 +13,22 @@ const transactionsPath = "/transactions"
 // transactionList is the answer of /transactions. Times are ms since 1970.
 type transactionList struct {
 	Shard        string        `json:"shard"`
-	Open         int           `json:"open"` // so many are there, of all groups
+	Open         int           `json:"open"` // the number of open transactions in all groups
 	Transactions []transaction `json:"transactions"`
-	Next         int64         `json:"next,omitempty"` // the next ones come with after=this
+	Next         int64         `json:"next,omitempty"` // the value of the parameter "after" for the next page
 }
 
 type transaction struct {
-	Position    int64  `json:"position"` // of the half message
+	Position    int64  `json:"position"` // the half message's position in the log
 	QueueOffset int64  `json:"queue_offset"`
 	Size        int32  `json:"size"`
-	Group       string `json:"group"`  // of producers
-	Online      int    `json:"online"` // producers of it that are connected
-	Checks      int32  `json:"checks"` // so often one of them was asked
+	Group       string `json:"group"`  // the producer group
+	Online      int    `json:"online"` // the number of the group's connected producers
+	Checks      int32  `json:"checks"` // how often a producer was asked for the outcome
 	NextCheck   int64  `json:"next_check"`
 	Stored      int64  `json:"stored"`
-	Immunity    *int64 `json:"immunity_ms,omitempty"` // that the message names
-	Topic       string `json:"topic,omitempty"`       // the message is for
+	Immunity    *int64 `json:"immunity_ms,omitempty"` // the check immunity time that the message specifies
+	Topic       string `json:"topic,omitempty"`       // the destination topic
 	Queue       int32  `json:"queue"`
 	ID          string `json:"id,omitempty"` // unique key
 	Keys        string `json:"keys,omitempty"`
@@ -36,7 +36,7 @@ type transaction struct {
 	Problem     string `json:"problem,omitempty"` // why the half message cannot be read
 }
 
-// transactions lists what nobody has decided yet, the oldest first.
+// transactions lists open transactions, the oldest first.
 func (d *Door) transactions(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
 	q := listQuery{Values: r.URL.Query()}
 	after, limit := q.number("after", -1, 1<<62, -1), q.limit()

@@ -36,7 +36,7 @@ func TestOpenTransactionsAreListed(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
 	require.NoError(t, b.Admin(tester).PutTopic(t.Context(), entry.Topic{Name: "T", ReadQueues: 2, WriteQueues: 2, Perm: 6}))
-	d := newDoor(b, Config{})
+	d := newServer(b, Config{})
 	list := func(query string) (l transactionList) {
 		t.Helper()
 		w := ask(d, http.MethodGet, "/transactions"+query)

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/history"
 )
 
-// roundDurations, in seconds, and their halves are whole numbers as the console writes them.
+// roundDurations, are round axis limits in seconds. Each limit and its half are displayed as whole numbers.
 var roundDurations = []float64{2, 4, 10, 20, 40, 60, 2 * 60, 4 * 60, 10 * 60, 20 * 60, 40 * 60, 3600, 2 * 3600, 4 * 3600, 8 * 3600, 12 * 3600, 24 * 3600}
 
 // AxisTop returns the end of an axis that reaches a peak: a round number whose half is round too.

@@ -1,3 +1,4 @@
-// Package kit makes the parts of the console's pages for one request: texts in the reader's language, formatted numbers, tables that are sorted and
-// paged as the address says, and fields that keep what was entered. It knows no page and no use case.
+// Package kit builds the components of a console page for one request: texts in the user's language, formatted numbers, tables that are
+// sorted and paginated by URL parameters, and form fields that keep the user's input. The package depends on no particular page or use
+// case.
 package kit

@@ -11,10 +11,10 @@ type Integer interface {
 	~int | ~int32 | ~int64 | ~uint64
 }
 
-// Digits writes a number as forms and addresses take it.
+// Digits formats a number without separators, for forms and URLs.
 func Digits[N Integer](n N) string { return strconv.FormatInt(int64(n), 10) }
 
-// Count writes a number with separators of thousands.
+// Count formats a number with thousands separators.
 func Count[N Integer](n N) string {
 	s := Digits(n)
 	for i := len(s) - 3; i > 0 && s[i-1] != '-'; i -= 3 {
@@ -23,7 +23,7 @@ func Count[N Integer](n N) string {
 	return s
 }
 
-// Amount rounds a measured value, but never to zero.
+// Amount formats a measured value, rounded but never to zero.
 func Amount(x float64) string {
 	switch {
 	case x >= 100:
@@ -50,7 +50,7 @@ func Milliseconds(seconds float64) string { return Amount(1000*seconds) + " ms" 
 
 func Percent(share float64) string { return Amount(math.Round(100*share)) + "%" }
 
-// Duration writes seconds in the largest unit of which there are at least two.
+// Duration formats seconds in the largest unit that gives a value of at least two.
 func (l Language) Duration(seconds float64) string {
 	switch {
 	case seconds < 10:
@@ -65,7 +65,7 @@ func (l Language) Duration(seconds float64) string {
 	return l.T("%s days", Amount(math.Round(seconds/86400)))
 }
 
-// Relative says how far a time is from now.
+// Relative formats a time relative to now.
 func (k *Kit) Relative(t time.Time) string {
 	seconds := math.Round(k.now().Sub(t).Seconds())
 	switch {
@@ -82,7 +82,7 @@ func (k *Kit) Relative(t time.Time) string {
 // stampLayout has the offset, because that differs between the times on a page after a change to or from summer time.
 const stampLayout = time.DateTime + " -07:00"
 
-// Stamp writes a time in the server's zone, with its offset.
+// Stamp formats a time in the server's time zone, with the UTC offset.
 func Stamp(t time.Time) string {
 	if t.IsZero() {
 		return ""

@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// Param is a field of the form or a parameter of the address. The parameters topic and group are converted to stored names.
+// Param returns a form field or URL parameter. The parameters "topic" and "group" are converted to stored names.
 func (k *Kit) Param(name string) string {
 	value := strings.TrimSpace(k.r.Form.Get(name))
 	switch name {
@@ -41,7 +41,7 @@ func (k *Kit) Reject(format Phrase, args ...any) {
 	}
 }
 
-// Optional reads a whole number; nil if the field is empty. See Kit.BadInput.
+// Optional parses a field as an integer, and returns nil if the field is empty. Invalid input sets Kit.BadInput.
 func (k *Kit) Optional(name string) *int32 {
 	if k.Param(name) == "" {
 		return nil
@@ -53,7 +53,7 @@ func (k *Kit) Optional(name string) *int32 {
 	return new(int32(n))
 }
 
-// Whole is optional with 0 for an empty field.
+// Whole parses a field as an integer, and returns 0 if the field is empty.
 func (k *Kit) Whole(name string) int64 {
 	if n := k.Optional(name); n != nil {
 		return int64(*n)
@@ -69,7 +69,7 @@ func (k *Kit) Decimal(name string) float64 {
 	return x
 }
 
-// Flag reads a toggle; nil if the form lacks it.
+// Flag parses a boolean field, and returns nil if the form does not have the field.
 func (k *Kit) Flag(name string) *bool {
 	if k.Param(name) == "" {
 		return nil
@@ -86,7 +86,7 @@ func (k *Kit) On(name string) bool {
 	return yes != nil && *yes
 }
 
-// Place reads a place in a queue. Beside what the use cases take, it takes times as pages show them.
+// Place reads a field with a position in a queue. Besides the formats of the use cases, it accepts times as pages display them.
 func (k *Kit) Place(name string) string {
 	for _, layout := range []string{stampLayout, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
 		if t, err := time.ParseInLocation(layout, strings.Replace(k.Param(name), " UTC", " +00:00", 1), time.Local); err == nil {
@@ -101,7 +101,7 @@ func (k *Kit) PlaceHint() string {
 		k.now().Local().Format("2006-01-02 15:04"), k.Zone())
 }
 
-// Pairs reads lines of name=value as a change of old: what is unchanged is left out, and what is gone has the value "".
+// Pairs parses lines of name=value, and returns the differences from old. A removed name has the value "".
 func (k *Kit) Pairs(field string, old map[string]string) map[string]string {
 	if !k.r.Form.Has(field) {
 		return nil
@@ -121,7 +121,7 @@ func (k *Kit) Pairs(field string, old map[string]string) map[string]string {
 	return changed
 }
 
-// Field is an input that keeps what the reader has entered.
+// Field returns a form field that keeps the user's input.
 func (k *Kit) Field(label Phrase, name, preset string) ui.Field {
 	if k.r.Form.Has(name) {
 		preset = k.r.Form.Get(name)
@@ -141,7 +141,7 @@ func (k *Kit) PairsField(label Phrase, name string, preset map[string]string) ui
 	return k.Field(label, name, strings.Join(lines, "\n")).As("textarea").Hinting(k.T("One name=value on each line."))
 }
 
-// Password is an input that is never filled in.
+// Password returns a password field, which is never prefilled.
 func (k *Kit) Password(label Phrase, name, autocomplete string) ui.Field {
 	return ui.Field{Label: k.T(label), Name: name, Type: "password", Autocomplete: autocomplete, Required: true}
 }
@@ -168,7 +168,7 @@ func (k *Kit) NamedOptions(titles map[string]Phrase, values ...string) (list []u
 	return list
 }
 
-// AnyOf is a filter by one of some values.
+// AnyOf returns a filter field that selects one of the values.
 func (k *Kit) AnyOf(label Phrase, name string, titles map[string]Phrase, values ...string) ui.Field {
 	return k.Choice(label, name, "", append([]ui.Option{k.Option("All", "")}, k.NamedOptions(titles, values...)...)...)
 }

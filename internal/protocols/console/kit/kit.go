@@ -7,25 +7,25 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Refresh is the seconds between reloads of a page that moves.
+// Refresh is the number of seconds between reloads of a page with live data.
 const Refresh = 10
 
-// Kit makes the parts of one page.
+// Kit builds the components of the page for one request.
 type Kit struct {
 	Language
-	// BadInput is about the first field that could not be read. It is checked once, after all are read.
+	// BadInput is the error of the first field that could not be parsed. Callers check it once, after reading all fields.
 	BadInput error
 
 	r   *http.Request
 	now func() time.Time
 }
 
-// New makes the kit for a request, whose form is parsed before a field is read.
+// New returns the kit for a request. The request's form must be parsed before a field is read.
 func New(r *http.Request, now func() time.Time) *Kit {
 	return &Kit{Language: LanguageOf(r), r: r, now: now}
 }
 
-// Invalid is the error of bad input, in the reader's language.
+// Invalid returns an error for invalid input, in the user's language.
 func (k *Kit) Invalid(format Phrase, args ...any) error {
 	return &refusal.Error{Reason: refusal.InvalidParameter, Text: k.T(format, args...)}
 }

@@ -53,7 +53,7 @@ func LanguageOf(r *http.Request) Language {
 	return best
 }
 
-// Lookup is the translation under a key, or else the English text.
+// Lookup returns the translation stored under key, or else inEnglish.
 func (l Language) Lookup(key, inEnglish string) string {
 	if l == Chinese {
 		if translated, ok := ChineseTexts()[key]; ok {
@@ -63,7 +63,7 @@ func (l Language) Lookup(key, inEnglish string) string {
 	return inEnglish
 }
 
-// T translates a phrase and fills it in.
+// T translates a phrase, and formats it with args.
 func (l Language) T(p Phrase, args ...any) string {
 	return fmt.Sprintf(l.Lookup(string(p), string(p)), args...)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// With sets parameters of an address, given as names and values. An empty value removes one.
+// With returns address with query parameters set from pairs of names and values. An empty value removes the parameter.
 func With(address string, pairs ...string) string {
 	path, query, _ := strings.Cut(address, "?")
 	values, _ := url.ParseQuery(query) // what cannot be read is dropped
@@ -20,7 +20,7 @@ func With(address string, pairs ...string) string {
 	return strings.TrimSuffix(path+"?"+values.Encode(), "?")
 }
 
-// Here is the address of this page with other parameters.
+// Here returns the URL of the current page, with query parameters changed as by [With].
 func (k *Kit) Here(pairs ...string) string { return With(k.r.URL.RequestURI(), pairs...) }
 
 func (k *Kit) Link(title Phrase, address string) ui.Link {
@@ -31,7 +31,7 @@ func (k *Kit) Tab(title Phrase, address string) ui.Link {
 	return ui.Link{Text: k.T(title), URL: address, Current: address == k.r.URL.EscapedPath()}
 }
 
-// Variant is a tab that sets a parameter of this page.
+// Variant returns a tab that links to the current page with one parameter changed.
 func (k *Kit) Variant(title Phrase, name, value string) ui.Link {
 	return ui.Link{Text: k.T(title), URL: k.Here(name, value, "cursor", ""), Current: k.Param(name) == value}
 }

@@ -35,7 +35,7 @@ func (k *Kit) Properties(of map[string]string) (facts ui.Facts) {
 	return k.FirstFacts(facts)
 }
 
-// FirstFacts keeps as many facts as fit a page, and says how many it leaves out.
+// FirstFacts truncates a list of facts to what fits on a page, and adds the number of omitted facts.
 func (k *Kit) FirstFacts(all ui.Facts) ui.Facts {
 	if len(all) <= PageRows {
 		return all
@@ -70,7 +70,7 @@ func (k *Kit) When(t time.Time) ui.Cell { return Text(k.Relative(t)).Noting(Stam
 
 func (k *Kit) Age(millis int64) ui.Cell { return Figure(k.Duration(float64(millis) / 1000)) }
 
-// Named translates a value of the server by a table, and leaves one as it is that the table lacks.
+// Named returns the translated display name of value, or value itself if names has no entry for it.
 func (k *Kit) Named(names map[string]Phrase, value string) string {
 	if name, ok := names[value]; ok {
 		return k.T(name)

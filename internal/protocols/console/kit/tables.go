@@ -9,14 +9,14 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/console/ui"
 )
 
-// Rows of a table that has a page to itself, and of one among others. They keep a page under 100 KiB.
+// Row limits for a table that fills a page, and for a table among other content. The limits keep a page under 100 KiB.
 const (
 	PageRows = 25
 	CardRows = 16
 	FewRows  = 5
 )
 
-// Rows lowers a number of rows for a phone, where each row is a block of several lines.
+// Rows returns the row limit n, reduced on a phone, where each row takes several lines.
 func (k *Kit) Rows(n int) int {
 	const phoneRows = 8
 	if strings.Contains(k.r.UserAgent(), "Mobi") {
@@ -33,7 +33,8 @@ func (k *Kit) Table(columns ...Phrase) *ui.Table {
 	return t
 }
 
-// Empty says what would fill a table, or that its filters, named by their parameters, let nothing through.
+// Empty returns the placeholder of an empty table. The placeholder says what would fill the table or, if one of the filter parameters is
+// set, that nothing matches.
 func (k *Kit) Empty(what Phrase, command string, filters ...string) ui.Empty {
 	if slices.ContainsFunc(filters, func(name string) bool { return k.Param(name) != "" }) {
 		return ui.Empty{Text: k.T("Nothing matches. Try a wider filter.")}
@@ -50,7 +51,7 @@ func (k *Kit) LeftOut(n int) string {
 	return k.T("%s more not shown.", Count(n))
 }
 
-// Paged picks the items of the page whose number is in a parameter, and gives the table links to the others.
+// Paged returns the items of the page whose number is in the parameter param, and adds links to the other pages to the table.
 func Paged[T any](k *Kit, t *ui.Table, param string, rows int, items []T) []T {
 	rows = k.Rows(rows)
 	pages := (len(items) + rows - 1) / rows
@@ -70,7 +71,7 @@ func Paged[T any](k *Kit, t *ui.Table, param string, rows int, items []T) []T {
 	return items[from:to]
 }
 
-// Continued gives a filled table, whose use case pages by cursor, its links. A total of 0 is unknown.
+// Continued adds paging links to a filled table whose use case pages by cursor. A total of 0 means unknown.
 func (k *Kit) Continued(t *ui.Table, next string, total int) *ui.Table {
 	if k.Param("cursor") != "" {
 		t.Turned = true
@@ -86,13 +87,14 @@ func (k *Kit) Continued(t *ui.Table, next string, total int) *ui.Table {
 	return t
 }
 
-// Order is how a column sorts: by a value, highest first, or without one by name.
+// Order is the sort order of a column: by value, highest first, or by name if the column has no value function.
 type Order[T any] struct {
 	Name  string
 	Value func(T) float64
 }
 
-// Sorted sorts items, which come in the order of their names, as the address says, and links the table's first columns to their orders.
+// Sorted sorts items as the URL requests, and makes the table's first column headings links to their sort orders. The items must already be
+// sorted by name.
 func Sorted[T any](k *Kit, t *ui.Table, items []T, orders []Order[T]) []T {
 	chosen, reverse := strings.CutPrefix(cmp.Or(k.Param("sort"), orders[0].Name), "-")
 	for i, o := range orders {
@@ -135,7 +137,7 @@ func HighestFirst[T any](items []T, value func(T) float64) []T {
 	return result
 }
 
-// Containing picks the names that contain a text, in any case.
+// Containing returns the names that contain part, ignoring case.
 func Containing(names []string, part string) []string {
 	if part == "" {
 		return names

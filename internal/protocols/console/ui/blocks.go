@@ -27,13 +27,13 @@ func (c *Card) With(actions ...Link) *Card {
 	return c
 }
 
-// Columns are blocks side by side, if there is room.
+// Columns are blocks that are shown side by side if the screen is wide enough.
 type Columns []Block
 
 // Note is a remark in small print.
 type Note string
 
-// Notice stands out: a state, a consequence or an error.
+// Notice is a highlighted message about a state, a consequence or an error.
 type Notice struct {
 	Tone        Tone
 	Title, Text string
@@ -41,7 +41,7 @@ type Notice struct {
 	Actions     []Link
 }
 
-// Empty stands in for a list without entries, and says what would fill it.
+// Empty is the placeholder for a list without entries, and says what would fill the list.
 type Empty struct{ Text, Command string }
 
 // Code is text whose layout matters. It can be copied.
@@ -53,7 +53,7 @@ type Links []Link
 // Tiles are the main numbers of a page.
 type Tiles []Tile
 
-// Tile is a number with its recent past.
+// Tile shows a number with a chart of its recent values.
 type Tile struct {
 	Label, Value, URL string
 	Chart             *Chart
@@ -63,7 +63,7 @@ type Tile struct {
 // Facts are named values.
 type Facts []Fact
 
-// Fact is one of them.
+// Fact is one named value in [Facts].
 type Fact struct {
 	Label string
 	Value Cell
@@ -72,7 +72,7 @@ type Fact struct {
 // Steps are events in order.
 type Steps []Step
 
-// Step is one of them.
+// Step is one event in [Steps].
 type Step struct {
 	Tone                   Tone
 	Title, Text, Time, URL string
@@ -87,13 +87,13 @@ type Table struct {
 	Summary   string // which rows these are, and what is left out
 	Pages     []Link
 	Selection Selection
-	Turned    bool    // the reader has chosen a page of it
+	Turned    bool    // the user has paged through the table
 	Fold      RowFold // set by Render
 }
 
 // Selection gives each row of a table a checkbox, if it has buttons. A button opens its address with the values of the ticked rows.
 type Selection struct {
-	Name    string   // of the parameter
+	Name    string   // the name of the query parameter
 	All     string   // labels the checkbox that ticks all
 	Rows    []Option // the value and the label for each row
 	Fields  []Field  // further parameters
@@ -116,11 +116,11 @@ type Column struct {
 	Sorted string // "ascending" or "descending"
 }
 
-// Cell is a value. Long texts are clipped.
+// Cell is a table cell. Long texts are clipped.
 type Cell struct {
 	Text, URL string
 	Note      string // a second line
-	Tone      Tone   // makes it a badge
+	Tone      Tone   // shows the cell as a badge
 	Mono      bool
 	Prose     bool // what stands between backticks is code
 	Number    bool
@@ -137,13 +137,13 @@ func (c Cell) Blank() bool {
 // Wide reports whether the cell needs the whole width of a small screen.
 func (c Cell) Wide() bool { return len(c.Text) > 18 || len(c.Note) > 30 }
 
-// Noting adds a second line.
+// Noting returns the cell with a second line of text.
 func (c Cell) Noting(note string) Cell {
 	c.Note = note
 	return c
 }
 
-// Runs are the parts of prose, each as text and the code that follows it.
+// Runs splits the cell's prose into pairs of plain text and the inline code that follows the text.
 func (c Cell) Runs() [][]string {
 	parts := append(strings.Split(Clip(1000, c.Text), "`"), "")
 	return slices.Collect(slices.Chunk(parts[:len(parts)&^1], 2))
@@ -181,7 +181,7 @@ func (c Cell) To(url string) Cell {
 // Form is a row of filters (GET) or a dialog (POST).
 type Form struct {
 	Post   bool
-	URL    string // empty: that of the page
+	URL    string // empty for the URL of the current page
 	Fields []Field
 	Submit Link
 	Cancel Link
@@ -190,7 +190,7 @@ type Form struct {
 // Field is an input of a form.
 type Field struct {
 	Label, Name, Value string
-	Type               string // of an HTML input, or "textarea"; ignored with Options
+	Type               string // the type of the HTML input, or "textarea"; ignored with Options
 	Hint               string
 	Autocomplete       string
 	Required           bool
@@ -203,7 +203,7 @@ type Field struct {
 // Option is a choice of a field.
 type Option struct{ Value, Text string }
 
-// As sets the type.
+// As returns the field with its input type set to kind.
 func (f Field) As(kind string) Field {
 	f.Type = kind
 	return f
@@ -215,7 +215,7 @@ func (f Field) Needed() Field {
 	return f
 }
 
-// Hinting adds an explanation.
+// Hinting returns the field with a help text.
 func (f Field) Hinting(hint string) Field {
 	f.Hint = hint
 	return f
@@ -240,7 +240,7 @@ func Clip(limit int, text string) string {
 	return text
 }
 
-// Cut is Clip, and reports whether it has left something out.
+// Cut is like [Clip], and also reports whether the text was shortened.
 func Cut(limit int, text string) (_ string, cut bool) {
 	for i, r := range text {
 		switch r {
@@ -249,7 +249,7 @@ func Cut(limit int, text string) (_ string, cut bool) {
 		default:
 			limit -= utf8.RuneLen(r)
 			if hidden(r) {
-				limit -= markBytes
+				limit -= markerBytes
 			}
 		}
 		if cut = limit < 0; cut {

@@ -13,13 +13,14 @@ const (
 
 // Chart is a line over time.
 type Chart struct {
-	Label      string // for those who cannot see it
+	Label      string // a description for screen readers
 	Line, Area string // SVG path data
 	// The labels of the axes, evenly spaced: values from the top down, and times from the left. A chart in a table has none.
 	Values, Times []string
 }
 
-// Curve is values, which are not negative, at ascending times. Each was measured from its start on; nothing is drawn where no measurement was.
+// Curve is a series of non-negative values at ascending times. Each value covers the period from its start; gaps without a measurement are
+// not drawn.
 type Curve struct {
 	Starts, Times []int64
 	Values        []float32

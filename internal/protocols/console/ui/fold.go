@@ -2,21 +2,21 @@ package ui
 
 import "slices"
 
-// What a small screen shows before the reader unfolds anything. These numbers keep a page within five screens of a phone.
+// Limits of what a small screen shows before the user expands anything. They keep a page within five screens of a phone.
 const (
-	openCards = 3  // that have a heading
-	openCells = 48 // in all tables together
-	minRows   = 3  // of one table
+	openCards = 3  // cards with a heading that stay expanded
+	openCells = 48 // visible cells in all tables together
+	minRows   = 3  // visible rows of one table
 	maxRows   = 8
 )
 
-// RowFold hides the later rows of a table on a small screen, if it has words for its button.
+// RowFold collapses the later rows of a table on a small screen, if Words has the texts for the expand button.
 type RowFold struct {
 	Words *Words
 	Shown int
 }
 
-// fold chooses the cards and rows that a small screen folds. The style sheet does the rest, so a large screen shows everything.
+// fold chooses the cards and rows that are collapsed on a small screen. The style sheet collapses them, so a large screen shows everything.
 func fold(blocks []Block, words *Words) {
 	var tables []*Table
 	cards, open := 0, 0
@@ -51,7 +51,7 @@ func fold(blocks []Block, words *Words) {
 	}
 }
 
-// staysOpen reports whether a block keeps its card from being folded: it warns, or the reader has just used it.
+// staysOpen reports whether a block keeps its card expanded: the block is a notice, or a table that the user has just used.
 func staysOpen(block Block) bool {
 	switch b := block.(type) {
 	case Notice:

@@ -25,22 +25,22 @@ func hidden(r rune) bool {
 
 // How a hidden character is shown: as an element, which typed text cannot imitate, or as text where HTML allows no element.
 const (
-	markFormat  = "<mark>U+%04X</mark>"
-	markBytes   = len("<mark>U+0000</mark>")
-	plainFormat = "[U+%04X]"
+	markerFormat = "<mark>U+%04X</mark>"
+	markerBytes  = len("<mark>U+0000</mark>")
+	plainFormat  = "[U+%04X]"
 )
 
 // reveal replaces the hidden characters in the text of a rendered page by their code points. The values of inputs stay as they are, because a
 // form submits them again; see [Field.HiddenCharacters]. The templates have escaped every "<" and ">" that is not markup.
 func reveal(page []byte) []byte {
 	var out []byte
-	copied, format, keep := 0, markFormat, false
+	copied, format, keep := 0, markerFormat, false
 	for i := 0; i < len(page); {
 		r, size := utf8.DecodeRune(page[i:])
 		switch {
 		case r == '<':
 			size = max(bytes.IndexByte(page[i:], '>'), 0) + 1
-			format, keep = markFormat, bytes.HasPrefix(page[i:], []byte("<textarea"))
+			format, keep = markerFormat, bytes.HasPrefix(page[i:], []byte("<textarea"))
 			if bytes.HasPrefix(page[i:], []byte("<title")) || bytes.HasPrefix(page[i:], []byte("<option")) {
 				format = plainFormat
 			}

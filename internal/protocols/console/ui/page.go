@@ -1,6 +1,6 @@
 package ui
 
-// Tone says how good a state is. It picks a colour, and never stands without words.
+// Tone is the severity of a state, which selects a colour. A tone always accompanies a text.
 type Tone string
 
 // The tones. The zero value has no colour.
@@ -16,11 +16,11 @@ const (
 type Link struct {
 	Text, URL string
 	Tone      Tone
-	Current   bool   // it leads to the page that shows it
+	Current   bool   // the link points to the current page
 	Icon      string // a symbol of assets/icons.svg
 }
 
-// Page is one view.
+// Page is the content of one console page.
 type Page struct {
 	Title, Lead string
 	Parent      Link
@@ -53,7 +53,7 @@ type Frame struct {
 	Environment Environment
 }
 
-// Environment says where the reader is. Production has a colour of its own.
+// Environment names the server's environment in the page frame. Production has its own colour.
 type Environment struct {
 	Name, Label string
 	Production  bool
@@ -68,5 +68,5 @@ type Section struct {
 // Words are the texts of the frame and the script.
 type Words struct {
 	Skip, Menu, Search, Copy, Copied, Pause, Resume, Stale string
-	Show, ShowAll, Hide                                    string // of what is folded on a small screen
+	Show, ShowAll, Hide                                    string // button labels for content that is collapsed on a small screen
 }

@@ -23,7 +23,7 @@ var markup string
 //go:embed assets
 var assets embed.FS
 
-// mediaTypes do not depend on the machine's table, which may be wrong: browsers then refuse the file.
+// mediaTypes maps file extensions to media types. The system's table may be wrong, and browsers would then refuse the file.
 var mediaTypes = map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 
 // templates are parsed on first use, to keep the server's start short. Their indentation is not sent.
@@ -32,7 +32,7 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("page").Funcs(template.FuncMap{"clip": Clip, "version": version}).Parse(compact))
 })
 
-// version changes with the assets, so that browsers can keep them.
+// version returns a value that changes whenever the assets change, so that browsers can cache them.
 var version = sync.OnceValue(func() string {
 	sum := sha256.New()
 	files, _ := assets.ReadDir("assets") // embedded files can be read

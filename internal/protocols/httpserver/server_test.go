@@ -35,12 +35,12 @@ func openBroker(t testing.TB, fs vfs.FS) *broker.Broker {
 	return b
 }
 
-func newDoor(b *broker.Broker, c Config) *Door {
+func newServer(b *broker.Broker, c Config) *Door {
 	metrics := monitoring.New(monitoring.Options{Brokers: slices.Values([]*broker.Broker{b}), Ready: b.Ready})
 	return New(Options{Broker: b, Metrics: metrics, Version: "9.9.9", Address: "127.0.0.1:8080", Config: c})
 }
 
-// ask sends a request to a door without a network.
+// ask sends a request to a server without a network.
 func ask(d *Door, method, path string, change ...func(*http.Request)) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, nil)
 	for _, c := range change {
@@ -63,7 +63,7 @@ func errorOf(t *testing.T, w *httptest.ResponseRecorder) problem {
 func TestRoutes(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
-	d := newDoor(b, Config{})
+	d := newServer(b, Config{})
 	for _, path := range []string{"/", "/metrics", "/healthz", "/readyz", "/transactions", "/timers"} {
 		for _, method := range []string{http.MethodGet, http.MethodHead} {
 			require.Equal(t, http.StatusOK, ask(d, method, path).Code, "%s %s", method, path)
@@ -105,7 +105,7 @@ func TestHealthAndReadiness(t *testing.T) {
 	}))
 	b := openBroker(t, fs)
 	defer b.Close()
-	d := newDoor(b, Config{})
+	d := newServer(b, Config{})
 	require.JSONEq(t, `{"status":"ok"}`, ask(d, http.MethodGet, "/healthz").Body.String())
 	require.JSONEq(t, `{"status":"ok"}`, ask(d, http.MethodGet, "/readyz").Body.String())
 
@@ -124,7 +124,7 @@ func TestHealthAndReadiness(t *testing.T) {
 func TestProfilesAreOffAndThenOnlyForThisMachine(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
-	d := newDoor(b, Config{})
+	d := newServer(b, Config{})
 	from := func(remote, host string) func(*http.Request) {
 		return func(r *http.Request) { r.RemoteAddr, r.Host = remote, host }
 	}
@@ -160,17 +160,17 @@ func TestPanicsAreAnswered(t *testing.T) {
 	var log strings.Builder
 	d := New(Options{Broker: b, Log: slog.New(slog.NewTextHandler(&log, nil)), Metrics: http.NotFoundHandler()})
 	w := httptest.NewRecorder()
-	d.safely(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("oops") })).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/x", nil))
+	d.recoverPanics(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic("oops") })).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/x", nil))
 	require.Equal(t, http.StatusInternalServerError, w.Code)
 	require.Equal(t, "internal", errorOf(t, w).Error)
 	require.NotContains(t, w.Body.String(), "oops")
 	require.Contains(t, log.String(), "oops")
 	require.PanicsWithValue(t, http.ErrAbortHandler, func() {
-		d.safely(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/x", nil))
+		d.recoverPanics(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/x", nil))
 	})
 }
 
-// pair is a connection of which the door serves one end.
+// pair is a connection of which the server serves one end.
 func pair(t *testing.T) (client, server net.Conn) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -188,7 +188,7 @@ func pair(t *testing.T) (client, server net.Conn) {
 func TestConnectionsOfOthersAreServedUntilTheEnd(t *testing.T) {
 	b := openBroker(t, vfs.NewMem())
 	defer b.Close()
-	d := newDoor(b, Config{})
+	d := newServer(b, Config{})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- d.Run(ctx) }()
@@ -214,7 +214,7 @@ func TestConnectionsOfOthersAreServedUntilTheEnd(t *testing.T) {
 	require.Equal(t, "tcp 127.0.0.1:8080", d.conns.Addr().Network()+" "+d.conns.Addr().String())
 }
 
-// tester is who calls the broker past the door.
+// tester is the caller of direct calls to the broker, which bypass HTTP.
 var tester = &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "test"}}
 
 func TestManualNamesThePaths(t *testing.T) {

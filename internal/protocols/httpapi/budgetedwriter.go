@@ -16,27 +16,27 @@ import (
 // transferBytes is how much of a body is read or written at a time, so that a client's progress shows.
 const transferBytes = 256 << 10
 
-// heldAnswer is the writer of a request that this node serves, with the memory that the request holds.
-type heldAnswer struct {
-	longAnswer
+// budgetedWriter is the response writer of a request that this node serves, together with the request's memory reservation.
+type budgetedWriter struct {
+	slidingDeadlineWriter
 	memory memory.Hold
-	failed bool // a write
+	failed bool // a write has failed
 }
 
-func (a *API) hold(ctx context.Context, w http.ResponseWriter, client netip.Addr) *heldAnswer {
-	held := &heldAnswer{longAnswer: longAnswer{w}}
-	a.opts.Router.Memory().BeginIn(ctx, &held.memory, client, held)
-	return held
+func (a *API) newBudgetedWriter(ctx context.Context, w http.ResponseWriter, client netip.Addr) *budgetedWriter {
+	budgeted := &budgetedWriter{slidingDeadlineWriter: slidingDeadlineWriter{w}}
+	a.opts.Router.Memory().BeginIn(ctx, &budgeted.memory, client, budgeted)
+	return budgeted
 }
 
-func (w *heldAnswer) Write(p []byte) (written int, err error) {
+func (w *budgetedWriter) Write(p []byte) (written int, err error) {
 	if len(p) == 0 {
-		return w.longAnswer.Write(p)
+		return w.slidingDeadlineWriter.Write(p)
 	}
 	defer w.memory.Transferred()
 	for part := range slices.Chunk(p, transferBytes) {
 		w.memory.Transfer(len(part))
-		n, err := w.longAnswer.Write(part)
+		n, err := w.slidingDeadlineWriter.Write(part)
 		written += n
 		if err != nil {
 			w.failed = true
@@ -47,14 +47,14 @@ func (w *heldAnswer) Write(p []byte) (written int, err error) {
 }
 
 // FlushError is for [http.ResponseController].
-func (w *heldAnswer) FlushError() error {
+func (w *budgetedWriter) FlushError() error {
 	w.memory.Transfer(0)
 	defer w.memory.Transferred()
-	return http.NewResponseController(w.longAnswer).Flush()
+	return http.NewResponseController(w.slidingDeadlineWriter).Flush()
 }
 
 // Interrupt implements [memory.Peer].
-func (w *heldAnswer) Interrupt() {
+func (w *budgetedWriter) Interrupt() {
 	if forwarded, ok := w.ResponseWriter.(*forwardedAnswer); ok {
 		forwarded.interrupt()
 		return
@@ -66,8 +66,8 @@ func (w *heldAnswer) Interrupt() {
 // writeJSON writes a value and a line end. An answer with long messages is encoded in pieces.
 func writeJSON(w io.Writer, v any) error {
 	const longAnswerBytes = 64 << 10
-	if held, ok := w.(*heldAnswer); ok && held.memory.Bytes() > longAnswerBytes {
-		if err := jsonout.Stream(w, v, json.Marshal); err != nil && !held.failed {
+	if budgeted, ok := w.(*budgetedWriter); ok && budgeted.memory.Bytes() > longAnswerBytes {
+		if err := jsonout.Stream(w, v, json.Marshal); err != nil && !budgeted.failed {
 			return err
 		}
 		_, _ = io.WriteString(w, "\n")

@@ -18,52 +18,53 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// Limits of a connection. Whoever asks for metrics is near and asks for little; slower ones hold a connection for nothing.
+// Limits of a connection. Metrics clients are nearby and send small requests, so a slower client only ties up a connection.
 const (
-	headerTime  = 5 * time.Second  // until the request's header is there
-	requestTime = 30 * time.Second // until all of the request is there
-	answerTime  = 30 * time.Second // until the answer is taken; profiles get their own duration on top
+	headerTime  = 5 * time.Second  // to read the request's header
+	requestTime = 30 * time.Second // to read the whole request
+	answerTime  = 30 * time.Second // to write the response; a profile gets its own duration in addition
 	maxHeader   = 16 << 10
 	waitTime    = 250 * time.Millisecond // after which a stop ends the contexts of requests: streams and long polls would go on
 )
 
-// Protocol is the row of HTTP in the table of protocols.
+// Protocol describes HTTP in the server's table of protocols.
 var Protocol = frontend.Protocol{Name: admission.HTTP, IdleTime: 2 * time.Minute, OwnSignInTime: true}
 
 var errStopping = refusal.New(refusal.Unavailable, "the server is shutting down")
 
-// Options say what a door tells about.
+// Options configure the HTTP server.
 type Options struct {
-	// Listener has the connections. Default: one without a sign-in and without TLS being required.
+	// Listener supplies the connections. The default listener requires neither a sign-in nor TLS.
 	Listener *frontend.Listener
 	Broker   *broker.Broker
 	// Metrics serves /metrics.
 	Metrics http.Handler
-	// BrokerAt lends the broker of the shard that has a port; nil if that has no replica here. Default: Broker has all ports.
+	// BrokerAt returns the broker of the shard that has a port, and a function that releases the broker. The broker is nil if this node has
+	// no replica of the shard. By default, Broker serves all ports.
 	BrokerAt func(port int) (b *broker.Broker, release func())
-	// Ready says why the node's other shards are not ready; may be nil.
+	// Ready returns an error if the node's other shards are not ready. It may be nil.
 	Ready func() error
-	// Version is that of the program.
+	// Version is the version of the program.
 	Version string
-	// Address is where HTTP is served by convention, named in errors; empty when that port is off.
+	// Address is the address of the dedicated HTTP port, for error messages. It is empty if that port is disabled.
 	Address string
 	// Proxies may name their clients in X-Forwarded-For.
 	Proxies proxies.Trusted
 	// API serves /api/ and, if Console is set, /console/. It may be nil.
 	API     http.HandlerFunc
 	Console bool
-	// Identify says who makes a request. It may be nil.
+	// Identify returns the caller of a request. It may be nil.
 	Identify func(*http.Request) (*broker.Caller, error)
 	Config   Config
 	Log      *slog.Logger
 }
 
-// Config is what may change while a door serves.
+// Config has the settings that can change while the server is running.
 type Config struct {
 	Profiling bool // /debug/pprof is served
 }
 
-// Door serves HTTP.
+// Door is a node's HTTP server: probes, metrics and profiles, and the mounted API and console.
 type Door struct {
 	opts   Options
 	log    *slog.Logger
@@ -74,7 +75,7 @@ type Door struct {
 	open sync.Map // *frontend.Conn by net.Conn
 }
 
-// New makes a door. Connections are served once Run runs.
+// New creates an HTTP server. Connections are served once Run is called.
 func New(o Options) *Door {
 	d := &Door{opts: o, log: o.Log, conns: o.Listener}
 	if d.log == nil {
@@ -95,14 +96,14 @@ func New(o Options) *Door {
 	return d
 }
 
-// Configure puts a configuration into force.
+// Configure applies a new configuration.
 func (d *Door) Configure(c Config) { d.conf.Store(&c) }
 
-// ServeConn serves a connection that begins with an HTTP/1 request. It is closed in the end, at once when Run has ended.
-// It returns when the connection is taken.
+// ServeConn hands over a connection that begins with an HTTP/1 request, and returns once the server has accepted it. The server closes the
+// connection: immediately, if Run has ended.
 func (d *Door) ServeConn(c net.Conn) { d.conns.Put(c) }
 
-// Run serves connections until ctx ends; requests under way get a moment to finish. It is called once.
+// Run serves connections until ctx ends, and then gives requests in progress a short time to finish. Run must be called only once.
 func (d *Door) Run(ctx context.Context) error {
 	requests, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer interrupt(errStopping)
