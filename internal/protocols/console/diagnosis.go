@@ -104,8 +104,8 @@ func (v *view) stuckThreshold(g *manage.Group) time.Duration {
 	return min(hangAge, time.Duration(raised[0].Threshold*float64(time.Second)))
 }
 
-// stuckQueues returns the queues that have stood at one message for half of threshold, the oldest first. A slow group leaves queues standing too,
-// while it works on others, so a queue does not count if one with a message of comparable age advances.
+// stuckQueues returns the queues that have stood at one message for half of threshold, the oldest first. A slow group leaves queues
+// standing too, while it works on others, so a queue does not count if one with a message of comparable age advances.
 func stuckQueues(queues []manage.Progress, threshold time.Duration) []manage.Progress {
 	stands := func(q manage.Progress) bool {
 		return q.StalledMillis > 0 && q.StalledMillis >= threshold.Milliseconds()/2

@@ -127,8 +127,8 @@ func (s *Service) RevokeKey(ctx context.Context, c *broker.Caller, user, id stri
 // ManagesKeys reports whether a caller may create and revoke the keys of a user.
 func (s *Service) ManagesKeys(c *broker.Caller, u User) bool { return s.admitKeys(c, u) == nil }
 
-// admitKeys checks whether a caller may change the keys of a user. People need a session for their own keys: a key made with a token or another key
-// would outlive that credential, and would not be limited by the token's scope.
+// admitKeys checks whether a caller may change the keys of a user. People need a session for their own keys: a key made with a token or
+// another key would outlive that credential, and would not be limited by the token's scope.
 func (s *Service) admitKeys(c *broker.Caller, u User) error {
 	on := admission.User.Named(u.Name)
 	switch {

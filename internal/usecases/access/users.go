@@ -152,7 +152,8 @@ func (s *Service) add(ctx context.Context, c *broker.Caller, n NewUser, first bo
 	})
 }
 
-// checkCanAddUser refuses a new user in place of an existing account or beyond the limit. first says whether it is to be the server's first user.
+// checkCanAddUser refuses a new user in place of an existing account or beyond the limit. first says whether it is to be the server's
+// first user.
 func (s *Service) checkCanAddUser(existing *account, first bool) error {
 	switch users := accounts.Len(s.records); {
 	case first && users > 0:
