@@ -9,15 +9,15 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// Command is what an operator has asked for with the cluster secret.
+// Command describes, for the audit trail, an operator's request that was authenticated by the cluster secret.
 type Command struct {
 	From         netip.AddrPort
 	Action, Node string // like "move leader"; the address that it is about, if any
 	Outcome      string
 }
 
-// audit notes a command that this node has carried out as the leader, and passes its result on. One that takes long is noted at its beginning too:
-// it goes on if the operator hangs up.
+// audit records a command that this node has run as the leader, and returns outcome and err. A long command is also recorded when it
+// begins, because it continues if the operator disconnects.
 func (n *Node) audit(r wire.Request, outcome string, err error) (string, error) {
 	c := Command{From: r.From, Action: strings.ReplaceAll(r.Op, "-", " "), Node: r.Node, Outcome: outcome}
 	switch {
@@ -25,7 +25,7 @@ func (n *Node) audit(r wire.Request, outcome string, err error) (string, error) 
 		return outcome, err
 	case errors.As(err, new(wire.Pending)) && !r.Again:
 		c.Outcome = "begun: " + err.Error()
-	case err != nil, removes(r, n.Self().Address): // its successor has removed it, and noted that
+	case err != nil, removes(r, n.Self().Address): // the next leader has removed this node, and audited that
 		return outcome, err
 	}
 	ctx, cancel := context.WithTimeout(n.life, wire.OpenTime)

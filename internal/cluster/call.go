@@ -11,13 +11,13 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// Operator administers the cluster through this node. Its changes are not given to Options.Audit.
+// Operator returns a client that administers the cluster through this node. The client's changes are not passed to Options.Audit.
 func (n *Node) Operator() operator.Client {
 	return operator.Client{Address: n.Self().Address, Secret: n.opts.Secret, Dial: n.opts.Dial, Audited: true, Credentials: n.credentials}
 }
 
-// at is how this node reaches the one at an address.
-func (n *Node) at(address string) wire.Peer {
+// peerAt returns the peer by which this node dials the node at an address.
+func (n *Node) peerAt(address string) wire.Peer {
 	return wire.Peer{Address: address, Dial: n.opts.Dial, Credentials: n.credentials}
 }
 
@@ -36,7 +36,7 @@ func (n *Node) answer(ctx context.Context, r wire.Request) (any, error) {
 	case r.Op == wire.OpEnds:
 		return n.logEnds()
 	case r.Op == wire.OpFenced:
-		return "", n.hearFenced(ctx, r)
+		return "", n.handleFenced(ctx, r)
 	case r.Op == wire.OpStatus && own.Pending != nil:
 		return health.Status{Summary: "a takeover is under way: " + cmp.Or(n.Awaits(), "the nodes close their replicas")}, nil
 	case len(own.Voters) == 0:
@@ -44,7 +44,7 @@ func (n *Node) answer(ctx context.Context, r wire.Request) (any, error) {
 	case r.Op == wire.OpStatus:
 		return n.currentStatus(ctx), nil
 	case r.Op == wire.OpVolunteer:
-		return "", n.volunteer()
+		return "", n.requestPromotion()
 	case own.Leader != own.Self.ID:
 		return n.forward(ctx, r)
 	case !own.Leading:
@@ -63,7 +63,7 @@ func (n *Node) answer(ctx context.Context, r wire.Request) (any, error) {
 	return n.audit(r, outcome, err)
 }
 
-// command does what an operator asks of the leader.
+// command runs an operator's request at the leader.
 func (n *Node) command(ctx context.Context, r wire.Request) (outcome string, err error) {
 	switch r.Op {
 	case wire.OpMoveLeader:
@@ -92,13 +92,13 @@ func (n *Node) command(ctx context.Context, r wire.Request) (outcome string, err
 	return "", fmt.Errorf("it does not know the request %q: run the same release of metaq everywhere", r.Op)
 }
 
-// forward passes a request to the leader, one hop at the most.
+// forward passes a request to the leader. A request is forwarded at most once.
 func (n *Node) forward(ctx context.Context, r wire.Request) (outcome string, err error) {
 	leader, ok := n.Member(n.state().Leader)
 	if !ok || r.Forwarded {
 		return "", wire.ErrNoLeader
 	}
 	r.Forwarded = true
-	err = n.at(leader.Address).Call(ctx, r, &outcome)
+	err = n.peerAt(leader.Address).Call(ctx, r, &outcome)
 	return outcome, err
 }

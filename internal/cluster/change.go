@@ -15,7 +15,8 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// admit takes the node at an address one step further: to a learner, or from that to a voter, in place of any that had its address.
+// admit advances the node at an address by one step: from non-member to learner, or from learner to voter. The new voter replaces any voter
+// that had the same address.
 func (n *Node) admit(ctx context.Context, address string) error {
 	s := n.survey(ctx, address)[0]
 	if err := n.obstacle(&s); err != nil {
@@ -35,21 +36,22 @@ func (n *Node) admit(ctx context.Context, address string) error {
 	n.changing.Lock()
 	defer n.changing.Unlock()
 	switch own, id := n.state(), s.Self.ID; {
-	case s.Admitted || s.placed(own.replicaState):
+	case s.Admitted || s.hasWantedRole(own.replicaState):
 		return nil
 	case standby && slices.Contains(own.Learners, id):
 		return nil
 	case s.StaysLearner():
-		return n.change(ctx, own, own.Without(own.Voters, address), append(own.Without(own.Learners, address), id))
+		return n.changeMembers(ctx, own, own.Without(own.Voters, address), append(own.Without(own.Learners, address), id))
 	case slices.Contains(own.Learners, id):
-		return n.change(ctx, own, append(own.Without(own.Voters, address), id), own.Without(own.Learners, address))
+		return n.changeMembers(ctx, own, append(own.Without(own.Voters, address), id), own.Without(own.Learners, address))
 	default:
-		return n.change(ctx, own, own.Voters, append(own.Without(own.Learners, address), id))
+		return n.changeMembers(ctx, own, own.Voters, append(own.Without(own.Learners, address), id))
 	}
 }
 
-// change returns when the shard has other members than it had in a state. REQUIRES: changing held since then.
-func (n *Node) change(ctx context.Context, from *state, voters, learners []uint64) error {
+// changeMembers proposes new voters and learners for the control shard, and returns when the members differ from those in from. REQUIRES:
+// n.changing has been held since from was read.
+func (n *Node) changeMembers(ctx context.Context, from *state, voters, learners []uint64) error {
 	if !from.Leading {
 		return wire.ErrNoLeader
 	}
@@ -98,15 +100,15 @@ func (n *Node) remove(ctx context.Context, r wire.Request) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	next := n.without(l, r.Node)
+	next := n.layoutWithout(l, r.Node)
 	lines, err := n.checkSpace(ctx, l, next)
 	if err != nil {
 		return "", fmt.Errorf("%s cannot be removed yet: %w", r.Node, err)
 	}
 	if r.DryRun {
-		return outcome(lines, "%s would be removed. Then %s", r.Node, summary) + spool.note, nil
+		return outcome(lines, "%s would be removed. Then %s", r.Node, summary) + spool.remark, nil
 	}
-	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
+	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.checkSettled()); err != nil {
 		return "", err
 	}
 	if r.Node == n.Self().Address {
@@ -125,7 +127,7 @@ func (n *Node) remove(ctx context.Context, r wire.Request) (string, error) {
 	n.changing.Lock()
 	defer n.changing.Unlock()
 	own := n.state()
-	return fmt.Sprintf("%s is removed. Now %s", r.Node, summary) + spool.note, n.change(ctx, own, own.Without(own.Voters, r.Node), own.Without(own.Learners, r.Node))
+	return fmt.Sprintf("%s is removed. Now %s", r.Node, summary) + spool.remark, n.changeMembers(ctx, own, own.Without(own.Voters, r.Node), own.Without(own.Learners, r.Node))
 }
 
 func (n *Node) moveLeader(ctx context.Context, r wire.Request) (string, error) {
@@ -134,7 +136,7 @@ func (n *Node) moveLeader(ctx context.Context, r wire.Request) (string, error) {
 		return "", fmt.Errorf("there is no shard %s: name one of %s", r.Shard, strings.Join(names, ", "))
 	}
 	if len(n.opts.Layout().Shards) > 0 {
-		return n.prefer(ctx, r)
+		return n.setPreferredLeader(ctx, r)
 	}
 	if r.Node == self.Address {
 		return r.Node + " leads already", nil
@@ -159,7 +161,7 @@ func (n *Node) moveLeader(ctx context.Context, r wire.Request) (string, error) {
 	return "", fmt.Errorf("%s has not taken the lead: see `metaq cluster status`", to.Address)
 }
 
-// successor is the follower at an address or, for "", the one that is least behind.
+// successor returns the follower at an address or, if address is empty, the follower with the least lag.
 func successor(nodes []health.NodeStatus, address string) (best health.NodeStatus, err error) {
 	for _, s := range nodes {
 		if s.Role == health.RoleFollower && s.Counts() && (address == "" || address == s.Address) && (best.ID == 0 || s.BehindBytes < best.BehindBytes) {

@@ -19,9 +19,9 @@ const (
 
 type raftClock struct {
 	mu        sync.Mutex // guards the following
-	next      time.Time  // of a tick; zero before the clock runs
-	quiescent bool       // all shards were, at the last one
-	changes   uint64     // of their status, summed
+	next      time.Time  // time of the next tick; zero before the clock runs
+	quiescent bool       // all shards were quiescent at the last tick
+	changes   uint64     // sum of the shards' counts of status changes
 }
 
 // runClock ticks the shards that run, and sends heartbeats, until ctx ends. The shards have to be opened with ExternalClock.

@@ -32,7 +32,7 @@ func (n *Node) Copy(ctx context.Context, o shard.Options) error {
 // Copy returns when the replica's folder has a snapshot, when ctx has ended, or with [ErrFenced].
 func (r *Replica) Copy(ctx context.Context, o shard.Options) error {
 	n := r.node
-	defer r.noteCopied(0)
+	defer r.recordCopied(0)
 	for wait := retryPause; ; wait = min(2*wait, maxCopyPause) {
 		err := r.copyOnce(ctx, o)
 		if err == nil || errors.Is(err, ErrFenced) {
@@ -45,18 +45,19 @@ func (r *Replica) Copy(ctx context.Context, o shard.Options) error {
 	}
 }
 
-// noteCopied lets operators see how many bytes have arrived.
-func (r *Replica) noteCopied(bytes int64) {
+// recordCopied records how many bytes of a snapshot have arrived, so that operators can see the progress.
+func (r *Replica) recordCopied(bytes int64) {
 	r.node.mu.Lock()
 	defer r.node.mu.Unlock()
 	r.node.copied[r.name] = bytes
 }
 
-// copyOnce asks one replica after the other, the leader first. Each goes on where the last has ended, so damage on one of them does no harm.
+// copyOnce requests a snapshot from each replica, the leader first. Each transfer resumes where the last one ended, so damage on one
+// replica does no harm.
 func (r *Replica) copyOnce(ctx context.Context, o shard.Options) error {
 	n := r.node
 	var sources []*state
-	for _, s := range n.survey(ctx, n.everywhere()...) {
+	for _, s := range n.survey(ctx, n.allAddresses()...) {
 		if err := n.fence(&s); err != nil {
 			return err
 		}
@@ -67,9 +68,9 @@ func (r *Replica) copyOnce(ctx context.Context, o shard.Options) error {
 		}
 		switch n.learn(s.Self, s.Known); {
 		case s.replica(r.name).Leader == s.Self.ID:
-			sources = slices.Insert(sources, 0, s.of(r.name))
+			sources = slices.Insert(sources, 0, s.forShard(r.name))
 		case s.replica(r.name).Applied > 0:
-			sources = append(sources, s.of(r.name))
+			sources = append(sources, s.forShard(r.name))
 		}
 	}
 	var errs []error
@@ -127,7 +128,7 @@ func (r *Replica) fetch(ctx context.Context, to *shard.Copy, source *state) erro
 		c = compress.Reads(c)
 	}
 	progress := func(bytes int64) {
-		r.noteCopied(bytes)
+		r.recordCopied(bytes)
 		n.opts.Throttled.Info("copying the shard", "shard", r.name, "from", source.Self.Address, "bytes", bytes, "log_bytes", source.Applied-source.LogStart)
 	}
 	return snapshot.Receive(ctx, c, to, source.LogStart, progress)

@@ -38,8 +38,8 @@ func gainsReplicas(old, next placement.Layout) bool {
 	})
 }
 
-// explicit is a layout in which the control shard is listed, also if it is the only one.
-func (n *Node) explicit(l placement.Layout) placement.Layout {
+// explicitLayout returns a layout that lists the control shard, even if that is the only shard.
+func (n *Node) explicitLayout(l placement.Layout) placement.Layout {
 	if len(l.Shards) > 0 {
 		return l
 	}
@@ -54,15 +54,15 @@ func (n *Node) checkSpace(ctx context.Context, old, next placement.Layout) (line
 	if len(next.Shards) > 1 {
 		lines = old.Changes(next)
 	}
-	warnings, err := n.surveySpace(ctx, next).Check(n.explicit(old), next)
+	warnings, err := n.surveySpace(ctx, next).Check(n.explicitLayout(old), next)
 	if err != nil {
 		return nil, err
 	}
 	return append(lines, warnings...), nil
 }
 
-// planWithinSpace is the layout for the nodes that there are now, without the moves for which a node has no disk space.
-// Refusing the whole layout would keep the nodes from becoming ready.
+// planWithinSpace returns the layout for the current nodes, without the moves for which a node has no disk space. Refusing the whole layout
+// would keep the nodes from becoming ready.
 func (n *Node) planWithinSpace(ctx context.Context, old placement.Layout) placement.Layout {
 	next := n.plan(old, 0)
 	if !gainsReplicas(old, next) {

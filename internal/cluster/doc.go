@@ -3,36 +3,37 @@
 //
 //	New → Form (learn id and founders) → Copy → open the shard with Node.Send → Attach → Run → Close
 //
-// That shard is the control shard. It is on every node, so its members are the nodes of the cluster, and its log holds what all nodes must know,
-// such as the layout of the other shards. Each of those is a [Replica]. All other state converges on the control shard's, so a new leader can
-// always finish what the last one began.
+// That shard is the control shard. It is on every node, so its members are the nodes of the cluster, and its log contains what all nodes
+// must know, such as the layout of the other shards. Each other shard on the node is a [Replica]. All other state converges on the control
+// shard's, so a new leader can always finish what the last one began.
 //
 // A node is a data folder at an address. An empty folder gets a new id, and an id never moves to another address, so no vote is cast twice.
 // Other packages open streams between nodes with [Node.Handle] and [Node.Dial].
 //
-// The packages below this one do not know a [Node]:
+// The packages below this one do not depend on [Node]:
 //
 //   - handshake and wire: authentication, streams and requests between nodes
 //   - replication and snapshot: the transport of Raft's messages, and of copies of shards
 //   - noderecord: what a node stores about itself and its cluster
 //   - discovery: the addresses behind a DNS name
-//   - placement and diskspace: which nodes keep and lead each shard, and whether their disks have room
+//   - placement and diskspace: which nodes keep and lead each shard, and whether their disks have enough space
 //   - takeover: which logs the survivors of a disaster keep
 //   - health and operator: the status of a cluster, and the client that administers one
 //
 // # Placement
 //
-// The layout names the nodes and the preferred leader of each shard. A node that is named copies the shard. The shard's leader then makes that node
-// a learner, and swaps the voters when the learner has caught up.
+// The layout names the nodes and the preferred leader of each shard. A listed node copies the shard. The shard's leader then makes that
+// node a learner, and swaps the voters when the learner has caught up.
 //
 // Each node reports its zone and region. The layout turns them into roles: the active region, the nodes of standby regions, and the nodes that have
 // no vote in the control shard. A switchover only stores another layout, which each shard's leader follows by joint consensus.
 //
 // # Health
 //
-// Each node streams its state to all others, which gives routes the leaders and ports of the shards. The state names the nodes that the sender
-// hears and, for each shard that the sender leads, the followers that trail. Readiness and `metaq cluster status` follow from these states. A leader
-// hands over to a voter that has more working links, because Raft alone would leave a replica behind a broken link without new entries.
+// Each node streams its state to all others, so all know the leaders and ports of the shards. The state lists the nodes that the sender
+// receives states from and, for each shard that the sender leads, the followers that lag. Readiness and `metaq cluster status` are derived
+// from these states. A leader transfers leadership to a voter that has more working links, because Raft alone would leave a replica behind
+// a broken link without new entries.
 //
 // # Recovery and takeover
 //
@@ -40,7 +41,7 @@
 // Streams between replicas carry the fork number, so the old history never meets the new one.
 //
 // When the control shard has lost its majority, the surviving nodes take over. Each takes a new cluster ID, closes its replicas and publishes where
-// their logs end. All survivors compute the same plan from those ends: see package takeover. A node that was given up comes back with a record
+// their logs end. All survivors compute the same plan from those ends: see package takeover. An abandoned node comes back with a record
 // that names its old cluster and the addresses that it knew, so it joins the successor and cannot found a second cluster.
 //
 // # An idle cluster

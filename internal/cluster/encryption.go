@@ -23,7 +23,7 @@ func (v *view) encryptedPeers() (ids []uint64) {
 	return ids
 }
 
-// encryptsAll says that the node hears other nodes, and all of them over TLS.
+// encryptsAll reports whether the node hears other nodes, and all of them over TLS.
 func (s *state) encryptsAll() bool {
 	return len(s.Encrypts) > 0 && !slices.ContainsFunc(s.Hears, func(id uint64) bool { return id != s.Self.ID && !slices.Contains(s.Encrypts, id) })
 }

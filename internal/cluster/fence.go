@@ -10,13 +10,13 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// ErrFenced says that the node's cluster has been given up.
+// ErrFenced means that this node's cluster has been replaced by a recovery or a takeover on other nodes.
 var ErrFenced = errors.New("this node's cluster was given up by `metaq cluster recover` or `takeover` on other nodes. Its data folder may have messages " +
 	"that the new cluster lacks, also in its spool: run `metaq cluster salvage` on it, and then `metaq cluster rejoin` to join the new cluster")
 
-// fence acts on a node whose cluster has taken the place of this one's. It returns [ErrTakeover] if this node is one of the survivors, and else
-// [ErrFenced], now and at every start.
-func (n *Node) fence(s *sighting) error {
+// fence reacts to a peer whose cluster has replaced this node's cluster. fence returns [ErrTakeover] if this node is one of the survivors.
+// Otherwise it returns [ErrFenced], and so does every later start.
+func (n *Node) fence(s *surveyResult) error {
 	cluster := n.record.Load().Cluster
 	if !slices.Contains(s.Former, cluster) {
 		return nil
@@ -28,10 +28,10 @@ func (n *Node) fence(s *sighting) error {
 		}
 		return errors.Join(ErrTakeover, n.enterTakeover(s.Cluster, s.Former, p.Takeover))
 	}
-	return errors.Join(ErrFenced, n.noteFenced(cluster))
+	return errors.Join(ErrFenced, n.recordFenced(cluster))
 }
 
-func (n *Node) noteFenced(cluster string) error {
+func (n *Node) recordFenced(cluster string) error {
 	return n.commit(func(r *noderecord.Record) { r.Fenced = r.Fenced || r.Cluster == cluster })
 }
 
@@ -43,15 +43,16 @@ func (n *Node) checkRefusal(ctx context.Context, id uint64, err error) {
 	}
 }
 
-// leave ends Run, if the record says that the node has left the cluster whose replicas are open.
+// leave ends Run if the node's record shows that the node has left the cluster whose replicas are open.
 func (n *Node) leave() {
 	if r := n.record.Load(); n.control.shard.Load() != nil && (r.Pending != nil || r.Fenced) {
 		n.left.end()
 	}
 }
 
-// departure says why Run was ended by leave. A fenced node first tells all others: those of its cluster may not reach the new one.
-func (n *Node) departure() error {
+// departureError returns the reason why leave ended Run. A fenced node first notifies all other nodes, because the nodes of its old cluster
+// may be unable to reach the new cluster.
+func (n *Node) departureError() error {
 	r := n.record.Load()
 	if r.Pending != nil && !r.Fenced {
 		return ErrTakeover
@@ -59,27 +60,27 @@ func (n *Node) departure() error {
 	ctx, cancel := context.WithTimeout(n.life, surveyTime)
 	defer cancel()
 	var telling sync.WaitGroup
-	for _, address := range n.everywhere() {
+	for _, address := range n.allAddresses() {
 		telling.Go(func() {
-			_ = n.at(address).Call(ctx, wire.Request{Op: wire.OpFenced, Node: r.Self.Address, Cluster: r.Cluster}, new(string))
+			_ = n.peerAt(address).Call(ctx, wire.Request{Op: wire.OpFenced, Node: r.Self.Address, Cluster: r.Cluster}, new(string))
 		})
 	}
 	telling.Wait()
 	return ErrFenced
 }
 
-// hearFenced takes the word of a node that its cluster has been given up.
-func (n *Node) hearFenced(ctx context.Context, r wire.Request) error {
+// handleFenced handles another node's notice that its cluster has been replaced.
+func (n *Node) handleFenced(ctx context.Context, r wire.Request) error {
 	switch own := n.state(); {
 	case r.Cluster == "" || r.Node == own.Self.Address:
 	case own.Cluster == r.Cluster && slices.Contains(own.Voters, own.Self.ID):
-		for _, s := range n.survey(ctx, n.everywhere()...) { // this node may be a survivor that has not noticed yet
+		for _, s := range n.survey(ctx, n.allAddresses()...) { // this node may be a survivor that has not noticed yet
 			if err := n.fence(&s); errors.Is(err, ErrTakeover) || err == nil && slices.Contains(s.Former, r.Cluster) {
 				return nil
 			}
 		}
 		defer n.leave()
-		return n.noteFenced(r.Cluster)
+		return n.recordFenced(r.Cluster)
 	case slices.Contains(own.Former, r.Cluster) && len(own.Voters) > 0 && n.opts.Takeovers.Fenced != nil:
 		return n.opts.Takeovers.Fenced(ctx, r.Cluster, r.Node)
 	}

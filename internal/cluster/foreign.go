@@ -8,15 +8,16 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 )
 
-// formerWatched is how long after a takeover the addresses that it has given up are asked. Clients may have them as name servers for a while.
-const formerWatched = 30 * 24 * time.Hour
+// formerWatchTime is how long the addresses that a takeover has abandoned are polled. Clients may still use them as name servers.
+const formerWatchTime = 30 * 24 * time.Hour
 
-// Foreign lists the addresses that a takeover has given up, and that answer as members of an unrelated cluster. Only the control shard's leader asks.
+// Foreign returns the addresses that a takeover has abandoned and that now answer as members of an unrelated cluster. Only the control
+// shard's leader polls these addresses.
 func (n *Node) Foreign() []string { return *n.foreign.Load() }
 
 func (n *Node) formerAddresses() (addresses []string) {
 	for _, t := range n.record.Load().Takeovers {
-		if time.Since(t.Time) < formerWatched {
+		if time.Since(t.Time) < formerWatchTime {
 			addresses = append(addresses, t.GivenUp...)
 		}
 	}
@@ -24,7 +25,7 @@ func (n *Node) formerAddresses() (addresses []string) {
 	return slices.Compact(addresses)
 }
 
-// watchFormer keeps Foreign up to date, until ctx ends or no address is left. A takeover opens the node anew.
+// watchFormer keeps [Node.Foreign] up to date, until ctx ends or no address is left. A takeover opens the node anew.
 func (n *Node) watchFormer(ctx context.Context) {
 	for len(n.formerAddresses()) > 0 && period.Sleep(ctx, period.Until(routineSurvey)) {
 		var foreign []string

@@ -15,8 +15,9 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// A shard that can elect no leader any more is recovered by a fork: the layout names one replica as the source, which becomes the only voter. The other nodes
-// set their replicas aside and copy the source. Streams carry the fork's number, so a replica of the old history never meets one of the new.
+// A shard that can no longer elect a leader is recovered by a fork: the layout names one replica as the source, which becomes the only
+// voter. The other nodes quarantine their replicas and copy the source. Streams carry the fork number, so a replica of the old history
+// never connects to a replica of the new one.
 
 // forkFormat is the data format of a layout with a fork. An older release would take its old replica for one of the fork.
 const forkFormat = 6
@@ -73,8 +74,8 @@ func (n *Node) recoverShard(ctx context.Context, r wire.Request) (string, error)
 	return "", fmt.Errorf("the recovery of %s has begun, but it has no leader yet: see `metaq cluster status`", r.Shard)
 }
 
-// viewOf is the view of a node that hears all that have answered.
-func viewOf(found map[uint64]sighting) *view {
+// viewOf builds a view from the nodes that have answered a survey.
+func viewOf(found map[uint64]surveyResult) *view {
 	v := &view{peers: map[uint64]peer{}}
 	for id, s := range found {
 		if s.err == nil {
@@ -84,8 +85,8 @@ func viewOf(found map[uint64]sighting) *view {
 	return v
 }
 
-// chooseSource is the node that the request names, or else the one with the most complete log; 0 if no replica is open.
-func chooseSource(r wire.Request, found map[uint64]sighting) (source uint64, err error) {
+// chooseSource returns the node that the request names, or else the node with the most complete log; 0 if no replica is open.
+func chooseSource(r wire.Request, found map[uint64]surveyResult) (source uint64, err error) {
 	var best replicaState
 	for id, s := range found {
 		if (s.err == nil || errors.Is(s.err, errStarting)) && s.opening(r.Shard) && (r.Node == "" || r.Node == s.address) {
@@ -105,8 +106,9 @@ func chooseSource(r wire.Request, found map[uint64]sighting) (source uint64, err
 	return source, nil
 }
 
-// fork is the layout in which a shard goes on from a source, or begins empty without one. Nodes that are up take the places of those that are down.
-func (n *Node) fork(l placement.Layout, i int, source uint64, found map[uint64]sighting) placement.Layout {
+// fork returns the layout in which shard i continues from the source's log, or starts empty if there is no source. Nodes that are up
+// replace the nodes that are down.
+func (n *Node) fork(l placement.Layout, i int, source uint64, found map[uint64]surveyResult) placement.Layout {
 	next := l.Clone()
 	s := &next.Shards[i]
 	rank := func(address string) int {
@@ -139,7 +141,7 @@ func (n *Node) fork(l placement.Layout, i int, source uint64, found map[uint64]s
 }
 
 // describeFork says what a fork keeps, and what may be missing.
-func describeFork(s *placement.Shard, before health.ShardStatus, found map[uint64]sighting) []string {
+func describeFork(s *placement.Shard, before health.ShardStatus, found map[uint64]surveyResult) []string {
 	lines := []string{"no node that runs has an open replica, so it begins empty: ALL its messages are missing"}
 	source := found[s.Source]
 	if s.Source != 0 {
@@ -164,8 +166,8 @@ func (n *Node) saveFork(ctx context.Context, old, next placement.Layout) error {
 	return n.replaceLayout(ctx, old, next)
 }
 
-// neverCommitted says that a shard waits for the vote of a founder that is no member any more, and that the others, a majority, have empty logs.
-// Founders wait for all votes after a power cut, or in a folder that an older release has started.
+// neverCommitted reports whether a shard waits for the vote of a founder that is no longer a member, while the other founders, a majority,
+// have empty logs. Founders wait for all votes after a power cut, or in a folder that an older release has started.
 func (n *Node) neverCommitted(v *view, s *placement.Shard) bool {
 	members, empty, gone := n.control.state().members(), 0, 0
 	for _, id := range s.Founders {
@@ -182,7 +184,8 @@ func (n *Node) neverCommitted(v *view, s *placement.Shard) bool {
 	return gone > 0 && empty > gone
 }
 
-// refound begins the shards anew that have never committed and never will. suspects has the time from which each has looked so.
+// refound founds again the shards that have never committed an entry and never will. suspects records since when each shard has appeared
+// so.
 func (n *Node) refound(ctx context.Context, l placement.Layout, v *view, suspects map[string]time.Time) error {
 	for i := 1; i < len(l.Shards); i++ {
 		name := l.Shards[i].Name

@@ -20,14 +20,15 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// retryPause is the time between two looks at something that is waited for.
+// retryPause is the polling interval while the node waits for a condition.
 const retryPause = 100 * time.Millisecond
 
 // maxID keeps ids exact in every reader of JSON.
 const maxID = 1 << 53
 
-// Form returns when the node belongs to a cluster, with what its shard is to be opened by. A member needs no other node for that, and a new node one
-// member. Where there is none, all nodes of Options.Join have to answer. What waiting cannot mend is an error, and leaves the data as they were.
+// Form waits until the node belongs to a cluster, and returns the record with which to open the control shard. An existing member needs no
+// other node for this, and a new node needs one member. If there is no member, all nodes of Options.Join must answer. A problem that
+// waiting cannot resolve is an error, and leaves the data unchanged.
 func (n *Node) Form(ctx context.Context) (noderecord.Record, error) {
 	r, step := n.record.Load(), n.resume
 	switch {
@@ -43,7 +44,7 @@ func (n *Node) Form(ctx context.Context) (noderecord.Record, error) {
 		}
 	case r.Opened && !n.opts.HasData:
 		return noderecord.Record{}, errors.New("the data folder belongs to a cluster, but holds no such shard: correct --shard, or run `metaq cluster rejoin` on the folder to get a new copy")
-	case !n.discovers() && !slices.Contains(n.opts.Join, r.Self.Address):
+	case !n.usesDiscovery() && !slices.Contains(n.opts.Join, r.Self.Address):
 		return noderecord.Record{}, fmt.Errorf("the data folder is that of node %s, which --join does not name: add it, or run `metaq cluster rejoin` on the folder to join at a new address", r.Self.Address)
 	}
 	for {
@@ -76,15 +77,15 @@ func (n *Node) resume(ctx context.Context) (done bool, err error) {
 	return true, nil
 }
 
-// enter joins the cluster that others have, or founds it if it is this node's turn.
+// enter joins the other nodes' cluster, or founds a cluster if this node is the one to do so.
 func (n *Node) enter(ctx context.Context) (done bool, err error) {
 	var tooFew error
-	if n.discovers() {
+	if n.usesDiscovery() {
 		tooFew = n.discover(ctx)
 		n.report(n.opts.Join[0], tooFew)
 	}
-	var answers, members []sighting
-	for _, s := range n.survey(ctx, n.named()...) {
+	var answers, members []surveyResult
+	for _, s := range n.survey(ctx, n.joinAddresses()...) {
 		if s.err == nil && s.Cluster == "" {
 			s.err = n.checkFounder(&s)
 		}
@@ -105,17 +106,17 @@ func (n *Node) enter(ctx context.Context) (done bool, err error) {
 		return n.rejoin(ctx, address, members)
 	case len(members) > 0:
 		return n.adopt(address, members)
-	case len(answers) == len(n.named()) && tooFew == nil:
+	case len(answers) == len(n.joinAddresses()) && tooFew == nil:
 		return n.found(address, answers)
 	}
 	return false, nil
 }
 
 // rejoin looks for the node's cluster, or its successor, also at the addresses that the node has known. seen are the members that --join names.
-func (n *Node) rejoin(ctx context.Context, address string, seen []sighting) (done bool, err error) {
+func (n *Node) rejoin(ctx context.Context, address string, seen []surveyResult) (done bool, err error) {
 	j := n.record.Load().Rejoin
-	others := slices.DeleteFunc(slices.Clone(j.Addresses), func(a string) bool { return slices.Contains(n.named(), a) })
-	seen = slices.DeleteFunc(append(seen, n.survey(ctx, others...)...), func(s sighting) bool { return s.err != nil || s.Fenced || !j.Accepts(&s.Record) })
+	others := slices.DeleteFunc(slices.Clone(j.Addresses), func(a string) bool { return slices.Contains(n.joinAddresses(), a) })
+	seen = slices.DeleteFunc(append(seen, n.survey(ctx, others...)...), func(s surveyResult) bool { return s.err != nil || s.Fenced || !j.Accepts(&s.Record) })
 	if len(seen) == 0 {
 		n.opts.Throttled.Warn("this node waits for a member of its cluster, and founds no other: start one, or add its address to --join", "known", strings.Join(j.Addresses, ","))
 		return false, nil
@@ -123,8 +124,8 @@ func (n *Node) rejoin(ctx context.Context, address string, seen []sighting) (don
 	return n.adopt(address, seen)
 }
 
-// checkFounder says why a cluster cannot be founded with a node.
-func (n *Node) checkFounder(s *sighting) error {
+// checkFounder returns an error if a cluster cannot be founded together with the surveyed node.
+func (n *Node) checkFounder(s *surveyResult) error {
 	if s.Self.ID == 0 {
 		return errStarting
 	}
@@ -135,7 +136,7 @@ func (n *Node) checkFounder(s *sighting) error {
 }
 
 // findSelf returns the address at which this process has answered, if any.
-func (n *Node) findSelf(answers []sighting) (address string, err error) {
+func (n *Node) findSelf(answers []surveyResult) (address string, err error) {
 	for i, s := range answers {
 		for _, o := range answers[:i] {
 			switch {
@@ -150,8 +151,8 @@ func (n *Node) findSelf(answers []sighting) (address string, err error) {
 		}
 	}
 	switch {
-	case address != "" || len(answers) < len(n.named()):
-	case n.discovers():
+	case address != "" || len(answers) < len(n.joinAddresses()):
+	case n.usesDiscovery():
 		n.opts.Throttled.Warn("the name in --join does not stand for this node yet", "join", n.opts.Join[0])
 	default:
 		return "", errors.New("no address of --join leads to this node: add its own host and broker port")
@@ -159,10 +160,11 @@ func (n *Node) findSelf(answers []sighting) (address string, err error) {
 	return address, nil
 }
 
-// adopt takes the cluster of its members. Those of a cluster that was recovered elsewhere do not count: they are about to stop.
-func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
-	members := slices.DeleteFunc(slices.Clone(seen), func(s sighting) bool {
-		return slices.ContainsFunc(seen, func(o sighting) bool { return slices.Contains(o.Former, s.Cluster) })
+// adopt joins the cluster of the members in seen. Members of a cluster that was recovered elsewhere are ignored, because they are about to
+// stop.
+func (n *Node) adopt(address string, seen []surveyResult) (done bool, err error) {
+	members := slices.DeleteFunc(slices.Clone(seen), func(s surveyResult) bool {
+		return slices.ContainsFunc(seen, func(o surveyResult) bool { return slices.Contains(o.Former, s.Cluster) })
 	})
 	for _, s := range members {
 		if s.Cluster != members[0].Cluster {
@@ -175,7 +177,7 @@ func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
 	if n.opts.HasData {
 		return false, fmt.Errorf("this node has data of its own, and %s belongs to a cluster already: logs cannot be merged, so keep this data folder, and join with a new one", members[0].address)
 	}
-	i := slices.IndexFunc(members, func(s sighting) bool { return s.Opened }) // only then is the size of the segments known
+	i := slices.IndexFunc(members, func(s surveyResult) bool { return s.Opened }) // only then is the size of the segments known
 	if i < 0 {
 		return false, nil
 	}
@@ -191,16 +193,17 @@ func (n *Node) adopt(address string, seen []sighting) (done bool, err error) {
 	})
 }
 
-// found makes a new cluster, if this node has the data or, where none has, the first address. One with data is the only voter until others have copied it.
-func (n *Node) found(address string, all []sighting) (done bool, err error) {
-	if i := slices.IndexFunc(all, func(s sighting) bool { return s.Rejoin != nil }); i >= 0 {
+// found creates a new cluster if this node has the data or, if no node has data, the first address. A node with data is the only voter
+// until other nodes have copied the data.
+func (n *Node) found(address string, all []surveyResult) (done bool, err error) {
+	if i := slices.IndexFunc(all, func(s surveyResult) bool { return s.Rejoin != nil }); i >= 0 {
 		n.opts.Throttled.Warn("no cluster is founded, because a node of --join belongs to one: add a member of that to --join", "node", all[i].address)
 		return false, nil
 	}
-	founders := slices.DeleteFunc(slices.Clone(all), func(s sighting) bool { return !s.HasData })
+	founders := slices.DeleteFunc(slices.Clone(all), func(s surveyResult) bool { return !s.HasData })
 	switch len(founders) {
 	case 0:
-		if founders = slices.DeleteFunc(slices.Clone(all), func(s sighting) bool { return s.Self.Learner }); len(founders) == 0 {
+		if founders = slices.DeleteFunc(slices.Clone(all), func(s surveyResult) bool { return s.Self.Learner }); len(founders) == 0 {
 			return false, errLearnerFounds
 		}
 	case 1:
@@ -229,14 +232,14 @@ func (n *Node) found(address string, all []sighting) (done bool, err error) {
 	})
 }
 
-// firstShards is Record.FirstShards. Data keep their one shard.
-func (n *Node) firstShards(founders []sighting) (int, error) {
+// firstShards computes Record.FirstShards. A cluster that is founded on existing data keeps its single shard.
+func (n *Node) firstShards(founders []surveyResult) (int, error) {
 	limit := placement.FewShards
 	if formatOfFounders(founders) >= entry.FormatScaleOut && n.opts.Scaling != nil && n.opts.Scaling(true).ScaleOut {
 		limit = placement.MaxShards
 	}
 	switch shards := cmp.Or(n.opts.Shards, min(len(founders), limit)); {
-	case shards == 1 || slices.ContainsFunc(founders, func(s sighting) bool { return s.HasData }):
+	case shards == 1 || slices.ContainsFunc(founders, func(s surveyResult) bool { return s.HasData }):
 		return 0, nil
 	case shards > limit:
 		return 0, fmt.Errorf("shards is %d, and more than %d need scale-out and this release on all nodes", shards, limit)
@@ -245,13 +248,13 @@ func (n *Node) firstShards(founders []sighting) (int, error) {
 	}
 }
 
-// discovers says that Options.Join is one name for all nodes.
-func (n *Node) discovers() bool { return len(n.opts.Join) == 1 }
+// usesDiscovery reports whether Options.Join is one DNS name for all nodes.
+func (n *Node) usesDiscovery() bool { return len(n.opts.Join) == 1 }
 
-// named are the addresses that Options.Join stands for, in order.
-func (n *Node) named() []string { return *n.join.Load() }
+// joinAddresses returns the addresses that Options.Join resolves to, in order.
+func (n *Node) joinAddresses() []string { return *n.join.Load() }
 
-// discover looks the nodes up, and says why they are not enough to found a cluster.
+// discover looks up the nodes in DNS, and returns an error if they are not enough to found a cluster.
 func (n *Node) discover(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, wire.OpenTime)
 	defer cancel()

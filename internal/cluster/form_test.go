@@ -161,18 +161,18 @@ func TestWhatWaitingCannotMendIsRefused(t *testing.T) {
 		require.ErrorContains(t, two[0].form(), want)
 		require.Equal(t, before, two[0].state().Record)
 	}
-	stranger := sighting{state: state{Record: noderecord.Record{Cluster: "other"}}}
+	stranger := surveyResult{state: state{Record: noderecord.Record{Cluster: "other"}}}
 	require.ErrorIs(t, a.obstacle(&stranger), errForeign)
-	_, err := a.adopt(a.address, []sighting{{state: *b.state()}, stranger})
+	_, err := a.adopt(a.address, []surveyResult{{state: *b.state()}, stranger})
 	require.ErrorContains(t, err, "different clusters")
 }
 
 func TestANodeOfTheClusterThatWasGivenUpKeepsNobodyFromJoining(t *testing.T) {
 	a, b, _ := three(t)
-	old, recovered := sighting{state: *a.state()}, sighting{state: *b.state()}
+	old, recovered := surveyResult{state: *a.state()}, surveyResult{state: *b.state()}
 	recovered.Secede(nil)
 	empty := sites(t, 1)[0].start(Options{})
-	done, err := empty.adopt(empty.address, []sighting{old, recovered})
+	done, err := empty.adopt(empty.address, []surveyResult{old, recovered})
 	require.NoError(t, err)
 	require.True(t, done)
 	require.Equal(t, recovered.Cluster, empty.state().Cluster)
@@ -181,7 +181,7 @@ func TestANodeOfTheClusterThatWasGivenUpKeepsNobodyFromJoining(t *testing.T) {
 func TestClocksThatAreApartAreNamed(t *testing.T) {
 	begun := time.Now()
 	for clock, want := range map[time.Duration]string{0: "<nil>", time.Minute: "<nil>", -3 * time.Minute: "3m0s apart", 4 * time.Minute: "3m0s apart"} {
-		s := sighting{skew: skew(begun, begun.Add(clock), begun.Add(time.Minute))}
+		s := surveyResult{skew: skew(begun, begun.Add(clock), begun.Add(time.Minute))}
 		require.Contains(t, fmt.Sprint(s.checkClock()), want)
 	}
 }
@@ -270,5 +270,5 @@ func TestNodesFindEachOtherByOneName(t *testing.T) {
 	n := New(o)
 	defer n.Close()
 	require.NoError(t, n.discover(t.Context()))
-	require.Equal(t, []string{"127.0.0.1:7", "127.0.0.2:7", "127.0.0.3:7"}, n.named())
+	require.Equal(t, []string{"127.0.0.1:7", "127.0.0.2:7", "127.0.0.3:7"}, n.joinAddresses())
 }

@@ -32,14 +32,14 @@ func (s Shared) needs() int {
 	return format
 }
 
-// shared is what this node tells others.
+// shared returns the settings that this node reports to other nodes for comparison.
 func (n *Node) shared() Shared {
 	s := Shared{neededFormat: strconv.FormatInt(n.needs.Load(), 10)}
 	maps.Copy(s, n.opts.Shared)
 	return s
 }
 
-// check says why this node cannot share a log with another one.
+// check returns an error if this node cannot share a log with another node.
 func (n *Node) check(m noderecord.Member, theirs Shared) error {
 	return cmp.Or(checkRelease(m), n.opts.Shared.check(theirs), n.checkFormats(m, theirs))
 }
@@ -62,7 +62,7 @@ func (n *Node) confirmRelease(ctx context.Context, m noderecord.Member) error {
 	return cmp.Or(s.err, checkRelease(s.Self))
 }
 
-// checkFormats is worded for both sides.
+// checkFormats returns an error if one of two nodes cannot read the other's data format. The error is worded for both sides.
 func (n *Node) checkFormats(m noderecord.Member, theirs Shared) error {
 	needs := max(theirs.needs(), int(n.needs.Load()))
 	for _, m := range []noderecord.Member{m, n.Self()} {
@@ -74,10 +74,10 @@ func (n *Node) checkFormats(m noderecord.Member, theirs Shared) error {
 	return nil
 }
 
-// DataFormat is the format that the data need, as far as this node has them.
+// DataFormat returns the data format that this node's data need.
 func (n *Node) DataFormat() int { return int(n.needs.Load()) }
 
-// FirstFormat is the newest data format that all founders of the cluster read; 0 if they had data.
+// FirstFormat returns the newest data format that all founders of the cluster read; 0 if the founders had data.
 func (n *Node) FirstFormat() int { return n.record.Load().FirstFormat }
 
 // FoundedEmpty reports whether this node is one of the first of a cluster that began without data. It is for a node that has just formed its first cluster.
@@ -85,7 +85,8 @@ func (n *Node) FoundedEmpty() bool {
 	return !n.opts.HasData && slices.Contains(n.record.Load().Founders, n.Self().ID)
 }
 
-// Require is Raise for a leader that is about to write. It fails with [shard.ErrOlderMember] while a member, as last seen, does not read the format.
+// Require raises the data format for a leader that is about to write in that format. It fails with [shard.ErrOlderMember] while a
+// member, as last seen, cannot read the format.
 func (n *Node) Require(format int) error {
 	if err := n.CheckFormat(format); err != nil {
 		return err
@@ -93,7 +94,7 @@ func (n *Node) Require(format int) error {
 	return n.Raise(format)
 }
 
-// CheckFormat is the error that Require would have, and changes nothing.
+// CheckFormat returns the error that [Node.Require] would return, and changes nothing.
 func (n *Node) CheckFormat(format int) error {
 	if int64(format) <= n.needs.Load() {
 		return nil
@@ -107,7 +108,7 @@ func (n *Node) CheckFormat(format int) error {
 	return nil
 }
 
-// Raise notes that the data need a format: older releases can neither open the folder nor be members from then on.
+// Raise records that the data need a format. From then on, older releases can neither open the folder nor be members.
 func (n *Node) Raise(format int) error {
 	for was := n.needs.Load(); was < int64(format); was = n.needs.Load() {
 		if n.opts.Raise != nil {

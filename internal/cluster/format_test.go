@@ -77,7 +77,7 @@ func TestAMemberOlderThanTheOldestReleaseIsRefused(t *testing.T) {
 			_, err := pair[0].Dial(t.Context(), pair[1].Self().ID, purposeRaft)
 			require.ErrorContains(t, err, old.address+bothWays)
 		}
-		require.ErrorContains(t, a.obstacle(&sighting{state: *old.state()}), old.address+bothWays)
+		require.ErrorContains(t, a.obstacle(&surveyResult{state: *old.state()}), old.address+bothWays)
 		late := sites(t, 1)[0]
 		require.ErrorContains(t, late.start(Options{}, old, late).form(), old.address+bothWays)
 

@@ -19,8 +19,8 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// Each node streams its state to all others: at once when there is news, and else each publishTime. A state that has not changed is an empty chunk,
-// and one that has only progressed is an advance.
+// Each node streams its state to all others: at once after a significant change, and otherwise every publishTime. An unchanged state is
+// sent as an empty chunk. If only log positions have changed, an advance is sent.
 const (
 	publishTime = 500 * time.Millisecond
 	// In a large cluster, news gather for gatherTime for each member before they are published, because each publication is work for all nodes.
@@ -33,14 +33,14 @@ const (
 
 var errStale = errors.New("the state has waited in a buffer while this process was stopped")
 
-// publication is a state of this node. Each of its forms is encoded once for all streams.
+// publication is one published state of this node. The full form and the delta are each encoded once for all streams.
 type publication struct {
 	state, previous *state
 	whole, advance  func() ([]byte, error) // advance leads from previous to state; nil if more has changed
 	replaced        chan struct{}
 }
 
-// encoded is a chunk that is made when it is first needed.
+// encoded returns a function that encodes v as a chunk when it is first called.
 func encoded(v any) func() ([]byte, error) {
 	return sync.OnceValues(func() ([]byte, error) {
 		var chunk bytes.Buffer
@@ -72,7 +72,7 @@ func (n *Node) publish() {
 		}
 	}
 	next.replaced = make(chan struct{})
-	n.see(s.Self.ID, peer{state: next.state})
+	n.updatePeer(s.Self.ID, peer{state: next.state})
 	close(n.published.Swap(&next).replaced)
 }
 
@@ -97,7 +97,7 @@ func (n *Node) gossip(ctx context.Context) {
 			}
 		}
 		due := period.After(publishTime)
-		if len(members) > maxSurveyed {
+		if len(members) > maxConcurrentPolls {
 			period.Sleep(ctx, min(time.Duration(len(members))*gatherTime, publishTime/2))
 		}
 		select {
@@ -109,14 +109,14 @@ func (n *Node) gossip(ctx context.Context) {
 	}
 }
 
-// heard lists the nodes in the view, and this one.
+// heard returns the IDs of the nodes whose states arrive here, including this node.
 func (n *Node) heard() []uint64 {
 	ids := slices.AppendSeq([]uint64{n.Self().ID}, maps.Keys(n.view.Load().peers))
 	slices.Sort(ids)
 	return slices.Compact(ids)
 }
 
-// watch follows another node until ctx ends.
+// watch receives the states of another node until ctx ends.
 func (n *Node) watch(ctx context.Context, id uint64) {
 	for again := true; again; again = period.Sleep(ctx, retryPause) {
 		opening, cancel := context.WithTimeout(ctx, forgetTime) // a link that works again is to be noticed soon
@@ -124,11 +124,11 @@ func (n *Node) watch(ctx context.Context, id uint64) {
 		cancel()
 		if err != nil {
 			n.checkRefusal(ctx, id, err)
-			continue // tend tells the operator
+			continue // checkCluster tells the operator
 		}
 		_ = wire.Within(ctx, c, func() error { return n.readStates(id, c) }) // whatever ends it, the node is asked again
 		c.Close()
-		n.see(id, peer{})
+		n.updatePeer(id, peer{})
 	}
 }
 
@@ -156,7 +156,7 @@ func (n *Node) readStates(id uint64, c net.Conn) error {
 				return err
 			}
 		}
-		n.see(id, p)
+		n.updatePeer(id, p)
 	}
 }
 

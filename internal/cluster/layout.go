@@ -24,19 +24,19 @@ func (n *Node) LayOut(ctx context.Context) error {
 	return n.opts.SaveLayout(ctx, n.plan(l, shards))
 }
 
-// hosts are the addresses of the nodes that shards may be placed on, in order. There are none while that of a voter is not known.
+// hosts returns the addresses of the nodes that may get replicas, in order. The list is empty while a voter's address is unknown.
 func (n *Node) hosts(l placement.Layout) []string {
 	_, hosts := n.arrange(l)
 	return hosts
 }
 
-// plan is a layout with so many shards at least, balanced over the nodes that there are now.
+// plan returns a layout with at least the given number of shards, balanced over the current nodes.
 func (n *Node) plan(l placement.Layout, shards int) placement.Layout {
-	return n.place(l, l.Grow(n.control.name, max(shards, 1)))
+	return n.balanceAndFound(l, l.Grow(n.control.name, max(shards, 1)))
 }
 
-// place balances a layout that has the shards of l and maybe more, and founds the new ones.
-func (n *Node) place(l, next placement.Layout) placement.Layout {
+// balanceAndFound balances next, which has the shards of l and possibly more, and names the founders of the new shards.
+func (n *Node) balanceAndFound(l, next placement.Layout) placement.Layout {
 	members := n.control.state().members()
 	if len(l.Shards) == 0 {
 		next.Shards[0].Preferred = n.Self().Address // the lead need not move
@@ -52,8 +52,9 @@ func (n *Node) place(l, next placement.Layout) placement.Layout {
 
 func (n *Node) foundShard(s *placement.Shard) { s.Founders, s.Epoch = n.votersOf(s), s.Epoch+1 }
 
-// spread measures the shards, balances them whenever a node has come or gone, and founds those again that cannot begin, until ctx ends.
-func (n *Node) spread(ctx context.Context) {
+// maintainLayout runs until ctx ends. It measures the shards' load, balances the shards whenever a node joins or leaves, and founds again
+// the shards that cannot start.
+func (n *Node) maintainLayout(ctx context.Context) {
 	suspects, down := map[string]time.Time{}, outages{since: map[string]time.Time{}}
 	for v := n.view.Load(); v.awaitNews(ctx); {
 		v = n.view.Load()
@@ -67,9 +68,9 @@ func (n *Node) spread(ctx context.Context) {
 		switch rebuilt := n.rebuild(ctx, l, v, &down); {
 		case !reflect.DeepEqual(rebuilt, l):
 			err = n.replaceLayout(ctx, l, rebuilt)
-		case n.fits(l):
+		case n.layoutIsCurrent(l):
 			err = n.refound(ctx, l, v, suspects)
-		case n.frozen(l):
+		case n.layoutIsFrozen(l):
 			arranged, _ := n.arrange(l)
 			next := l.Clone()
 			next.Standby = slices.Compact(slices.Sorted(slices.Values(slices.Concat(l.Standby, arranged.Standby))))
@@ -84,8 +85,8 @@ func (n *Node) spread(ctx context.Context) {
 	}
 }
 
-// fits says that a layout is for the nodes that there are, and for their sites.
-func (n *Node) fits(l placement.Layout) bool {
+// layoutIsCurrent reports whether a layout matches the current nodes and their zones and regions.
+func (n *Node) layoutIsCurrent(l placement.Layout) bool {
 	next, hosts := n.arrange(l)
 	switch {
 	case len(l.Shards) == 0:
@@ -93,11 +94,12 @@ func (n *Node) fits(l placement.Layout) bool {
 	case slices.Equal(hosts, l.Shards[0].Nodes) && len(l.SiteChanges(next.Sites)) == 0 && l.ScaleOut == next.ScaleOut && len(l.Rebuilt) == len(next.Rebuilt):
 		return true
 	}
-	return n.frozen(l) && !slices.ContainsFunc(next.Standby, func(address string) bool { return !l.IsStandby(address) })
+	return n.layoutIsFrozen(l) && !slices.ContainsFunc(next.Standby, func(address string) bool { return !l.IsStandby(address) })
 }
 
-// frozen says that no shard is to move, because a node is down: new nodes may be meant to replace it, and would take replicas from those that work.
-func (n *Node) frozen(l placement.Layout) bool {
+// layoutIsFrozen reports whether no shard may move because a node is down. New nodes may be meant to replace that node, and would otherwise
+// take replicas from working nodes.
+func (n *Node) layoutIsFrozen(l placement.Layout) bool {
 	if len(l.Shards) == 0 {
 		return false
 	}
@@ -131,19 +133,20 @@ func shorten(lines []string) []string {
 	return append(lines[:shown:shown], fmt.Sprintf("and %d more", len(lines)-shown))
 }
 
-// settled returns nil when replicas and leads are where the layout wants them, else what is [wire.Pending], or what no waiting can change.
-func (n *Node) settled() error {
+// checkSettled returns nil when replicas and leaders match the layout. Otherwise it returns a [wire.Pending], or another error if waiting
+// cannot help.
+func (n *Node) checkSettled() error {
 	l, v := n.opts.Layout(), n.view.Load()
-	if !n.fits(l) {
+	if !n.layoutIsCurrent(l) {
 		return wire.Pending("the shards are being placed")
 	}
 	var moving []string
 	for i := range l.Shards {
 		s := &l.Shards[i]
-		if why := n.stuck(v, s); why != "" {
+		if why := n.stuckReason(v, s); why != "" {
 			return fmt.Errorf("the shards cannot get into place, because %s %s", s.Name, why)
 		}
-		if what := n.lacks(v, s); what != "" {
+		if what := n.waitReason(v, s); what != "" {
 			moving = append(moving, s.Name+" "+what)
 		}
 	}
@@ -153,7 +156,7 @@ func (n *Node) settled() error {
 	return nil
 }
 
-// electionObstacle says why the replicas of a shard that run can elect no leader, or "".
+// electionObstacle returns the reason why the running replicas of a shard cannot elect a leader, or "".
 func (n *Node) electionObstacle(v *view, s *placement.Shard) string {
 	known := replicaState{Voters: s.Founders}
 	for _, p := range v.peers {
@@ -185,8 +188,8 @@ func (n *Node) electionObstacle(v *view, s *placement.Shard) string {
 		"if they are gone for good, run `metaq cluster %s`", running, all, remedy)
 }
 
-// stuck says why a shard stays out of place until an operator acts, or "".
-func (n *Node) stuck(v *view, s *placement.Shard) string {
+// stuckReason returns the reason why a shard cannot match the layout until an operator acts, or "".
+func (n *Node) stuckReason(v *view, s *placement.Shard) string {
 	id, _ := v.namedLeader(s.Name)
 	if s.Name == n.control.name {
 		return ""
@@ -204,9 +207,9 @@ func (n *Node) stuck(v *view, s *placement.Shard) string {
 	return ""
 }
 
-// lacks says what a shard is waiting for, or "".
-func (n *Node) lacks(v *view, s *placement.Shard) string {
-	if why := n.stuck(v, s); why != "" {
+// waitReason returns what a shard is still waiting for, or "".
+func (n *Node) waitReason(v *view, s *placement.Shard) string {
+	if why := n.stuckReason(v, s); why != "" {
 		return why
 	}
 	id, _ := v.leader(s.Name)
@@ -235,14 +238,15 @@ func (n *Node) lacks(v *view, s *placement.Shard) string {
 	return ""
 }
 
-// awaitsLead says that a shard's preferred node does not lead it, and is going to. One that is down, full, failed or cut off is not waited for.
+// awaitsLead reports whether a shard's preferred node is not the leader yet, but is going to be. The result is false for a node that is
+// down, full, failed or cut off.
 func (v *view) awaitsLead(preferred uint64, shard string) bool {
 	p, up := v.peers[preferred]
 	leader, _ := v.leader(shard)
-	return up && preferred != leader && p.replica(shard).hasRoom() && p.Failed[shard] == "" && !v.worseConnected(shard, preferred, leader)
+	return up && preferred != leader && p.replica(shard).hasDiskSpace() && p.Failed[shard] == "" && !v.worseConnected(shard, preferred, leader)
 }
 
-// percentOf is how much of a leader's log a node has.
+// percentOf returns the percentage of the leader's log that the node has.
 func (s *state) percentOf(shard string, leader replicaState) int64 {
 	has := max(s.Copied[shard], s.replica(shard).Applied-leader.LogStart)
 	return min(100, 100*has/max(leader.Applied-leader.LogStart, 1))

@@ -15,17 +15,17 @@ import (
 
 var errLearnerFounds = errors.New("a learner cannot found a cluster or bring data: start it with a new data folder next to nodes that vote, or without --learner")
 
-// placed says that the node is the kind of member of a shard that it wants to be.
-func (s *state) placed(in replicaState) bool {
+// hasWantedRole reports whether the node is the kind of member of a shard, voter or learner, that it wants to be.
+func (s *state) hasWantedRole(in replicaState) bool {
 	return slices.Contains(in.Voters, s.Self.ID) || (s.StaysLearner() || s.Voteless) && slices.Contains(in.Learners, s.Self.ID)
 }
 
-// noteAdmission stores that the node has its place. A promoted one keeps its copies of all shards until the layout says which it needs.
-// In a standby region the layout says whether a node votes, so that a switchover can give it a vote.
-func (n *Node) noteAdmission() error {
+// recordAdmission stores that the node has been admitted in the role that it wants. A promoted node keeps its copies of all shards until
+// the layout says which it needs. In a standby region the layout decides whether a node votes, so that a switchover can give it a vote.
+func (n *Node) recordAdmission() error {
 	own, l := n.state(), n.opts.Layout()
 	return n.commit(func(r *noderecord.Record) {
-		r.Admitted = r.Admitted || own.placed(own.replicaState)
+		r.Admitted = r.Admitted || own.hasWantedRole(own.replicaState)
 		if l.IsStandby(r.Self.Address) && r.Self.Region != "" && r.Self.Region != l.Region {
 			r.Promoted, r.Self.Learner = false, false
 		}
@@ -35,8 +35,8 @@ func (n *Node) noteAdmission() error {
 	})
 }
 
-// volunteer has a permanent learner ask for a vote from now on.
-func (n *Node) volunteer() error {
+// requestPromotion makes a permanent learner ask for a vote from now on.
+func (n *Node) requestPromotion() error {
 	return n.commit(func(r *noderecord.Record) {
 		if r.StaysLearner() {
 			r.Promoted, r.Admitted = true, false
@@ -54,17 +54,17 @@ func (n *Node) promote(ctx context.Context, r wire.Request) (string, error) {
 	case s.Standby:
 		return "", fmt.Errorf("%s is in the standby region %s, whose nodes get their votes together: see `metaq cluster switchover`", r.Node, s.Region)
 	case s.Spare:
-		return fmt.Sprintf("%s has its share of the shards. It has no vote in %s, which has enough voters, or enough in that zone", r.Node, n.control.name), n.settled()
+		return fmt.Sprintf("%s has its share of the shards. It has no vote in %s, which has enough voters, or enough in that zone", r.Node, n.control.name), n.checkSettled()
 	case s.Role != health.RoleLearner && r.DryRun:
 		return r.Node + " votes already", nil
 	case s.Role != health.RoleLearner:
-		return fmt.Sprintf("%s votes. Now %s", r.Node, status.Summary), n.settled()
+		return fmt.Sprintf("%s votes. Now %s", r.Node, status.Summary), n.checkSettled()
 	case !s.Up:
 		return "", fmt.Errorf("%s has to be up to be promoted: %s", r.Node, s.Problem)
 	case r.DryRun:
 		return outcome(l.Changes(l.Balance(append(n.hosts(l), r.Node))), "%s would vote", r.Node), nil
 	}
-	if err := n.at(r.Node).Call(ctx, wire.Request{Op: wire.OpVolunteer}, new(string)); err != nil {
+	if err := n.peerAt(r.Node).Call(ctx, wire.Request{Op: wire.OpVolunteer}, new(string)); err != nil {
 		return "", fmt.Errorf("promote %s: %w", r.Node, err)
 	}
 	return "", wire.Pending(r.Node + " votes as soon as it has caught up")

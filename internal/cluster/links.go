@@ -11,8 +11,8 @@ import (
 // brokenTime is how long another voter has to be better connected. Nodes notice a failure at different moments.
 const brokenTime = time.Second
 
-// deafTo says that a node is known not to hear another one.
-func (s *state) deafTo(id uint64) bool {
+// cannotHear reports whether the node is known not to receive the states of node id.
+func (s *state) cannotHear(id uint64) bool {
 	if s == nil || s.Hears == nil {
 		return false
 	}
@@ -20,10 +20,10 @@ func (s *state) deafTo(id uint64) bool {
 	return !hears
 }
 
-// heardByAll says that no node in the view is deaf to one.
+// heardByAll reports whether no node in the view is known to miss the states of node id.
 func (v *view) heardByAll(id uint64) bool {
 	for _, p := range v.peers {
-		if p.deafTo(id) {
+		if p.cannotHear(id) {
 			return false
 		}
 	}
@@ -37,14 +37,14 @@ func (v *view) links(id uint64, voters []uint64) (count int) {
 		return 0
 	}
 	for _, other := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Voters, voters)))) {
-		if !p.deafTo(other) && !v.peers[other].deafTo(id) {
+		if !p.cannotHear(other) && !v.peers[other].cannotHear(id) {
 			count++
 		}
 	}
 	return count
 }
 
-// worseConnected says that a node is known to have fewer working links than the leader of a shard.
+// worseConnected reports whether a node is known to have fewer working links than the leader of a shard.
 func (v *view) worseConnected(shard string, id, leader uint64) bool {
 	if v.peers[id].state == nil || v.peers[leader].state == nil {
 		return false
@@ -53,11 +53,12 @@ func (v *view) worseConnected(shard string, id, leader uint64) bool {
 	return v.links(id, voters) < v.links(leader, voters)
 }
 
-// betterConnected is the voter of a shard with the most working links, if it has more than the leader and could take over; else 0.
+// betterConnected returns the shard's voter with the most working links, if that voter has more than the leader and could take over; else
+// 0.
 func (v *view) betterConnected(shard string, leader replicaState) (best uint64) {
 	most := v.links(leader.Leader, leader.Voters)
 	for _, id := range leader.Voters {
-		if links := v.links(id, leader.Voters); links > most && !slices.Contains(leader.Trailing, id) && v.peers[id].of(shard).fitToLead(0) {
+		if links := v.links(id, leader.Voters); links > most && !slices.Contains(leader.Trailing, id) && v.peers[id].forShard(shard).fitToLead(0) {
 			best, most = id, links
 		}
 	}

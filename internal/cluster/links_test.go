@@ -46,7 +46,7 @@ func TestRoutesNameALeaderThatOnlyAnotherNodeHears(t *testing.T) {
 }
 
 func TestABrokenLinkLeavesNoFailureToSpare(t *testing.T) {
-	found := map[uint64]sighting{1: {state: *hearing(1, 1, 3).state}, 2: {state: *hearing(2, 1, 2, 3).state}, 3: {state: *hearing(3, 1, 2, 3).state}}
+	found := map[uint64]surveyResult{1: {state: *hearing(1, 1, 3).state}, 2: {state: *hearing(2, 1, 2, 3).state}, 3: {state: *hearing(3, 1, 2, 3).state}}
 	nodes := []health.NodeStatus{
 		{Member: noderecord.Member{ID: 1, Address: "a"}, Role: health.RoleFollower, Up: true}, {Member: noderecord.Member{ID: 2, Address: "b"}, Role: health.RoleLeader, Up: true},
 		{Member: noderecord.Member{ID: 3, Address: "c"}, Role: health.RoleFollower, Up: true},

@@ -9,11 +9,12 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
-// Each voter in an election that may have lost entries notes that in its record, and other nodes copy it from there. So it is shown without a majority too.
+// Each voter in an election that may have lost entries saves the loss in its record, and other nodes copy the loss from there. So the loss
+// is shown even without a majority.
 
 const lossShown = 30 * 24 * time.Hour
 
-// reportLoss notes the loss that this replica has found, if that is news.
+// reportLoss records the loss of entries that this replica has detected, if the loss is new.
 func (r *Replica) reportLoss() {
 	sh := r.shard.Load()
 	found := sh.Status().Loss
@@ -27,12 +28,13 @@ func (r *Replica) reportLoss() {
 	} else if ms := found.Written(sh.Log()); ms != 0 {
 		l.Written = time.UnixMilli(ms).UTC()
 	}
-	if r.node.keepLosses(l) {
+	if r.node.saveLosses(l) {
 		r.reported = found
 	}
 }
 
-// mayDiscardDiverged says whether a replica may give up the applied entries that its leader lacks. Unless their loss is reported, an operator decides.
+// mayDiscardDiverged reports whether a replica may give up the applied entries that its leader lacks. Unless their loss is reported, an
+// operator decides.
 func (r *Replica) mayDiscardDiverged(layout placement.Layout) bool {
 	n := r.node
 	if !slices.ContainsFunc(recentLosses(n.record.Load().Losses, nil, layout), func(l noderecord.Loss) bool { return l.Shard == r.name }) {
@@ -44,8 +46,8 @@ func (r *Replica) mayDiscardDiverged(layout placement.Layout) bool {
 	return true
 }
 
-// keepLosses adds losses to the record, and says whether they are on the disk.
-func (n *Node) keepLosses(losses ...noderecord.Loss) bool {
+// saveLosses adds losses to the node's record, and reports whether they are on the disk.
+func (n *Node) saveLosses(losses ...noderecord.Loss) bool {
 	if len(losses) == 0 {
 		return true
 	}
@@ -76,8 +78,8 @@ func (n *Node) showLosses(losses []noderecord.Loss) {
 	n.record.Store(&r)
 }
 
-// recentLosses is Status.Losses. A shard that is added again does not inherit those of its name.
-func recentLosses(own []noderecord.Loss, found map[uint64]sighting, layout placement.Layout) []noderecord.Loss {
+// recentLosses computes Status.Losses. A shard that is added again does not inherit the losses of an earlier shard of the same name.
+func recentLosses(own []noderecord.Loss, found map[uint64]surveyResult, layout placement.Layout) []noderecord.Loss {
 	all := slices.Clone(own)
 	for _, s := range found {
 		if s.err == nil {

@@ -21,10 +21,10 @@ func TestTheNewestLossesOfEachShardAreShownOnce(t *testing.T) {
 		}
 		return list
 	}
-	seen := func(err error, losses []noderecord.Loss) sighting {
-		return sighting{state: state{Record: noderecord.Record{Losses: losses}}, err: err}
+	seen := func(err error, losses []noderecord.Loss) surveyResult {
+		return surveyResult{state: state{Record: noderecord.Record{Losses: losses}}, err: err}
 	}
-	found := map[uint64]sighting{1: seen(nil, daysAgo("a", 5, 3, 2, 1)), 2: seen(nil, daysAgo("b", 31, 29)), 3: seen(errForeign, daysAgo("c", 1))}
+	found := map[uint64]surveyResult{1: seen(nil, daysAgo("a", 5, 3, 2, 1)), 2: seen(nil, daysAgo("b", 31, 29)), 3: seen(errForeign, daysAgo("c", 1))}
 	require.Equal(t, slices.Concat(daysAgo("b", 29), daysAgo("a", 4, 3, 2, 1)), recentLosses(daysAgo("a", 4, 3), found, placement.Layout{}))
 }
 
@@ -46,9 +46,9 @@ func TestALossIsShownWhileTheDiskIsFull(t *testing.T) {
 		return full
 	}})
 	losses := []noderecord.Loss{{Shard: "a", Elected: time.Now()}}
-	require.False(t, n.keepLosses(losses...))
+	require.False(t, n.saveLosses(losses...))
 	require.Equal(t, losses, n.record.Load().Losses)
 	full = nil
-	require.True(t, n.keepLosses(losses...))
+	require.True(t, n.saveLosses(losses...))
 	require.Equal(t, losses, saved.Losses)
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/noderecord"
 )
 
-// Shared are the settings that all nodes must agree on, by name.
+// Shared contains the settings that all nodes must agree on, by name.
 type Shared map[string]string
 
-// check says how those of another node differ.
+// check returns an error that names the first difference from another node's settings.
 func (s Shared) check(theirs Shared) error {
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		if name != neededFormat && s[name] != theirs[name] {
@@ -23,13 +23,13 @@ func (s Shared) check(theirs Shared) error {
 	return nil
 }
 
-// Self is this node.
+// Self returns this node's member record.
 func (n *Node) Self() noderecord.Member { return n.record.Load().Self }
 
 // Member finds a node by its id.
 func (n *Node) Member(id uint64) (noderecord.Member, bool) { return n.record.Load().Find(id) }
 
-// Members are the voters and learners whose addresses are known, in the order of those. There are none before [Node.Attach].
+// Members returns the voters and learners whose addresses are known, sorted by address. The list is empty before [Node.Attach].
 func (n *Node) Members() (members []noderecord.Member) {
 	for _, id := range n.control.state().members() {
 		if m, ok := n.Member(id); ok {
@@ -43,7 +43,7 @@ func (n *Node) Members() (members []noderecord.Member) {
 // IsMember reports whether this node is a member according to its own replica of the control shard.
 func (n *Node) IsMember() bool { return n.control.state().has(n.Self().ID) }
 
-// learn notes what a node says of itself and, if they are new, of others.
+// learn records what a node reports about itself, and the members in others that are still unknown.
 func (n *Node) learn(m noderecord.Member, others []noderecord.Member) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -65,7 +65,7 @@ func (n *Node) learn(m noderecord.Member, others []noderecord.Member) {
 	}
 }
 
-// commit changes the record: on the disk first, so that other nodes hear nothing that a crash takes back.
+// commit changes the node's record. The disk is written first, so that other nodes never see a change that a crash undoes.
 func (n *Node) commit(change func(*noderecord.Record)) error {
 	n.saving.Lock()
 	defer n.saving.Unlock()

@@ -57,7 +57,7 @@ func (r *Replica) destination(way route) replication.Destination {
 	}
 }
 
-// hearsSameProcess gives a function that says whether this node still hears the process that runs as another node now.
+// hearsSameProcess returns a function that reports whether states still arrive from the process that now runs as node id.
 func (n *Node) hearsSameProcess(id uint64) func() bool {
 	first := n.view.Load().peers[id].state
 	return func() bool {

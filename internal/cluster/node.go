@@ -21,10 +21,10 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// Options say how a node is made.
+// Options configure a [Node].
 type Options struct {
 	Join      []string           // host:port of nodes, this one among them; or one DNS name for all
-	Nodes     int                // how many that name has to stand for before a cluster is founded
+	Nodes     int                // how many nodes that DNS name must resolve to before a cluster is founded
 	Resolver  discovery.Resolver // default the machine's
 	Secret    string             // empty: only loopback is reached and served
 	TLS       handshake.TLSMode
@@ -36,21 +36,23 @@ type Options struct {
 	Dial    wire.DialFunc // default a net.Dialer's
 
 	Shard  string // the name of the control shard
-	Shards int    // how many a cluster gets that empty nodes found; 0: one for each node
-	// Scaling returns the settings of now. auto says what their value auto means: the cluster was founded with them. It may be nil.
+	Shards int    // number of shards of a cluster founded without data; 0: one per node
+	// Scaling returns the current settings for large clusters. auto is the meaning of the value "auto": true if the cluster was founded
+	// with these settings available. Scaling may be nil.
 	Scaling func(auto bool) Scaling
-	// Layout reads that from the control shard; its callers share the result.
-	// SaveLayout stores the next one if that is still its Version. They are called only after Attach.
+	// Layout reads the layout from the control shard; its callers share the result. SaveLayout stores a new layout, provided that the
+	// stored layout still has the same Version. Both are called only after Attach.
 	Layout     func() placement.Layout
 	SaveLayout func(context.Context, placement.Layout) error
 	// Shrink begins, continues or calls off the removal of shards at the control shard's leader. The report is empty if no shard is to go.
 	// While waiting is true, the request is repeated. Nil: shards cannot be removed.
 	Shrink func(context.Context, Shrinking) (report string, waiting bool, err error)
-	// Refusing says that the disk is too full for sends, though it may still take the log. It is called only after Attach; nil: never.
+	// Refusing reports whether the disk is too full for sends, though it may still take the log. It is called only after Attach; nil means
+	// never.
 	Refusing func() bool
 	// Disk reports the disk of the data folder, also before Attach; it may be nil, or return nil.
 	Disk func() *diskspace.Disk
-	// Audit notes a command at the control shard's leader, which may be another node by then. It is called only after Attach; may be nil.
+	// Audit records a command at the control shard's leader, which may be another node by then. It is called only after Attach; may be nil.
 	Audit func(context.Context, Command) error
 
 	Takeovers Takeovers
@@ -63,17 +65,17 @@ type Options struct {
 	SnapshotRate func() int64 // bytes a second of all snapshots that the node sends; nil or 0: no limit
 
 	Format, DataFormat int                    // the newest data format that the program reads, and that of the folder
-	Raise              func(format int) error // notes a newer one in the folder; may be nil
+	Raise              func(format int) error // records a newer data format in the folder; may be nil
 
 	Record  noderecord.Record             // as it was saved last; zero in a new folder
 	Save    func(noderecord.Record) error // durably and atomically
 	HasData bool                          // the shard's folder is not empty
 
 	Log       *slog.Logger
-	Throttled *slog.Logger // for what others can cause at any rate
+	Throttled *slog.Logger // for messages that other parties can trigger at any rate
 }
 
-// Node is one process of a cluster. Form, Copy, Attach and Run are called in this order; all else by any goroutine.
+// Node is one process of a cluster. Form, Copy, Attach and Run must be called in this order. Any goroutine may call the other methods.
 type Node struct {
 	*tasks
 	opts      Options
@@ -86,7 +88,7 @@ type Node struct {
 	meter     loadMeter
 	stopping  atomic.Bool
 	stranded  atomic.Bool
-	foreign   atomic.Pointer[[]string] // see Node.Foreign
+	foreign   atomic.Pointer[[]string] // see [Node.Foreign]
 	needs     atomic.Int64             // see neededFormat
 	snapshots *snapshot.Sender
 	ready     chan struct{}
@@ -95,9 +97,9 @@ type Node struct {
 	left        *tasks // its life ends when the node has left its cluster
 
 	replicas   atomic.Pointer[[]*Replica]  // that are attached, the control shard's first; replaced under mu
-	outdated   chan struct{}               // has the state published
+	outdated   chan struct{}               // signals that the state must be published again
 	published  atomic.Pointer[publication] // the last one
-	publishing sync.Mutex                  // before mu
+	publishing sync.Mutex                  // locked before mu
 
 	saving sync.Mutex        // guards saved; before mu
 	saved  noderecord.Record // as on the disk
@@ -106,14 +108,14 @@ type Node struct {
 
 	mu       sync.Mutex // guards the following
 	handlers map[string]func(uint64, net.Conn)
-	failed   map[string]string // see NoteFailure
+	failed   map[string]string // see [Node.NoteFailure]
 	copied   map[string]int64  // bytes of the copies that are under way, by shard
-	problems map[string]string // that were logged last, by address
+	problems map[string]string // the problem that was logged last, by address
 
-	lastHeard map[uint64]*state // of each node, also after it has gone down
+	lastHeard map[uint64]*state // the last state of each node, kept after the node goes down
 }
 
-// New makes a node. It has to be given its connections ([Node.Accept]) from now on.
+// New creates a node. From then on, the caller must pass incoming connections to [Node.Accept].
 func New(o Options) *Node {
 	if o.Resolver == nil {
 		o.Resolver = net.DefaultResolver
@@ -137,7 +139,7 @@ func New(o Options) *Node {
 	n.published.Store(&publication{replaced: make(chan struct{})})
 	n.meter.shards = map[string]shardLoad{}
 	n.join.Store(new([]string))
-	if !n.discovers() {
+	if !n.usesDiscovery() {
 		n.join.Store(new(slices.Sorted(slices.Values(o.Join))))
 	}
 	n.view.Store(&view{map[uint64]peer{}, make(chan struct{})})
@@ -152,7 +154,8 @@ func New(o Options) *Node {
 	return n
 }
 
-// SegmentBytes is the size of the segments of all logs in the cluster. A founder knows it only after [Node.Attach]: its log may be older than its settings.
+// SegmentBytes returns the size of the segments of all logs in the cluster. A founder knows it only after [Node.Attach]: its log may be
+// older than its settings.
 func (n *Node) SegmentBytes() int64 { return n.record.Load().SegmentBytes }
 
 // Attach gives the node its control shard, opened as [Node.Form] said. From now on the node ticks every shard that runs, and streams its state.
@@ -166,10 +169,11 @@ func (n *Node) Attach(s *shard.Shard) error {
 	return nil
 }
 
-// Send is that of the control shard's [Replica].
+// Send queues a Raft message of the control shard. See [Replica.Send].
 func (n *Node) Send(m raftlog.Message) { n.control.Send(m) }
 
-// Ready is closed when the node first has a vote that counts and is in sync, in each of its shards that has a leader. See also [Node.CaughtUp].
+// Ready returns a channel that is closed once the node has a vote that counts and is in sync, in each of its shards that has a leader. See
+// also [Node.CaughtUp].
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Close ends all connections but those of Dial, and waits for their goroutines. It may be called twice.

@@ -15,9 +15,10 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// What operators ask of the control shard's leader. A request that takes long answers that it is pending, and is repeated: each does what is left.
+// This file has the operators' requests to the control shard's leader. A long request answers that it is pending. The client repeats the
+// request, and each repetition does the remaining work.
 
-// outcome is a sentence, and the changes of the layout below it.
+// outcome formats the result of a command: a sentence, followed by the changes of the layout.
 func outcome(changes []string, format string, args ...any) string {
 	return strings.Join(append([]string{fmt.Sprintf(format, args...)}, changes...), "\n  ")
 }
@@ -45,9 +46,9 @@ func checkAddress(address string) error {
 	return nil
 }
 
-// checkJoin is [Node.checkSpace] for a node that gets its share of the shards, in place of another one unless that is "".
+// checkJoin runs [Node.checkSpace] for a joining node that gets its share of the shards. replaced is the node that it replaces, or "".
 func (n *Node) checkJoin(ctx context.Context, address, replaced string) (lines []string, err error) {
-	l := n.explicit(n.opts.Layout())
+	l := n.explicitLayout(n.opts.Layout())
 	hosts, next := append(n.hosts(l), address), l
 	if _, up := n.view.Load().peers[n.voterAt(replaced)]; up {
 		next = l.Balance(hosts)
@@ -55,7 +56,7 @@ func (n *Node) checkJoin(ctx context.Context, address, replaced string) (lines [
 	return n.checkSpace(ctx, l, next.Balance(slices.DeleteFunc(hosts, func(a string) bool { return a == replaced })))
 }
 
-// add waits for a node, which joins by itself, and for its share of the shards. It calls off its removal.
+// add waits until a node has joined by itself and has its share of the shards. A pending removal of the node is cancelled.
 func (n *Node) add(ctx context.Context, r wire.Request) (string, error) {
 	if err := checkAddress(r.Node); err != nil {
 		return "", err
@@ -74,12 +75,12 @@ func (n *Node) add(ctx context.Context, r wire.Request) (string, error) {
 	l := n.opts.Layout()
 	next := l.Clone()
 	next.Leaving = slices.DeleteFunc(next.Leaving, func(id uint64) bool { return id == m.ID })
-	if len(l.Shards) > 0 && n.fits(l) && slices.Contains(l.Shards[0].Nodes, r.Node) { // automatic placement may have left it out for lack of space
+	if len(l.Shards) > 0 && n.layoutIsCurrent(l) && slices.Contains(l.Shards[0].Nodes, r.Node) { // automatic placement may have left it out for lack of space
 		if planned := n.planWithinSpace(ctx, next); gainsReplicas(l, planned) {
 			next = planned
 		}
 	}
-	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
+	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.checkSettled()); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%s is a member. Now %s", r.Node, n.Status(ctx).Summary), nil
@@ -110,8 +111,8 @@ func (n *Node) replace(ctx context.Context, r wire.Request) (string, error) {
 	return n.remove(ctx, r)
 }
 
-// without is the layout in which the node at an address keeps nothing.
-func (n *Node) without(l placement.Layout, address string) placement.Layout {
+// layoutWithout returns the layout in which the node at an address has no replicas.
+func (n *Node) layoutWithout(l placement.Layout, address string) placement.Layout {
 	id := n.voterAt(address)
 	if len(l.Shards) == 0 || id == 0 || slices.Contains(l.Leaving, id) {
 		return l
@@ -132,8 +133,8 @@ func (n *Node) rebalance(ctx context.Context, r wire.Request) (string, error) {
 	}
 	next := n.plan(l, r.Shards)
 	for _, s := range status.Shards {
-		if place := next.Find(s.Name); s.Lost && place != nil {
-			n.foundShard(place)
+		if target := next.Find(s.Name); s.Lost && target != nil {
+			n.foundShard(target)
 		}
 	}
 	loads := n.meter.loads()
@@ -151,7 +152,7 @@ func (n *Node) rebalance(ctx context.Context, r wire.Request) (string, error) {
 	if r.DryRun {
 		return outcome(append(describeLevels(l, next, loads), lines...), "%d of %d shards would change", len(changes), r.Shards), nil
 	}
-	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.settled()); err != nil {
+	if err := cmp.Or(n.replaceLayout(ctx, l, next), n.checkSettled()); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%d shards are spread over %d nodes", r.Shards, len(next.Shards[0].Nodes)), nil
@@ -170,8 +171,8 @@ func describeLevels(old, next placement.Layout, loads placement.Loads) (lines []
 	return lines
 }
 
-// prefer is moveLeader where there is a layout: the lead follows the layout.
-func (n *Node) prefer(ctx context.Context, r wire.Request) (string, error) {
+// setPreferredLeader moves leadership in a cluster that has a layout, by changing the shard's preferred leader.
+func (n *Node) setPreferredLeader(ctx context.Context, r wire.Request) (string, error) {
 	l, shards := n.opts.Layout(), n.Status(ctx).Shards
 	next := l.Clone()
 	s, i := next.Find(r.Shard), slices.IndexFunc(shards, func(o health.ShardStatus) bool { return o.Name == r.Shard })

@@ -6,17 +6,18 @@ import (
 	"time"
 )
 
-// Heard lists the other nodes that this one hears.
+// Heard returns the IDs of the other nodes whose states arrive at this node.
 func (n *Node) Heard() []uint64 {
 	self := n.Self().ID
 	return slices.DeleteFunc(slices.Collect(maps.Keys(n.view.Load().peers)), func(id uint64) bool { return id == self })
 }
 
-// staleTime is how long a replica of the control shard counts as current without its leader's word. It outlasts the replacement of a frozen leader.
+// staleTime is how long a replica of the control shard counts as current without confirmation by its leader. It is longer than the
+// replacement of a frozen leader takes.
 const staleTime = 10 * time.Second
 
-// ControlIsCurrent says whether this node may decide by its replica of the control shard: the leader has lately found the replica in sync, or no node
-// knows a leader that could change anything.
+// ControlIsCurrent reports whether this node may base decisions on its replica of the control shard: either the leader has recently found
+// the replica in sync, or no node knows a leader that could change anything.
 func (n *Node) ControlIsCurrent() bool {
 	n.mu.Lock()
 	confirmed, expected := n.control.verdict.at, n.control.expected

@@ -15,7 +15,7 @@ type progress struct {
 	Saved    int64 `json:"saved,omitempty"` // bytes, by compressed segments
 }
 
-// advance takes a state to the next one, by shard.
+// advance is the delta between two states that differ only in the progress of their logs.
 type advance struct {
 	Progress map[string]progress `json:"progress,omitempty"`
 }

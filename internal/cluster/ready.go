@@ -14,19 +14,20 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
-// Only a leader knows whether a follower is in sync, so a node is ready by the word of the leaders. That word holds for forgetTime, which outlasts an election.
+// Only a leader knows whether a follower is in sync, so a node's readiness depends on the leaders' reports. A report is valid for
+// forgetTime, which is longer than an election.
 
-// leadTime is how long a node that is otherwise ready at its start waits for shards without a leader, and for the leads to be in place.
+// leadTime is how long a starting node that is otherwise ready waits for all shards to have leaders, and for the preferred nodes to lead.
 const leadTime = 5 * time.Second
 
-// verdict is the last word of a leader that this node's replica is in sync.
+// verdict is a leader's latest confirmation that this node's replica is in sync.
 type verdict struct {
 	term uint64
 	at   time.Time
 }
 
-// noteVerdicts takes what a node says of this one in the shards that it leads. REQUIRES: mu held.
-func (n *Node) noteVerdicts(s *state) {
+// recordVerdicts records whether another node finds this node in sync, in the shards that the other node leads. REQUIRES: mu held.
+func (n *Node) recordVerdicts(s *state) {
 	self, now := n.Self().ID, time.Now()
 	for _, r := range n.attached() {
 		leader := s.replica(r.name)
@@ -44,7 +45,7 @@ func (n *Node) noteVerdicts(s *state) {
 	}
 }
 
-// inSync says that this node has a replica of a shard, and that a leader has lately found it in sync.
+// inSync reports whether this node has a replica of a shard that a leader has recently found in sync.
 func (n *Node) inSync(shard string) bool {
 	r := n.attachedReplica(shard)
 	if r == nil {
@@ -66,7 +67,8 @@ func (n *Node) kept(l placement.Layout) []string {
 	return names
 }
 
-// CaughtUp says in which shard this node trails a live leader, or nil. A shard without a leader is no reason: it would take all nodes out of a load balancer.
+// CaughtUp returns an error if this node trails a live leader in some shard. A shard without a leader is no error, because that would take
+// all nodes out of a load balancer.
 func (n *Node) CaughtUp() error {
 	v, own := n.view.Load(), n.state()
 	for _, name := range n.kept(n.opts.Layout()) {
@@ -87,7 +89,7 @@ func (n *Node) CaughtUp() error {
 	return nil
 }
 
-// NoteFailure tells operators and other nodes why this node's replica of a shard is closed. nil takes that back.
+// NoteFailure records, for operators and other nodes, why this node's replica of a shard is closed. A nil error clears the failure.
 func (n *Node) NoteFailure(shard string, err error) {
 	defer n.Refresh()
 	n.mu.Lock()
@@ -99,23 +101,24 @@ func (n *Node) NoteFailure(shard string, err error) {
 	}
 }
 
-// Failures are those that were noted, by shard.
+// Failures returns the errors recorded by [Node.NoteFailure], by shard.
 func (n *Node) Failures() map[string]string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return maps.Clone(n.failed)
 }
 
-// inPlace says whether the replicas that this node should have serve; and whether all shards have leaders, this node where it is preferred.
-func (n *Node) inPlace() (replicas, leads bool) {
+// matchesLayout reports whether all replicas that this node should have are serving, and whether all shards have leaders, with this node
+// leading the shards that prefer it.
+func (n *Node) matchesLayout() (replicas, leads bool) {
 	l, v, own := n.opts.Layout(), n.view.Load(), n.state()
 	replicas = own.serves() && own.Admitted && n.inSync(n.control.name) &&
-		(len(l.Shards) > 0 || own.FirstShards < 2) && (len(l.Shards) == 0 || (l.Sparse() || len(own.Shards) == len(l.Shards)-1) && n.fits(l))
+		(len(l.Shards) > 0 || own.FirstShards < 2) && (len(l.Shards) == 0 || (l.Sparse() || len(own.Shards) == len(l.Shards)-1) && n.layoutIsCurrent(l))
 	leads = v.heardByAll(own.Self.ID)
 	for i := range l.Shards {
 		s := &l.Shards[i]
 		id, _ := v.namedLeader(s.Name)
-		if r := own.of(s.Name); i > 0 && n.Keeps(l, s) && (id != 0 || r.Leader != 0 || r.LogEnd == 0 && n.electionObstacle(v, s) == "") {
+		if r := own.forShard(s.Name); i > 0 && n.Keeps(l, s) && (id != 0 || r.Leader != 0 || r.LogEnd == 0 && n.electionObstacle(v, s) == "") {
 			replicas = replicas && r.serves() && n.inSync(s.Name)
 		}
 		leads = leads && id != 0 && (s.Preferred != own.Self.Address || id == own.Self.ID)
@@ -123,10 +126,10 @@ func (n *Node) inPlace() (replicas, leads bool) {
 	return replicas, leads
 }
 
-// watchReadiness closes ready when the node does its part, unless ctx ends first.
+// watchReadiness closes n.ready once the node is ready, unless ctx ends first.
 func (n *Node) watchReadiness(ctx context.Context) {
 	for since := time.Now(); period.Sleep(ctx, retryPause); {
-		if replicas, leads := n.inPlace(); !replicas {
+		if replicas, leads := n.matchesLayout(); !replicas {
 			since = time.Now()
 		} else if leads || time.Since(since) > leadTime {
 			close(n.ready)
@@ -135,10 +138,11 @@ func (n *Node) watchReadiness(ctx context.Context) {
 	}
 }
 
-// AwaitReady returns when [Node.Ready] is closed or ctx ends. It gives up if a node of Options.Join does not run: who waits may be about to start that.
+// AwaitReady returns when [Node.Ready] is closed or ctx ends. It also returns if a node of Options.Join is not running, because the caller
+// may be about to start that node.
 func (n *Node) AwaitReady(ctx context.Context) {
-	down := func(s sighting) bool { return errors.Is(s.err, syscall.ECONNREFUSED) }
-	for !slices.ContainsFunc(n.survey(ctx, n.named()...), down) {
+	down := func(s surveyResult) bool { return errors.Is(s.err, syscall.ECONNREFUSED) }
+	for !slices.ContainsFunc(n.survey(ctx, n.joinAddresses()...), down) {
 		select {
 		case <-n.ready:
 			return
@@ -149,7 +153,7 @@ func (n *Node) AwaitReady(ctx context.Context) {
 	}
 }
 
-// Awaits says what keeps a node in Form or Copy; "" if nothing does.
+// Awaits returns what the node is waiting for in Form or Copy, or "".
 func (n *Node) Awaits() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -25,7 +25,7 @@ type outages struct {
 	pause time.Time // until when nothing is tried
 }
 
-// upAddresses are those of the nodes in the view.
+// upAddresses returns the addresses of the nodes in the view.
 func (v *view) upAddresses() map[string]bool {
 	up := make(map[string]bool, len(v.peers))
 	for _, p := range v.peers {
@@ -34,8 +34,8 @@ func (v *view) upAddresses() map[string]bool {
 	return up
 }
 
-// note updates the outages, and returns the hosts whose replicas are to be rebuilt.
-func (o *outages) note(hosts []string, up map[string]bool, after time.Duration) (due []string) {
+// update records which hosts are down, and returns the hosts whose replicas are due to be rebuilt.
+func (o *outages) update(hosts []string, up map[string]bool, after time.Duration) (due []string) {
 	maps.DeleteFunc(o.since, func(node string, _ time.Time) bool { return up[node] || !slices.Contains(hosts, node) })
 	for _, node := range hosts {
 		if !up[node] && o.since[node].IsZero() {
@@ -62,8 +62,8 @@ func (n *Node) rebuild(ctx context.Context, l placement.Layout, v *view, o *outa
 		l.Rebuilt = absent
 		return l
 	}
-	due := o.note(l.Shards[0].Nodes, up, settings.RebuildAfter)
-	if len(due) == 0 || !n.frozen(l) {
+	due := o.update(l.Shards[0].Nodes, up, settings.RebuildAfter)
+	if len(due) == 0 || !n.layoutIsFrozen(l) {
 		return l
 	}
 	moving := n.countMoving(l, v, down)

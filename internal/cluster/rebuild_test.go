@@ -18,14 +18,14 @@ func TestOnlyAFewNodesThatStayDownAreRebuilt(t *testing.T) {
 				hosts = append(hosts, fmt.Sprint(i))
 				up[hosts[i]] = i >= c.down
 			}
-			require.Empty(t, o.note(hosts, up, time.Hour))
+			require.Empty(t, o.update(hosts, up, time.Hour))
 			<-time.After(time.Hour)
-			require.Empty(t, o.note(hosts, up, 0), "it is switched off")
-			require.Len(t, o.note(hosts, up, time.Hour), c.due, "%+v", c)
+			require.Empty(t, o.update(hosts, up, 0), "it is switched off")
+			require.Len(t, o.update(hosts, up, time.Hour), c.due, "%+v", c)
 			up[hosts[0]] = true
-			o.note(hosts, up, time.Hour)
+			o.update(hosts, up, time.Hour)
 			up[hosts[0]] = false
-			require.NotContains(t, o.note(hosts, up, time.Hour), hosts[0], "its time begins anew")
+			require.NotContains(t, o.update(hosts, up, time.Hour), hosts[0], "its time begins anew")
 		})
 	}
 }

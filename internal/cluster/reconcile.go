@@ -9,7 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
-// The leader of each shard brings its members and its lead to where the layout wants them. Each step starts from what is, so any leader can go on.
+// The leader of each shard changes the shard's members and leadership to match the layout. Each step starts from the current state, so any
+// leader can continue.
 
 // A lead is offered to its preferred node after a pause. That doubles while the same process keeps losing it, as one with a bad disk does.
 const (
@@ -28,7 +29,7 @@ func (r *Replica) Run(ctx context.Context) error {
 		r.reportLoss()
 		v, progressed := n.view.Load(), r.shard.Load().Progressed()
 		own, l, busy := r.state(), n.opts.Layout(), false
-		if own.Leading && !own.hasRoom() {
+		if own.Leading && !own.hasDiskSpace() {
 			r.leaveFullDisk(ctx, own)
 			own = r.state()
 		}
@@ -73,21 +74,21 @@ func (r *Replica) Run(ctx context.Context) error {
 	}
 }
 
-// returnLead offers the lead to the preferred node when that is due. It says whether the lead is still to go there.
+// returnLead offers leadership to the preferred node when that is due, and reports whether the transfer is still outstanding.
 func (r *Replica) returnLead(own replicaState, v *view, address string, layout uint64, back *handBack) bool {
 	id := r.node.voterAt(address)
 	p, up := v.peers[id]
 	if !up || id == own.Leader || p.Failed[r.name] != "" || v.worseConnected(r.name, id, own.Leader) {
 		return false
 	}
-	if back.due(own, p.of(r.name), layout, time.Now()) && r.shard.Load().MoveLead(id) == nil {
+	if back.due(own, p.forShard(r.name), layout, time.Now()) && r.shard.Load().MoveLead(id) == nil {
 		back.offered(time.Now())
 		r.node.opts.Log.Info("the lead goes to the preferred node", "shard", r.name, "node", address)
 	}
 	return true
 }
 
-// dismissed says that the shard's leader does without this replica.
+// dismissed reports whether the shard's leader has removed this replica from the shard's members.
 func (r *Replica) dismissed(v *view) bool {
 	id, _ := v.leader(r.name)
 	if id == 0 {
@@ -97,7 +98,8 @@ func (r *Replica) dismissed(v *view) bool {
 	return leader.Leading && !slices.Contains(leader.members(), r.node.Self().ID)
 }
 
-// voterAt is the id of the node at an address that may vote in shards, or 0: a voter of the control shard, or a learner that the layout makes a host.
+// voterAt returns the id of the node at an address that may vote in shards, or 0: a voter of the control shard, or a learner that the
+// layout makes a host.
 func (n *Node) voterAt(address string) (learner uint64) {
 	own, r := n.control.state(), n.record.Load()
 	for i := -1; i < len(r.Known); i++ {
@@ -121,7 +123,7 @@ func (n *Node) voterAt(address string) (learner uint64) {
 	return 0
 }
 
-// votersOf are the ids of a shard's voters, in order; 0 stands for one that is not known.
+// votersOf returns the ids of a shard's voters, in order; 0 stands for one that is not known.
 func (n *Node) votersOf(s *placement.Shard) (ids []uint64) {
 	for _, address := range s.Voters() {
 		ids = append(ids, n.voterAt(address))
@@ -130,8 +132,8 @@ func (n *Node) votersOf(s *placement.Shard) (ids []uint64) {
 	return ids
 }
 
-// reconcile takes one step: nodes that have their copy become learners, and when all have caught up they replace the old voters at once. It says whether
-// there was a step to take.
+// reconcile takes one step: nodes that have their copy become learners, and when all have caught up they replace the old voters at once. It
+// reports whether there was a step to take.
 func (r *Replica) reconcile(own replicaState, v *view, l placement.Layout) bool {
 	if r == r.node.control {
 		return r.node.reconcileControl(l)
@@ -169,14 +171,14 @@ func (r *Replica) reconcile(own replicaState, v *view, l placement.Layout) bool 
 // handBack decides when a leader offers the lead to the preferred node.
 type handBack struct {
 	term    uint64
-	layout  uint64        // its version
+	layout  uint64        // version of the layout
 	process string        // of the preferred node
 	pause   time.Duration // after since
-	since   time.Time     // the term began, or the lead was offered
-	offer   time.Time     // the last one
+	since   time.Time     // when the term began, or leadership was last offered
+	offer   time.Time     // time of the last offer
 
-	mark   int64 // what the leader had applied
-	marked time.Time
+	sampledApplied int64 // the leader's applied position at sampledAt
+	sampledAt      time.Time
 }
 
 func (h *handBack) due(own replicaState, preferred *state, layout uint64, now time.Time) bool {
@@ -186,10 +188,10 @@ func (h *handBack) due(own replicaState, preferred *state, layout uint64, now ti
 	if h.layout != layout || h.process != preferred.Process || now.Sub(h.offer) > 5*maxReturnPause {
 		h.layout, h.process, h.pause = layout, preferred.Process, minReturnPause
 	}
-	if now.Sub(h.marked) > maxLag {
-		h.mark, h.marked = own.Applied, now
+	if now.Sub(h.sampledAt) > maxLag {
+		h.sampledApplied, h.sampledAt = own.Applied, now
 	}
-	return preferred.Self.ID != own.Leader && preferred.fitToLead(h.mark) && now.Sub(h.since) >= h.pause
+	return preferred.Self.ID != own.Leader && preferred.fitToLead(h.sampledApplied) && now.Sub(h.since) >= h.pause
 }
 
 func (h *handBack) offered(now time.Time) {

@@ -14,7 +14,7 @@ import (
 func CheckAlone(ctx context.Context, r noderecord.Record, secret string) error {
 	n := New(Options{Record: r, Secret: secret})
 	defer n.end()
-	for _, s := range n.survey(ctx, n.everywhere()...) {
+	for _, s := range n.survey(ctx, n.allAddresses()...) {
 		switch {
 		case errors.Is(s.err, handshake.ErrSecret), errors.Is(s.err, handshake.ErrNoSecret):
 			return fmt.Errorf("%s runs, and may be a node of this cluster: %w", s.address, s.err)

@@ -43,12 +43,12 @@ type Replica struct {
 	outboxes map[route]*replication.Outbox
 }
 
-// NewReplica makes the replica of a shard. That of the control shard is part of the node.
+// NewReplica creates the replica of a shard other than the control shard, whose replica is part of the node.
 func (n *Node) NewReplica(name string) *Replica {
 	return &Replica{tasks: newTasks(n.life), node: n, name: name, fork: n.Holding(name).Fork, outboxes: map[route]*replication.Outbox{}}
 }
 
-// purpose is that of this shard's streams of a kind.
+// purpose returns the stream purpose for this shard's streams of a kind.
 func (r *Replica) purpose(kind string) string {
 	switch {
 	case r == r.node.control:
@@ -95,7 +95,7 @@ func (r *Replica) Close() {
 	r.halt()
 }
 
-// halt ends the goroutines. One that reads entries may hold the tail, and wait for room on the disk.
+// halt ends the replica's goroutines. A goroutine that reads entries may own the log's tail while it waits for free disk space.
 func (r *Replica) halt() {
 	if s := r.shard.Load(); s != nil {
 		s.Hurry()
@@ -103,10 +103,10 @@ func (r *Replica) halt() {
 	r.stop()
 }
 
-// attached are the replicas that are open, that of the control shard first.
+// attached returns the open replicas, the control shard's first.
 func (n *Node) attached() []*Replica { return *n.replicas.Load() }
 
-// attachedReplica is nil if the shard is not open.
+// attachedReplica returns the open replica of a shard, or nil.
 func (n *Node) attachedReplica(name string) *Replica {
 	for _, r := range n.attached() {
 		if r.name == name {
@@ -116,10 +116,10 @@ func (n *Node) attachedReplica(name string) *Replica {
 	return nil
 }
 
-// Holding is what this node has noted of a shard besides the control shard.
+// Holding returns this node's record of a shard other than the control shard.
 func (n *Node) Holding(name string) noderecord.Holding { return n.record.Load().Shards[name] }
 
-// Hold replaces that, durably.
+// Hold durably replaces this node's record of a shard.
 func (n *Node) Hold(name string, h noderecord.Holding) error {
 	defer n.Refresh()
 	return n.commit(func(r *noderecord.Record) {
@@ -130,25 +130,27 @@ func (n *Node) Hold(name string, h noderecord.Holding) error {
 	})
 }
 
-// Founds says whether this node is to begin the log of a shard. It does so once at most: an empty log has forgotten votes.
+// Founds reports whether this node is to create the log of a shard. A node does so at most once, because an empty log has forgotten its
+// votes.
 func (n *Node) Founds(s *placement.Shard) bool {
 	return slices.Contains(s.Founders, n.Self().ID) && n.Holding(s.Name).Epoch < s.Epoch
 }
 
-// Wants says whether this node should have a replica of a shard.
+// Wants reports whether this node should have a replica of a shard.
 func (n *Node) Wants(name string) bool {
 	l := n.opts.Layout()
 	s := l.Find(name)
 	return s != nil && n.Keeps(l, s)
 }
 
-// Keeps is Wants for a shard of a layout.
+// Keeps reports whether this node should have a replica of shard s under layout l.
 func (n *Node) Keeps(l placement.Layout, s *placement.Shard) bool {
 	self := n.Self()
 	return self.Learner || slices.Contains(s.Nodes, self.Address) || l.IsStandby(self.Address)
 }
 
-// Resign returns when other nodes lead the shards that this one led, and keeps them from giving a lead back. It is for a node that stops.
+// Resign transfers leadership of all shards to other nodes, keeps those nodes from transferring it back, and waits until they lead. A node
+// calls Resign before it stops.
 func (n *Node) Resign(ctx context.Context) {
 	n.stopping.Store(true)
 	n.publish()

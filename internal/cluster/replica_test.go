@@ -75,7 +75,7 @@ func TestAStoppedReplicaDoesNotCountWhileItIsStillAttached(t *testing.T) {
 	a, _, _ := three(t)
 	ownRow := func() health.NodeStatus {
 		own := a.state()
-		nodes := a.statusOf(own, map[uint64]sighting{own.Self.ID: {state: *own}}).Nodes
+		nodes := a.statusOf(own, map[uint64]surveyResult{own.Self.ID: {state: *own}}).Nodes
 		return nodes[slices.IndexFunc(nodes, func(n health.NodeStatus) bool { return n.ID == own.Self.ID })]
 	}
 	require.True(t, ownRow().Up)

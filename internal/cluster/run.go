@@ -13,28 +13,29 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// How often the other nodes are asked how they are: while this one lacks something, and else.
+// These are the intervals at which other nodes are polled for their states: while this node is not settled, and otherwise.
 const urgentSurvey, routineSurvey = 250 * time.Millisecond, 10 * time.Second
 
-// maxSurveyed bounds the nodes that are asked at a time. An answer lists all members, so a routine survey asks even fewer in a larger cluster.
-const maxSurveyed = 8
+// maxConcurrentPolls bounds the number of nodes that are polled at a time. An answer lists all members, so a routine survey polls even
+// fewer nodes in a larger cluster.
+const maxConcurrentPolls = 8
 
 // ErrRemoved ends the Run of a node that is no member any more.
 var ErrRemoved = errors.New("this node was removed from its cluster. Its spool may have messages that the cluster lacks: run `metaq cluster salvage` on " +
 	"its data folder before you delete that, or `metaq cluster rejoin` to join again")
 
-// Run has the node admitted, keeps track of the others and logs their problems, until ctx ends. Errors: [ErrRemoved], [ErrFenced], [ErrStranded],
-// [ErrTakeover].
+// Run gets the node admitted, tracks the other nodes and logs their problems, until ctx ends. It can return [ErrRemoved], [ErrFenced],
+// [ErrStranded] or [ErrTakeover].
 func (n *Node) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	defer context.AfterFunc(n.left.life, stop)()
-	n.leave() // it may have while its replicas were opened
+	n.leave() // the node may have left its cluster while its replicas were being opened
 	err := n.run(ctx)
 	if n.left.life.Err() == nil {
 		return err
 	}
-	return n.departure()
+	return n.departureError()
 }
 
 func (n *Node) run(ctx context.Context) error {
@@ -44,7 +45,7 @@ func (n *Node) run(ctx context.Context) error {
 	defer stop()
 	watching.Go(func() { n.watchLeader(ctx) })
 	watching.Go(func() { n.watchReadiness(ctx) })
-	watching.Go(func() { n.spread(ctx) })
+	watching.Go(func() { n.maintainLayout(ctx) })
 	watching.Go(func() { n.watchFormer(ctx) })
 	watching.Go(func() { n.stranded.Store(n.control.Run(ctx) != nil) }) // it never moves
 	for surveyed := (time.Time{}); period.Sleep(ctx, urgentSurvey); {
@@ -53,14 +54,14 @@ func (n *Node) run(ctx context.Context) error {
 			return ErrStranded
 		}
 		own := n.state()
-		if err := n.noteAdmission(); err != nil {
+		if err := n.recordAdmission(); err != nil {
 			n.opts.Throttled.Warn("the list of nodes cannot be saved; it is tried again", "error", err)
 		}
 		if n.isSettled(own) && time.Since(surveyed) < routineSurvey {
 			v.awaitNews(ctx)
 			continue
 		}
-		if err := n.tend(ctx); err != nil {
+		if err := n.checkCluster(ctx); err != nil {
 			return err
 		}
 		surveyed = time.Now()
@@ -69,7 +70,7 @@ func (n *Node) run(ctx context.Context) error {
 }
 
 func (s *state) serves() bool {
-	return s.Leader != 0 && s.placed(s.replicaState) && len(s.Outgoing) == 0 && !s.InDoubt
+	return s.Leader != 0 && s.hasWantedRole(s.replicaState) && len(s.Outgoing) == 0 && !s.InDoubt
 }
 
 // watchLeader logs who leads.
@@ -96,29 +97,29 @@ func (n *Node) isSettled(own *state) bool {
 
 // sampleOf picks the addresses for one survey. A node that is not settled also asks the leader.
 func (n *Node) sampleOf(addresses []string, own *state) []string {
-	if len(addresses) <= maxSurveyed {
+	if len(addresses) <= maxConcurrentPolls {
 		return addresses
 	}
 	rand.Shuffle(len(addresses), func(i, j int) { addresses[i], addresses[j] = addresses[j], addresses[i] })
 	if n.isSettled(own) {
-		return addresses[:max(maxSurveyed*maxSurveyed/len(addresses), 1)]
+		return addresses[:max(maxConcurrentPolls*maxConcurrentPolls/len(addresses), 1)]
 	}
-	addresses = addresses[:maxSurveyed]
+	addresses = addresses[:maxConcurrentPolls]
 	if leader, known := n.Member(own.Leader); known && !slices.Contains(addresses, leader.Address) {
 		addresses[0] = leader.Address
 	}
 	return addresses
 }
 
-// tend surveys the other nodes, and compares this one's place with what the leader says.
-func (n *Node) tend(ctx context.Context) error {
+// checkCluster polls the other nodes, and compares this node's membership with the leader's list of members.
+func (n *Node) checkCluster(ctx context.Context) error {
 	own := n.state()
 	var addresses []string
 	for _, m := range n.Members() {
 		addresses = append(addresses, m.Address)
 	}
 	if !own.serves() { // its members may be long out of date
-		addresses = n.everywhere()
+		addresses = n.allAddresses()
 	}
 	for _, s := range n.survey(ctx, n.sampleOf(slices.Compact(addresses), own)...) {
 		if err := n.fence(&s); err != nil {
@@ -129,14 +130,14 @@ func (n *Node) tend(ctx context.Context) error {
 		if err != nil {
 			continue
 		}
-		n.keepLosses(s.Losses...)
+		n.saveLosses(s.Losses...)
 		switch n.learn(s.Self, s.Known); {
 		case !s.Leading || s.Term < own.Term:
 		case s.cannotReach(own.Self.ID):
 			n.introduce(ctx, &s)
-		case own.placed(s.replicaState):
+		case own.hasWantedRole(s.replicaState):
 		case !own.Admitted:
-			n.apply(ctx, &s)
+			n.requestAdmission(ctx, &s)
 		case !slices.Contains(s.members(), own.Self.ID):
 			return ErrRemoved
 		}
@@ -144,8 +145,8 @@ func (n *Node) tend(ctx context.Context) error {
 	return nil
 }
 
-// apply asks the leader for the next step towards a vote.
-func (n *Node) apply(ctx context.Context, leader *sighting) {
+// requestAdmission asks the leader for this node's next step towards becoming a voter.
+func (n *Node) requestAdmission(ctx context.Context, leader *surveyResult) {
 	own := n.state()
 	if slices.Contains(leader.Learners, own.Self.ID) && own.InDoubt {
 		n.opts.Throttled.Info("catching up", "position", own.Applied, "of", leader.Applied)
@@ -154,17 +155,18 @@ func (n *Node) apply(ctx context.Context, leader *sighting) {
 	n.introduce(ctx, leader)
 }
 
-// cannotReach says that a node lacks the address of a member. The log has only ids, and a crash may take an address that was just learnt.
+// cannotReach reports whether a node lacks the address of a member. The log has only ids, and a crash may take an address that was just
+// learnt.
 func (s *state) cannotReach(id uint64) bool {
 	_, known := s.Find(id)
 	return !known && slices.Contains(s.members(), id)
 }
 
 // introduce tells the leader this node's address, and has it admitted as far as it can be.
-func (n *Node) introduce(ctx context.Context, leader *sighting) {
+func (n *Node) introduce(ctx context.Context, leader *surveyResult) {
 	ctx, cancel := context.WithTimeout(ctx, wire.OpenTime)
 	defer cancel()
-	if err := n.at(leader.address).Call(ctx, wire.Request{Op: wire.OpAdmit, Node: n.Self().Address}, new(string)); err != nil {
+	if err := n.peerAt(leader.address).Call(ctx, wire.Request{Op: wire.OpAdmit, Node: n.Self().Address}, new(string)); err != nil {
 		n.opts.Throttled.Info("waiting to be admitted", "reason", err)
 	}
 }

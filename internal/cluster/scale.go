@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// Scaling is the settings for large clusters.
+// Scaling contains the settings for large clusters.
 type Scaling struct {
 	ScaleOut      bool
 	RebuildAfter  time.Duration // 0: never
@@ -23,10 +23,11 @@ func (n *Node) scaling() Scaling {
 	return n.opts.Scaling(n.record.Load().FirstFormat >= entry.FormatScaleOut)
 }
 
-// ScalesOut reports whether the cluster follows the rules for large clusters, or will once it is large. It follows [Node.Attach].
+// ScalesOut reports whether the cluster follows the rules for large clusters, or will once it is large. It may be called only after
+// [Node.Attach].
 func (n *Node) ScalesOut() bool { return n.opts.Layout().ScaleOut || n.scaling().ScaleOut }
 
-// maxShards is how many the cluster may have with its present settings.
+// maxShards returns how many shards the cluster may have with its present settings.
 func (n *Node) maxShards() int {
 	if n.ScalesOut() {
 		return placement.MaxShards
@@ -48,8 +49,8 @@ func (n *Node) checkShardCount(shards int) error {
 	return fmt.Errorf("more than %d shards need the setting scale-out=on", placement.FewShards)
 }
 
-// formatOfFounders is Record.FirstFormat.
-func formatOfFounders(founders []sighting) int {
+// formatOfFounders computes Record.FirstFormat.
+func formatOfFounders(founders []surveyResult) int {
 	format := newestFormat(founders[0].Self)
 	for _, s := range founders {
 		format = min(format, newestFormat(s.Self))

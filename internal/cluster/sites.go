@@ -34,7 +34,7 @@ func (n *Node) roster(l placement.Layout) (members []placement.Member) {
 	return members
 }
 
-// ActiveRegion is the region whose nodes vote and lead; "" if regions are not in use. It follows [Node.Attach].
+// ActiveRegion returns the region whose nodes vote and lead; "" if regions are not in use. It may be called only after [Node.Attach].
 func (n *Node) ActiveRegion() string {
 	l := n.opts.Layout()
 	return l.ActiveRegion(n.roster(l))
@@ -51,7 +51,7 @@ func (n *Node) arrange(l placement.Layout) (next placement.Layout, hosts []strin
 	return next, hosts
 }
 
-// joinsStandby says whether a new node gets no vote because of its region, or why its region keeps it out.
+// joinsStandby reports whether a new node gets no vote because of its region. The error says why its region keeps the node out.
 func (n *Node) joinsStandby(m noderecord.Member) (bool, error) {
 	l, active := n.opts.Layout(), n.ActiveRegion()
 	sameRegion := func(id uint64) bool { voter, _ := n.Member(id); return voter.Region == m.Region }
@@ -71,7 +71,7 @@ func (n *Node) joinsStandby(m noderecord.Member) (bool, error) {
 }
 
 // checkRegions refuses founders of several regions: only the operator knows which one is to be active.
-func checkRegions(founders []sighting) error {
+func checkRegions(founders []surveyResult) error {
 	for i, a := range founders {
 		for _, b := range founders[:i] {
 			if a.Self.Region != "" && b.Self.Region != "" && a.Self.Region != b.Self.Region {
@@ -83,7 +83,7 @@ func checkRegions(founders []sighting) error {
 	return nil
 }
 
-// markVoteless notes in which shards the layout keeps this node as a learner.
+// markVoteless flags the shards in which the layout keeps this node as a learner.
 func (s *state) markVoteless(l placement.Layout) {
 	if !l.AssignsVotes() {
 		return
@@ -98,7 +98,7 @@ func (s *state) markVoteless(l placement.Layout) {
 	}
 }
 
-// controlVoters are the voters that the control shard should have. One that the layout does not know yet keeps its vote.
+// controlVoters returns the voters that the control shard should have. One that the layout does not know yet keeps its vote.
 func (n *Node) controlVoters(own replicaState, l placement.Layout) []uint64 {
 	voters := slices.DeleteFunc(slices.Concat(own.Voters, n.votersOf(&l.Shards[0])), func(id uint64) bool {
 		m, _ := n.Member(id)

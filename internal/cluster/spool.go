@@ -7,11 +7,12 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// Spools is what the control shard's leader needs to remove a node without losing the messages that only this node has. The zero value has none.
+// Spools gives the control shard's leader access to the nodes' spools, so that removing a node does not lose the messages that only that
+// node has. The zero value means that there are no spools.
 type Spools struct {
-	// Waiting counts those of the node at an address. known is false if the node does not answer and may have some.
+	// Waiting counts the spooled messages of the node at an address. known is false if the node does not answer and may have some.
 	Waiting func(ctx context.Context, address string) (messages int64, known bool)
-	// Discard records that they are given up.
+	// Discard records that the node's spooled messages are given up.
 	Discard func(ctx context.Context, address string, messages int64) error
 }
 
@@ -19,7 +20,7 @@ type Spools struct {
 type spoolCheck struct {
 	messages int64
 	lost     bool   // the request gives it up
-	note     string // for the outcome
+	remark   string // text to append to the command's outcome
 }
 
 // checkSpool has a removal wait for the node's spool, unless the request gives that up.
@@ -31,12 +32,12 @@ func (n *Node) checkSpool(ctx context.Context, r wire.Request) (c spoolCheck, _ 
 	switch {
 	case known && c.messages == 0:
 	case r.Discard:
-		c.lost, c.note = true, "\n  its spool is given up, which may lose acknowledged messages: `metaq cluster salvage` still gets them from its data folder"
+		c.lost, c.remark = true, "\n  its spool is given up, which may lose acknowledged messages: `metaq cluster salvage` still gets them from its data folder"
 	case !known:
 		return c, fmt.Errorf("%s does not answer, and its spool may have acknowledged messages of available topics. Start it or repair its network, "+
 			"so that it delivers them. If it is gone for good, add --discard-spool", r.Node)
 	case r.DryRun:
-		c.note = fmt.Sprintf("\n  it would first deliver its spool of %d messages", c.messages)
+		c.remark = fmt.Sprintf("\n  it would first deliver its spool of %d messages", c.messages)
 	default:
 		return c, wire.Pending(fmt.Sprintf("%s first delivers its spool of %d messages: see `metaq cluster spools`; --discard-spool gives them up", r.Node, c.messages))
 	}

@@ -14,13 +14,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// inOtherRegion says that the link to a node is taken to be long and narrow.
+// inOtherRegion reports whether a node is in another region, so that the link is assumed to have high latency and low bandwidth.
 func (n *Node) inOtherRegion(id uint64) bool {
 	m, _ := n.Member(id)
 	return m.Region != "" && n.Self().Region != "" && m.Region != n.Self().Region
 }
 
-// StandbyLags are those of the shards that this node leads. It may read the disk.
+// StandbyLags returns how far the standby nodes are behind in the shards that this node leads. It may read the disk.
 func (n *Node) StandbyLags() (lags []health.StandbyLag) {
 	for _, r := range n.attached() {
 		own, l := r.state(), n.opts.Layout()
@@ -67,7 +67,7 @@ func (n *Node) switchOver(ctx context.Context, r wire.Request) (string, error) {
 		if err := status.CheckRegion(region); err != nil {
 			return "", err
 		}
-		next := n.place(l, l.SwitchTo(region, n.roster(l)))
+		next := n.balanceAndFound(l, l.SwitchTo(region, n.roster(l)))
 		if err := status.CheckCopies(next); err != nil {
 			return "", err
 		}
@@ -82,7 +82,7 @@ func (n *Node) switchOver(ctx context.Context, r wire.Request) (string, error) {
 			return "", err
 		}
 	}
-	if err := n.settled(); err != nil {
+	if err := n.checkSettled(); err != nil {
 		return "", err
 	}
 	return fmt.Sprintf("%s is the active region. Now %s", region, n.Status(ctx).Summary), nil

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/wire"
 )
 
-// Status asks all nodes how they are.
+// Status polls all nodes, and returns the status of the cluster.
 func (n *Node) Status(ctx context.Context) health.Status {
 	own := n.state()
 	return n.statusOf(own, n.surveyMembers(ctx, own))
@@ -27,13 +27,13 @@ func (n *Node) currentStatus(ctx context.Context) (st health.Status) {
 			newest, version = s.address, s.LayoutVersion
 		}
 	}
-	if newest != "" && n.at(newest).Call(ctx, wire.Request{Op: wire.OpStatus}, &st) == nil {
+	if newest != "" && n.peerAt(newest).Call(ctx, wire.Request{Op: wire.OpStatus}, &st) == nil {
 		return st
 	}
 	return n.statusOf(own, found)
 }
 
-func (n *Node) statusOf(own *state, found map[uint64]sighting) health.Status {
+func (n *Node) statusOf(own *state, found map[uint64]surveyResult) health.Status {
 	l := n.opts.Layout()
 	control := n.shardStatus(n.control.name, own.replicaState, found)
 	for i, node := range control.Nodes {
@@ -47,7 +47,7 @@ func (n *Node) statusOf(own *state, found map[uint64]sighting) health.Status {
 			st.Shards = append(st.Shards, n.shardStatus(s.Name, n.newest(s, found), found))
 			st.Shards[i].Lost = lost(s, found)
 		}
-		st.Shards[i].Preferred, st.Shards[i].Waiting = s.Preferred, n.lacks(n.view.Load(), s)
+		st.Shards[i].Preferred, st.Shards[i].Waiting = s.Preferred, n.waitReason(n.view.Load(), s)
 		st.Shards[i].BytesPerSecond, st.Shards[i].LogBytes = int64(loads[s.Name].Rate), loads[s.Name].Size
 		st.Shards[i].Removing = s.Removal.Begun()
 		if s.Removal.Begun() && st.Shards[i].Waiting == "" {
@@ -70,8 +70,9 @@ func (n *Node) statusOf(own *state, found map[uint64]sighting) health.Status {
 	return st
 }
 
-// newest is the replica of a shard that knows its members best; if none answers, what the layout says.
-func (n *Node) newest(shard *placement.Shard, found map[uint64]sighting) replicaState {
+// newest returns the state of the shard's replica that has the most recent list of members. If no replica answers, the state is derived
+// from the layout.
+func (n *Node) newest(shard *placement.Shard, found map[uint64]surveyResult) replicaState {
 	best := replicaState{Voters: n.votersOf(shard)}
 	for _, s := range found {
 		if r := s.replica(shard.Name); s.err == nil && (r.Term > best.Term || r.Term == best.Term && !best.Leading && (r.Leading || r.Applied > best.Applied)) {
@@ -81,8 +82,8 @@ func (n *Node) newest(shard *placement.Shard, found map[uint64]sighting) replica
 	return best
 }
 
-// lost says that no member has a shard, nor is about to found it.
-func lost(shard *placement.Shard, found map[uint64]sighting) bool {
+// lost reports whether no member has a replica of the shard or is about to found it.
+func lost(shard *placement.Shard, found map[uint64]surveyResult) bool {
 	for id, s := range found {
 		if h := s.Shards[shard.Name]; s.err != nil || h.Held || h.Epoch < shard.Epoch && slices.Contains(shard.Founders, id) {
 			return false
@@ -91,11 +92,11 @@ func lost(shard *placement.Shard, found map[uint64]sighting) bool {
 	return true
 }
 
-// shardStatus is how the members are that one replica knows.
-func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sighting) health.ShardStatus {
+// shardStatus returns the status of the shard's members, as listed in the replica state known.
+func (n *Node) shardStatus(name string, known replicaState, found map[uint64]surveyResult) health.ShardStatus {
 	st, furthest, leader := health.ShardStatus{Name: name, Term: known.Term}, int64(0), new(state)
 	for id, s := range found {
-		r := s.of(name)
+		r := s.forShard(name)
 		if s.err == nil {
 			furthest = max(furthest, r.Applied)
 			if r.Leading && id == known.Leader {
@@ -107,7 +108,7 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 	for _, id := range known.members() {
 		m, _ := n.Member(id)
 		s, member := found[id]
-		r, node := s.of(name), health.NodeStatus{Member: m, Role: health.RoleFollower, Port: s.Shards[name].Port}
+		r, node := s.forShard(name), health.NodeStatus{Member: m, Role: health.RoleFollower, Port: s.Shards[name].Port}
 		node.Standby, node.Spare = l.IsStandby(m.Address), l.Find(name) != nil && slices.Contains(l.Find(name).Spare, m.Address)
 		if slices.Contains(known.Learners, id) {
 			node.Role = health.RoleLearner
@@ -145,12 +146,12 @@ func (n *Node) shardStatus(name string, known replicaState, found map[uint64]sig
 }
 
 // markBrokenLinks counts one end of each broken link between two voters as cut off: if a third voter fails, those two cannot form a majority.
-func markBrokenLinks(nodes []health.NodeStatus, found map[uint64]sighting) {
+func markBrokenLinks(nodes []health.NodeStatus, found map[uint64]surveyResult) {
 	for i := range nodes {
 		for j := range i {
 			kept, cut := &nodes[j], &nodes[i]
 			a, b := found[kept.ID], found[cut.ID]
-			if !kept.Up || !cut.Up || kept.Role == health.RoleLearner || cut.Role == health.RoleLearner || !a.deafTo(cut.ID) && !b.deafTo(kept.ID) {
+			if !kept.Up || !cut.Up || kept.Role == health.RoleLearner || cut.Role == health.RoleLearner || !a.cannotHear(cut.ID) && !b.cannotHear(kept.ID) {
 				continue
 			}
 			if cut.Role == health.RoleLeader || !kept.Counts() {
@@ -161,8 +162,8 @@ func markBrokenLinks(nodes []health.NodeStatus, found map[uint64]sighting) {
 	}
 }
 
-// snapshots are those that some nodes send, in order.
-func snapshots(found map[uint64]sighting) (all []health.SnapshotStatus) {
+// snapshots returns the snapshots that the surveyed nodes are sending, in order.
+func snapshots(found map[uint64]surveyResult) (all []health.SnapshotStatus) {
 	for _, s := range found {
 		all = append(all, s.Snapshots...)
 	}
@@ -172,8 +173,8 @@ func snapshots(found map[uint64]sighting) (all []health.SnapshotStatus) {
 	return all
 }
 
-// standbyLags are those that some nodes report.
-func standbyLags(found map[uint64]sighting) (all []health.StandbyLag) {
+// standbyLags returns the standby lags that the surveyed nodes report.
+func standbyLags(found map[uint64]surveyResult) (all []health.StandbyLag) {
 	for _, s := range found {
 		all = append(all, s.Lags...)
 	}

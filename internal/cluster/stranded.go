@@ -12,17 +12,17 @@ var ErrStranded = errors.New("retention has deleted entries that it lacks, so it
 const (
 	// stillTime is how long a replica has to stand still before it asks its leader why.
 	stillTime = time.Second
-	// stuckTime is how long one has to whose log may yet turn out to connect with the leader's.
+	// stuckTime is how long a replica has to stand still if its log may yet turn out to connect with the leader's log.
 	stuckTime = 30 * time.Second
 )
 
-// overtaken says that a leader cannot send what follows a position: it needs the last entry that both have. It need not have committed anything, for
-// this very replica may be its majority.
+// overtaken reports whether a leader can no longer send the entries after a position, because it lacks the last entry that both logs share.
+// The leader need not have committed anything, because its majority may depend on the asking replica.
 func (s *state) overtaken(position int64) bool {
 	return s.Leader == s.Self.ID && s.LogStart > 0 && position <= s.LogStart && position < s.LogEnd
 }
 
-// checkGap says whether a node cannot catch up with a leader.
+// checkGap returns an error if a node cannot catch up with a leader by the log.
 func (s *state) checkGap(leader *state) error {
 	if leader.overtaken(s.LogEnd) {
 		return ErrStranded
@@ -30,10 +30,10 @@ func (s *state) checkGap(leader *state) error {
 	return nil
 }
 
-// standstill tells a replica that is stranded from one that has nothing to do.
+// standstill distinguishes a replica that cannot catch up by the log from one that is merely idle.
 type standstill struct {
 	at      replicaState
-	ask     time.Time // the leader, next
+	ask     time.Time // when to ask the leader next
 	suspect time.Time // since when what it has applied is overtaken
 }
 
@@ -58,10 +58,11 @@ func (w *standstill) stranded(own replicaState, leader func() *state) bool {
 	return l.overtaken(own.LogEnd) || time.Since(w.suspect) >= stuckTime // its tail has diverged, or it is in doubt
 }
 
-// leaderState is that of a follower's leader. The leader is asked only if the view does not show that it has the entries that the follower needs.
+// leaderState returns the state of a follower's leader. The leader is asked only if the view does not show that it has the entries that the
+// follower needs.
 func (r *Replica) leaderState(ctx context.Context, v *view, own replicaState) *state {
-	if p, heard := v.peers[own.Leader]; heard && !p.of(r.name).overtaken(own.Applied) {
-		return p.of(r.name)
+	if p, heard := v.peers[own.Leader]; heard && !p.forShard(r.name).overtaken(own.Applied) {
+		return p.forShard(r.name)
 	}
 	return r.stateAt(ctx, own.Leader)
 }
@@ -73,10 +74,10 @@ func (r *Replica) stateAt(ctx context.Context, id uint64) *state {
 		return new(state)
 	}
 	if s := r.node.survey(ctx, m.Address)[0]; r.node.obstacle(&s) == nil && s.Self.ID == id {
-		return s.of(r.name)
+		return s.forShard(r.name)
 	}
 	return new(state)
 }
 
-// Stranded says that [Node.Run] has ended with [ErrStranded].
+// Stranded reports whether [Node.Run] has ended with [ErrStranded].
 func (n *Node) Stranded() bool { return n.stranded.Load() }

@@ -31,15 +31,15 @@ func (n *Node) Dial(ctx context.Context, to uint64, purpose string) (net.Conn, e
 		return nil, fmt.Errorf("node %s: %w", m.Address, err)
 	}
 	r := n.record.Load()
-	c, err := n.at(m.Address).Open(ctx, wire.Hello{Purpose: purpose, Cluster: r.Cluster, From: r.Self, To: to, Shared: n.shared()})
+	c, err := n.peerAt(m.Address).Open(ctx, wire.Hello{Purpose: purpose, Cluster: r.Cluster, From: r.Self, To: to, Shared: n.shared()})
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", m.Address, err)
 	}
 	return c, nil
 }
 
-// Handle has serve called, in a goroutine of its own, with each stream that a node of the cluster opens for a purpose. serve owns the stream;
-// [Node.Close] closes it at the latest, and waits for serve. With nil the purpose is served no more.
+// Handle registers serve for the streams that nodes of the cluster open for a purpose. Each call of serve runs in a new goroutine and owns
+// its stream; [Node.Close] closes the stream at the latest, and waits for serve. A nil serve removes the registration.
 func (n *Node) Handle(purpose string, serve func(from uint64, c net.Conn)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -59,7 +59,7 @@ func (n *Node) Accept(c net.Conn) {
 	})
 }
 
-// handler finds who serves a stream. The error is worded for the dialer.
+// handler returns the function that serves a stream. The error is worded for the dialer.
 func (n *Node) handler(h wire.Hello) (func(uint64, net.Conn), error) {
 	if h.Purpose == wire.PurposeCall {
 		return n.serveCall, nil

@@ -28,7 +28,7 @@ func TestStreamsAreOnlyForNodesOfTheCluster(t *testing.T) {
 	} {
 		h := wire.Hello{Purpose: "who", Cluster: a.state().Cluster, From: a.Self(), To: b.Self().ID, Shared: a.opts.Shared}
 		change(&h)
-		_, err := a.at(b.address).Open(t.Context(), h)
+		_, err := a.peerAt(b.address).Open(t.Context(), h)
 		require.ErrorContains(t, err, want)
 	}
 	require.NoError(t, b.Close())

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// surveyTime is how long a node may take to say how it is.
+	// surveyTime is how long a node may take to report its state.
 	surveyTime = 2 * time.Second
 	// maxSkew is how far clocks may be apart without a warning.
 	maxSkew = 5 * time.Second
@@ -32,7 +32,7 @@ var (
 
 const kafkaPort = "kafka"
 
-// state is what a node says of itself.
+// state is what a node reports about itself to other nodes.
 type state struct {
 	noderecord.Record
 	Process string    `json:"process"`
@@ -65,7 +65,7 @@ type state struct {
 	Leaders  map[string]leaderEndpoint `json:"leaders,omitempty"`  // see relayedLeaders
 }
 
-// replicaState is what a node says of one of its replicas.
+// replicaState is what a node reports about one of its replicas.
 type replicaState struct {
 	Full     bool   `json:"full,omitempty"`     // its disk takes no writes
 	Refusing bool   `json:"refusing,omitempty"` // see Options
@@ -86,7 +86,7 @@ type replicaState struct {
 func (n *Node) state() *state {
 	o := &n.opts
 	s := &state{
-		Record: *n.record.Load(), Process: n.process, Version: o.Version, Join: n.named(), Shared: n.shared(), HasData: o.HasData, Clock: time.Now(),
+		Record: *n.record.Load(), Process: n.process, Version: o.Version, Join: n.joinAddresses(), Shared: n.shared(), HasData: o.HasData, Clock: time.Now(),
 		replicaState: n.control.state(), Stopping: n.stopping.Load(), WantedShards: o.Shards, Ports: o.Ports, Kafka: o.Ports[kafkaPort],
 	}
 	s.Replicas = map[string]replicaState{n.control.name: s.replicaState}
@@ -126,7 +126,7 @@ func (r *Replica) state() (s replicaState) {
 	return s
 }
 
-// replica is zero for a shard that is not open on the node.
+// replica returns the state of the node's replica of a shard; the zero value if the replica is not open.
 func (s *state) replica(shard string) replicaState { return s.Replicas[shard] }
 
 // opening reports whether the node has data of a shard that it has not opened yet. The control shard is opened first.
@@ -138,7 +138,7 @@ func (s *state) opening(shard string) bool {
 	return s.Shards[shard].Held && !open && s.Failed[shard] == ""
 }
 
-// opensAny is opening for all shards.
+// opensAny reports whether the node has data of any shard that it has not opened yet.
 func (s *state) opensAny() bool {
 	return s.opening("") || slices.ContainsFunc(slices.Collect(maps.Keys(s.Shards)), s.opening)
 }
@@ -148,8 +148,8 @@ func errOpening(address string) error {
 	return fmt.Errorf("%s is starting and has not opened its logs yet, so nothing was changed. Repeat the command in a moment, or stop that node to go on without it", address)
 }
 
-// of is the state with another shard in the place of the control shard.
-func (s *state) of(shard string) *state {
+// forShard returns the state with the embedded replicaState of the given shard instead of the control shard.
+func (s *state) forShard(shard string) *state {
 	other := *s
 	other.replicaState = s.replica(shard)
 	return &other
@@ -163,17 +163,17 @@ func (s replicaState) has(id uint64) bool {
 	return slices.Contains(s.Voters, id) || slices.Contains(s.Learners, id) || slices.Contains(s.Outgoing, id)
 }
 
-// sighting is what was found at an address.
-type sighting struct {
+// surveyResult is the state of the node at an address, or the error of polling that node.
+type surveyResult struct {
 	state
 	address string
 	err     error         // why there is no state
 	skew    time.Duration // by which its clock differs at least
 }
 
-// everywhere lists all addresses at which members may be.
-func (n *Node) everywhere() []string {
-	addresses := slices.Clone(n.named())
+// allAddresses lists all addresses at which members may be.
+func (n *Node) allAddresses() []string {
+	addresses := slices.Clone(n.joinAddresses())
 	for _, m := range n.record.Load().Known {
 		addresses = append(addresses, m.Address)
 	}
@@ -181,17 +181,17 @@ func (n *Node) everywhere() []string {
 	return slices.Compact(addresses)
 }
 
-// survey asks nodes how they are, all at once.
-func (n *Node) survey(ctx context.Context, addresses ...string) []sighting {
+// survey polls the nodes at the addresses for their states, concurrently.
+func (n *Node) survey(ctx context.Context, addresses ...string) []surveyResult {
 	ctx, cancel := context.WithTimeout(ctx, surveyTime)
 	defer cancel()
-	found := make([]sighting, len(addresses))
+	found := make([]surveyResult, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {
 		asking.Go(func() {
 			s, begun := &found[i], time.Now()
 			s.address = address
-			if s.err = n.at(address).Call(ctx, wire.Request{Op: wire.OpState}, &s.state); s.err == nil {
+			if s.err = n.peerAt(address).Call(ctx, wire.Request{Op: wire.OpState}, &s.state); s.err == nil {
 				s.skew = skew(begun, s.Clock, time.Now())
 			} else if e, ok := errors.AsType[*net.OpError](s.err); ok {
 				s.err = fmt.Errorf("no answer: %w", e.Err) // without the local port, so that it is the same each time
@@ -202,9 +202,9 @@ func (n *Node) survey(ctx context.Context, addresses ...string) []sighting {
 	return found
 }
 
-// surveyMembers asks the members that a state names, and gives the sightings by their ids.
-func (n *Node) surveyMembers(ctx context.Context, own *state) map[uint64]sighting {
-	ids, found, l := own.members(), map[uint64]sighting{}, n.opts.Layout()
+// surveyMembers polls the members that a state lists, and returns the results by node ID.
+func (n *Node) surveyMembers(ctx context.Context, own *state) map[uint64]surveyResult {
+	ids, found, l := own.members(), map[uint64]surveyResult{}, n.opts.Layout()
 	var addresses []string
 	for _, id := range ids {
 		m, _ := own.Find(id)
@@ -220,13 +220,14 @@ func (n *Node) surveyMembers(ctx context.Context, own *state) map[uint64]sightin
 	return found
 }
 
-// skew is by how much a clock differs at least that was read between two moments of ours.
+// skew returns the least difference between a peer's clock and the local clock, given that the peer read its clock between asked and
+// answered.
 func skew(asked, clock, answered time.Time) time.Duration {
 	return max(0, asked.Sub(clock), clock.Sub(answered))
 }
 
-// obstacle says why this node cannot work with the one that was seen, or nil.
-func (n *Node) obstacle(s *sighting) error {
+// obstacle returns the reason why this node cannot work with a surveyed node, or nil.
+func (n *Node) obstacle(s *surveyResult) error {
 	switch ours := n.record.Load().Cluster; {
 	case s.err != nil:
 		return s.err
@@ -245,7 +246,7 @@ func (s replicaState) checkDisk() error {
 	return nil
 }
 
-func (s *sighting) checkClock() error {
+func (s *surveyResult) checkClock() error {
 	if s.skew <= maxSkew {
 		return nil
 	}

@@ -23,18 +23,20 @@ import (
 // ErrTakeover ends the Run of a node that is to be closed and opened again, as a member of a new cluster.
 var ErrTakeover = errors.New("this node takes part in a takeover")
 
-// Takeovers is what a node needs of its server for them.
+// Takeovers contains the callbacks that a node needs from its server during a takeover.
 type Takeovers struct {
 	// Inspect reads where the log of a replica ends. The replica has applied a position.
 	Inspect func(shard string, applied int64) (takeover.End, error)
-	// Regroup makes some voters the members of a closed replica. One that is not among them is deleted or, unless it ran, set aside.
+	// Regroup makes voters the members of a closed replica. If this node is not among the voters, its replica is deleted or, if the replica
+	// was not running, quarantined.
 	Regroup func(shard string, voters []uint64, ran bool) error
-	// Stored lists those in the control shard, and Fenced notes there that a node of a former cluster stops. They are called only after Attach.
+	// Stored lists the takeovers in the control shard. Fenced records there that a node of a former cluster is stopping. Both are called
+	// only after Attach.
 	Stored func() []takeover.Takeover
 	Fenced func(ctx context.Context, cluster, address string) error
 }
 
-// Takeovers lists those that have led to this cluster, oldest first. It follows [Node.Attach].
+// Takeovers returns the takeovers that have led to this cluster, oldest first. It may be called only after [Node.Attach].
 func (n *Node) Takeovers() []takeover.Takeover {
 	if n.opts.Takeovers.Stored == nil {
 		return nil
@@ -56,14 +58,14 @@ func (n *Node) takeOver(ctx context.Context, r wire.Request) (string, error) {
 	if !own.canTakeOver() {
 		return "", errStarting
 	}
-	found := n.survey(ctx, n.everywhere()...)
+	found := n.survey(ctx, n.allAddresses()...)
 	t, err := chooseSurvivors(own, found)
 	if err != nil {
 		return "", err
 	}
 	ends, shards := make([]map[string]takeover.End, len(t.Nodes)), []string{n.control.name}
 	for i, node := range t.Nodes {
-		if err := n.at(node.Address).Call(ctx, wire.Request{Op: wire.OpEnds}, &ends[i]); err != nil {
+		if err := n.peerAt(node.Address).Call(ctx, wire.Request{Op: wire.OpEnds}, &ends[i]); err != nil {
 			return "", fmt.Errorf("%s does not tell where its logs end, so nothing was changed. Upgrade or stop that node, and try again: %w", node.Address, err)
 		}
 		shards = slices.AppendSeq(shards, maps.Keys(ends[i]))
@@ -87,7 +89,7 @@ func (n *Node) takeOver(ctx context.Context, r wire.Request) (string, error) {
 func (s *state) canTakeOver() bool { return s.Pending != nil || len(s.Voters) > 0 }
 
 // chooseSurvivors finds the members of a node's region that run. It refuses while the cluster can elect a leader.
-func chooseSurvivors(own *state, found []sighting) (t takeover.Takeover, err error) {
+func chooseSurvivors(own *state, found []surveyResult) (t takeover.Takeover, err error) {
 	t.From = own.Cluster
 	known, reached, certain := own.replicaState, map[uint64]bool{}, map[uint64]bool{}
 	for _, s := range found {
@@ -112,7 +114,7 @@ func chooseSurvivors(own *state, found []sighting) (t takeover.Takeover, err err
 		}
 	}
 	up := countOf(known.Voters, reached)
-	if len(known.Voters) > 0 && elects(known.Voters, reached, certain) && elects(known.Outgoing, reached, certain) {
+	if len(known.Voters) > 0 && canElect(known.Voters, reached, certain) && canElect(known.Outgoing, reached, certain) {
 		return t, fmt.Errorf("%d of the cluster's %d voters are in reach, which can elect a leader, so nothing was changed. See `metaq cluster status`; "+
 			"`metaq cluster switchover` moves the service without a loss", up, len(known.Voters))
 	}
@@ -139,12 +141,12 @@ func countOf(ids []uint64, set map[uint64]bool) int {
 	return len(slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return !set[id] }))
 }
 
-// elects says whether voters can: all together, or a majority that is not in doubt.
-func elects(voters []uint64, reached, certain map[uint64]bool) bool {
+// canElect reports whether the voters can elect a leader: all of them are reached, or a majority that is not in doubt.
+func canElect(voters []uint64, reached, certain map[uint64]bool) bool {
 	return countOf(voters, reached) == len(voters) || countOf(voters, certain) > len(voters)/2
 }
 
-// openReplicas is [takeover.Pending.Open].
+// openReplicas returns the applied position of each open replica, for [takeover.Pending.Open].
 func (n *Node) openReplicas() map[string]int64 {
 	if p := n.record.Load().Pending; p != nil {
 		return p.Open
@@ -156,7 +158,7 @@ func (n *Node) openReplicas() map[string]int64 {
 	return open
 }
 
-// logEnds says where the logs of those replicas end.
+// logEnds returns where the logs end of the replicas that were open when the takeover began.
 func (n *Node) logEnds() (map[string]takeover.End, error) {
 	ends := map[string]takeover.End{}
 	for name, applied := range n.openReplicas() {
@@ -164,14 +166,14 @@ func (n *Node) logEnds() (map[string]takeover.End, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the log of %s: %w", name, err)
 		}
-		held := n.Holding(name)
-		end.Recovery, end.Epoch = held.Fork, held.Epoch
+		recorded := n.Holding(name)
+		end.Recovery, end.Epoch = recorded.Fork, recorded.Epoch
 		ends[name] = end
 	}
 	return ends, nil
 }
 
-// enterTakeover is the first step. From then on no node of the former cluster accepts a stream of this one.
+// enterTakeover performs the first step of a takeover. From then on, no node of the former cluster accepts a stream from this node.
 func (n *Node) enterTakeover(cluster string, former []string, t takeover.Takeover) error {
 	open := n.openReplicas()
 	return n.commit(func(r *noderecord.Record) {
@@ -182,7 +184,8 @@ func (n *Node) enterTakeover(cluster string, former []string, t takeover.Takeove
 	})
 }
 
-// finishTakeover is the second step, if one is due. It waits for the other survivors. REQUIRES: the replicas are closed.
+// finishTakeover performs the second step of a takeover, if one is pending. It waits for the other survivors. REQUIRES: the replicas are
+// closed.
 func (n *Node) finishTakeover(ctx context.Context) error {
 	for p := n.record.Load().Pending; p != nil; p = n.record.Load().Pending {
 		if p.Ends == nil {

@@ -14,11 +14,11 @@ import (
 )
 
 func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
-	nodes := func(up ...int) (all []sighting) { // 1 to 3 vote
+	nodes := func(up ...int) (all []surveyResult) { // 1 to 3 vote
 		var known []noderecord.Member
 		for id := range uint64(5) {
 			known = append(known, noderecord.Member{ID: id + 1, Address: fmt.Sprint("n", id+1)})
-			all = append(all, sighting{address: known[id].Address, err: errors.New("no answer")})
+			all = append(all, surveyResult{address: known[id].Address, err: errors.New("no answer")})
 		}
 		for _, id := range up {
 			all[id-1].state = state{Record: noderecord.Record{Self: known[id-1], Cluster: "old", Known: known}, replicaState: replicaState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4, 5}}}
@@ -26,7 +26,7 @@ func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
 		}
 		return all
 	}
-	choose := func(all []sighting) (takeover.Takeover, error) { return chooseSurvivors(&all[3].state, all) }
+	choose := func(all []surveyResult) (takeover.Takeover, error) { return chooseSurvivors(&all[3].state, all) }
 
 	over, err := choose(nodes(3, 4, 5))
 	require.NoError(t, err)
@@ -80,13 +80,13 @@ func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
 }
 
 func TestAShardIsNotRecoveredWithoutAReplicaThatIsBeingOpened(t *testing.T) {
-	s := sighting{address: "n1", state: state{replicaState: replicaState{Voters: []uint64{1, 2, 3}}}}
+	s := surveyResult{address: "n1", state: state{replicaState: replicaState{Voters: []uint64{1, 2, 3}}}}
 	s.Shards = map[string]noderecord.Holding{"broker-b": {Held: true}}
-	_, err := chooseSource(wire.Request{Shard: "broker-b"}, map[uint64]sighting{1: s})
+	_, err := chooseSource(wire.Request{Shard: "broker-b"}, map[uint64]surveyResult{1: s})
 	require.ErrorContains(t, err, "n1 is starting")
 
 	s.Replicas = map[string]replicaState{"broker-b": s.replicaState}
-	source, err := chooseSource(wire.Request{Shard: "broker-b"}, map[uint64]sighting{1: s})
+	source, err := chooseSource(wire.Request{Shard: "broker-b"}, map[uint64]surveyResult{1: s})
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), source)
 }

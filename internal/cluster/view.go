@@ -26,14 +26,14 @@ type peer struct {
 	encrypted bool       // its states arrive over TLS
 }
 
-// see puts a node into the view or, without a state, takes it out.
-func (n *Node) see(id uint64, p peer) {
+// updatePeer puts a node into the view, or removes the node if p has no state.
+func (n *Node) updatePeer(id uint64, p peer) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	old := n.view.Load()
 	was := old.peers[id].state
 	if p.state != nil {
-		n.noteVerdicts(p.state)
+		n.recordVerdicts(p.state)
 		n.lastHeard[id] = p.state
 	}
 	if was == p.state {
@@ -44,7 +44,7 @@ func (n *Node) see(id uint64, p peer) {
 	if p.state == nil {
 		delete(next.peers, id)
 	}
-	if news(was, p.state) {
+	if differsBeyondProgress(was, p.state) {
 		next.changed = make(chan struct{})
 		defer close(old.changed)
 		if id != n.Self().ID {
@@ -54,13 +54,13 @@ func (n *Node) see(id uint64, p peer) {
 	n.view.Store(next)
 }
 
-// news says whether two states differ in more than the progress of their logs.
-func news(a, b *state) bool {
+// differsBeyondProgress reports whether two states differ in more than the progress of their logs.
+func differsBeyondProgress(a, b *state) bool {
 	if a == nil || b == nil {
 		return a != b
 	}
 	same := func(a, b replicaState) bool {
-		return a.Term == b.Term && a.Leader == b.Leader && a.Leading == b.Leading && a.InDoubt == b.InDoubt && a.hasRoom() == b.hasRoom() &&
+		return a.Term == b.Term && a.Leader == b.Leader && a.Leading == b.Leading && a.InDoubt == b.InDoubt && a.hasDiskSpace() == b.hasDiskSpace() &&
 			slices.Equal(a.Voters, b.Voters) && slices.Equal(a.Learners, b.Learners) && slices.Equal(a.Outgoing, b.Outgoing) &&
 			slices.Equal(a.Trailing, b.Trailing)
 	}
@@ -68,7 +68,7 @@ func news(a, b *state) bool {
 		!maps.Equal(a.Shards, b.Shards) || !maps.Equal(a.Failed, b.Failed) || !maps.Equal(a.Leaders, b.Leaders) || !slices.Equal(a.Hears, b.Hears)
 }
 
-// awaitNews returns when the view is out of date, or after idlePause. It says whether ctx goes on.
+// awaitNews waits until the view is out of date, or for idlePause. It returns false if ctx has ended.
 func (v *view) awaitNews(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
@@ -78,7 +78,7 @@ func (v *view) awaitNews(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// namedLeader is who leads a shard in the newest term that anybody knows of, or 0. This node may not hear that leader.
+// namedLeader returns the leader of a shard in the newest term that any node knows, or 0. This node may be unable to reach that leader.
 func (v *view) namedLeader(shard string) (id, term uint64) {
 	for _, p := range v.peers {
 		if r := p.replica(shard); r.Term > term || r.Term == term && id == 0 {
@@ -97,7 +97,8 @@ func (v *view) leader(shard string) (id, term uint64) {
 	return id, term
 }
 
-// Leader tells which node leads a shard besides the control shard: 0 if none is known. changed is closed when that may be out of date.
+// Leader returns the leader of a shard other than the control shard, or 0 if none is known. changed is closed when the result may be out of
+// date.
 func (n *Node) Leader(shard string) (id, term uint64, changed <-chan struct{}) {
 	v := n.view.Load()
 	id, term = v.leader(shard)
@@ -118,7 +119,7 @@ type leaderEndpoint struct {
 	Advertise string     `json:"advertise,omitempty"`
 }
 
-// relayedLeaders are the endpoints of the leaders that this node hears and some other node does not.
+// relayedLeaders returns the endpoints of the leaders that this node hears and some other node does not.
 func (v *view) relayedLeaders(shards map[string]noderecord.Holding) (leaders map[string]leaderEndpoint) {
 	for name := range shards {
 		id, _ := v.leader(name)
@@ -134,8 +135,8 @@ func (v *view) relayedLeaders(shards map[string]noderecord.Holding) (leaders map
 	return leaders
 }
 
-// Endpoint is that of a shard's leader. While none is known it is that of a node where requests wait for one: this node's if it has the port.
-// It is zero if no node that is up has the port. It does not block.
+// Endpoint returns the endpoint of a shard's leader. While no leader is known, Endpoint returns a node at which requests can wait for one:
+// this node if it has the shard's port. The result is zero if no node that is up has the port. Endpoint does not block.
 func (n *Node) Endpoint(shard string) Endpoint {
 	v := n.view.Load()
 	if e := v.endpoint(shard); e.Port != 0 {
@@ -152,7 +153,7 @@ func (n *Node) Endpoint(shard string) Endpoint {
 	return Endpoint{}
 }
 
-// endpoint is zero if no node knows that of the leader.
+// endpoint returns the endpoint of a shard's leader; the zero value if no node knows it.
 func (v *view) endpoint(shard string) Endpoint {
 	id, _ := v.namedLeader(shard)
 	if p, heard := v.peers[id]; heard {

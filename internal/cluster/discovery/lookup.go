@@ -15,8 +15,8 @@ type Resolver interface {
 	LookupHost(ctx context.Context, host string) ([]string, error)
 }
 
-// Lookup returns the addresses that a name:port stands for, in order. SRV records come first: for a StatefulSet they hold names that outlive a pod,
-// which its IP address does not.
+// Lookup returns the addresses that a name:port stands for, in order. SRV records come first: for a StatefulSet they contain names that
+// outlive a pod, which its IP address does not.
 func Lookup(ctx context.Context, r Resolver, address string) ([]string, error) {
 	name, port, err := net.SplitHostPort(address)
 	if err != nil {

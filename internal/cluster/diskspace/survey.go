@@ -18,12 +18,12 @@ type Disk struct {
 	StopUse int   `json:"stopUse"`
 }
 
-// below is how many more bytes fit before a percentage of the disk is used.
-func (d *Disk) below(percent int) int64 { return max((d.Used+d.Free)*int64(percent)/100-d.Used, 0) }
+// freeBelow returns how many more bytes fit before the given percentage of the disk is used.
+func (d *Disk) freeBelow(percent int) int64 { return max((d.Used+d.Free)*int64(percent)/100-d.Used, 0) }
 
-// Survey holds what is needed to check a change of the layout against the disks.
+// Survey contains the disk use of the nodes and the log sizes of the shards, which are needed to check a change of the layout.
 type Survey struct {
-	Nodes        map[string]*Node // that have answered, by address
+	Nodes        map[string]*Node // the nodes that have answered, by address
 	LogBytes     map[string]int64 // of existing shards
 	SegmentBytes int64
 }
@@ -43,8 +43,8 @@ func (p *Survey) Check(old, next placement.Layout) (warnings []string, err error
 		if err := d.check(p.SegmentBytes); err != nil {
 			return nil, err
 		}
-		if note := d.note(); note != "" {
-			warnings = append(warnings, note)
+		if warning := d.warning(); warning != "" {
+			warnings = append(warnings, warning)
 		}
 	}
 	return warnings, nil
@@ -96,31 +96,31 @@ func (p *Survey) demands(old, next placement.Layout) (list []demand) {
 
 // check refuses a demand that would take a disk above disk-stop-use.
 func (d *demand) check(segmentBytes int64) error {
-	if d.disk == nil || d.bytes <= d.disk.below(d.disk.StopUse) {
+	if d.disk == nil || d.bytes <= d.disk.freeBelow(d.disk.StopUse) {
 		return nil
 	}
-	room, reason, remedy := d.disk.below(d.disk.StopUse), "", "shrink the logs with retention-time or retention-bytes"
+	free, reason, remedy := d.disk.freeBelow(d.disk.StopUse), "", "shrink the logs with retention-time or retention-bytes"
 	if d.founds {
 		reason, remedy = fmt.Sprintf(", so that each of its shards can fill a segment of %s (segment-bytes)", formatBytes(segmentBytes)), "ask for fewer shards"
 	}
 	return fmt.Errorf("%s has no room for %s: its disk needs %s%s, and has %s left below disk-stop-use (%d %%; %s of %s are used). "+
-		"Free %s there, enlarge that disk, or %s", d.address, strings.Join(d.shards, ", "), formatBytes(d.bytes), reason, formatBytes(room),
+		"Free %s there, enlarge that disk, or %s", d.address, strings.Join(d.shards, ", "), formatBytes(d.bytes), reason, formatBytes(free),
 		d.disk.StopUse, formatBytes(d.disk.Used), formatBytes(d.disk.Used+d.disk.Free), formatBytes(d.excess()), remedy)
 }
 
-// excess is how many bytes have to be freed for the demand to fit.
+// excess returns how many bytes have to be freed for the demand to fit.
 func (d *demand) excess() int64 {
 	return d.disk.Used + d.bytes - (d.disk.Used+d.disk.Free)*int64(d.disk.StopUse)/100
 }
 
-// note is what an operator should know about a demand that is not refused, or "".
-func (d *demand) note() string {
+// warning returns the warning for the operator about a demand that is not refused, or "".
+func (d *demand) warning() string {
 	switch {
 	case d.disk == nil:
 		return fmt.Sprintf("%s needs %s of disk, which is not checked: the node does not run, or does not report its disk", d.address, formatBytes(d.bytes))
-	case d.bytes > d.disk.below(d.disk.MaxUse):
+	case d.bytes > d.disk.freeBelow(d.disk.MaxUse):
 		return fmt.Sprintf("%s needs %s of disk, and has %s left below disk-max-use (%d %%): old messages will be deleted early",
-			d.address, formatBytes(d.bytes), formatBytes(d.disk.below(d.disk.MaxUse)), d.disk.MaxUse)
+			d.address, formatBytes(d.bytes), formatBytes(d.disk.freeBelow(d.disk.MaxUse)), d.disk.MaxUse)
 	}
 	return ""
 }
@@ -132,7 +132,8 @@ func formatBytes(n int64) string {
 	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
 }
 
-// Fit takes moves back, the last shard first, until each node has room for the rest. It returns one refusal for each node that had none.
+// Fit undoes moves, the last shard first, until each node has enough disk space for the rest. Fit returns one refusal for each node that
+// lacked space.
 func (p *Survey) Fit(old, next placement.Layout) (_ placement.Layout, refusals []error) {
 	next = next.Clone()
 	hosts := next.Shards[0].Nodes

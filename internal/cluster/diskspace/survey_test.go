@@ -37,9 +37,9 @@ func TestNewShardsNeedRoomForASegmentEach(t *testing.T) {
 	d := p.demands(old, next)
 	require.Len(t, d, 3)
 	require.NoError(t, d[0].check(p.SegmentBytes))
-	require.Empty(t, d[0].note())
+	require.Empty(t, d[0].warning())
 	require.NoError(t, d[1].check(p.SegmentBytes))
-	require.Equal(t, "b needs 52.0 MiB of disk, and has 2.0 MiB left below disk-max-use (85 %): old messages will be deleted early", d[1].note())
+	require.Equal(t, "b needs 52.0 MiB of disk, and has 2.0 MiB left below disk-max-use (85 %): old messages will be deleted early", d[1].warning())
 	require.EqualError(t, d[2].check(p.SegmentBytes), "c has no room for broker-d, broker-e: its disk needs 52.0 MiB, so that each of its shards can fill a segment of "+
 		"16.0 MiB (segment-bytes), and has 51.0 MiB left below disk-stop-use (90 %; 849.0 MiB of 1000.0 MiB are used). "+
 		"Free 1.0 MiB there, enlarge that disk, or ask for fewer shards")
@@ -67,7 +67,7 @@ func TestMovedShardsNeedRoomForTheirLogs(t *testing.T) {
 	delete(p.Nodes, "d")
 	unknown := only(old)
 	require.NoError(t, unknown.check(p.SegmentBytes))
-	require.Contains(t, unknown.note(), "d needs 330.0 MiB of disk, which is not checked")
+	require.Contains(t, unknown.warning(), "d needs 330.0 MiB of disk, which is not checked")
 }
 
 func TestAutomaticPlacementMovesOnlyWhatFits(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// Each side sends a greeting: the preface, the protocol's version (u8) and a nonce. Then each proves that it has the secret with an HMAC of its role and
-// both greetings. The dialer is first, so who merely reaches the port gets nothing to try secrets against. TLS follows the proofs, if the
-// greetings agree on it: see tlsMark.
+// Each side sends a greeting: the preface, the protocol version (u8) and a nonce. Then each side proves that it has the secret, with an
+// HMAC of its role and both greetings. The dialer goes first, so an attacker who merely reaches the port gets nothing to test guesses
+// against. TLS follows the proofs if the greetings agree on it: see tlsFlag.
 const (
 	protocolVersion = 1
 	nonceBytes      = 32
@@ -81,7 +81,7 @@ func isLoopback(c net.Conn) bool {
 	return ok && a.IP.IsLoopback()
 }
 
-// checkReach lets only loopback do without a secret.
+// checkReach refuses a connection without a secret, unless the connection is over loopback.
 func checkReach(c net.Conn, secret string) error {
 	if secret == "" && !isLoopback(c) {
 		return ErrNoSecret
@@ -140,5 +140,5 @@ func Welcome(c net.Conn, cr *Credentials) (net.Conn, error) {
 	return cr.secure(c, ours, theirs, cr.identity.Server)
 }
 
-// NewSecret makes a cluster secret.
+// NewSecret creates a cluster secret.
 func NewSecret() string { return rand.Text() + rand.Text() }

@@ -17,23 +17,23 @@ const (
 	TLSEnforcing TLSMode = "enforcing"
 )
 
-// A side that can use TLS begins its nonce with tlsMark and a byte that says whether it asks for TLS. Older releases take both for random bytes. The
-// proofs cover the greetings, so nobody in between can remove the mark.
-const tlsMark = "MetaQTLS"
+// A side that can use TLS begins its nonce with tlsFlag and a byte that says whether it asks for TLS. Older releases take both for random
+// bytes. The proofs cover the greetings, so an attacker in between cannot remove the flag.
+const tlsFlag = "MetaQTLS"
 
-const markAt = greetingBytes - nonceBytes
+const tlsFlagOffset = greetingBytes - nonceBytes
 
 // ErrPlainText says that only one side would encrypt.
 var ErrPlainText = errors.New("cluster-tls-mode is enforcing on one side, and the other has no TLS: upgrade metaq there, or remove its cluster-tls-mode=disabled")
 
-// Credentials are what one side brings to a handshake.
+// Credentials contains the cluster secret and the TLS configuration of one side of a handshake.
 type Credentials struct {
 	secret   string
 	mode     TLSMode
 	identity *peertls.Identity
 }
 
-// NewCredentials makes those of a secret, which may be empty.
+// NewCredentials returns the credentials for a cluster secret, which may be empty.
 func NewCredentials(secret string, mode TLSMode) *Credentials {
 	return &Credentials{secret, mode, peertls.NewIdentity(secret)}
 }
@@ -46,20 +46,20 @@ func (cr *Credentials) greeting(c net.Conn) []byte {
 		if cr.mode == TLSEnforcing || !isLoopback(c) {
 			asks = 1
 		}
-		copy(g[markAt:], append([]byte(tlsMark), asks))
+		copy(g[tlsFlagOffset:], append([]byte(tlsFlag), asks))
 	}
 	return g
 }
 
-func readMark(greeting []byte) (can, asks bool) {
-	rest, can := bytes.CutPrefix(greeting[markAt:], []byte(tlsMark))
+func readTLSFlag(greeting []byte) (can, asks bool) {
+	rest, can := bytes.CutPrefix(greeting[tlsFlagOffset:], []byte(tlsFlag))
 	return can, can && rest[0] != 0
 }
 
 // secure starts TLS on c if both greetings allow it and one asks for it. The error is ErrPlainText if the mode needs TLS, and c is still usable then.
 func (cr *Credentials) secure(c net.Conn, ours, theirs []byte, handshake func(net.Conn) (*peertls.Conn, error)) (net.Conn, error) {
-	weCan, weAsk := readMark(ours)
-	theyCan, theyAsk := readMark(theirs)
+	weCan, weAsk := readTLSFlag(ours)
+	theyCan, theyAsk := readTLSFlag(theirs)
 	switch {
 	case weCan && theyCan && (weAsk || theyAsk):
 		encrypted, err := handshake(c)

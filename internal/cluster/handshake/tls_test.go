@@ -62,7 +62,7 @@ func TestWhenStreamsAreEncrypted(t *testing.T) {
 type unmarking struct{ io.Writer }
 
 func (w unmarking) Write(b []byte) (int, error) {
-	return w.Writer.Write(bytes.Replace(b, []byte(tlsMark), make([]byte, len(tlsMark)), 1))
+	return w.Writer.Write(bytes.Replace(b, []byte(tlsFlag), make([]byte, len(tlsFlag)), 1))
 }
 
 func TestRemovingTheMarksGivesNoPlainText(t *testing.T) {

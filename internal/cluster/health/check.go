@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/cluster/placement"
 )
 
-// CheckAllReady says which voter keeps shards from being placed.
+// CheckAllReady returns an error that names a voter which is not ready. Shards are placed only when all voters are ready.
 func (s Status) CheckAllReady() error {
 	if i := slices.IndexFunc(s.Nodes, func(s NodeStatus) bool { return s.Joins() || !s.Learner && !s.Standby && !s.Counts() }); i >= 0 {
 		return fmt.Errorf("%s is not ready, and shards are placed only when all nodes are: start it, wait for it or remove it", s.Nodes[i].Address)
@@ -16,7 +16,7 @@ func (s Status) CheckAllReady() error {
 	return nil
 }
 
-// CheckRegion says why a region cannot become the active one.
+// CheckRegion returns an error if a region cannot become the active region.
 func (s Status) CheckRegion(region string) error {
 	var regions []string
 	for _, node := range s.Nodes {
@@ -34,7 +34,7 @@ func (s Status) CheckRegion(region string) error {
 	return nil
 }
 
-// CheckCopies says which node of a layout is not in sync. Sends would wait for it.
+// CheckCopies returns an error that names a node of the layout which is not in sync. Sends would have to wait for such a node.
 func (s Status) CheckCopies(next placement.Layout) error {
 	for _, shard := range s.Shards {
 		for _, address := range cmp.Or(next.Find(shard.Name), new(placement.Shard)).Nodes {

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Restore says that a cluster is a copy from a backup. Until it is released, the original may still run. Its JSON is part of the on-disk format.
+// Restore describes a cluster that was restored from a backup. Until an operator releases the copy, the original cluster may still run. Its
+// JSON is part of the on-disk format.
 type Restore struct {
 	Backup   string       `json:"backup"`
 	Cluster  string       `json:"cluster,omitempty" doc:"The ID of the original, if that was a cluster and the backup names it."`
@@ -17,7 +18,7 @@ type Restore struct {
 	Imports  []HeldImport `json:"imports,omitempty" doc:"Until the release they do not go on, and their shards do not register with these name servers."`
 }
 
-// HeldImport is an import that the original had begun.
+// HeldImport is an import that the original cluster had begun, and that is blocked in the restored copy until the release.
 type HeldImport struct {
 	Shard       string    `json:"shard"`
 	Begun       time.Time `json:"begun"`
@@ -27,15 +28,15 @@ type HeldImport struct {
 // restoreShown is how long a status names a restore after its release.
 const restoreShown = 30 * 24 * time.Hour
 
-// Held reports whether the cluster is a copy that is not released. r may be nil.
+// Held reports whether the cluster is a restored copy that has not been released yet. r may be nil.
 func (r *Restore) Held() bool { return r != nil && r.Released.IsZero() }
 
-// Holds reports whether an import waits for the release. r may be nil.
+// Holds reports whether an import is blocked until the restored copy is released. r may be nil.
 func (r *Restore) Holds(shard string, begun time.Time) bool {
 	return r.Held() && slices.ContainsFunc(r.Imports, func(i HeldImport) bool { return i.Shard == shard && i.Begun.Equal(begun) })
 }
 
-// Recent is r, or nil if that was released long ago. r may be nil.
+// Recent returns r, or nil if the copy was released long ago. r may be nil.
 func (r *Restore) Recent() *Restore {
 	if r == nil || !r.Held() && time.Since(r.Released) > restoreShown {
 		return nil
@@ -43,7 +44,7 @@ func (r *Restore) Recent() *Restore {
 	return r
 }
 
-// Holding says what waits for the release, a line each.
+// Holding returns a line for each thing that is blocked until the restored copy is released.
 func (r *Restore) Holding() (lines []string) {
 	if !r.Held() {
 		return nil

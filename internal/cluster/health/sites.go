@@ -20,7 +20,7 @@ type ZoneStatus struct {
 	Planned bool     `json:"planned"`         // there are zones enough to survive its loss
 }
 
-// String is a line for the operator.
+// String formats the zone's status as one line for the operator.
 func (z ZoneStatus) String() string {
 	name, stops := "zone "+z.Name, listShards(z.Stops)
 	switch {
@@ -36,16 +36,16 @@ func (z ZoneStatus) String() string {
 	return fmt.Sprintf("%s must not fail: %s would stop until an operator acts; any zone may fail only if there are three", name, stops)
 }
 
-// StandbyStatus is how a standby region is.
+// StandbyStatus is the status of a standby region.
 type StandbyStatus struct {
 	Region     string  `json:"region"`
 	Nodes      int     `json:"nodes"`
-	Ready      int     `json:"ready"`                // those that are in sync in every shard
+	Ready      int     `json:"ready"`                // number of nodes that are in sync in every shard
 	LagSeconds float64 `json:"lagSeconds"`           // the age of the oldest entry that one of them lacks, in the shards that have a leader
 	LagUnknown bool    `json:"lagUnknown,omitempty"` // a shard has no leader in reach, and only a leader knows the lag
 }
 
-// String is a line for the operator.
+// String formats the region's status as one line for the operator.
 func (s StandbyStatus) String() string {
 	if s.LagUnknown {
 		return fmt.Sprintf("standby region %s: the lag is unknown, because not every shard has a leader in reach. "+
@@ -59,7 +59,7 @@ func (s *Status) JudgeSites(l placement.Layout, lags []StandbyLag) {
 	s.Zones, s.Standby = s.zones(l), s.standby(lags)
 }
 
-// zones is empty if no node that may vote has one.
+// zones returns the status of each zone. The list is empty if no node that may vote has a zone.
 func (s *Status) zones(l placement.Layout) (list []ZoneStatus) {
 	nodes, up := map[string][]string{}, map[string]bool{}
 	for _, node := range s.Nodes {
@@ -108,11 +108,11 @@ func (s *Status) standby(lags []StandbyLag) (list []StandbyStatus) {
 	return list
 }
 
-// StandbyLag is what a node of a standby region lacks of a shard.
+// StandbyLag is how far a node of a standby region is behind in one shard.
 type StandbyLag struct {
 	Shard, Node, Region string
 	Bytes               int64
-	Age                 time.Duration // of the oldest entry that it lacks
+	Age                 time.Duration // age of the oldest entry that the node lacks
 }
 
 // listShards names some shards, or counts them if they are many.

@@ -33,14 +33,14 @@ type Status struct {
 	Restored  *Restore            `json:"restored,omitempty"`  // until 30 days after its release
 }
 
-// ShardStatus is how a shard is.
+// ShardStatus is the status of one shard and its replicas.
 type ShardStatus struct {
 	Name      string       `json:"name"`
 	Leader    string       `json:"leader"`              // the node's address; empty if there is none
-	Preferred string       `json:"preferred,omitempty"` // where the lead returns to
+	Preferred string       `json:"preferred,omitempty"` // the preferred leader
 	Term      uint64       `json:"term"`
 	Survives  int          `json:"survives"`
-	Waiting   string       `json:"waiting,omitempty"` // why it is not where it should be
+	Waiting   string       `json:"waiting,omitempty"` // why the shard does not match the layout yet
 	Lost      bool         `json:"lost,omitempty"`    // all nodes are up, and none has it
 	Removing  bool         `json:"removing,omitempty"`
 	Nodes     []NodeStatus `json:"nodes"`
@@ -49,7 +49,7 @@ type ShardStatus struct {
 	LogBytes       int64 `json:"logBytes,omitempty"`       // on one disk
 }
 
-// NodeStatus is how a member is.
+// NodeStatus is the status of one member of a shard.
 type NodeStatus struct {
 	noderecord.Member
 	Role        string `json:"role"`
@@ -68,10 +68,10 @@ type NodeStatus struct {
 	Problem     string `json:"problem,omitempty"`
 }
 
-// InSync says that the node has a vote, and that it counts.
+// InSync reports whether the node is a voter that is up, has caught up and reaches the other members.
 func (s *NodeStatus) InSync() bool { return s.Counts() && s.Role != RoleLearner }
 
-// Joins says that the node is a learner on its way to a vote.
+// Joins reports whether the node is a learner that is going to become a voter.
 func (s *NodeStatus) Joins() bool {
 	return s.Role == RoleLearner && !s.Learner && !s.Standby && !s.Spare
 }
@@ -92,14 +92,14 @@ func countVoters(nodes []NodeStatus) (ready, all int) {
 	return ready, all
 }
 
-// Tolerance says how many more voters may fail.
+// Tolerance returns how many more voters may fail, as a number and in words.
 func Tolerance(nodes []NodeStatus) (spare int, summary string) {
 	ready, all := countVoters(nodes)
 	spare = ready - (all/2 + 1)
 	return spare, Summarize(nodes, spare)
 }
 
-// Summarize is Status.Summary for nodes of which spare more may fail.
+// Summarize returns the text of Status.Summary for nodes of which spare more may fail.
 func Summarize(nodes []NodeStatus, spare int) string {
 	verdict := fmt.Sprintf("survives the failure of %d", spare)
 	if spare < 0 {
@@ -120,7 +120,7 @@ type SnapshotStatus struct {
 	LogBytes int64  `json:"logBytes"` // to be sent, as of now; the views follow
 }
 
-// String is a line for the operator.
+// String formats the snapshot's progress as one line for the operator.
 func (s SnapshotStatus) String() string {
 	return fmt.Sprintf("%s is copied from %s to %s: %d %% of %.1f MiB", s.Shard, s.From, s.To, min(99, 100*s.Bytes/max(s.LogBytes, 1)), float64(s.LogBytes)/(1<<20))
 }

@@ -20,7 +20,7 @@ type Loss struct {
 	Written  time.Time `json:"written,omitzero"` // of that entry, if it is known
 }
 
-// String is a sentence for the operator.
+// String describes the loss in a sentence for the operator.
 func (l Loss) String() string {
 	const form = "2006-01-02T15:04:05.000Z07:00"
 	text := fmt.Sprintf("%s may have lost messages: on %s it went on with the most complete log that was left. That ended at position %d", l.Shard, l.Elected.Format(form), l.Position)
@@ -30,7 +30,7 @@ func (l Loss) String() string {
 	return text
 }
 
-// MergeLosses lists the newest ones of each shard, oldest first.
+// MergeLosses merges two lists, and returns the most recent losses of each shard, oldest first.
 func MergeLosses(a, b []Loss) (kept []Loss) {
 	all := slices.Concat(a, b)
 	order := func(a, b Loss) int { return cmp.Or(a.Elected.Compare(b.Elected), cmp.Compare(a.Shard, b.Shard)) }

@@ -42,18 +42,19 @@ type Record struct {
 
 	Rejoin *Rejoin `json:"rejoin,omitempty"` // until the node belongs to a cluster again
 
-	Restored map[string]time.Time `json:"restored,omitempty"` // where the restored logs end, by shard, until their loss is noted; replaced, never changed
+	Restored map[string]time.Time `json:"restored,omitempty"` // end of each restored log, until its loss is recorded; never changed in place
 
 	Losses []Loss `json:"losses,omitempty"` // of all shards, oldest first; replaced, never changed
 }
 
-// Holding is what a node has of a shard.
+// Holding is a node's record of one shard: the shard's port on the node, and which replica the node has. For a protocol's dedicated port,
+// only Port and Advertise are set.
 type Holding struct {
 	Port      int    `json:"port"`                // 0 if the node has closed it
 	Advertise string `json:"advertise,omitempty"` // what clients are told instead
-	Held      bool   `json:"held,omitempty"`      // it has a replica, in the folder of the shard's name
-	Epoch     int    `json:"epoch,omitempty"`     // of the shard when it last had one, or began to copy it
-	Fork      int    `json:"fork,omitempty"`      // of the shard, to which the replica belongs
+	Held      bool   `json:"held,omitempty"`      // the node has a replica, in the folder named after the shard
+	Epoch     int    `json:"epoch,omitempty"`     // the shard's epoch when the node last had or began to copy a replica
+	Fork      int    `json:"fork,omitempty"`      // the fork of the shard to which the replica belongs
 }
 
 // Find returns the node that has an id. For an unknown one, only the id is set.
@@ -67,7 +68,7 @@ func (r *Record) Find(id uint64) (Member, bool) {
 	return Member{ID: id}, false
 }
 
-// Without is a copy of ids without the nodes at an address.
+// Without returns a copy of ids without the nodes at an address.
 func (r *Record) Without(ids []uint64, address string) []uint64 {
 	return slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool {
 		m, _ := r.Find(id)
@@ -78,8 +79,9 @@ func (r *Record) Without(ids []uint64, address string) []uint64 {
 // StaysLearner reports whether the node is a permanent learner that was not promoted.
 func (r *Record) StaysLearner() bool { return r.Self.Learner && !r.Promoted }
 
-// Secede makes the record that of the sole founder of a new cluster, which has some shards. Their forks are kept for a salvage.
-func (r *Record) Secede(held map[string]bool, forks ...takeover.Fork) {
+// Secede turns the record into that of the sole founder of a new cluster. hasReplica tells which shards the node has. The forks are kept
+// for a later salvage.
+func (r *Record) Secede(hasReplica map[string]bool, forks ...takeover.Fork) {
 	t := takeover.Takeover{From: r.Cluster, Time: time.Now().UTC(), Nodes: []takeover.Node{{ID: r.Self.ID, Address: r.Self.Address}}, Forks: forks, Complete: true}
 	for _, m := range r.Known {
 		t.GivenUp = append(t.GivenUp, m.Address)
@@ -91,24 +93,24 @@ func (r *Record) Secede(held map[string]bool, forks ...takeover.Fork) {
 	r.Former, r.Cluster, r.Founders, r.Known = append(r.Former, r.Cluster), rand.Text(), []uint64{r.Self.ID}, nil
 	r.Self.Learner, r.Promoted, r.Fenced = false, false, false
 	for name, h := range r.Shards {
-		h.Held = held[name]
+		h.Held = hasReplica[name]
 		r.Shards[name] = h
 	}
 }
 
-// Rejoin is what a node whose data were set aside still knows of its cluster. Such a node never founds one.
+// Rejoin is what a node still knows of its cluster after its data were quarantined. Such a node never founds a cluster.
 type Rejoin struct {
 	Cluster   string   `json:"cluster,omitempty"` // empty if the record was damaged
 	Fenced    bool     `json:"fenced,omitempty"`  // that cluster was given up
 	Addresses []string `json:"addresses,omitempty"`
 }
 
-// Accepts says whether the node may join the cluster of another one: its own, or one that has taken over from that.
+// Accepts reports whether the node may join the other node's cluster, which must be its former cluster or a successor of that cluster.
 func (j *Rejoin) Accepts(other *Record) bool {
 	return other.Cluster != "" && (j.Cluster == "" || other.Cluster == j.Cluster && !j.Fenced || slices.Contains(other.Former, j.Cluster))
 }
 
-// Rejoining is the record with which the node joins its cluster as a new member.
+// Rejoining returns the record with which the node joins its cluster as a new member.
 func (r *Record) Rejoining() Record {
 	j := &Rejoin{Cluster: r.Cluster, Fenced: r.Fenced}
 	if r.Pending != nil { // the other survivors may go on without it, under another ID

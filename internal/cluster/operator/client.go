@@ -30,7 +30,7 @@ type Client struct {
 	Credentials *handshake.Credentials // of a node; default those of Secret
 }
 
-// Status is the cluster as that node sees it.
+// Status returns the status of the cluster as the contacted node sees it.
 func (o Client) Status(ctx context.Context) (s health.Status, err error) {
 	err = o.call(ctx, wire.Request{Op: wire.OpStatus}, &s)
 	return s, err
@@ -89,7 +89,7 @@ func (o Client) Takeover(ctx context.Context, by string, dryRun bool) (statement
 	return statement, err
 }
 
-// AddShard returns when the cluster has a shard of that name, and all shards are in place.
+// AddShard returns when the cluster has a shard of that name, and all shards match the layout.
 func (o Client) AddShard(ctx context.Context, name string, dropped int) error {
 	_, err := o.await(ctx, wire.Request{Op: wire.OpAddShard, Shard: name, Dropped: &dropped})
 	return err
@@ -131,7 +131,7 @@ func (o Client) call(ctx context.Context, r wire.Request, result any) error {
 	return node.Call(ctx, r, result)
 }
 
-// MayBeSingle reports whether the error of a [Client] leaves open that the server runs without --join.
+// MayBeSingle reports whether an error of a [Client] could mean that the server is a single server, started without --join.
 func MayBeSingle(err error) bool {
 	return errors.Is(err, handshake.ErrNoNode) || errors.Is(err, handshake.ErrNoSecret)
 }

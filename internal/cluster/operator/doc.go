@@ -5,6 +5,6 @@
 // it must work without a leader: that is when an operator most needs the status, or a takeover. The node forwards a request that needs the control
 // shard's leader.
 //
-// A change that takes long answers that it is pending. The client then repeats the request, and each repetition does what is left, also under
-// a new leader.
+// A change that takes long answers that it is pending. The client then repeats the request, and each repetition does the remaining work,
+// also under a new leader.
 package operator

@@ -2,8 +2,9 @@ package placement
 
 import "slices"
 
-// Avoid is the layout without the replicas that it would add, compared with an old one, to nodes that are down: nobody could copy them. Each goes to a node
-// that is up, if possible one in a zone with room, then one that had it, and else the one with the fewest shards. It stays where there is none.
+// Avoid returns the layout without the replicas that it would add, compared with old, to nodes that are down and so cannot copy them. Each
+// such replica goes to a node that is up: preferably one whose zone may take another replica, then one that had the shard, and else the one
+// with the fewest shards. A replica stays if there is no such node.
 func (l Layout) Avoid(old Layout, down func(node string) bool) Layout {
 	if l = l.Clone(); len(l.Shards) == 0 {
 		return l
@@ -26,7 +27,7 @@ func (l Layout) Avoid(old Layout, down func(node string) bool) Layout {
 			if admitted := slices.DeleteFunc(slices.Clone(free), crowded); len(admitted) > 0 {
 				free = admitted
 			}
-			b.place(s, slices.Replace(slices.Clone(s.Nodes), j, j+1, slices.MinFunc(free, by(load))))
+			b.setNodes(s, slices.Replace(slices.Clone(s.Nodes), j, j+1, slices.MinFunc(free, by(load))))
 			if s.Preferred == node {
 				s.Preferred = s.Nodes[j]
 			}
@@ -36,7 +37,8 @@ func (l Layout) Avoid(old Layout, down func(node string) bool) Layout {
 	return l
 }
 
-// Evacuate is the layout in which a shard's replica on a node that is down has gone to another one, as in [Layout.Avoid]. to is "" if there is none.
+// Evacuate returns the layout in which a shard's replica has moved from a node that is down to another node, chosen as in [Layout.Avoid].
+// to is "" if there is no such node.
 func (l Layout) Evacuate(shard, node string, down func(node string) bool) (next Layout, to string) {
 	old := l.Clone()
 	s := old.Find(shard)
@@ -48,7 +50,8 @@ func (l Layout) Evacuate(shard, node string, down func(node string) bool) (next 
 	return next, to
 }
 
-// WithRebuilt is the layout in which a node gets no shards, and gives up its vote if the layout assigns those. It is still to be arranged and balanced.
+// WithRebuilt returns the layout in which a node gets no shards, and gives up its vote if the layout assigns votes. The caller must still
+// arrange and balance the result.
 func (l Layout) WithRebuilt(node string) Layout {
 	l = l.Clone()
 	l.Rebuilt = append(slices.Clone(l.Rebuilt), node)

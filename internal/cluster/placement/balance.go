@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Balance is the layout for some nodes, so that none leads or, as far as the zones allow, keeps two shards more than another.
-// What is in order stays where it is.
+// Balance returns the layout for the given nodes in which no node leads two shards more than another node or, as far as the zones allow,
+// has two replicas more. Replicas that need not move stay where they are.
 func (l Layout) Balance(nodes []string) Layout {
 	if l = l.Clone(); len(l.Shards) == 0 || len(nodes) == 0 {
 		return l
@@ -65,7 +65,7 @@ func (b *balancer) prefer(s *Shard, node string) {
 	s.Preferred = node
 }
 
-func (b *balancer) place(s *Shard, nodes []string) {
+func (b *balancer) setNodes(s *Shard, nodes []string) {
 	for _, node := range s.Nodes {
 		b.keeps[node]--
 	}
@@ -111,13 +111,13 @@ func (b *balancer) fill(s *Shard) {
 			kept = append(kept, node)
 		}
 	}
-	b.place(s, slices.DeleteFunc(append(without(s.Nodes, s.Preferred), s.Preferred), func(node string) bool { return !slices.Contains(kept, node) }))
+	b.setNodes(s, slices.DeleteFunc(append(without(s.Nodes, s.Preferred), s.Preferred), func(node string) bool { return !slices.Contains(kept, node) }))
 	for len(s.Nodes) > Replicas {
-		b.place(s, without(s.Nodes, slices.MaxFunc(without(s.Nodes, s.Preferred), load)))
+		b.setNodes(s, without(s.Nodes, slices.MaxFunc(without(s.Nodes, s.Preferred), load)))
 	}
 	for len(s.Nodes) < min(Replicas, len(b.nodes)) {
 		free := slices.DeleteFunc(without(b.nodes, s.Nodes...), func(node string) bool { return !b.zoning.admits(s.Nodes, node) })
-		b.place(s, append(slices.Clone(s.Nodes), slices.MinFunc(b.partners(free, s.Preferred), load)))
+		b.setNodes(s, append(slices.Clone(s.Nodes), slices.MinFunc(b.partners(free, s.Preferred), load)))
 	}
 }
 
@@ -139,7 +139,7 @@ func (b *balancer) partners(free []string, leader string) []string {
 	return slices.DeleteFunc(near, func(node string) bool { return follows[node] > fewest })
 }
 
-// relieve takes shards from the fullest nodes for as long as a node with two fewer can get one, and says whether it has moved any.
+// relieve takes shards from the fullest nodes for as long as a node with two fewer can get one, and reports whether it has moved any.
 func (b *balancer) relieve() (moved bool) {
 	for open := b.nodes; len(open) > 0; {
 		node, untried := slices.MaxFunc(open, by(b.keeps.of)), open
@@ -149,13 +149,13 @@ func (b *balancer) relieve() (moved bool) {
 		if untried = without(untried, node); b.shed(node, b.keeps[node]-1, &untried) {
 			moved = true
 		} else {
-			open = untried // the nodes that were tried lead to no node with room, for a smaller limit either
+			open = untried // the tried nodes lead to no node with spare capacity, even for a smaller limit
 		}
 	}
 	return moved
 }
 
-// shed moves a follower from a node to one that keeps fewer shards than limit, if need be by way of others, and says whether it could.
+// shed moves a follower from a node to one that keeps fewer shards than limit, if need be by way of others, and reports whether it could.
 func (b *balancer) shed(from string, limit int, untried *[]string) bool {
 	var followed []*Shard
 	var others [][]string // of each of those
@@ -169,13 +169,13 @@ func (b *balancer) shed(from string, limit int, untried *[]string) bool {
 		if i < 0 || !slices.Contains(*untried, to) {
 			continue
 		}
-		s, before, hasRoom := followed[i], followed[i].Nodes, b.keeps[to] < limit
+		s, before, hasCapacity := followed[i], followed[i].Nodes, b.keeps[to] < limit
 		*untried = without(*untried, to)
-		b.place(s, append(slices.Clone(others[i]), to)) // first, so that further moves respect its zone
-		if hasRoom || b.shed(to, limit, untried) {
+		b.setNodes(s, append(slices.Clone(others[i]), to)) // first, so that further moves respect its zone
+		if hasCapacity || b.shed(to, limit, untried) {
 			return true
 		}
-		b.place(s, before)
+		b.setNodes(s, before)
 	}
 	return false
 }

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// Replicas is how many nodes keep a shard, where there are so many.
+// Replicas is the number of replicas of a shard, if the cluster has that many nodes.
 const Replicas = 3
 
-// Layout is where the shards should be. Nodes are named by address, so an emptied one takes over what it had. A cluster with one shard and no
-// sites has the zero Layout. Its JSON is part of the on-disk format.
+// Layout is the desired placement of the shards. Nodes are named by address, so a node whose data were wiped gets its former replicas
+// again. A cluster with one shard and no sites has the zero Layout. Its JSON is part of the on-disk format.
 type Layout struct {
 	Shards  []Shard  `json:"shards"`            // the first is the control shard, which is on all nodes
 	Leaving []uint64 `json:"leaving,omitempty"` // ids of the nodes that are being removed
@@ -20,18 +20,18 @@ type Layout struct {
 
 	Dropped map[string]int `json:"dropped,omitempty"` // the last epoch of each shard that was dropped; replaced, never changed
 
-	ScaleOut bool     `json:"scaleOut,omitempty"` // the rules for large clusters hold, from then on
+	ScaleOut bool     `json:"scaleOut,omitempty"` // the rules for large clusters apply; never cleared
 	Rebuilt  []string `json:"rebuilt,omitempty"`  // the members that are down and keep no shards any more; replaced, never changed
 
 	Sites
 }
 
-// Shard is where one shard should be.
+// Shard is the desired placement of one shard.
 type Shard struct {
 	Name      string   `json:"name"`
 	Nodes     []string `json:"nodes"`              // in order
 	Spare     []string `json:"spare,omitempty"`    // those of the control shard that have no vote, because it or their zone would have too many
-	Preferred string   `json:"preferred"`          // the one that leads whenever it can
+	Preferred string   `json:"preferred"`          // the node that leads whenever it can
 	Founders  []uint64 `json:"founders,omitempty"` // ids of the nodes that begin its log
 	Epoch     int      `json:"epoch,omitempty"`    // how often it was founded
 	Fork      int      `json:"fork,omitempty"`     // the epoch of its last recovery; replicas of earlier ones are given up
@@ -41,10 +41,10 @@ type Shard struct {
 	Removal Removal `json:"removal,omitzero"`
 }
 
-// Voters are the nodes that vote in the shard, in order.
+// Voters returns the nodes that vote in the shard, in order.
 func (s *Shard) Voters() []string { return without(s.Nodes, s.Spare...) }
 
-// Differs says whether another layout has to be stored.
+// Differs reports whether next differs from l, and so has to be stored.
 func (l Layout) Differs(next Layout) bool {
 	return len(l.Changes(next)) > 0 || len(l.SiteChanges(next.Sites)) > 0 || !slices.Equal(l.Leaving, next.Leaving) ||
 		l.ScaleOut != next.ScaleOut || !slices.Equal(l.Rebuilt, next.Rebuilt)
@@ -61,7 +61,7 @@ type Removal struct {
 // Begun reports whether the shard is being removed.
 func (r Removal) Begun() bool { return r.Since != 0 }
 
-// Clone is a copy that may be changed.
+// Clone returns a copy that may be changed.
 func (l Layout) Clone() Layout {
 	l.Shards, l.Leaving = slices.Clone(l.Shards), slices.Clone(l.Leaving)
 	for i := range l.Shards {
@@ -70,7 +70,7 @@ func (l Layout) Clone() Layout {
 	return l
 }
 
-// Find gives a shard by name, or nil.
+// Find returns the shard with a name, or nil.
 func (l Layout) Find(name string) *Shard {
 	if i := slices.IndexFunc(l.Shards, func(s Shard) bool { return s.Name == name }); i >= 0 {
 		return &l.Shards[i]
@@ -96,8 +96,8 @@ func (l Layout) KeptBy(node string) (names []string) {
 	return names
 }
 
-// Grow is the layout with n shards at least; new ones are on no node yet. A new shard is named by its slot, so it takes the name of a dropped
-// shard along with the port, which is all that a client with an old route addresses.
+// Grow returns the layout with at least n shards; new shards are on no node yet. A new shard is named by its slot, so it takes the name of
+// a dropped shard along with the port, which is all that a client with an old route addresses.
 func (l Layout) Grow(first string, n int) Layout {
 	for l = l.Clone(); len(l.Shards) < n; {
 		i := cmp.Or(l.freeSlot(), len(l.Shards))
@@ -121,8 +121,8 @@ func shardName(first string, index int) string {
 	}
 }
 
-// With is the layout with a shard of that name. If one of the name was dropped, the new shard is a fork of it: a node that has missed the drop
-// deletes its old replica.
+// With returns the layout with a shard of that name. If a shard of the same name was dropped, the new shard is a fork of it, so that a node
+// which has missed the drop deletes its old replica.
 func (l Layout) With(name string) Layout {
 	if l = l.Clone(); l.Find(name) == nil {
 		s := Shard{Name: name, Epoch: l.Dropped[name], Slot: l.freeSlot()}
@@ -134,11 +134,11 @@ func (l Layout) With(name string) Layout {
 	return l
 }
 
-// FirstEpoch is the epoch with which the present shard of a name was added. With the name it identifies the shard: lower epochs are those of
-// shards that were dropped.
+// FirstEpoch returns the epoch with which the present shard of a name was added. With the name it identifies the shard: lower epochs are
+// those of shards that were dropped.
 func (l Layout) FirstEpoch(name string) int { return l.Dropped[name] + 1 }
 
-// Without is the layout in which a shard is dropped.
+// Without returns the layout in which a shard is dropped.
 func (l Layout) Without(name string) Layout {
 	l = l.Clone()
 	if s := l.Find(name); s != nil {
@@ -153,7 +153,7 @@ func (l Layout) Without(name string) Layout {
 	return l
 }
 
-// Changes says how another layout differs, a line for each shard that does.
+// Changes describes how next differs from l, with one line for each changed shard.
 func (l Layout) Changes(next Layout) (lines []string) {
 	for i, s := range next.Shards {
 		switch old, nodes := l.Find(s.Name), strings.Join(s.Nodes, ", "); {

@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// Load is what was measured of a shard.
+// Load is the measured write rate and size of a shard.
 type Load struct {
 	Rate float64 // bytes a second by which its log grows
 	Size int64   // of its log on one disk
 }
 
-// Loads are by the name of the shard.
+// Loads maps the name of each shard to its load.
 type Loads map[string]Load
 
 const (
@@ -32,7 +32,7 @@ func (u usage) plus(o usage, times float64) usage {
 
 func (u usage) peak() float64 { return max(u.traffic, u.disk) }
 
-// excess is squared, so that relieving the fullest nodes counts most.
+// excess scores how far the usage is too high. The score is squared, so that relieving the fullest nodes counts most.
 func (u usage) excess() float64 {
 	traffic, disk := max(u.traffic-1, 0), max(u.disk-1, 0)
 	return traffic*traffic + disk*disk
@@ -72,7 +72,7 @@ func relative(value, mean, least float64) float64 {
 	return value / mean
 }
 
-// share is what the replica of a shard adds to the usage of its node.
+// share returns what the replica of a shard adds to the usage of its node.
 func (v *leveler) share(shard int, node string) usage {
 	u := v.shards[shard]
 	if v.Shards[shard].Preferred == node {
@@ -91,8 +91,8 @@ func (l Layout) Imbalance(loads Loads) (traffic, disk float64) {
 	return traffic, disk
 }
 
-// Level is the layout in which the nodes with most traffic or disk use have exchanged shards with others. Each node leads and keeps as many shards
-// as before, so [Layout.Balance] leaves the result as it is.
+// Level returns the layout in which the nodes with the most traffic or disk use have exchanged shards with other nodes. Each node leads and
+// stores as many shards as before, so [Layout.Balance] leaves the result unchanged.
 func (l Layout) Level(loads Loads) Layout {
 	if l = l.Clone(); len(l.Shards) < 2 {
 		return l

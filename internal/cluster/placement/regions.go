@@ -7,17 +7,17 @@ import (
 	"strings"
 )
 
-// Sites is what a layout knows of regions and zones. Its members are replaced, never changed.
+// Sites contains the regions and zones of a layout. Its slices and maps are replaced, never changed in place.
 type Sites struct {
 	Region  string            `json:"region,omitempty"`  // the active one, whose nodes vote and lead
 	Standby []string          `json:"standby,omitempty"` // the nodes of other regions, in order: each keeps every shard, and has no vote
 	Zones   map[string]string `json:"zones,omitempty"`   // of the nodes that shards are placed on; empty until all of those have had one
 }
 
-// HasSites says whether regions or zones are in use.
+// HasSites reports whether regions or zones are in use.
 func (s Sites) HasSites() bool { return s.Region != "" || len(s.Zones) > 0 }
 
-// IsStandby says whether the node at an address belongs to a standby region.
+// IsStandby reports whether the node at an address belongs to a standby region.
 func (s Sites) IsStandby(node string) bool { return slices.Contains(s.Standby, node) }
 
 // Member is a member of the control shard.
@@ -29,12 +29,13 @@ type Member struct {
 	Leaving bool
 }
 
-// lists says whether the layout has given a node a role.
+// lists reports whether the layout has given a node a role.
 func (l Layout) lists(node string) bool {
 	return l.IsStandby(node) || len(l.Shards) > 0 && (slices.Contains(l.Shards[0].Nodes, node) || slices.Contains(l.Shards[0].Spare, node))
 }
 
-// ActiveRegion is the layout's region while that has a member. Otherwise, as in a new or a recovered cluster, it is the region that all voters have.
+// ActiveRegion returns the layout's region while that has a member. Otherwise, as in a new or a recovered cluster, it is the region that
+// all voters have.
 func (l Layout) ActiveRegion(members []Member) string {
 	var regions []string
 	for _, m := range members {
@@ -51,8 +52,8 @@ func (l Layout) ActiveRegion(members []Member) string {
 	return l.Region
 }
 
-// Arrange is the layout with the sites of some members, and the nodes that shards may be placed on, in order. Its shards are still to be balanced.
-// A changed setting never takes a vote away: only SwitchTo does.
+// Arrange returns the layout with the zones and regions of the members, and the nodes that may get replicas, in order. The caller must
+// still balance the shards. A changed setting never takes a vote away: only SwitchTo does.
 func (l Layout) Arrange(members []Member) (next Layout, hosts []string) {
 	next = l.Clone()
 	next.Sites = Sites{Region: l.ActiveRegion(members)}
@@ -81,7 +82,7 @@ func (l Layout) Arrange(members []Member) (next Layout, hosts []string) {
 	return next, slices.Sorted(maps.Keys(zones))
 }
 
-// SwitchTo is the layout in which a standby region is the active one. It is still to be arranged and balanced.
+// SwitchTo returns the layout in which a standby region is the active region. The caller must still arrange and balance the result.
 func (l Layout) SwitchTo(region string, members []Member) Layout {
 	l = l.Clone()
 	l.Region, l.Standby = region, slices.Clone(l.Standby)
@@ -93,7 +94,7 @@ func (l Layout) SwitchTo(region string, members []Member) Layout {
 	return l
 }
 
-// SiteChanges says how other sites differ.
+// SiteChanges describes how next differs from s, with one line for each change.
 func (s Sites) SiteChanges(next Sites) (lines []string) {
 	if s.Region != next.Region {
 		lines = append(lines, "the active region is "+next.Region)

@@ -5,16 +5,16 @@ import "slices"
 const (
 	// MaxShards bounds the shards of a cluster that scales out.
 	MaxShards = 256
-	// FewShards bounds those of any other cluster. Up to this number, every node has a port for each shard.
+	// FewShards bounds the shards of a cluster that does not scale out. Up to this number, every node has a port for each shard.
 	FewShards = 16
-	// WideShards is the number of shards up to which a new topic lies on all that take messages.
+	// WideShards is the number of shards up to which a new topic is created on every shard that accepts messages.
 	WideShards = 8
 	// ControlVoters bounds the voters of the control shard in a cluster that scales out.
 	ControlVoters = 5
 )
 
-// PortStep is the distance between the ports of the first shards. It leaves room for nodes on one machine whose ports are close together.
-// Later shards have half of it, which keeps them below the ports that Linux gives to outgoing connections.
+// PortStep is the distance between the ports of the first shards. The gap allows for several nodes on one machine whose ports are close
+// together. Later shards are half as far apart, which keeps them below Linux's ephemeral ports.
 const PortStep = 100
 
 // IsLarge reports whether a cluster has a size at which scaling out changes anything.
@@ -31,7 +31,7 @@ func (l Layout) ReservesControl() bool {
 	return l.ScaleOut && len(l.Shards) > 1 && len(l.Shards[0].Nodes) > ControlVoters
 }
 
-// PortOffset is the distance from a node's broker port to the port of the shard at an index.
+// PortOffset returns the distance from a node's broker port to the port of the shard at an index.
 func (l Layout) PortOffset(index int) int {
 	slot := l.slot(index)
 	return (slot + min(slot, FewShards)) * PortStep / 2
@@ -44,7 +44,7 @@ func (l Layout) slot(index int) int {
 	return index
 }
 
-// freeSlot is the Slot of a shard that is appended.
+// freeSlot returns the Slot of a shard that is appended.
 func (l Layout) freeSlot() int {
 	used := make([]bool, len(l.Shards))
 	for i := range l.Shards {

@@ -23,26 +23,26 @@ func (s Sites) zoning(nodes []string) zoning {
 	return z
 }
 
-// largest is the zone with the most nodes; of equal ones, the first by name.
+// largest returns the zone with the most nodes; of equal ones, the first by name.
 func (z zoning) largest() string {
 	return slices.MinFunc(slices.Collect(maps.Keys(z.sizes)), func(a, b string) int { return cmp.Or(z.sizes[b]-z.sizes[a], cmp.Compare(a, b)) })
 }
 
-// admits says whether a shard on some nodes may also be on another one.
+// admits reports whether the zone rules allow a shard on the given nodes to get another replica on node.
 func (z zoning) admits(nodes []string, node string) bool {
-	zone, room := z.zones[node], 1
+	zone, freeSlots := z.zones[node], 1
 	switch {
 	case len(z.sizes) < 2:
 		return true
 	case len(z.sizes) == 2 && zone == z.largest():
-		room = Replicas - 1
+		freeSlots = Replicas - 1
 	}
 	for _, other := range nodes {
 		if z.zones[other] == zone {
-			room--
+			freeSlots--
 		}
 	}
-	return room > 0
+	return freeSlots > 0
 }
 
 // Pick chooses the nodes of a shard among the control shard's: the first ones of a list that its zones admit, and if those are too few, others of the list.
@@ -58,7 +58,7 @@ func (l Layout) Pick(ranked []string) (nodes []string) {
 	return nodes
 }
 
-// MayFail says whether the placement is meant to survive the loss of a zone.
+// MayFail reports whether the placement is meant to survive the loss of a zone.
 func (l Layout) MayFail(zone string) bool {
 	if len(l.Shards) == 0 {
 		return false
@@ -99,7 +99,7 @@ func (l Layout) spareVotes(voted []string) {
 	slices.Sort(s.Spare)
 }
 
-// overweight is the zone that should be able to fail, but has half of the voters or more; nil if there is none.
+// overweight returns the zone that should be able to fail, but has half of the voters or more; nil if there is none.
 func overweight(voters zoning, main string, count int) *string {
 	for zone, size := range voters.sizes {
 		if 2*size >= count && (len(voters.sizes) > 2 || len(voters.sizes) == 2 && zone != main) {

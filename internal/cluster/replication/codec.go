@@ -22,7 +22,7 @@ type encoder struct {
 	parts, writing net.Buffers
 }
 
-// write releases the messages, unless it fails.
+// write writes the messages and, if that succeeds, releases them.
 func (e *encoder) write(w io.Writer, messages ...raftlog.Message) (err error) {
 	b, parts, from := e.small[:0], e.parts[:0], 0
 	for i := range messages {
@@ -69,7 +69,7 @@ func (d *decoder) read(r io.Reader) (m raftlog.Message, err error) {
 	return m, err
 }
 
-// weight is about how many bytes of memory a message takes.
+// weight returns about how many bytes of memory a message takes.
 func weight(m *raftlog.Message) int {
 	const overhead = 256
 	n := overhead

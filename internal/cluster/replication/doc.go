@@ -6,7 +6,7 @@
 //   - A goroutine that has up to 64 KiB for an idle connection writes them itself, without waiting. The connection's own goroutine writes the rest.
 //   - The goroutine that reads entries or confirmations also appends and applies them, all that have arrived together.
 //   - With async durability, a follower that the next commit does not need gets its entries up to 5 ms later, in one piece. If the faster follower
-//     stalls, a commit is late by that much, and the two followers change places.
+//     stalls, a commit is late by that much, and the two followers swap roles.
 //   - Entries for another region are collected for up to 25 ms, because each write costs the leader processor time.
 //
 // For the same reason, the event loops of a cluster's node wait in Go's poller, where they share their threads with these goroutines.

@@ -11,14 +11,15 @@ import (
 const (
 	// maxQueued bounds the bytes that wait for one node, but for the last message. More is dropped, and raft sends it again.
 	maxQueued = 64 << 20
-	// What no commit waits for is kept back for so long, or until it is so much, to travel with more: news of a commit, and entries for a spare follower.
+	// Messages that no commit waits for are delayed up to these limits, to be sent together with others. Such messages are commit notices,
+	// and entries for a follower that the majority does not need.
 	lingerTime  = 5 * time.Millisecond
 	lingerBytes = 1 << 20
 	// farLingerTime is that of entries for another region. Each write costs the leader processor time, which its senders need.
 	farLingerTime = 25 * time.Millisecond
 )
 
-// Outbox holds the messages for one stream to another node.
+// Outbox queues the Raft messages for one stream to another node.
 type Outbox struct {
 	filled chan struct{}
 	far    atomic.Bool // the receiver is in another region, so all messages linger: large pieces compress better, and wake the writer less often
@@ -27,17 +28,18 @@ type Outbox struct {
 	messages []raftlog.Message
 	writing  []raftlog.Message // taken last; the two swap their memory
 	queued   int               // weight of messages
-	taken    int               // that of writing
+	taken    int               // weight of the messages in writing
 	due      bool              // messages are to be written now
 	lingers  bool              // endLinger is to come
 	direct   direct
 	since    time.Time // the first message after the last pulse; zero: there was none
 }
 
-// NewOutbox makes an empty outbox. [Outbox.Deliver] sends its messages.
+// NewOutbox creates an empty outbox. [Outbox.Deliver] sends its messages.
 func NewOutbox() *Outbox { return &Outbox{filled: make(chan struct{}, 1)} }
 
-// direct lets who has a few bytes write them while the connection's writer is idle: that is cheaper than waking it.
+// direct lets a goroutine with only a few bytes write them itself while the connection's writer is idle, which is cheaper than waking the
+// writer.
 type direct struct {
 	offer   func([]byte) int // see eventloop.Offerer; nil: the writer is at work, or there is none
 	encoder encoder
@@ -83,7 +85,8 @@ func (o *Outbox) lingerTime(m *raftlog.Message) time.Duration {
 	return lingerTime
 }
 
-// unconfirmedSince is when the first message came that no pulse has followed; zero if there is none. pulsed says that one has just arrived.
+// unconfirmedSince returns the time of the first message that no pulse has followed; zero if there is none. pulsed is true if a pulse has
+// just arrived.
 func (o *Outbox) unconfirmedSince(pulsed bool) time.Time {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -102,7 +105,7 @@ func (o *Outbox) endLinger() {
 	}
 }
 
-// wake has what waits written. REQUIRES: mu held.
+// wake causes the queued messages to be written. REQUIRES: mu held.
 func (o *Outbox) wake() {
 	if d := &o.direct; d.offer != nil && o.queued <= bufferBytes && d.encoder.write(d, o.messages...) == nil {
 		clear(o.messages)
@@ -118,8 +121,8 @@ func (o *Outbox) wake() {
 	}
 }
 
-// lend lets others write to the connection, unless something is due. REQUIRES: all that was taken is written.
-func (o *Outbox) lend(offer func([]byte) int) {
+// allowDirectWrites lets other goroutines write to the connection, unless messages are due. REQUIRES: all taken messages have been written.
+func (o *Outbox) allowDirectWrites(offer func([]byte) int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if !o.due {
@@ -127,15 +130,15 @@ func (o *Outbox) lend(offer func([]byte) int) {
 	}
 }
 
-// reclaim ends that, and returns the end of what they have begun to write.
-func (o *Outbox) reclaim() (rest []byte) {
+// endDirectWrites undoes allowDirectWrites, and returns the unwritten rest of the last direct write.
+func (o *Outbox) endDirectWrites() (rest []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	rest, o.direct.rest, o.direct.offer = o.direct.rest, nil, nil
 	return rest
 }
 
-// take returns what is due, or nil. That is valid, and counts against the bound, until the next call.
+// take returns the messages that are due, or nil. They stay valid, and count against the queue's limit, until the next call.
 func (o *Outbox) take() []raftlog.Message {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -67,9 +67,9 @@ func write(ctx context.Context, c net.Conn, o *Outbox, heard func() bool) error 
 	listening.Go(func() { end(hearPulses(c, o, heard)) })
 	var e encoder
 	offer := offerer(c)
-	defer o.reclaim()
+	defer o.endDirectWrites()
 	for {
-		if rest := o.reclaim(); len(rest) > 0 {
+		if rest := o.endDirectWrites(); len(rest) > 0 {
 			if _, err := c.Write(rest); err != nil {
 				return err
 			}
@@ -79,7 +79,7 @@ func write(ctx context.Context, c net.Conn, o *Outbox, heard func() bool) error 
 				return err
 			}
 		}
-		o.lend(offer)
+		o.allowDirectWrites(offer)
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
@@ -118,7 +118,7 @@ func (from Source) consume(ctx context.Context, read func(context.Context, net.C
 	return read(ctx, c)
 }
 
-// readMessages reads no further while the shard is behind, so TCP holds the sender back.
+// readMessages stops reading while the shard is behind, so that TCP applies backpressure to the sender.
 func readMessages(ctx context.Context, in *bufio.Reader, s *shard.Shard, from, self uint64) error {
 	for d := new(decoder); ; {
 		for window := receiveWindow; window > 0; {

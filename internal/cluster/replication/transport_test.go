@@ -152,14 +152,14 @@ func testOrderOfMessages(t *testing.T, encrypted bool) {
 	require.NoError(t, theirs.Close())
 	require.Error(t, <-ended)
 	o.Put(appending(t, []byte("for the next connection")))
-	require.Empty(t, o.reclaim())
+	require.Empty(t, o.endDirectWrites())
 	require.Len(t, o.take(), 1)
 }
 
 func TestAFewBytesDoNotWakeAnIdleWriter(t *testing.T) {
 	o, room := NewOutbox(), 100
 	var wire bytes.Buffer
-	o.lend(func(b []byte) int {
+	o.allowDirectWrites(func(b []byte) int {
 		n, _ := wire.Write(b[:min(len(b), room-wire.Len())])
 		return n
 	})
@@ -168,7 +168,7 @@ func TestAFewBytesDoNotWakeAnIdleWriter(t *testing.T) {
 		o.Put(appending(t, f))
 		require.Len(t, o.filled, min(i, 1))
 	}
-	wire.Write(o.reclaim())
+	wire.Write(o.endDirectWrites())
 	require.NoError(t, new(encoder).write(&wire, o.take()...))
 	for _, f := range frames {
 		m, err := new(decoder).read(&wire)

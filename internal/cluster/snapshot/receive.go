@@ -21,7 +21,7 @@ func Receive(ctx context.Context, c net.Conn, to *shard.Copy, start int64, progr
 	})
 }
 
-// transfer is a connection that must not stall.
+// transfer is a connection that fails if it makes no progress for stallTime.
 type transfer struct {
 	conn     net.Conn
 	read     int64

@@ -35,7 +35,7 @@ type Sender struct {
 	feeds map[*feed]health.SnapshotStatus
 }
 
-// NewSender makes a sender. limit returns the bytes a second that all its snapshots share; 0 means no limit.
+// NewSender creates a sender. limit returns the bytes a second that all its snapshots share; 0 means no limit.
 func NewSender(limit func() int64) *Sender {
 	return &Sender{limit: limit, throttle: rate.NewLimiter(rate.Inf, burstBytes), feeds: map[*feed]health.SnapshotStatus{}}
 }
@@ -66,7 +66,7 @@ func (s *Sender) Send(ctx context.Context, c net.Conn, from *shard.Shard, status
 	return cmp.Or(from.WriteSnapshot(ctx, w, has), w.Flush())
 }
 
-// usable is how many bytes of an unfinished copy a log with a start need not send.
+// usable returns how many bytes of an unfinished copy need not be sent again by a log that begins at start.
 func usable(has commitlog.Span, start int64) int64 {
 	if int64(has.From) > start {
 		return 0

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// Takeover is the step from one cluster to the next.
+// Takeover records how the surviving nodes of a cluster have formed its successor.
 type Takeover struct {
 	From    string    `json:"from" doc:"The ID of the cluster that was given up."`
 	Time    time.Time `json:"time"`
@@ -27,13 +27,13 @@ type Takeover struct {
 	Salvaged map[string]Salvaged `json:"salvaged,omitempty" doc:"By shard; SHARD@EPOCH for a log that the former cluster has begun behind the fork."`
 }
 
-// Node is a survivor.
+// Node is a surviving node that takes part in a takeover.
 type Node struct {
 	ID      uint64 `json:"id"`
 	Address string `json:"address"`
 }
 
-// Entry names one in a shard's log.
+// Entry identifies an entry in a shard's log.
 type Entry struct {
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
@@ -93,12 +93,12 @@ type Pending struct {
 	Ends map[string]End   `json:"ends,omitempty"` // of those, once they are closed
 }
 
-// Includes says whether a node is one of the survivors.
+// Includes reports whether a node is one of the survivors.
 func (t *Takeover) Includes(id uint64) bool {
 	return slices.ContainsFunc(t.Nodes, func(n Node) bool { return n.ID == id })
 }
 
-// Addresses are those of the survivors.
+// Addresses returns the addresses of the survivors.
 func (t *Takeover) Addresses() (list []string) {
 	for _, n := range t.Nodes {
 		list = append(list, n.Address)
@@ -106,7 +106,7 @@ func (t *Takeover) Addresses() (list []string) {
 	return list
 }
 
-// Fork is that of a shard. If no survivor had the shard, its log has forked before the first entry.
+// Fork returns the point at which a shard's history forked. If no survivor had the shard, that point is before the first entry.
 func (t *Takeover) Fork(shard string) Fork {
 	if i := slices.IndexFunc(t.Forks, func(f Fork) bool { return f.Shard == shard }); i >= 0 {
 		return t.Forks[i]
@@ -114,7 +114,7 @@ func (t *Takeover) Fork(shard string) Fork {
 	return Fork{Shard: shard}
 }
 
-// ClusterID is the ID of the cluster that follows another one. It is not random, so two operators who start the same takeover agree.
+// ClusterID returns the ID of the cluster that follows another one. It is not random, so two operators who start the same takeover agree.
 func (t *Takeover) ClusterID(former string) string {
 	sum := sha256.Sum256(fmt.Append(nil, former, t.Nodes))
 	return base32.StdEncoding.EncodeToString(sum[:])[:26]
@@ -143,8 +143,8 @@ func (t *Takeover) Plan(ends []map[string]End) (forks []Fork) {
 	return forks
 }
 
-// leadsTo says that a replica can catch up with a longer log as a voter of the new cluster. With the same last term its log is a prefix of the
-// other. What it lacks must have no change of members, which would be one of the old cluster.
+// leadsTo reports whether a replica can catch up with a longer log as a voter of the new cluster. With the same last term its log is a
+// prefix of the other. What it lacks must have no change of members, which would be one of the old cluster.
 func (e End) leadsTo(best End) bool {
 	return e.Recovery == best.Recovery && e.Term == best.Term && e.Index >= best.Changed
 }

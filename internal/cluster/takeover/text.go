@@ -26,7 +26,7 @@ func (t *Takeover) Statement(shards []string) (lines []string) {
 		"if those nodes are only cut off, they keep serving their clients and firing timers until they reach a survivor: stop them, or keep clients away")
 }
 
-// String is a sentence for the operator.
+// String describes the fork in a sentence for the operator.
 func (f Fork) String() string {
 	if f.Source == "" || f.Index == 0 {
 		return f.Shard + ": no survivor has an entry of it, so ALL its messages are missing"
@@ -39,7 +39,7 @@ func (f Fork) String() string {
 	return text
 }
 
-// Messages counts those that were salvaged.
+// Messages returns the number of messages that were salvaged.
 func (t *Takeover) Messages() (n int64) {
 	for _, s := range t.Salvaged {
 		n += s.Messages
@@ -47,7 +47,7 @@ func (t *Takeover) Messages() (n int64) {
 	return n
 }
 
-// Unfenced are the nodes that were given up and have not been in reach since.
+// Unfenced returns the nodes that the takeover has abandoned and that have not been reached since.
 func (t *Takeover) Unfenced() []string {
 	return slices.DeleteFunc(slices.Clone(t.GivenUp), func(address string) bool {
 		return slices.Contains(t.Fenced, address) || slices.Contains(t.Rejoined, address)

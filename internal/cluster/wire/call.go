@@ -11,7 +11,7 @@ import (
 // callTime bounds the work on a request.
 const callTime = 30 * time.Second
 
-// What a request asks for. All but the first three are for the control shard's leader.
+// These are the operations of a [Request]. All but the first three are for the control shard's leader.
 const (
 	OpState      = "state"
 	OpStatus     = "status"
@@ -66,10 +66,11 @@ type answer struct {
 	Final   bool   `json:"final,omitempty"`   // of Error: it does not pass with an election
 }
 
-// Unsettled is an error that may pass with an election. Older releases do not tell, so all their errors count as such.
+// Unsettled is an error that may go away after an election. Older releases do not classify their errors, so all of those count as
+// Unsettled.
 type Unsettled struct{ error }
 
-// Pending says how far a request has come that has to be repeated.
+// Pending is the error of a request that is not complete and must be repeated. Its text describes the progress.
 type Pending string
 
 func (p Pending) Error() string { return string(p) }

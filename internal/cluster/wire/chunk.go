@@ -11,7 +11,7 @@ import (
 // MaxChunk bounds the bytes of every chunk but a frame of the log.
 const MaxChunk = 1 << 20
 
-// ReadChunk reads into the memory that buffer gives. word has room for the length.
+// ReadChunk reads one chunk into the slice that buffer returns. word is scratch space for the length prefix.
 func ReadChunk(r io.Reader, word []byte, limit uint32, buffer func(size int) []byte) ([]byte, error) {
 	if _, err := io.ReadFull(r, word[:4]); err != nil {
 		return nil, err

@@ -14,10 +14,10 @@ import (
 // OpenTime bounds the opening of a stream: connecting, handshake, hello and verdict.
 const OpenTime = 5 * time.Second
 
-// PurposeCall is that of a stream for one [Request]. It is the only purpose that needs no more than the secret.
+// PurposeCall is the purpose of a stream that carries one [Request]. It is the only purpose that needs no more than the cluster secret.
 const PurposeCall = "call"
 
-// Hello follows the handshake. Its answer is the verdict: why the stream is refused, or "".
+// Hello is the dialer's first message after the handshake. The answer is the reason why the stream is refused, or "".
 type Hello struct {
 	Purpose string            `json:"purpose"`
 	Cluster string            `json:"cluster,omitempty"`
@@ -26,7 +26,7 @@ type Hello struct {
 	Shared  map[string]string `json:"shared,omitempty"`
 }
 
-// Refusal is the verdict of a node that has answered.
+// Refusal is the reason that a node has given for refusing a stream.
 type Refusal string
 
 func (r Refusal) Error() string { return string(r) }

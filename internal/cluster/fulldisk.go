@@ -7,7 +7,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 )
 
-// leaveFullDisk gives the lead to a voter that has room, if there is one. It takes a second, so that a cluster of full disks is not asked all the time.
+// leaveFullDisk transfers leadership to a voter that has free disk space, if there is one. The call takes a second, which limits the
+// attempts in a cluster where all disks are full.
 func (r *Replica) leaveFullDisk(ctx context.Context, own replicaState) {
 	defer period.Sleep(ctx, time.Second)
 	for _, id := range own.Voters {
@@ -18,10 +19,10 @@ func (r *Replica) leaveFullDisk(ctx context.Context, own replicaState) {
 	}
 }
 
-// fitToLead says that a replica has applied the log up to a position, and would take sends.
+// fitToLead reports whether a replica has applied the log up to a position, and would accept sends.
 func (s *state) fitToLead(applied int64) bool {
-	return s.serves() && !s.Stopping && s.hasRoom() && s.Applied >= applied
+	return s.serves() && !s.Stopping && s.hasDiskSpace() && s.Applied >= applied
 }
 
-// hasRoom says that a replica's disk takes sends.
-func (s replicaState) hasRoom() bool { return !s.Full && !s.Refusing }
+// hasDiskSpace reports whether a replica's disk has enough free space to accept sends.
+func (s replicaState) hasDiskSpace() bool { return !s.Full && !s.Refusing }

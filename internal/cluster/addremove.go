@@ -23,11 +23,11 @@ func (n *Node) addShard(ctx context.Context, r wire.Request) (string, error) {
 		if err := n.Status(ctx).CheckAllReady(); err != nil {
 			return "", err
 		}
-		if err := n.replaceLayout(ctx, l, n.place(l, l.Grow(n.control.name, 1).With(r.Shard))); err != nil {
+		if err := n.replaceLayout(ctx, l, n.balanceAndFound(l, l.Grow(n.control.name, 1).With(r.Shard))); err != nil {
 			return "", err
 		}
 	}
-	return r.Shard + " is added", n.settled()
+	return r.Shard + " is added", n.checkSettled()
 }
 
 func (n *Node) dropShard(ctx context.Context, r wire.Request) (string, error) {
@@ -60,7 +60,7 @@ func (n *Node) removeShard(ctx context.Context, r wire.Request) (string, error) 
 	return n.rebalance(ctx, wire.Request{Shard: r.Shard, Discard: r.Discard, Again: r.Again, DryRun: r.DryRun})
 }
 
-// Shrinking asks for a cluster with at most so many shards, or without the one that it names.
+// Shrinking is a request to reduce the cluster to a number of shards, or to remove one named shard.
 type Shrinking struct {
 	Shard                  string
 	Shards                 int
@@ -87,7 +87,7 @@ func (n *Node) shrink(ctx context.Context, r wire.Request, now int) (report stri
 	return report, err
 }
 
-// Forget removes what this node has noted of a shard that was dropped, durably.
+// Forget durably removes a dropped shard from this node's record.
 func (n *Node) Forget(name string) error {
 	n.NoteFailure(name, nil)
 	return n.commit(func(r *noderecord.Record) {
