@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// Authentication is the setting require-authentication.
+// Authentication is a value of the setting require-authentication.
 type Authentication string
 
-// Its values.
+// These are the values of the setting require-authentication.
 const (
 	AuthenticationOff      Authentication = "false"
 	AuthenticationObserved Authentication = "observe"
@@ -24,7 +24,7 @@ const (
 	initialUser           = "initial-user"
 )
 
-// Access is the settings of keys and rules.
+// Access contains the settings for authentication and access rules.
 type Access struct {
 	Authentication Authentication
 	EnforceRules   bool
@@ -71,8 +71,8 @@ func parseInitialUser(text string) (u InitialUser, err error) {
 // accessSwitches are the keys of which any one switches RocketMQ's access control on.
 var accessSwitches = []string{"aclEnable", "authenticationEnabled", "authorizationEnabled"}
 
-// noteAccessSwitch keeps a pair for applyAccessSwitches if it is one of accessSwitches.
-func (l *loader) noteAccessSwitch(p pair) bool {
+// recordAccessSwitch keeps a pair for applyAccessSwitches, and reports true, if its key is one of accessSwitches.
+func (l *loader) recordAccessSwitch(p pair) bool {
 	if !slices.Contains(accessSwitches, p.key) {
 		return false
 	}
@@ -101,10 +101,10 @@ func (l *loader) applyAccessSwitches() {
 		}
 	}
 	if p := l.switches["authenticationEnabled"]; slices.Equal(on, []string{p.key}) && set(enforceRules, "false", p) {
-		l.warnings = append(l.warnings, p.place()+": without authorizationEnabled=true, every valid key may do everything but manage administrators")
+		l.warnings = append(l.warnings, p.location()+": without authorizationEnabled=true, every valid key may do everything but manage administrators")
 	}
 	if slices.Contains(on, "aclEnable") {
-		l.notes = append(l.notes, l.switches["aclEnable"].place()+": the server does not read plain_acl.yml; take it over once with metaq access import")
+		l.remarks = append(l.remarks, l.switches["aclEnable"].location()+": the server does not read plain_acl.yml; take it over once with metaq access import")
 	}
 }
 

@@ -22,10 +22,10 @@ import (
 // ClusterFormat is the format of a data folder that belongs to a cluster.
 const ClusterFormat = 4
 
-// ShardsFormat is that of one with several shards.
+// ShardsFormat is the format of a data folder with several shards.
 const ShardsFormat = 5
 
-// clusterName cannot be that of a shard.
+// clusterName is the name of the cluster file. No shard can have this name.
 const clusterName = "node+cluster"
 
 // The length of a cluster secret, in bytes.
@@ -113,12 +113,12 @@ func SecretWarning(secret string) string {
 	return "the file has several lines that end with CR" + advice
 }
 
-// hidden is text that is never shown.
+// hidden binds a text setting whose value is never shown.
 func hidden(field func(*Settings) *string) binding {
 	return bind("text", field, func(v string) (string, error) { return v, nil }, func(v string) string { return strings.Repeat("*", min(len(v), 3)) })
 }
 
-// siteName is the name of a zone or a region, or nothing.
+// siteName binds a setting whose value is the name of a zone or a region, or empty.
 func siteName(field func(*Settings) *string) binding {
 	b := name(field)
 	setName := b.set

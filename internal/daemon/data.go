@@ -21,7 +21,7 @@ const (
 	nodeName = "node"
 )
 
-// A DataDir is a data folder held by this process. Its methods may be called by any goroutine.
+// A DataDir is a data folder that this process has locked. Its methods may be called by any goroutine.
 type DataDir struct {
 	Path string // absolute
 	Node Node   // its format changes with Raise
@@ -38,15 +38,15 @@ type LockedError struct {
 }
 
 func (e *LockedError) Error() string {
-	holder := "another process"
+	owner := "another process"
 	if e.PID > 0 {
-		holder = "process " + strconv.Itoa(e.PID)
+		owner = "process " + strconv.Itoa(e.PID)
 	}
-	return fmt.Sprintf("data folder %s is in use by %s: stop it, or give this server a folder of its own with --data", e.Dir, holder)
+	return fmt.Sprintf("data folder %s is in use by %s: stop it, or give this server a folder of its own with --data", e.Dir, owner)
 }
 
-// OpenData makes the folder if it is not there, locks it for this process, and reads or writes its node file. Close releases it. A folder that is there
-// needs no room on the disk, and no right to write to it.
+// OpenData creates the folder if necessary, locks it for this process, and reads or writes its node file. Close releases the lock. Opening
+// an existing folder needs neither free disk space nor write permission.
 func OpenData(dir string) (*DataDir, error) { return openData(vfs.Default, dir) }
 
 func openData(fsys vfs.FS, dir string) (_ *DataDir, err error) {
@@ -58,7 +58,7 @@ func openData(fsys vfs.FS, dir string) (_ *DataDir, err error) {
 	if err := checkRestored(fsys, abs); err != nil {
 		return nil, err
 	}
-	// Looked at before anything is written, so that a newer folder stays as it is.
+	// Check the format before anything is written, so that a folder of a newer release stays unchanged.
 	if _, err := readNode(fsys, abs); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -90,7 +90,8 @@ func (d *DataDir) Close() error {
 	}
 	f := d.lock
 	d.lock = nil
-	// The file stays: removing it would let two processes hold locks on two files of the same name. What it says is void without the lock.
+	// The file stays: removing it would let two processes hold locks on two files of the same name. Its content means nothing without the
+	// lock.
 	_ = f.Truncate(0)
 	return f.Close()
 }
@@ -102,19 +103,19 @@ func takeLock(dir string) (*os.File, error) {
 	}
 	locked, err := disk.TryLock(f, true)
 	if err == nil && !locked {
-		pid := lockHolder(f)
+		pid := lockOwner(f)
 		return nil, errors.Join(&LockedError{Dir: dir, PID: pid}, f.Close())
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("lock data folder: %w", err), f.Close())
 	}
-	// Who holds the lock is written down to help others; a disk that is full or can't be written does not matter.
+	// The owner's process ID is only for other processes' error messages, so a full or read-only disk does not matter.
 	_ = f.Truncate(0)
 	_, _ = f.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	return f, nil
 }
 
-// openLock opens what is locked: the lock file; where there is none, and none can be made, the folder itself. The log has a lock of its own besides.
+// openLock opens the lock file or, if that is missing and cannot be created, the folder itself. The log has a separate lock.
 func openLock(dir string, create int) (*os.File, error) {
 	path := filepath.Join(dir, lockName)
 	f, err := os.OpenFile(path, os.O_RDWR|create, 0o640)
@@ -131,8 +132,8 @@ func openLock(dir string, create int) (*os.File, error) {
 	return readOnly, nil
 }
 
-// lockHolder reads who wrote the lock file; the holder may be just about to, so 0 is possible.
-func lockHolder(f *os.File) int {
+// lockOwner reads the process ID from the lock file. The result is 0 if the owner has not written its ID yet.
+func lockOwner(f *os.File) int {
 	b := make([]byte, 32)
 	n, _ := f.ReadAt(b, 0) // the end of the file is no problem, and without a number the message does without
 	pid, err := strconv.Atoi(strings.TrimSpace(string(b[:n])))
@@ -142,8 +143,8 @@ func lockHolder(f *os.File) int {
 	return pid
 }
 
-// HolderOf returns the process that holds a data folder; held is false when nobody does.
-func HolderOf(dir string) (pid int, held bool, err error) {
+// HolderOf returns the ID of the process that has locked a data folder; isLocked is false if no process has.
+func HolderOf(dir string) (pid int, isLocked bool, err error) {
 	f, err := openLock(dir, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, false, nil
@@ -154,7 +155,7 @@ func HolderOf(dir string) (pid int, held bool, err error) {
 	defer f.Close()
 	locked, err := disk.TryLock(f, false)
 	if err == nil && !locked {
-		return lockHolder(f), true, nil
+		return lockOwner(f), true, nil
 	}
 	if err != nil {
 		return 0, false, fmt.Errorf("look at the lock: %w", err)

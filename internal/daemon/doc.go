@@ -1,22 +1,28 @@
-// Package daemon is the shell of the process: configuration, logging, the data folder, listeners, signals and the life of services.
-// It knows nothing of brokers; what its settings mean is decided by those who are given them.
+// Package daemon provides the process-level parts of a server: configuration, logging, the data folder, listeners, signals, and the start
+// and stop of services. It does not depend on the broker; the packages that receive the settings decide what they mean.
 //
 // # Settings
 //
-// [Table] is the one definition of every setting: name, kind, default, unit, help, RocketMQ names, and whether a running server can take
-// a new value. [Load] lays the sources over one another (defaults < files < METAQ_* environment < flags < --set), refuses names it does
-// not know with the nearest one it knows, and fills the plain struct [Settings]. It reports all problems at once ([ProblemsError]).
-// A file is YAML, or a RocketMQ broker.conf or namesrv.conf: foreign.go and its neighbours say for each well-known key whether it
-// is mapped, not needed (and why), or refused because ignoring it would change a guarantee. [Settings.RocketMQ] is the way back.
-// [Reload] reads everything again on SIGHUP and hands the values that may change to its subscribers, with the values that
-// administrators have set over the network on top ([Override], [CheckLive]).
+// [Table] is the only definition of every setting: name, kind, default, unit, help, RocketMQ names, and whether a running server can take
+// a new value. [Load] merges the sources (defaults < files < METAQ_* environment < flags < --set) and fills the plain struct [Settings]. It
+// refuses an unknown name, suggests the nearest known name, and reports all problems at once ([ProblemsError]).
+//
+// A file is YAML, or a RocketMQ broker.conf or namesrv.conf. The foreign*.go files say for each well-known RocketMQ key whether it is
+// mapped, not needed (and why), or refused because ignoring it would change a guarantee. [Settings.RocketMQ] converts settings back to
+// those keys.
+//
+// [Reload] reads all sources again on SIGHUP, and passes the reloadable values to its subscribers. Values that administrators have set over
+// the network are applied on top ([Override], [CheckLive]).
 //
 // # Process
 //
-// [NewLogger] (text on a terminal, JSON elsewhere) and [Throttle] (hot warnings), [OpenData] (lock and node file of the data folder),
-// [Listen] (all ports, with clear errors), [WriteReady] (the ready file), [Signals] (graceful stop with a limit, a second signal ends
-// at once), [LimitMemory] (the container's limit), [QuietScheduler] (fewer wake-ups in a cluster's node) and [Group] (services that start
-// in order and stop in reverse).
+//   - [NewLogger] writes text on a terminal and JSON elsewhere. [Throttle] limits the rate of frequent warnings.
+//   - [OpenData] locks the data folder, and reads or writes its node file.
+//   - [Listen] opens all ports, and [WriteReady] writes the ready file.
+//   - [Signals] starts a graceful stop with a time limit. A second signal ends the process at once.
+//   - [LimitMemory] derives Go's memory limit from the container's limit.
+//   - [QuietScheduler] reduces thread wake-ups in a node of a cluster.
+//   - [Group] starts services in order, and stops them in reverse.
 //
 // With spare-processor, a node gives Go's runtime one processor more than GOMAXPROCS, and a sleeping goroutine occupies that processor
 // while the node is busy. Otherwise the runtime's monitor thread causes half of the node's context switches. An embedded server leaves the

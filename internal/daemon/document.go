@@ -24,7 +24,7 @@ func ReadDocument(text string, into any) error {
 	if err != nil {
 		return err
 	}
-	root, err := parseDocument(oddSpaces.Replace(content), func(err error) error { return explainYAML(content, err) })
+	root, err := parseDocument(unusualSpaces.Replace(content), func(err error) error { return explainYAML(content, err) })
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/disk"
 )
 
-// Explain adds to an error about a data folder that the machine is to blame for what is safe and what to do. Other errors stay as they are.
+// Explain adds advice to a data folder error that is caused by the machine: what is safe, and what to do. Other errors stay unchanged.
 func Explain(dir string, err error) error {
 	switch {
 	case errors.Is(err, fs.ErrPermission):
@@ -28,7 +28,7 @@ func Explain(dir string, err error) error {
 	return err
 }
 
-// explainAccess says whose a file is, and what to do.
+// explainAccess adds the owner of the file, and advice, to a permission error.
 func explainAccess(dir string, err error) error {
 	path := dir
 	if at, ok := errors.AsType[*fs.PathError](err); ok {

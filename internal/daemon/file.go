@@ -31,7 +31,7 @@ func (l *loader) file(path string) {
 		return
 	}
 	if len(list) == 0 {
-		l.notes = append(l.notes, path+": holds no settings")
+		l.remarks = append(l.remarks, path+": holds no settings")
 	}
 	pairs := make(map[string]pair, len(list))
 	for _, p := range list {
@@ -46,7 +46,7 @@ func (l *loader) file(path string) {
 			p, before = before, p // a RocketMQ that knows the new spelling ignores the old one
 		}
 		if twice && before.value != p.value {
-			l.notes = append(l.notes, fmt.Sprintf("%s: is replaced by line %d", before.place(), p.line))
+			l.remarks = append(l.remarks, fmt.Sprintf("%s: is replaced by line %d", before.location(), p.line))
 		}
 		pairs[key] = p
 	}
@@ -87,7 +87,7 @@ func readFile(path string) ([]pair, error) {
 	return nil, errors.New("is of an unknown kind: name it .yaml, or .conf or .properties for RocketMQ's format")
 }
 
-// isNamesrv tells a name server's file by its name or, if nothing speaks of a broker, by a key that only name servers have.
+// isNamesrv recognizes a name server's file by its name or, if nothing indicates a broker, by a key that only name servers have.
 func isNamesrv(path string, pairs []pair) bool {
 	name := strings.ToLower(filepath.Base(path))
 	if strings.Contains(name, "namesrv") {
@@ -145,6 +145,6 @@ func (l *loader) keepDataFolder(p *pair) {
 	if _, err := os.Stat(filepath.Join(p.literal, nodeName)); err == nil || errors.Is(err, fs.ErrPermission) {
 		p.value, p.flaw = p.literal, nil
 		l.warnings = append(l.warnings, fmt.Sprintf("%s: %q is taken literally, because a data folder has that name; "+
-			"if it was not meant so, stop the server, rename the folder and correct the line", p.place(), p.literal))
+			"if it was not meant so, stop the server, rename the folder and correct the line", p.location(), p.literal))
 	}
 }

@@ -73,12 +73,12 @@ func parseProperties(content string) (pairs []pair, err error) {
 	return pairs, nil
 }
 
-// continues tells whether a line goes on in the next one.
+// continues reports whether a line goes on in the next one.
 func continues(line string) bool {
 	return (len(line)-len(strings.TrimRight(line, `\`)))%2 == 1 && !endsInComment.MatchString(line)
 }
 
-// bareValue is a value without its quotes and its comment. escaped says that the line has a # that is marked as no comment.
+// bareValue returns a value without its quotes and its comment. escaped says that the line has a # that is marked as no comment.
 func bareValue(p pair, escaped bool) string {
 	if m := quotedValue.FindStringSubmatch(p.literal); m != nil {
 		return strings.Join(m[1:], "")

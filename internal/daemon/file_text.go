@@ -11,11 +11,11 @@ import (
 )
 
 var (
-	// What comes along when text is copied from a web page, or when files are joined.
-	oddSpaces  = strings.NewReplacer("\u00a0", " ", "\u3000", " ", "\u200b", "", "\ufeff", "")
-	codeFence  = regexp.MustCompile("(?m)^ *```\\w* *$")
-	colourCode = regexp.MustCompile(`\x1b\[[\d;]*[mK]`)
-	zeroBytes  = regexp.MustCompile(`\x00.?\x00`) // one alone may be a slip in a comment
+	// unusualSpaces replaces the invisible characters that come along when text is copied from a web page, or when files are joined.
+	unusualSpaces = strings.NewReplacer("\u00a0", " ", "\u3000", " ", "\u200b", "", "\ufeff", "")
+	codeFence     = regexp.MustCompile("(?m)^ *```\\w* *$")
+	colourCode    = regexp.MustCompile(`\x1b\[[\d;]*[mK]`)
+	zeroBytes     = regexp.MustCompile(`\x00.?\x00`) // one alone may be a slip in a comment
 	// beforeValue matches indentation, key and separator.
 	beforeValue = regexp.MustCompile(`(?m)^[\w.\t\p{Zs}\p{Cf}-]*[:=]?[\t\p{Zs}\p{Cf}]*`)
 )
@@ -37,7 +37,7 @@ func decodeText(b []byte) (string, error) {
 		}
 		return r
 	}, content)
-	return codeFence.ReplaceAllString(beforeValue.ReplaceAllStringFunc(content, oddSpaces.Replace), ""), nil
+	return codeFence.ReplaceAllString(beforeValue.ReplaceAllStringFunc(content, unusualSpaces.Replace), ""), nil
 }
 
 func lastLine(content string) int { return 1 + strings.Count(content, "\n") }

@@ -23,7 +23,7 @@ const (
 	warned                      // it is ignored although it moves or bounds data, so a value other than the default gets a warning
 )
 
-// A foreign is a key of RocketMQ's configuration files.
+// A foreign describes how MetaQ treats one key of RocketMQ's configuration files.
 type foreign struct {
 	key     string
 	verdict verdict
@@ -36,8 +36,8 @@ type foreign struct {
 // ignored reports whether the key never has an effect.
 func (f foreign) ignored() bool { return f.verdict == unneeded || f.verdict == warned }
 
-// to maps a key onto a setting with the same values.
-func to(key, setting string) foreign {
+// mapsTo maps a RocketMQ key onto a setting with the same values.
+func mapsTo(key, setting string) foreign {
 	return foreign{key: key, verdict: mapped, to: setting, convert: func(v string) (string, error) { return v, nil }}
 }
 
@@ -60,8 +60,8 @@ func toWithUnit(key, setting string, unit time.Duration) foreign {
 	})
 }
 
-// not reports keys that need nothing here, all for one reason.
-func not(reason string, keys ...string) []foreign {
+// notNeeded describes keys that MetaQ does not need, all for one reason.
+func notNeeded(reason string, keys ...string) []foreign {
 	list := make([]foreign, len(keys))
 	for i, k := range keys {
 		list[i] = foreign{key: k, verdict: unneeded, reason: reason}
@@ -69,8 +69,8 @@ func not(reason string, keys ...string) []foreign {
 	return list
 }
 
-// unless refuses keys, all for one reason, unless the value is harmless.
-func unless(accept harmless, reason string, keys ...string) []foreign {
+// refusedUnless describes keys that are refused, all for one reason, unless the value is harmless.
+func refusedUnless(accept harmless, reason string, keys ...string) []foreign {
 	list := make([]foreign, len(keys))
 	for i, k := range keys {
 		list[i] = foreign{key: k, verdict: guarded, reason: reason, accept: accept}
@@ -116,7 +116,7 @@ func cleanForcibly(v string) (string, error) {
 	return "100", nil
 }
 
-// deleteWhen has no effect, but scripts set it and read it back. What it asks for holds: expired segments go in its hours, as in all others.
+// deleteWhen has no effect, but scripts set it and read it back. Its promise is kept: expired segments are deleted at all hours.
 const deleteWhen = "deleteWhen"
 
 var hoursOfDay = regexp.MustCompile(`^(([01]?\d|2[0-3])(;|$)){1,24}$`)
@@ -165,4 +165,4 @@ func lookupForeign(key string, own map[string]foreign) (foreign, bool) {
 }
 
 // namesrvOnly replaces rows of the broker's file when the file is a namesrv.conf.
-var namesrvOnly = map[string]foreign{"listenPort": to("listenPort", "nameserver-port")}
+var namesrvOnly = map[string]foreign{"listenPort": mapsTo("listenPort", "nameserver-port")}

@@ -10,8 +10,8 @@ const (
 	insteadSize      = "to bound the size of messages, set max-message-bytes, or limit.size of a topic"
 )
 
-// dataKeys are ignored although they move or bound data in RocketMQ. Whoever sets one expects an effect on disks or messages, and is warned.
-// RocketMQ writes its defaults into files, so those get only a note.
+// dataKeys are ignored although they move or bound data in RocketMQ. A user who sets one expects an effect on disks or messages, and gets a
+// warning. RocketMQ writes its defaults into files, so default values get only a remark.
 var dataKeys = slices.Concat(
 	warnUnless(isEmpty, insteadMount, "storePathCommitLog", "storePathDLedgerCommitLog", "storePathConsumeQueue", "storePathIndex", "storeCheckpoint",
 		"abortFile", "storePathEpochFile", "storePathBrokerIdentity", "authConfigPath"),

@@ -12,19 +12,19 @@ const becauseNoProxy = "there is no proxy: each node serves gRPC and the classic
 // proxyConf lists the keys of rmq-proxy.json that people set, and that broker.conf does not have.
 var proxyConf = slices.Concat(
 	[]foreign{
-		to("rocketMQClusterName", "cluster"),
-		to("grpcServerPort", "grpc-port"),
-		to("tlsCertPath", "tls-cert-file"),
-		to("tlsKeyPath", "tls-key-file"),
+		mapsTo("rocketMQClusterName", "cluster"),
+		mapsTo("grpcServerPort", "grpc-port"),
+		mapsTo("tlsCertPath", "tls-cert-file"),
+		mapsTo("tlsKeyPath", "tls-key-file"),
 		toConverted("tlsTestModeEnable", "tls-self-signed", onlyTrue),
 	},
-	not(becauseKeyPassword, "tlsKeyPassword"),
-	not(becauseNoProxy, "proxyMode", "remotingListenPort", "remotingAccessAddr", "enableAclRpcHookForClusterMode"),
-	not("gRPC clients are always held to a topic's type, and check-message-types extends that to all", "enableTopicMessageTypeCheck"),
+	notNeeded(becauseKeyPassword, "tlsKeyPassword"),
+	notNeeded(becauseNoProxy, "proxyMode", "remotingListenPort", "remotingAccessAddr", "enableAclRpcHookForClusterMode"),
+	notNeeded("gRPC clients are always held to a topic's type, and check-message-types extends that to all", "enableTopicMessageTypeCheck"),
 )
 
 // proxyOnly replaces rows of the broker's file when the file is a proxy's. A proxy only reads from its name servers, but a broker registers there.
-var proxyOnly = map[string]foreign{"namesrvAddr": not(becauseNoProxy, "namesrvAddr")[0]}
+var proxyOnly = map[string]foreign{"namesrvAddr": notNeeded(becauseNoProxy, "namesrvAddr")[0]}
 
 // proxyTuning matches the proxy's keys of thread pools, caches and timings.
 var proxyTuning = regexp.MustCompile(`^[a-z][A-Za-z]*(ThreadPoolNums|ThreadPoolQueueCapacity|ThreadQueueCapacity|Cache(ExpiredSeconds|RefreshSeconds|MaxNum))$|` +
@@ -41,7 +41,7 @@ var proxyInternals = strings.Fields(`
 	maxRenewRetryTimes lockTimeoutMsInHandleGroup useDelayLevel delayLevelTable metricCollectorMode metricCollectorAddress channelExpiredTimeout
 	enableRemotingLocalProxyGrpc localProxyConnectTimeoutMs sendLatencyEnable startDetectorEnable detectTimeout detectInterval enableBatchAck`)
 
-// isProxy tells a proxy's file by its name, or by a key that only proxies have.
+// isProxy recognizes a proxy's file by its name, or by a key that only proxies have.
 func isProxy(path string, pairs []pair) bool {
 	return strings.EqualFold(filepath.Ext(path), ".json") && (strings.Contains(strings.ToLower(filepath.Base(path)), "rmq-proxy") ||
 		slices.ContainsFunc(pairs, func(p pair) bool {

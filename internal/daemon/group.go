@@ -39,7 +39,7 @@ func (g *Group) Run(ctx context.Context) error {
 	ended := make(chan *running, len(g.services))
 	var all []*running
 	for _, s := range g.services {
-		// Not a child of ctx: a service is stopped when its turn comes, not when ctx ends.
+		// Not a child of ctx: services are stopped one by one in reverse order, not all at once when ctx ends.
 		own, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 		r := &running{name: s.Name, cancel: cancel, done: make(chan struct{})}
 		all = append(all, r)

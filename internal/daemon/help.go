@@ -8,7 +8,7 @@ import (
 // markdownLink matches a link, and a sentence that only points to one.
 var markdownLink = regexp.MustCompile(` See \[[^]]*\]\([^)]*\)\.|\[([^]]*)\]\([^)]*\)`)
 
-// HelpText is the help without links. Code stands between backticks.
+// HelpText returns the help without links. Code stands between backticks.
 func (t Setting) HelpText() string { return markdownLink.ReplaceAllString(t.Help, "$1") }
 
 // Choices lists the values of a setting that has only a few.

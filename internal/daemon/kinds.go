@@ -174,7 +174,7 @@ func addresses(field func(*Settings) *[]string) binding {
 	}, func(list []string) string { return strings.Join(list, ";") })
 }
 
-// networks is a list of IP networks, in which an address stands for itself.
+// networks binds a setting whose value is a list of IP networks. A single address counts as a network.
 func networks(field func(*Settings) *[]netip.Prefix) binding {
 	return bind("networks", field, func(v string) (list []netip.Prefix, err error) {
 		for _, part := range listItems(v) {
@@ -250,7 +250,7 @@ func duration(field func(*Settings) *time.Duration, low, high time.Duration) bin
 	}, units.FormatDuration).between(units.FormatDuration(low), units.FormatDuration(high))
 }
 
-// optionalDuration is a duration, auto or off.
+// optionalDuration binds a setting whose value is a duration, auto or off.
 func optionalDuration(field func(*Settings) *time.Duration) binding {
 	return bind("text", field, func(v string) (time.Duration, error) {
 		switch d, err := units.ParseDuration(v); {

@@ -20,7 +20,7 @@ type Listening struct {
 // External reports whether the listener is one of external-ports.
 func (l Listening) External() bool { return strings.HasSuffix(l.Name, externalSuffix) }
 
-// A ListenerSet holds the open listeners of a process.
+// A ListenerSet contains the open listeners of a process.
 type ListenerSet []Listening
 
 // Listen opens every listener that is not off. When one cannot be opened, none is, and the error says which, why and what to do.

@@ -18,7 +18,7 @@ type Override struct {
 	Time     int64 // ms since 1970
 }
 
-// value is a setting, or a key of Extra, as a user would write it.
+// value returns a setting, or a key of Extra, as a user would write it.
 func (s *Settings) value(name string) string {
 	if t := byName[name]; t != nil {
 		return t.get(s)
@@ -38,7 +38,7 @@ func (s *Settings) put(name, value string) error {
 	return nil
 }
 
-// with lays overrides over s. The error is a *ProblemsError.
+// with returns s with the overrides applied. The error is a *ProblemsError.
 func (s Settings) with(overrides map[string]Override) (Settings, error) {
 	var problems []string
 	known := s.Validate()
@@ -93,9 +93,9 @@ func (l *loader) live(p pair, now Settings) (name, value string, ok bool) {
 	case p.key == "cleanFileForciblyEnable" && on && now.DiskMaxUse == 100: // in a file it leaves the default alone
 		return name, byName[name].Default, true
 	}
-	notes, warnings := len(l.notes), len(l.warnings)
+	remarks, warnings := len(l.remarks), len(l.warnings)
 	if name, value, ok = l.resolve(p, nil); !ok {
-		l.problems = slices.Concat(l.problems, l.notes[notes:], l.warnings[warnings:]) // what is ignored would have no effect
+		l.problems = slices.Concat(l.problems, l.remarks[remarks:], l.warnings[warnings:]) // what is ignored would have no effect
 		return "", "", false
 	}
 	wanted := now

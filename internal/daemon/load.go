@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/weaksecret"
 )
 
-// Sources are the places that settings come from. A later one wins: defaults, files in order, environment, flags, assignments.
+// Sources are the origins of settings. A later source wins: defaults, files in order, environment, flags, assignments.
 type Sources struct {
 	Files       []string          // YAML (.yaml, .yml) or RocketMQ properties (.conf, .properties)
 	Environ     []string          // as os.Environ: METAQ_BROKER_PORT=… sets broker-port
@@ -19,7 +19,7 @@ type Sources struct {
 	Assignments []string          // "name=value", as given to --set
 }
 
-// A Report tells how settings came about.
+// A Report tells where the settings came from, and lists the remarks and warnings of loading them.
 type Report struct {
 	Origins  map[string]string // setting -> "broker.conf: maxMessageSize", "METAQ_BIND", "--set"; defaults are not in it
 	Notes    []string          // what was read and sets nothing: RocketMQ keys that are not needed, variables that are no settings
@@ -37,10 +37,10 @@ func (e *ProblemsError) Error() string { return strings.Join(e.Problems, "\n") }
 type loader struct {
 	values   map[string]string // by setting
 	given    map[string]pair   // by setting: the pair that won
-	switches map[string]pair   // see noteAccessSwitch
+	switches map[string]pair   // see recordAccessSwitch
 	role     pair              // the last brokerRole
 	warnings []string
-	notes    []string
+	remarks  []string
 	problems []string
 
 	secretFiles []string
@@ -62,15 +62,15 @@ func Load(src Sources) (Settings, Report, error) {
 
 	s := l.settings()
 	s.derive()
-	l.fit(&s)
+	l.fitMessageToRing(&s)
 	if lacksSecondCopy(l.role, s) {
-		l.warnings = append(l.warnings, l.role.place()+": "+noSecondCopy)
+		l.warnings = append(l.warnings, l.role.location()+": "+noSecondCopy)
 	}
 	if warning := weaksecret.OfKey(s.InitialUser.Secret); warning != "" {
-		l.warnings = append(l.warnings, l.given[initialUser].place()+": "+warning)
+		l.warnings = append(l.warnings, l.given[initialUser].location()+": "+warning)
 	}
 	if strings.Contains(s.OIDCIssuer, "//accounts.google.com") && s.OIDCRoles["*"] != "" {
-		l.warnings = append(l.warnings, l.given["oidc-roles"].place()+": * is every Google account that the client admits; "+
+		l.warnings = append(l.warnings, l.given["oidc-roles"].location()+": * is every Google account that the client admits; "+
 			"for your company alone, set oidc-groups-claim to hd and name your domain in place of *")
 	}
 	for _, broken := range s.Validate() {
@@ -79,7 +79,7 @@ func Load(src Sources) (Settings, Report, error) {
 	if len(l.problems) == 0 {
 		l.checkAdvertised(s)
 	}
-	report := Report{Origins: map[string]string{}, Notes: l.notes, Warnings: l.warnings, SecretFiles: l.secretFiles}
+	report := Report{Origins: map[string]string{}, Notes: l.remarks, Warnings: l.warnings, SecretFiles: l.secretFiles}
 	for setting, p := range l.given {
 		report.Origins[setting] = p.origin
 	}
@@ -111,7 +111,7 @@ func (l *loader) settings() (s Settings) {
 	return s
 }
 
-// named adds the values of a source that is no file. origin makes the place of a key in messages.
+// named adds the values of a source that is not a file. origin returns the location of a key, for messages.
 func (l *loader) named(values map[string]string, origin func(key string) string) {
 	pairs := make(map[string]pair, len(values))
 	for key, value := range values {
@@ -125,17 +125,17 @@ func (l *loader) source(pairs map[string]pair, rows map[string]foreign) {
 	out, from := map[string]string{}, map[string]string{}
 	for _, key := range orderedKeys(pairs) {
 		p := pairs[key]
-		if l.noteAccessSwitch(p) {
+		if l.recordAccessSwitch(p) {
 			continue
 		}
 		setting, value, ok := l.resolve(p, rows)
 		if !ok {
 			continue
 		}
-		l.noteSecret(p, setting)
+		l.recordSecretFile(p, setting)
 		_, own := byName[key]
 		if before, twice := from[setting]; twice && own && out[setting] != value {
-			l.problem(p.place(), "%s sets the same to another value; keep one of them", before)
+			l.problem(p.location(), "%s sets the same to another value; keep one of them", before)
 			continue
 		}
 		out[setting], from[setting] = value, key
@@ -144,7 +144,7 @@ func (l *loader) source(pairs map[string]pair, rows map[string]foreign) {
 	maps.Copy(l.values, out)
 }
 
-// orderedKeys sorts RocketMQ keys by their place in the tables (a later one wins over an earlier one), then our own names.
+// orderedKeys sorts RocketMQ keys by their position in the tables (a later key wins over an earlier one), followed by MetaQ's own names.
 func orderedKeys(pairs map[string]pair) (keys []string) {
 	for _, f := range foreignTables {
 		if _, ok := pairs[f.key]; ok {
@@ -169,16 +169,16 @@ func (l *loader) resolve(p pair, rows map[string]foreign) (setting, converted st
 	f, known := lookupForeign(p.key, rows)
 	switch {
 	case !known && isIgnorable(p):
-		l.warnings = append(l.warnings, p.place()+": is ignored, because it is no setting of MetaQ or Apache RocketMQ; docs/reference/configuration.md lists the keys")
+		l.warnings = append(l.warnings, p.location()+": is ignored, because it is no setting of MetaQ or Apache RocketMQ; docs/reference/configuration.md lists the keys")
 	case !known:
-		l.problem(p.place(), "there is no setting %q%s; %s", p.key, lookalike(p.key), adviceFor(p.key))
+		l.problem(p.location(), "there is no setting %q%s; %s", p.key, lookalike(p.key), adviceFor(p.key))
 	case f.verdict == unneeded:
-		l.notes = append(l.notes, fmt.Sprintf("%s: not needed, because %s", p.place(), f.reason))
+		l.remarks = append(l.remarks, fmt.Sprintf("%s: not needed, because %s", p.location(), f.reason))
 		return deleteWhen, p.value, p.key == deleteWhen && hoursOfDay.MatchString(p.value)
 	case f.verdict == warned && (f.accept.has(p.value) || p.value == ""):
-		l.notes = append(l.notes, fmt.Sprintf("%s: is ignored; %s", p.place(), f.reason))
+		l.remarks = append(l.remarks, fmt.Sprintf("%s: is ignored; %s", p.location(), f.reason))
 	case f.verdict == warned:
-		l.warnings = append(l.warnings, fmt.Sprintf("%s: is ignored; %s", p.place(), f.reason))
+		l.warnings = append(l.warnings, fmt.Sprintf("%s: is ignored; %s", p.location(), f.reason))
 	case f.verdict == passed:
 		on, err := parseBool(cmp.Or(p.value, "false"))
 		if err != nil {
@@ -199,7 +199,7 @@ func (l *loader) resolve(p pair, rows map[string]foreign) (setting, converted st
 			return "", "", false
 		}
 		if p.value == "" && p.file != "" {
-			l.notes = append(l.notes, p.place()+": is empty, and sets nothing")
+			l.remarks = append(l.remarks, p.location()+": is empty, and sets nothing")
 		}
 		return f.to, converted, converted != ""
 	}

@@ -11,7 +11,7 @@ import (
 // IsTerminal reports whether f is a terminal, which is where colours and progress belong.
 func IsTerminal(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
-// NewLogger makes the process's logger: text on a terminal, one JSON object a line elsewhere. Setting level changes it while it runs.
+// NewLogger creates the process's logger: text on a terminal, one JSON object a line elsewhere. Setting level changes it while it runs.
 func NewLogger(w io.Writer, level *slog.LevelVar) *slog.Logger {
 	opts := &slog.HandlerOptions{Level: level}
 	if f, ok := w.(*os.File); ok && IsTerminal(f) {

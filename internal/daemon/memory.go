@@ -31,7 +31,7 @@ func LimitMemory() (int64, error) {
 	return set, nil
 }
 
-// ColdCache is cold-cache-bytes in bytes; 0 = no limit. Auto is an eighth of the container's memory, or else of the machine's.
+// ColdCache returns cold-cache-bytes in bytes; 0 means no limit. Auto is an eighth of the container's memory, or else of the machine's.
 func (s Settings) ColdCache() int64 {
 	if s.ColdCacheBytes >= 0 {
 		return s.ColdCacheBytes
@@ -43,7 +43,8 @@ func (s Settings) ColdCache() int64 {
 	return int64(total / 8)
 }
 
-// RequestMemory is request-memory-bytes in bytes. Auto leaves two thirds of Go's memory limit to the rest of the server and to garbage.
+// RequestMemory returns request-memory-bytes in bytes. Auto leaves two thirds of Go's memory limit to the rest of the server and to
+// garbage.
 func (s Settings) RequestMemory() int64 {
 	const unlimited = 1 << 60 // sums of it do not overflow
 	switch limit := debug.SetMemoryLimit(-1); {

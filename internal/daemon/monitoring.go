@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Monitoring is the settings of alarms and metrics.
+// Monitoring contains the settings of alarms and metrics.
 type Monitoring struct {
 	SampleInterval        time.Duration
 	ExternalURL           string
@@ -25,7 +25,8 @@ type Monitoring struct {
 
 const monitoringGroup = "Alarms and metrics"
 
-// monitoring is their rows of Table. Those that say where the server connects are not reloadable, because clients can change what is.
+// monitoring has the rows of Table for alarms and metrics. Settings that say where the server connects are not reloadable, because clients
+// can change reloadable settings.
 var monitoring = []Setting{
 	{
 		Name: "sample-interval", Group: monitoringGroup, Default: "10s",

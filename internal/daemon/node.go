@@ -98,7 +98,7 @@ func repairNode(path, id string) string {
 		bytes.TrimSpace(encodeNode(Node{ID: id, Format: FormatVersion, Needs: formatsSince[FormatVersion]})), shellQuote(path))
 }
 
-// shellQuote gives a path as a shell takes it.
+// shellQuote quotes a path for a shell.
 func shellQuote(path string) string {
 	if strings.Trim(path, "/._-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ") == "" {
 		return path
@@ -122,7 +122,7 @@ func encodeNode(n Node) []byte {
 	return append(b, '\n')
 }
 
-// newNode gives a new folder its identity. A folder that holds other folders, but no identity, has lost it or belongs to something else.
+// newNode gives a new folder its identity. A folder that contains other folders, but no identity, has lost it or belongs to something else.
 func newNode(fsys vfs.FS, dir string) (Node, error) {
 	path := filepath.Join(dir, nodeName)
 	if logs, err := filepath.Glob(filepath.Join(dir, "*", "log", strings.Repeat("[0-9]", 20)+".log")); err == nil && len(logs) > 0 {
@@ -145,8 +145,8 @@ func newNode(fsys vfs.FS, dir string) (Node, error) {
 	return n, nil
 }
 
-// Raise notes on the disk that the folder has a format, unless it has that or a newer one already: programs that do not know it can't open the folder
-// from then on. It is called before the first thing is written that needs the format.
+// Raise records on the disk that the folder has a data format, unless it has that format or a newer one already. From then on, programs
+// that do not know the format cannot open the folder. Call Raise before the first write that needs the format.
 func (d *DataDir) Raise(format int) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -156,7 +156,7 @@ func (d *DataDir) Raise(format int) error {
 	n := d.Node
 	n.Format, n.Needs = format, formatsSince[format]
 	path, b := filepath.Join(d.Path, nodeName), encodeNode(n)
-	if err := replaceFile(d.fs, path, b); err != nil { // a disk without room may still take a byte in the place of another
+	if err := replaceFile(d.fs, path, b); err != nil { // a full disk may still allow overwriting in place
 		if again := overwriteFile(d.fs, path, b); again != nil {
 			return fmt.Errorf("raise data folder %s from format %d to %d: %w", d.Path, d.Node.Format, format, errors.Join(err, again))
 		}
@@ -165,14 +165,14 @@ func (d *DataDir) Raise(format int) error {
 	return nil
 }
 
-// Format is that of the folder now.
+// Format returns the folder's current data format.
 func (d *DataDir) Format() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.Node.Format
 }
 
-// replaceFile puts a file in the place of another, or of none; whatever happens, one of the two is there, whole.
+// replaceFile atomically creates or replaces a file. After a crash, either the old or the new content is there, complete.
 func replaceFile(fsys vfs.FS, path string, content []byte) error {
 	beside := path + ".new"
 	f, err := fsys.Create(beside, vfs.WriteCategoryUnspecified)

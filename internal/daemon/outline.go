@@ -26,7 +26,8 @@ type Element struct {
 	Children []Element
 }
 
-// ReadOutline reads the text of a YAML or JSON file for a caller that reports on each line. Errors quote nothing of the file, which may hold secrets.
+// ReadOutline reads the text of a YAML or JSON file for a caller that reports on each line. Errors quote nothing from the file, which may
+// contain secrets.
 func ReadOutline(text string) (Element, error) {
 	content, err := decodeText([]byte(text))
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// A pair is a key and its value in the user's words, and where they stand.
+// A pair is a key and its value as the user wrote them, with their location.
 type pair struct {
 	key, value string
 	origin     string // as in Report.Origins
@@ -23,8 +23,8 @@ type pair struct {
 	inProperties bool // the file has RocketMQ's format
 }
 
-// place begins a message about the pair.
-func (p pair) place() string {
+// location returns where the pair was given, as the prefix of a message about the pair.
+func (p pair) location() string {
 	if p.file == "" {
 		return p.origin
 	}
@@ -39,22 +39,22 @@ func (p pair) setting() string {
 	return foreignKeys[respell(p.key)].to
 }
 
-// isPath tells whether the value names a file or a folder, and so may hold any character.
+// isPath reports whether the value names a file or a folder, and so may contain any character.
 func (p pair) isPath() bool { return p.setting() == "data" || p.setting() == "ready-file" }
 
 // refuse reports a wrong value: by its flaw if it has one, which is then the cause of err.
 func (l *loader) refuse(p pair, err error) {
-	place, why := p.place(), cmp.Or(p.flaw, err).Error()
+	location, why := p.location(), cmp.Or(p.flaw, err).Error()
 	shown := strings.Contains(why, strconv.Quote(p.value)) || strings.HasPrefix(strings.TrimPrefix(why, p.key+"="), p.value+" ")
 	if p.file != "" && p.value != "" && !shown && p.setting() != initialUser && p.setting() != nameserversKey {
-		place += "=" + p.value
+		location += "=" + p.value
 	}
-	l.problem(place, "%s%s", why, lookalike(p.value))
+	l.problem(location, "%s%s", why, lookalike(p.value))
 }
 
 var fullWidth = regexp.MustCompile(`[\x{FF01}-\x{FF5E}]`)
 
-// lookalike points out a character that an East Asian keyboard has put in the place of an ASCII one; "" if there is none.
+// lookalike points out a character that an East Asian keyboard has produced instead of an ASCII one; "" if there is none.
 func lookalike(text string) string {
 	found := []rune(fullWidth.FindString(text))
 	if len(found) == 0 {
@@ -68,7 +68,7 @@ var settingWord = regexp.MustCompile(`[a-z]+(-[a-z]+)+|^[a-z]+`)
 
 // reword puts a line of Validate into the words of the files that gave its settings, and says where these stand.
 func (l *loader) reword(broken string) string {
-	var places []string
+	var locations []string
 	rocketMQ := false
 	for _, name := range settingWord.FindAllString(broken, -1) {
 		p, set := l.given[name]
@@ -76,15 +76,15 @@ func (l *loader) reword(broken string) string {
 			p = l.given["broker-port"]
 			broken = strings.Replace(broken, name, "vip-port (broker-port − 2)", 1)
 		}
-		if at := fmt.Sprintf("%s: line %d", p.file, p.line); p.file != "" && !slices.Contains(places, at) {
-			places = append(places, at)
+		if at := fmt.Sprintf("%s: line %d", p.file, p.line); p.file != "" && !slices.Contains(locations, at) {
+			locations = append(locations, at)
 			rocketMQ = rocketMQ || byName[p.key] == nil
 		}
 	}
-	if len(places) == 0 {
+	if len(locations) == 0 {
 		return broken
 	}
-	return strings.Join(places, ", ") + ": " + settingWord.ReplaceAllStringFunc(broken, func(name string) string {
+	return strings.Join(locations, ", ") + ": " + settingWord.ReplaceAllStringFunc(broken, func(name string) string {
 		if p, set := l.given[name]; set {
 			return p.key
 		}

@@ -15,15 +15,15 @@ func (l *loader) checkAdvertised(s Settings) {
 	if !ok {
 		return
 	}
-	if why := unheard(s, told, isOwnAddress); why != "" {
+	if why := whyUnreachable(s, told, isOwnAddress); why != "" {
 		l.warnings = append(l.warnings, fmt.Sprintf("%s: clients are told %s, %s. Unless NAT or a proxy leads from there to this server, "+
 			"correct it or --bind, or remove it: clients then get the one that they connected to",
-			l.given["advertise"].place(), strings.TrimSuffix(told, ":0"), why))
+			l.given["advertise"].location(), strings.TrimSuffix(told, ":0"), why))
 	}
 }
 
-// unheard says why the server does not listen on told, a host:port; "" if it does or may. It neither connects nor resolves names.
-func unheard(s Settings, told string, own func(netip.Addr) bool) string {
+// whyUnreachable returns why the server does not listen on told, a host:port; "" if it does or may. It neither connects nor resolves names.
+func whyUnreachable(s Settings, told string, own func(netip.Addr) bool) string {
 	const deaf = "where this server does not listen: "
 	host, port, _ := net.SplitHostPort(told) // both were checked when they were read
 	bound, _ := netip.ParseAddr(s.Bind)
@@ -54,7 +54,7 @@ func unheard(s Settings, told string, own func(netip.Addr) bool) string {
 	return ""
 }
 
-// isOwnAddress tells whether an interface of this machine has an address; true if they cannot be listed.
+// isOwnAddress reports whether an interface of this machine has an address; true if they cannot be listed.
 func isOwnAddress(ip netip.Addr) bool {
 	list, err := net.InterfaceAddrs()
 	return err != nil || slices.ContainsFunc(list, func(a net.Addr) bool {

@@ -26,7 +26,7 @@ func TestAdvertisedAddressThatNobodyListensOn(t *testing.T) {
 	} {
 		s := Defaults()
 		s.Bind = c.bind
-		why := unheard(s, c.told, own)
+		why := whyUnreachable(s, c.told, own)
 		require.Contains(t, why, c.why, c)
 		require.Equal(t, c.why == "", why == "", c)
 	}

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// WriteReady writes the ready file: the process and the address of each open listener, as one JSON object. An empty path writes
-// nothing. remove takes the file away again; it leaves alone a file that another process has put in its place.
+// WriteReady writes the ready file: the process and the address of each open listener, as one JSON object. An empty path writes nothing.
+// remove deletes the file, unless another process has replaced it.
 func WriteReady(path string, addresses map[string]string) (remove func() error, err error) {
 	if path == "" {
 		return func() error { return nil }, nil

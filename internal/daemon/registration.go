@@ -8,7 +8,7 @@ import (
 
 const nameserversKey = "nameservers-key"
 
-// Registration is the settings that protect the connections to other name servers.
+// Registration contains the settings that protect the connections to other name servers.
 type Registration struct {
 	NameserversTLS    string // false, true or unverified
 	NameserversCAFile string

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A Reload holds the settings of a running server: the configuration, and the overrides on top of it. Of the two, the one that was changed last
-// wins. All methods may be called by any goroutine.
+// A Reload contains the settings of a running server: the configuration, and the overrides on top of it. Of the two, the one that was
+// changed last wins. All methods may be called by any goroutine.
 type Reload struct {
 	load func() (Settings, Report, error)
 	log  *slog.Logger
@@ -33,7 +33,7 @@ func NewReload(s Settings, origins map[string]string, load func() (Settings, Rep
 	return &Reload{load: load, log: log, state: State{Settings: s, Configured: s, Origins: origins}}
 }
 
-// Current returns what is in force.
+// Current returns the settings in force.
 func (r *Reload) Current() State {
 	r.mu.Lock()
 	defer r.mu.Unlock()

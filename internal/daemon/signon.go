@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/textfile"
 )
 
-// SignOn is the settings of single sign-on.
+// SignOn contains the settings of single sign-on.
 type SignOn struct {
 	OIDCIssuer, OIDCClientID, OIDCClientSecretFile string
 	OIDCScopes                                     []string

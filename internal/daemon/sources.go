@@ -15,14 +15,14 @@ func isServiceLink(name, value string) bool {
 	if !serviceLink.MatchString(name) {
 		return false
 	}
-	// METAQ_BROKER_PORT may be ours or a link; only links hold addresses with a scheme.
+	// METAQ_BROKER_PORT may be a setting or a service link; only links contain addresses with a scheme.
 	if _, ours := byName[envSetting(name)]; ours {
 		return strings.HasPrefix(value, "tcp://") || strings.HasPrefix(value, "udp://")
 	}
 	return true
 }
 
-// envSetting is the setting that an environment variable names.
+// envSetting returns the setting that an environment variable names.
 func envSetting(variable string) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(variable, EnvPrefix)), "_", "-")
 }
@@ -34,14 +34,14 @@ func (l *loader) environment(environ []string) {
 	for _, e := range environ {
 		variable, value, _ := strings.Cut(e, "=")
 		if variable == "NAMESRV_ADDR" && value != "" { // a shell that has it for its tools must not add a broker to that cluster
-			l.notes = append(l.notes, variable+": is for clients and tools; a server registers only with those of METAQ_NAMESERVERS or namesrvAddr")
+			l.remarks = append(l.remarks, variable+": is for clients and tools; a server registers only with those of METAQ_NAMESERVERS or namesrvAddr")
 		}
 		if !strings.HasPrefix(variable, EnvPrefix) || isServiceLink(variable, value) {
 			continue
 		}
 		name := envSetting(variable)
 		if _, ours := byName[name]; !ours && (misspelt(name) == "" || name == "bin") { // METAQ_BIN is for the JUnit extension
-			l.notes = append(l.notes, variable+": is no setting, and was left alone")
+			l.remarks = append(l.remarks, variable+": is no setting, and was left alone")
 			continue
 		}
 		pairs[name] = value

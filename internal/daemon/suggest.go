@@ -57,7 +57,7 @@ func sortedWords(key string) []string {
 	return words
 }
 
-// adviceFor says what to write in place of a name that is no setting.
+// adviceFor suggests what to write instead of a name that is no setting.
 func adviceFor(wrong string) string {
 	list := suggestions(wrong)
 	if len(list) == 0 {

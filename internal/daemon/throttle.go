@@ -10,8 +10,8 @@ import (
 // maxThrottled bounds the messages that a Throttle remembers; messages are constants, so there are few.
 const maxThrottled = 1024
 
-// Throttle returns a logger for warnings that hot paths may give at any rate: of the same level and message, one line passes in each
-// interval, and carries the number of those that were held back since the line before. Loggers derived from it share the count.
+// Throttle returns a logger for warnings that hot paths may give at any rate. For each level and message, one line passes per interval, and
+// carries the number of lines suppressed since the previous one. Loggers derived from the result share the count.
 func Throttle(log *slog.Logger, interval time.Duration) *slog.Logger {
 	return slog.New(&throttle{next: log.Handler(), state: &throttleState{interval: interval, seen: map[throttleKey]*throttled{}}})
 }
@@ -27,8 +27,8 @@ type throttleKey struct {
 }
 
 type throttled struct {
-	until time.Time // lines before this time are held back
-	held  int
+	until      time.Time // lines before this time are suppressed
+	suppressed int
 }
 
 type throttleState struct {
@@ -45,13 +45,13 @@ func (t *throttle) Enabled(ctx context.Context, level slog.Level) bool {
 
 // Handle implements slog.Handler.
 func (t *throttle) Handle(ctx context.Context, r slog.Record) error {
-	held, pass := t.state.admit(throttleKey{r.Level, r.Message}, r.Time)
+	suppressed, pass := t.state.admit(throttleKey{r.Level, r.Message}, r.Time)
 	if !pass {
 		return nil
 	}
-	if held > 0 {
+	if suppressed > 0 {
 		r = r.Clone()
-		r.AddAttrs(slog.Int("suppressed", held))
+		r.AddAttrs(slog.Int("suppressed", suppressed))
 	}
 	return t.next.Handle(ctx, r)
 }
@@ -66,8 +66,8 @@ func (t *throttle) WithGroup(name string) slog.Handler {
 	return &throttle{next: t.next.WithGroup(name), state: t.state}
 }
 
-// admit decides on one line and returns how many were held back before it.
-func (s *throttleState) admit(key throttleKey, now time.Time) (held int, pass bool) {
+// admit reports whether a line passes, and returns how many lines were suppressed before it.
+func (s *throttleState) admit(key throttleKey, now time.Time) (suppressed int, pass bool) {
 	if now.IsZero() {
 		now = time.Now()
 	}
@@ -82,10 +82,10 @@ func (s *throttleState) admit(key throttleKey, now time.Time) (held int, pass bo
 		s.seen[key] = &throttled{until: now.Add(s.interval)}
 		return 0, true
 	case now.Before(e.until):
-		e.held++
+		e.suppressed++
 		return 0, false
 	}
-	held = e.held
-	e.held, e.until = 0, now.Add(s.interval)
-	return held, true
+	suppressed = e.suppressed
+	e.suppressed, e.until = 0, now.Add(s.interval)
+	return suppressed, true
 }

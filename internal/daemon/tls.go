@@ -12,7 +12,7 @@ const (
 	TLSEnforcing  TLSMode = "enforcing"
 )
 
-// TLS is the settings of encryption.
+// TLS contains the settings of encryption.
 type TLS struct {
 	TLSMode                 TLSMode
 	TLSCertFile, TLSKeyFile string
@@ -49,7 +49,7 @@ var tlsSettings = []Setting{
 	},
 }
 
-// SelfSigns says whether the server makes its own certificate if it is given none.
+// SelfSigns reports whether the server makes its own certificate if it is given none.
 func (s Settings) SelfSigns() bool {
 	bound, err := netip.ParseAddr(s.Bind)
 	return s.TLSSelfSigned == "true" || s.TLSSelfSigned == auto && err == nil && bound.IsLoopback()

@@ -27,7 +27,7 @@ func (n *Server) prepareAuthentication(ctx context.Context, values map[string]st
 	return n.broker.RequireFormat(ctx, access.DataFormat)
 }
 
-// latestDenial is sample.Replica.Denial. Clients that name no user are left out: on an open network there are always some.
+// latestDenial returns the value of sample.Replica.Denial. Clients that name no user are left out, because an open network always has some.
 func latestDenial(b *broker.Broker) string {
 	for _, d := range b.Denials() {
 		if d.Enforced && d.User != "" && time.Since(d.Last) < time.Minute {

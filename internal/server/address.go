@@ -23,8 +23,8 @@ const (
 	addressPeriod = 30 * time.Second
 )
 
-// addresses knows where others find the broker. A route is for one client, and can say how that one came. A store host is read by everybody, so
-// there is only one.
+// addresses computes the addresses at which others find the broker. A route is for one client, and may depend on how that client connected.
+// The store host is read by all clients, so there is only one.
 type addresses struct {
 	bound      netip.AddrPort // of the broker's listener
 	advertised string         // host:port; "" if nothing is
@@ -53,10 +53,10 @@ func (n *Server) findAddresses() {
 	n.addresses = a
 }
 
-// storeHost is the address in records and offset ids.
+// storeHost returns the address in records and offset ids.
 func (a *addresses) storeHost() netip.AddrPort { return *a.host.Load() }
 
-// route is the broker's address for a client that reached this node at an address.
+// route returns the broker's address for a client that reached this node at an address.
 func (a *addresses) route(reached netip.Addr) string {
 	if a.advertised != "" {
 		return a.advertised
@@ -82,7 +82,7 @@ func (a *addresses) endpointFor(local netip.AddrPort, e cluster.Endpoint, reache
 	return endpoint(e, reached)
 }
 
-// public is route for those who pass the address on or compare it with store hosts: loopback would be of no use to them.
+// public returns the route address for callers that pass it on or compare it with store hosts, to whom loopback would be of no use.
 func (a *addresses) public(reached netip.Addr) string { return a.route(a.outside(reached)) }
 
 func (a *addresses) outside(reached netip.Addr) netip.Addr {
@@ -147,7 +147,7 @@ func (a *addresses) resolve(ctx context.Context, host string) ([]netip.Addr, err
 	return found, err
 }
 
-// prefer4 is the first IPv4 address, which every client can decode, else the first address; it is not valid if there is none.
+// prefer4 returns the first IPv4 address, which every client can decode, else the first address; it is not valid if there is none.
 func prefer4(list []netip.Addr) netip.Addr {
 	if len(list) == 0 {
 		return netip.Addr{}

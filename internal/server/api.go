@@ -26,7 +26,7 @@ import (
 // leaderStreams is the purpose of the streams that carry the operations of package leader.
 const leaderStreams = "leader"
 
-// openAPI makes the way to all shards, the use cases and the HTTP API.
+// openAPI creates the router to all shards, the use cases and the HTTP API.
 func (n *Server) openAPI() {
 	o, log := leader.Options{Control: n.broker, Memory: n.memory, Log: n.log}, daemon.Throttle(n.log, refusedEvery)
 	admin := manage.Options{Settle: n.Settle, Settings: n.describe, Set: n.set, Host: n.storeHostOf}
@@ -82,12 +82,12 @@ func (n *Server) authenticateSecret(c *broker.Caller, user, secret string) error
 	return err
 }
 
-// storeHostOf is the address in the records of a shard.
+// storeHostOf returns the address in the records of a shard.
 func (n *Server) storeHostOf(shard string) netip.AddrPort {
 	if shard == n.opts.Settings.Shard {
 		return n.addresses.storeHost()
 	}
-	return n.shardDoor(shard).StoreHost(nil)
+	return n.shardClassicOptions(shard).StoreHost(nil)
 }
 
 func (n *Server) apiConfig(s daemon.Settings) httpapi.Config {

@@ -35,7 +35,7 @@ type archive struct {
 	bucket  config.Bucket
 }
 
-// openBucket makes no request.
+// openBucket returns the archive's bucket at an address, without making a request.
 func (n *Server) openBucket(address string) (config.Bucket, error) {
 	data, _ := filepath.Abs(n.opts.Settings.Data) // without a working folder nothing is inside
 	switch inside, _ := filepath.Rel(data, address); {
@@ -65,7 +65,7 @@ func (f mountedFolder) Put(ctx context.Context, name string, content []byte) err
 	return f.Place.Put(ctx, name, content)
 }
 
-// bucketOf is the archive for a value of the setting. After a wrong value the last one stays in force.
+// bucketOf returns the archive for a value of the setting. After a wrong value the last one stays in force.
 func (n *Server) bucketOf(address string) (config.Bucket, error) {
 	a := &n.archive
 	a.mu.Lock()
@@ -89,13 +89,13 @@ func (n *Server) configureArchive(c *broker.Config, s daemon.Settings) {
 		n.log.Error("the archive stays as it was", "error", err)
 	}
 	c.ArchiveOwner, c.ArchiveGrace = n.archiveOwner(), s.ArchiveGrace
-	c.ClusterID, c.FormerClusters = n.place.Cluster, n.place.Former
+	c.ClusterID, c.FormerClusters = n.nodeRecord.Cluster, n.nodeRecord.Former
 	c.CompressAfter = func() time.Duration { return n.compressAfter(s.CompressAfter) }
 }
 
 // archiveOwner names the folder of new objects, so that people can tell clusters of one name apart.
 func (n *Server) archiveOwner() string {
-	id := n.place.Cluster
+	id := n.nodeRecord.Cluster
 	if id == "" && n.data != nil {
 		id = n.data.Node.ID
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/backup"
 )
 
-// openBackups makes the use cases of backups.
+// openBackups creates the use cases of backups.
 func (n *Server) openBackups() *backup.Service {
 	return backup.New(n.router, backup.Options{
 		Format: func() int {
@@ -32,21 +32,21 @@ func (n *Server) openBackups() *backup.Service {
 					epochs[s.Name] = s.Epoch
 				}
 			}
-			return n.place.Cluster, epochs
+			return n.nodeRecord.Cluster, epochs
 		},
 	})
 }
 
 // checkRestored refuses to run only the first shard of a restored folder.
 func (n *Server) checkRestored(folder string) error {
-	if len(n.place.Shards) == 0 {
+	if len(n.nodeRecord.Shards) == 0 {
 		return nil
 	}
 	return fmt.Errorf("data folder %s was restored with %d shards, which one server runs as a cluster of one node: add --join HOST:%d --set join-nodes=1, "+
-		"with a host that later nodes can reach; nothing was changed", folder, len(n.place.Shards)+1, n.opts.Settings.BrokerPort)
+		"with a host that later nodes can reach; nothing was changed", folder, len(n.nodeRecord.Shards)+1, n.opts.Settings.BrokerPort)
 }
 
-// warnOfCopy logs what a restored cluster holds back.
+// warnOfCopy logs what is blocked in a restored cluster until its release.
 func (n *Server) warnOfCopy() {
 	if r := backups.Restored(n.broker.Records); r.Held() {
 		n.log.Warn("this is a restored copy", "backup", r.Backup, "missing_after", r.At, "held", strings.Join(r.Holding(), "; "))

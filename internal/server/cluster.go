@@ -40,15 +40,15 @@ var errEmbedded = errors.New("join: this server cannot be a node of a cluster; i
 // openAll opens the parts, in a cluster once that has formed.
 func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	s := n.opts.Settings
-	if err := daemon.ReadCluster(n.opts.Disk, folder, &n.place); err != nil {
+	if err := daemon.ReadCluster(n.opts.Disk, folder, &n.nodeRecord); err != nil {
 		return err
 	}
 	if len(s.Join) == 0 {
-		if n.place.Cluster != "" {
+		if n.nodeRecord.Cluster != "" {
 			return fmt.Errorf("data folder %s is that of node %s of a cluster, and alone would diverge from the others: start it with --join; nothing was changed",
-				folder, n.place.Self.Address)
+				folder, n.nodeRecord.Self.Address)
 		}
-		if n.place.Rejoin != nil {
+		if n.nodeRecord.Rejoin != nil {
 			return fmt.Errorf("data folder %s waits to rejoin its cluster: start it with --join; nothing was changed", folder)
 		}
 		if err := n.checkRestored(folder); err != nil {
@@ -65,18 +65,18 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	if n.cluster, err = n.newNode(folder); err != nil {
 		return err
 	}
-	n.raise, n.newcomer = n.cluster.Require, n.place.Cluster == ""
+	n.raise, n.newcomer = n.cluster.Require, n.nodeRecord.Cluster == ""
 	n.closers = append(n.closers, func() error { return n.discardStranded(folder) })
 	defer func() { n.closers = append(n.closers, n.cluster.Close) }() // so it is closed before those who serve its streams
 	n.startup.node.Store(n.cluster)
-	if n.place, err = n.cluster.Form(ctx); err != nil {
+	if n.nodeRecord, err = n.cluster.Form(ctx); err != nil {
 		return err
 	}
 	n.founded = n.newcomer && n.cluster.FoundedEmpty()
-	if s.Learner != n.place.Self.Learner && s.Region == "" { // in a standby region the layout decides
-		n.log.Warn("learner is not used: it counts only when a node joins, and `metaq cluster promote` gives a vote", "learner", s.Learner, "used", n.place.Self.Learner)
+	if s.Learner != n.nodeRecord.Self.Learner && s.Region == "" { // in a standby region the layout decides
+		n.log.Warn("learner is not used: it counts only when a node joins, and `metaq cluster promote` gives a vote", "learner", s.Learner, "used", n.nodeRecord.Self.Learner)
 	}
-	if size := n.place.SegmentBytes; size != 0 && size != s.SegmentBytes {
+	if size := n.nodeRecord.SegmentBytes; size != 0 && size != s.SegmentBytes {
 		n.log.Warn("segment-bytes is not used: the log of a cluster keeps its size on all nodes", "segment_bytes", s.SegmentBytes, "used", size)
 	}
 	return n.openControl(ctx, folder)
@@ -106,7 +106,8 @@ func (n *Server) controlFolder(folder string) shard.Options {
 	return shard.Options{FS: n.opts.Disk, Dir: filepath.Join(folder, n.opts.Settings.Shard), Log: n.log}
 }
 
-// CloseAfter is Close, given the error of Run. again says that the node is to be opened anew, for a snapshot of the control shard or a takeover.
+// CloseAfter closes the server, given the error of Run. again reports whether the node must be opened again, for a snapshot of the control
+// shard or for a takeover.
 func (n *Server) CloseAfter(ran error) (again bool, err error) {
 	if err = n.Close(); err == nil && (errors.Is(ran, cluster.ErrStranded) || errors.Is(ran, cluster.ErrTakeover)) {
 		return true, nil
@@ -145,10 +146,10 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 	layouts := new(shards.LayoutCache)
 	advertise, _ := s.Advertise.Address(daemon.ListenerBroker, n.port(daemon.ListenerBroker))
 	return cluster.New(cluster.Options{
-		Join: s.Join, Secret: secret, TLS: handshake.TLSMode(s.ClusterTLSMode), Advertise: advertise, Version: n.opts.Version, Record: n.place,
+		Join: s.Join, Secret: secret, TLS: handshake.TLSMode(s.ClusterTLSMode), Advertise: advertise, Version: n.opts.Version, Record: n.nodeRecord,
 		HasData: len(files) > 0 || shard.Discarded(n.controlFolder(folder)), Format: daemon.FormatVersion, DataFormat: format, Raise: n.raise,
 		Ports: n.dedicatedPorts(), Zone: s.Zone, Region: s.Region, Learner: s.Learner, SnapshotRate: func() int64 { return n.settings().SnapshotBytesPerSecond },
-		Dial: n.opts.Dial, Save: func(r noderecord.Record) error { return n.savePlace(folder, r) },
+		Dial: n.opts.Dial, Save: func(r noderecord.Record) error { return n.saveNodeRecord(folder, r) },
 		Scaling: n.scaling, Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return layouts.Get(n.broker) },
 		SaveLayout: n.saveLayout,
 		Shrink:     func(ctx context.Context, s cluster.Shrinking) (string, bool, error) { return n.removal.Shrink(ctx, s) },
@@ -185,8 +186,9 @@ func (n *Server) scaling(auto bool) cluster.Scaling {
 	return c
 }
 
-// savePlace shuts older programs out before the folder belongs to a cluster: they would run it alone.
-func (n *Server) savePlace(folder string, r noderecord.Record) error {
+// saveNodeRecord stores the node's record. It first raises the folder's format, because an older release would run a cluster's folder as a
+// single server.
+func (n *Server) saveNodeRecord(folder string, r noderecord.Record) error {
 	if n.data == nil {
 		if err := n.opts.Disk.MkdirAll(folder, 0o750); err != nil {
 			return fmt.Errorf("make data folder: %w", err)
@@ -208,12 +210,12 @@ func (n *Server) replicated(o shard.Options) shard.Options {
 	if n.cluster == nil {
 		return o
 	}
-	o.ID, o.Voters, o.Send, o.Raise = n.place.Self.ID, n.place.Founders, n.cluster.Send, n.cluster.Raise
+	o.ID, o.Voters, o.Send, o.Raise = n.nodeRecord.Self.ID, n.nodeRecord.Founders, n.cluster.Send, n.cluster.Raise
 	o.SegmentBytes, o.Boot, o.ExternalClock = cmp.Or(n.cluster.SegmentBytes(), o.SegmentBytes), n.opts.Boot, true
 	return o
 }
 
-// peers is who takes the connections of other nodes; nil without a cluster.
+// peers returns the function that accepts connections from other nodes; nil without a cluster.
 func (n *Server) peers() func(net.Conn) {
 	if n.cluster == nil {
 		return nil
@@ -231,8 +233,8 @@ func (n *Server) AwaitFirstVote(ctx context.Context) {
 	}
 }
 
-// attend says when the node is ready and, when ctx ends, gives its lead away while it still serves.
-func (n *Server) attend(ctx context.Context) error {
+// runReadyAndResign announces when the node is ready. When ctx ends, it transfers the node's leaderships while the node still serves.
+func (n *Server) runReadyAndResign(ctx context.Context) error {
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), resignTime)
 		defer cancel()

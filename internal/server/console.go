@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/messaging"
 )
 
-// openConsole makes the console, and returns it with the history that its charts show.
+// openConsole creates the console, and returns it with the history that its charts show.
 func (n *Server) openConsole(messages *messaging.Service, limits *limiting.Service) (http.Handler, *history.History) {
 	n.openHistory()
 	past := &n.history.History

@@ -1,10 +1,12 @@
-// Package server is a whole node: it puts broker, name server and doors together, as the settings say, and runs them in one process.
+// Package server is a complete node. It assembles the broker, the name server and the protocol servers from the settings, and runs them in
+// one process.
 //
-// [Open] opens the ports, takes the data folder and recovers what is in it; [Server.Run] serves until its context ends; [Server.Close] gives
-// everything back. [Run] is all three. Nothing here is global: any number of nodes can live in one process. The program (cmd/metaq) adds
-// the command line and signals, the public packages metaq and metaqtest a surface for other programs and their tests.
+// [Open] opens the ports, locks the data folder and recovers the data. [Server.Run] serves until its context ends, and [Server.Close]
+// releases everything. [Run] does all three. Apart from the protocols added by [Register], the package has no global state, so one process
+// can run any number of nodes. cmd/metaq adds the command line and signal handling. The public packages metaq and metaqtest add an API for
+// other programs and their tests.
 //
 // With the setting join, Open waits until the node belongs to a cluster. Settings that were changed over the network are read from the log.
 //
-// Goroutines: those of the parts, while Run runs. Files: those of the parts, below the data folder, and the ready file.
+// Goroutines: the components' goroutines, while Run runs. Files: the components' files below the data folder, and the ready file.
 package server

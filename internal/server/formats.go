@@ -47,7 +47,7 @@ func (n *Server) decide(f *formatFeature, format int, auto, off bool, setting st
 	f.on.Store(allowed && !off)
 }
 
-// compressAfter is the age at which segments are compressed; 0 if they are not.
+// compressAfter returns the age at which segments are compressed; 0 if they are not.
 func (n *Server) compressAfter(setting time.Duration) time.Duration {
 	switch {
 	case !n.compression.on.Load():
@@ -74,7 +74,7 @@ func (n *Server) mayUseSequences() bool {
 	return n.cluster == nil || n.cluster.DataFormat() >= entry.FormatProducers
 }
 
-// dataFormat is what the node's data need; 0 if there is no folder to say so.
+// dataFormat returns what the node's data need; 0 if there is no folder to say so.
 func (n *Server) dataFormat() int {
 	switch {
 	case n.cluster != nil:

@@ -15,7 +15,7 @@ const historyFolder = "node+history"
 // historyOp exchanges the files of the history with a node.
 var historyOp = leader.Op[history.Request, history.Answer]{Name: "history"}
 
-// openHistory makes the history that the charts and the API show.
+// openHistory creates the history that the charts and the API show.
 func (n *Server) openHistory() {
 	data := n.opts.Settings.Data
 	if n.data != nil {

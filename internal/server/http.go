@@ -11,10 +11,10 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/monitoring"
 )
 
-// refusedEvery is how often a line is logged about clients that are turned away.
+// refusedEvery is how often a line is logged about refused clients.
 const refusedEvery = 10 * time.Second
 
-// openHTTP makes the door for HTTP, to which the server of all ports gives the connections that speak it.
+// openHTTP creates the HTTP server, which gets the HTTP connections of all ports.
 func (n *Server) openHTTP() {
 	address := ""
 	for _, ln := range n.listeners {
@@ -46,7 +46,7 @@ func metricsConfig(s daemon.Settings) monitoring.Config {
 	return monitoring.Config{MaxLags: s.MetricsMaxLags, Top: s.MetricsTop}
 }
 
-// serveClassicAPI is classic.Options.Admin.API. The door is made before the API.
+// serveClassicAPI implements classic.Options.Admin.API. It looks up the API late, because the classic handler is created first.
 func (n *Server) serveClassicAPI(ctx context.Context, by *broker.Caller, request []byte) ([]byte, error) {
 	return n.api.ServeClassic(ctx, by, request)
 }

@@ -22,11 +22,11 @@ import (
 
 // An import keeps clients away from its shard until the switch, and then has the shard register with the source's name servers.
 
-// importState is the state of that.
+// importState contains the access restrictions and the registrars of the shards that are being imported.
 type importState struct {
-	mu         sync.Mutex                              // held while holds is replaced
-	holds      atomic.Pointer[map[string]*config.Hold] // in force, by shard
-	registrars sync.Map                                // *nameserver.Registrar by shard
+	mu           sync.Mutex                              // held while restrictions is replaced
+	restrictions atomic.Pointer[map[string]*config.Hold] // in force, by shard
+	registrars   sync.Map                                // *nameserver.Registrar by shard
 }
 
 // importPeriod is how often an imported shard registers. The old broker's last registration or its stop may displace the shard on a 4.x name server.
@@ -37,51 +37,53 @@ func (n *Server) importOf(shard string) (importing.Import, bool) {
 	return row.Value, ok
 }
 
-// holds reports whether an import is that of the original, from which this cluster was restored.
-func (n *Server) holds(i *importing.Import) bool {
+// blockedByRestore reports whether an import belongs to the original cluster, and is blocked until this restored copy is released.
+func (n *Server) blockedByRestore(i *importing.Import) bool {
 	return backups.Restored(n.broker.Records).Holds(i.Shard, i.Begun)
 }
 
-// readHolds puts the holds of the log into n.imports, and says whether they are others than before. REQUIRES: imports.mu, once the server runs.
-func (n *Server) readHolds() (changed bool) {
-	holds := map[string]*config.Hold{}
+// readRestrictions reads the shards' access restrictions from the log into n.imports, and reports whether they have changed. REQUIRES:
+// imports.mu, once the server runs.
+func (n *Server) readRestrictions() (changed bool) {
+	restrictions := map[string]*config.Hold{}
 	for row := range importing.Imports.Ascend(n.broker.Records, "") {
 		if h := row.Value.Hold(); h != nil {
-			holds[row.Key] = h
+			restrictions[row.Key] = h
 		}
 	}
 	for _, s := range shards.Layout(n.broker).Shards {
 		if s.Removal.Begun() && !s.Removal.Resizing {
-			holds[s.Name] = removal.HoldOf(s.Removal)
+			restrictions[s.Name] = removal.HoldOf(s.Removal)
 		}
 	}
-	before := n.imports.holds.Swap(&holds)
-	return before == nil || !reflect.DeepEqual(*before, holds)
+	before := n.imports.restrictions.Swap(&restrictions)
+	return before == nil || !reflect.DeepEqual(*before, restrictions)
 }
 
-// followImports puts the holds of the log into force.
+// followImports puts the access restrictions of the log into force.
 func (n *Server) followImports() {
 	n.imports.mu.Lock()
 	defer n.imports.mu.Unlock()
-	if n.readHolds() {
+	if n.readRestrictions() {
 		n.opts.Reload.Subscribe(n.configure)() // one call, in order with those for other changes
 	}
 }
 
-// applyHolds gives the shards that are being imported or removed their holds. Those that are not switched have no permissions.
-func (n *Server) applyHolds(c *broker.Config) {
-	holds := n.imports.holds.Load()
-	if holds == nil || len(*holds) == 0 {
+// applyRestrictions configures the access restrictions of the shards that are being imported or removed. An imported shard has no
+// permissions before the switch.
+func (n *Server) applyRestrictions(c *broker.Config) {
+	restrictions := n.imports.restrictions.Load()
+	if restrictions == nil || len(*restrictions) == 0 {
 		return
 	}
 	perShard := map[string]config.ShardSettings{"": c.SettingsOf("")}
 	maps.Copy(perShard, c.PerShard)
-	for shard, hold := range *holds {
+	for shard, restriction := range *restrictions {
 		s := c.SettingsOf(shard)
-		s.Hold = hold
-		if hold.All {
+		s.Hold = restriction
+		if restriction.All {
 			s.Permission = 0
-		} else if hold.Removes() {
+		} else if restriction.Removes() {
 			s.Permission &^= config.PermWrite
 		}
 		perShard[shard] = s
@@ -97,7 +99,7 @@ func (n *Server) registerImported(ctx context.Context, shard string, addressOf f
 		changed, released := importing.Imports.Changed(n.broker.Records), backups.Restores.Changed(n.broker.Records)
 		i, _ := n.importOf(shard)
 		n.followImports() // second, so that a shard that serves does not register with the permissions of an earlier phase
-		serves := i.Phase.Serves() && !n.holds(&i)
+		serves := i.Phase.Serves() && !n.blockedByRestore(&i)
 		switch {
 		case serves && !running:
 			var err error

@@ -6,7 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/server/shards"
 )
 
-// openKafka makes the server of Kafka's protocol. It runs only if its port is open.
+// openKafka creates the server of Kafka's protocol. It runs only if its port is open.
 func (n *Server) openKafka(l *frontend.Listener) frontend.Server {
 	o := kafka.Options{Listener: l, Manage: n.manage, Records: n.broker.Records}
 	o.Current = func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() }

@@ -20,7 +20,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/monitoring"
 )
 
-// monitor is how a node watches itself and, while it leads, its cluster.
+// monitor is the state with which a node monitors itself and, while it leads, its cluster.
 type monitor struct {
 	metrics *monitoring.Exporter
 	samples sample.Feed
@@ -29,7 +29,7 @@ type monitor struct {
 	counts  chan chan<- map[string]*sample.Reading // requests for runCounts
 }
 
-// openAlarms makes the alarms, which runMonitor raises.
+// openAlarms creates the alarms, which runMonitor raises.
 func (n *Server) openAlarms() error {
 	s := n.opts.Settings
 	o := notify.Options{Allow: s.AlarmAllow, MailServer: s.AlarmMailServer, MailFrom: s.AlarmMailFrom, MailUnverified: !s.AlarmMailVerify, Dial: n.opts.Dial}
@@ -87,7 +87,7 @@ func (n *Server) newSubscriptions() (list []alarm.Subscription) {
 
 func (n *Server) ownAddress() string { return n.addresses.route(n.addresses.storeHost().Addr()) }
 
-// externalURL is where people reach this node. Every port speaks HTTP.
+// externalURL returns where people reach this node. Every port speaks HTTP.
 func (n *Server) externalURL() string {
 	scheme := "http://"
 	if n.requiresTLS() {

@@ -12,20 +12,20 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// nameDoor gives the name server the connections of the door.
-type nameDoor struct{ *nameserver.Server }
+// nameServerAdapter passes the classic protocol's requests and connections to the name server.
+type nameServerAdapter struct{ *nameserver.Server }
 
 // Serve implements classic.NameServer.
-func (d nameDoor) Serve(s *remoting.Session, c *protocol.Command) *protocol.Command {
+func (d nameServerAdapter) Serve(s *remoting.Session, c *protocol.Command) *protocol.Command {
 	return d.Server.Serve(s, c)
 }
 
 // Closed implements classic.NameServer.
-func (d nameDoor) Closed(s *remoting.Session) { d.Server.Closed(s) }
+func (d nameServerAdapter) Closed(s *remoting.Session) { d.Server.Closed(s) }
 
-// openNames makes the name server of this node, and the registration with others.
+// openNames creates the name server of this node, and the registration with others.
 func (n *Server) openNames(dir string) (err error) {
-	n.names, err = nameserver.New(nameserver.Options{Dir: dir, FS: n.opts.Disk, Log: n.log, Changed: n.noteNames, Share: n.sharer(), Override: n.setNames})
+	n.names, err = nameserver.New(nameserver.Options{Dir: dir, FS: n.opts.Disk, Log: n.log, Changed: n.auditNameServerChange, Share: n.sharer(), Override: n.setNames})
 	if err != nil {
 		return err
 	}
@@ -43,12 +43,12 @@ func (n *Server) openNames(dir string) (err error) {
 	return nil
 }
 
-// noteTime bounds how long a note of an administrator's change may take.
-const noteTime = 5 * time.Second
+// auditTime bounds how long it may take to audit an administrator's change.
+const auditTime = 5 * time.Second
 
-// noteNames writes down what an administrator changed in the name server.
-func (n *Server) noteNames(what, detail, by string) {
-	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
+// auditNameServerChange records in the audit trail what an administrator has changed in the name server.
+func (n *Server) auditNameServerChange(what, detail, by string) {
+	ctx, cancel := context.WithTimeout(context.Background(), auditTime)
 	defer cancel()
 	if err := n.broker.Admin(&broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: by}}).Note(ctx, what, detail); err != nil && n.broker.Leader().Here {
 		n.log.Warn("a change of the name server is not in the log", "change", what, "error", err)

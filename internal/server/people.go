@@ -17,7 +17,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// openPeople makes the services for users and for applications.
+// openPeople creates the services for users and for applications.
 func (n *Server) openPeople() {
 	o := access.Options{Settle: n.Settle, Spread: func(ctx context.Context) { n.host.Spread(ctx) }, Log: daemon.Throttle(n.log, refusedEvery)}
 	if n.data != nil {
@@ -46,7 +46,7 @@ func (n *Server) producerGroups(ctx context.Context) ([]string, error) {
 	return slices.Concat(names...), err
 }
 
-// forTools is the address of this machine for a tool that has reached it at one. Once there are users, a local tool has to stay on loopback.
+// forTools returns this machine's address for a tool that connected to reached. Once there are users, a local tool must stay on loopback.
 func (n *Server) forTools(reached netip.Addr) netip.Addr {
 	if n.broker.Secured() {
 		return reached
@@ -54,7 +54,7 @@ func (n *Server) forTools(reached netip.Addr) netip.Addr {
 	return n.addresses.outside(reached)
 }
 
-// secretSetting matches name=value of a setting that may hold a credential.
+// secretSetting matches name=value of a setting that may contain a credential.
 var secretSetting = regexp.MustCompile(`(?i)^[^=]*(secret|password|token|credential|header)|://.*[@?]`)
 
 // overrideFor is override with an audit event for each setting.
@@ -82,7 +82,7 @@ func (n *Server) overrideFor(ctx context.Context, values map[string]string, by *
 	return nil
 }
 
-// audited is the value of a setting as the audit trail has it.
+// audited returns the value of a setting as the audit trail has it.
 func audited(s daemon.Settings, name string) string {
 	value := s.Extra[name]
 	if i := slices.IndexFunc(daemon.Table, func(t daemon.Setting) bool { return t.Name == name }); i >= 0 {

@@ -22,26 +22,27 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/monitoring"
 )
 
-// protocols is the table of the client protocols that stand on package frontend. The classic protocol has its own event loops.
+// protocols returns the table of the client protocols that are built on package frontend. The classic protocol is not in the table, because
+// it has its own event loops.
 func (n *Server) protocols() []frontend.Protocol {
 	return append([]frontend.Protocol{
-		httpserver.Protocol, // openHTTP makes its server last, because that shows all others
+		httpserver.Protocol, // has no Open: openHTTP creates this server last, as it reports on all others
 		{Name: admission.GRPC, IdleTime: grpcapi.IdleTime, Open: n.openGRPC},
 		{Name: admission.Kafka, IdleTime: kafka.IdleTime, Open: n.openKafka},
-	}, registered...)
+	}, registeredProtocols...)
 }
 
-var registered []frontend.Protocol
+var registeredProtocols []frontend.Protocol
 
-// Register adds a protocol with a dedicated port to the table, with its traits and its setting NAME-port. It may only be called while the
-// program is initialized.
+// Register adds a protocol with a dedicated port to the table of protocols, and declares the protocol's traits and its setting NAME-port.
+// Register may only be called during program initialization.
 func Register(p frontend.Protocol) {
 	admission.DeclareProtocol(p.Name, p.Traits)
 	daemon.DeclareListener(p.Name, p.PortHelp)
-	registered = append(registered, p)
+	registeredProtocols = append(registeredProtocols, p)
 }
 
-// ProtocolNames lists the classic protocol and those of the table.
+// ProtocolNames returns the names of all client protocols, the classic protocol first.
 func ProtocolNames() []string {
 	names := []string{admission.Classic}
 	for _, p := range new(Server).protocols() {
@@ -50,11 +51,11 @@ func ProtocolNames() []string {
 	return names
 }
 
-// frontends are the open protocols of the table.
+// frontends contains the listeners and servers of the protocols that are built on package frontend.
 type frontends struct {
 	listeners map[string]*frontend.Listener // by protocol
-	servers   []frontend.Server             // of the protocols that have a port, except HTTP
-	failures  admission.Failures            // also of the classic protocol
+	servers   []frontend.Server             // the servers to run: all whose port is on, except HTTP
+	failures  admission.Failures            // failed sign-ins of all protocols, including the classic one
 }
 
 func (n *Server) openProtocols(g *gateway.Gateway) {
@@ -76,7 +77,7 @@ func (n *Server) openProtocols(g *gateway.Gateway) {
 	}
 }
 
-// run serves until ctx ends. All protocols finish their requests at the same time.
+// run runs all servers until ctx ends. The servers then drain their requests concurrently.
 func (f *frontends) run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, s := range f.servers {
@@ -85,7 +86,7 @@ func (f *frontends) run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// stats is [monitoring.Options.Protocols].
+// stats returns the connection and sign-in counters of each protocol, for [monitoring.Options.Protocols].
 func (f *frontends) stats() []monitoring.Protocol {
 	failures := f.failures.Counts()
 	list := []monitoring.Protocol{{Name: admission.Classic, SignInFailures: failures[admission.Classic]}}
@@ -96,7 +97,8 @@ func (f *frontends) stats() []monitoring.Protocol {
 	return list
 }
 
-// dedicatedListeners is [remoting.Options.Dedicated].
+// dedicatedListeners returns, by listener name, the function that takes the connections of each single-protocol port. The result is for
+// [remoting.Options.Dedicated].
 func (n *Server) dedicatedListeners() map[string]func(net.Conn) {
 	all := map[string]func(net.Conn){}
 	for _, l := range n.listeners {
@@ -107,7 +109,7 @@ func (n *Server) dedicatedListeners() map[string]func(net.Conn) {
 	return all
 }
 
-// dedicatedPorts is [cluster.Options.Ports].
+// dedicatedPorts returns the port and the advertised address of each protocol that has its own port, for [cluster.Options.Ports].
 func (n *Server) dedicatedPorts() map[string]noderecord.Holding {
 	ports := map[string]noderecord.Holding{}
 	for _, l := range n.listeners {
@@ -120,7 +122,7 @@ func (n *Server) dedicatedPorts() map[string]noderecord.Holding {
 	return ports
 }
 
-// endpoints is [frontend.Options.Endpoints].
+// endpoints returns, by node ID, the host:port of a protocol for a client that connected to local. See [frontend.Options.Endpoints].
 func (n *Server) endpoints(protocol string, local netip.AddrPort) map[uint64]string {
 	if n.cluster == nil {
 		own := cluster.Endpoint{Holding: n.dedicatedPorts()[protocol]}
@@ -133,10 +135,11 @@ func (n *Server) endpoints(protocol string, local netip.AddrPort) map[uint64]str
 	return addresses
 }
 
-// openGRPC makes the server of gRPC, which all ports serve.
+// openGRPC creates the gRPC server, which takes connections from all ports.
 func (n *Server) openGRPC(l *frontend.Listener) frontend.Server {
 	o := grpcapi.Options{Listener: l, Proxies: n.opts.Settings.TrustedProxies}
-	// A rule for all listeners does not count: the endpoints that a gRPC client has named are known to work, and may stand for several nodes.
+	// Ignore an advertise rule for all listeners: the endpoints that a gRPC client has named are known to work, and may stand for several
+	// nodes.
 	if rules := n.opts.Settings.Advertise; rules[daemon.ListenerGRPC] != "" {
 		address, _ := rules.Address(daemon.ListenerGRPC, cmp.Or(n.port(daemon.ListenerGRPC), n.port(daemon.ListenerBroker)))
 		o.Advertise = func(local netip.AddrPort) string {

@@ -10,10 +10,11 @@ import (
 	"github.com/metaqio/metaq/internal/daemon"
 )
 
-// readyAgain is how often it is tried to write the ready file on a full disk.
-const readyAgain = time.Second
+// readyRetryPause is the pause between attempts to write the ready file on a full disk.
+const readyRetryPause = time.Second
 
-// writeReady writes the ready file, and gives what takes it away. On a disk that takes nothing the server serves without it, and it comes when there is room.
+// writeReady writes the ready file, and returns the function that removes it. On a full disk the server serves without the file, and writes
+// it once there is free space.
 func (n *Server) writeReady(ctx context.Context) (func() error, error) {
 	write := func() (func() error, error) {
 		return daemon.WriteReady(n.opts.Settings.ReadyFile, n.Addresses())
@@ -26,7 +27,7 @@ func (n *Server) writeReady(ctx context.Context) (func() error, error) {
 	ctx, stop := context.WithCancel(ctx)
 	var trying sync.WaitGroup
 	trying.Go(func() {
-		again := time.NewTicker(readyAgain)
+		again := time.NewTicker(readyRetryPause)
 		defer again.Stop()
 		for err != nil {
 			select {

@@ -29,10 +29,10 @@ type Recovery struct {
 	Statement string // what is kept, and what may be missing
 	Path      string // where Apply writes that
 
-	data   *daemon.DataDir
-	record noderecord.Record
-	held   map[string]bool // by shard
-	forks  []takeover.Fork
+	data       *daemon.DataDir
+	record     noderecord.Record
+	hasReplica map[string]bool // by shard
+	forks      []takeover.Fork
 }
 
 // PlanRecovery reads a data folder, and keeps servers out of it until Close. It changes nothing.
@@ -40,7 +40,7 @@ func PlanRecovery(folder string) (_ *Recovery, err error) {
 	if _, err := daemon.ReadNode(folder); err != nil { // opening would make one
 		return nil, fmt.Errorf("%s is no data folder of this release: name the --data of a surviving node: %w", folder, err)
 	}
-	r := &Recovery{held: map[string]bool{}}
+	r := &Recovery{hasReplica: map[string]bool{}}
 	if r.data, err = daemon.OpenData(folder); err != nil {
 		return nil, err
 	}
@@ -59,20 +59,20 @@ func (r *Recovery) plan() error {
 		return fmt.Errorf("%s belongs to no cluster, so there is nothing to recover: start the server as before", folder)
 	}
 	for name := range r.record.Shards {
-		r.held[name] = false
+		r.hasReplica[name] = false
 	}
 	states, _ := fs.Glob(os.DirFS(folder), "*/raft") // the pattern is valid
 	for _, path := range states {
 		if name := filepath.Dir(path); !strings.Contains(name, "+") {
-			r.held[name] = true
+			r.hasReplica[name] = true
 		}
 	}
-	if len(r.held) == len(r.record.Shards) {
+	if len(r.hasReplica) == len(r.record.Shards) {
 		return fmt.Errorf("%s has no whole copy of the control shard: recover from another node", folder)
 	}
 	r.Path = filepath.Join(folder, statementName)
 	r.Statement = fmt.Sprintf("Recovery from node %s, %s. It becomes the only member of a new cluster.\n", r.record.Self.Address, time.Now().UTC().Format(time.RFC3339))
-	for _, name := range slices.Sorted(maps.Keys(r.held)) {
+	for _, name := range slices.Sorted(maps.Keys(r.hasReplica)) {
 		text, err := r.describe(name)
 		if err != nil {
 			return err
@@ -90,7 +90,7 @@ func (r *Recovery) options(name string) shard.Options {
 }
 
 func (r *Recovery) describe(name string) (string, error) {
-	if !r.held[name] {
+	if !r.hasReplica[name] {
 		return "not in this folder, so ALL its messages are missing.\n  If another survivor has a folder of that name, copy it here first. " +
 			"Else `metaq cluster rebalance` begins it empty.", nil
 	}
@@ -124,7 +124,8 @@ func (r *Recovery) Check(ctx context.Context, secret string) error {
 	return cluster.CheckAlone(ctx, r.record, secret)
 }
 
-// Apply does it. The cluster's id changes before any shard does, so no old member ever hears the new leader. After an interruption it is done again.
+// Apply carries out the recovery. The cluster's ID changes before any shard does, so no old member ever hears the new leader. After an
+// interruption, Apply can be repeated.
 func (r *Recovery) Apply() error {
 	f, err := os.OpenFile(r.Path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
 	if err == nil {
@@ -134,11 +135,11 @@ func (r *Recovery) Apply() error {
 	if err != nil {
 		return fmt.Errorf("write the statement; nothing was changed: %w", err)
 	}
-	r.record.Secede(r.held, r.forks...)
+	r.record.Secede(r.hasReplica, r.forks...)
 	if err := daemon.WriteCluster(vfs.Default, r.data.Path, r.record); err != nil {
 		return err
 	}
-	for name := range r.held {
+	for name := range r.hasReplica {
 		if err := shard.Secede(r.options(name)); err != nil {
 			return fmt.Errorf("shard %s is not recovered, so repeat the command: %w", name, err)
 		}

@@ -26,8 +26,8 @@ func (n *Server) openRegistrationTLS() (err error) {
 	return nil
 }
 
-// registrarOptions are those of a shard for the other name servers. While a shard is imported, its import decides where it registers,
-// unless a restore holds that import.
+// registrarOptions returns the options with which a shard registers at other name servers. While a shard is imported, its import decides
+// where it registers, unless a restore blocks that import.
 func (n *Server) registrarOptions(shard nameserver.Local, addressOf func(local netip.AddrPort) string) nameserver.RegistrarOptions {
 	s := n.opts.Settings
 	o := nameserver.RegistrarOptions{
@@ -36,7 +36,7 @@ func (n *Server) registrarOptions(shard nameserver.Local, addressOf func(local n
 		Credentials: protocol.Credentials{AccessKey: s.NameserversKey.Name, SecretKey: s.NameserversKey.Secret},
 		Paused: func() bool {
 			i, imported := n.importOf(shard.Name)
-			return imported && (!i.Phase.Serves() || !n.holds(&i))
+			return imported && (!i.Phase.Serves() || !n.blockedByRestore(&i))
 		},
 	}
 	if n.cluster != nil {
@@ -45,7 +45,7 @@ func (n *Server) registrarOptions(shard nameserver.Local, addressOf func(local n
 	return o
 }
 
-// controlAddress is the address that the control shard registers.
+// controlAddress returns the address that the control shard registers.
 func (n *Server) controlAddress(local netip.AddrPort) string { return n.addresses.public(local.Addr()) }
 
 func (n *Server) registerImportedControl(ctx context.Context) error {

@@ -12,7 +12,7 @@ import (
 
 // Rejoin prepares the data folder of a stopped node to join its cluster, or that cluster's successor, as a new member. It deletes nothing, and
 // returns the folder that has the old replicas; "" if the folder was prepared already.
-func Rejoin(folder string) (aside string, err error) {
+func Rejoin(folder string) (quarantine string, err error) {
 	if _, err := daemon.ReadNode(folder); err != nil { // opening would make one
 		return "", fmt.Errorf("%s is no data folder of this release: name the --data of a stopped node: %w", folder, err)
 	}
@@ -25,7 +25,7 @@ func Rejoin(folder string) (aside string, err error) {
 }
 
 // RejoinOn is [Rejoin] for a folder on any disk. It takes no lock.
-func RejoinOn(disk vfs.FS, folder string) (aside string, err error) {
+func RejoinOn(disk vfs.FS, folder string) (quarantine string, err error) {
 	var record noderecord.Record
 	switch err := daemon.ReadCluster(disk, folder, &record); {
 	case errors.Is(err, daemon.ErrClusterDamaged):
@@ -37,8 +37,8 @@ func RejoinOn(disk vfs.FS, folder string) (aside string, err error) {
 	case record.Cluster == "":
 		return "", fmt.Errorf("%s belongs to no cluster, so no other node has its data; nothing was changed", folder)
 	}
-	if aside, err = daemon.SetAside(disk, folder, record.Self.ID); err != nil {
+	if quarantine, err = daemon.SetAside(disk, folder, record.Self.ID); err != nil {
 		return "", err
 	}
-	return aside, daemon.WriteCluster(disk, folder, record.Rejoining())
+	return quarantine, daemon.WriteCluster(disk, folder, record.Rejoining())
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/removal"
 )
 
-// openRemoval makes the service that removes shards. It works while this node leads the control shard.
+// openRemoval creates the service that removes shards. It works while this node leads the control shard.
 func (n *Server) openRemoval() {
 	n.removal = removal.New(removal.Options{
 		Control: n.broker, Manage: n.manage, Operator: n.cluster.Operator, Log: daemon.Throttle(n.log, refusedEvery),

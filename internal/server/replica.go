@@ -17,7 +17,8 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/setting"
 )
 
-// What a node of a cluster does so that clients find the same on each: requests go to the leader, and what administrators set goes through the log.
+// This file makes all nodes of a cluster look the same to clients: requests go to the leader, and administrators' changes go through the
+// log.
 
 // clientStreams is the purpose of the streams that carry clients' requests.
 const clientStreams = "client"
@@ -35,7 +36,7 @@ var imported = setting.Key{Scope: "imported", Name: "nameserver"}
 // shareTime bounds how long an administrator's change waits for a majority.
 const shareTime = 10 * time.Second
 
-// replica is the state of that.
+// replica contains the settings and the name server's state that a node of a cluster follows from the log.
 type replica struct {
 	file nameserver.State // at the start
 
@@ -45,7 +46,7 @@ type replica struct {
 	settings atomic.Pointer[daemon.Settings] // in force, for readers that must not wait for a change
 }
 
-// dialer is how the door reaches the leader; nil without a cluster.
+// dialer returns the function by which the classic handler reaches the leader; nil without a cluster.
 func (n *Server) dialer() func(context.Context, uint64) (net.Conn, error) {
 	if n.cluster == nil {
 		return nil
@@ -53,7 +54,7 @@ func (n *Server) dialer() func(context.Context, uint64) (net.Conn, error) {
 	return func(ctx context.Context, id uint64) (net.Conn, error) { return n.cluster.Dial(ctx, id, clientStreams) }
 }
 
-// sharer is how the name server keeps changes; nil without a cluster.
+// sharer returns the function by which the name server stores its changes in the log; nil without a cluster.
 func (n *Server) sharer() func(before, after nameserver.State) error {
 	if n.cluster == nil {
 		return nil
@@ -61,7 +62,7 @@ func (n *Server) sharer() func(before, after nameserver.State) error {
 	return func(before, after nameserver.State) error {
 		ctx, cancel := context.WithTimeout(context.Background(), shareTime)
 		defer cancel()
-		if err := n.broker.ChangeSettings(ctx, "", flatten(before), flatten(after)); err != nil { // noteNames names who it was
+		if err := n.broker.ChangeSettings(ctx, "", flatten(before), flatten(after)); err != nil { // auditNameServerChange records the user
 			return refusal.Of(err)
 		}
 		return nil
@@ -74,7 +75,7 @@ func (n *Server) openReplica() {
 	n.broker.AddDuty(broker.Duty{Begin: n.takeOver, Run: func(ctx context.Context) error { return register(ctx, n.registrar) }})
 	n.broker.AddDuty(broker.Duty{Begin: func(context.Context) error { return nil }, Run: n.registerImportedControl})
 	n.broker.AddDuty(n.completingTakeovers())
-	n.cluster.Handle(clientStreams, func(_ uint64, c net.Conn) { n.door.Accept(c, n.remote) })
+	n.cluster.Handle(clientStreams, func(_ uint64, c net.Conn) { n.classicHandler.Accept(c, n.remote) })
 }
 
 // takeOver brings settings and routes up to the log. Only the leader's name server is asked for routes.
@@ -103,7 +104,8 @@ func register(ctx context.Context, r *nameserver.Registrar) error {
 	return r.Run(ctx)
 }
 
-// followLog puts the settings of the log into force until ctx ends. It takes the place of runOverrides: a node never stores what only it has.
+// followLog puts the settings of the log into force until ctx ends. In a cluster it replaces runOverrides, because a node never stores
+// settings that only this node has.
 func (n *Server) followLog(ctx context.Context) error {
 	for {
 		changed := n.broker.CatalogChanged()
@@ -137,7 +139,7 @@ func (n *Server) followOverrides() {
 	}
 }
 
-// flatten is the state of a name server as the log has it.
+// flatten returns the state of a name server as the log has it.
 func flatten(s nameserver.State) map[setting.Key]string {
 	all := map[setting.Key]string{}
 	for name, value := range s.Settings {

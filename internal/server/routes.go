@@ -20,7 +20,7 @@ import (
 
 // How name servers show the shards: with the topics that the control shard lists for each, at the port of its leader.
 
-// localShard is a shard as a name server knows it.
+// localShard returns a shard as a name server knows it.
 func (n *Server) localShard(shard string) nameserver.Local {
 	first, own := registry.OwnTopics(n.opts.Settings.Shard), registry.OwnTopics(shard)
 	shown := func(t entry.Topic, exists bool) *protocol.TopicConfig {
@@ -92,7 +92,8 @@ func (n *Server) withoutUnusedTemplate(l nameserver.Local) nameserver.Local {
 	return l
 }
 
-// endpoint is addresses.route for a shard on any node. One on this machine is reached as this node was.
+// endpoint returns the route address of a shard on any node. A shard on this machine gets the address by which the client reached this
+// node.
 func endpoint(e cluster.Endpoint, reached netip.Addr) string {
 	if e.Advertise != "" {
 		return e.Advertise

@@ -40,7 +40,7 @@ func (n *Server) eachBroker(yield func(*broker.Broker) bool) {
 	}
 }
 
-// runCounts counts topics and groups on request until ctx ends. It is a goroutine of its own, so a disk that hangs holds up no alarm.
+// runCounts counts topics and groups on request until ctx ends. It has its own goroutine, so that a hanging disk delays no alarm.
 func (n *Server) runCounts(ctx context.Context) error {
 	for {
 		select {
@@ -131,7 +131,7 @@ func (n *Server) sampleCluster(ctx context.Context) *sample.Sample {
 	return s
 }
 
-// sampleAlone is what a node without a leader knows: itself, and that the control shard is missing.
+// sampleAlone returns what a node without a leader knows: itself, and that the control shard is missing.
 func (n *Server) sampleAlone(ctx context.Context) *sample.Sample {
 	return sample.Merge(time.Now(), n.Shards()[:1], []sample.Node{n.readNode(ctx)}, &sample.Sample{})
 }

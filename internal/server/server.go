@@ -55,7 +55,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/spooling"
 )
 
-// Options are what a node is made of.
+// Options configure a [Server].
 type Options struct {
 	Settings daemon.Settings // as daemon.Load gives them
 	// Reload tells of settings that change while the server runs; nil when the configuration is never read again.
@@ -65,24 +65,24 @@ type Options struct {
 	// Disk is where everything is kept: default the machine's. With another one the data folder is only a name on it: the machine's is neither
 	// made nor locked.
 	Disk vfs.FS
-	// Listener takes the place of all ports of the settings; Close closes it. Its address has to be one of TCP.
+	// Listener replaces all ports of the settings; Close closes it. Its address must be a TCP address.
 	Listener net.Listener
 	NoLoop   bool // as in remoting.Options
 	// Listen opens the ports: default net.Listen. A node of a cluster needs listeners that have SetDeadline.
 	Listen func(network, address string) (net.Listener, error)
 	Dial   wire.DialFunc // reaches other nodes and name servers: default a net.Dialer's
-	// OpenArchive takes the place of folders and S3 for the setting archive.
+	// OpenArchive replaces the folders and S3 buckets that the setting archive names.
 	OpenArchive func(address string) config.Bucket
 	// Usage measures the process for the console. It is nil where the process is more than this server.
 	Usage *usage.Meter
-	// Boot is that of shard.Options, for a Disk that is not the machine's.
+	// Boot is the value of shard.Options.Boot, for a Disk that is not the machine's.
 	Boot string
 	// Now is the clock of all that the broker does later, as in broker.Options.
 	Now func() time.Time
 	Log *slog.Logger // default: nothing is logged
 }
 
-// Server is the parts of a node.
+// Server is one node, with all its components.
 type Server struct {
 	opts                 Options
 	listeners            daemon.ListenerSet
@@ -94,46 +94,46 @@ type Server struct {
 	archive              archive
 	raise                func(format int) error // of the data folder; nil where that is only a name
 	changed              chan struct{}          // settings have changed
-	storing              chan struct{}          // taken by who stores the overrides
+	storing              chan struct{}          // semaphore for storing the overrides
 	data                 *daemon.DataDir        // nil where the folder is only a name
 
-	startup  startup
-	cluster  *cluster.Node     // nil without the setting join
-	place    noderecord.Record // in it, at the start
-	newcomer bool              // it has founded or joined it in this run
-	replica  replica
-	imports  importState
-	host     *shards.Host // nil without a cluster
+	startup    startup
+	cluster    *cluster.Node     // nil without the setting join
+	nodeRecord noderecord.Record // the node's cluster record at startup
+	newcomer   bool              // the node has founded or joined its cluster in this run
+	replica    replica
+	imports    importState
+	host       *shards.Host // nil without a cluster
 
 	registrationTLS *tls.Config // nil: other name servers are reached in plain text
 
-	certificate *certificate.Source // nil: clients cannot use TLS
-	addresses   *addresses
-	memory      *memory.Budget     // of requests
-	budget      *diskbudget.Budget // of disk reads, for all shards
-	cache       commitlog.Cache
-	throttle    *ratelimiter.Node
-	pacer       *pagecache.Pacer
-	broker      *broker.Broker
-	door        *classic.Door
-	remote      *remoting.Server
-	names       *nameserver.Server
-	registrar   *nameserver.Registrar // nil without other name servers
-	handovers   sync.WaitGroup        // registrations that wait for those of the next leaders
-	http        *httpserver.Door
-	frontends   frontends
-	grpc        *grpcapi.Server
-	kafka       *kafka.Server
-	router      *leader.Router
-	manage      *manage.Service
-	removal     *removal.Service
-	access      *access.Service
-	signOn      *signon.Provider // nil without oidc-issuer
-	approval    *approval.Service
-	backups     *backup.Service
-	api         *httpapi.API
-	spoolFiles  *spool.Spool
-	spool       *spooling.Service
+	certificate    *certificate.Source // nil: clients cannot use TLS
+	addresses      *addresses
+	memory         *memory.Budget     // of requests
+	budget         *diskbudget.Budget // of disk reads, for all shards
+	cache          commitlog.Cache
+	throttle       *ratelimiter.Node
+	pacer          *pagecache.Pacer
+	broker         *broker.Broker
+	classicHandler *classic.Door
+	remote         *remoting.Server
+	names          *nameserver.Server
+	registrar      *nameserver.Registrar // nil without other name servers
+	handovers      sync.WaitGroup        // registrations that wait for those of the next leaders
+	http           *httpserver.Door
+	frontends      frontends
+	grpc           *grpcapi.Server
+	kafka          *kafka.Server
+	router         *leader.Router
+	manage         *manage.Service
+	removal        *removal.Service
+	access         *access.Service
+	signOn         *signon.Provider // nil without oidc-issuer
+	approval       *approval.Service
+	backups        *backup.Service
+	api            *httpapi.API
+	spoolFiles     *spool.Spool
+	spool          *spooling.Service
 	useCases
 	monitor
 
@@ -244,7 +244,7 @@ func (n *Server) openData() (string, error) {
 // Run serves until ctx ends or the shard can't go on. It is called once.
 func (n *Server) Run(ctx context.Context) error {
 	if n.cluster != nil {
-		return n.run(ctx) // it is ready only after an election: see attend
+		return n.run(ctx) // it is ready only after an election: see runReadyAndResign
 	}
 	if err := n.makeInitialUser(ctx); err != nil {
 		return err
@@ -252,7 +252,7 @@ func (n *Server) Run(ctx context.Context) error {
 	return n.whileReady(ctx, n.run)
 }
 
-// whileReady says that the server is ready for as long as f runs.
+// whileReady reports the server as ready for as long as f runs.
 func (n *Server) whileReady(ctx context.Context, f func(context.Context) error) (err error) {
 	removeReady, err := n.writeReady(ctx)
 	if err != nil {
@@ -274,29 +274,29 @@ func (n *Server) Close() error {
 	return errors.Join(errs...)
 }
 
-// Broker is the node's broker, for those who live in the same process.
+// Broker returns the node's broker, for callers in the same process.
 func (n *Server) Broker() *broker.Broker { return n.broker }
 
-// LockedError says that somebody else has the data folder.
+// LockedError means that another process has locked the data folder.
 type LockedError = daemon.LockedError
 
-// Settings are those of the given names and values, and the defaults of all others.
+// Settings returns the default settings with the given values applied, by name.
 func Settings(values map[string]string) (daemon.Settings, error) {
 	s, _, err := daemon.Load(daemon.Sources{Flags: values})
 	return s, err
 }
 
-// Address is where clients find the broker.
+// Address returns the address of the broker's listener.
 func (n *Server) Address() string { return n.Addresses()[daemon.ListenerBroker] }
 
-// Addresses are those of the open listeners, by name (daemon.ListenerBroker, …).
+// Addresses returns the addresses of the open listeners, by name (daemon.ListenerBroker, …).
 func (n *Server) Addresses() map[string]string {
 	all := n.listeners.Addresses()
 	maps.Copy(all, n.host.Addresses())
 	return all
 }
 
-// brokerOptions are those of any shard in the data folder.
+// brokerOptions returns the broker options of a shard in the data folder.
 func (n *Server) brokerOptions(data, name string) broker.Options {
 	s := n.opts.Settings
 	durability := shard.Sync
@@ -324,12 +324,12 @@ func (n *Server) brokerOptions(data, name string) broker.Options {
 	return o
 }
 
-// doorOptions are those that the doors of all shards have.
-func (n *Server) doorOptions(shard string) classic.Options {
-	o := classic.Options{NameServer: nameDoor{n.names}, Failures: &n.frontends.failures, Log: n.log}
+// classicOptions returns the options that the classic protocol handlers of all shards share.
+func (n *Server) classicOptions(shard string) classic.Options {
+	o := classic.Options{NameServer: nameServerAdapter{n.names}, Failures: &n.frontends.failures, Log: n.log}
 	o.Admin.SetOnShard, o.Admin.Started = n.setOnShard, n.started
 	o.Proxy.Memory = n.memory
-	o.Access = func() *access.Service { return n.access } // the door is made first
+	o.Access = func() *access.Service { return n.access } // the handler is created before n.access
 	o.Admin.Describe = func() []protocol.Setting { return n.describeShard(shard) }
 	if n.cluster != nil {
 		o.Proxy.Spool, o.Proxy.Shard = spoolKeeper{n}, shard
@@ -341,7 +341,7 @@ func (n *Server) doorOptions(shard string) classic.Options {
 func (n *Server) connectionOptions() remoting.Options {
 	s := n.opts.Settings
 	return remoting.Options{
-		NewWorker: n.door.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.frontends.listeners[admission.GRPC].Put, Peer: n.peers(),
+		NewWorker: n.classicHandler.NewWorker, HTTP: n.http.ServeConn, HTTP2: n.frontends.listeners[admission.GRPC].Put, Peer: n.peers(),
 		Dedicated: n.dedicatedListeners(),
 		MaxConns:  s.MaxConnections, MaxTotalOut: s.MaxAnswerBytes, IdleTimeout: s.IdleTimeout, NoLoop: n.opts.NoLoop, Log: n.log,
 		SignInRequired: n.broker.RequiresAuthentication, Memory: n.memory, ReadProxyHeader: proxies.Trusted(s.TrustedProxies).ReadHeader,
@@ -367,13 +367,13 @@ func (n *Server) open(data string) (err error) {
 	if err := n.openNames(filepath.Join(data, "nameserver")); err != nil {
 		return err
 	}
-	door := n.doorOptions(s.Shard)
-	door.Broker, door.Proxy.Dial, door.Admin.Set, door.Admin.Settle = b, n.dialer(), n.set, n.Settle
-	door.Admin.API, door.Proxy.RefreshRoute = n.serveClassicAPI, n.refreshRoute
-	door.StoreHost = func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() }
-	door.Admin.Settings = func() map[string]string { return n.settingsOf(s.Shard).RocketMQ() }
-	n.door = classic.New(door)
-	n.closers = append(n.closers, func() error { n.door.Close(); return nil })
+	classicOpts := n.classicOptions(s.Shard)
+	classicOpts.Broker, classicOpts.Proxy.Dial, classicOpts.Admin.Set, classicOpts.Admin.Settle = b, n.dialer(), n.set, n.Settle
+	classicOpts.Admin.API, classicOpts.Proxy.RefreshRoute = n.serveClassicAPI, n.refreshRoute
+	classicOpts.StoreHost = func(*remoting.Session) netip.AddrPort { return n.addresses.storeHost() }
+	classicOpts.Admin.Settings = func() map[string]string { return n.settingsOf(s.Shard).RocketMQ() }
+	n.classicHandler = classic.New(classicOpts)
+	n.closers = append(n.closers, func() error { n.classicHandler.Close(); return nil })
 	if err := errors.Join(n.openAlarms(), n.openSpoolFiles(data)); err != nil {
 		return err
 	}
@@ -430,7 +430,7 @@ func (n *Server) run(ctx context.Context) error {
 	}
 	g.Add("protocols", n.frontends.run) // they stop while the shards still serve their last calls
 	if n.cluster != nil {
-		g.Add("readiness", n.attend)
+		g.Add("readiness", n.runReadyAndResign)
 	}
 	err := g.Run(ctx)
 	n.handovers.Wait()
@@ -441,7 +441,7 @@ func (n *Server) run(ctx context.Context) error {
 	return err
 }
 
-// config is the broker's configuration from the settings.
+// config returns the broker's configuration from the settings.
 func (n *Server) config(s daemon.Settings) broker.Config {
 	c := broker.Defaults()
 	c.Cluster, c.Name = s.Cluster, s.Shard
@@ -476,7 +476,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	return c
 }
 
-// port is where a listener listens, 0 when it is off.
+// port returns the port of a listener, or 0 if the listener is off.
 func (n *Server) port(listener string) int {
 	for _, ln := range n.listeners {
 		if ln.Name == listener {

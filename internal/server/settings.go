@@ -19,13 +19,13 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// storeAgain is the pause between attempts to store overrides.
-const storeAgain = time.Second
+// storeRetryPause is the pause between attempts to store overrides.
+const storeRetryPause = time.Second
 
 // followSettings puts the stored overrides into force, and all changes from now on. Retention must not have begun.
 func (n *Server) followSettings() {
 	n.opts.Reload.Restore(n.storedOverrides().of(""))
-	n.readHolds()
+	n.readRestrictions()
 	cancel := n.opts.Reload.Subscribe(func(s daemon.State) {
 		values := map[string]string{}
 		for name, o := range s.Overrides {
@@ -60,10 +60,10 @@ func (n *Server) storedOverrides() overrides {
 	return stored
 }
 
-// settings are those in force, with the ports that the system has chosen.
+// settings returns the settings in force, with the ports that the system has chosen.
 func (n *Server) settings() daemon.State { return n.settingsOf("") }
 
-// settingsOf is settings with the values that a shard has of its own.
+// settingsOf returns the settings in force for a shard, including the shard's own overrides.
 func (n *Server) settingsOf(shard string) daemon.State {
 	s := n.stateOf(n.opts.Reload.Current(), shard)
 	for name, port := range map[string]*int{
@@ -111,7 +111,7 @@ func (n *Server) set(ctx context.Context, changes map[string]string, by *broker.
 	if err != nil {
 		return invalidSettings(err)
 	}
-	n.noteSettings(ctx, changes, by)
+	n.auditSettings(ctx, changes, by)
 	return nil
 }
 
@@ -123,7 +123,7 @@ func (n *Server) prepare(ctx context.Context, values map[string]string) error {
 	return n.prepareAuthentication(ctx, values)
 }
 
-// invalidSettings is the refusal for a change of settings that has failed.
+// invalidSettings returns the refusal for a change of settings that has failed.
 func invalidSettings(err error) error {
 	if _, ok := errors.AsType[*daemon.ProblemsError](err); ok {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}
@@ -131,7 +131,7 @@ func invalidSettings(err error) error {
 	return refusal.Of(err)
 }
 
-func (n *Server) noteSettings(ctx context.Context, changes map[string]string, by *broker.Caller, attributes ...any) {
+func (n *Server) auditSettings(ctx context.Context, changes map[string]string, by *broker.Caller, attributes ...any) {
 	if err := n.broker.Admin(by).NoteSettings(ctx, changes); err != nil {
 		n.log.Warn("a change of settings is not in the audit log", "error", err)
 	}
@@ -140,13 +140,13 @@ func (n *Server) noteSettings(ctx context.Context, changes map[string]string, by
 
 // setNames changes settings that the name server has checked (UPDATE_NAMESRV_CONFIG).
 func (n *Server) setNames(values map[string]string, actor string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), noteTime)
+	ctx, cancel := context.WithTimeout(context.Background(), auditTime)
 	defer cancel()
 	from, _ := netip.ParseAddrPort(actor) // the name server knows no more of it
 	return n.overrideFor(ctx, values, &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: from}})
 }
 
-// override puts values into force and stores them. A disk that takes no writes is no error: the change may be what makes room on it.
+// override puts values into force and stores them. A disk that takes no writes is no error, because the change may be what frees space.
 func (n *Server) override(ctx context.Context, values map[string]string, actor string) error {
 	if n.cluster != nil {
 		return n.overrideShards(ctx, values, actor, "")
@@ -185,7 +185,7 @@ func (n *Server) runOverrides(ctx context.Context) error {
 		case <-again:
 		}
 		if n.storeOverrides(ctx) != nil {
-			again = time.After(storeAgain)
+			again = time.After(storeRetryPause)
 		}
 	}
 }

@@ -12,22 +12,22 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// openShards makes the host of the shards besides the control shard.
+// openShards creates the host of the shards besides the control shard.
 func (n *Server) openShards(folder string) {
 	connections := n.connectionOptions()
 	connections.Beside = n.remote
 	n.host = shards.New(shards.Options{
-		Node: n.cluster, Router: n.router, Control: n.broker, Door: n.door, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
-		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, DoorOptions: n.shardDoor,
+		Node: n.cluster, Router: n.router, Control: n.broker, Door: n.classicHandler, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
+		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, DoorOptions: n.shardClassicOptions,
 		Added: n.addRoutes, Dropped: n.names.DropShard, Register: n.registerShard, Requests: n.requests, Log: n.log,
 		Refresh: func() { n.followOverrides(); n.templateChanged() },
 	})
 	n.closers = append(n.closers, n.host.Close)
 }
 
-// shardDoor is what the door of such a shard tells of it.
-func (n *Server) shardDoor(shard string) classic.Options {
-	o, own := n.doorOptions(shard), n.cluster.Holding(shard)
+// shardClassicOptions returns the options of the classic protocol handler of a shard other than the control shard.
+func (n *Server) shardClassicOptions(shard string) classic.Options {
+	o, own := n.classicOptions(shard), n.cluster.Holding(shard)
 	o.StoreHost = func(*remoting.Session) netip.AddrPort { // an advertised port is as far from the first as the real one
 		first := n.addresses.storeHost()
 		return netip.AddrPortFrom(first.Addr(), first.Port()+uint16(own.Port)-n.addresses.bound.Port())
@@ -40,7 +40,7 @@ func (n *Server) shardDoor(shard string) classic.Options {
 	return o
 }
 
-// followers lists those of a shard for RocketMQ's tools.
+// followers lists the followers of a shard for RocketMQ's tools.
 func (n *Server) followers(ctx context.Context, shard string) (list []protocol.HAConnectionInfo) {
 	for _, s := range n.cluster.Status(ctx).Shards {
 		for _, node := range s.Nodes {
@@ -52,7 +52,7 @@ func (n *Server) followers(ctx context.Context, shard string) (list []protocol.H
 	return list
 }
 
-// logs are those on this node's disk.
+// logs returns the commit logs on this node's disk.
 func (n *Server) logs() (list []*commitlog.Log) {
 	for _, b := range n.Brokers() {
 		list = append(list, b.Shard().Log())
@@ -75,7 +75,7 @@ func (n *Server) failures() map[string]string {
 	return n.cluster.Failures()
 }
 
-// connections counts those of all ports.
+// connections returns the connection statistics of all ports.
 func (n *Server) connections() remoting.Stats {
 	s := n.remote.Stats()
 	n.host.AddConnections(&s)
@@ -90,12 +90,12 @@ func (n *Server) Shards() []string {
 	return n.host.Names()
 }
 
-// Brokers are those of the shards that have a replica on this node, the control shard's first.
+// Brokers returns the brokers of the shards that have a replica on this node, the control shard's first.
 func (n *Server) Brokers() []*broker.Broker {
 	return append([]*broker.Broker{n.broker}, n.host.Brokers()...)
 }
 
-// Borrow gives this node's broker of a shard, nil if it has none. That stays open until release is called.
+// Borrow returns this node's broker of a shard, or nil. The broker stays open until release is called.
 func (n *Server) Borrow(shard string) (b *broker.Broker, release func()) {
 	if shard == n.opts.Settings.Shard {
 		return n.broker, func() {}
@@ -113,7 +113,7 @@ func (n *Server) borrowAt(port int) (b *broker.Broker, release func()) {
 	return n.Borrow(n.opts.Settings.Shard)
 }
 
-// Leader tells who leads a shard.
+// Leader returns the leader of a shard.
 func (n *Server) Leader(shard string) broker.Leader {
 	if shard == n.opts.Settings.Shard {
 		return n.broker.Leader()
@@ -121,7 +121,7 @@ func (n *Server) Leader(shard string) broker.Leader {
 	return n.host.Leader(shard)
 }
 
-// Settle waits a moment for all shards to have what was changed in the control shard.
+// Settle waits briefly until all shards have the latest changes of the control shard.
 func (n *Server) Settle(ctx context.Context) {
 	n.followImports()
 	n.host.Settle(ctx)

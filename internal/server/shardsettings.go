@@ -57,7 +57,7 @@ func (all overrides) shards() (names []string) {
 	return names
 }
 
-// value is the override of a setting on a shard, or daemon.Unset.
+// value returns the override of a setting on a shard, or daemon.Unset.
 func (all overrides) value(setting, shardName string) string {
 	return cmp.Or(all.of(shardName)[setting].Value, daemon.Unset)
 }
@@ -132,14 +132,14 @@ func (n *Server) configure(s daemon.State) {
 		}
 		c.PerShard = perShard
 	}
-	n.applyHolds(&c)
+	n.applyRestrictions(&c)
 	n.broker.Configure(c.Of(c.Name))
 	n.host.Configure()
 	n.allTopicsChanged()
 }
 
-// setOnShard is set for a request that names one of several shards. The note tells the caller what has changed on all shards.
-func (n *Server) setOnShard(ctx context.Context, only string, changes map[string]string, by *broker.Caller) (note string, err error) {
+// setOnShard changes settings for a request that names one of several shards. remark tells the caller which changes apply to all shards.
+func (n *Server) setOnShard(ctx context.Context, only string, changes map[string]string, by *broker.Caller) (remark string, err error) {
 	before := n.settingsOf(only).Settings
 	values, err := daemon.CheckLive(changes, before)
 	if err == nil {
@@ -150,10 +150,10 @@ func (n *Server) setOnShard(ctx context.Context, only string, changes map[string
 	}
 	common := slices.DeleteFunc(slices.Sorted(maps.Keys(values)), func(name string) bool { return slices.Contains(shardSettings, name) })
 	if len(common) > 0 {
-		note = "the change of " + strings.Join(common, ", ") + " applies to all shards; only " + strings.Join(shardSettings, ", ") + " can differ between them"
+		remark = "the change of " + strings.Join(common, ", ") + " applies to all shards; only " + strings.Join(shardSettings, ", ") + " can differ between them"
 	}
 	if len(common) == len(values) {
-		return note, n.set(ctx, changes, by)
+		return remark, n.set(ctx, changes, by)
 	}
 	ctx, cancel := n.broker.Audit.Outlast(ctx)
 	defer cancel()
@@ -168,8 +168,8 @@ func (n *Server) setOnShard(ctx context.Context, only string, changes map[string
 		}
 		n.broker.Audit.Note(ctx, by, change)
 	}
-	n.noteSettings(ctx, changes, by, "shard", only)
-	return note, nil
+	n.auditSettings(ctx, changes, by, "shard", only)
+	return remark, nil
 }
 
 // overrideShards is override for one shard of a cluster, or for all if only is empty. Nothing is in force before it is in the log.

@@ -6,7 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/signon"
 )
 
-// openSignOn makes the client of the OpenID provider, if the settings name one.
+// openSignOn creates the client of the OpenID provider, if the settings name one.
 func (n *Server) openSignOn() error {
 	s := n.opts.Settings
 	if s.OIDCIssuer == "" {

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/server/shards"
 )
 
-// standby is what the nodes of standby regions lack of the shards that this node leads.
+// standby returns what the nodes of standby regions lack of the shards that this node leads.
 func (n *Server) standby() (list []sample.Standby) {
 	if n.cluster == nil {
 		return nil
@@ -31,12 +31,12 @@ func (n *Server) retentionUse(lag health.StandbyLag) (share float64) {
 	if c.RetentionTime > 0 {
 		share = float64(lag.Age) / float64(c.RetentionTime)
 	}
-	room := replica.LogBytes + disk.FreeBelow(replica.DiskFree, replica.DiskUse, c.DiskMaxUse)
+	capacity := replica.LogBytes + disk.FreeBelow(replica.DiskFree, replica.DiskUse, c.DiskMaxUse)
 	if c.RetentionBytes > 0 {
 		share = max(share, float64(lag.Bytes)/float64(c.RetentionBytes))
 	}
-	if replica.DiskSize > 0 && room > 0 {
-		share = max(share, float64(lag.Bytes)/float64(room))
+	if replica.DiskSize > 0 && capacity > 0 {
+		share = max(share, float64(lag.Bytes)/float64(capacity))
 	}
 	return share
 }

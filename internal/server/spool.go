@@ -20,12 +20,12 @@ func (n *Server) openSpoolFiles(data string) (err error) {
 	return err
 }
 
-// openSpool makes the service of the spool. REQUIRES: the router.
+// openSpool creates the service of the spool. REQUIRES: the router.
 func (n *Server) openSpool() {
 	o := spooling.Options{Router: n.router, Spool: n.spoolFiles, Limit: func() int64 { return n.settings().SpoolBytes }, Log: n.log}
 	o.Descends = func(id string) bool {
 		restore := backups.Restored(n.broker.Records)
-		return id == n.place.Cluster || slices.Contains(n.place.Former, id) || restore != nil && id == restore.Cluster
+		return id == n.nodeRecord.Cluster || slices.Contains(n.nodeRecord.Former, id) || restore != nil && id == restore.Cluster
 	}
 	if n.cluster != nil {
 		o.IsMember = n.cluster.IsMember
@@ -43,7 +43,7 @@ func (n *Server) openSpool() {
 	n.spool = spooling.New(o)
 }
 
-// spoolKeeper is the spool for the doors, of which the first is made before it.
+// spoolKeeper gives the classic handlers access to the spool, which is created after the first handler.
 type spoolKeeper struct{ n *Server }
 
 // CutOff implements spooled.Keeper.

@@ -42,17 +42,17 @@ func (s *startup) acceptPeer(c net.Conn) {
 func (n *Server) serveStartup() (stop func()) {
 	metrics := monitoring.New(monitoring.Options{Version: n.opts.Version, Started: n.started, Ready: n.startup.why})
 	conns := frontend.NewListener(httpserver.Protocol, frontend.Options{RequireTLS: n.requiresTLS()})
-	door := httpserver.NewStartup(httpserver.Options{Listener: conns, Metrics: metrics, Ready: n.startup.why})
+	httpServer := httpserver.NewStartup(httpserver.Options{Listener: conns, Metrics: metrics, Ready: n.startup.why})
 	var accepting, answering sync.WaitGroup
 	ports, closePorts := context.WithCancel(context.Background())
-	requests, closeDoor := context.WithCancel(context.Background())
-	answering.Go(func() { _ = door.Run(requests) }) // its listener fails only when it is closed
+	requests, stopHTTP := context.WithCancel(context.Background())
+	answering.Go(func() { _ = httpServer.Run(requests) }) // its listener fails only when it is closed
 	for i, l := range n.listeners {
 		plain, ok := l.Listener.(remoting.DeadlineListener)
 		if !ok {
 			continue
 		}
-		ln, o := remoting.NewStartupListener(plain), remoting.StartupOptions{HTTP: door.ServeConn}
+		ln, o := remoting.NewStartupListener(plain), remoting.StartupOptions{HTTP: httpServer.ServeConn}
 		if len(n.opts.Settings.Join) > 0 {
 			o.Peer, o.RefuseClients = n.startup.acceptPeer, l.Name == daemon.ListenerBroker || daemon.DedicatedProtocol(l.Name) != ""
 		}
@@ -62,7 +62,7 @@ func (n *Server) serveStartup() (stop func()) {
 	return sync.OnceFunc(func() {
 		closePorts()
 		accepting.Wait()
-		closeDoor()
+		stopHTTP()
 		answering.Wait()
 	})
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// takeovers is what the node needs of the data folder and the control shard in a takeover.
+// takeovers returns what the node needs of the data folder and the control shard in a takeover.
 func (n *Server) takeovers(folder string) cluster.Takeovers {
 	replica := func(name string) shard.Options {
 		return shard.Options{FS: n.opts.Disk, Dir: filepath.Join(folder, name), ID: n.cluster.Self().ID, Log: n.log}
@@ -54,7 +54,7 @@ func endOf(end shard.LogEnd) takeover.End {
 	}
 }
 
-// completingTakeovers is the duty of the control shard's leader after one.
+// completingTakeovers returns the duty that the control shard's leader has after a takeover.
 func (n *Server) completingTakeovers() broker.Duty {
 	log := daemon.Throttle(n.log, refusedEvery)
 	return broker.Duty{Begin: func(context.Context) error { return nil }, Run: func(ctx context.Context) error {
@@ -63,7 +63,7 @@ func (n *Server) completingTakeovers() broker.Duty {
 	}}
 }
 
-// lastTakeover is for alarms and metrics.
+// lastTakeover describes the latest takeover, for alarms and metrics.
 func (n *Server) lastTakeover() (s sample.Takeover) {
 	if n.cluster == nil {
 		return s

@@ -21,14 +21,14 @@ func (u *unit) start(ctx context.Context) func() error {
 	}
 }
 
-// dropUnits deletes what this node has of the shards that were dropped, and says whether all of it is gone. It is for Run.
+// dropUnits deletes what this node has of the shards that were dropped, and reports whether all of it is gone. It is for Run.
 func (h *Host) dropUnits() (done bool) {
 	l := Layout(h.opts.Control)
 	h.unroute(l)
 	done = true
 	for name, epoch := range l.Dropped {
 		// A newer epoch belongs to a layout that this replica of the control shard has yet to apply again.
-		if held := h.opts.Node.Holding(name); l.Find(name) != nil || held == (noderecord.Holding{}) || held.Epoch > epoch {
+		if recorded := h.opts.Node.Holding(name); l.Find(name) != nil || recorded == (noderecord.Holding{}) || recorded.Epoch > epoch {
 			continue
 		}
 		if err := h.drop(name); err != nil {

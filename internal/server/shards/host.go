@@ -26,7 +26,7 @@ type Options struct {
 	Node     *cluster.Node
 	Router   *leader.Router
 	Control  *broker.Broker
-	Door     *classic.Door   // of the control shard
+	Door     *classic.Door   // the control shard's classic protocol handler
 	Settings daemon.Settings // with the ports that are open
 	Listen   func(network, address string) (net.Listener, error)
 	Requests context.Context // ends when a stop waits for requests no longer
@@ -43,10 +43,10 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// Host has the shards of a node, but for the control shard. A nil Host is that of a single server, and has none.
+// Host runs a node's shards other than the control shard. A single server has a nil Host, which has no shards.
 type Host struct {
 	opts   Options
-	adding sync.Mutex                      // held by who adds units
+	adding sync.Mutex                      // held while units are added
 	units  atomic.Pointer[[]*unit]         // of the shards that have a port here
 	routed atomic.Pointer[map[string]bool] // the shards in the routes; replaced under adding
 	names  atomic.Pointer[shardNames]
@@ -54,7 +54,7 @@ type Host struct {
 	layout LayoutCache
 }
 
-// New makes a host, before the control shard serves.
+// New creates a host, before the control shard serves.
 func New(o Options) *Host {
 	h := &Host{opts: o}
 	h.units.Store(new([]*unit))
@@ -77,8 +77,8 @@ func (h *Host) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// noteFailure reports that a shard does not run on this node, and logs a cause that is new.
-func (h *Host) noteFailure(shard string, err error) {
+// recordFailure reports that a shard does not run on this node, and logs the cause if it is new.
+func (h *Host) recordFailure(shard string, err error) {
 	if h.opts.Node.Failures()[shard] != err.Error() {
 		h.opts.Log.Error("a shard cannot run on this node; the others are served, and it is tried again", "shard", shard, "error", err)
 	}
@@ -135,7 +135,7 @@ func (h *Host) unitNames() (names []string) {
 	return names
 }
 
-// Brokers are those of the open replicas. One may be closed at any time: see Borrow.
+// Brokers returns the brokers of the open replicas. A broker may be closed at any time: see Borrow.
 func (h *Host) Brokers() (list []*broker.Broker) {
 	for _, u := range h.all() {
 		if r := u.replica.Load(); r != nil {
@@ -145,7 +145,7 @@ func (h *Host) Brokers() (list []*broker.Broker) {
 	return list
 }
 
-// Borrow gives the broker of a shard, which stays open until release is called; nil if there is no replica here.
+// Borrow returns the broker of a shard, which stays open until release is called; nil if this node has no replica.
 func (h *Host) Borrow(shard string) (b *broker.Broker, release func()) {
 	if r := h.borrow(shard); r != nil {
 		return r.broker, r.users.Done
@@ -156,13 +156,13 @@ func (h *Host) Borrow(shard string) (b *broker.Broker, release func()) {
 func (h *Host) borrow(shard string) *replica {
 	for _, u := range h.all() {
 		if u.name == shard {
-			return u.lend()
+			return u.borrow()
 		}
 	}
 	return nil
 }
 
-// Leader tells who leads a shard.
+// Leader returns the leader of a shard.
 func (h *Host) Leader(shard string) broker.Leader {
 	for _, u := range h.all() {
 		if u.name == shard {
@@ -182,8 +182,8 @@ func (h *Host) Configure() {
 	}
 }
 
-// Ready says why a replica on this node trails its leader, or can store nothing. One shard without a leader is no reason:
-// it would take all nodes out of a load balancer.
+// Ready returns an error if a replica on this node trails its leader or cannot store anything. One shard without a leader is no error,
+// because that would take all nodes out of a load balancer.
 func (h *Host) Ready() error {
 	if h == nil {
 		return nil
@@ -204,7 +204,7 @@ func (h *Host) Ready() error {
 	return nil
 }
 
-// Addresses are those of the shards' ports, by the names of their listeners.
+// Addresses returns the addresses of the shards' ports, by listener name.
 func (h *Host) Addresses() map[string]string {
 	all := map[string]string{}
 	for _, u := range h.all() {
@@ -213,7 +213,7 @@ func (h *Host) Addresses() map[string]string {
 	return all
 }
 
-// AddConnections adds what the control shard's server does not count.
+// AddConnections adds the connections of the shards' ports to s, because the control shard's server does not count them.
 func (h *Host) AddConnections(s *remoting.Stats) {
 	for _, u := range h.all() {
 		if srv := u.server.Load(); srv != nil {

@@ -21,7 +21,8 @@ const (
 	layoutKey = "layout"
 )
 
-// Layout is that of a cluster, as far as this node has applied the control shard's log. Readers share its slices: clone it before a change.
+// Layout returns the cluster's layout, as far as this node has applied the control shard's log. Readers share its slices: clone it before a
+// change.
 func Layout(control *broker.Broker) placement.Layout {
 	row, _ := layouts.Get(control.Records, layoutKey)
 	row.Value.Version = row.Version
@@ -39,10 +40,10 @@ type cachedLayout struct {
 	changed <-chan struct{}
 }
 
-// Get is [Layout].
+// Get returns the same result as [Layout], from the cache if possible.
 func (c *LayoutCache) Get(control *broker.Broker) placement.Layout { return c.current(control).Layout }
 
-// current is the same pointer until the layout changes.
+// current returns the cached layout. The pointer stays the same until the layout changes.
 func (c *LayoutCache) current(control *broker.Broker) *cachedLayout {
 	changed, last := layouts.Changed(control.Records), c.last.Load()
 	if last == nil || last.changed != changed {

@@ -18,7 +18,7 @@ import (
 // vipOffset is where clients look for a broker's "VIP channel".
 const vipOffset = -2
 
-// Listener is one whose Accept can be interrupted.
+// Listener is a listener whose Accept can be interrupted by a deadline.
 type Listener = remoting.DeadlineListener
 
 // port is where clients reach a shard.
@@ -27,14 +27,14 @@ type port struct {
 	vip Listener // may be nil
 }
 
-// openPort takes the port that the shard had, else its usual one, else any; and notes that.
+// openPort opens the port that the shard had before, else its usual port, else any free port, and records the choice.
 func (h *Host) openPort(name string, offset int) (p port, err error) {
-	s, held := &h.opts.Settings, h.opts.Node.Holding(name)
+	s, recorded := &h.opts.Settings, h.opts.Node.Holding(name)
 	usual := s.BrokerPort + offset
-	for held.Port == 0 && slices.ContainsFunc(h.unitNames(), func(other string) bool { return h.opts.Node.Holding(other).Port == usual }) {
+	for recorded.Port == 0 && slices.ContainsFunc(h.unitNames(), func(other string) bool { return h.opts.Node.Holding(other).Port == usual }) {
 		usual += placement.PortStep // a shard before it was dropped
 	}
-	wanted := cmp.Or(held.Port, usual)
+	wanted := cmp.Or(recorded.Port, usual)
 	for _, number := range []int{wanted, usual, 0} {
 		if p.Listener, err = h.listen(number); err == nil {
 			break
@@ -43,15 +43,15 @@ func (h *Host) openPort(name string, offset int) (p port, err error) {
 	if err != nil {
 		return p, err
 	}
-	if held.Port = p.Addr().(*net.TCPAddr).Port; held.Port != wanted {
-		h.opts.Log.Warn("the port of a shard is not free; it keeps another one from now on", "shard", name, "wanted", wanted, "port", held.Port)
+	if recorded.Port = p.Addr().(*net.TCPAddr).Port; recorded.Port != wanted {
+		h.opts.Log.Warn("the port of a shard is not free; it keeps another one from now on", "shard", name, "wanted", wanted, "port", recorded.Port)
 	}
-	held.Advertise = shifted(h.opts.Node.Self().Advertise, held.Port-s.BrokerPort)
-	if err := h.opts.Node.Hold(name, held); err != nil {
+	recorded.Advertise = shifted(h.opts.Node.Self().Advertise, recorded.Port-s.BrokerPort)
+	if err := h.opts.Node.Hold(name, recorded); err != nil {
 		return p, errors.Join(err, p.Close())
 	}
 	if s.Port(daemon.ListenerVIP) == s.BrokerPort+vipOffset {
-		if p.vip, err = h.listen(held.Port + vipOffset); err != nil {
+		if p.vip, err = h.listen(recorded.Port + vipOffset); err != nil {
 			h.opts.Log.Warn("a shard has no VIP channel: clients have to switch that off", "shard", name, "error", err)
 		}
 	}
@@ -70,7 +70,7 @@ func (h *Host) listen(number int) (Listener, error) {
 	return nil, errors.Join(errors.New("the listener has no deadlines"), ln.Close())
 }
 
-// shifted is an address with another port; "" if there is none.
+// shifted returns an address with another port; "" if there is none.
 func shifted(address string, by int) string {
 	host, text, _ := net.SplitHostPort(address)
 	number, err := strconv.Atoi(text)
@@ -89,19 +89,19 @@ func (p port) Close() error {
 	return set.Close()
 }
 
-// loan lets one server after another accept from a listener. Who connects between two waits.
-type loan struct {
+// borrowedListener lets one server after another accept from a listener. A client that connects between two servers waits.
+type borrowedListener struct {
 	Listener
 	over atomic.Bool
 }
 
-func lend(l Listener) *loan {
+func borrowListener(l Listener) *borrowedListener {
 	_ = l.SetDeadline(time.Time{}) // if it is closed, Accept says so
-	return &loan{Listener: l}
+	return &borrowedListener{Listener: l}
 }
 
 // Accept implements net.Listener.
-func (l *loan) Accept() (net.Conn, error) {
+func (l *borrowedListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil && l.over.Load() {
 		return nil, net.ErrClosed
@@ -109,8 +109,8 @@ func (l *loan) Accept() (net.Conn, error) {
 	return c, err
 }
 
-// Close ends the loan, and leaves the listener open.
-func (l *loan) Close() error {
+// Close makes Accept fail, and leaves the underlying listener open.
+func (l *borrowedListener) Close() error {
 	l.over.Store(true)
 	return l.SetDeadline(time.Now())
 }

@@ -61,7 +61,7 @@ func callControl[In, Out any](ctx context.Context, h *Host, op leader.Op[In, Out
 	return out, err
 }
 
-// request is registry.Sharing.Request.
+// request implements the callback registry.Sharing.Request.
 func (h *Host) request(ctx context.Context, catalog *broker.CatalogSync, m registry.Missing) error {
 	ctx, cancel := context.WithTimeout(ctx, leader.CallTime)
 	defer cancel()
@@ -76,7 +76,7 @@ func (h *Host) fence(ctx context.Context) (message.Position, error) {
 	return callControl(ctx, h, fenceOp, admission.ServerIdentity(), struct{}{})
 }
 
-// askControl is classic.Options.Admin.Control.
+// askControl forwards a classic admin request to the control shard, for classic.Options.Admin.Control.
 func (h *Host) askControl(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
 	return callControl(ctx, h, adminOp, by.Identity, frame)
 }

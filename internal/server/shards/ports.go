@@ -19,7 +19,7 @@ func (h *Host) needsPort(l placement.Layout, s *placement.Shard) bool {
 	return !l.Sparse() || node.Keeps(l, s) || node.Founds(s) || node.Holding(s.Name).Held
 }
 
-// addUnits opens the ports that are missing, adds new shards to the routes, and says whether all is done.
+// addUnits opens the ports that are missing, adds new shards to the routes, and reports whether all is done.
 func (h *Host) addUnits() (done bool) {
 	h.adding.Lock()
 	defer h.adding.Unlock()
@@ -32,7 +32,7 @@ func (h *Host) addUnits() (done bool) {
 		if !slices.Contains(open, s.Name) && (h.needsPort(l, s) || h.opts.Node.Holding(s.Name).Port != 0) {
 			p, err := h.openPort(s.Name, l.PortOffset(i))
 			if err != nil {
-				h.noteFailure(s.Name, fmt.Errorf("open its port: %w", err))
+				h.recordFailure(s.Name, fmt.Errorf("open its port: %w", err))
 				return false
 			}
 			h.opts.Node.NoteFailure(s.Name, nil)
@@ -82,9 +82,9 @@ func (h *Host) closeUnusedPorts() (more bool) {
 			u.unused = time.Now()
 		case time.Since(u.unused) >= forwardTime:
 			h.closeUnit(u.name)
-			held := node.Holding(u.name)
-			held.Port, held.Advertise = 0, ""
-			if err := node.Hold(u.name, held); err != nil { // the port is opened again
+			recorded := node.Holding(u.name)
+			recorded.Port, recorded.Advertise = 0, ""
+			if err := node.Hold(u.name, recorded); err != nil { // the port is opened again
 				u.log.Warn("the closing of the shard's port cannot be saved; it is tried again", "error", err)
 			}
 			node.NoteFailure(u.name, nil)
@@ -113,7 +113,8 @@ func (h *Host) Names() []string {
 	return last.list
 }
 
-// Endpoint is where routes send the clients of a shard. While all its nodes are down that is its usual port on this node, where nothing listens.
+// Endpoint returns where routes send the clients of a shard. While all its nodes are down that is its usual port on this node, where
+// nothing listens.
 func (h *Host) Endpoint(shard string) cluster.Endpoint {
 	e := h.opts.Node.Endpoint(shard)
 	if e.Port == 0 {

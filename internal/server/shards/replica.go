@@ -36,54 +36,54 @@ func (r *replica) failure(ctx context.Context) error {
 }
 
 // obtain opens the replica if there are data, or if this node is to found the shard. Otherwise it passes requests on until that may have changed.
-func (u *unit) obtain(ctx context.Context, place *placement.Shard) error {
+func (u *unit) obtain(ctx context.Context, desired *placement.Shard) error {
 	node, o := u.opts.Node, u.opts.Broker(u.name).Shard
 	files, err := o.FS.List(o.Dir)
-	switch held := node.Holding(u.name); {
+	switch recorded := node.Holding(u.name); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
-	case len(files) > 0 || node.Founds(place):
-		if err = u.open(place); errors.Is(err, shard.ErrNeedsSnapshot) {
+	case len(files) > 0 || node.Founds(desired):
+		if err = u.open(desired); errors.Is(err, shard.ErrNeedsSnapshot) {
 			if discarded, failed := node.DiscardDamaged(ctx, u.name, o, err); discarded && failed == nil {
 				return nil
 			}
 		}
 		return err
-	case held.Held && !shard.Discarded(o):
+	case recorded.Held && !shard.Discarded(o):
 		return fmt.Errorf("the folder %s is gone, with this node's votes: stop the node, and run `metaq cluster rejoin` on its data folder to get a new copy of all shards", o.Dir)
 	default:
-		held.Held = false
-		if err := node.Hold(u.name, held); err != nil {
+		recorded.Held = false
+		if err := node.Hold(u.name, recorded); err != nil {
 			return err
 		}
 	}
 	node.NoteFailure(u.name, nil)
-	return u.forwardWhile(ctx, func(ctx context.Context) { u.awaitData(ctx, o, place) })
+	return u.forwardWhile(ctx, func(ctx context.Context) { u.awaitData(ctx, o, desired) })
 }
 
 // awaitData returns when this node has a copy of the shard, when the shard is founded anew, or when ctx has ended.
-func (u *unit) awaitData(ctx context.Context, o shard.Options, place *placement.Shard) {
+func (u *unit) awaitData(ctx context.Context, o shard.Options, desired *placement.Shard) {
 	node := u.opts.Node
 	link := node.NewReplica(u.name)
 	defer link.Close()
-	for copied := false; !copied && ctx.Err() == nil && u.epoch() == place.Epoch; {
+	for copied := false; !copied && ctx.Err() == nil && u.epoch() == desired.Epoch; {
 		wanted := node.Wants(u.name)
 		meanwhile, end := context.WithCancel(ctx)
 		var copying sync.WaitGroup
 		if wanted {
 			copying.Go(func() {
-				if copied = u.enterEpoch(meanwhile, o, place.Epoch) && link.Copy(meanwhile, o) == nil; copied {
+				if copied = u.enterEpoch(meanwhile, o, desired.Epoch) && link.Copy(meanwhile, o) == nil; copied {
 					end()
 				}
 			})
 		}
-		u.awaitLayout(meanwhile, func() bool { return node.Wants(u.name) != wanted || u.epoch() != place.Epoch })
+		u.awaitLayout(meanwhile, func() bool { return node.Wants(u.name) != wanted || u.epoch() != desired.Epoch })
 		end()
 		copying.Wait()
 	}
 }
 
-// epoch is 0 if the shard is dropped.
+// epoch returns the shard's epoch in the layout, or 0 if the shard is dropped.
 func (u *unit) epoch() int {
 	if s := Layout(u.opts.Control).Find(u.name); s != nil {
 		return s.Epoch
@@ -94,10 +94,10 @@ func (u *unit) epoch() int {
 // enterEpoch deletes what is left of an earlier log of the shard, which a copy must not go on with. It tries until ctx ends.
 func (u *unit) enterEpoch(ctx context.Context, o shard.Options, epoch int) bool {
 	for node := u.opts.Node; node.Holding(u.name).Epoch < epoch; {
-		held, err := node.Holding(u.name), shard.Secede(o)
-		held.Epoch = epoch
+		recorded, err := node.Holding(u.name), shard.Secede(o)
+		recorded.Epoch = epoch
 		if err == nil {
-			err = node.Hold(u.name, held)
+			err = node.Hold(u.name, recorded)
 		}
 		if err == nil {
 			break
@@ -113,10 +113,10 @@ func (u *unit) enterEpoch(ctx context.Context, o shard.Options, epoch int) bool 
 }
 
 // awaitLayout returns when something is true of the layout, or ctx has ended.
-func (h *Host) awaitLayout(ctx context.Context, holds func() bool) {
+func (h *Host) awaitLayout(ctx context.Context, condition func() bool) {
 	for {
 		changed := layouts.Changed(h.opts.Control.Records)
-		if holds() {
+		if condition() {
 			return
 		}
 		select {
@@ -127,14 +127,14 @@ func (h *Host) awaitLayout(ctx context.Context, holds func() bool) {
 	}
 }
 
-func (u *unit) open(place *placement.Shard) (err error) {
+func (u *unit) open(desired *placement.Shard) (err error) {
 	node, o := u.opts.Node, u.opts.Broker(u.name)
 	r := &replica{link: node.NewReplica(u.name), failed: make(chan error, 1)}
-	o.Shard.Voters, o.Shard.Send, o.Shard.Failed = place.Founders, r.link.Send, func(err error) { r.failed <- err }
+	o.Shard.Voters, o.Shard.Send, o.Shard.Failed = desired.Founders, r.link.Send, func(err error) { r.failed <- err }
 	first := Layout(u.opts.Control).FirstEpoch(u.name)
 	_, imported := importing.Imports.Get(u.opts.Control.Records, u.name) // its consumers have the offsets of the source
-	o.Config, o.Log, o.Shard.Founder = u.config(), u.log, node.Founds(place)
-	o.Shard.Refounded, o.Shard.NameReused = place.Epoch > first, first > 1 && !imported
+	o.Config, o.Log, o.Shard.Founder = u.config(), u.log, node.Founds(desired)
+	o.Shard.Refounded, o.Shard.NameReused = desired.Epoch > first, first > 1 && !imported
 	if r.broker, _, err = broker.Open(o); err != nil {
 		r.link.Close()
 		return err
@@ -148,9 +148,9 @@ func (u *unit) open(place *placement.Shard) (err error) {
 	})
 	u.replica.Store(r)
 	u.configure() // it may have changed during recovery
-	held := node.Holding(u.name)
-	held.Held, held.Epoch = true, max(held.Epoch, place.Epoch)
-	if err := node.Hold(u.name, held); err != nil {
+	recorded := node.Holding(u.name)
+	recorded.Held, recorded.Epoch = true, max(recorded.Epoch, desired.Epoch)
+	if err := node.Hold(u.name, recorded); err != nil {
 		return err
 	}
 	r.link.Attach(r.broker.Shard())
@@ -178,8 +178,8 @@ func (u *unit) configure() {
 	}
 }
 
-// lend gives the replica, if there is one, until the caller is done as one of its users.
-func (u *unit) lend() *replica {
+// borrow returns the replica, or nil. The replica stays open until the caller reports that it is done, as one of the replica's users.
+func (u *unit) borrow() *replica {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	r := u.replica.Load()

@@ -19,7 +19,8 @@ const settleTime = 2 * time.Second
 
 const tombstones = records.Table[bool](registry.Tombstones)
 
-// Settle waits a moment for all shards to have what the control shard has now. One that does not answer copies it when it is back.
+// Settle waits briefly until all shards have what the control shard has now. A shard that does not answer copies the changes when it is
+// back.
 func (h *Host) Settle(ctx context.Context) {
 	if h != nil {
 		ctx, cancel := context.WithTimeout(ctx, settleTime)

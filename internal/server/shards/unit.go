@@ -37,24 +37,24 @@ type unit struct {
 	stop   func()    // ends run, and waits for that; belongs to Host.Run
 	unused time.Time // since when the node has not needed the port; likewise
 
-	mu      sync.Mutex // held to lend, configure or take away the replica
+	mu      sync.Mutex // held to borrow, configure or take away the replica
 	replica atomic.Pointer[replica]
 }
 
 func (u *unit) listener() string { return "shard-" + u.name }
 
-// run serves the port until ctx ends, in turn without a replica and with one. One that is open in the end is left to Host.Close.
+// run serves the port until ctx ends, alternately without a replica and with one. A replica that is still open then is left to Host.Close.
 func (u *unit) run(ctx context.Context) (err error) {
 	for pause := time.Duration(0); ctx.Err() == nil; {
-		begun, place := time.Now(), Layout(u.opts.Control).Find(u.name)
-		if place == nil { // the host stops the unit, unless the shard is added again first
+		begun, desired := time.Now(), Layout(u.opts.Control).Find(u.name)
+		if desired == nil { // the host stops the unit, unless the shard is added again first
 			u.awaitLayout(ctx, func() bool { return u.epoch() != 0 })
 			continue
 		}
-		if err = u.runOnce(ctx, place); err == nil || ctx.Err() != nil {
+		if err = u.runOnce(ctx, desired); err == nil || ctx.Err() != nil {
 			continue
 		}
-		u.noteFailure(u.name, err)
+		u.recordFailure(u.name, err)
 		if time.Since(begun) > maxReopenPause {
 			pause = 0
 		}
@@ -62,20 +62,20 @@ func (u *unit) run(ctx context.Context) (err error) {
 			u.log.Warn("the failed replica was not closed in order", "error", err)
 		}
 		pause, err = min(max(2*pause, minReopenPause), maxReopenPause), nil
-		u.rest(ctx, pause, place)
+		u.rest(ctx, pause, desired)
 	}
-	if closeErr := u.port.Close(); err != nil || closeErr != nil { // clients are refused at once, and turn to another node
+	if closeErr := u.port.Close(); err != nil || closeErr != nil { // refused clients try another node at once
 		return fmt.Errorf("shard %s: %w", u.name, errors.Join(err, closeErr))
 	}
 	return nil
 }
 
 // runOnce takes the shard one step: it waits for data, or runs the replica until that is closed or ctx ends.
-func (u *unit) runOnce(ctx context.Context, place *placement.Shard) error {
-	if err := u.enterFork(place); err != nil {
+func (u *unit) runOnce(ctx context.Context, desired *placement.Shard) error {
+	if err := u.enterFork(desired); err != nil {
 		return err
 	}
-	if err := u.obtain(ctx, place); err != nil || ctx.Err() != nil {
+	if err := u.obtain(ctx, desired); err != nil || ctx.Err() != nil {
 		return err
 	}
 	if r := u.replica.Load(); r != nil {
@@ -85,11 +85,11 @@ func (u *unit) runOnce(ctx context.Context, place *placement.Shard) error {
 }
 
 // rest passes requests on to other nodes for a while after a failure. A recovery of the shard ends that.
-func (u *unit) rest(ctx context.Context, pause time.Duration, place *placement.Shard) {
+func (u *unit) rest(ctx context.Context, pause time.Duration, desired *placement.Shard) {
 	ctx, cancel := context.WithTimeout(ctx, pause)
 	defer cancel()
 	err := u.forwardWhile(ctx, func(ctx context.Context) {
-		u.awaitLayout(ctx, func() bool { return u.epoch() != place.Epoch })
+		u.awaitLayout(ctx, func() bool { return u.epoch() != desired.Epoch })
 	})
 	if err != nil {
 		u.log.Warn("the shard's port is not served", "error", err)
@@ -145,21 +145,21 @@ func (u *unit) serve(ctx context.Context, b *broker.Broker) error {
 	if b == nil {
 		o.Broker, o.Proxy.Leader = u.opts.Control, func() broker.Leader { return u.distantLeader(u.name) }
 	}
-	door := classic.New(o)
-	defer door.Close()
+	handler := classic.New(o)
+	defer handler.Close()
 	connections := u.opts.Connections
-	connections.NewWorker, connections.Log = door.NewWorker, u.log
+	connections.NewWorker, connections.Log = handler.NewWorker, u.log
 	srv, err := remoting.New(connections)
 	if err != nil {
 		return err
 	}
 	u.server.Store(srv)
-	srv.Listen(u.listener(), lend(u.port.Listener))
+	srv.Listen(u.listener(), borrowListener(u.port.Listener))
 	if u.port.vip != nil {
-		srv.Listen(u.listener()+"-vip", lend(u.port.vip))
+		srv.Listen(u.listener()+"-vip", borrowListener(u.port.vip))
 	}
 	if b != nil {
-		node.Handle(purpose, func(_ uint64, c net.Conn) { door.Accept(c, srv) })
+		node.Handle(purpose, func(_ uint64, c net.Conn) { handler.Accept(c, srv) })
 		defer node.Handle(purpose, nil)
 	}
 	return Serve(ctx, u.opts.Requests, srv, u.log)
@@ -183,7 +183,7 @@ func Serve(ctx, requests context.Context, srv *remoting.Server, log *slog.Logger
 	return <-ended
 }
 
-// leader is who leads. A replica hears of that only while it is a member.
+// leader returns the shard's leader. A replica learns of the leader only while it is a member.
 func (u *unit) leader() broker.Leader {
 	distant := u.distantLeader(u.name)
 	if r := u.replica.Load(); r != nil {
@@ -194,7 +194,7 @@ func (u *unit) leader() broker.Leader {
 	return distant
 }
 
-// distantLeader is the leader as the other nodes tell it.
+// distantLeader returns a shard's leader as the other nodes report it.
 func (h *Host) distantLeader(shard string) broker.Leader {
 	id, term, changed := h.opts.Node.Leader(shard)
 	if id == h.opts.Node.Self().ID {

@@ -14,22 +14,23 @@ import (
 // SpoolFolder is where a data folder has its spool.
 const SpoolFolder = "node+spool"
 
-// SetAside moves the replicas of a data folder into a subfolder, which salvage can read as a data folder, and returns its path. The spool and the
-// history stay. The subfolder is named after the node's ID in its cluster, so a call can be repeated after a crash. REQUIRES: the folder's lock.
+// SetAside moves the replicas of a data folder into a quarantine subfolder, which salvage can read as a data folder, and returns the
+// subfolder's path. The spool and the history stay. The subfolder is named after the node's ID in its cluster, so a call can be repeated
+// after a crash. REQUIRES: the folder's lock.
 func SetAside(fsys vfs.FS, dir string, id uint64) (string, error) {
-	aside := filepath.Join(dir, fmt.Sprint("node+former-", id))
-	if err := setAside(fsys, dir, aside); err != nil {
-		return "", fmt.Errorf("move the data to %s; the same command goes on with that: %w", aside, err)
+	quarantine := filepath.Join(dir, fmt.Sprint("node+former-", id))
+	if err := moveToQuarantine(fsys, dir, quarantine); err != nil {
+		return "", fmt.Errorf("move the data to %s; the same command goes on with that: %w", quarantine, err)
 	}
-	return aside, nil
+	return quarantine, nil
 }
 
-func setAside(fsys vfs.FS, dir, aside string) error {
-	if err := fsys.MkdirAll(aside, 0o750); err != nil {
+func moveToQuarantine(fsys vfs.FS, dir, quarantine string) error {
+	if err := fsys.MkdirAll(quarantine, 0o750); err != nil {
 		return err
 	}
 	for _, name := range []string{nodeName, clusterName} {
-		if err := copyFile(fsys, filepath.Join(dir, name), filepath.Join(aside, name)); err != nil {
+		if err := copyFile(fsys, filepath.Join(dir, name), filepath.Join(quarantine, name)); err != nil {
 			return err
 		}
 	}
@@ -40,13 +41,13 @@ func setAside(fsys vfs.FS, dir, aside string) error {
 	for _, name := range names {
 		info, err := fsys.Stat(filepath.Join(dir, name))
 		if err == nil && info.IsDir() && !strings.HasPrefix(name, "node+") && !strings.HasPrefix(name, ".") && name != "lost+found" {
-			err = fsys.Rename(filepath.Join(dir, name), filepath.Join(aside, name))
+			err = fsys.Rename(filepath.Join(dir, name), filepath.Join(quarantine, name))
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a link may lead nowhere
 			return err
 		}
 	}
-	return errors.Join(syncDir(fsys, aside), syncDir(fsys, dir))
+	return errors.Join(syncDir(fsys, quarantine), syncDir(fsys, dir))
 }
 
 func copyFile(fsys vfs.FS, from, to string) error {
