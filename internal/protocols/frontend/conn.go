@@ -15,27 +15,28 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// Conn is a client's connection. Any goroutine may use it.
+// Conn is a client's connection, with the checks and limits that all protocols share. It is safe for concurrent use.
 type Conn struct {
 	net.Conn
 	listener *Listener
 	identity broker.Identity
 
-	// These are set by Listener.Serve.
-	work, waits context.Context
-	endWaits    context.CancelFunc
-	tasks       panics.Tasks
-	input       *bufio.Reader
+	// Listener.Serve sets these fields. workCtx ends DrainTime after shutdown begins; waitCtx is described at [Conn.Waits].
+	workCtx, waitCtx context.Context
+	cancelWaits      context.CancelFunc
+	tasks            panics.Tasks
+	input            *bufio.Reader
 
-	signInTimer *time.Timer // nil if the connection has none
-	anonymous   atomic.Bool // it has to sign in, and has not
+	signInTimer *time.Timer // closes the connection after SignInTime; may be nil
+	anonymous   atomic.Bool // the client must sign in, and has not yet
 	interrupted atomic.Bool
-	reported    atomic.Bool // a violation was logged
+	reported    atomic.Bool // a violation has been logged for this connection
 	released    atomic.Bool
-	unanswered  atomic.Int32 // frames that are read and not released
+	unanswered  atomic.Int32 // number of frames that have been read and not yet released
 }
 
-// Open applies the rules to a connection from [Listener.Accept]. The caller must call [Conn.Close], or [Conn.Release] if it closes raw itself.
+// Open wraps a connection from [Listener.Accept], counts it as open and applies the sign-in limits. The caller must call [Conn.Close], or
+// [Conn.Release] if the caller closes raw directly.
 func (l *Listener) Open(raw net.Conn) *Conn {
 	name, problem := remoting.CertifiedName(remoting.WithConn(context.Background(), raw))
 	c := &Conn{Conn: raw, listener: l, identity: admission.ConnectionIdentity(l.protocol.Name, AddrPort(raw.RemoteAddr()), name, problem)}
@@ -52,15 +53,15 @@ func AddrPort(a net.Addr) netip.AddrPort {
 	return netip.AddrPortFrom(netip.IPv4Unspecified(), 0)
 }
 
-// serve runs the handler of [Listener.Serve].
+// serve runs the handler that was passed to [Listener.Serve], waits for the connection's goroutines and closes the connection.
 func (c *Conn) serve(stopping, work context.Context, handle func(*Conn) error) {
 	defer c.Close()
 	if c.LacksTLS() {
 		c.Abort(errPlainText)
 		return
 	}
-	c.work = work
-	c.waits, c.endWaits = context.WithCancel(stopping)
+	c.workCtx = work
+	c.waitCtx, c.cancelWaits = context.WithCancel(stopping)
 	defer context.AfterFunc(stopping, func() { c.SetReadDeadline(time.Now()) })()
 	defer context.AfterFunc(work, c.Interrupt)()
 	c.run(func() error { return handle(c) })
@@ -81,28 +82,28 @@ func (c *Conn) run(f func() error) {
 }
 
 func (c *Conn) end(cause error) {
-	c.endWaits()
+	c.cancelWaits()
 	c.Abort(cause)
 }
 
 // Go calls f in a new goroutine. An error or a panic of f ends the connection. [Listener.Serve] waits for f before it closes the connection.
 func (c *Conn) Go(f func() error) { c.tasks.Go(c.listener.Log, func() { c.run(f) }) }
 
-// Waits returns the context of requests that wait for something. It ends when the client disconnects or the server begins to stop.
-func (c *Conn) Waits() context.Context { return c.waits }
+// Waits returns the context for blocking waits, such as long polls. The context ends when the client disconnects or shutdown begins.
+func (c *Conn) Waits() context.Context { return c.waitCtx }
 
-// Identity returns who the client is by its address and its certificate.
+// Identity returns the client's identity as given by its address and TLS certificate, without any later sign-in.
 func (c *Conn) Identity() broker.Identity { return c.identity }
 
 // LacksTLS reports whether the connection is in plain text although tls-mode is enforcing.
 func (c *Conn) LacksTLS() bool { return c.listener.RequireTLS && !remoting.Encrypted(c.Conn) }
 
-// Endpoints returns, by node, the host:port at which this client reaches the protocol.
+// Endpoints returns, by node ID, the host:port at which this client can reach the connection's protocol.
 func (c *Conn) Endpoints() map[uint64]string {
 	return c.listener.Endpoints(c.listener.protocol.Name, AddrPort(c.LocalAddr()))
 }
 
-// Read implements [net.Conn]. It fails after an interruption, also if a library has cleared the deadline since.
+// Read implements [net.Conn]. Read fails after [Conn.Interrupt], even if a library has cleared the deadline since then.
 func (c *Conn) Read(b []byte) (int, error) {
 	if c.interrupted.Load() {
 		return 0, os.ErrDeadlineExceeded
@@ -110,13 +111,13 @@ func (c *Conn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// Interrupt makes all reads and writes fail, and implements [memory.Peer]. Unlike Close, it never waits for a write of TLS.
+// Interrupt makes all reads and writes fail, and implements [memory.Peer]. Unlike Close, Interrupt never blocks on a TLS write.
 func (c *Conn) Interrupt() {
 	c.interrupted.Store(true)
 	c.SetDeadline(time.Now())
 }
 
-// Release stops counting and bounding the connection. It may be repeated.
+// Release removes the connection from the listener's counts and stops its sign-in timer, without closing it. Repeated calls do nothing.
 func (c *Conn) Release() {
 	if !c.released.Swap(true) {
 		c.SignedIn()

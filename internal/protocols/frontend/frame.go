@@ -15,60 +15,62 @@ import (
 
 const (
 	readBufferBytes = 4 << 10
-	// A frame has transferTime to be read or written, and a second more for each minRate bytes.
-	transferTime, minRate = 30 * time.Second, 64 << 10
+	// Reading or writing a frame may take baseTransferTime, plus one second for each minBytesPerSecond bytes.
+	baseTransferTime, minBytesPerSecond = 30 * time.Second, 64 << 10
 )
 
-// Framing says how long the frames of a protocol are.
+// Framing tells [Conn.ReadFrame] how to find the length of a protocol's frames.
 type Framing struct {
-	// HeadBytes is how many bytes of a frame Measure needs.
+	// HeadBytes is the number of bytes at the start of a frame that Measure needs.
 	HeadBytes int
-	// Measure refuses a frame that is too large for the protocol.
+	// Measure returns the size of the frame that begins with head, or an error if the frame is too large for the protocol.
 	Measure func(head []byte) (FrameSize, error)
 }
 
-// FrameSize is what the head of a frame says.
+// FrameSize is the length of a frame and the memory that its request needs, as computed from the frame's first bytes.
 type FrameSize struct {
-	Bytes  int   // with the head
-	Memory int64 // that the request may need, also for what is decoded from the frame
-	Pooled bool  // the request keeps no part of the frame, so its buffer can be used again
+	Bytes  int   // length of the whole frame, including its head
+	Memory int64 // bytes to reserve for the request, including its decoded form
+	Pooled bool  // the request keeps no reference to the frame's bytes, so a pooled buffer can be used
 }
 
-// Frame is a request as it was read. It must be released.
+// Frame is one undecoded request with its memory reservation. The receiver must call [Frame.Release].
 type Frame struct {
 	Bytes []byte
-	// Memory is also the context of a request that changes something. It outlasts the client's connection and the beginning of a stop.
+	// Memory is the request's memory reservation. It also serves as the context of a request that changes state, because neither a
+	// disconnect nor the start of shutdown cancels it.
 	Memory *memory.Hold
 
 	conn    *Conn
 	buffers buffers.Set
 }
 
-// Recycle gives up Bytes before the request is answered.
+// Recycle returns the buffer of Bytes to the pool, which may happen before the request is answered. Bytes is nil afterwards.
 func (f *Frame) Recycle() {
 	f.Bytes = nil
 	f.buffers.Release()
 }
 
-// Waiting returns the context of a request that waits for something. It has the request's memory, and ends with [Conn.Waits].
+// Waiting returns the context for a request that blocks, such as a long poll. The context carries the request's memory reservation, and
+// ends when [Conn.Waits] ends.
 func (f *Frame) Waiting() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(f.Memory)
-	release := context.AfterFunc(f.conn.waits, cancel)
+	release := context.AfterFunc(f.conn.waitCtx, cancel)
 	return ctx, func() { release(); cancel() }
 }
 
-// Release ends the request.
+// Release frees the request's memory reservation, and counts the request as answered.
 func (f *Frame) Release() {
 	f.Memory.Release()
 	f.conn.unanswered.Add(-1)
 }
 
-// ReadFrame waits for the next frame and for its memory, and reads it. One goroutine at a time may call it.
-// It fails when the server begins to stop. After an error, it ends the connection's waits.
+// ReadFrame waits for the next frame, reserves memory for it and reads it. Only one goroutine at a time may call ReadFrame. ReadFrame fails
+// once shutdown begins. Any error also cancels the context of [Conn.Waits].
 func (c *Conn) ReadFrame(framing Framing) (f Frame, err error) {
 	defer func() {
 		if err != nil {
-			c.endWaits()
+			c.cancelWaits()
 		}
 	}()
 	head, err := c.awaitHead(framing.HeadBytes)
@@ -82,22 +84,22 @@ func (c *Conn) ReadFrame(framing Framing) (f Frame, err error) {
 	case size.Bytes > MaxAnonymousBytes+framing.HeadBytes && c.MustSignIn():
 		return f, ErrNotSignedIn
 	}
-	f = Frame{conn: c, Memory: c.listener.Gateway.Memory().Begin(c.work, c.identity.Addr.Addr(), c)}
+	f = Frame{conn: c, Memory: c.listener.Gateway.Memory().Begin(c.workCtx, c.identity.Addr.Addr(), c)}
 	c.unanswered.Add(1)
-	if err := c.fill(&f, size); err != nil {
+	if err := c.reserveAndRead(&f, size); err != nil {
 		f.Release()
 		return Frame{}, err
 	}
 	return f, nil
 }
 
-// awaitHead waits for the beginning of a frame. A connection with an unanswered request is not idle.
+// awaitHead waits for the first bytes of a frame. The idle timeout does not apply while a request is unanswered.
 func (c *Conn) awaitHead(bytes int) ([]byte, error) {
 	if c.input == nil {
 		c.input = bufio.NewReaderSize(c, readBufferBytes)
 	}
 	for {
-		c.limitRead(c.listener.IdleTime())
+		c.setReadTimeout(c.listener.IdleTime())
 		head, err := c.input.Peek(bytes)
 		if !errors.Is(err, os.ErrDeadlineExceeded) || c.unanswered.Load() == 0 || c.mustStopReading() {
 			return head, err
@@ -105,8 +107,8 @@ func (c *Conn) awaitHead(bytes int) ([]byte, error) {
 	}
 }
 
-func (c *Conn) fill(f *Frame, size FrameSize) error {
-	switch err := f.Memory.Take(c.waits, size.Memory); {
+func (c *Conn) reserveAndRead(f *Frame, size FrameSize) error {
+	switch err := f.Memory.Take(c.waitCtx, size.Memory); {
 	case errors.Is(err, memory.ErrExhausted):
 		return BadRequest(err)
 	case err != nil:
@@ -116,57 +118,58 @@ func (c *Conn) fill(f *Frame, size FrameSize) error {
 	default:
 		f.Bytes = make([]byte, size.Bytes)
 	}
-	c.limitRead(timeToTransfer(size.Bytes))
+	c.setReadTimeout(timeToTransfer(size.Bytes))
 	f.Memory.Transfer(size.Bytes)
 	defer f.Memory.Transferred()
 	_, err := io.ReadFull(c.input, f.Bytes)
 	return err
 }
 
-// WriteFrame writes a frame within the time limit. While others wait for the frame's memory, a client that does not read is interrupted sooner.
-// of may be nil.
-func (c *Conn) WriteFrame(of *memory.Hold, frame []byte) error {
+// WriteFrame writes a frame, with a deadline that depends on the frame's size. reservation is the memory of the request, and may be nil.
+// While other requests wait for that memory, a client that does not read is interrupted before the deadline.
+func (c *Conn) WriteFrame(reservation *memory.Hold, frame []byte) error {
 	c.SetWriteDeadline(time.Now().Add(timeToTransfer(len(frame))))
-	if c.interrupted.Load() { // the new deadline may have replaced that of Interrupt
+	if c.interrupted.Load() { // the new deadline may have replaced the one that Interrupt set
 		return os.ErrDeadlineExceeded
 	}
-	of.Transfer(len(frame))
-	defer of.Transferred()
+	reservation.Transfer(len(frame))
+	defer reservation.Transferred()
 	_, err := c.Write(frame)
 	return err
 }
 
 func timeToTransfer(bytes int) time.Duration {
-	return transferTime + time.Duration(bytes/minRate)*time.Second
+	return baseTransferTime + time.Duration(bytes/minBytesPerSecond)*time.Second
 }
 
-// limitRead sets the deadline of the next reads. It must not replace that of an interruption or a stop.
-func (c *Conn) limitRead(d time.Duration) {
+// setReadTimeout sets the read deadline to d from now. After an interruption or the start of shutdown, the deadline stays expired.
+func (c *Conn) setReadTimeout(d time.Duration) {
 	c.SetReadDeadline(time.Now().Add(d))
 	if c.mustStopReading() {
 		c.SetReadDeadline(time.Now())
 	}
 }
 
-func (c *Conn) mustStopReading() bool { return c.interrupted.Load() || c.waits.Err() != nil }
+func (c *Conn) mustStopReading() bool { return c.interrupted.Load() || c.waitCtx.Err() != nil }
 
-// ServeInOrder calls answer for one frame after the other, and releases the frame. It reads the next frame meanwhile, so that a wait ends when
-// the client disconnects. It returns when the connection ends or the server stops. answer may ask for a pause before the next request.
+// ServeInOrder calls answer for one frame at a time, and releases each frame afterwards. The next frame is read meanwhile, so that a
+// blocked request ends when the client disconnects. answer may return a pause to make before the next request. ServeInOrder returns when
+// the connection ends or the server stops.
 func (c *Conn) ServeInOrder(stopping context.Context, framing Framing, answer func(*Frame) (pause time.Duration, _ error)) error {
-	frames, over := make(chan Frame), make(chan struct{})
-	defer close(over)
+	frames, done := make(chan Frame), make(chan struct{})
+	defer close(done)
 	var readErr error
 	c.Go(func() error {
 		defer close(frames)
 		for {
 			f, err := c.ReadFrame(framing)
-			if err != nil { // the request before it still gets its answer
+			if err != nil { // returning err here would abort the previous request before its response
 				readErr = err
 				return nil
 			}
 			select {
 			case frames <- f:
-			case <-over:
+			case <-done:
 				f.Release()
 				return nil
 			}

@@ -24,25 +24,26 @@ type Listener struct {
 	panics    atomic.Int64
 }
 
-// NewListener makes the listener of a protocol. Its method Put takes a connection.
+// NewListener returns the listener of a protocol. The caller passes new connections to the listener's Put method.
 func NewListener(p Protocol, o Options) *Listener {
 	o.Failures, o.Log = cmp.Or(o.Failures, new(admission.Failures)), cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	return &Listener{Handoff: remoting.NewHandoff(p.Name), Options: o, protocol: p}
 }
 
-// IdleTime is how long a connection may be idle. idle-timeout can only raise the protocol's own time, on which its clients rely.
+// IdleTime returns how long a connection may be idle. The setting idle-timeout can only raise the protocol's default, because clients rely
+// on that default.
 func (l *Listener) IdleTime() time.Duration { return max(l.protocol.IdleTime, l.IdleTimeout) }
 
 func (l *Listener) requiresAuthentication() bool {
 	return l.Gateway != nil && l.Gateway.Catalog().RequiresAuthentication()
 }
 
-// Serve calls handle for each connection in a goroutine of its own, and closes the connection afterwards. When ctx ends, Serve ends the
-// connections' waits, and returns when their requests have finished or were interrupted.
+// Serve calls handle for each connection in a new goroutine, and closes the connection afterwards. When ctx ends, Serve cancels all
+// blocking waits, and returns once the remaining requests have finished or have been interrupted after [DrainTime].
 func (l *Listener) Serve(ctx context.Context, handle func(*Conn) error) {
 	work, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
-	defer context.AfterFunc(ctx, func() { _ = l.Close() })() // it never fails
+	defer context.AfterFunc(ctx, func() { _ = l.Close() })() // Close never fails
 	var conns panics.Tasks
 	for raw, err := l.Accept(); err == nil; raw, err = l.Accept() {
 		conns.Go(l.Log, func() { l.Open(raw).serve(ctx, work, handle) })
@@ -51,7 +52,8 @@ func (l *Listener) Serve(ctx context.Context, handle func(*Conn) error) {
 	conns.Wait()
 }
 
-// Panicked logs and counts the result of recover, and reports whether that was a panic. The deferred function must call it.
+// Panicked takes the result of recover, and reports whether there was a panic. A panic is logged and counted. The caller must call recover
+// directly in its deferred function.
 func (l *Listener) Panicked(recovered any) bool {
 	if recovered == nil {
 		return false
@@ -61,11 +63,11 @@ func (l *Listener) Panicked(recovered any) bool {
 	return true
 }
 
-// Stats are the counts of a protocol's connections.
+// Stats contains the connection counters of one protocol.
 type Stats struct {
 	Protocol string
 	Open     int64
-	Closed   map[string]int64 // by the server for a broken rule, by reason
+	Closed   map[string]int64 // connections that the server closed for a violation, by reason
 	Panics   int64
 }
 

@@ -12,17 +12,18 @@ import (
 
 // Protocol describes a client protocol.
 type Protocol struct {
-	// Name is that of its identities, its metrics' label and, if it has a port of its own, its listener and the setting NAME-port.
+	// Name identifies the protocol in client identities and metric labels. If the protocol has a dedicated port, Name is also the name of
+	// its listener and the NAME in the setting NAME-port.
 	Name string
-	// Traits say how the broker treats its clients. Package admission has those of the built-in protocols.
+	// Traits tell the broker how to treat the protocol's clients. Package admission defines the traits of the built-in protocols.
 	Traits admission.Traits
-	// PortHelp describes the setting NAME-port.
+	// PortHelp is the help text of the setting NAME-port.
 	PortHelp string
 	// IdleTime is how long a connection may be idle, unless idle-timeout is longer.
 	IdleTime time.Duration
-	// OwnSignInTime means that the protocol's own time limits end a connection that has not signed in.
+	// OwnSignInTime turns off the [SignInTime] timer, for a protocol whose own timeouts close connections that do not sign in.
 	OwnSignInTime bool
-	// Open makes the protocol's server.
+	// Open creates the protocol's server on a listener.
 	Open func(*Listener) Server
 }
 
@@ -32,18 +33,18 @@ type Server interface {
 	Run(ctx context.Context) error
 }
 
-// DrainTime is how long a stop waits for the requests that are under way.
+// DrainTime is how long shutdown waits for requests in flight.
 const DrainTime = 2 * time.Second
 
-// Options are what all protocols of a node share.
+// Options contains the dependencies and settings that all protocols of a node share.
 type Options struct {
-	// Gateway is nil while the node has no broker yet. No connection has to sign in then.
+	// Gateway is nil while the node is starting and has no broker yet. Connections need not sign in during that time.
 	Gateway *gateway.Gateway
-	// Failures are the node's failed sign-ins. Default: those of this listener alone.
+	// Failures counts the failed sign-ins of the whole node. If it is nil, the listener counts only its own.
 	Failures    *admission.Failures
 	RequireTLS  bool
 	IdleTimeout time.Duration
-	// Endpoints returns, by node, the host:port at which a client reaches a protocol's port. local is the address that the client has connected to.
+	// Endpoints returns, by node ID, the host:port at which a client reaches a protocol. local is the address that the client connected to.
 	Endpoints func(protocol string, local netip.AddrPort) map[uint64]string
 	Log       *slog.Logger // default: nothing is logged
 }

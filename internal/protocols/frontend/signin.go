@@ -14,14 +14,14 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// The bounds of a connection that has not shown valid credentials, while require-authentication is true.
+// These limits apply to a connection that has not presented valid credentials, while require-authentication is true.
 const (
 	SignInTime        = remoting.DefaultSignInTime
 	MaxAnonymousBytes = 64 << 10
-	MaxAnonymousConns = 1024 // of each protocol, so that a flood on one port closes no connection of another
+	MaxAnonymousConns = 1024 // per protocol, so that a flood on one port closes no connections on another
 )
 
-// expectSignIn applies the bounds to a new connection, unless it needs no credentials or has a valid certificate.
+// expectSignIn applies the sign-in limits to a new connection, unless authentication is optional or the client has a valid certificate.
 func (c *Conn) expectSignIn() {
 	l := c.listener
 	if !l.requiresAuthentication() || l.Gateway.Catalog().Authenticated(&c.identity) {
@@ -40,9 +40,10 @@ func (c *Conn) expectSignIn() {
 	}
 }
 
-// evict closes the connection to admit a newer one. Its reader must get no timeout, which an HTTP handler would answer with a wrong cause.
+// evict closes an anonymous connection to admit a newer one. evict avoids Interrupt, because an HTTP handler would take the expired read
+// deadline for a timeout and report the wrong cause.
 func (c *Conn) evict() {
-	c.report(ErrNotSignedIn)
+	c.reportViolation(ErrNotSignedIn)
 	c.SetWriteDeadline(time.Now()) // so that closing a TLS connection does not wait for a write
 	c.Conn.Close()
 }
@@ -50,7 +51,7 @@ func (c *Conn) evict() {
 // MustSignIn reports whether the connection still lacks required credentials.
 func (c *Conn) MustSignIn() bool { return c.anonymous.Load() && c.listener.requiresAuthentication() }
 
-// SignedIn lifts the bounds of a connection without credentials.
+// SignedIn marks the connection as authenticated, which lifts the limits on anonymous connections.
 func (c *Conn) SignedIn() {
 	if !c.anonymous.Swap(false) {
 		return
@@ -61,8 +62,8 @@ func (c *Conn) SignedIn() {
 	}
 }
 
-// SlowGuessing must follow each check of a secret or a signature. It counts a failure, and waits if the address has had too many.
-// It also delays a right guess, because otherwise the delay would tell the result.
+// SlowGuessing slows down brute-force attacks, and must be called after each check of a secret or a signature. It counts a failed check,
+// and sleeps if the address has had too many failures. A successful check is delayed too, or the delay would reveal the result.
 func (l *Listener) SlowGuessing(ctx context.Context, from netip.Addr, failed bool) {
 	exceeded := l.Failures.Exceeded(from)
 	if failed {
@@ -73,16 +74,16 @@ func (l *Listener) SlowGuessing(ctx context.Context, from netip.Addr, failed boo
 	}
 }
 
-// SignInWithSecret is [Conn.SignIn] for a secret that the client has sent as it is.
+// SignInWithSecret checks a secret that the client has sent verbatim, and passes the result to [Conn.SignIn].
 func (c *Conn) SignInWithSecret(user, secret string) broker.Identity {
 	return c.SignIn(c.listener.Gateway.Catalog().KeyWith(user, secret))
 }
 
-// SignIn records the result of a sign-in, and returns the identity of the connection's further requests. key is the ID of the user's key that the
-// client has proven. It is empty after a failure, and the identity is then anonymous.
+// SignIn records the result of a sign-in, and returns the identity for the connection's later requests. key is the ID of the key that the
+// client has authenticated with. An empty key means that the sign-in failed; the identity is then anonymous.
 func (c *Conn) SignIn(user, key string) broker.Identity {
 	l, id := c.listener, broker.Identity{Protocol: c.identity.Protocol, Addr: c.identity.Addr}
-	l.SlowGuessing(c.waits, id.Addr.Addr(), key == "")
+	l.SlowGuessing(c.waitCtx, id.Addr.Addr(), key == "")
 	if key == "" {
 		id.Failure, id.Claimed = admission.WrongKey, user
 		_ = l.Gateway.Catalog().Admit(&broker.Caller{Identity: id}, admission.Connect, admission.Client.Any()) // Admit records the failed sign-in
@@ -93,14 +94,15 @@ func (c *Conn) SignIn(user, key string) broker.Identity {
 	return id
 }
 
-// anonymousConns are the connections of a protocol that have to sign in.
+// anonymousConns is the set of a protocol's connections that have yet to sign in.
 type anonymousConns struct {
 	mu       sync.Mutex
 	order    list.List // of *Conn, the oldest first
 	elements map[*Conn]*list.Element
 }
 
-// add returns the oldest connection if there are too many now. Refusing the newest would let idle connections keep everybody out.
+// add inserts a connection. If the set is then too large, add removes and returns the oldest connection. Refusing the newest instead would
+// let idle connections lock all clients out.
 func (a *anonymousConns) add(c *Conn) (oldest *Conn) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -2,40 +2,40 @@ package frontend
 
 import "errors"
 
-// reason classifies a violation for the metrics.
-type reason byte
+// violationReason classifies a violation for the metrics.
+type violationReason byte
 
 const (
-	plainText reason = iota
+	plainText violationReason = iota
 	notSignedIn
 	badRequest
 )
 
 var reasonNames = [...]string{plainText: "plain-text", notSignedIn: "not-signed-in", badRequest: "bad-request"}
 
-// violationError is a broken rule for which a connection is closed. It is logged and counted.
+// violationError reports that a client has broken a connection rule. The connection is closed, and the violation is logged and counted.
 type violationError struct {
 	error
-	reason reason
+	reason violationReason
 }
 
 var (
 	errPlainText = violationError{errors.New("it is not encrypted, and tls-mode is enforcing"), plainText}
-	// ErrNotSignedIn ends a connection that has exceeded the bounds of one without valid credentials.
+	// ErrNotSignedIn closes a connection that has exceeded one of the limits on anonymous connections.
 	ErrNotSignedIn error = violationError{errors.New("it has not signed in, and require-authentication is on"), notSignedIn}
 )
 
-// BadRequest returns the error for a request that ends its connection without an answer.
+// BadRequest wraps cause in an error that closes the connection without a response, and is counted as a violation.
 func BadRequest(cause error) error { return violationError{cause, badRequest} }
 
-// Abort interrupts the connection. If the cause is a broken rule, Abort logs and counts it.
+// Abort interrupts the connection. If cause is a violation, such as [BadRequest] or [ErrNotSignedIn], Abort also logs and counts it.
 func (c *Conn) Abort(cause error) {
-	c.report(cause)
+	c.reportViolation(cause)
 	c.Interrupt()
 }
 
-// report logs and counts the first violation of a connection.
-func (c *Conn) report(cause error) {
+// reportViolation logs and counts cause if it is the connection's first violation.
+func (c *Conn) reportViolation(cause error) {
 	if v, ok := errors.AsType[violationError](cause); ok && !c.reported.Swap(true) {
 		l := c.listener
 		l.closed[v.reason].Add(1)

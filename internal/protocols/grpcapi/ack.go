@@ -61,7 +61,7 @@ func (c call) ack(ctx context.Context, sub subscription, asked []*v2.AckMessageE
 	return entries
 }
 
-// ChangeInvisibleDuration has a message come again so long from now. The earlier handle stays valid.
+// ChangeInvisibleDuration schedules a message for redelivery after the given duration from now. The earlier receipt handle stays valid.
 func (s *Server) ChangeInvisibleDuration(ctx context.Context, r *v2.ChangeInvisibleDurationRequest) (*v2.ChangeInvisibleDurationResponse, error) {
 	c, err := s.begin(ctx)
 	var receipt popping.Receipt
@@ -92,7 +92,8 @@ func (c call) changeInvisible(ctx context.Context, r *v2.ChangeInvisibleDuration
 	return c.session.Fail(ctx, gateway.Renewal{Receipt: receipt, Invisible: d, MessageID: r.GetMessageId()})
 }
 
-// ForwardMessageToDeadLetterQueue makes a message a dead letter. Clients repeat the call until it succeeds, so it does for a settled or expired handle.
+// ForwardMessageToDeadLetterQueue moves a message to the dead-letter queue. Clients repeat the call until it succeeds, so the call also
+// succeeds for a settled or expired handle.
 func (s *Server) ForwardMessageToDeadLetterQueue(ctx context.Context, r *v2.ForwardMessageToDeadLetterQueueRequest) (*v2.ForwardMessageToDeadLetterQueueResponse, error) {
 	c, err := s.begin(ctx)
 	if err == nil {

@@ -14,7 +14,7 @@ import (
 // bodyCopies is how often a decompressed body is in memory: once more as a frame.
 const bodyCopies = 2
 
-// unpackSizes are what a body waits for if memory is short. Its size shows only when it is decompressed.
+// unpackSizes are the amounts of memory to wait for, in order, if memory is short. A body's size is known only after decompression.
 var unpackSizes = []int64{bodyCopies * 5 << 20, bodyCopies * 32 << 20, bodyCopies * compress.MaxSize}
 
 // answerWriter streams messages, and decompresses one at a time. gRPC queues a frame, and has the next one wait until the client has taken most of it.

@@ -23,7 +23,7 @@ const (
 	maxClients       = 1024 // on one connection; a load balancer may share its connections among clients
 )
 
-// clientKey has the user, so that nobody takes over a client by naming its ID.
+// clientKey identifies a client. The key includes the user, so that nobody can take over a client by naming its ID.
 type clientKey struct{ id, user string }
 
 // client is one producer or consumer on a connection. It implements [gateway.Peer].
@@ -36,7 +36,7 @@ type client struct {
 	began     time.Time
 
 	current    atomic.Pointer[signedSession]
-	calls      atomic.Int64 // so far
+	calls      atomic.Int64 // number of calls so far
 	terminated atomic.Bool  // from NotifyClientTermination until a route query or a heartbeat shows a new start
 
 	mu        sync.Mutex // guards the following
@@ -59,7 +59,7 @@ type signedSession struct {
 	caller broker.Caller
 }
 
-// call is a client with the session of the request at hand.
+// call is a client together with the session of the current request.
 type call struct {
 	*client
 	session *signedSession
@@ -113,7 +113,7 @@ func (c *connection) client(ctx context.Context, key clientKey, identity broker.
 	return n, nil
 }
 
-// releaseOf is the version in a header, if it is fit for a table and a label of a metric.
+// releaseOf returns the client version from a header, if the version is safe to use in a table and as a metric label.
 func releaseOf(text string) string {
 	const maxBytes = 32
 	if text == "" || len(text) > maxBytes || strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }) {
@@ -144,7 +144,7 @@ func (c *client) changeKey(ctx context.Context, identity broker.Identity) *signe
 	return session
 }
 
-// admit asks this node's copy of the rules. It is for calls that reach no leader, and for what a call does before it reaches one.
+// admit checks the access rules on this node's replica. It is for calls that reach no leader, and for the work before a call reaches one.
 func (c call) admit(action admission.Action, on admission.Resource) error {
 	return c.server.catalog.Admit(&c.session.caller, action, on)
 }

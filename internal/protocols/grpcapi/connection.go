@@ -20,8 +20,8 @@ type connection struct {
 	server *Server
 	proxy  bool // its peer is a trusted proxy
 
-	calls       atomic.Int32 // that are open
-	multiplexed atomic.Bool  // several have been open at a time
+	calls       atomic.Int32 // number of open calls
+	multiplexed atomic.Bool  // several calls have been open at the same time
 
 	anonymousBytes int                    // only for the reading goroutine
 	proven         atomic.Pointer[string] // the user of the last valid signature

@@ -35,20 +35,21 @@ func messageID(m *v2.Message) string {
 
 var gzipMagic = []byte{0x1f, 0x8b}
 
-// sendRequestWithin is sendRequest for one of several messages. *room is how many bytes their bodies may still be decompressed to.
-func sendRequestWithin(room *int, topic string, m *v2.Message, maxBodyBytes int) (*sending.Request, error) {
+// sendRequestWithin runs sendRequest for one of several messages. *budget is the remaining number of bytes that their bodies may be
+// decompressed to.
+func sendRequestWithin(budget *int, topic string, m *v2.Message, maxBodyBytes int) (*sending.Request, error) {
 	if m.GetSystemProperties().GetBodyEncoding() != v2.Encoding_GZIP || !bytes.HasPrefix(m.GetBody(), gzipMagic) {
 		return sendRequest(topic, m, maxBodyBytes)
 	}
-	if *room <= 0 {
+	if *budget <= 0 {
 		return nil, refuse(v2.Code_MESSAGE_BODY_TOO_LARGE, "the request's earlier bodies decompress to %d bytes, which is the limit: send fewer messages at a time", compress.MaxSize)
 	}
 	r, err := sendRequest(topic, m, maxBodyBytes)
 	if err != nil {
-		*room -= maxBodyBytes // as much may have been decompressed
+		*budget -= maxBodyBytes // as much may have been decompressed
 		return nil, err
 	}
-	*room -= len(r.Body)
+	*budget -= len(r.Body)
 	return r, nil
 }
 

@@ -15,11 +15,11 @@ func TestTheBodiesOfOneRequestAreDecompressedOnlyToALimit(t *testing.T) {
 	z.Write(make([]byte, 1000))
 	require.NoError(t, z.Close())
 	m := &v2.Message{Body: packed.Bytes(), SystemProperties: &v2.SystemProperties{MessageId: "id", BodyEncoding: v2.Encoding_GZIP}}
-	room := 1500
-	_, err := sendRequestWithin(&room, "T", m, 2000)
+	budget := 1500
+	_, err := sendRequestWithin(&budget, "T", m, 2000)
 	require.NoError(t, err)
-	_, err = sendRequestWithin(&room, "T", m, 500)
+	_, err = sendRequestWithin(&budget, "T", m, 500)
 	require.ErrorContains(t, err, "max-message-bytes")
-	_, err = sendRequestWithin(&room, "T", m, 2000)
+	_, err = sendRequestWithin(&budget, "T", m, 2000)
 	require.ErrorContains(t, err, "268435456 bytes, which is the limit")
 }

@@ -13,7 +13,7 @@ import (
 // groupCheckPause bounds how often the watched groups are compared while the catalog keeps changing.
 const groupCheckPause = 100 * time.Millisecond
 
-// groupWatch has the consumers with a telemetry stream, by group.
+// groupWatch tracks the consumers that have a telemetry stream, by group.
 type groupWatch struct {
 	mu      sync.Mutex // guards the following
 	groupOf map[*client]string

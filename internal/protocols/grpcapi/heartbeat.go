@@ -72,7 +72,7 @@ func (c call) serveHeartbeat(ctx context.Context, r *v2.HeartbeatRequest) error 
 	})
 }
 
-// NotifyClientTermination takes a client out of its groups. The messages of a push consumer come again at once.
+// NotifyClientTermination removes a client from its groups. The messages of a push consumer are redelivered at once.
 func (s *Server) NotifyClientTermination(ctx context.Context, r *v2.NotifyClientTerminationRequest) (*v2.NotifyClientTerminationResponse, error) {
 	c, err := s.begin(ctx)
 	if err == nil {

@@ -46,7 +46,7 @@ func (c call) syncLite(ctx context.Context, r *v2.SyncLiteSubscriptionRequest) e
 	return c.session.SyncLite(ctx, request)
 }
 
-// memberID is the client's ID as its heartbeats have it.
+// memberID returns the client's ID as its heartbeats have it.
 func (c *client) memberID() string { return validText(c.key.id) }
 
 func liteStart(option *v2.OffsetOption) (lite.Start, error) {
@@ -88,13 +88,13 @@ func (c call) receivesLite(ctx context.Context, sub subscription) (bool, error) 
 	}
 	c.mu.Lock()
 	kind := c.clientType
-	held, plain := c.plain[sub]
+	knownID, plain := c.plain[sub]
 	c.mu.Unlock()
 	if kind != v2.ClientType_CLIENT_TYPE_UNSPECIFIED {
 		return isLiteType(kind), nil
 	}
 	topic, _ := c.server.catalog.Topic(sub.topic)
-	if plain && !entry.Remade(held, topic.ID) {
+	if plain && !entry.Remade(knownID, topic.ID) {
 		return false, nil
 	}
 	yes, err := c.session.ConsumesLite(ctx, sub.group, sub.topic)

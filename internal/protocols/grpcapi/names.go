@@ -23,7 +23,7 @@ func (c *client) fullName(r *v2.Resource) string {
 	return prefix + namespace + "%" + strings.TrimPrefix(name[len(prefix):], namespace+"%")
 }
 
-// resource is a stored topic as the client names it.
+// resource returns a stored topic under the name that the client uses.
 func (c *client) resource(topic string) *v2.Resource {
 	if name, ok := strings.CutPrefix(topic, c.namespace+"%"); ok && c.namespace != "" {
 		return &v2.Resource{ResourceNamespace: c.namespace, Name: name}

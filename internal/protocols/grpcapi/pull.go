@@ -44,7 +44,7 @@ func checkOffset(offset int64) error {
 
 // PullMessage streams a status, the messages of a queue from an offset, and the offset at which to go on. It commits nothing.
 func (s *Server) PullMessage(r *v2.PullMessageRequest, stream v2.MessagingService_PullMessageServer) error {
-	w := &answerWriter{stream: stream, memory: s.hold(stream.Context())}
+	w := &answerWriter{stream: stream, memory: s.beginReservation(stream.Context())}
 	defer w.memory.Release()
 	ctx, cancel := s.untilStop(w.memory)
 	defer cancel()

@@ -32,7 +32,7 @@ var errNoMessage = refuse(v2.Code_MESSAGE_NOT_FOUND, "no new message")
 
 // ReceiveMessage streams a status, the messages, and the time of delivery.
 func (s *Server) ReceiveMessage(r *v2.ReceiveMessageRequest, stream v2.MessagingService_ReceiveMessageServer) error {
-	w := &answerWriter{stream: stream, memory: s.hold(stream.Context())}
+	w := &answerWriter{stream: stream, memory: s.beginReservation(stream.Context())}
 	defer w.memory.Release()
 	ctx, cancel := s.untilStop(w.memory)
 	defer cancel()
@@ -81,8 +81,9 @@ func writeAnswer(w *answerWriter, status *v2.Status, topic *v2.Resource, deliver
 	return large, cmp.Or(err, w.memory.Err())
 }
 
-// giveBack has the messages of a failed answer come again at once: clients discard such an answer as a whole. A large message may be the cause,
-// so it counts an attempt and ends as a dead letter. After an error the messages come again when their leases end.
+// giveBack has the messages of a failed response redelivered at once, because clients discard such a response as a whole. A large message
+// may be the cause, so that message is charged an attempt and ends as a dead letter. After an error the messages are redelivered when their
+// leases end.
 func (c call) giveBack(ctx context.Context, deliveries []broker.Delivery, large int) {
 	var receipts []popping.Receipt
 	for i := range deliveries {
@@ -116,7 +117,8 @@ func (c call) receive(ctx context.Context, r *v2.ReceiveMessageRequest) ([]broke
 	} else if isLite {
 		request.Subscriber = c.memberID()
 	}
-	// A push consumer has a receive for each shard. A simple consumer names the queues in turn, and would wait at an empty one while others have messages.
+	// A push consumer has a receive for each shard. A simple consumer names the queues round-robin, and would wait at an empty queue while
+	// others have messages.
 	shard := r.GetMessageQueue().GetBroker().GetName()
 	if !r.GetAutoRenew() || !c.server.gateway.HasShard(shard) {
 		shard = ""
@@ -164,7 +166,7 @@ func popRequest(ctx context.Context, sub subscription, r *v2.ReceiveMessageReque
 
 func batchSize(asked int32) int32 { return min(max(asked, 1), popping.MaxPop) }
 
-// pollTime is how long a call may wait for messages, so that its answer arrives before the client gives up.
+// pollTime returns how long a call may wait for messages, so that its answer arrives before the client gives up.
 func pollTime(ctx context.Context, asked *durationpb.Duration) (time.Duration, error) {
 	wait := maxPollTime
 	if asked != nil {

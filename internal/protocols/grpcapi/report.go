@@ -17,7 +17,7 @@ func isReport(topic string, m *v2.Message) bool {
 // report passes on what a consumer says about a message that it is going to give back.
 func (c call) report(ctx context.Context, topic string, m *v2.Message) error {
 	given := m.GetUserProperties()
-	// The timer that is no number makes a leader of an older release refuse the report, which it would otherwise deliver.
+	// The non-numeric timer makes a leader of an older release refuse the report, which it would otherwise deliver.
 	props := message.AppendProperty(nil, message.PropertyTimerDelayMs, "report")
 	props = message.AppendProperty(props, message.PropertyError, failure.Clean(given[message.PropertyError]))
 	for _, name := range []string{failure.PropertyID, failure.PropertyAfter} {
@@ -29,7 +29,7 @@ func (c call) report(ctx context.Context, topic string, m *v2.Message) error {
 	return c.session.ReportFailure(ctx, &sending.Request{Topic: []byte(topic), QueueID: anyQueue, MaxReconsume: -1, Properties: props, Body: []byte{0}})
 }
 
-// reportRoute is the route of a retry topic that does not exist yet. A producer needs one to send reports.
+// reportRoute returns the route of a retry topic that does not exist yet. A producer needs one to send reports.
 func (c call) reportRoute(resource *v2.Resource, asked *v2.Endpoints) []*v2.MessageQueue {
 	shard := &v2.Broker{Name: c.server.catalog.Config().Name, Endpoints: c.endpoints(asked)}
 	return []*v2.MessageQueue{{Topic: resource, Permission: v2.Permission_WRITE, Broker: shard, AcceptMessageTypes: acceptedTypes("")}}

@@ -44,9 +44,9 @@ type requestReader struct {
 	memory   *memory.Hold    // of the last request, if that was large
 	decode   func(any) error // read, bound once
 
-	polls    bool            // the call may wait for messages
-	waits    context.Context // of such a call with a large request; otherwise nil
-	endWaits context.CancelFunc
+	polls       bool            // the call may wait for messages
+	waitCtx     context.Context // of such a call with a large request; otherwise nil
+	cancelWaits context.CancelFunc
 }
 
 var requestReaders sync.Pool
@@ -67,8 +67,8 @@ func (s *Server) newRequestReader(ctx context.Context, streamed bool) *requestRe
 }
 
 func (r *requestReader) close() {
-	if r.endWaits != nil {
-		r.endWaits()
+	if r.cancelWaits != nil {
+		r.cancelWaits()
 	}
 	r.memory.Release()
 	*r = requestReader{decode: r.decode}
@@ -128,7 +128,7 @@ func (r *requestReader) readBody(request any) error {
 }
 
 func (r *requestReader) readLarge(request proto.Message, size int) error {
-	r.memory = r.server.hold(r.ctx)
+	r.memory = r.server.beginReservation(r.ctx)
 	if err := r.memory.Take(r.ctx, requestCopies*int64(size)); err != nil {
 		return err
 	}
@@ -151,7 +151,7 @@ func (r *requestReader) readLarge(request proto.Message, size int) error {
 		return err
 	}
 	if r.polls {
-		r.waits, r.endWaits = r.memory.UntilNeeded(r.ctx)
+		r.waitCtx, r.cancelWaits = r.memory.UntilNeeded(r.ctx)
 	}
 	return undecodable(proto.Unmarshal(whole, request))
 }
@@ -180,8 +180,8 @@ func countFields(encoded []byte, of protoreflect.MessageDescriptor) (count int) 
 	return count
 }
 
-// hold begins to count the memory of a call.
-func (s *Server) hold(ctx context.Context) *memory.Hold {
+// beginReservation starts an empty memory reservation for a call.
+func (s *Server) beginReservation(ctx context.Context) *memory.Hold {
 	c := connectionOf(ctx)
 	return s.gateway.Memory().Begin(ctx, c.unsigned(ctx).Addr.Addr(), c)
 }

@@ -74,7 +74,7 @@ func acceptedTypes(topicType string) []v2.MessageType {
 	return []v2.MessageType{v2.MessageType_NORMAL, v2.MessageType_FIFO, v2.MessageType_DELAY, v2.MessageType_TRANSACTION}
 }
 
-// endpoints is where a client is to send its calls.
+// endpoints returns the addresses to which the client is to send its calls.
 func (c *client) endpoints(asked *v2.Endpoints) *v2.Endpoints {
 	address, local := "", frontend.AddrPort(c.conn.LocalAddr())
 	if advertise := c.server.opts.Advertise; advertise != nil {

@@ -34,7 +34,7 @@ func (s *Server) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v2
 	if len(messages) == 0 || len(messages) > maxSendMessages {
 		return &v2.SendMessageResponse{Status: c.status(err)}, nil
 	}
-	b := sendCall{call: c, route: route, room: compress.MaxSize}
+	b := sendCall{call: c, route: route, budget: compress.MaxSize}
 	entries := make([]*v2.SendResultEntry, len(messages))
 	for i, m := range messages {
 		entries[i] = &v2.SendResultEntry{MessageId: messageID(m)}
@@ -52,7 +52,7 @@ func (s *Server) SendMessage(ctx context.Context, r *v2.SendMessageRequest) (*v2
 type sendCall struct {
 	call
 	route  *gateway.Route
-	room   int              // see sendRequestWithin
+	budget int              // see sendRequestWithin
 	broken map[string]error // by the message groups in which a message has failed
 
 	pending      []*gateway.Outgoing
@@ -154,7 +154,7 @@ func (c call) routeFor(ctx context.Context, messages []*v2.Message) (*gateway.Ro
 // translate checks a message, and chooses its queue.
 func (b *sendCall) translate(ctx context.Context, m *v2.Message) (*gateway.Outgoing, error) {
 	route, system := b.route, m.GetSystemProperties()
-	request, err := sendRequestWithin(&b.room, route.Topic.Name, m, b.server.catalog.Config().MaxMessageBytes)
+	request, err := sendRequestWithin(&b.budget, route.Topic.Name, m, b.server.catalog.Config().MaxMessageBytes)
 	if err != nil {
 		b.reportRefused(ctx, err)
 		return nil, err

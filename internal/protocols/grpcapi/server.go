@@ -23,14 +23,14 @@ import (
 const (
 	maxRequestBytes = 130 << 20 // as Apache's proxy, so that an oversized body gets a status that names the limit
 	maxHeaderBytes  = 16 << 10
-	maxCalls        = 4096        // at a time on one connection
+	maxCalls        = 4096        // concurrent calls on one connection
 	readBufferBytes = 2 << 10     // of each connection, also an idle one
 	windowBytes     = 1 << 20     // fixed, because estimating it costs a ping for each round trip
 	callWindowBytes = memory.Free // what a call may send before its request has memory
 
 	// A silent connection is pinged after pingTime, and closed after twice that. Clients may ping as often as they like.
 	pingTime = time.Minute
-	// IdleTime is how long a connection may have no call. The telemetry stream of a client is one.
+	// IdleTime is how long a connection may have no open call. A client's telemetry stream counts as a call.
 	IdleTime = 10 * time.Minute
 )
 
@@ -63,7 +63,7 @@ type Server struct {
 	methods map[string]*methodCounts
 }
 
-// New makes a server. Connections are served once Run runs.
+// New creates a server. Connections are served once Run is called.
 func New(o Options) *Server {
 	l := o.Listener
 	s := &Server{opts: o, catalog: l.Gateway.Catalog(), gateway: l.Gateway, log: l.Log, methods: newMethodCounts()}

@@ -21,7 +21,7 @@ type methodCounts struct {
 	others map[string]int64
 }
 
-// newMethodCounts makes the counters of all methods, by full name. The map is never changed.
+// newMethodCounts creates the counters of all methods, by full name. The map is never changed.
 func newMethodCounts() map[string]*methodCounts {
 	service, all := &v2.MessagingService_ServiceDesc, map[string]*methodCounts{}
 	add := func(name string) {
@@ -70,8 +70,8 @@ type countedStream struct {
 
 // Context implements [grpc.ServerStream]. The long poll of a large request ends when other requests need its memory.
 func (c *countedStream) Context() context.Context {
-	if c.reader != nil && c.reader.waits != nil {
-		return c.reader.waits
+	if c.reader != nil && c.reader.waitCtx != nil {
+		return c.reader.waitCtx
 	}
 	return c.ServerStream.Context()
 }
@@ -111,5 +111,5 @@ func (s *Server) Requests(f func(method, status string, calls int64)) {
 	}
 }
 
-// Connections is the number of open connections.
+// Connections returns the number of open connections.
 func (s *Server) Connections() int64 { return s.opts.Listener.Stats().Open }

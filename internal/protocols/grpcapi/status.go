@@ -68,7 +68,7 @@ var codeOfDetail = map[refusal.Detail]v2.Code{
 	refusal.AmbiguousTag: v2.Code_ILLEGAL_MESSAGE_TAG,
 }
 
-// statusOf is the one mapping from errors to the protocol.
+// statusOf maps an error to the protocol's status. No other function does so.
 func statusOf(err error) *v2.Status {
 	if err == nil {
 		return statusOK
@@ -119,7 +119,7 @@ func (c call) status(err error) *v2.Status {
 	return s
 }
 
-// commonStatus is the status of a response with entries.
+// commonStatus returns the status of a response with entries.
 func commonStatus[E interface{ GetStatus() *v2.Status }](entries []E) *v2.Status {
 	for _, e := range entries[1:] {
 		if e.GetStatus().GetCode() != entries[0].GetStatus().GetCode() {

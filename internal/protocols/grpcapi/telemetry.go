@@ -187,7 +187,7 @@ func (t *telemetryStream) ask(ctx context.Context, nonce string, command *v2.Tel
 	}
 }
 
-// take removes who waits for a nonce, and returns its channel or nil.
+// take removes the waiter for a nonce, and returns the waiter's channel or nil.
 func (t *telemetryStream) take(nonce string) chan<- *v2.TelemetryCommand {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -196,7 +196,7 @@ func (t *telemetryStream) take(nonce string) chan<- *v2.TelemetryCommand {
 	return waiting
 }
 
-// answered passes a frame of the client to who waits for it. Other frames are ignored.
+// answered passes a client's frame to the goroutine that waits for it. Other frames are ignored.
 func (t *telemetryStream) answered(command *v2.TelemetryCommand) {
 	// A frame has one of them. The Node.js client answers with the command itself.
 	nonce := command.GetThreadStackTrace().GetNonce() + command.GetVerifyMessageResult().GetNonce() + command.GetVerifyMessageCommand().GetNonce()

@@ -8,7 +8,8 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-// Assignment is [manage.Options.Assignment]. It is empty unless this node is the coordinator.
+// Assignment returns the partitions of each member of a group, for [manage.Options.Assignment]. The result is empty unless this node is the
+// coordinator.
 func (s *Server) Assignment(group string) (a manage.Assignment) {
 	groups := s.coordinator.Load()
 	if groups == nil {

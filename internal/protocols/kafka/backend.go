@@ -21,7 +21,7 @@ import (
 // storedMembers has the members of the last complete assignments, by GROUP/MEMBER.
 var storedMembers = records.Table[coordinator.Stored]("kafka-members")
 
-// announceTime bounds how long a shard without a leader holds up a join.
+// announceTime bounds how long a shard without a leader delays a join.
 const announceTime = 5 * time.Second
 
 // backend implements [coordinator.Backend].

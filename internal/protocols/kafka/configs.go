@@ -55,7 +55,7 @@ func (c *call) configValues(kind kmsg.ConfigResourceType, name string) ([]config
 	}
 }
 
-// brokerValues are the settings that tools and frameworks read.
+// brokerValues returns the settings that tools and frameworks read.
 func (c *call) brokerValues() []configValue {
 	conf := c.server.catalog.Config()
 	values := []configValue{

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// IdleTime is Kafka's connections.max.idle.ms.
+	// IdleTime is how long a connection may be idle: the default of Kafka's connections.max.idle.ms.
 	IdleTime = 10 * time.Minute
 
 	sizeBytes, headBytes = 4, 6 // a frame begins with its size and the key of its request
@@ -34,7 +34,7 @@ type connection struct {
 	failed   map[partitionKey]batch.Numbering // see produce.go
 }
 
-// measure is [frontend.Framing.Measure].
+// measure returns the size of a frame and the memory that its request needs. It implements [frontend.Framing.Measure].
 func (s *Server) measure(head []byte) (frontend.FrameSize, error) {
 	size, key := int64(binary.BigEndian.Uint32(head)), kmsg.Key(binary.BigEndian.Uint16(head[sizeBytes:]))
 	limit, need := int64(maxRequestBytes), decodedFactor*size

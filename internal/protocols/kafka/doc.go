@@ -1,8 +1,9 @@
-// Package kafka serves Kafka's protocol on the gateway. Each node is a broker, a partition is a queue, and the control shard's leader is the
-// controller and the coordinator of all groups. A node that does not lead a partition says so, and the client turns to the leader.
+// Package kafka serves Kafka's protocol through the gateway. Each node is a Kafka broker, and each partition is a queue. The control
+// shard's leader is the controller, and the coordinator of all groups. A node that does not lead a partition answers with a not-leader
+// error, and the client then connects to the leader.
 //
-// A connection's requests are served one at a time, as in Kafka, because their answers have to keep their order. Its next request is read
-// meanwhile, so a wait ends when the client disconnects.
+// A connection's requests are served one at a time, as in Kafka, because the responses must keep their order. The next request is read
+// meanwhile, so that a blocked request ends when the client disconnects.
 //
-// Responses name no leader epochs and no fetch sessions. Clients then do without both.
+// Responses contain no leader epochs and no fetch sessions. Clients then work without both.
 package kafka

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
-// explained is a code with a text. Responses that have no field for a text show only the code.
+// explained is an error code with a message. Responses that have no field for a message show only the code.
 type explained struct {
 	code code.Code
 	text string
@@ -74,7 +74,7 @@ func (d dialect) codeOf(err error) code.Code {
 	}
 }
 
-// explain returns the code and the text for an error, which may be nil, and notes the request's outcome.
+// explain returns the code and the message for an error, which may be nil, and records the request's outcome.
 func (c *call) explain(d dialect, err error) (int16, *string) {
 	if err == nil {
 		return 0, nil
@@ -91,7 +91,7 @@ func (c *call) explain(d dialect, err error) (int16, *string) {
 	return int16(result), new(strings.ToValidUTF8(text[:min(len(text), maxText)], ""))
 }
 
-// fail is explain for a response without a text. The log has the causes that an operator has to mend.
+// fail returns the code for an error, as explain does, for a response without a message. Causes that an operator must fix are logged.
 func (c *call) fail(d dialect, err error) int16 {
 	result, text := c.explain(d, err)
 	switch code.Code(result) {

@@ -26,8 +26,8 @@ const (
 	maxFetchBytes  = 8 << 20 // of one response, whatever the client allows
 	partitionBytes = 48      // more than a partition takes in a response besides its records
 	maxFetchWait   = 5 * time.Minute
-	// heldPause is the throttle time of a fetch that a limit has left empty.
-	heldPause = 50 * time.Millisecond
+	// limitedPause is the throttle time of a fetch that a rate limit has left empty.
+	limitedPause = 50 * time.Millisecond
 
 	maxUnpacked = 64 << 20 // of a body that a RocketMQ producer has compressed
 	// headerCompression names the compression of a body that cannot be unpacked.
@@ -46,7 +46,7 @@ type fetching struct {
 	*call
 	shards         []*shardFetch
 	size, maxBytes int
-	held           bool // a limit has kept records back
+	limited        bool // a rate limit has delayed records
 	full           bool // a partition takes no more, which ends the wait for fetch.min.bytes
 	failed         bool // a partition has an error, which ends the wait too
 	record         batch.Record
@@ -74,12 +74,12 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 			f.read(ctx, s)
 		}
 		left := time.Until(until)
-		if f.size >= minBytes || left <= 0 || c.code != code.None || f.failed || f.held || f.full || !f.await(ctx, left) {
+		if f.size >= minBytes || left <= 0 || c.code != code.None || f.failed || f.limited || f.full || !f.await(ctx, left) {
 			break
 		}
 	}
-	if f.held && f.size == 0 {
-		c.slowDown(heldPause)
+	if f.limited && f.size == 0 {
+		c.slowDown(limitedPause)
 	}
 	out.ThrottleMillis, c.sizeHint = c.throttleMillis(), c.sizeHint+f.size
 }
@@ -134,7 +134,7 @@ func (f *fetching) add(ctx context.Context, read *broker.QueueRead, got *broker.
 		return got.Refusal
 	}
 	out.HighWatermark, out.LastStableOffset, out.LogStartOffset = int64(got.End), int64(got.End), int64(got.Min)
-	switch f.held = f.held || got.Held; {
+	switch f.limited = f.limited || got.Held; {
 	case len(got.Records) == 0 && (got.Next < got.Min || got.Next > got.End):
 		return code.OffsetOutOfRange
 	case got.Next == read.Offset || f.size >= f.maxBytes:

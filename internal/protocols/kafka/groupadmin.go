@@ -129,7 +129,7 @@ func (c *call) offsetDelete(in *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDelete
 	}
 }
 
-// deleteOffsets deletes those of a whole topic, so the request has to name every partition that has one.
+// deleteOffsets deletes a group's offsets in a whole topic, so the request must name every partition that has an offset.
 func (c *call) deleteOffsets(group string, in *kmsg.OffsetDeleteRequestTopic, all committed) error {
 	t := c.findTopic(in.Topic, admission.ReadProgress)
 	if t.err != nil {

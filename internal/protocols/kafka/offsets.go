@@ -18,7 +18,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ofOffset is for one partition of a group. After its code for a shard that is down, clients ask the same coordinator again.
+// ofOffset maps refusals to codes for one partition of a group. After its code for a shard that is down, clients ask the same coordinator
+// again.
 var (
 	ofOffset = dialect{code.TopicAuthorizationFailed, code.InvalidRequest, code.CoordinatorLoadInProgress, nil}
 	ofCommit = dialect{code.GroupAuthorizationFailed, code.InvalidGroupID, code.CoordinatorLoadInProgress, map[refusal.Reason]code.Code{

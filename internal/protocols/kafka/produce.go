@@ -103,7 +103,7 @@ func checkProduce(in *kmsg.ProduceRequest) error {
 func (c *call) store(t *topic, in *kmsg.ProduceRequestTopicPartition, until time.Time) (stored broker.Appended, err error) {
 	key, numbering := partitionKey{t.Name, in.Partition}, batch.NumberingOf(in.Records)
 	sequence := c.sequenceOf(key, numbering)
-	defer func() { c.noteOutcome(key, numbering, err) }()
+	defer func() { c.recordOutcome(key, numbering, err) }()
 	at, err := c.locateHere(t, in.Partition)
 	if err != nil {
 		return stored, err
@@ -191,7 +191,7 @@ func (c *call) sequenceOf(key partitionKey, n batch.Numbering) *broker.Sequence 
 	return &broker.Sequence{Producer: n.Producer, Epoch: int32(n.Epoch), First: n.Sequence, AfterFailure: ok && n.Follows(failed)}
 }
 
-func (c *call) noteOutcome(key partitionKey, n batch.Numbering, err error) {
+func (c *call) recordOutcome(key partitionKey, n batch.Numbering, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch failed, ok := c.failed[key]; {

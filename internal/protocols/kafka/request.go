@@ -98,7 +98,7 @@ func (c *connection) newCall(f *frontend.Frame) *call {
 	return &call{connection: c, ctx: f.Memory, memory: f.Memory, frame: f, caller: &broker.Caller{Identity: id}, session: c.server.gateway.Open(id, nil)}
 }
 
-// keepMemory gives back what the request has taken for decoding and does not need during a long wait.
+// keepMemory shrinks the request's memory reservation before a long wait, by releasing what only decoding needed.
 func (c *call) keepMemory(elements int) {
 	c.memory.Give(c.memory.Bytes() - int64(len(c.frame.Bytes)) - int64(elements)*elementBytes)
 }

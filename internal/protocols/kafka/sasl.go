@@ -32,7 +32,7 @@ type signIn struct {
 	transcript          string // the AuthMessage so far
 }
 
-// identity is who makes the connection's requests. SASL counts before a certificate.
+// identity returns the identity of the connection's requests. SASL takes precedence over a certificate.
 func (c *connection) identity() broker.Identity {
 	if c.server.catalog.Config().Authentication == config.AuthenticationOff || c.signIn.done == nil {
 		return c.Identity()

@@ -39,7 +39,7 @@ type Server struct {
 	counts counts
 }
 
-// New makes a server. Connections are served once Run runs.
+// New creates a server. Connections are served once Run is called.
 func New(o Options) *Server {
 	l := o.Listener
 	return &Server{opts: o, catalog: l.Gateway.Catalog(), gateway: l.Gateway, log: l.Log}

@@ -42,7 +42,7 @@ func (s *Server) Requests(f func(request, code string, calls int64)) {
 	}
 }
 
-// Connections is the number of open connections.
+// Connections returns the number of open connections.
 func (s *Server) Connections() int64 { return s.opts.Listener.Stats().Open }
 
 // Groups returns the number of members that this node coordinates now, and of the rebalances that it has begun.

@@ -13,14 +13,14 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// topic is one that a request names, or the reason why it cannot be used.
+// topic is a topic that a request names, or the reason why the topic cannot be used.
 type topic struct {
 	entry.Topic
 	table partitions.Table
 	err   error
 }
 
-// admittedTopic looks up a topic for an action. The right comes first, so that a stranger cannot tell which topics exist.
+// admittedTopic looks up a topic for an action. The permission is checked first, so that a stranger cannot tell which topics exist.
 func (c *call) admittedTopic(kafka string, action admission.Action) (t topic) {
 	name, err := c.topicName(kafka)
 	if err == nil {
@@ -62,7 +62,7 @@ func (c *call) addTables(topics ...*topic) {
 	}
 }
 
-// id is Kafka's ID of the topic.
+// id returns Kafka's ID of the topic.
 func (t *topic) id() [16]byte {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s", t.ID, t.Name))
 	return [16]byte(sum[:])
@@ -74,30 +74,30 @@ func (t *topic) has(q partitions.Queue, shards []string) bool {
 	return ok && q.ID < config.ReadQueues && slices.Contains(shards, q.Shard)
 }
 
-// place is where a partition lies.
-type place struct {
+// partitionLocation is the shard and the queue of a partition.
+type partitionLocation struct {
 	shard string
 	broker.QueueRef
 }
 
 // locate finds the queue of a partition.
-func (c *call) locate(t *topic, partition int32) (place, error) {
+func (c *call) locate(t *topic, partition int32) (partitionLocation, error) {
 	q, ok := t.table.Queue(partition)
 	switch {
 	case t.err != nil:
-		return place{}, t.err
+		return partitionLocation{}, t.err
 	case !ok:
-		return place{}, refusal.New(refusal.TopicNotFound, "topic %s has no partition %d", t.Name, partition)
+		return partitionLocation{}, refusal.New(refusal.TopicNotFound, "topic %s has no partition %d", t.Name, partition)
 	case !t.has(q, c.server.gateway.Shards()):
-		return place{}, refusal.New(refusal.TopicNotFound, "partition %d of topic %s has no queue: %s", partition, t.Name, vacantCure)
+		return partitionLocation{}, refusal.New(refusal.TopicNotFound, "partition %d of topic %s has no queue: %s", partition, t.Name, vacantCure)
 	}
-	return place{q.Shard, broker.QueueRef{Topic: t.Name, TopicID: t.ID, Queue: q.ID}}, nil
+	return partitionLocation{q.Shard, broker.QueueRef{Topic: t.Name, TopicID: t.ID, Queue: q.ID}}, nil
 }
 
 const vacantCure = "its shard was removed, or the topic has fewer read queues than before; add queues to the topic"
 
 // locateHere is locate for a request that only the partition's leader serves.
-func (c *call) locateHere(t *topic, partition int32) (place, error) {
+func (c *call) locateHere(t *topic, partition int32) (partitionLocation, error) {
 	p, err := c.locate(t, partition)
 	if err == nil && !c.server.gateway.Leader(p.shard).Here {
 		err = code.NotLeaderOrFollower

@@ -13,7 +13,7 @@ import (
 
 var errAssignment = refuse(code.InvalidReplicaAssignment, "MetaQ places partitions on its shards by itself: give their number, and no replicas")
 
-// replicationFactor is the number of voters of a shard.
+// replicationFactor returns the number of voters of a shard.
 func (c *call) replicationFactor() int16 {
 	voters, _ := c.server.opts.Voters(c.control())
 	return int16(max(len(voters), 1))

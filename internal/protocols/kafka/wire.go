@@ -59,7 +59,7 @@ func (w *wire) uvarint() int {
 	return int(v)
 }
 
-// length reads that of an array or of bytes; null counts as empty.
+// length reads the length of an array or of bytes; null counts as empty.
 func (w *wire) length() int {
 	if w.flexible {
 		return max(w.uvarint()-1, 0)
@@ -86,7 +86,7 @@ func (w *wire) skipTags() (bad bool) {
 	return w.bad
 }
 
-func (w *wire) produceRequest(r *kmsg.ProduceRequest, hold *memory.Hold) error {
+func (w *wire) produceRequest(r *kmsg.ProduceRequest, reservation *memory.Hold) error {
 	if r.Version >= 3 {
 		if id := w.string(); id != "" {
 			r.TransactionID = &id
@@ -109,6 +109,6 @@ func (w *wire) produceRequest(r *kmsg.ProduceRequest, hold *memory.Hold) error {
 	if w.skipTags() {
 		return errCutOff
 	}
-	hold.Add(int64(elements) * elementBytes)
+	reservation.Add(int64(elements) * elementBytes)
 	return nil
 }

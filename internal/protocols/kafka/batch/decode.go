@@ -49,7 +49,7 @@ type Decoded struct {
 	Members   []byte      // see [message.BatchReader]
 	BornTimes []int64     // of each member, in ms
 	Buffers   buffers.Set // of Members; the receiver may release them
-	// LargeProperties says that those of a member exceed a record.
+	// LargeProperties is set if the properties of a member are too large for a stored record.
 	LargeProperties bool
 }
 
@@ -60,7 +60,7 @@ type Numbering struct {
 	Sequence int32
 }
 
-// NumberingOf reads the head of a batch without checking it.
+// NumberingOf reads the producer's numbering from the header of a batch, without checking the batch.
 func NumberingOf(raw []byte) Numbering {
 	if len(raw) < headBytes {
 		return Numbering{Producer: -1}

@@ -29,10 +29,10 @@ func NewEncoder(dst []byte, first message.QueueOffset) *Encoder {
 	}
 }
 
-// Len is the size of the batch so far, in bytes.
+// Len returns the size of the batch so far, in bytes.
 func (e *Encoder) Len() int { return len(e.bytes) - e.start }
 
-// Reaches reports whether the batch can have a record with an offset.
+// Reaches reports whether a record with the given offset can be added to the batch.
 func (e *Encoder) Reaches(offset message.QueueOffset) bool {
 	return int64(offset)-e.head.FirstOffset <= math.MaxInt32
 }

@@ -16,7 +16,7 @@ import (
 // These are part of the on-disk format.
 const (
 	encodedKey    = "base64:"              // begins the KEYS of a key that is not plain text
-	hashedKey     = encodedKey + "sha256:" // begins the KEYS of a key that no record holds
+	hashedKey     = encodedKey + "sha256:" // begins the KEYS of a key that is too large
 	largeKey      = encodedHeader + "KEY"  // names the property that has such a key in Base64
 	encodedHeader = sending.EncodedPrefix  // with its index, names the property of a header that is not plain text
 	ownPrefix     = "METAQ_"
@@ -30,7 +30,7 @@ type Record struct {
 	Headers    []Header
 }
 
-// Header is one of a record. A nil value is null.
+// Header is a header of a Kafka record. A nil value is null.
 type Header struct{ Name, Value []byte }
 
 // plain reports whether every client can read bytes as the name or value of a property.
@@ -112,7 +112,7 @@ func (r *Record) repeated() func(i int) bool {
 	}
 }
 
-// Set makes the record that of a message. It reuses the memory of the headers, and refers to its arguments.
+// Set fills the record from a message's body and properties. It reuses the memory of the headers, and keeps references to its arguments.
 func (r *Record) Set(body, properties []byte) {
 	*r = Record{Headers: r.Headers[:0]}
 	if len(body) > 0 {

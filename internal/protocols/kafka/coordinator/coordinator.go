@@ -32,18 +32,19 @@ type Backend interface {
 	Shards(protocolType string, metadata []byte) TopicShards
 	// Watch returns a function that reports whether Shards may have another result than at the time of this call.
 	Watch() (changed func() bool)
-	// Held reports whether an operator has stopped the delivery to a group.
+	// Held reports whether an operator has paused the delivery to a group.
 	Held(group string) bool
 }
 
-// Presence is a member at the shards.
+// Presence is a member's registration at the shards.
 type Presence interface {
 	// Announce admits the member with the metadata of its first protocol, and renews its registration.
 	Announce(ctx context.Context, protocolType string, metadata []byte) error
 	Close()
 }
 
-// Coordinator has the groups of one term. Any goroutine may use it. Its errors are codes, or those of the backend.
+// Coordinator manages the consumer groups during one term of the control shard's leader. It is safe for concurrent use. Its errors are
+// Kafka error codes, or errors of the backend.
 type Coordinator struct {
 	backend Backend
 	log     *slog.Logger
@@ -129,14 +130,14 @@ func (g *group) unlock() {
 	g.mu.Unlock()
 }
 
-// Description is a group at one moment.
+// Description is a snapshot of a group's state and members.
 type Description struct {
 	State                  State
 	ProtocolType, Protocol string
 	Members                []Stored // with metadata and assignments only in a stable group
 }
 
-// Describe shows a group.
+// Describe returns a snapshot of a group.
 func (c *Coordinator) Describe(name string) Description {
 	g := c.lock(name)
 	defer g.unlock()
@@ -151,10 +152,10 @@ func (c *Coordinator) Describe(name string) Description {
 	return d
 }
 
-// Stats are the figures of a coordinator.
+// Stats contains the counters of a coordinator.
 type Stats struct{ Members, Rebalances int64 }
 
-// Stats returns the figures of now.
+// Stats returns the current counters.
 func (c *Coordinator) Stats() Stats { return Stats{c.members.Load(), c.rebalances.Load()} }
 
 // Ref names a member in a generation.
@@ -172,7 +173,7 @@ func (c *Coordinator) Heartbeat(r Ref) error {
 		return err
 	}
 	g.touch(m)
-	g.followHold()
+	g.followPause()
 	if g.state == PreparingRebalance {
 		return code.RebalanceInProgress
 	}
@@ -194,9 +195,9 @@ func (c *Coordinator) Leave(r Ref) error {
 	return err
 }
 
-// Commit calls store if a commit counts: that of a member of the current generation, or one from outside a group without members.
-// No member gets a new assignment until store has returned.
-// The context of store ends with the term and with the member's next commit, so that a delayed commit does not overwrite a later one.
+// Commit calls store if an offset commit is valid: it comes from a member of the current generation, or from outside a group that has no
+// members. No member gets a new assignment until store has returned. The context of store ends with the term and with the member's next
+// commit, so that a delayed commit does not overwrite a later one.
 func (c *Coordinator) Commit(ctx context.Context, r Ref, store func(ctx context.Context, byMember bool)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -24,7 +24,7 @@ type rig struct {
 	*Coordinator
 	t               *testing.T
 	present, begins atomic.Int32
-	held            atomic.Bool
+	paused          atomic.Bool
 
 	mu     sync.Mutex
 	stored map[string][]Stored
@@ -61,7 +61,7 @@ func (r *rig) Watch() func() bool {
 	return func() bool { return fmt.Sprint(r.shards) != before }
 }
 
-func (r *rig) Held(string) bool { return r.held.Load() }
+func (r *rig) Held(string) bool { return r.paused.Load() }
 
 type presence struct{ r *rig }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
-// Evict removes all members of a group, so that they drop their positions and read the offsets again. It does nothing if the member that
-// has shown the need is gone.
+// Evict removes all members of a group, so that they drop their positions and read the committed offsets again. Evict does nothing if
+// memberID, the member that caused the eviction, has already left.
 func (c *Coordinator) Evict(group, memberID string) {
 	g := c.lock(group)
 	defer g.unlock()

@@ -12,10 +12,10 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
-// State is that of a group, by Kafka's name.
+// State is the state of a group, under Kafka's name.
 type State string
 
-// The states.
+// These are the states of a group.
 const (
 	Empty               State = "Empty"
 	PreparingRebalance  State = "PreparingRebalance"
@@ -26,7 +26,7 @@ const (
 // announcePeriod is the longest pause between two announcements of a member that is heard from.
 const announcePeriod = 15 * time.Second
 
-// Client is who a member is.
+// Client identifies the client behind a member.
 type Client struct {
 	ID       string          `json:"id"`
 	Software string          `json:"software,omitempty"`
@@ -39,7 +39,7 @@ type Protocol struct {
 	Metadata []byte `json:"metadata"`
 }
 
-// Member is what a member has said and got.
+// Member contains a member's join request and its assignment.
 type Member struct {
 	ID               string        `json:"id"`
 	InstanceID       string        `json:"instance,omitempty"` // of a static member
@@ -52,7 +52,7 @@ type Member struct {
 	Shards           TopicShards   `json:"shards,omitempty"` // in which the member may have positions
 }
 
-// Metadata returns what the member has said for a protocol.
+// Metadata returns the metadata that the member has sent for a protocol.
 func (m *Member) Metadata(protocol string) (metadata []byte, ok bool) {
 	if i := slices.IndexFunc(m.Protocols, func(p Protocol) bool { return p.Name == protocol }); i >= 0 {
 		return m.Protocols[i].Metadata, true
@@ -116,7 +116,7 @@ type group struct {
 	members, instances             map[string]*member
 	deadline                       timer // of the rebalance
 	stored                         bool  // the backend has members of it
-	emptied                        bool  // the members have empty assignments, because the group was held
+	emptied                        bool  // the members have empty assignments, because the group was paused
 }
 
 // timer runs a function with the group's lock, unless it was set again or stopped first.
@@ -206,7 +206,7 @@ func (g *group) afterRemoval(reason string) {
 	_ = g.save() // the next coordinator lets the stored members expire
 }
 
-// touch notes a sign of life. A member that waits for the group does not expire.
+// touch records that a member is alive. A member that waits for the group does not expire.
 func (g *group) touch(m *member) {
 	g.after(&m.session, m.SessionTimeout, func() {
 		if m.joining != nil || m.syncing != nil {
@@ -233,7 +233,8 @@ func (g *group) snapshot() []Stored {
 	return list
 }
 
-// save stores no members of a held group. They join the next coordinator anew, so no coordinator can miss the end of the hold.
+// save stores the group's members, but none of a paused group. Those members join the next coordinator anew, so no coordinator can miss the
+// end of the pause.
 func (g *group) save() error {
 	var members []Stored
 	if !g.emptied {

@@ -19,7 +19,7 @@ const (
 	maxIDPrefix  = 100 // bytes of the client's ID in that of a member
 )
 
-// JoinRequest is a member's wish to be in the next generation. A new member has no ID.
+// JoinRequest is a member's request to be in the next generation. A new member has no ID.
 type JoinRequest struct {
 	Group, ProtocolType string
 	Member
@@ -173,7 +173,7 @@ func (g *group) supports(protocol string, except *member) bool {
 	return true
 }
 
-// replace adds a member in the place of an earlier process with its instance ID, which may be nil.
+// replace adds a member. The member replaces old, an earlier process with the same instance ID, which may be nil.
 func (g *group) replace(old *member, said Member, p Presence) *member {
 	if old != nil {
 		g.remove(old, code.FencedInstanceID)

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
-// SyncRequest asks for a member's assignment. That of the leader brings all of them.
+// SyncRequest asks for a member's assignment. The group leader's request contains the assignments of all members.
 type SyncRequest struct {
 	Ref
 	ProtocolType, Protocol string // empty in old versions

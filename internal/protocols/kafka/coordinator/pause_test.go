@@ -26,7 +26,7 @@ func (r *rig) settleEmpty(members ...*consumer) {
 func TestTheMembersOfAHeldGroupHaveNoPartitions(t *testing.T) {
 	play(t, func(t *testing.T, r *rig) {
 		a, b := r.pair(r.consumer(""), r.consumer("static"))
-		r.held.Store(true)
+		r.paused.Store(true)
 		require.Equal(t, code.RebalanceInProgress, r.Heartbeat(b.ref))
 		require.NoError(t, r.commit(a.ref), "a member commits before it gives up its partitions")
 		r.settleEmpty(a.join(t.Context()), b.join(t.Context()))
@@ -35,7 +35,7 @@ func TestTheMembersOfAHeldGroupHaveNoPartitions(t *testing.T) {
 		restarted := r.consumer("static").join(t.Context())
 		r.settleEmpty(restarted)
 
-		r.held.Store(false)
+		r.paused.Store(false)
 		require.Equal(t, code.RebalanceInProgress, r.Heartbeat(a.ref))
 		r.settle(a.join(t.Context()), restarted.join(t.Context()))
 		require.NoError(t, r.Heartbeat(a.ref))
@@ -46,12 +46,12 @@ func TestAHoldBeginsAndEndsAcrossAChangeOfCoordinator(t *testing.T) {
 	play(t, func(t *testing.T, r *rig) {
 		a := r.consumer("").join(t.Context())
 		r.settle(a)
-		r.held.Store(true)
+		r.paused.Store(true)
 		r.restart()
 		require.Equal(t, code.RebalanceInProgress, r.Heartbeat(a.ref))
 		r.settleEmpty(a.join(t.Context()))
 
-		r.held.Store(false)
+		r.paused.Store(false)
 		r.restart()
 		require.Equal(t, code.UnknownMemberID, r.Heartbeat(a.ref), "the member would keep its empty assignment")
 		r.settle(r.consumer("").join(t.Context()))
@@ -61,7 +61,7 @@ func TestAHoldBeginsAndEndsAcrossAChangeOfCoordinator(t *testing.T) {
 func TestTheMembersOfAnotherAssignorWaitUntilTheHoldEnds(t *testing.T) {
 	play(t, func(t *testing.T, r *rig) {
 		a, b := r.pair(r.consumer("", "stream"), r.consumer("static", "stream"))
-		r.held.Store(true)
+		r.paused.Store(true)
 		require.Equal(t, code.RebalanceInProgress, r.Heartbeat(a.ref))
 		a.join(t.Context())
 		b.join(t.Context())
@@ -73,7 +73,7 @@ func TestTheMembersOfAnotherAssignorWaitUntilTheHoldEnds(t *testing.T) {
 		require.Empty(t, a.joins)
 		require.Len(t, r.Describe("g").Members, 1)
 
-		r.held.Store(false)
+		r.paused.Store(false)
 		r.settle(a)
 	})
 }

@@ -7,13 +7,14 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
-// A fetch names no group, so a group is held by taking the partitions from its members. The members of a standard assignor get empty assignments.
-// Other assignors, such as that of Kafka Streams, fail if an assignment lacks their own data. Their members wait in a rebalance instead.
+// A fetch names no group, so a group is paused by taking the partitions from its members. The members of a standard assignor get empty
+// assignments. Other assignors, such as that of Kafka Streams, fail if an assignment lacks their own data. Their members wait in a
+// rebalance instead.
 
 // ConsumerProtocol is the protocol type of groups that assign partitions.
 const ConsumerProtocol = "consumer"
 
-// resumeCheck is the pause after which a group whose joins wait asks again whether it is held.
+// resumeCheck is the interval at which a group with delayed joins checks whether it is still paused.
 const resumeCheck = time.Second
 
 // standardAssignors need no data of their own in an assignment. The last two are those of kafka-go and KafkaJS.
@@ -22,21 +23,25 @@ var standardAssignors = []string{"range", "roundrobin", "sticky", "cooperative-s
 // emptyAssignment has version 0, no topics and no user data.
 var emptyAssignment = make([]byte, 2+4+4)
 
-func (g *group) isHeld() bool { return g.protocolType == ConsumerProtocol && g.c.backend.Held(g.name) }
+func (g *group) isPaused() bool {
+	return g.protocolType == ConsumerProtocol && g.c.backend.Held(g.name)
+}
 
-// followHold begins a rebalance if the group was held or resumed since its last assignment.
-func (g *group) followHold() {
-	if g.state == Stable && g.isHeld() != g.emptied {
+// followPause begins a rebalance if the group was paused or resumed since its last assignment.
+func (g *group) followPause() {
+	if g.state == Stable && g.isPaused() != g.emptied {
 		g.rebalance("the group was held or resumed")
 	}
 }
 
 // mustEmpty reports whether the members of this generation get empty assignments.
-func (g *group) mustEmpty() bool { return g.isHeld() && slices.Contains(standardAssignors, g.protocol) }
+func (g *group) mustEmpty() bool {
+	return g.isPaused() && slices.Contains(standardAssignors, g.protocol)
+}
 
 // mustDelayJoins reports whether the next generation, with an assignor, has to wait until the group is resumed.
 func (g *group) mustDelayJoins(assignor string) bool {
-	return g.isHeld() && !slices.Contains(standardAssignors, assignor)
+	return g.isPaused() && !slices.Contains(standardAssignors, assignor)
 }
 
 // delayJoins evicts the members that have partitions, because a cooperative member goes on reading during a rebalance. They join again without any.
