@@ -21,7 +21,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 )
 
-// Features are what administrators look into and give orders to.
+// Features lists the services of a shard that administrative operations read and change.
 type Features struct {
 	Store        *store.Store
 	Registry     *registry.Registry
@@ -43,11 +43,11 @@ type Features struct {
 	Windows      *dedup.View
 }
 
-// Admin administers a broker for one caller, whom the log names with each change. All methods may block.
+// Admin runs administrative operations for one caller, whose name is logged with each change. All methods may block.
 type Admin struct {
 	f      *Features
 	caller *clients.Caller
 }
 
-// For gives the administration to a caller.
+// For returns an Admin that acts on behalf of the caller c.
 func (f *Features) For(c *clients.Caller) *Admin { return &Admin{f, c} }

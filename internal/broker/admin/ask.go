@@ -13,13 +13,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Versions of clients that understand what administrators want.
+// The oldest client versions that support relayed administrative requests and offset resets.
 const (
 	versionRelay = 62 // 3.1.8-SNAPSHOT
 	versionReset = 28 // 3.0.7-SNAPSHOT
 )
 
-// member finds a connected member of a group by its client id; the one that was heard of last, if there are several.
+// member finds a connected member of a group by its client ID. Of several matches, it returns the one with the latest heartbeat.
 func (a *Admin) member(group, clientID string) (*clients.Client, error) {
 	found := a.f.Clients.Newest(group, clientID)
 	switch {
@@ -38,15 +38,15 @@ func answersNothing(group string, c *clients.Client) error {
 		c.ID, group, c.Traits().Title)
 }
 
-// silent is the refusal when a client does not answer.
-func silent(group, clientID string, err error) error {
+// noAnswerError returns the error for a client that does not answer an administrative request.
+func noAnswerError(group, clientID string, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return refusal.New(refusal.ClientSilent, "consumer <%s> <%s> Timeout: it has not answered in time", group, clientID)
 	}
 	return refusal.New(refusal.Internal, "invoke consumer <%s> <%s> Exception: %v", group, clientID, err)
 }
 
-// RunningInfo asks a member of a group what it is doing.
+// RunningInfo asks a member of a group for its runtime status, with thread stacks if stacks is set.
 func (a *Admin) RunningInfo(ctx context.Context, group, clientID string, stacks bool) (clients.Told, error) {
 	c, err := a.member(group, clientID)
 	if err != nil {
@@ -54,12 +54,12 @@ func (a *Admin) RunningInfo(ctx context.Context, group, clientID string, stacks 
 	}
 	told, err := c.Peer.RunningInfo(ctx, group, clientID, stacks)
 	if err != nil {
-		return clients.Told{}, silent(group, clientID, err)
+		return clients.Told{}, noAnswerError(group, clientID, err)
 	}
 	return told, nil
 }
 
-// ConsumeNow has a member of a group consume the message at a position, now and outside of its queue. topic may be empty.
+// ConsumeNow asks a member of a group to consume the message at a log position immediately, bypassing the queue. topic may be empty.
 func (a *Admin) ConsumeNow(ctx context.Context, group, clientID, topic, id string, pos message.Position) (clients.Told, error) {
 	c, err := a.member(group, clientID)
 	if err != nil {
@@ -83,12 +83,12 @@ func (a *Admin) ConsumeNow(ctx context.Context, group, clientID, topic, id strin
 	a.f.Audit.Note(ctx, a.caller, audit.Change{Action: "consume directly", Kind: "group", Name: group, After: map[string]any{"client": clientID, "position": pos}})
 	told, err := c.Peer.ConsumeNow(ctx, m)
 	if err != nil {
-		return clients.Told{}, silent(group, clientID, err)
+		return clients.Told{}, noAnswerError(group, clientID, err)
 	}
 	return told, nil
 }
 
-// ClientOffsets is up to where a client has consumed queues.
+// ClientOffsets is the offsets up to which one client has consumed its queues.
 type ClientOffsets struct {
 	ClientID string
 	Offsets  map[int32]message.QueueOffset
@@ -109,7 +109,7 @@ func (a *Admin) AskOffsets(ctx context.Context, group, topic, clientID string) (
 		}
 		offsets, err := c.Peer.ConsumerOffsets(ctx, group, topic)
 		if err != nil {
-			return nil, silent(group, c.ID, err)
+			return nil, noAnswerError(group, c.ID, err)
 		}
 		out = append(out, ClientOffsets{c.ID, offsets})
 	}
@@ -119,8 +119,8 @@ func (a *Admin) AskOffsets(ctx context.Context, group, topic, clientID string) (
 	return out, nil
 }
 
-// tellReset tells the members of a group where to go on. It is how clients were reset before servers did it.
-func (a *Admin) tellReset(members []clients.Member, r *ResetRequest, items []entry.QueueAt) error {
+// notifyReset sends the new offsets to the members of a group. This is the client-side reset that RocketMQ used before server-side resets.
+func (a *Admin) notifyReset(members []clients.Member, r *ResetRequest, items []entry.QueueAt) error {
 	for _, m := range members {
 		if m.Client.Version < versionReset {
 			return refusal.New(refusal.Internal, "the client does not support this feature. version=%d", m.Client.Version)

@@ -7,7 +7,7 @@ type AttributeHelp struct {
 	Fixed               bool     // it is set only when the topic is created
 }
 
-// TopicAttributes lists those of topics, the most used first.
+// TopicAttributes returns help for the attributes of topics, the most used first.
 func TopicAttributes() []AttributeHelp {
 	return withValues(topicAttributes, []AttributeHelp{
 		{Name: "retention.time", Help: "Age at which messages are deleted, such as 36h, 2d or forever. Without it, the setting retention-time applies."},
@@ -33,7 +33,7 @@ func TopicAttributes() []AttributeHelp {
 	})
 }
 
-// GroupAttributes lists those of groups that the server acts on.
+// GroupAttributes returns help for the group attributes that the server acts on.
 func GroupAttributes() []AttributeHelp {
 	return withValues(groupAttributes, []AttributeHelp{
 		{Name: "limit.messages", Help: "Messages that the group gets in a second, or in a minute or hour, such as 20/m."},

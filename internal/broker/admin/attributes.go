@@ -20,13 +20,13 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 )
 
-// attribute is what a topic attribute may be; see RocketMQ's TopicAttributes.
+// attribute describes the valid values of a topic attribute; see RocketMQ's TopicAttributes.
 type attribute struct {
 	values []string // possible values; empty: a number from min to max
 	min    int64
 	max    int64
 	fixed  bool // can't be changed or removed
-	text   bool // checked with the others that it goes with
+	text   bool // free text, validated together with related attributes
 
 	// stored converts a value like 2d or 1GiB to the form that is stored, which every release reads. Other values stay as they are. It may be nil.
 	stored func(string) string
@@ -56,8 +56,8 @@ var topicAttributes = map[string]attribute{
 	limitconfig.Importance: {values: []string{limitconfig.Low, limitconfig.Normal, limitconfig.High}},
 }
 
-// unbuilt lists values that would change how messages are kept, which this version does not do.
-var unbuilt = map[string]string{"queue.type": "BatchCQ"}
+// unsupportedValues lists attribute values that ask for a kind of storage that this version does not implement.
+var unsupportedValues = map[string]string{"queue.type": "BatchCQ"}
 
 // changeAttributes applies changes "+key" → value and "-key" → "" to a topic's
 // attributes. The result is nil when there are none.
@@ -88,10 +88,10 @@ func changeAttributes(old, changes map[string]string, creating bool) (map[string
 			delete(out, name)
 			continue
 		case !a.allows(value):
-			return nil, refusal.New(refusal.Internal, "value %q is not possible for attribute %s: it is %s", value, name, a.possible())
+			return nil, refusal.New(refusal.Internal, "value %q is not possible for attribute %s: it is %s", value, name, a.describeAllowed())
 		case a.fixed && !creating:
 			return nil, refusal.New(refusal.Internal, "attempt to update an unchangeable attribute. key: %s", name)
-		case unbuilt[name] == value && value != "":
+		case unsupportedValues[name] == value && value != "":
 			return nil, refusal.New(refusal.Internal, "attribute %s=%s is not supported by this version", name, value)
 		}
 		if out == nil {
@@ -105,7 +105,7 @@ func changeAttributes(old, changes map[string]string, creating bool) (map[string
 	return out, nil
 }
 
-// otherSign is the key that asks for the opposite.
+// otherSign turns the key "+name" into "-name", and vice versa.
 func otherSign(key string) string {
 	if key[0] == '+' {
 		return "-" + key[1:]
@@ -113,8 +113,8 @@ func otherSign(key string) string {
 	return "+" + key[1:]
 }
 
-// possible tells what the value may be.
-func (a attribute) possible() string {
+// describeAllowed describes the allowed values, for error messages.
+func (a attribute) describeAllowed() string {
 	if len(a.values) == 2 {
 		return a.values[0] + " or " + a.values[1]
 	}
@@ -149,7 +149,8 @@ var groupAttributes = map[string]attribute{
 	lite.AttributeResetOnUnsubscribe: {values: []string{"true", "false"}},
 }
 
-// changeGroupAttributes applies "+key" → value and "-key" → "" to the attributes of a group. Other keys say what all of them are to be.
+// changeGroupAttributes applies "+key" → value and "-key" → "" to the attributes of a group. Keys without a sign replace the whole set of
+// attributes.
 func changeGroupAttributes(old, changes map[string]string) (map[string]string, error) {
 	if len(changes) == 0 {
 		return old, nil
@@ -168,7 +169,7 @@ func changeGroupAttributes(old, changes map[string]string) (map[string]string, e
 			continue
 		}
 		if a, ok := groupAttributes[name]; ok && !a.allows(value) {
-			return nil, refusal.New(refusal.InvalidParameter, "value %q is not possible for attribute %s: it is %s", value, name, a.possible())
+			return nil, refusal.New(refusal.InvalidParameter, "value %q is not possible for attribute %s: it is %s", value, name, a.describeAllowed())
 		}
 		out[name] = value
 	}

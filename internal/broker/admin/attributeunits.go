@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/units"
 )
 
-// inStoredForm converts the durations and sizes among changes of a topic's attributes. The log holds only Go's durations and plain numbers.
+// inStoredForm converts the durations and sizes among changes of a topic's attributes. The log stores only Go durations and plain numbers.
 func inStoredForm(changes map[string]string) map[string]string {
 	changes = maps.Clone(changes)
 	for key, value := range changes {

@@ -33,7 +33,7 @@ func ifThere(state any, ok bool) any {
 // offsetState is offsets by topic and queue. Those of a member or a subgroup are under TOPIC@MEMBER.
 type offsetState map[string]map[int32]message.QueueOffset
 
-// reset makes resets of one group by f, and audits them.
+// reset applies offset resets of one group by calling f, and audits them.
 func (a *Admin) reset(ctx context.Context, f func(context.Context, ...*entry.ResetOffsets) error, resets ...*entry.ResetOffsets) error {
 	if len(resets) == 0 {
 		return nil
@@ -90,13 +90,13 @@ func popModeState(m *entry.PopMode) any {
 	return map[string]any{"topic": m.Topic, "pop": m.Pop, "share": m.Share}
 }
 
-// admitNew asks whether the caller may add a name to the catalog.
+// admitNew checks that the caller may create a topic or group with the name.
 func (a *Admin) admitNew(kind admission.Kind, name string) error {
 	return a.f.Store.Admit(&a.caller.Identity, admission.Define, kind.Named(name))
 }
 
-// auditOffsets reads the offsets of a group that are about to be deleted. deleted notes them.
-// Each shard notes its own, also when it only repeats the deletion of the control shard.
+// auditOffsets reads the offsets of a group that are about to be deleted. Calling deleted writes them to the audit trail. Each shard audits
+// its own offsets, even when it only repeats a deletion of the control shard.
 func (a *Admin) auditOffsets(ctx context.Context, group string) (deleted func()) {
 	st, before, by := a.f.Store, offsetState{}, a.caller
 	st.Shard.RLock()
@@ -117,7 +117,7 @@ func (a *Admin) auditOffsets(ctx context.Context, group string) (deleted func())
 	}
 }
 
-// auditPopModes reads the pop modes that a deletion of a topic or group may take with it. done notes those that are gone.
+// auditPopModes reads the pop modes that the deletion of a topic or group may remove. Calling done audits the removed modes.
 func (a *Admin) auditPopModes(ctx context.Context, affected func(entry.PopMode) bool) (done func()) {
 	before := slices.DeleteFunc(a.PopModes(), func(m entry.PopMode) bool { return !affected(m) })
 	return func() {

@@ -10,17 +10,18 @@ import (
 
 const (
 	maxBornSearch = 100_000 // messages that FindBorn examines
-	bornStep      = 1000    // of them at a time
+	bornStep      = 1000    // messages that FindBorn reads at a time
 )
 
-// Born is a message with the time that its producer gave it.
+// Born is the offset of a message and its born time, which is the timestamp set by the producer.
 type Born struct {
 	Offset message.QueueOffset // -1: there is none
 	Time   int64               // ms
 }
 
-// FindBorn finds the first message of a queue that was born at a time or later. Only store times have an index, so it examines the messages
-// around that store time. If it gives up, it returns the last message that it has reached, which is earlier than the right one.
+// FindBorn finds the first message of a queue whose born time (the producer's timestamp) is ms or later. Only store times are indexed, so
+// FindBorn scans the messages around that store time. If the scan reaches its limit, the result is the last message scanned, which precedes
+// the exact answer.
 func (a *Admin) FindBorn(ctx context.Context, topic string, queue int32, ms int64) (Born, error) {
 	from, err := a.searchStart(ctx, topic, queue, ms)
 	last := Born{Offset: -1}
@@ -38,7 +39,8 @@ func (a *Admin) FindBorn(ctx context.Context, topic string, queue int32, ms int6
 	return last, err
 }
 
-// searchStart goes back from the store time while the message before was born too late, as those of a producer with a fast clock are.
+// searchStart returns the offset at which FindBorn starts. It steps back from the store time while the preceding message has a later born
+// time, which happens if a producer's clock is fast.
 func (a *Admin) searchStart(ctx context.Context, topic string, queue int32, ms int64) (message.QueueOffset, error) {
 	for back := int64(0); ; back = max(2*back, time.Second.Milliseconds()) {
 		from, err := a.SearchOffset(ctx, topic, queue, max(ms-back, 0), false)

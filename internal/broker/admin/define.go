@@ -12,19 +12,20 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// DefineTopics is PutTopicsOn for whole configurations: an attribute that a topic lacks is removed. It also takes drained topics and the retry topics of pops.
+// DefineTopics is like PutTopicsOn, but replaces whole configurations: an attribute that a given topic lacks is removed. It also accepts
+// drained topics and pop retry topics.
 func (a *Admin) DefineTopics(ctx context.Context, topics []entry.Topic, only string) error {
-	note, err := a.putTopics(ctx, topics, only, true)
-	if err == nil && note != "" {
-		err = refusal.New(refusal.Conflict, "%s", note)
+	warning, err := a.putTopics(ctx, topics, only, true)
+	if err == nil && warning != "" {
+		err = refusal.New(refusal.Conflict, "%s", warning)
 	}
 	return err
 }
 
-// CheckTopic says why DefineTopics would refuse a topic after so many other new ones, and changes nothing. Otherwise it returns the configuration
-// as it would be stored.
+// CheckTopic validates a topic as DefineTopics would, without changing anything, and returns the configuration that would be stored.
+// created is the number of new topics that precede this topic in the list.
 func (a *Admin) CheckTopic(t entry.Topic, only string, created int) (*entry.Topic, error) {
-	only, err := a.named(only)
+	only, err := a.resolveShard(only)
 	if err = cmp.Or(err, a.checkDefinedName(t.Name)); err != nil {
 		return nil, err
 	}
@@ -48,14 +49,14 @@ func (a *Admin) CheckTopic(t entry.Topic, only string, created int) (*entry.Topi
 			old = &config
 		}
 	}
-	stored, err := a.edited(t.Name, old, row != nil || isDrained(&t), exactly(t))
+	stored, err := a.applyEdit(t.Name, old, row != nil || isDrained(&t), replaceConfigEdit(t))
 	if err == nil && HomeOf(stored) != "" {
 		err = a.checkHome(stored, row)
 	}
 	return stored, err
 }
 
-// CheckGroup says why PutGroups would refuse a group after so many other new ones, and changes nothing.
+// CheckGroup validates a group as PutGroups would, without changing anything. created is the number of new groups that precede this group.
 func (a *Admin) CheckGroup(g entry.Group, created int) error {
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
@@ -70,8 +71,9 @@ func (a *Admin) checkDefinedName(name string) error {
 	return a.checkTopicName(name)
 }
 
-// exactly is the edit that gives a topic a configuration. The attribute shard stays, because the server may have set it.
-func exactly(t entry.Topic) TopicEdit {
+// replaceConfigEdit returns an edit that replaces a topic's configuration with t. The attribute "shard" is kept, because the server may
+// have set it.
+func replaceConfigEdit(t entry.Topic) TopicEdit {
 	return func(config *entry.Topic) (*entry.Topic, error) {
 		edited := t
 		edited.Attributes = withSigns(t.Attributes, config)
@@ -92,13 +94,13 @@ func undrained(t entry.Topic) entry.Topic {
 	return t
 }
 
-// ConfineTopics keeps the topics that all shards have from spreading to a shard that is added next.
+// ConfineTopics restricts the topics that are on all shards to the given shards, so that the topics do not spread to a new shard.
 func (a *Admin) ConfineTopics(ctx context.Context, shards []string) error {
-	return a.rewriteTopics(ctx, func(t *entry.Topic) entry.Command { return a.confinement(t, shards) })
+	return a.rewriteTopics(ctx, func(t *entry.Topic) entry.Command { return a.confineCommand(t, shards) })
 }
 
-// confinement is the command that lists the shards of a topic, or nil if the topic would not spread.
-func (a *Admin) confinement(t *entry.Topic, shards []string) entry.Command {
+// confineCommand is the command that lists the shards of a topic, or nil if the topic would not spread.
+func (a *Admin) confineCommand(t *entry.Topic, shards []string) entry.Command {
 	if t.Shards != nil || HomeOf(t) != "" || t.Name[0] == '%' {
 		return nil
 	}
@@ -119,7 +121,7 @@ func (a *Admin) ForgetShards(ctx context.Context, shards []string) error {
 	})
 }
 
-// rewriteTopics stores the command, if any, that a function returns for each topic but the system's.
+// rewriteTopics calls rewrite for each topic except the system topics, and stores the commands that rewrite returns.
 func (a *Admin) rewriteTopics(ctx context.Context, rewrite func(*entry.Topic) entry.Command) error {
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()

@@ -1,4 +1,5 @@
-// Package admin has what administrators ask for and change: topics, groups, offsets, messages and connected clients.
+// Package admin implements a shard's administrative operations: it inspects and changes topics, groups, offsets, messages and connected
+// clients. [Features] lists the services that the operations use, and an [Admin] runs the operations on behalf of one caller.
 //
 // A request that waits for a client bypasses the worker pool, so clients that do not answer cannot block other requests.
 package admin

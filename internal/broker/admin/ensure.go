@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// EnsureTopic makes a topic as the caller's first send would, for one who has to know its queues before that.
+// EnsureTopic creates a topic as the caller's first send would. It serves callers that must know the topic's queues before they send.
 func (a *Admin) EnsureTopic(ctx context.Context, name string) (entry.Topic, error) {
 	err := a.f.Store.Admit(&a.caller.Identity, admission.Use, admission.Topic.Named(name))
 	if err == nil {

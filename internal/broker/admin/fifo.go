@@ -7,21 +7,21 @@ import (
 
 // The offset of a FIFO group is ahead of the messages that wait in its message groups.
 
-// Waits says whether a message waits for its turn in its message group.
+// Waits reports whether a message is waiting behind earlier messages of its FIFO message group.
 func (a *Admin) Waits(group string, r *message.Record) bool {
 	a.f.Store.Shard.RLock()
 	defer a.f.Store.Shard.RUnlock()
 	return a.f.Popping.Waits(group, r)
 }
 
-// WaitingBetween counts such messages from an offset up to another, which is not included.
+// WaitingBetween counts the messages in the offset range [from, to) that wait behind earlier messages of their FIFO message groups.
 func (a *Admin) WaitingBetween(group, topic string, queue int32, from, to message.QueueOffset) int64 {
 	a.f.Store.Shard.RLock()
 	defer a.f.Store.Shard.RUnlock()
 	return int64(a.f.Popping.WaitingBetween(group, topic, queue, from, to))
 }
 
-// resumeAt takes an offset of a group back to its first waiting message. REQUIRES: the state lock, shared.
+// resumeAt lowers a group's offset to the first message that waits in a FIFO message group. REQUIRES: the state lock, shared.
 func (a *Admin) resumeAt(group, topic string, queue int32, at message.QueueOffset) message.QueueOffset {
 	return min(at, a.f.Popping.Waiting(group, topic, queue).Offset)
 }

@@ -16,7 +16,7 @@ import (
 // maxForbidden bounds the topics that a group is forbidden.
 const maxForbidden = 10_000
 
-// ForbidTopic says whether a group may read a topic. That holds for pulls that wait already, too.
+// ForbidTopic forbids or allows a group to read a topic. The change also applies to pulls that are already waiting.
 func (a *Admin) ForbidTopic(ctx context.Context, group, topic string, forbidden bool) error {
 	if _, ok := a.f.Store.CatalogTopic(topic); !ok {
 		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", topic)
@@ -66,7 +66,7 @@ func (a *Admin) planGroup(g entry.Group, created int) ([]entry.Command, error) {
 	if err := cmp.Or(err, checkLimits(old.Attributes, attributes)); err != nil {
 		return nil, err
 	}
-	g.Attributes, g.Forbidden = attributes, old.Forbidden // what is forbidden has an order of its own: ForbidTopic
+	g.Attributes, g.Forbidden = attributes, old.Forbidden // only ForbidTopic changes the forbidden topics
 	if ok && old.Equal(&g) {
 		return nil, nil
 	}
@@ -103,7 +103,7 @@ func (a *Admin) DeleteGroup(ctx context.Context, name string, cleanOffsets bool)
 
 // DeleteGroupOn removes a group from all shards. If asked to, it deletes the offsets on one shard, or on all if only is empty.
 func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffsets bool) error {
-	only, err := a.named(only)
+	only, err := a.resolveShard(only)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffse
 	defer a.auditPopModes(ctx, func(m entry.PopMode) bool { return m.Group == name })()
 	defer a.f.Pulling.Forget(name, "")
 	if g, ok := a.f.Store.Group(name); ok {
-		a.remember(g)
+		a.rememberDeletedGroup(g)
 	}
 	commands := []entry.Command{&entry.DeleteGroup{Name: name, CleanOffsets: cleanOffsets, Actor: a.caller.Actor()}}
 	deleted := func() {}
@@ -147,8 +147,9 @@ func (a *Admin) DeleteGroupOn(ctx context.Context, name, only string, cleanOffse
 	return nil
 }
 
-// remember keeps the settings of a group that is about to be deleted for its members, and warns of them. REQUIRES: Registry.Changing.
-func (a *Admin) remember(g entry.Group) {
+// rememberDeletedGroup saves the settings of a group that is about to be deleted, because its connected members will create the group
+// again. It logs a warning about such members. REQUIRES: Registry.Changing.
+func (a *Admin) rememberDeletedGroup(g entry.Group) {
 	table := a.f.Clients
 	ids := table.MemberIDs(g.Name)
 	modes := slices.DeleteFunc(a.PopModes(), func(m entry.PopMode) bool { return m.Group != g.Name })
@@ -168,7 +169,7 @@ func (a *Admin) remember(g entry.Group) {
 	a.f.Store.Log.Warn("a group is deleted while it has members", "group", g.Name, "members", len(ids), "next", next)
 }
 
-// SetPopMode says how the members of a group consume a topic that ask the server.
+// SetPopMode sets whether a group pulls or pops a topic. The mode applies to members that let the server assign their queues.
 func (a *Admin) SetPopMode(ctx context.Context, m *entry.PopMode) error {
 	m.Actor = a.caller.Actor()
 	change := audit.Change{Action: "set pop mode", Kind: "group", Name: m.Group, After: popModeState(m)}
@@ -183,7 +184,7 @@ func (a *Admin) SetPopMode(ctx context.Context, m *entry.PopMode) error {
 // PopModes lists what was set with SetPopMode, in no order.
 func (a *Admin) PopModes() []entry.PopMode { return a.f.Popping.PopModes() }
 
-// PopsWaiting is how many pops of a group wait for messages of a queue of a topic (-1: of any).
+// PopsWaiting returns the number of a group's pop requests that wait for messages of a queue, or of any queue of the topic if queue is -1.
 func (a *Admin) PopsWaiting(group, topic string, queue int32) int32 {
 	return a.f.Popping.PopsWaiting(group, topic, queue)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 )
 
-// HomeOf names the one shard that has a topic's queues; "" if all have some.
+// HomeOf returns the name of the only shard that has a topic's queues, or "" if the topic is not restricted to one shard.
 func HomeOf(t *entry.Topic) string { return t.Attributes[sending.AttributeShard] }
 
 func setHome(t *entry.Topic, shard string) {
@@ -41,9 +41,9 @@ func (a *Admin) checkHome(t, old *entry.Topic) error {
 	return nil
 }
 
-// placeTopic checks the home of a topic. A new one that deduplicates gets one, because clients retry on another shard if they can. With keepOrder,
-// so does a new one that is ordered and has a single queue.
-func (a *Admin) placeTopic(t, old *entry.Topic, keepOrder bool) error {
+// assignHomeShard validates a topic's home shard, the only shard with its queues. A new topic with deduplication is assigned a home shard,
+// because clients retry on another shard if they can. With keepOrder, a new ordered topic with a single queue is also assigned one.
+func (a *Admin) assignHomeShard(t, old *entry.Topic, keepOrder bool) error {
 	switch shards := a.f.Registry.Shards(); {
 	case HomeOf(t) != "":
 		return a.checkHome(t, old)
@@ -63,7 +63,8 @@ func (a *Admin) warnSeparateWindows(topic string) {
 	a.f.Store.Log.Warn("a topic deduplicates on each shard by itself: a send that is retried on another one is stored twice", "topic", topic)
 }
 
-// PinTopics keeps those topics on this shard that more shards would break: they are ordered, compacted or deduplicated, or have a single queue.
+// PinTopics restricts to this shard the topics that would break if spread over more shards: ordered, compacted and deduplicated topics, and
+// topics with a single queue.
 func (a *Admin) PinTopics(ctx context.Context) error {
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
@@ -81,8 +82,9 @@ func (a *Admin) PinTopics(ctx context.Context) error {
 	return a.f.Store.DoAll(ctx, commands...)
 }
 
-// stillToDo leaves out the changes of attributes that are made already, if there are several shards: tools send the same request to each.
-func (a *Admin) stillToDo(old, changes map[string]string) map[string]string {
+// unappliedChanges drops the attribute changes that are already applied, if there are several shards. Tools send the same request to each
+// shard.
+func (a *Admin) unappliedChanges(old, changes map[string]string) map[string]string {
 	if len(a.f.Registry.Shards()) == 0 {
 		return changes
 	}

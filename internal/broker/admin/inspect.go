@@ -27,7 +27,8 @@ func (a *Admin) GroupNames() []string {
 	return slices.AppendSeq(make([]string, 0, a.f.Store.Groups.Len()), a.f.Store.Groups.Names())
 }
 
-// Bounds is TopicStats without times, and without the disk. It is empty for a topic that does not exist.
+// Bounds returns the offset range of each queue of a topic. Unlike TopicStats, it returns no times and does not read the disk. The result
+// is empty for a topic that does not exist.
 func (a *Admin) Bounds(topic string) (list []QueueStats) {
 	a.f.Store.Shard.RLock()
 	defer a.f.Store.Shard.RUnlock()
@@ -39,7 +40,7 @@ func (a *Admin) Bounds(topic string) (list []QueueStats) {
 	return list
 }
 
-// StoredQueues counts the queues of a topic, with those that it no longer reads or writes.
+// StoredQueues returns the number of a topic's queues, including queues that are no longer read or written.
 func (a *Admin) StoredQueues(topic string) int32 {
 	a.f.Store.Shard.RLock()
 	defer a.f.Store.Shard.RUnlock()
@@ -49,10 +50,10 @@ func (a *Admin) StoredQueues(topic string) int32 {
 	return 0
 }
 
-// recordHead is how many bytes of a record have its store time, also with an IPv6 address before it. No record is shorter.
+// recordHead is the length of the record prefix that contains the store time, even after an IPv6 address. No record is shorter.
 const recordHead = 76
 
-// StoredAt is when the message at an offset was stored, in ms; 0 if there is none. As a rule it does not read the body.
+// StoredAt returns the store time in ms of the message at an offset, or 0 if there is no such message. It usually does not read the body.
 func (a *Admin) StoredAt(topic string, queueID int32, at message.QueueOffset) int64 {
 	w, ok := a.f.Store.Window(topic, queueID)
 	if at = max(at, w.Low); !ok || at >= w.High {
@@ -78,17 +79,17 @@ func (a *Admin) lagTopics() collector.LagTopics {
 	return collector.LagTopics{Store: a.f.Store, Pulling: a.f.Pulling, Leases: a.f.Popping, Lite: a.f.Lite}
 }
 
-// Backlog is what a group has not consumed of a queue.
+// Backlog describes the messages of one queue that a group has not consumed.
 type Backlog struct {
 	Queue           int32
 	Min, Max        message.QueueOffset
-	Offset          message.QueueOffset // that is committed; -1: none
-	Oldest          message.QueueOffset // that is not consumed; -1: none
+	Offset          message.QueueOffset // the committed offset; -1: none
+	Oldest          message.QueueOffset // the oldest unconsumed offset; -1: none
 	Resume          message.QueueOffset // Offset, or the first message before it that waits in a message group
 	Delivered       message.QueueOffset // of a broadcast member: the next offset that it pulls; otherwise 0
-	Messages, Given int64               // that are not consumed, and how many of them members have
-	Lost            int64               // from Offset on, that retention has deleted
-	Client          string              // that pulls the queue
+	Messages, Given int64               // unconsumed messages, and how many of them were delivered
+	Lost            int64               // messages from Offset on that retention has deleted
+	Client          string              // the client that pulls the queue
 }
 
 // usedQueues lists the queues of a topic that are read or written. REQUIRES: the state lock, shared.
@@ -100,7 +101,8 @@ func (a *Admin) usedQueues(topic string) []*queue.Queue {
 	return queues.Queues[:min(int(max(t.ReadQueues, t.WriteQueues)), len(queues.Queues))]
 }
 
-// Backlog tells that for each queue of a topic that is read or written; for a broadcast group, that of its slowest connected member. It does not read the disk.
+// Backlog returns a group's backlog in each readable or writable queue of a topic. For a broadcast group, it returns the backlog of the
+// slowest connected member. It does not read the disk.
 func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 	st := a.f.Store
 	st.Shard.RLock()
@@ -133,7 +135,7 @@ func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 	return list
 }
 
-// Lent says whether a group has popped a message and not acknowledged it.
+// Lent reports whether a group has popped a message and not yet acknowledged it.
 func (a *Admin) Lent(group string, r *message.Record) bool {
 	a.f.Store.Shard.RLock()
 	defer a.f.Store.Shard.RUnlock()

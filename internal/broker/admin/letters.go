@@ -8,22 +8,23 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/retries"
 )
 
-// Letters reads and changes the states of dead letters.
+// Letters returns the ledger that tracks the states of dead letters.
 func (a *Admin) Letters() *letters.Ledger { return a.f.Letters }
 
-// ResendStep takes a step of a resend, which the caller has audited.
+// ResendStep runs one step of a resend of dead letters. The caller has already audited the resend.
 func (a *Admin) ResendStep(ctx context.Context, group string, step retries.Step) (letters.Progress, error) {
 	return a.f.Retries.ResendStep(ctx, group, step)
 }
 
-// Dismiss dismisses those of some dead letters that are new, and counts them. The caller audits it.
+// Dismiss marks the listed dead letters that are still new as dismissed, and returns their number. The caller audits the change.
 func (a *Admin) Dismiss(ctx context.Context, group string, list []letters.Letter) (int64, error) {
 	n, err := a.f.Letters.Dismiss(ctx, group, list)
 	a.f.Meters.Stats.Dismissed.Add(n)
 	return n, err
 }
 
-// AdmitResend requires an administrator for the refused messages of spools, because they enter any topic past its rules.
+// AdmitResend requires an administrator for resending messages that were refused from a spool, because such messages bypass their topic's
+// rules.
 func (a *Admin) AdmitResend(group string) error {
 	if group != letters.SpoolGroup {
 		return nil

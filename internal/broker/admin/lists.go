@@ -18,14 +18,14 @@ import (
 )
 
 // PutTopicsOn is PutTopicOn for a list. If it refuses one topic, it changes none. An attribute without a sign, as RocketMQ exports it, is set.
-func (a *Admin) PutTopicsOn(ctx context.Context, topics []entry.Topic, only string) (note string, err error) {
+func (a *Admin) PutTopicsOn(ctx context.Context, topics []entry.Topic, only string) (warning string, err error) {
 	return a.putTopics(ctx, topics, only, false)
 }
 
-// putTopics is PutTopicsOn, or with exact DefineTopics.
-func (a *Admin) putTopics(ctx context.Context, topics []entry.Topic, only string, exact bool) (note string, err error) {
+// putTopics implements PutTopicsOn and, if exact is set, DefineTopics.
+func (a *Admin) putTopics(ctx context.Context, topics []entry.Topic, only string, exact bool) (warning string, err error) {
 	defer a.f.Meters.Stats.Timings.Since(metrics.TopicChange, time.Now())
-	if only, err = a.named(only); err != nil {
+	if only, err = a.resolveShard(only); err != nil {
 		return "", err
 	}
 	a.f.Registry.Changing.Lock()
@@ -33,11 +33,11 @@ func (a *Admin) putTopics(ctx context.Context, topics []entry.Topic, only string
 	plan := topicPlan{rows: map[string]*entry.Topic{}, exact: exact}
 	for i := range topics {
 		if err := a.addToPlan(ctx, &plan, topics[i], only); err != nil {
-			return "", inList(err, i, len(topics), topics[i].Name)
+			return "", withListIndex(err, i, len(topics), topics[i].Name)
 		}
 	}
 	if len(plan.changes) == 0 {
-		return plan.note, nil
+		return plan.warning, nil
 	}
 	audited := ctx
 	for name := range plan.rows {
@@ -45,20 +45,21 @@ func (a *Admin) putTopics(ctx context.Context, topics []entry.Topic, only string
 		audited, done = a.auditTopic(ctx, name)
 		defer done()
 	}
-	return plan.note, a.storeTopics(audited, plan.changes...)
+	return plan.warning, a.storeTopics(audited, plan.changes...)
 }
 
-// topicPlan is the checked part of a list of topics.
+// topicPlan accumulates the validated changes for a list of topics.
 type topicPlan struct {
 	changes []*topicChange
 	rows    map[string]*entry.Topic // by name, as they will be
 	created int                     // new topics
 	windows int                     // messages by which the deduplication windows grow
-	note    string
+	warning string
 	exact   bool // see DefineTopics
 }
 
-// addToPlan checks a topic, with the limits that the topics before it have used up. REQUIRES: Registry.Changing.
+// addToPlan validates a topic and adds it to the plan. The topics already in the plan count towards the limits.
+// REQUIRES: Registry.Changing.
 func (a *Admin) addToPlan(ctx context.Context, plan *topicPlan, t entry.Topic, only string) error {
 	check, edit := a.checkTopicName, func(config *entry.Topic) (*entry.Topic, error) {
 		edited := t
@@ -66,7 +67,7 @@ func (a *Admin) addToPlan(ctx context.Context, plan *topicPlan, t entry.Topic, o
 		return &edited, nil
 	}
 	if plan.exact {
-		check, edit = a.checkDefinedName, exactly(t)
+		check, edit = a.checkDefinedName, replaceConfigEdit(t)
 	}
 	if err := check(t.Name); err != nil {
 		return err
@@ -78,8 +79,8 @@ func (a *Admin) addToPlan(ctx context.Context, plan *topicPlan, t entry.Topic, o
 		}
 		old = plan.rows[t.Name]
 	}
-	change, note, err := a.planTopic(ctx, t.Name, old, only, edit)
-	plan.note = cmp.Or(plan.note, note)
+	change, warning, err := a.planTopic(ctx, t.Name, old, only, edit)
+	plan.warning = cmp.Or(plan.warning, warning)
 	if err != nil || change == nil {
 		return err
 	}
@@ -178,7 +179,7 @@ func (a *Admin) putGroups(ctx context.Context, groups []entry.Group) error {
 		}
 		planned, err := a.planGroup(g, created)
 		if err != nil {
-			return inList(err, i, len(groups), g.Name)
+			return withListIndex(err, i, len(groups), g.Name)
 		}
 		old, exists := a.f.Store.Group(g.Name)
 		if !exists {
@@ -205,8 +206,8 @@ func (a *Admin) storeTogether(ctx context.Context, commands []entry.Command) err
 	return err
 }
 
-// inList adds the position of a refused entry to the error, unless the list has only that entry.
-func inList(err error, index, length int, name string) error {
+// withListIndex adds the position of a refused entry to the error, unless the list has only that entry.
+func withListIndex(err error, index, length int, name string) error {
 	if length == 1 {
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Query looks for the messages with a key or tag that the caller may read. Nothing found is no error.
+// Query finds the messages with a key or tag that the caller may read. An empty result is not an error.
 func (a *Admin) Query(ctx context.Context, q *search.Query) (search.Result, error) {
 	found, err := a.f.Search.Query(ctx, q)
 	if err != nil || a.mayRead([]byte(q.Topic)) {
@@ -34,7 +34,7 @@ func (a *Admin) Query(ctx context.Context, q *search.Query) (search.Result, erro
 	return found, err
 }
 
-// Locate gives the position of a message by its offset id, or by its unique key in a topic.
+// Locate returns the position of a message by its offset id, or by its unique key in a topic.
 func (a *Admin) Locate(ctx context.Context, topic, id string) (message.Position, error) {
 	return a.f.Search.Locate(ctx, topic, id)
 }
@@ -57,7 +57,8 @@ func (a *Admin) readableRecord(pos message.Position) ([]byte, message.Record, er
 	return raw, rec, nil
 }
 
-// SearchOffset is [store.Store.SearchOffset]. The caller may go on reading there.
+// SearchOffset finds the offset of a queue for a store time; see [store.Store.SearchOffset]. The caller may continue reading from that
+// offset.
 func (a *Admin) SearchOffset(ctx context.Context, topic string, queue int32, ms int64, upper bool) (message.QueueOffset, error) {
 	at, err := a.f.Store.SearchOffset(ctx, topic, queue, ms, upper)
 	if err == nil {
@@ -66,27 +67,27 @@ func (a *Admin) SearchOffset(ctx context.Context, topic string, queue int32, ms 
 	return at, err
 }
 
-// Timers lists messages that wait for their time.
+// Timers lists the delayed messages that are not yet due.
 func (a *Admin) Timers(q timers.Query) (timers.List, error) { return a.f.Timers.List(q) }
 
-// Timer lists the one at a position, if it still waits.
+// Timer returns the delayed message at a log position, if the message is still pending.
 func (a *Admin) Timer(at message.Position) (timers.List, error) { return a.f.Timers.Timer(at) }
 
-// Transactions lists up to limit open transactions behind a position, of a group of producers ("": of all).
+// Transactions lists up to limit open transactions after a log position, of one producer group, or of all if group is empty.
 func (a *Admin) Transactions(behind message.Position, group string, limit int) transactions.List {
 	return a.f.Transactions.List(behind, group, limit)
 }
 
-// ResumeTransaction has the producer asked again about the message at a position, whose transaction was given up.
+// ResumeTransaction restarts the status checks for an abandoned transaction, whose message is at the given log position.
 func (a *Admin) ResumeTransaction(ctx context.Context, stale message.Position) error {
 	change := audit.Change{Action: "resume", Kind: "transaction", Name: fmt.Sprint(int64(stale))}
 	return a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) error { return a.f.Transactions.Resume(ctx, stale, a.caller.Actor()) })
 }
 
-// TrimQueues has the queues forget at once what retention has given up.
+// TrimQueues immediately removes from the queue indexes the messages that retention has deleted.
 func (a *Admin) TrimQueues() { a.f.Retention.TrimQueues() }
 
-// DropExpired gives up at once what retention would give up next, and says whether there was anything.
+// DropExpired runs retention immediately, and reports whether anything was deleted.
 func (a *Admin) DropExpired(ctx context.Context) (bool, error) {
 	dropped, err := a.f.Retention.DropExpired(ctx, a.caller.Actor())
 	if dropped {
@@ -95,7 +96,8 @@ func (a *Admin) DropExpired(ctx context.Context) (bool, error) {
 	return dropped, err
 }
 
-// GiveUpUnarchived deletes the segments that only the archive holds back, and counts the messages that are lost by topic. A dry run only counts.
+// GiveUpUnarchived deletes the expired segments that are kept only because they are not yet archived. It returns the number of lost
+// messages by topic. A dry run only counts.
 func (a *Admin) GiveUpUnarchived(ctx context.Context, dryRun bool) (map[string]int64, error) {
 	before := a.f.Retention.Due()
 	lost, err := a.f.Archive.Unarchived(before)
@@ -109,7 +111,8 @@ func (a *Admin) GiveUpUnarchived(ctx context.Context, dryRun bool) (map[string]i
 	})
 }
 
-// SettleArchive makes the shard the owner of its objects or, with disown, leaves them to another copy. It reports whether that was in doubt.
+// SettleArchive makes the shard the owner of its archived objects or, with disown, leaves the objects to another copy of the shard. It
+// reports whether the ownership was in doubt.
 func (a *Admin) SettleArchive(ctx context.Context, disown bool) (bool, error) {
 	settled, err := a.f.Archive.Settle(ctx, disown)
 	if errors.Is(err, archiving.ErrElsewhere) {
@@ -125,7 +128,7 @@ func (a *Admin) SettleArchive(ctx context.Context, disown bool) (bool, error) {
 	return settled, err
 }
 
-// Resend gives a group its dead letter at a position again, and returns the retry topic that has the copy.
+// Resend redelivers the dead letter at a log position to a group, and returns the retry topic that received the copy.
 func (a *Admin) Resend(ctx context.Context, group string, pos message.Position) (topic string, err error) {
 	if err := a.AdmitResend(group); err != nil {
 		return "", err

@@ -14,8 +14,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// resetByClients has the members of a group set their offsets themselves, as RocketMQ did before its brokers could. Unless
-// it is forced, it only goes back. The offsets are stored here too, so that the log says who wanted it.
+// resetByClients tells the members of a group to set their own offsets, as RocketMQ did before it had server-side resets. Offsets only move
+// back unless the reset is forced. The offsets are also stored on the server, so that the log shows who asked for the reset.
 func (a *Admin) resetByClients(ctx context.Context, r *ResetRequest, items []entry.QueueAt) ([]entry.QueueAt, error) {
 	members := a.f.Clients.Members(r.Group)
 	if len(members) == 0 {
@@ -34,7 +34,7 @@ func (a *Admin) resetByClients(ctx context.Context, r *ResetRequest, items []ent
 		}
 	}
 	a.f.Store.Shard.RUnlock()
-	if err := a.tellReset(members, r, items); err != nil {
+	if err := a.notifyReset(members, r, items); err != nil {
 		return nil, err
 	}
 	keep := func(ctx context.Context, _ ...*entry.ResetOffsets) error {
@@ -47,16 +47,16 @@ func (a *Admin) resetByClients(ctx context.Context, r *ResetRequest, items []ent
 	return items, nil
 }
 
-// CloneRequest is an administrator's order to give one group the offsets of another.
+// CloneRequest asks to copy the offsets of one group to another group.
 type CloneRequest struct {
 	From, To string
 	Topic    string // "": all in which From has offsets
-	// Offline: also topics that the connected members of To do not subscribe.
+	// Offline also copies the offsets of topics that the connected members of To do not subscribe to.
 	Offline bool
 }
 
-// CloneOffsets gives a group the offsets of another, in one step. Connected members follow with their next pulls. It says
-// in how many queues.
+// CloneOffsets atomically copies the offsets of one group to another, and returns the number of queues. Connected members switch to the new
+// offsets with their next pulls.
 func (a *Admin) CloneOffsets(ctx context.Context, r *CloneRequest) (queues int, err error) {
 	if r.From == r.To {
 		return 0, refusal.New(refusal.InvalidParameter, "group %s cannot be cloned to itself", r.From)
@@ -93,12 +93,12 @@ func (a *Admin) CloneOffsets(ctx context.Context, r *CloneRequest) (queues int, 
 	return queues, nil
 }
 
-// NoCorrection is what a queue's correction is when the group that is compared is behind all others.
+// NoCorrection is the result of [Admin.Corrections] for a queue in which the compared group is behind all other groups.
 const NoCorrection message.QueueOffset = math.MaxInt64
 
-// Corrections tells for each queue of a topic the smallest offset of all groups but those left out, as far as its message
-// is still there; NoCorrection where group itself is not as far. (RocketMQ: queryCorrectionOffset; there, groups that are
-// left out lose their offsets.)
+// Corrections returns, for each queue of a topic, the smallest offset of all groups except those in without, limited to messages that still
+// exist. The value is NoCorrection where group is behind that offset. It implements RocketMQ's queryCorrectionOffset, but unlike RocketMQ
+// keeps the offsets of the excluded groups.
 func (a *Admin) Corrections(topic, group string, without []string) (map[int32]message.QueueOffset, error) {
 	if _, ok := a.f.Store.Topic(topic); !ok {
 		return nil, refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist", topic)
@@ -136,7 +136,7 @@ func (a *Admin) Corrections(topic, group string, without []string) (map[int32]me
 	return out, nil
 }
 
-// CheckReset says what is wrong with whose offsets are to be reset: a group's, or a member's.
+// CheckReset validates the name of the group or member whose offsets are to be reset.
 func (a *Admin) CheckReset(name string) error {
 	group, id, member := store.SplitMember(name)
 	if !member {
@@ -192,13 +192,13 @@ func (a *Admin) Offsets() (out []GroupOffset) {
 	return out
 }
 
-// ResetRequest is an administrator's order to continue elsewhere.
+// ResetRequest asks to move a group's offsets in a topic, to a given offset or time.
 type ResetRequest struct {
 	Group, Topic string
 	QueueID      int32 // negative: all
 	Offset       int64 // -1: by the time
 	Timestamp    int64 // ms; negative: the end
-	Force        bool  // forwards too, where clients do it (Config.ServerReset)
+	Force        bool  // also move offsets forward in a client-side reset (Config.ServerReset)
 	// Offsets replace QueueID, Offset and Timestamp. They are also set for a group that has no members or no offsets yet.
 	Offsets []entry.QueueAt
 	Members []string // broadcast members to reset besides those that this shard knows

@@ -49,7 +49,8 @@ func (a *Admin) Partitions(ctx context.Context, names []string) (map[string]part
 	return byName, err
 }
 
-// SetPartitions creates a topic, or adds queues to one, so that it has exactly a number of partitions. The reason InvalidQueue refuses that number.
+// SetPartitions creates a topic, or adds queues to an existing topic, so that the topic has exactly the requested number of partitions. An
+// invalid number is refused with the reason InvalidQueue.
 func (a *Admin) SetPartitions(ctx context.Context, r *PartitionRequest) error {
 	if err := a.checkTopicName(r.Topic); err != nil {
 		return err
@@ -80,7 +81,8 @@ func (a *Admin) SetPartitions(ctx context.Context, r *PartitionRequest) error {
 	return err
 }
 
-// RefillPartitions gives the partitions of dropped shards new queues on the others. The keys of other producers keep their queues.
+// RefillPartitions creates queues on the remaining shards for the partitions of removed shards. The keys of non-Kafka producers keep their
+// queues.
 func (a *Admin) RefillPartitions(ctx context.Context, staying []string) (failed error) {
 	var topics []string
 	for row := range partitions.Tables.Ascend(a.f.Records, "") {
@@ -132,7 +134,7 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 		if !r.refill {
 			next.WriteQueues += added
 		}
-		if edited, err = a.edited(r.Topic, before, old != nil, func(*entry.Topic) (*entry.Topic, error) { return &next, nil }); err != nil {
+		if edited, err = a.applyEdit(r.Topic, before, old != nil, func(*entry.Topic) (*entry.Topic, error) { return &next, nil }); err != nil {
 			return nil, nil, err
 		}
 		configs[shard] = *edited
@@ -177,7 +179,7 @@ func (a *Admin) ConfinePartitions(ctx context.Context) error {
 		if !partitions.Of(a.f.Records, t).Exact {
 			return nil
 		}
-		return a.confinement(t, shards)
+		return a.confineCommand(t, shards)
 	})
 }
 

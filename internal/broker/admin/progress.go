@@ -11,14 +11,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// QueueStats is what there is in a queue.
+// QueueStats is the offset range and the latest store time of a queue.
 type QueueStats struct {
 	Queue      int32
 	Min, Max   message.QueueOffset
 	LastStored int64 // ms, 0 when empty
 }
 
-// TopicStats tells what there is in each queue of a topic. It may read the disk.
+// TopicStats returns the statistics of each queue of a topic. It may read the disk.
 func (a *Admin) TopicStats(_ context.Context, topic string) ([]QueueStats, error) {
 	t, ok := a.f.Store.Topic(topic)
 	if !ok {
@@ -42,7 +42,7 @@ func (a *Admin) TopicStats(_ context.Context, topic string) ([]QueueStats, error
 	return out, nil
 }
 
-// QueueProgress is how far a group is in a queue.
+// QueueProgress is a group's consumption progress in one queue.
 type QueueProgress struct {
 	Topic        string
 	Queue        int32
@@ -53,7 +53,7 @@ type QueueProgress struct {
 	LastConsumed int64               // ms, when the last consumed message was stored; 0 when there is none
 }
 
-// Progress tells how far a group is in topics; without topics, in those that count for its lag.
+// Progress returns a group's progress in each queue of the topics. Without topics, it uses the topics that count towards the group's lag.
 func (a *Admin) Progress(_ context.Context, group string, topics []string) ([]QueueProgress, error) {
 	if len(topics) == 0 {
 		topics = a.topicsOfGroup(group)
@@ -101,14 +101,14 @@ func (a *Admin) GroupsOf(topic string) []string {
 	return slices.Compact(groups)
 }
 
-// GroupProgress is how far a group is in one topic.
+// GroupProgress is a group's consumption progress in one topic.
 type GroupProgress struct {
 	Group, Topic string
 	Queues       []QueueProgress
 	Rate         float64 // messages a second that it got in the last minute
 }
 
-// AllProgress tells how far all groups are in the topics that count for their lag, or only in the ordered ones.
+// AllProgress returns the progress of all groups in the topics that count towards their lag, or only in ordered topics if ordered is set.
 func (a *Admin) AllProgress(ctx context.Context, ordered bool) (out []GroupProgress, err error) {
 	groups, _, _ := a.f.Registry.Groups()
 	for _, g := range groups {
@@ -136,11 +136,11 @@ type GroupLag struct {
 	Group, Topic string
 	Messages     int64 // stored, and not consumed yet
 	Members      int   // of the group, connected
-	Lost         int64 // given up by retention before the group had consumed them
+	Lost         int64 // messages that retention deleted before the group consumed them
 }
 
-// Lags tells how far the groups are behind in the topics in which they have offsets, of the limit pairs with the most
-// messages; left is how many pairs there are beside those. Pairs come in the order of their names.
+// Lags returns the lag of the group-topic pairs with the most unconsumed messages, at most limit pairs, sorted by name. Only pairs with
+// offsets count. left is the number of omitted pairs.
 func (a *Admin) Lags(limit int) (list []GroupLag, left int) {
 	for _, p := range a.f.Store.Pairs("") { // the lock is taken for each, so that folding goes on
 		l := GroupLag{Group: p.Group, Topic: p.Topic}

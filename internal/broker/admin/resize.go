@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// ResizeRequest asks for other write queues of a topic. A number that is 0 stays as it is.
+// ResizeRequest asks to change the number of a topic's write queues or shards. A number that is 0 stays unchanged.
 type ResizeRequest struct {
 	Shards    int
 	Queues    int32 // on each shard
@@ -46,7 +46,8 @@ func (a *Admin) RouteOf(t *entry.Topic) resizing.Route {
 	return route
 }
 
-// ResizeTopic gives a topic other write queues, and returns the routes by which it gets there. If it keeps the order of keys, the steps are yet to be taken.
+// ResizeTopic changes a topic's write queues, and returns the sequence of routes that leads to the new layout. If the resize preserves the
+// order of keys, its steps run later.
 func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (routes []resizing.Route, keepsOrder bool, err error) {
 	if err := a.checkTopicName(name); err != nil {
 		return nil, false, err
@@ -90,7 +91,7 @@ func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (
 	return routes, keepsOrder, err
 }
 
-// Reshaping returns the resize of a topic that is under way, or that drains its old queues.
+// Reshaping returns a topic's resize if the resize is still in progress or is draining its old queues.
 func (a *Admin) Reshaping(t *entry.Topic) (r resizing.Resize, ok bool) {
 	row, ok := resizing.Resizes.Get(a.f.Records, t.Name)
 	return row.Value, ok && row.Value.TopicID == t.ID
@@ -152,7 +153,7 @@ func (a *Admin) targetRoute(t *entry.Topic, from resizing.Route, r ResizeRequest
 	case r.Shards > len(shards) && deduplicates(&like):
 		return nil, refusal.New(refusal.InvalidParameter, "topic %s deduplicates, and each shard has its own window: it gets no more shards", t.Name)
 	case r.Shards > len(shards):
-		added, err := a.furtherShards(t, shards, r.Shards-len(shards))
+		added, err := a.chooseExtraShards(t, shards, r.Shards-len(shards))
 		if err != nil {
 			return nil, err
 		}
@@ -170,8 +171,9 @@ func (a *Admin) targetRoute(t *entry.Topic, from resizing.Route, r ResizeRequest
 	return to, nil
 }
 
-// furtherShards picks shards for a topic that is written on some. It prefers those that producers list behind the first, because that allows a larger hub.
-func (a *Admin) furtherShards(t *entry.Topic, has []string, count int) ([]string, error) {
+// chooseExtraShards picks additional shards for a topic. It prefers shards that producers list after the topic's first shard, because that
+// allows a larger hub (see package resizing).
+func (a *Admin) chooseExtraShards(t *entry.Topic, has []string, count int) ([]string, error) {
 	var free []string
 	placer := a.f.Registry.Sharing.Placer
 	if placer != nil {
@@ -198,7 +200,8 @@ func (a *Admin) beginResize(ctx context.Context, t *entry.Topic, routes []resizi
 	return a.f.Records.Write(ctx, resizing.Resizes.Put(t.Name, resizing.Resize{TopicID: t.ID, Begun: a.f.Store.Now(), Routes: routes, Drain: drain}))
 }
 
-// SetRoute takes the topic of a resize to one of its routes. All queues of the last one are read from the first step on, so that consumers find them early.
+// SetRoute switches a topic to the route of one step of a resize. All queues of the final route are readable from the first step on, so
+// that consumers find them early.
 func (a *Admin) SetRoute(ctx context.Context, name string, r *resizing.Resize, step int) error {
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
@@ -248,14 +251,14 @@ func (a *Admin) withRoute(old *entry.Topic, from, to, read resizing.Route) entry
 	return row
 }
 
-// ConfineOrdered keeps the ordered topics that all shards have from spreading to a shard that is added next, and names them.
+// ConfineOrdered keeps the ordered topics that are on all shards from spreading to a new shard, and returns their names.
 func (a *Admin) ConfineOrdered(ctx context.Context) (names []string, err error) {
 	shards := a.allShards()
 	err = a.rewriteTopics(ctx, func(t *entry.Topic) entry.Command {
 		if !IsOrdered(t) {
 			return nil
 		}
-		c := a.confinement(t, shards)
+		c := a.confineCommand(t, shards)
 		if c != nil {
 			names = append(names, t.Name)
 		}
@@ -304,7 +307,7 @@ func withoutShards(route resizing.Route, shards []string) resizing.Route {
 	return route
 }
 
-// resizeEach passes over the topics that are being resized, or would be written nowhere.
+// resizeEach starts a resize of each named topic. It skips topics that are already being resized, or that would have no write queues left.
 func (a *Admin) resizeEach(ctx context.Context, names []string, target func(from resizing.Route) resizing.Route) error {
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()

@@ -39,7 +39,7 @@ func (a *Admin) CheckBody(rec *message.Record) (err error) {
 	return err
 }
 
-// Show decides whether the caller gets whole records, and audits the look if bodies are restricted.
+// Show checks that the caller may see the bodies of the records, and audits the access if bodies are restricted.
 func (a *Admin) Show(ctx context.Context, records []byte) error {
 	if !a.f.Store.Config().RestrictBodies {
 		return nil

@@ -21,12 +21,12 @@ import (
 
 // Limits of a scan.
 const (
-	scanBytes = 32 << 20 // of the records that it reads; one is read in any case
+	scanBytes = 32 << 20 // bytes of records to read; at least one record is always read
 	scanBlock = 64       // index entries that are read at a time
-	scanBack  = 1 << 20  // offsets of a queue that it goes back: compaction leaves holes
+	scanBack  = 1 << 20  // offsets that a backward scan covers in a queue, because compaction leaves gaps
 )
 
-// Scan asks for the messages of a topic in the order of the log, so that one position says how far all its queues were read.
+// Scan requests the messages of a topic in log order, so that a single position describes the progress in all queues.
 type Scan struct {
 	Topic                   string
 	Queues                  []int32             // none: all
@@ -38,17 +38,18 @@ type Scan struct {
 	State                   letters.State // unless empty, only the dead letters that have it in Letters; others cost nothing
 	Letters                 letters.Set
 	Max                     int           // messages that are examined
-	Wait                    time.Duration // for one to arrive, if there is none
+	Wait                    time.Duration // how long to wait for a message if there is none
 }
 
-// Scanned says how far a scan has come.
+// Scanned is the progress of a scan.
 type Scanned struct {
-	Next     message.Position // the From of the next one
+	Next     message.Position // the From of the next scan
 	More     bool
 	Examined int
 }
 
-// Scan calls visit with each message that passes the filter, until that is false. It leaves out what is lost, and reads within the budget of cold reads.
+// Scan calls visit with each message that passes the filter, until visit returns false. It skips lost messages, and stays within the disk
+// read budget.
 func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) bool) (Scanned, error) {
 	st := a.f.Store
 	res := Scanned{Next: max(s.From, st.Shard.Applied())}
@@ -59,11 +60,11 @@ func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) b
 	if err != nil || len(entries) == 0 {
 		return res, err
 	}
-	turn, err := st.ServerTurn(ctx)
+	permit, err := st.ServerTurn(ctx)
 	if err != nil {
 		return res, err
 	}
-	defer turn.Leave()
+	defer permit.Leave()
 	read, goOn := 0, true
 	for _, e := range entries {
 		if !goOn || res.Examined == s.Max || read >= scanBytes {
@@ -78,7 +79,7 @@ func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) b
 		if store.IsGone(err) {
 			continue
 		}
-		if err := cmp.Or(err, turn.Pace(ctx)); err != nil {
+		if err := cmp.Or(err, permit.Pace(ctx)); err != nil {
 			return res, err
 		}
 		read += int(e.Size)
@@ -129,15 +130,15 @@ func (a *Admin) watchTopic(topic string, arrived chan<- struct{}) (stop func()) 
 	}
 }
 
-// nearest keeps the index entries that a scan comes to first.
-type nearest struct {
+// nearestEntries collects the index entries that come first in the direction of a scan.
+type nearestEntries struct {
 	entries  []queue.Entry
 	n        int
 	backward bool
 }
 
-// add adds a block of neighbours, and says whether the next block of their queue may be wanted.
-func (k *nearest) add(block []queue.Entry) bool {
+// add adds a block of consecutive entries, and reports whether the queue's next block may also be needed.
+func (k *nearestEntries) add(block []queue.Entry) bool {
 	wanted := true
 	for _, e := range block {
 		switch {
@@ -153,26 +154,26 @@ func (k *nearest) add(block []queue.Entry) bool {
 	return wanted
 }
 
-func (k *nearest) compare(x, y queue.Entry) int {
+func (k *nearestEntries) compare(x, y queue.Entry) int {
 	if k.backward {
 		x, y = y, x
 	}
 	return cmp.Compare(x.Position, y.Position)
 }
 
-func (k *nearest) trim() []queue.Entry {
+func (k *nearestEntries) trim() []queue.Entry {
 	slices.SortFunc(k.entries, k.compare)
 	k.entries = k.entries[:min(len(k.entries), k.n)]
 	return k.entries
 }
 
-// scanEntries gives what a scan is to examine, and one more.
+// scanEntries returns the index entries that a scan examines, plus one more entry.
 func (a *Admin) scanEntries(ctx context.Context, s *Scan) ([]queue.Entry, error) {
 	bounds := a.Bounds(s.Topic) // of one moment, or a position would not tell what was seen
 	if len(bounds) == 0 {
 		return nil, refusal.Missing(refusal.TopicNotFound, "there is no topic %.255q", s.Topic)
 	}
-	found := nearest{n: s.Max + 1, backward: s.Backward}
+	found := nearestEntries{n: s.Max + 1, backward: s.Backward}
 	for _, b := range bounds {
 		if b.Min >= b.Max || len(s.Queues) > 0 && !slices.Contains(s.Queues, b.Queue) {
 			continue
@@ -207,12 +208,12 @@ func (s *Scan) spans(w *store.Window, at message.QueueOffset) iter.Seq2[message.
 	}
 }
 
-func (a *Admin) gatherBackward(w *store.Window, s *Scan, found *nearest) error {
-	var room [scanBlock]queue.Entry
+func (a *Admin) gatherBackward(w *store.Window, s *Scan, found *nearestEntries) error {
+	var buffer [scanBlock]queue.Entry
 	for from, until := range s.spans(w, w.Low) {
 		from, until = max(from, w.Low), min(until, w.High)
 		for end := until; end > max(from, until-scanBack); end -= scanBlock {
-			block, err := a.between(w, max(from, end-scanBlock), end, room[:min(scanBlock, end-from)])
+			block, err := a.readIndexRange(w, max(from, end-scanBlock), end, buffer[:min(scanBlock, end-from)])
 			if err != nil || !found.add(block) {
 				return err
 			}
@@ -221,11 +222,11 @@ func (a *Admin) gatherBackward(w *store.Window, s *Scan, found *nearest) error {
 	return nil
 }
 
-// between reads the index from an offset to before another one, as far as there is room.
-func (a *Admin) between(w *store.Window, from, until message.QueueOffset, room []queue.Entry) ([]queue.Entry, error) {
+// readIndexRange reads the index entries of the offset range [from, until), as many as fit into buffer.
+func (a *Admin) readIndexRange(w *store.Window, from, until message.QueueOffset, buffer []queue.Entry) ([]queue.Entry, error) {
 	n := 0
-	for from < until && n < len(room) {
-		some, err := a.f.Store.Entries(w.Queue, from, room[n:])
+	for from < until && n < len(buffer) {
+		some, err := a.f.Store.Entries(w.Queue, from, buffer[n:])
 		if err != nil {
 			return nil, err
 		}
@@ -234,14 +235,14 @@ func (a *Admin) between(w *store.Window, from, until message.QueueOffset, room [
 		}
 		n, from = n+len(some), some[len(some)-1].Offset+1
 	}
-	return slices.DeleteFunc(room[:n], func(e queue.Entry) bool { return e.Offset >= until }), nil
+	return slices.DeleteFunc(buffer[:n], func(e queue.Entry) bool { return e.Offset >= until }), nil
 }
 
-func (a *Admin) gatherForward(w *store.Window, s *Scan, found *nearest) error {
-	var room [scanBlock]queue.Entry
+func (a *Admin) gatherForward(w *store.Window, s *Scan, found *nearestEntries) error {
+	var buffer [scanBlock]queue.Entry
 	for from, until := range s.spans(w, a.scanStart(w, s)) {
 		for at, end := from, min(until, w.High); at < end; {
-			block, err := a.between(w, at, end, room[:min(scanBlock, end-at)])
+			block, err := a.readIndexRange(w, at, end, buffer[:min(scanBlock, end-at)])
 			if err != nil {
 				return err
 			}
@@ -258,7 +259,7 @@ func (a *Admin) gatherForward(w *store.Window, s *Scan, found *nearest) error {
 	return nil
 }
 
-// Ahead counts the messages that a forward scan has still to examine. until is a time in ms that it ends at; 0: none.
+// Ahead counts the messages that a forward scan still has to examine. until is the scan's end time in ms, or 0 for none.
 func (a *Admin) Ahead(ctx context.Context, s *Scan, until int64) (n int64, _ error) {
 	for _, b := range a.Bounds(s.Topic) {
 		w, ok := a.f.Store.Window(s.Topic, b.Queue)
@@ -285,7 +286,8 @@ func (a *Admin) Ahead(ctx context.Context, s *Scan, until int64) (n int64, _ err
 	return n, nil
 }
 
-// scanStart finds where a scan begins in a queue, or an offset before that. It searches from the end, where who follows a topic is.
+// scanStart returns the offset at which a scan begins in a queue, or an earlier offset. It searches from the end, because readers that tail
+// a topic are near the end.
 func (a *Admin) scanStart(w *store.Window, s *Scan) message.QueueOffset {
 	low := max(w.Low, s.FromOffset)
 	if s.From == 0 && s.FromTime == 0 || low >= w.High {

@@ -11,16 +11,16 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// QueueSpan tells between which times the messages of a queue were stored, and how far a group is. Times are in ms.
+// QueueSpan is the range of store times in a queue, and a group's progress within that range. Times are in ms.
 type QueueSpan struct {
 	Queue    int32
 	Oldest   int64 // -1 when there is none
 	Newest   int64 // likewise
 	Consumed int64 // of the last message that the group has consumed; that of the oldest, if it has consumed nothing
-	Delay    int64 // how long the next one waits; 0 when there is none
+	Delay    int64 // how long the next message has waited; 0 if there is none
 }
 
-// TimeSpans tells how far a group is in a topic, in time. It may read the disk.
+// TimeSpans returns a group's progress in each queue of a topic, as store times. It may read the disk.
 func (a *Admin) TimeSpans(_ context.Context, group, topic string) ([]QueueSpan, error) {
 	t, ok := a.f.Store.Topic(topic)
 	if !ok {
@@ -77,11 +77,11 @@ func (a *Admin) offsetOf(group, topic string, queueID int32) message.QueueOffset
 	return 0
 }
 
-// Peeked is what the index of a queue says.
+// Peeked is the result of [Admin.Peek]: a part of a queue's index.
 type Peeked struct {
 	Min, Max message.QueueOffset
 	Entries  []PeekedEntry
-	// Subscription is what the group wants of the topic; nil without a group, or when nobody of it subscribes the topic.
+	// Subscription is the group's subscription to the topic. It is nil without a group, or if no member subscribes to the topic.
 	Subscription *clients.Subscription
 }
 

@@ -25,30 +25,30 @@ func (a *Admin) PutTopic(ctx context.Context, t entry.Topic) error {
 	return err
 }
 
-// PutTopicOn is PutTopic for one shard, or for all if only is empty. See EditTopic for the note.
-func (a *Admin) PutTopicOn(ctx context.Context, t entry.Topic, only string) (note string, err error) {
+// PutTopicOn is PutTopic for one shard, or for all if only is empty. See EditTopic for the warning.
+func (a *Admin) PutTopicOn(ctx context.Context, t entry.Topic, only string) (warning string, err error) {
 	return a.EditTopic(ctx, t.Name, only, func(*entry.Topic) (*entry.Topic, error) { return new(t), nil })
 }
 
-// EditTopic creates or changes a topic in one log entry: on one shard, or on all if only is empty. The note tells the caller when the change is not
-// on exactly the shard that was named.
-func (a *Admin) EditTopic(ctx context.Context, name, only string, edit TopicEdit) (note string, err error) {
+// EditTopic creates or changes a topic in one log entry: on one shard, or on all if only is empty. The warning is set if the change does
+// not apply to exactly the named shard.
+func (a *Admin) EditTopic(ctx context.Context, name, only string, edit TopicEdit) (warning string, err error) {
 	defer a.f.Meters.Stats.Timings.Since(metrics.TopicChange, time.Now())
 	if err := a.checkTopicName(name); err != nil {
 		return "", err
 	}
-	if only, err = a.named(only); err != nil {
+	if only, err = a.resolveShard(only); err != nil {
 		return "", err
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
 	ctx, done := a.auditTopic(ctx, name)
 	defer done()
-	change, note, err := a.planTopic(ctx, name, a.topicRow(name), only, edit)
+	change, warning, err := a.planTopic(ctx, name, a.topicRow(name), only, edit)
 	if err != nil || change == nil {
-		return note, err
+		return warning, err
 	}
-	return note, a.storeTopics(ctx, change)
+	return warning, a.storeTopics(ctx, change)
 }
 
 func (a *Admin) checkTopicName(name string) error {
@@ -79,10 +79,10 @@ type topicChange struct {
 }
 
 // planTopic checks an edit. The change is nil if the topic stays as it is. REQUIRES: Registry.Changing.
-func (a *Admin) planTopic(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (change *topicChange, note string, err error) {
+func (a *Admin) planTopic(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (change *topicChange, warning string, err error) {
 	switch {
 	case only != "":
-		change, note, err = a.editOnShard(ctx, name, old, only, edit)
+		change, warning, err = a.editOnShard(ctx, name, old, only, edit)
 	case old != nil && old.Shards != nil:
 		change, err = a.editShards(ctx, name, old, "", edit)
 	default:
@@ -91,17 +91,17 @@ func (a *Admin) planTopic(ctx context.Context, name string, old *entry.Topic, on
 	if err == nil && change != nil {
 		err = a.checkQueueChange(old, change.row)
 	}
-	return change, note, err
+	return change, warning, err
 }
 
 // editUniform plans the change of a topic that has one configuration for the cluster. keepOrder puts a new ordered topic with one queue on a single shard.
 // REQUIRES: Registry.Changing.
 func (a *Admin) editUniform(ctx context.Context, name string, old *entry.Topic, keepOrder bool, edit TopicEdit) (*topicChange, error) {
-	t, err := a.edited(name, old, old != nil, edit)
+	t, err := a.applyEdit(name, old, old != nil, edit)
 	if err != nil || t == nil {
 		return nil, err
 	}
-	if err := a.placeTopic(t, old, keepOrder); err != nil {
+	if err := a.assignHomeShard(t, old, keepOrder); err != nil {
 		return nil, err
 	}
 	row := t
@@ -113,8 +113,9 @@ func (a *Admin) editUniform(ctx context.Context, name string, old *entry.Topic, 
 	return a.changeOf(ctx, old, row, t)
 }
 
-// edited applies an edit to the configuration of a shard, which is nil if there is none, and checks the result. exists says that some shard has the topic.
-func (a *Admin) edited(name string, old *entry.Topic, exists bool, edit TopicEdit) (*entry.Topic, error) {
+// applyEdit applies an edit to the configuration of a shard, which is nil if there is none, and checks the result. exists says that some
+// shard has the topic.
+func (a *Admin) applyEdit(name string, old *entry.Topic, exists bool, edit TopicEdit) (*entry.Topic, error) {
 	t, err := edit(old)
 	if err != nil || t == nil {
 		return nil, err
@@ -131,7 +132,7 @@ func (a *Admin) edited(name string, old *entry.Topic, exists bool, edit TopicEdi
 		before = old.Attributes
 	}
 	if exists {
-		t.Attributes = a.stillToDo(before, t.Attributes)
+		t.Attributes = a.unappliedChanges(before, t.Attributes)
 	} else if err := cmp.Or(a.admitNew(admission.Topic, name), a.f.Registry.CheckTopics(name, 0)); err != nil {
 		return nil, err
 	}
@@ -188,7 +189,7 @@ func (a *Admin) storeTopics(ctx context.Context, changes ...*topicChange) error 
 	var commands []entry.Command
 	for _, c := range changes {
 		if c.old != nil && c.old.Absent() && c.row.Compacted() { // the queue index decides on compaction when it first sees a topic
-			commands = append(commands, a.clearing(c.row.Name)...)
+			commands = append(commands, a.clearTopicCommands(c.row.Name)...)
 		}
 		commands = append(commands, &entry.PutTopic{Topic: *c.row, Actor: a.caller.Actor()})
 	}
@@ -201,7 +202,8 @@ func (a *Admin) storeTopics(ctx context.Context, changes ...*topicChange) error 
 	return nil
 }
 
-// checkQueues refuses a topic without queues. One that exists may lose those for writing, or those for reading: so operators drain it.
+// checkQueues refuses a topic without queues. An existing topic may lose either its write queues or its read queues, which is how operators
+// drain a topic.
 func checkQueues(t *entry.Topic, exists bool) error {
 	fewer, more := min(t.ReadQueues, t.WriteQueues), max(t.ReadQueues, t.WriteQueues)
 	if more < 1 || more > maxQueues || fewer < 0 || fewer == 0 && !exists {
@@ -211,7 +213,7 @@ func checkQueues(t *entry.Topic, exists bool) error {
 	return nil
 }
 
-// warnUnread tells the operator of queues of a topic that nobody reads, if messages are in them or come to be. row is this shard's.
+// warnUnread warns about a topic's unreadable queues that contain messages or will receive some. row is this shard's configuration.
 func (a *Admin) warnUnread(t, row *entry.Topic) {
 	if t.WriteQueues > t.ReadQueues {
 		a.f.Store.Log.Warn("producers write to queues of a topic that consumers do not read", "topic", t.Name, "write_queues", t.WriteQueues, "read_queues", t.ReadQueues)
@@ -243,7 +245,7 @@ func (a *Admin) unread(t *entry.Topic) (n int64) {
 	return n
 }
 
-// isOwnTopic says whether the broker itself depends on the topic as it is.
+// isOwnTopic reports whether the broker itself depends on the topic's configuration.
 func (a *Admin) isOwnTopic(name string) bool {
 	c := a.f.Store.Config()
 	return name == c.Cluster || name == c.Name || name == message.ReplyTopic(c.Cluster) || slices.Contains(a.f.Registry.Shards(), name)
@@ -288,7 +290,8 @@ func (a *Admin) deletions(name string) []entry.Command {
 	return commands
 }
 
-// checkDedup checks the attributes by which a topic's messages are stored once. planned is what changes that are not stored yet add to all windows.
+// checkDedup validates a topic's deduplication attributes. planned is how much the changes that are not yet stored add to the total size of
+// the deduplication windows.
 func (a *Admin) checkDedup(t *entry.Topic, planned int) error {
 	s, err := dedup.ParseSettings(t.Attributes)
 	if err != nil {
@@ -314,7 +317,7 @@ func (a *Admin) checkDedup(t *entry.Topic, planned int) error {
 	return nil
 }
 
-// windowsElsewhere adds up the windows that other topics have only on other shards. REQUIRES: the state lock, shared.
+// windowsElsewhere sums the deduplication windows of the other topics that exist only on other shards. REQUIRES: the state lock, shared.
 func (a *Admin) windowsElsewhere(except string) (sum int) {
 	for name := range a.f.Store.Topics.Names() {
 		t := a.f.Store.Topics.Get([]byte(name))

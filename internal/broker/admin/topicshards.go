@@ -20,8 +20,8 @@ import (
 // The attributes of the result are changes: "+name" sets one, and "-name" removes one.
 type TopicEdit func(old *entry.Topic) (*entry.Topic, error)
 
-// named checks the shard that a request names. It returns "" for all shards, and on a server with a single shard.
-func (a *Admin) named(only string) (string, error) {
+// resolveShard validates the shard name in a request. It returns "" for all shards, and on a server with a single shard.
+func (a *Admin) resolveShard(only string) (string, error) {
 	switch shards := a.allShards(); {
 	case only != "" && !slices.Contains(shards, only):
 		return "", refusal.New(refusal.NotFound, "there is no shard %.100q, only %s", only, strings.Join(shards, ", "))
@@ -46,7 +46,7 @@ func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, o
 		if config, ok := configs[on]; ok {
 			before = &config
 		}
-		t, err := a.edited(name, before, old != nil, edit)
+		t, err := a.applyEdit(name, before, old != nil, edit)
 		if err == nil && t != nil && before == nil {
 			err = a.f.Registry.CheckRemoved(name, on)
 		}
@@ -65,11 +65,11 @@ func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, o
 	}
 	row := entry.Combine(configs, shards)
 	if HomeOf(edited) != "" {
-		placed := &entry.Topic{Shards: configs}
+		distributed := &entry.Topic{Shards: configs}
 		if old == nil {
-			placed = nil
+			distributed = nil
 		}
-		if err := a.checkHome(edited, placed); err != nil {
+		if err := a.checkHome(edited, distributed); err != nil {
 			return nil, err
 		}
 		row = *edited
@@ -81,7 +81,7 @@ func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, o
 }
 
 // editOnShard is editShards for a request that names a shard. REQUIRES: Registry.Changing.
-func (a *Admin) editOnShard(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (change *topicChange, note string, err error) {
+func (a *Admin) editOnShard(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (change *topicChange, warning string, err error) {
 	switch {
 	case old == nil || HomeOf(old) == "":
 		change, err = a.editShards(ctx, name, old, only, edit)
@@ -94,14 +94,14 @@ func (a *Admin) editOnShard(ctx context.Context, name string, old *entry.Topic, 
 	}
 	// Tools send a request for the whole cluster to each broker, so this is no error.
 	if err == nil && t != nil && cmp.Or(HomeOf(t), only) != only {
-		note = fmt.Sprintf("topic %s is not on %s: its attribute shard keeps it on %s", name, only, HomeOf(t))
+		warning = fmt.Sprintf("topic %s is not on %s: its attribute shard keeps it on %s", name, only, HomeOf(t))
 	}
-	return change, note, err
+	return change, warning, err
 }
 
 // DeleteTopicOn removes a topic with its messages and offsets from one shard, or from all if only is empty.
 func (a *Admin) DeleteTopicOn(ctx context.Context, name, only string) error {
-	only, err := a.named(only)
+	only, err := a.resolveShard(only)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (a *Admin) DeleteTopicOn(ctx context.Context, name, only string) error {
 	var commands []entry.Command
 	if only == shards[0] {
 		defer a.f.Pulling.Forget("", name)
-		commands = append(a.clearing(name), a.barriersDeletion(name)...)
+		commands = append(a.clearTopicCommands(name), a.barriersDeletion(name)...)
 	} else {
 		commands = append(commands, registry.Tombstone{Kind: registry.DeletedTopic, Name: name, Shard: only}.Put())
 	}
@@ -169,9 +169,9 @@ func (a *Admin) requireShardFormat(ctx context.Context, what, only string) error
 	return err
 }
 
-// clearing returns the commands that delete this shard's messages and offsets of a topic and of its pop retries. They restore what the other shards
-// still need of the control shard, except for the row of the topic itself.
-func (a *Admin) clearing(name string) []entry.Command {
+// clearTopicCommands returns the commands that delete this shard's messages and offsets of a topic and of its pop retries. They restore
+// what the other shards still need of the control shard, except for the row of the topic itself.
+func (a *Admin) clearTopicCommands(name string) []entry.Command {
 	commands := a.deletions(name)
 	for _, c := range commands[1:] {
 		if d, ok := c.(*entry.DeleteTopic); ok {
@@ -187,7 +187,7 @@ func (a *Admin) clearing(name string) []entry.Command {
 	return commands
 }
 
-// onlyOn says whether no other shard has the topic.
+// onlyOn reports whether no other shard has the topic.
 func onlyOn(t *entry.Topic, home string) bool {
 	return HomeOf(t) == home || slices.Equal(slices.Collect(maps.Keys(t.Shards)), []string{home})
 }

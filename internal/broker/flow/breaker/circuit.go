@@ -13,15 +13,16 @@ import (
 const (
 	firstPause = 5_000
 	maxPause   = 300_000
-	// probeSize is how many messages of any kind a probe takes. Then it takes as many new ones, so poisoned messages cannot use it up.
+	// probeSize is the number of messages of any kind that a probe lets through. The probe then lets as many new messages through, so that
+	// poison messages alone cannot make it fail.
 	probeSize = 5
 	// probeEnd is the time without a further delivery after which a probe whose messages have all failed is over.
 	probeEnd = 1_000
 	// sendBackTime is how long a pulled message may take to fail. Clients that pull report no success.
 	sendBackTime = 10_000
-	// calmTime is how long a group that is not held has to do well.
-	calmTime  = 60_000
-	maxEvents = 20
+	// recoveryTime is how long a group whose delivery is not blocked must be healthy for its breaker to close, in ms.
+	recoveryTime = 60_000
+	maxEvents    = 20
 )
 
 // Event is an entry of a breaker's history.
@@ -57,11 +58,11 @@ type circuit struct {
 	changed bool // since the record was stored
 	window  window
 	probe   probe
-	holds   bool  // the group asks for it, as of the last call of advance
+	blocks  bool  // the group is configured for blocking, as of the last call of advance
 	lastBad int64 // when most deliveries had last failed
 }
 
-// probe counts what has passed since the end of the pause.
+// probe counts the trial deliveries since the end of the breaker's pause.
 type probe struct {
 	taken, failed int
 	last          int64 // the time of the latest delivery
@@ -69,14 +70,15 @@ type probe struct {
 	pulls         [2 * probeSize]probePull
 }
 
-// probePull is what a pull has taken of a probe. An unused one has no messages.
+// probePull records the messages that one pull has taken during a probe. An unused probePull has no messages.
 type probePull struct {
 	queue    *queue.Queue
 	offset   int64
 	messages int
 }
 
-// retract takes back the messages that a reader pulls again. Their first answer was dropped, as in a rebalance, so its silence is no success.
+// retract removes from the probe the messages that a reader pulls again. The first response was dropped, as in a rebalance, so the absence
+// of a failure does not mean success.
 func (p *probe) retract(r readgate.Reader) {
 	for i, e := range p.pulls {
 		if e.messages > 0 && e.queue == r.Queue && e.offset >= r.Offset {
@@ -92,7 +94,7 @@ func (p *probe) deliver(now int64, r readgate.Reader, d readgate.Delivery) {
 	}
 }
 
-func (c *circuit) note(e Event) {
+func (c *circuit) recordEvent(e Event) {
 	kept := c.History[max(len(c.History)-maxEvents+1, 0):]
 	c.History, c.changed = append(slices.Clip(kept), e), true
 }
@@ -109,13 +111,13 @@ func (c *circuit) trip(now, failed, delivered int64) {
 		c.Pause = 0
 	}
 	c.Trip = &Event{At: timeOf(now), What: Tripped, Failed: min(failed, delivered), Delivered: delivered}
-	c.note(*c.Trip)
+	c.recordEvent(*c.Trip)
 	c.pause(now)
 }
 
 func (c *circuit) close(now int64, what, user string) {
 	c.Trip, c.Probes, c.Until, c.probe, c.window = nil, 0, 0, probe{}, window{}
-	c.note(Event{At: timeOf(now), What: what, User: user})
+	c.recordEvent(Event{At: timeOf(now), What: what, User: user})
 }
 
 func (c *circuit) deliver(now int64, r readgate.Reader, d readgate.Delivery) {
@@ -141,13 +143,13 @@ func (c *circuit) fail(now int64, f Failure) {
 }
 
 // advance makes the changes that depend on time alone. A probe succeeds if one of its messages does.
-func (c *circuit) advance(now int64, holds bool) {
+func (c *circuit) advance(now int64, blocks bool) {
 	p := &c.probe
-	c.holds = holds
+	c.blocks = blocks
 	switch allFailed := p.failed >= p.taken; {
 	case c.Trip == nil:
-	case !holds:
-		if c.lastBad, *p = min(c.lastBad, now), (probe{}); now-c.lastBad >= calmTime {
+	case !blocks:
+		if c.lastBad, *p = min(c.lastBad, now), (probe{}); now-c.lastBad >= recoveryTime {
 			c.close(now, Recovered, "")
 		}
 	case c.Until-now > c.Pause || p.last-now > probeEnd: // the clock was set back
@@ -161,7 +163,7 @@ func (c *circuit) advance(now int64, holds bool) {
 	}
 }
 
-// grant is the answer to a reader of a group that is held while its breaker has tripped.
+// grant decides how much a reader may take while its group is blocked by a tripped breaker.
 func (c *circuit) grant(now int64, retryTopic bool) readgate.Grant {
 	if c.Trip == nil {
 		return readgate.Grant{}
@@ -183,7 +185,7 @@ func (c *circuit) status(now int64) sample.Breaker {
 		return sample.Breaker{State: sample.BreakerClosed}
 	}
 	b := sample.Breaker{State: sample.BreakerProbing, Since: c.Trip.At, Failed: c.Trip.Failed, Delivered: c.Trip.Delivered, Probes: c.Probes}
-	if !c.holds {
+	if !c.blocks {
 		b.State = sample.BreakerFailing
 	} else if now < c.Until {
 		b.State, b.NextProbe = sample.BreakerOpen, timeOf(c.Until)

@@ -18,11 +18,11 @@ import (
 
 // Attributes of a group, which reach all shards.
 const (
-	AttributeMode = "breaker.mode" // Alarm, the default, or Hold
+	AttributeMode = "breaker.mode" // ModeAlarm, the default, or ModeHold
 	AttributeOpen = "breaker.open" // "true" while an operator keeps the breaker open
 )
 
-// What a breaker does when it trips.
+// The values of AttributeMode: a breaker that trips either only raises an alarm, or also blocks delivery.
 const (
 	Alarm = "alarm"
 	Hold  = "hold"
@@ -31,9 +31,10 @@ const (
 // KeptOpen reports whether an operator keeps a group's breaker open.
 func KeptOpen(g *entry.Group) bool { return g.Attributes[AttributeOpen] == "true" }
 
-func asksToHold(g *entry.Group) bool { return g.Attributes[AttributeMode] == Hold }
+func blocksOnTrip(g *entry.Group) bool { return g.Attributes[AttributeMode] == Hold }
 
-// Service is the breakers of one shard. Any goroutine may use it. Its locks are taken after the shard's state lock, and mu before that of a circuit.
+// Service manages the circuit breakers of one shard. It is safe for concurrent use. The lock order is the shard's state lock, then mu, then
+// a circuit's lock.
 type Service struct {
 	store   *store.Store
 	records *records.Store
@@ -45,7 +46,7 @@ type Service struct {
 	active   map[string]*circuit // those that have tripped, or have a change to store
 }
 
-// New makes the breakers of a shard, as they were stored.
+// New creates the breakers of a shard, as they were stored.
 func New(st *store.Store, r *records.Store) *Service {
 	s := &Service{store: st, records: r, wake: make(chan struct{}, 1)}
 	s.TakeOver()
@@ -58,7 +59,7 @@ func (s *Service) find(group string) *circuit {
 	return s.circuits[group]
 }
 
-// circuit finds or makes the circuit of a group.
+// circuit finds or creates the circuit of a group.
 func (s *Service) circuit(group string) *circuit {
 	if c := s.find(group); c != nil {
 		return c
@@ -71,7 +72,7 @@ func (s *Service) circuit(group string) *circuit {
 	return s.circuits[group]
 }
 
-// update calls f with a circuit locked, and has Run see to a change. It does nothing without a circuit.
+// update calls f with the circuit locked, and schedules any change for Run to store. It does nothing if c is nil.
 func (s *Service) update(group string, c *circuit, f func(now int64)) {
 	if c == nil {
 		return
@@ -86,12 +87,12 @@ func (s *Service) update(group string, c *circuit, f func(now int64)) {
 	}
 }
 
-// Allow implements gate.Gate. A breaker that has tripped does not hold broadcast readers, which report no failures.
+// Allow implements [readgate.Gate]. A tripped breaker does not block broadcast readers, because they report no failures.
 func (s *Service) Allow(r readgate.Reader) (g readgate.Grant) {
 	switch {
 	case KeptOpen(&r.Group.Group):
 		return readgate.Grant{Wait: time.Second}
-	case s.busy.Load() && !r.Broadcast && asksToHold(&r.Group.Group):
+	case s.busy.Load() && !r.Broadcast && blocksOnTrip(&r.Group.Group):
 		c := s.find(r.Group.Name)
 		s.update(r.Group.Name, c, func(now int64) {
 			c.advance(now, true)
@@ -102,7 +103,7 @@ func (s *Service) Allow(r readgate.Reader) (g readgate.Grant) {
 	return g
 }
 
-// Delivered implements gate.Gate.
+// Delivered implements [readgate.Gate].
 func (s *Service) Delivered(r readgate.Reader, d readgate.Delivery) {
 	if !r.Broadcast && !message.IsLight(r.Group.Name) {
 		c := s.circuit(r.Group.Name)
@@ -118,7 +119,7 @@ func (s *Service) NotDelivered(group string, messages int, popped int64) {
 
 // Failure is a delivery that a consumer has sent back, or whose lease has ended.
 type Failure struct {
-	First     bool  // it was no retry
+	First     bool  // the delivery was not a retry
 	Delivered int64 // ms; 0: unknown
 }
 
@@ -138,27 +139,28 @@ func (s *Service) Acknowledged(group string) {
 	}
 	c := s.find(group)
 	s.update(group, c, func(now int64) {
-		if c.Trip != nil && c.probe.last != 0 && c.holds {
+		if c.Trip != nil && c.probe.last != 0 && c.blocks {
 			c.close(now, Recovered, "")
 		}
 	})
 }
 
-// Holds reports whether the delivery to a group is held. Failures then spend no attempt.
-func (s *Service) Holds(g *entry.Group) (held bool) {
-	if s.busy.Load() && asksToHold(g) {
+// Holds reports whether the breaker blocks delivery to a group. While it does, failures do not use up delivery attempts.
+func (s *Service) Holds(g *entry.Group) (blocked bool) {
+	if s.busy.Load() && blocksOnTrip(g) {
 		c := s.find(g.Name)
-		s.update(g.Name, c, func(int64) { held = c.Trip != nil })
+		s.update(g.Name, c, func(int64) { blocked = c.Trip != nil })
 	}
-	return held || KeptOpen(g)
+	return blocked || KeptOpen(g)
 }
 
-// Resumed reports whether the delivery to a group was held after a time (ms), and has been resumed. It is for failures that are found late.
+// Resumed reports whether delivery to a group was blocked after the given time (ms) and has since resumed. It serves failures that are
+// detected late.
 func (s *Service) Resumed(g *entry.Group, after int64) (resumed bool) {
 	c := s.find(g.Name)
 	s.update(g.Name, c, func(int64) {
 		for _, e := range slices.Backward(c.History) {
-			if e.What == Closed || e.What == Recovered && asksToHold(g) {
+			if e.What == Closed || e.What == Recovered && blocksOnTrip(g) {
 				resumed = e.At.UnixMilli() >= after
 				return
 			}
@@ -167,12 +169,12 @@ func (s *Service) Resumed(g *entry.Group, after int64) (resumed bool) {
 	return resumed
 }
 
-// Operate notes that a user has set AttributeOpen, or has removed it: then a breaker that has tripped is closed too.
+// Operate records that a user has set or removed AttributeOpen. Removing the attribute also closes a tripped breaker.
 func (s *Service) Operate(group string, open bool, user string) {
 	c := s.circuit(group)
 	s.update(group, c, func(now int64) {
 		if open {
-			c.note(Event{At: timeOf(now), What: Opened, User: user})
+			c.recordEvent(Event{At: timeOf(now), What: Opened, User: user})
 		} else {
 			c.close(now, Closed, user)
 		}
@@ -194,7 +196,7 @@ func (s *Service) Status(g *entry.Group) (b sample.Breaker, history []Event) {
 	b.State = sample.BreakerClosed
 	c := s.find(g.Name)
 	s.update(g.Name, c, func(now int64) {
-		c.advance(now, asksToHold(g))
+		c.advance(now, blocksOnTrip(g))
 		b, history = c.status(now), c.History
 	})
 	b.Group, b.Shard = g.Name, s.store.Config().Name

@@ -15,7 +15,7 @@ const table records.Table[record] = "breakers"
 // writeRetry is the pause after a failed write.
 const writeRetry = 10 * time.Second
 
-// TakeOver replaces all circuits with the stored ones, so a group stays held across a restart or a change of leader.
+// TakeOver replaces all circuits with the stored ones, so that a group stays blocked across a restart or a change of leader.
 func (s *Service) TakeOver() {
 	circuits, active := map[string]*circuit{}, map[string]*circuit{}
 	for row := range table.Ascend(s.records, "") {
@@ -57,7 +57,7 @@ func (s *Service) activeCircuits() map[string]*circuit {
 func (s *Service) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		for group, c := range s.activeCircuits() {
-			if err := s.tend(ctx, group, c); err != nil && ctx.Err() == nil {
+			if err := s.advanceAndStore(ctx, group, c); err != nil && ctx.Err() == nil {
 				s.store.Log.Warn("the state of a breaker is not stored yet; that is tried again", "group", group, "error", err)
 				period.Sleep(ctx, writeRetry)
 				break
@@ -76,11 +76,11 @@ func (s *Service) Run(ctx context.Context) error {
 	return nil
 }
 
-// tend advances a circuit, and stores its record if that has changed.
-func (s *Service) tend(ctx context.Context, group string, c *circuit) error {
+// advanceAndStore advances a circuit, and stores its record if that has changed.
+func (s *Service) advanceAndStore(ctx context.Context, group string, c *circuit) error {
 	g, _ := s.store.Group(group)
 	c.mu.Lock()
-	c.advance(s.store.Now(), asksToHold(&g))
+	c.advance(s.store.Now(), blocksOnTrip(&g))
 	r, changed, state := c.record, c.changed, c.status(s.store.Now())
 	c.changed = false
 	c.mu.Unlock()

@@ -16,7 +16,8 @@ const (
 	Server = "(server)"
 
 	defaultSlots = 8
-	// Reduced reads get a part of the slots and of their former rate, but enough to work off a backlog.
+	// While reads are reduced, the slots and the former rate are divided by reducedPart. A minimum rate still lets groups work off a
+	// backlog.
 	reducedPart     = 4
 	leastReducedBPS = 16 << 20
 )
@@ -26,27 +27,27 @@ type Options struct {
 	Slots int // reads at a time, half of them for one group; 8 when zero
 }
 
-// Budget is the disk reads of one node. Any goroutine may use it.
+// Budget schedules the disk reads of one node. It is safe for concurrent use.
 type Budget struct {
 	slots int
 	began time.Time
-	owing atomic.Int32 // accounts that owe a turn
+	owing atomic.Int32 // accounts that must wait for a permit before their next pop
 
-	mu          sync.Mutex // guards the following, and all accounts and turns
+	mu          sync.Mutex // guards the following, and all accounts and permits
 	setting     int64
 	reducedRate float64 // 0: reads are not reduced
 	node        tokenbucket.Bucket
 	recent      meter
 	accounts    map[string]*account
 	waiting     []*account // those with waiters
-	reading     []*account // those that have a turn, or are expected
+	reading     []*account // accounts that have a permit, or are expected to ask for one soon
 	running     int
-	floor       int64       // the least that the groups in competition were served
-	timer       *time.Timer // for the end of a debt
+	minServed   int64       // the fewest bytes served to any competing group
+	timer       *time.Timer // fires when a debt is paid off
 	swept       time.Time
 }
 
-// New makes a budget with the rate Auto.
+// New creates a budget with the rate Auto.
 func New(o Options) *Budget {
 	return &Budget{slots: cmp.Or(o.Slots, defaultSlots), began: time.Now(), setting: Auto, accounts: map[string]*account{}}
 }
@@ -59,7 +60,7 @@ func (b *Budget) SetRate(bytesPerSecond int64) {
 	b.apply(time.Now())
 }
 
-// SetReduced cuts reads to a quarter of their slots and of their recent rate, at least 16 MiB/s, or ends that.
+// SetReduced turns reduced reads on or off. Reduced reads get a quarter of the slots and of the recent rate, but at least 16 MiB/s.
 func (b *Budget) SetReduced(reduced bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -86,7 +87,7 @@ func (b *Budget) apply(now time.Time) {
 	b.dispatch(now)
 }
 
-// Owes says whether a group has read under a limit without waiting for it. Its next pop has to wait for a turn first.
+// Owes reports whether a group has read under a limit without waiting. If so, the group's next pop must wait for a permit first.
 func (b *Budget) Owes(group []byte) bool {
 	if b.owing.Load() == 0 {
 		return false
@@ -97,15 +98,15 @@ func (b *Budget) Owes(group []byte) bool {
 	return a != nil && a.owes
 }
 
-// account is the reads of one group.
+// account tracks the disk reads of one group.
 type account struct {
 	name    string
 	limit   tokenbucket.Bucket
-	served  int64 // bytes that count for the order of turns
+	served  int64 // bytes that determine the order of permits
 	running int
 	waiters []*Turn
 	owes    bool
-	// expected is until when the group counts as reading after a turn: for as long as the turn took.
+	// expected is the time until which the group still counts as reading after a permit ends. The extension equals the permit's duration.
 	expected time.Time
 
 	bytes       int64
@@ -117,12 +118,12 @@ type account struct {
 // forgetAfter is how long an idle account is kept.
 const forgetAfter = time.Hour
 
-// account finds or makes an account. REQUIRES: mu.
+// account finds or creates an account. REQUIRES: mu.
 func (b *Budget) account(name string, now time.Time) *account {
 	b.sweep(now)
 	a := b.accounts[name]
 	if a == nil {
-		a = &account{name: name, served: b.floor, first: now}
+		a = &account{name: name, served: b.minServed, first: now}
 		b.accounts[name] = a
 	}
 	a.last = now
@@ -153,7 +154,8 @@ func (b *Budget) setOwes(a *account, owes bool) {
 	a.owes = owes
 }
 
-// Charge counts a read of the server that had no turn of its own. Such reads cannot hold the groups for long: deep in debt, they are only counted.
+// Charge accounts for a server read that had no permit. Such reads cannot delay the groups for long: once the debt is large, the bytes only
+// enter the statistics.
 func (b *Budget) Charge(bytes int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -163,7 +165,7 @@ func (b *Budget) Charge(bytes int64) {
 	if b.node.Wait(b.clock(now)) < time.Second {
 		b.node.Take(b.clock(now), float64(bytes))
 	}
-	a.served = min(a.served+bytes, b.floor+maxCredit)
+	a.served = min(a.served+bytes, b.minServed+maxCredit)
 }
 
 // count adds a read to the statistics. REQUIRES: mu.

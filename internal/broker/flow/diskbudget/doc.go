@@ -1,6 +1,6 @@
-// Package diskbudget shares the disk reads of a node among consumer groups.
+// Package diskbudget shares the disk reads of a node fairly among consumer groups.
 //
-// A reader waits for a [Turn], reads, and is charged afterwards, so a read of any size passes as debt. A waiting reader holds nothing. The next
-// turn goes to the group that has read least, within the node's rate and the group's own limit. Reads of the server itself, such as queries and
-// compaction, share the account [Server].
+// A reader waits for a [Permit] from the node's [Budget], reads, and is charged afterwards. A read of any size is therefore allowed,
+// and may leave the group in debt. A waiting reader reserves no resources. The next permit goes to the group that has read least, within
+// the node's rate limit and the group's own limit. The server's own reads, such as queries and compaction, share the account [Server].
 package diskbudget

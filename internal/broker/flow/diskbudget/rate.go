@@ -37,7 +37,7 @@ func LimitOf(attributes map[string]string) float64 {
 	return limit
 }
 
-// burst is for how long a bucket saves up.
+// burst is the period for which a token bucket accumulates unused tokens.
 const burst = 250 * time.Millisecond
 
 // clock converts a time for the token buckets.

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Snapshot is the disk reads of a node at one moment.
+// Snapshot is the state of a node's disk reads at one moment.
 type Snapshot struct {
 	Limit   float64 // bytes a second that are in force; 0: no limit
 	Reduced bool
@@ -14,33 +14,34 @@ type Snapshot struct {
 	Groups  []Usage // that have used the disk in the last hour, by name
 }
 
-// Usage is the disk reads of a group, or of the Server.
+// Usage is the disk read statistics of a group, or of the [Server] account.
 type Usage struct {
 	Group       string
 	Bytes       int64     // since First
 	Recent      int64     // bytes in the last Window
 	Waiting     int       // requests that wait now
-	Limit       float64   // its own, in bytes a second, as of its last request; 0: none
-	First, Last time.Time // requests
+	Limit       float64   // the group's own limit in bytes a second, as of its last request; 0: none
+	First, Last time.Time // the times of the first and the latest request
 	Delays      Delays
 }
 
-// Delays are the waits of a group for its turns.
+// Delays summarizes how long a group has waited for permits.
 type Delays struct {
 	Count       int64
-	Held        time.Duration // in which at least one request has waited
+	Held        time.Duration // the total time during which at least one request was waiting
 	Since, Last time.Time     // the first and the latest delay, without a pause of 10 s between them
 }
 
 const (
-	// shortWait is a wait for a slot that is no delay: without a limit, every reader of several queues waits for its own reads.
+	// shortWait is the longest wait for a slot that does not count as a delay. Even without a limit, a reader of several queues waits for
+	// its own reads.
 	shortWait = 100 * time.Millisecond
 	// delayPause ends a series of delays.
 	delayPause = 10 * time.Second
 )
 
-// note counts a wait. Waits are noted in the order of their ends.
-func (d *Delays) note(from, to time.Time, limited bool) {
+// record adds a wait to the statistics. Waits are recorded in the order of their end times.
+func (d *Delays) record(from, to time.Time, limited bool) {
 	if wait := to.Sub(from); wait <= 0 || wait < shortWait && !limited {
 		return
 	}
@@ -50,7 +51,7 @@ func (d *Delays) note(from, to time.Time, limited bool) {
 	d.Count, d.Held, d.Last = d.Count+1, d.Held+min(to.Sub(from), to.Sub(d.Last)), to
 }
 
-// Snapshot says who reads the disk, and who waits for it.
+// Snapshot returns the current disk usage and waits of all groups.
 func (b *Budget) Snapshot() Snapshot {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -62,7 +63,7 @@ func (b *Budget) Snapshot() Snapshot {
 			Group: a.name, Bytes: a.bytes, Recent: a.recent.sum(now), Waiting: len(a.waiters), Limit: a.limit.Rate(), First: a.first, Last: a.last, Delays: a.delays,
 		}
 		if len(a.waiters) > 0 {
-			u.Delays.note(a.waiters[0].since, now, b.limits(a))
+			u.Delays.record(a.waiters[0].since, now, b.limits(a))
 		}
 		s.Groups = append(s.Groups, u)
 	}

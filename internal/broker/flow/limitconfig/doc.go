@@ -1,3 +1,3 @@
-// Package limitconfig is the rate limits of topics, groups and users as data: their attributes, how their values are read, and the steps of
-// degradation. Package ratelimiter enforces them.
+// Package limitconfig defines the configuration of rate limits for topics, groups and users: the attribute names, the parsing of their
+// values, and the degradation steps of an overloaded node. Package ratelimiter enforces the limits.
 package limitconfig

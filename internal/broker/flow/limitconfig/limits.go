@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/units"
 )
 
-// The attributes. Groups have the first two.
+// The names of the attributes that set limits. Topics have all of them, and groups have the first two.
 const (
 	Messages   = "limit.messages" // a second, or like 20/m and 100/h
 	Bytes      = "limit.bytes"    // a second
@@ -30,7 +30,7 @@ const DataFormat = 12
 
 const secondsPerHour = 3600
 
-// Rate is what may pass in a second. Zero is no limit. Its JSON is part of the on-disk format.
+// Rate is a limit on messages and bytes per second. Zero means no limit. Its JSON is part of the on-disk format.
 type Rate struct {
 	Messages int64 `json:"messages,omitempty" doc:"Messages a second, rounded up."`
 	Bytes    int64 `json:"bytes,omitempty" doc:"Bytes a second."`
@@ -65,7 +65,7 @@ func HourlyText(perHour float64) string {
 	return strconv.FormatFloat(math.Round(100*perHour)/100, 'f', -1, 64) + "/h"
 }
 
-// DescribeMessages words a limit of messages, like "20 messages a minute".
+// DescribeMessages formats a message limit as text, like "20 messages a minute".
 func DescribeMessages(perSecond float64) string {
 	switch perHour := int64(math.Round(perSecond * secondsPerHour)); {
 	case perHour%secondsPerHour == 0:
@@ -99,7 +99,7 @@ func rateOfHour(messages int64) Rate {
 	return Rate{Messages: messages/secondsPerHour + 1, MessagesPerHour: messages}
 }
 
-// SizeOf is the largest body that a topic's attributes allow; 0: they say nothing.
+// SizeOf returns the largest body size that a topic's attributes allow, or 0 if they set no limit.
 func SizeOf(attributes map[string]string) int64 { return valueOf(attributes, Size) }
 
 // NeedsDataFormat reports whether attributes may be stored only in DataFormat.
@@ -172,7 +172,7 @@ const (
 	StepNormal
 )
 
-// Degradation names, in place of an attribute, what paces topics at StepLow and StepNormal.
+// Degradation is reported in place of an attribute name when degradation throttles a topic, at StepLow and StepNormal.
 const Degradation = "degradation"
 
 // StepTexts say what each step does.

@@ -25,18 +25,18 @@ func (b *bucket) available(now time.Duration) int {
 	return int(min(max(b.Tokens(now)/float64(b.shards), 1), 1<<30))
 }
 
-// pause is the time without a delay that ends a period of delays.
-const pause = 10 * time.Second
+// delayGap is the time without a delay that ends a period of delays.
+const delayGap = 10 * time.Second
 
-// delays counts what a bucket has slowed.
+// delays records when and how often a bucket has delayed requests.
 type delays struct {
 	since, last               time.Duration // zero: nothing yet
 	delayed, refused, dropped int64
 	waited                    time.Duration
 }
 
-func (d *delays) note(now time.Duration) {
-	if d.last == 0 || now-d.last > pause {
+func (d *delays) record(now time.Duration) {
+	if d.last == 0 || now-d.last > delayGap {
 		d.since = now
 	}
 	d.last = now

@@ -1,5 +1,6 @@
-// Package ratelimiter enforces the rate limits of topics, groups and users, and degrades a node whose sends wait long.
+// Package ratelimiter enforces the rate limits of topics, groups and users. It also degrades a node whose sends are slow: the node reduces
+// less important work step by step.
 //
-// A [Service] has the token buckets of one shard, in the leader's memory. Admission asks it as a gate for readers, and by a [Pass] for sends. The [Node]
-// is what the shards of a node share: the step of degradation, and the bound on held sends.
+// A [Service] keeps the token buckets of one shard in the leader's memory. Reads consult the service as a read gate, and sends consult it
+// through a [Pass]. A [Node] has the state that all shards of a node share: the degradation step, and the memory limit for delayed sends.
 package ratelimiter

@@ -11,10 +11,10 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
 )
 
-// Auto is the Step of Settings that pins none.
+// Auto is the value of Settings.Step that lets the node choose its degradation step.
 const Auto = -1
 
-// Settings are those of a node.
+// Settings are the node-wide settings for delayed sends and degradation.
 type Settings struct {
 	MaxHeldBytes int64
 	Step         int           // pinned, or Auto
@@ -29,19 +29,19 @@ type Options struct {
 	ReduceReads func(bool)
 }
 
-// Node is what the shards of a node share. Any goroutine may use it.
+// Node is the state that the shards of a node share: the degradation step and the memory of delayed sends. It is safe for concurrent use.
 type Node struct {
 	opts  Options
 	began time.Time
 
-	held, maxHeld atomic.Int64 // bytes
-	signals
+	delayedBytes, maxDelayedBytes atomic.Int64 // bytes
+	sendSignals
 
 	mu sync.Mutex
-	ladder
+	degradationState
 }
 
-// NewNode makes a node with the default settings.
+// NewNode creates a node with the default settings.
 func NewNode(o Options) *Node {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	n := &Node{opts: o, began: time.Now().Add(-time.Nanosecond)} // so that no time is zero
@@ -55,7 +55,7 @@ func (n *Node) timeOf(t time.Duration) time.Time { return n.began.Add(t) }
 
 // Configure puts settings into force.
 func (n *Node) Configure(s Settings) {
-	n.maxHeld.Store(s.MaxHeldBytes)
+	n.maxDelayedBytes.Store(s.MaxHeldBytes)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	before := n.settings
@@ -75,9 +75,9 @@ func (n *Node) Close() {
 	}
 }
 
-// Reserve counts the memory of a held send, unless too much is held. The first send may have any size.
+// Reserve reserves memory for a delayed send, and returns false if delayed sends would use too much. The first send may have any size.
 func (n *Node) Reserve(bytes int) bool {
-	if held := n.held.Add(int64(bytes)); held > n.maxHeld.Load() && held > int64(bytes) {
+	if held := n.delayedBytes.Add(int64(bytes)); held > n.maxDelayedBytes.Load() && held > int64(bytes) {
 		n.Release(bytes)
 		return false
 	}
@@ -85,23 +85,23 @@ func (n *Node) Reserve(bytes int) bool {
 }
 
 // Release undoes Reserve.
-func (n *Node) Release(bytes int) { n.held.Add(-int64(bytes)) }
+func (n *Node) Release(bytes int) { n.delayedBytes.Add(-int64(bytes)) }
 
-// HeldBytes is the memory of the held sends.
-func (n *Node) HeldBytes() int64 { return n.held.Load() }
+// HeldBytes returns the memory that is reserved for delayed sends.
+func (n *Node) HeldBytes() int64 { return n.delayedBytes.Load() }
 
-// Step is that of degradation.
+// Step returns the current degradation step.
 func (n *Node) Step() int { return int(n.step.Load()) }
 
-// BackgroundPaused says whether log checks and compaction are to wait.
+// BackgroundPaused reports whether log checks and compaction are to wait.
 func (n *Node) BackgroundPaused() bool { return n.Step() >= limitconfig.StepBackground }
 
-// Degradation is the state of the ladder.
+// Degradation returns the node's current degradation state.
 func (n *Node) Degradation() sample.Degradation {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	d := sample.Degradation{Step: n.Step(), Pinned: n.settings.Step != Auto, Since: n.changed, Pace: n.pace[Low].Load()}
-	if n.now()-n.lastSend < pause {
+	if n.now()-n.lastSend < delayGap {
 		d.Wait = n.mean
 	}
 	return d

@@ -11,14 +11,14 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/topic"
 )
 
-// Readers in debt are all held for a round more, and come back in random order. Otherwise the reader that has just been served would take each
-// token as it arrives, and the other queues would starve.
+// Readers in debt are all delayed for one extra round, and return in random order. Otherwise the reader that has just been served would
+// take each token as it arrives, and the other queues would starve.
 const (
 	round  = 100 * time.Millisecond
 	jitter = 5 * time.Millisecond
 )
 
-// Allow implements gate.Gate. REQUIRES: the state lock.
+// Allow implements [readgate.Gate]. REQUIRES: the state lock.
 func (s *Service) Allow(r readgate.Reader) (g readgate.Grant) {
 	if a := r.Group.Attributes; len(a) > 0 && (a[limitconfig.Messages] != "" || a[limitconfig.Bytes] != "") {
 		now := s.node.now()
@@ -31,11 +31,11 @@ func (s *Service) Allow(r readgate.Reader) (g readgate.Grant) {
 		l.allow(&g, now, s.shardsOf(r.Topic, now))
 		l.mu.Unlock()
 	} else if s.readers.Load() > 0 {
-		s.lift(subject{groupKind, r.Group.Name, true})
+		s.clearLimiter(subject{groupKind, r.Group.Name, true})
 	}
 	if rate := s.userRate(r.User); rate == (limitconfig.Rate{}) {
 		if r.User != "" && s.readers.Load() > 0 {
-			s.lift(subject{userKind, r.User, true})
+			s.clearLimiter(subject{userKind, r.User, true})
 		}
 	} else if g.Wait == 0 {
 		now := s.node.now()
@@ -48,8 +48,8 @@ func (s *Service) Allow(r readgate.Reader) (g readgate.Grant) {
 	return g
 }
 
-// lift clears the limiter of a limit that has been removed. Otherwise the unlimited reads would become a debt of the next limit.
-func (s *Service) lift(of subject) {
+// clearLimiter clears the limiter of a limit that has been removed. Otherwise the unlimited reads would become a debt of the next limit.
+func (s *Service) clearLimiter(of subject) {
 	if l := s.find(of); l != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -62,15 +62,15 @@ func (s *Service) lift(of subject) {
 func (l *limiter) allow(g *readgate.Grant, now time.Duration, shards int64) {
 	l.used = now
 	l.setShards(shards)
-	if i, debt := l.longest(now); debt > 0 && now >= l.closed {
+	if i, debt := l.longest(now); debt > 0 && now >= l.blockedUntil {
 		wait := min(debt+round, time.Second) // the limit may be raised meanwhile
-		l.closed, l.cause = now+wait, &l.buckets[i]
+		l.blockedUntil, l.cause = now+wait, &l.buckets[i]
 		l.cause.delays.waited += wait
 	}
-	if now < l.closed {
-		l.cause.delays.note(now)
+	if now < l.blockedUntil {
+		l.cause.delays.record(now)
 		l.cause.delays.delayed++
-		g.Wait = l.closed - now + rand.N(jitter)
+		g.Wait = l.blockedUntil - now + rand.N(jitter)
 		return
 	}
 	if b := &l.buckets[messageBucket]; b.Rate() > 0 && (g.Max == 0 || g.Max > b.available(now)) {
@@ -78,7 +78,7 @@ func (l *limiter) allow(g *readgate.Grant, now time.Duration, shards int64) {
 	}
 }
 
-// Delivered implements gate.Gate.
+// Delivered implements [readgate.Gate].
 func (s *Service) Delivered(r readgate.Reader, d readgate.Delivery) {
 	if s.readers.Load() == 0 {
 		return

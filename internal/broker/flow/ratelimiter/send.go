@@ -18,17 +18,17 @@ import (
 const (
 	// MaxWait is the longest that a send waits for a limit. The Java client allows 3 s for all attempts together.
 	MaxWait = time.Second
-	// RefusalDelay is how long a refusal is held back, because official clients retry at once.
+	// RefusalDelay is how long a refusal is delayed, because official clients retry at once.
 	RefusalDelay = 200 * time.Millisecond
 )
 
-// Pass is the [admission.Limiter] of a Tx. It never blocks.
+// Pass applies the rate limits to the sends of one [store.Tx]. It implements [admission.Limiter] and never blocks.
 type Pass struct {
 	*Service
 	tx  *store.Tx
 	now time.Duration // of this pass; zero until it is needed
 
-	// What is known in one version of the Tx, and one generation of the limiters.
+	// The Tx version and the limiter generation for which the cached lookups are valid.
 	version, known int64
 	targets        map[string]*target
 	last           *target
@@ -37,7 +37,7 @@ type Pass struct {
 	userLimiter    *limiter
 }
 
-// In makes the pass that goes with a Tx.
+// In returns a Pass that applies the rate limits within tx.
 func (s *Service) In(tx *store.Tx) *Pass {
 	return &Pass{Service: s, tx: tx, targets: map[string]*target{}}
 }
@@ -51,7 +51,7 @@ func (p *Pass) Begin() {
 	}
 }
 
-// target is a topic as limits need it.
+// target is the cached information about a topic that rate limiting needs.
 type target struct {
 	name       []byte
 	topic      *topic.Topic // nil: it does not exist
@@ -101,7 +101,7 @@ func targetOf(t *topic.Topic) *target {
 	}
 }
 
-// Importance is that of a topic.
+// Importance returns the importance of the named topic.
 func (p *Pass) Importance(name []byte) Importance { return p.target(name).importance }
 
 // Unlimited implements [admission.Limiter]. It knows only the topic and the user of the send before.
@@ -177,11 +177,11 @@ func (p *Pass) Delay(user string, load admission.Load) (wait time.Duration, _ er
 	if slowest == nil {
 		return 0, nil
 	}
-	return p.hold(slowest, index, wait, &load)
+	return p.reserveOrRefuse(slowest, index, wait, &load)
 }
 
-// hold reserves the memory of a load that has to wait for a bucket, or refuses the load.
-func (p *Pass) hold(l *limiter, index int, wait time.Duration, load *admission.Load) (time.Duration, error) {
+// reserveOrRefuse reserves the memory of a load that has to wait for a bucket, or refuses the load.
+func (p *Pass) reserveOrRefuse(l *limiter, index int, wait time.Duration, load *admission.Load) (time.Duration, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	d := &l.buckets[index].delays
@@ -193,7 +193,7 @@ func (p *Pass) hold(l *limiter, index int, wait time.Duration, load *admission.L
 		p.countRefusal(load, d)
 		return 0, p.overload(l, index, wait, mayWait)
 	}
-	d.note(p.now)
+	d.record(p.now)
 	d.delayed++
 	d.waited += wait
 	return wait, nil
@@ -255,7 +255,7 @@ func largeOnly(propertyBytes int) int {
 }
 
 func (p *Pass) countRefusal(load *admission.Load, d *delays) {
-	d.note(p.now)
+	d.record(p.now)
 	d.refused++
 	if load.OneWay {
 		d.dropped++
@@ -267,7 +267,8 @@ var errTraces = &refusal.Error{
 	Text: "[OVERLOAD]the server is degraded and stores no traces (degradation-step)",
 }
 
-// overload is the refusal of a send that would have to wait so long for a bucket. crowded says that it lacks the memory to wait.
+// overload returns the refusal for a send that would have to wait too long for a bucket. crowded means that there is no memory for the send
+// to wait.
 func (p *Pass) overload(l *limiter, index int, wait time.Duration, crowded bool) *refusal.Error {
 	b := &l.buckets[index]
 	why := &refusal.Error{Reason: refusal.Busy, Limit: bucketNames[index], RetryAfter: max(wait-RefusalDelay, RefusalDelay).Round(time.Millisecond)}

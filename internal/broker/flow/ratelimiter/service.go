@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// burst is for how long a limit saves what is not used.
+	// burst is the period for which a limit accumulates unused tokens.
 	burst = time.Second
 	// forgetAfter is how long an unused limiter is kept, and how long a delay is reported.
 	forgetAfter = 10 * time.Minute
 )
 
-// Service is the limits of one shard. Any goroutine may use it.
+// Service enforces the rate limits of one shard. It is safe for concurrent use.
 type Service struct {
 	store *store.Store
 	node  *Node
@@ -34,12 +34,12 @@ type Service struct {
 	limiters map[subject]*limiter
 }
 
-// New makes the limits of a shard.
+// New creates the limits of a shard.
 func New(st *store.Store, node *Node) *Service {
 	return &Service{store: st, node: node, limiters: map[subject]*limiter{}}
 }
 
-// subject is whom a limiter slows.
+// subject identifies the topic, group or user that a limiter applies to.
 type subject struct {
 	kind, name string
 	reads      bool
@@ -70,10 +70,10 @@ type limiter struct {
 	used    time.Duration
 	load    load // of a topic
 
-	// Of readers.
-	group  *group.Group  // whose attributes the rates are from
-	closed time.Duration // until when they are held
-	cause  *bucket       // of that
+	// The following fields are used only for limits on reads.
+	group        *group.Group  // whose attributes the rates are from
+	blockedUntil time.Duration // the time until which readers are blocked
+	cause        *bucket       // the bucket that blocks the readers
 }
 
 func (l *limiter) setRate(now time.Duration, r limitconfig.Rate) {
@@ -108,7 +108,7 @@ func (s *Service) find(of subject) *limiter {
 	return s.limiters[of]
 }
 
-// limiter finds or makes a subject's limiter.
+// limiter finds or creates a subject's limiter.
 func (s *Service) limiter(of subject, now time.Duration) *limiter {
 	if l := s.find(of); l != nil {
 		return l
@@ -160,7 +160,7 @@ func (s *Service) Tidy() {
 	}
 }
 
-// Slowed lists who has lately been slowed, in the order of [sample.Reading.Slowed].
+// Slowed lists the topics, groups and users that a limit has recently delayed, in the order of [sample.Reading.Slowed].
 func (s *Service) Slowed() (list []sample.Slowed) {
 	now, shard := s.node.now(), s.store.Config().Name
 	s.mu.RLock()

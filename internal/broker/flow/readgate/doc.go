@@ -1,5 +1,6 @@
-// Package readgate decides, before a pull or a pop reads, whether its group may take messages now and how many. A request that may not is held: it
-// waits in its long poll, and arrivals do not wake it.
+// Package readgate decides, before a pull or a pop reads, whether the consumer group may take messages now, and how many. A [Set] combines
+// the answers of several gates, such as rate limits and circuit breakers.
 //
-// A held request asks again at the time that the gate has named, or after a second. It ends like a request at the end of its queue.
+// A request that may not read is blocked: the request waits in its long poll, and new messages do not wake it. A blocked request checks
+// again at the time that the gate has named, or after a second. On timeout it gets the same response as a request at the end of its queue.
 package readgate

@@ -10,10 +10,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// maxWait is how long a held request goes without asking again, so a gate need not announce its changes.
+// maxWait is the longest time that a blocked request waits before it checks again, so a gate need not announce its changes.
 const maxWait = time.Second
 
-// Reader is who takes messages.
+// Reader describes a pull or pop request that wants to take messages.
 type Reader struct {
 	Group *group.Group
 	// Topic is the one that the request names: a retry topic for its own pulls, but not for pops; the parent of a lite topic.
@@ -26,10 +26,10 @@ type Reader struct {
 	Offset int64
 }
 
-// Delivery is what a read has taken.
+// Delivery describes the messages that a read has taken.
 type Delivery struct {
 	Messages, Bytes int
-	First           int  // of the messages, those that are no retries
+	First           int  // how many of the messages are first deliveries, not retries
 	Leased          bool // the reader acknowledges each message
 }
 
@@ -37,11 +37,12 @@ type Delivery struct {
 type Grant struct {
 	Max  int           // messages at most; 0: no bound
 	Wait time.Duration // if positive, the reader gets nothing, and asks again after this time
-	// NoRetries has a pop pass over messages that come again, and ask again within a second.
+	// NoRetries makes a pop skip redeliveries, and check again within a second.
 	NoRetries bool
 }
 
-// Gate is a reason to hold readers. Its methods are called from any goroutine, mostly under the shard's state lock. They must neither block nor allocate.
+// Gate can block or limit readers, as a rate limit or a circuit breaker does. Its methods are called from any goroutine, mostly under the
+// shard's state lock. They must neither block nor allocate.
 type Gate interface {
 	// Allow is asked only when a queue has messages to look at. It must reserve nothing, because the read may still bring nothing.
 	Allow(r Reader) Grant
@@ -49,10 +50,10 @@ type Gate interface {
 	Delivered(r Reader, d Delivery)
 }
 
-// BarrierPause is after what time a reader that stands at a barrier asks again.
+// BarrierPause is how long a reader that is blocked at a barrier waits before it checks again.
 const BarrierPause = 250 * time.Millisecond
 
-// Barriers are the places in queues that a reader may not pass yet.
+// Barriers finds the offsets in queues that a reader may not pass yet.
 type Barriers interface {
 	// End returns the first offset that a reader may not take of its Queue, from its Offset on. ordered says that the request asks for order;
 	// a pull cannot. It is called under the shard's state lock, and does not block.
@@ -63,8 +64,8 @@ type Barriers interface {
 type Set struct {
 	Barriers // set before the set is in use
 
-	gates []Gate
-	held  waiters.List
+	gates   []Gate
+	blocked waiters.List
 }
 
 // Add adds a gate. REQUIRES: the set is not in use yet.
@@ -93,8 +94,8 @@ func (s *Set) Delivered(r Reader, d Delivery) {
 	}
 }
 
-// Hold has Wake notify a waiter, until that leaves.
-func (s *Set) Hold(w *waiters.Waiter) { s.held.Park(w) }
+// Hold registers a blocked request's waiter, so that Wake notifies the waiter until it leaves the list.
+func (s *Set) Hold(w *waiters.Waiter) { s.blocked.Park(w) }
 
-// Wake has all held requests ask again.
-func (s *Set) Wake() { s.held.NotifyAll() }
+// Wake makes all blocked requests check the gates again.
+func (s *Set) Wake() { s.blocked.NotifyAll() }

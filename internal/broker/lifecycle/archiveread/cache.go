@@ -15,7 +15,7 @@ const (
 	maxRequests = 16
 )
 
-// Cache is what the shards of a node share. Any goroutine may use it.
+// Cache keeps recently read parts of archived objects for all shards of a node. It is safe for concurrent use.
 type Cache struct {
 	limit    atomic.Int64
 	codec    blocks.Codec
@@ -36,7 +36,7 @@ type part struct {
 	table *object.Table // in place of bytes, for the end of a file
 }
 
-// block is an expanded block.
+// block is a decompressed block of messages.
 type block struct {
 	reader   *Reader
 	series   uint64
@@ -44,7 +44,7 @@ type block struct {
 	messages object.Messages
 }
 
-// NewCache makes a cache of the default size.
+// NewCache creates a cache of the default size.
 func NewCache() *Cache {
 	return &Cache{requests: diskbudget.New(diskbudget.Options{Slots: maxRequests})}
 }

@@ -30,15 +30,15 @@ type request struct {
 	err  error
 }
 
-// fetch returns a part of an object from the cache or the bucket. turn is nil for the server's own reads.
-func (r *Reader) fetch(turn *diskbudget.Turn, o *entry.Object, at, size int64) (*part, error) {
+// fetch returns a part of an object from the cache or the bucket. permit is nil for the server's own reads.
+func (r *Reader) fetch(permit *diskbudget.Turn, o *entry.Object, at, size int64) (*part, error) {
 	key, group := partKey{o.Name, at}, diskbudget.Server
 	if p, ok := r.cache.fetched.Get(key); ok {
 		return p, nil
 	}
-	if turn != nil {
-		group = turn.Group()
-		turn.Leave()
+	if permit != nil {
+		group = permit.Group()
+		permit.Leave()
 	} else if err := r.outage(); err != nil { // a list of queues would wait for each of them
 		return nil, err
 	}
@@ -88,17 +88,17 @@ func (r *Reader) read(group string, key partKey, o *entry.Object, size int64) (*
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, requestTime)
 	defer cancel()
-	turn, err := r.cache.requests.Enter(ctx, diskbudget.Reader{Group: group})
+	permit, err := r.cache.requests.Enter(ctx, diskbudget.Reader{Group: group})
 	if err != nil {
 		return nil, err
 	}
-	defer turn.Leave()
+	defer permit.Leave()
 	p := &part{bytes: make([]byte, size)}
 	r.Requests.Add(1)
 	if err := bucket.ReadAt(ctx, o.Name, p.bytes, key.at); err != nil {
 		return nil, err
 	}
-	turn.Charge(size)
+	permit.Charge(size)
 	r.Bytes.Add(size)
 	if key.at == o.Bytes-o.TableBytes {
 		if p.table, err = object.ReadTable(&r.cache.codec, p.bytes, o.Bytes); err != nil {
@@ -115,12 +115,12 @@ func (r *Reader) read(group string, key partKey, o *entry.Object, size int64) (*
 	return p, nil
 }
 
-// Broken says whether the error of a read is about the object, so that another attempt is of no use.
+// Broken reports whether a read error means that the object is missing or damaged, so that a retry is useless.
 func Broken(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrInvalid) || errors.Is(err, object.ErrDamaged) || errors.Is(err, bounded.ErrShort)
 }
 
-// failed notes that an object cannot be read, and returns what its reader is told.
+// failed records that an object cannot be read, and returns the error for the reader.
 func (r *Reader) failed(o *entry.Object, cause error) error {
 	if r.ctx.Err() != nil {
 		return errClosed
@@ -153,7 +153,7 @@ func (r *Reader) outage() error {
 	return nil
 }
 
-// Problem is why a recent read has failed; empty if none has.
+// Problem returns the reason why a recent read failed, or "" if none failed.
 func (r *Reader) Problem() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

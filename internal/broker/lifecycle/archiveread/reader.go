@@ -23,7 +23,7 @@ import (
 // chunkBytes is about how much one request fetches.
 const chunkBytes = 1 << 20
 
-// Reader reads the archive of one shard. Any goroutine may use it.
+// Reader reads the archive of one shard. It is safe for concurrent use.
 type Reader struct {
 	// Requests counts the reads of the bucket, and Bytes what they have fetched.
 	Requests, Bytes atomic.Int64
@@ -44,7 +44,7 @@ type Reader struct {
 	problemAt, loggedAt time.Time
 }
 
-// New makes a reader. cache may be nil.
+// New creates a reader. cache may be nil.
 func New(view *archive.View, cache *Cache, conf func() *config.Config, log *slog.Logger) *Reader {
 	if cache == nil {
 		cache = NewCache()
@@ -63,13 +63,13 @@ func (r *Reader) Close() {
 }
 
 // Entries fills dst with consecutive index entries of a queue, from the first that the archive has at or behind an offset. It returns 0 if there is none.
-func (r *Reader) Entries(turn *diskbudget.Turn, topic string, id int32, from message.QueueOffset, dst []queue.Entry) (n int, err error) {
+func (r *Reader) Entries(permit *diskbudget.Turn, topic string, id int32, from message.QueueOffset, dst []queue.Entry) (n int, err error) {
 	s := r.view.Of(topic)
-	for held := s.Queue(id); n < len(dst); {
-		if from = max(from, held.From); from >= held.End {
+	for archived := s.Queue(id); n < len(dst); {
+		if from = max(from, archived.From); from >= archived.End {
 			break
 		}
-		list, err := r.from(turn, s, id, from)
+		list, err := r.messagesFrom(permit, s, id, from)
 		if err != nil && n == 0 {
 			return 0, err
 		}
@@ -78,15 +78,16 @@ func (r *Reader) Entries(turn *diskbudget.Turn, topic string, id int32, from mes
 			m := &list[0]
 			dst[n], from = queue.Entry{Position: m.Position, Offset: m.Offset, Tag: m.Tag, Size: int32(len(m.Record))}, m.Offset+1
 		}
-		if n == before || turn == nil || !r.worthMore(dst[:n]) {
+		if n == before || permit == nil || !r.needsMoreEntries(dst[:n]) {
 			break
 		}
 	}
 	return n, nil
 }
 
-// worthMore says whether entries are too few for a full answer. Blocks that are expanded in vain would push others out of the cache.
-func (r *Reader) worthMore(entries []queue.Entry) bool {
+// needsMoreEntries reports whether entries are too few for a full response. Decompressing unneeded blocks would evict others from the
+// cache.
+func (r *Reader) needsMoreEntries(entries []queue.Entry) bool {
 	bytes := 0
 	for i := range entries {
 		bytes += int(entries[i].Size)
@@ -94,31 +95,31 @@ func (r *Reader) worthMore(entries []queue.Entry) bool {
 	return bytes < r.config().MaxPullBytes/2
 }
 
-// from returns the messages of the block that has an offset, or else the next one, from that offset on.
-func (r *Reader) from(turn *diskbudget.Turn, s *archive.Series, id int32, offset message.QueueOffset) (object.Messages, error) {
+// messagesFrom returns the messages of the block that has an offset, or else the next one, from that offset on.
+func (r *Reader) messagesFrom(permit *diskbudget.Turn, s *archive.Series, id int32, offset message.QueueOffset) (object.Messages, error) {
 	b, ok := r.cache.expanded.Find(func(_ partKey, b *block) bool {
 		return b.reader == r && b.series == s.ID && b.queue == id && b.messages[0].Offset <= offset && offset <= b.messages[len(b.messages)-1].Offset
 	})
 	if ok {
 		return b.messages.From(offset), nil
 	}
-	o, t, i, err := r.locate(turn, s, id, offset)
+	o, t, i, err := r.locate(permit, s, id, offset)
 	if err != nil || o == nil {
 		return nil, err
 	}
-	if first, last := chunkOf(t, i); turn != nil && i == first {
-		r.readAhead(turn.Group(), s, id, t.Blocks[last].End)
+	if first, last := chunkOf(t, i); permit != nil && i == first {
+		r.readAhead(permit.Group(), s, id, t.Blocks[last].End)
 	}
-	list, err := r.block(turn, s, o, t, i)
+	list, err := r.block(permit, s, o, t, i)
 	return list.From(offset), err
 }
 
 // locate finds the block that has an offset of a queue, or else the next one. The object is nil if there is none.
-func (r *Reader) locate(turn *diskbudget.Turn, s *archive.Series, id int32, offset message.QueueOffset) (o *entry.Object, t *object.Table, i int, err error) {
+func (r *Reader) locate(permit *diskbudget.Turn, s *archive.Series, id int32, offset message.QueueOffset) (o *entry.Object, t *object.Table, i int, err error) {
 	if _, o, err = r.view.Search(s, s.Live, func(o *entry.Object) bool { return archive.EndOf(o, id) > offset }); err != nil || o == nil {
 		return nil, nil, 0, err
 	}
-	if t, err = r.table(turn, o); err != nil {
+	if t, err = r.table(permit, o); err != nil {
 		return nil, nil, 0, err
 	}
 	if i = t.ByOffset(id, offset); i < 0 {
@@ -127,8 +128,8 @@ func (r *Reader) locate(turn *diskbudget.Turn, s *archive.Series, id int32, offs
 	return o, t, i, nil
 }
 
-func (r *Reader) table(turn *diskbudget.Turn, o *entry.Object) (*object.Table, error) {
-	p, err := r.fetch(turn, o, o.Bytes-o.TableBytes, o.TableBytes)
+func (r *Reader) table(permit *diskbudget.Turn, o *entry.Object) (*object.Table, error) {
+	p, err := r.fetch(permit, o, o.Bytes-o.TableBytes, o.TableBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -150,24 +151,24 @@ func chunkOf(t *object.Table, i int) (first, last int) {
 }
 
 // chunk returns the stored bytes from a block on.
-func (r *Reader) chunk(turn *diskbudget.Turn, o *entry.Object, t *object.Table, i int) ([]byte, error) {
+func (r *Reader) chunk(permit *diskbudget.Turn, o *entry.Object, t *object.Table, i int) ([]byte, error) {
 	first, last := chunkOf(t, i)
 	at := t.Blocks[first].At
-	p, err := r.fetch(turn, o, at, t.Blocks[last].Part.End()-at)
+	p, err := r.fetch(permit, o, at, t.Blocks[last].Part.End()-at)
 	if err != nil {
 		return nil, err
 	}
 	return p.bytes[t.Blocks[i].At-at:], nil
 }
 
-// block expands a block, and charges the turn with its size.
-func (r *Reader) block(turn *diskbudget.Turn, s *archive.Series, o *entry.Object, t *object.Table, i int) (object.Messages, error) {
+// block decompresses a block, and charges the block's size to the permit.
+func (r *Reader) block(permit *diskbudget.Turn, s *archive.Series, o *entry.Object, t *object.Table, i int) (object.Messages, error) {
 	b := &t.Blocks[i]
 	key := partKey{o.Name, b.At}
 	if cached, ok := r.cache.expanded.Get(key); ok && cached.reader == r {
 		return cached.messages, nil
 	}
-	stored, err := r.chunk(turn, o, t, i)
+	stored, err := r.chunk(permit, o, t, i)
 	if err != nil {
 		return nil, err
 	}
@@ -175,8 +176,8 @@ func (r *Reader) block(turn *diskbudget.Turn, s *archive.Series, o *entry.Object
 	if err != nil {
 		return nil, r.failed(o, err)
 	}
-	if turn != nil {
-		turn.Charge(int64(b.Plain))
+	if permit != nil {
+		permit.Charge(int64(b.Plain))
 	}
 	const messageBytes, least = 48, 16 << 10 // the cache is searched from end to end, so it must not get many small blocks
 	r.cache.expanded.Put(key, &block{r, s.ID, b.Queue, list}, int64(max(b.Plain+messageBytes*len(list), least)), r.cache.quarter())
@@ -194,9 +195,9 @@ func (r *Reader) readAhead(group string, s *archive.Series, id int32, offset mes
 	r.ahead.Add(1)
 	r.work.Go(func() {
 		defer r.ahead.Add(-1)
-		turn := r.cache.requests.Ended(group)
-		if o, t, i, err := r.locate(turn, s, id, offset); err == nil && o != nil {
-			_, _ = r.chunk(turn, o, t, i) // the reader that needs it gets the error
+		permit := r.cache.requests.Ended(group)
+		if o, t, i, err := r.locate(permit, s, id, offset); err == nil && o != nil {
+			_, _ = r.chunk(permit, o, t, i) // the reader that needs it gets the error
 		}
 	})
 }
@@ -228,11 +229,11 @@ func (r *Reader) cached(pos message.Position) (list object.Messages, series uint
 }
 
 // Record returns the record at a position, which must not be changed. If the archive has none there, the error is [commitlog.ErrDropped].
-func (r *Reader) Record(turn *diskbudget.Turn, pos message.Position) ([]byte, error) {
+func (r *Reader) Record(permit *diskbudget.Turn, pos message.Position) ([]byte, error) {
 	all := slices.DeleteFunc(r.view.All(), func(s *archive.Series) bool { return s.Deleted || s.First == s.Next || s.Last < pos })
 	list, id := r.cached(pos)
 	if list == nil {
-		id = r.recent.Load() // who names a position has, as a rule, just read it
+		id = r.recent.Load() // a caller has usually just read the position that it names
 	}
 	if i := slices.IndexFunc(all, func(s *archive.Series) bool { return s.ID == id }); i >= 0 && list != nil {
 		return list[0].Record, nil
@@ -241,7 +242,7 @@ func (r *Reader) Record(turn *diskbudget.Turn, pos message.Position) ([]byte, er
 	}
 	var failed error
 	for _, s := range all {
-		switch list, err := r.at(turn, s, pos); {
+		switch list, err := r.messagesAt(permit, s, pos); {
 		case len(list) > 0:
 			return list[0].Record, nil
 		case err != nil && refusal.Of(err).Reason == refusal.Unavailable:
@@ -256,18 +257,18 @@ func (r *Reader) Record(turn *diskbudget.Turn, pos message.Position) ([]byte, er
 	return nil, fmt.Errorf("%w: position %d is not in the archive either", commitlog.ErrDropped, pos)
 }
 
-// at returns the messages of a series' block from the one at a position on; none if the series has no message there.
-func (r *Reader) at(turn *diskbudget.Turn, s *archive.Series, pos message.Position) (object.Messages, error) {
+// messagesAt returns the messages of a series' block from the one at a position on; none if the series has no message there.
+func (r *Reader) messagesAt(permit *diskbudget.Turn, s *archive.Series, pos message.Position) (object.Messages, error) {
 	_, o, err := r.view.Search(s, s.First, func(o *entry.Object) bool { return o.Last >= pos }) // expired ones too: a lease may outlast its message
 	if err != nil || o == nil || o.First > pos {
 		return nil, err
 	}
-	t, err := r.table(turn, o)
+	t, err := r.table(permit, o)
 	if err != nil || t.PageOf(pos) < 0 {
 		return nil, err
 	}
 	page := &t.Pages[t.PageOf(pos)]
-	stored, err := r.fetch(turn, o, page.At, int64(page.Stored))
+	stored, err := r.fetch(permit, o, page.At, int64(page.Stored))
 	if err != nil {
 		return nil, err
 	}
@@ -279,7 +280,7 @@ func (r *Reader) at(turn *diskbudget.Turn, s *archive.Series, pos message.Positi
 	if i < 0 {
 		return nil, nil
 	}
-	list, err := r.block(turn, s, o, t, i)
+	list, err := r.block(permit, s, o, t, i)
 	if err != nil {
 		return nil, err
 	}

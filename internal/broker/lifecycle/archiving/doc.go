@@ -1,10 +1,12 @@
-// Package archiving uploads the messages of topics that are kept longer than the log, and deletes their objects when they have expired.
+// Package archiving uploads the messages of topics that are kept longer than the log to object storage, and deletes expired objects.
 //
-// Only a shard's leader does so. It announces an object in the log, uploads it, and records it in the log; retention deletes no segment with
-// messages that are not recorded. Names end in a random part, so no upload ever replaces an object that a log refers to.
+// Only a shard's leader uploads and deletes. The leader announces an object in the log, uploads the object, and then records the completed
+// upload in the log. Retention deletes no segment with messages whose upload is not recorded. Object names end in a random part, so an
+// upload never replaces an object that a log refers to.
 //
-// An object is deleted only if this shard's own log names it as expired, or as announced and never recorded. The bucket is never listed, so
-// clusters that share it, and restored copies, cannot take each other's objects for orphans. Copies of one data folder have the same log: see owner.go.
+// An object is deleted only if this shard's own log lists the object as expired, or as announced but never recorded. Deletion never lists
+// the bucket, so clusters that share a bucket, and restored copies, cannot mistake each other's objects for orphans. Copies of one data
+// folder have the same log, so an owner file in the archive decides which copy may delete: see owner.go.
 //
-// An object has the messages of one topic, because topics are deleted and change their retention one by one.
+// An object contains the messages of a single topic, because topics are deleted, and change their retention, independently.
 package archiving

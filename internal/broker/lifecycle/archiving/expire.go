@@ -21,12 +21,12 @@ const (
 	cleanTime = 10 * time.Second
 )
 
-// clean gives up the messages that topics no longer keep, and deletes objects whose grace period is over.
+// clean trims the messages that topics no longer keep, and deletes objects whose grace period is over.
 func (u *uploader) clean(ctx context.Context) (failed error) {
 	if u.ownsObjects() {
 		failed = u.checkOwner(ctx)
 	} else {
-		failed = u.removeMark(ctx)
+		failed = u.removeOwnerFile(ctx)
 	}
 	now, deadline := u.store.Ages.Look(), time.Now().Add(cleanTime)
 	for _, s := range u.store.Archive.All() {
@@ -73,7 +73,7 @@ func (s *Service) trim(ctx context.Context, series *archive.Series, now *clock.M
 	return s.retention.TrimTo(ctx, &entry.TrimQueues{Topic: series.Topic, Items: old.Ends, Reason: "retention of the topic"})
 }
 
-// expire begins the grace period of the objects that no queue reaches into.
+// expire starts the grace period of the objects that no longer contain live messages of any queue.
 func (s *Service) expire(ctx context.Context, series *archive.Series, now *clock.Moment) error {
 	if n := len(series.Expiries); n > 0 {
 		if last := series.Expiries[n-1]; now.Of(last.Position, last.Time) < s.store.Config().ArchiveGrace.Milliseconds()/expirySteps {

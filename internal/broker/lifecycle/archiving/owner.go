@@ -15,30 +15,30 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/archive"
 )
 
-// Copies of a data folder have the same catalog, so a mark in the archive says which of them may delete. Each leadership writes a new token
-// into the log and then into the mark. Every other copy then finds a token that its log does not have.
+// Copies of a data folder have the same catalog, so an owner file in the archive says which copy may delete objects. Each new leader writes
+// a new token into the log and then into the owner file. Every other copy then finds a token that its own log does not have.
 
-// marks has one record, under markKey, while the shard has objects of its own. Part of the on-disk format.
+// ownerRecords has one record, under ownerKey, while the shard has objects of its own. Part of the on-disk format.
 const (
-	marks   = records.Table[markRecord]("archive-marks")
-	markKey = "mark"
+	ownerRecords = records.Table[ownerRecord]("archive-marks")
+	ownerKey     = "mark"
 )
 
 const (
-	maxTokens    = 16 // a request of an earlier leader may still store an older one
-	maxMarkBytes = 4 << 10
+	maxTokens         = 16 // a request of an earlier leader may still store an older one
+	maxOwnerFileBytes = 4 << 10
 )
 
-type markRecord struct {
+type ownerRecord struct {
 	Name   string   `json:"name"`
 	Tokens []string `json:"tokens"`                  // the newest last
 	Folder uint64   `json:"folder,omitempty,string"` // identifies the folder of a single server on its disk
 }
 
-// mark is the content of the file in the archive.
-type mark struct {
+// ownerFile is the content of the file in the archive that says which copy of a shard owns the objects.
+type ownerFile struct {
 	Token   string `json:"token"`
-	Cluster string `json:"cluster,omitempty"` // the cluster that takes over from this one accepts the mark, whose token its log may lack
+	Cluster string `json:"cluster,omitempty"` // a cluster that takes over from this one accepts the file, even if its log lacks the token
 }
 
 // The errors of a shard that does not own its objects.
@@ -55,11 +55,11 @@ func isUnowned(err error) bool {
 	return errors.Is(err, ErrStale) || errors.Is(err, ErrMoved) || errors.Is(err, ErrElsewhere)
 }
 
-// withMark runs f alone among the users of the mark. f gets a context that bounds its requests.
-func (s *Service) withMark(ctx context.Context, f func(context.Context, config.Bucket) error) error {
+// withOwnerFile runs f with exclusive access to the owner file. f gets a context that limits the time of its requests.
+func (s *Service) withOwnerFile(ctx context.Context, f func(context.Context, config.Bucket) error) error {
 	select {
-	case s.marking <- struct{}{}:
-		defer func() { <-s.marking }()
+	case s.ownerFileLock <- struct{}{}:
+		defer func() { <-s.ownerFileLock }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
@@ -72,11 +72,11 @@ func (s *Service) withMark(ctx context.Context, f func(context.Context, config.B
 	return f(ctx, bucket)
 }
 
-// checkOwner succeeds if the shard may delete its objects. It renews a mark that this leadership has not written.
+// checkOwner succeeds if the shard may delete its objects. It rewrites the owner file if the current leader has not written it yet.
 func (u *uploader) checkOwner(ctx context.Context) error {
-	return u.withMark(ctx, func(ctx context.Context, bucket config.Bucket) error {
-		record := u.markRecord()
-		found, err := u.readMark(ctx, bucket, record)
+	return u.withOwnerFile(ctx, func(ctx context.Context, bucket config.Bucket) error {
+		record := u.ownerRecord()
+		found, err := u.readOwnerFile(ctx, bucket, record)
 		if err != nil || found != "" && found == u.token {
 			return err
 		}
@@ -85,23 +85,23 @@ func (u *uploader) checkOwner(ctx context.Context) error {
 				return err
 			}
 		}
-		if err = u.writeMark(ctx, bucket, record.Name, u.token); err == nil {
+		if err = u.writeOwnerFile(ctx, bucket, record.Name, u.token); err == nil {
 			u.stored = u.token
 		}
 		return err
 	})
 }
 
-// markRecord returns the stored record, or the one to begin with. Only the copies of a folder with objects have to choose the same name.
-func (s *Service) markRecord() markRecord {
-	if row, ok := marks.Get(s.records, markKey); ok {
+// ownerRecord returns the stored record, or the one to begin with. Only the copies of a folder with objects have to choose the same name.
+func (s *Service) ownerRecord() ownerRecord {
+	if row, ok := ownerRecords.Get(s.records, ownerKey); ok {
 		return row.Value
 	}
 	name := s.folder() + "/owner"
 	if !s.ownsObjects() {
 		name = fmt.Sprintf("%s-%016x", name, rand.Uint64())
 	}
-	return markRecord{Name: name}
+	return ownerRecord{Name: name}
 }
 
 func (s *Service) ownsObjects() bool {
@@ -109,10 +109,10 @@ func (s *Service) ownsObjects() bool {
 		slices.ContainsFunc(s.store.Archive.All(), func(series *archive.Series) bool { return max(series.First, series.Own) < series.Next })
 }
 
-// readMark returns the token in the archive, which is empty if there is no mark. It fails unless the shard owns its objects.
-func (s *Service) readMark(ctx context.Context, bucket config.Bucket, record markRecord) (token string, _ error) {
-	var found mark
-	switch content, err := bucket.Get(ctx, record.Name, maxMarkBytes); {
+// readOwnerFile returns the token in the archive's owner file, or "" if there is no such file. It fails unless the shard owns its objects.
+func (s *Service) readOwnerFile(ctx context.Context, bucket config.Bucket, record ownerRecord) (token string, _ error) {
+	var found ownerFile
+	switch content, err := bucket.Get(ctx, record.Name, maxOwnerFileBytes); {
 	case errors.Is(err, fs.ErrNotExist):
 		if err := s.checkNewest(ctx, bucket); err != nil {
 			return "", err
@@ -128,7 +128,7 @@ func (s *Service) readMark(ctx context.Context, bucket config.Bucket, record mar
 	return found.Token, nil
 }
 
-// checkNewest tells an archive whose mark was not copied from a wrong address.
+// checkNewest distinguishes an archive that was copied without its owner file from a wrong archive address.
 func (s *Service) checkNewest(ctx context.Context, bucket config.Bucket) error {
 	name := s.Newest()
 	if name == "" || !s.ownsObjects() {
@@ -141,8 +141,8 @@ func (s *Service) checkNewest(ctx context.Context, bucket config.Bucket) error {
 	return err
 }
 
-// addToken stores a new token in the log. The one that the archive has stays valid, however often the mark cannot be written.
-func (s *Service) addToken(ctx context.Context, record markRecord, found string) (string, error) {
+// addToken stores a new token in the log. The token in the archive stays valid, however often writing the owner file fails.
+func (s *Service) addToken(ctx context.Context, record ownerRecord, found string) (string, error) {
 	token := fmt.Sprintf("%016x", rand.Uint64())
 	record.Tokens = slices.DeleteFunc(slices.Clone(record.Tokens), func(t string) bool { return t == found })
 	if found != "" {
@@ -153,14 +153,14 @@ func (s *Service) addToken(ctx context.Context, record markRecord, found string)
 	if s.store.Replicated() { // each node has a folder of its own
 		record.Folder = 0
 	}
-	if err := s.records.WriteSynced(ctx, marks.Put(markKey, record)); err != nil { // a shard that lost the token would take itself for a copy
+	if err := s.records.WriteSynced(ctx, ownerRecords.Put(ownerKey, record)); err != nil { // a shard that lost the token would take itself for a copy
 		return "", err
 	}
 	return token, nil
 }
 
-func (s *Service) writeMark(ctx context.Context, bucket config.Bucket, name, token string) error {
-	content, err := json.Marshal(mark{token, s.store.Config().ClusterID})
+func (s *Service) writeOwnerFile(ctx context.Context, bucket config.Bucket, name, token string) error {
+	content, err := json.Marshal(ownerFile{token, s.store.Config().ClusterID})
 	if err == nil {
 		err = bucket.Put(ctx, name, content)
 	}
@@ -170,14 +170,14 @@ func (s *Service) writeMark(ctx context.Context, bucket config.Bucket, name, tok
 	return nil
 }
 
-// removeMark deletes the mark of a shard that has no objects of its own.
-func (s *Service) removeMark(ctx context.Context) error {
-	row, ok := marks.Get(s.records, markKey)
+// removeOwnerFile deletes the owner file of a shard that has no objects of its own.
+func (s *Service) removeOwnerFile(ctx context.Context) error {
+	row, ok := ownerRecords.Get(s.records, ownerKey)
 	if !ok {
 		return nil
 	}
-	err := s.withMark(ctx, func(ctx context.Context, bucket config.Bucket) error {
-		if found, err := s.readMark(ctx, bucket, row.Value); err != nil || found == "" {
+	err := s.withOwnerFile(ctx, func(ctx context.Context, bucket config.Bucket) error {
+		if found, err := s.readOwnerFile(ctx, bucket, row.Value); err != nil || found == "" {
 			return err
 		}
 		return bucket.Delete(ctx, row.Value.Name)
@@ -185,17 +185,18 @@ func (s *Service) removeMark(ctx context.Context) error {
 	if err != nil && !isUnowned(err) && !errors.Is(err, config.ErrNoArchive) {
 		return err
 	}
-	return s.records.Write(ctx, marks.Delete(markKey))
+	return s.records.Write(ctx, ownerRecords.Delete(ownerKey))
 }
 
-// Settle makes a shard that does not own its objects their owner or, with disown, leaves them to the other copy. It reports whether there was such a doubt.
+// Settle makes a shard the owner of objects that it does not own or, with disown, leaves the objects to the other copy of the shard. It
+// reports whether the ownership was in doubt.
 func (s *Service) Settle(ctx context.Context, disown bool) (settled bool, _ error) {
 	if !s.ownsObjects() {
 		return false, nil
 	}
-	err := s.withMark(ctx, func(ctx context.Context, bucket config.Bucket) error {
-		record := s.markRecord()
-		_, err := s.readMark(ctx, bucket, record)
+	err := s.withOwnerFile(ctx, func(ctx context.Context, bucket config.Bucket) error {
+		record := s.ownerRecord()
+		_, err := s.readOwnerFile(ctx, bucket, record)
 		if !isUnowned(err) || errors.Is(err, ErrElsewhere) && !disown {
 			return err
 		}
@@ -207,7 +208,7 @@ func (s *Service) Settle(ctx context.Context, disown bool) (settled bool, _ erro
 		if err != nil {
 			return err
 		}
-		return s.writeMark(ctx, bucket, record.Name, token)
+		return s.writeOwnerFile(ctx, bucket, record.Name, token)
 	})
 	if settled && err == nil {
 		s.recheck.Store(true)
@@ -215,10 +216,10 @@ func (s *Service) Settle(ctx context.Context, disown bool) (settled bool, _ erro
 	return settled, err
 }
 
-// Disown keeps a copy from ever deleting the objects that its shard has so far.
+// Disown prevents this copy of a shard from ever deleting the objects that exist so far.
 func (s *Service) Disown(ctx context.Context) error {
-	if len(s.store.Archive.All()) == 0 && len(s.store.Archive.Planned()) == 0 && marks.Len(s.records) == 0 {
+	if len(s.store.Archive.All()) == 0 && len(s.store.Archive.Planned()) == 0 && ownerRecords.Len(s.records) == 0 {
 		return nil // the shard keeps its data format
 	}
-	return s.store.Do(ctx, &entry.DisownObjects{}, &entry.PutRecord{Table: string(marks), Key: markKey})
+	return s.store.Do(ctx, &entry.DisownObjects{}, &entry.PutRecord{Table: string(ownerRecords), Key: ownerKey})
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/config"
 )
 
-// probe finds out, once for each address, whether this node can read what earlier leaders have stored. It tries the first and the last object
-// of each series. If one is missing, it goes through all of them, and stays at each that is missing.
+// probe is the state of a check, run once for each archive address, that this node can read what earlier leaders have stored. The check
+// tries the first and the last object of each series. If one is missing, it tries all objects, and keeps retrying a missing object.
 type probe struct {
 	bucket    config.Bucket
 	next      Cursor

@@ -56,7 +56,7 @@ type recovery struct {
 // Recover reads the objects of a topic for some seconds. Once it has read all, it puts those into the catalog that are missing there.
 func (s *Service) Recover(ctx context.Context, topic string) (state Recovered, _ error) {
 	state.Shard = s.store.Config().Name
-	err := s.alone(ctx, func() error {
+	err := s.withCatalogLock(ctx, func() error {
 		t, exists := s.store.Topic(topic)
 		state.Done = !exists
 		if !exists {

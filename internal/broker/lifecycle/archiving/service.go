@@ -15,8 +15,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/store"
 )
 
-// lastPause is the longest time between two attempts.
-const lastPause = 15 * time.Second
+// maxRetryPause is the longest time between two attempts.
+const maxRetryPause = 15 * time.Second
 
 // Service is the archive of one shard.
 type Service struct {
@@ -32,12 +32,12 @@ type Service struct {
 	first     atomic.Int64 // the position of the oldest message that the leader has to upload
 	problem   atomic.Pointer[error]
 
-	folderID uint64        // see markRecord.Folder; 0: unknown
-	marking  chan struct{} // is full while the mark is being read or written
-	recheck  atomic.Bool   // an operator has settled the ownership
+	folderID      uint64        // see ownerRecord.Folder; 0: unknown
+	ownerFileLock chan struct{} // is full while the owner file is being read or written
+	recheck       atomic.Bool   // an operator has settled the ownership
 
-	working  chan struct{} // is full while the leader changes the catalog; guards recovery
-	recovery *recovery
+	catalogLock chan struct{} // is full while the leader changes the catalog; guards recovery
+	recovery    *recovery
 
 	mu     sync.Mutex // guards topics
 	topics topicList
@@ -50,9 +50,9 @@ type topicList struct {
 	config  any
 }
 
-// New makes the service, and has retention wait for it. folderID is what disk.FileID says of the shard's folder.
+// New creates the service, and has retention wait for it. folderID is what disk.FileID says of the shard's folder.
 func New(st *store.Store, rec *records.Store, reg *registry.Registry, r *retention.Service, folderID uint64) *Service {
-	s := &Service{store: st, records: rec, registry: reg, retention: r, folderID: folderID, marking: make(chan struct{}, 1), working: make(chan struct{}, 1)}
+	s := &Service{store: st, records: rec, registry: reg, retention: r, folderID: folderID, ownerFileLock: make(chan struct{}, 1), catalogLock: make(chan struct{}, 1)}
 	r.Archived, r.Unarchived = s.archivedBefore, s.firstUnarchived
 	s.first.Store(int64(nowhere))
 	return s
@@ -70,28 +70,28 @@ func (s *Service) Lead(ctx context.Context) error {
 		}
 		var err error
 		for began, more := time.Now(), true; more && err == nil && time.Since(began) < time.Minute; {
-			err = s.alone(ctx, func() (err error) { more, err = u.round(ctx); return err })
+			err = s.withCatalogLock(ctx, func() (err error) { more, err = u.round(ctx); return err })
 		}
 		if s.recheck.Swap(false) || time.Since(cleaned) >= min(s.store.Config().ArchiveGrace/8, time.Minute) {
-			cleaned, u.uncleaned = time.Now(), s.alone(ctx, func() error { return cmp.Or(u.clean(ctx), u.probeObjects(ctx)) })
+			cleaned, u.uncleaned = time.Now(), s.withCatalogLock(ctx, func() error { return cmp.Or(u.clean(ctx), u.probeObjects(ctx)) })
 		}
-		pause = min(2*pause+s.store.Config().RetentionPeriod, lastPause)
+		pause = min(2*pause+s.store.Config().RetentionPeriod, maxRetryPause)
 		if err == nil {
 			pause, err = 0, u.uncleaned
 		}
 		if ctx.Err() == nil {
-			s.note(err, &logged)
+			s.reportRound(err, &logged)
 		}
 	}
 	return nil
 }
 
-// alone runs f while nothing else changes the catalog.
-func (s *Service) alone(ctx context.Context, f func() error) error {
+// withCatalogLock runs f while nothing else changes the catalog.
+func (s *Service) withCatalogLock(ctx context.Context, f func() error) error {
 	if ctx.Err() == nil {
 		select {
-		case s.working <- struct{}{}:
-			defer func() { <-s.working }()
+		case s.catalogLock <- struct{}{}:
+			defer func() { <-s.catalogLock }()
 			return f()
 		case <-ctx.Done():
 		}
@@ -99,8 +99,8 @@ func (s *Service) alone(ctx context.Context, f func() error) error {
 	return context.Cause(ctx)
 }
 
-// note makes the result of a round known.
-func (s *Service) note(err error, logged *time.Time) {
+// reportRound publishes the result of an upload round.
+func (s *Service) reportRound(err error, logged *time.Time) {
 	if err == nil {
 		if s.problem.Swap(nil) != nil {
 			s.store.Log.Info("the archive works again")

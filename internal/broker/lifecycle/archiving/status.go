@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Health says how the uploads get on. It reads no file.
+// Health returns the status of the uploads. It reads no file.
 func (s *Service) Health() (h sample.Archive) {
 	if first := message.Position(s.first.Load()); first != nowhere {
 		segments, now := s.store.Shard.Log().Segments(), s.store.Ages.Look()
@@ -34,10 +34,10 @@ func (s *Service) Health() (h sample.Archive) {
 	return h
 }
 
-// Reader has the counters of reads.
+// Reader returns the shard's archive reader, which counts the reads.
 func (s *Service) Reader() *archiveread.Reader { return s.store.Archived }
 
-// Stored is what the archive has of a topic.
+// Stored summarizes the archived objects of one topic.
 type Stored struct {
 	Topic                    string
 	Bytes, Messages, Objects int64

@@ -30,12 +30,12 @@ const (
 	slowestRate = 512 << 10
 )
 
-// uploader is one leadership's work. One goroutine.
+// uploader uploads and deletes objects during one term as leader. Only one goroutine uses it.
 type uploader struct {
 	*Service
 	names     map[string]string // by topic: planned, and never sent
 	unsent    *upload
-	token     string // this leadership's, for the mark
+	token     string // the current leader's token for the owner file
 	stored    string // the last token that the archive has acknowledged
 	probe     probe
 	idle      idle
@@ -58,7 +58,8 @@ type idle struct {
 	period         int64
 }
 
-// round uploads one object of each topic that is due, and says whether there may be more. The error of one topic does not hold up the others.
+// round uploads one object of each topic that is due, and reports whether there may be more. An error in one topic does not delay the
+// others.
 func (u *uploader) round(ctx context.Context) (more bool, failed error) {
 	topics, early := u.archivedTopics()
 	if len(topics) == 0 {
@@ -88,7 +89,7 @@ func (u *uploader) round(ctx context.Context) (more bool, failed error) {
 		}
 		switch {
 		case err != nil:
-		case b.series == nil: // from now on a leader without the setting holds the topic's messages too
+		case b.series == nil: // from now on, even a leader without the setting keeps the topic's messages
 			more, err = true, u.store.Do(ctx, &entry.PlanObject{Topic: topic})
 		case b.first() >= closed:
 		case b.first() < max(now.wanted, segments[0].Start) || b.bytes() >= object.FullBytes || ages[segmentOf(segments, b.first())] >= u.collectFor().Milliseconds():
@@ -111,7 +112,8 @@ func (u *uploader) round(ctx context.Context) (more bool, failed error) {
 	return more, failed
 }
 
-// collectFor ends before a segment is compressed, after which it costs more to read.
+// collectFor returns how long to collect messages for an object. The time ends before a segment is compressed, which makes reading it more
+// costly.
 func (u *uploader) collectFor() time.Duration {
 	if after := u.store.Config().CompressAfter; after != nil && after() > 0 {
 		return min(collectTime, after()/2)
@@ -153,22 +155,22 @@ func (u *uploader) build(ctx context.Context, b *backlog, end message.Position) 
 
 // addWindow adds the messages of all queues before a position, within the budget of disk reads.
 func (u *uploader) addWindow(ctx context.Context, w *object.Writer, b *backlog, end message.Position) error {
-	turn, err := u.store.ServerTurn(ctx)
+	permit, err := u.store.ServerTurn(ctx)
 	if err != nil {
 		return err
 	}
-	defer turn.Leave()
+	defer permit.Leave()
 	for i := range b.cursors {
 		for c := &b.cursors[i]; len(c.entries) > 0 && c.entries[0].Position < end; {
 			n, bytes := 0, 0
 			for ; n < len(c.entries) && c.entries[n].Position < end && bytes < readBytes; n++ {
 				bytes += int(c.entries[n].Size)
 			}
-			if err := u.addRecords(turn, w, c.queue, c.entries[:n]); err != nil {
+			if err := u.addRecords(permit, w, c.queue, c.entries[:n]); err != nil {
 				return err
 			}
 			c.entries = c.entries[n:]
-			if err := cmp.Or(c.fill(u.store, 0, indexStep), turn.Pace(ctx)); err != nil {
+			if err := cmp.Or(c.fill(u.store, 0, indexStep), permit.Pace(ctx)); err != nil {
 				return err
 			}
 		}
@@ -177,8 +179,8 @@ func (u *uploader) addWindow(ctx context.Context, w *object.Writer, b *backlog, 
 }
 
 // addRecords refuses a damaged record: the log's scrub, or another replica, may still mend it.
-func (u *uploader) addRecords(turn *diskbudget.Turn, w *object.Writer, q *queue.Queue, entries []queue.Entry) (err error) {
-	if u.records, err = u.store.AppendRecordsIn(turn, u.records[:0], entries, false); err != nil {
+func (u *uploader) addRecords(permit *diskbudget.Turn, w *object.Writer, q *queue.Queue, entries []queue.Entry) (err error) {
+	if u.records, err = u.store.AppendRecordsIn(permit, u.records[:0], entries, false); err != nil {
 		return err
 	}
 	rest := u.records
@@ -202,7 +204,7 @@ func (u *uploader) addRecords(turn *diskbudget.Turn, w *object.Writer, q *queue.
 
 // send uploads and records the object that waits, if there is one.
 func (u *uploader) send(ctx context.Context) error {
-	u.dropGivenUp()
+	u.dropAbandoned()
 	if u.unsent == nil {
 		return nil
 	}
@@ -217,7 +219,7 @@ func (u *uploader) send(ctx context.Context) error {
 	}
 	u.Uploads.Add(1)
 	u.UploadedBytes.Add(o.Bytes)
-	u.dropGivenUp()
+	u.dropAbandoned()
 	if u.unsent == nil {
 		return nil
 	}
@@ -229,8 +231,8 @@ func (u *uploader) send(ctx context.Context) error {
 	return nil
 }
 
-// dropGivenUp forgets a waiting object with messages that an operator has given up, since consumers may have passed them.
-func (u *uploader) dropGivenUp() {
+// dropAbandoned discards a pending upload with messages that an operator has abandoned, because consumers may have skipped them.
+func (u *uploader) dropAbandoned() {
 	u.store.Shard.RLock()
 	defer u.store.Shard.RUnlock()
 	if u.unsent == nil {
@@ -245,7 +247,7 @@ func (u *uploader) dropGivenUp() {
 	}
 }
 
-// uses says whether a planned object may still be added.
+// uses reports whether a planned object may still be added.
 func (u *uploader) uses(name string) bool {
 	return u.unsent != nil && u.unsent.add.Object.Name == name || slices.Contains(slices.Collect(maps.Values(u.names)), name)
 }

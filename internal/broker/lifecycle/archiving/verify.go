@@ -19,13 +19,13 @@ import (
 // verifyTime is after how long a step of a verification ends.
 const verifyTime = time.Second
 
-// Cursor is where a verification goes on.
+// Cursor is the point at which a verification continues.
 type Cursor struct {
 	Series uint64
 	Number int64
 }
 
-// Verified is the result of one step.
+// Verified is the result of one call of [Service.Verify].
 type Verified struct {
 	Objects, Messages, Bytes int64
 	Broken                   []Broken

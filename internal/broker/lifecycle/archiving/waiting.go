@@ -15,8 +15,8 @@ import (
 
 const nowhere message.Position = math.MaxInt64
 
-// archivedTopics names the topics that are kept longer than the log, and then those that once were and still have objects. The first so many are
-// uploaded early, and the others only when the log is about to lose messages that they still keep.
+// archivedTopics lists the topics that are kept longer than the log, followed by topics that once were and still have objects. The first
+// early topics are uploaded promptly. The others are uploaded only when the log is about to delete messages that they still keep.
 func (s *Service) archivedTopics() (names []string, early int) {
 	names = s.outlastingTopics()
 	early = len(names)

@@ -26,10 +26,10 @@ type Topic struct {
 	Barriers []Barrier `json:"barriers"`
 }
 
-// Offsets are by queue.
+// Offsets maps queue IDs to offsets.
 type Offsets map[int32]message.QueueOffset
 
-// Barrier is one step of a change of queues.
+// Barrier marks the offsets at which ordered consumers must wait during one step of a resize.
 type Barrier struct {
 	Key
 	At     Offsets            `json:"at"`              // the first message behind it; negative while that is being found
@@ -49,7 +49,7 @@ type Question struct {
 	Key
 }
 
-// Check answers a question. awaits is that of the barrier.
+// Check reports whether a group may pass a barrier. awaits is the barrier's Awaits field.
 type Check func(ctx context.Context, q Question, awaits map[string]Offsets) bool
 
 const (
@@ -58,7 +58,7 @@ const (
 	checkPause          = 250 * time.Millisecond
 )
 
-// Service has the barriers of a shard. Any goroutine may use it.
+// Service has the barriers of a shard. It is safe for concurrent use.
 type Service struct {
 	store   *store.Store
 	records *records.Store
@@ -69,20 +69,20 @@ type Service struct {
 
 	mu      sync.Mutex // guards the following
 	waiting map[Question]map[string]Offsets
-	passed  map[pass]time.Time
+	passed  map[checkKey]time.Time
 }
 
-// pass identifies an answer. One for a barrier that did not know what it waits for does not hold once it does.
-type pass struct {
+// checkKey identifies the cached result of a check. A result from before the barrier knew its awaited offsets does not apply afterwards.
+type checkKey struct {
 	Question
 	complete bool
 }
 
-// New makes the service. locked reports whether a group has queue locks. Without check, the awaited queues are all on this shard.
+// New creates the service. locked reports whether a group has queue locks. Without check, the awaited queues are all on this shard.
 func New(st *store.Store, r *records.Store, pops *pop.View, locked func(group string) bool, check Check) *Service {
 	s := &Service{
 		store: st, records: r, pops: pops, locked: locked, check: check, wake: make(chan struct{}, 1),
-		waiting: map[Question]map[string]Offsets{}, passed: map[pass]time.Time{},
+		waiting: map[Question]map[string]Offsets{}, passed: map[checkKey]time.Time{},
 	}
 	if check == nil {
 		s.check = func(_ context.Context, q Question, awaits map[string]Offsets) bool {
@@ -115,11 +115,11 @@ func (s *Service) End(r readgate.Reader, ordered bool) (end message.QueueOffset,
 	return 0, false
 }
 
-// mayPass returns the last answer, and has Run ask again if that was no.
+// mayPass returns the result of the last check. If the group could not pass, Run checks again.
 func (s *Service) mayPass(q Question, awaits map[string]Offsets) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if time.Since(s.passed[pass{q, awaits != nil}]) < passTime {
+	if time.Since(s.passed[checkKey{q, awaits != nil}]) < passTime {
 		return true
 	}
 	s.waiting[q] = awaits
@@ -130,7 +130,7 @@ func (s *Service) mayPass(q Question, awaits map[string]Offsets) bool {
 	return false
 }
 
-// Run asks for the groups that wait at a barrier, until ctx ends.
+// Run checks whether the groups that wait at a barrier may pass, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	for {
 		select {
@@ -141,7 +141,7 @@ func (s *Service) Run(ctx context.Context) error {
 		s.mu.Lock()
 		waiting := maps.Clone(s.waiting)
 		clear(s.waiting)
-		maps.DeleteFunc(s.passed, func(_ pass, at time.Time) bool { return time.Since(at) >= passTime })
+		maps.DeleteFunc(s.passed, func(_ checkKey, at time.Time) bool { return time.Since(at) >= passTime })
 		s.mu.Unlock()
 		var checks sync.WaitGroup
 		for q, awaits := range waiting {
@@ -157,7 +157,7 @@ func (s *Service) ask(ctx context.Context, q Question, awaits map[string]Offsets
 	defer cancel()
 	if s.check(ctx, q, awaits) {
 		s.mu.Lock()
-		s.passed[pass{q, awaits != nil}] = time.Now()
+		s.passed[checkKey{q, awaits != nil}] = time.Now()
 		s.mu.Unlock()
 		s.store.Gates.Wake()
 	}
@@ -215,7 +215,8 @@ func (s *Service) Ends(topic string, ids []int32) Offsets {
 	return ends
 }
 
-// Raise puts a barrier at the end of some queues, unless it is there. It first holds all readers of them, so that none is behind that end.
+// Raise sets a barrier at the end of the given queues, unless the barrier exists. It first blocks all readers of the queues, so that no
+// reader is already past that end.
 func (s *Service) Raise(ctx context.Context, q Question, ids []int32) error {
 	if len(ids) == 0 {
 		return errors.New("a barrier needs queues")
@@ -239,7 +240,7 @@ func (s *Service) Raise(ctx context.Context, q Question, ids []int32) error {
 	})
 }
 
-// Complete tells a barrier what it waits for, unless it knows that.
+// Complete sets the offsets that a barrier waits for, unless they are already set.
 func (s *Service) Complete(ctx context.Context, q Question, awaits map[string]Offsets) error {
 	if len(awaits) == 0 {
 		return errors.New("a barrier needs queues to wait for")

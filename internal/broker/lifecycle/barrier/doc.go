@@ -1,8 +1,9 @@
-// Package barrier keeps the order of each key while a topic's keys move to other queues.
+// Package barrier preserves the order of each key's messages while a resize moves a topic's keys to other queues.
 //
-// A barrier lies in the queues that gain keys, before the first message of such a key. A group that consumes in order stops there until it has
-// finished the queues that lose keys, up to the last message that was sent by the old route. Those queues may be on other shards.
+// A [Barrier] is an offset in each queue that gains keys, just before the first message of a moved key. A group that consumes in order
+// stops at the barrier until the group has finished the queues that lose keys, up to the last message that was sent by the old route. The
+// queues that lose keys may be on other shards.
 //
-// Only a reader that stands exactly at a barrier is held. So no shard has to remember which groups have passed, and a barrier costs nothing while
-// nobody waits at it. It also holds for a group that reads the topic again later.
+// Only a reader whose offset is exactly at a barrier is blocked. So no shard has to remember which groups have passed, and a barrier costs
+// nothing while no reader waits at it. A barrier also applies to a group that reads the topic again later.
 package barrier

@@ -1,9 +1,10 @@
-// Package resizing plans how an ordered topic gets other queues while its producers go on.
+// Package resizing plans how to change the queues of an ordered topic while its producers keep sending.
 //
-// A producer picks a key's queue by a hash modulo the number of queues in its route, and keeps that route for a while. A broker can tell neither the
-// key nor the route from a send. So one barrier cannot part the old messages from the new ones in a queue that both gains and loses keys.
+// A producer picks a key's queue by a hash modulo the number of queues in its [Route], and caches the route for a while. A broker can
+// derive neither the key nor the route from a send. So a single barrier cannot separate old messages from new ones in a queue that both
+// gains and loses keys.
 //
-// A resize therefore takes two steps, in each of which no queue does both. First all keys gather in a few queues, the hub. Their number divides both
-// the old and the new one, so the hub only gains keys. Then the keys spread over the new queues, and the hub only loses some. A step is left out
-// if the hub is the old or the new route.
+// A [Resize] therefore takes two steps, and in each step a queue either gains keys or loses keys. First, all keys move to a few queues,
+// called the hub. The hub's queue count divides both the old and the new count, so the hub only gains keys. Then the keys spread over the
+// new queues, and the hub only loses keys. A step is skipped if the hub equals the old or the new route.
 package resizing

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/records"
 )
 
-// Resizes are those that are under way, by the name of the topic. They are in the control shard. Part of the on-disk format.
+// Resizes is the control shard's table of resizes in progress, by topic name. Part of the on-disk format.
 const Resizes = records.Table[Resize]("resizes")
 
 // Route is the number of write queues on each shard that has some.
@@ -34,7 +34,7 @@ func (r Route) Len() (n int32) {
 	return n
 }
 
-// Shards are in the order in which producers list them.
+// Shards returns the route's shards in the order in which producers list them.
 func (r Route) Shards() []string { return slices.Sorted(maps.Keys(r)) }
 
 // prefix returns the first n queues.
@@ -48,7 +48,7 @@ func (r Route) prefix(n int32) Route {
 	return first
 }
 
-// Plan returns the routes that lead from one to another.
+// Plan returns the sequence of routes by which a resize gets from one route to another.
 func Plan(from, to Route) []Route {
 	hub := to.prefix(1)
 	for n := min(from.Len(), to.Len()); n > 1; n-- {

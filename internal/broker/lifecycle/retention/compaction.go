@@ -19,19 +19,19 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A topic with the attribute cleanup.policy=COMPACTION keeps the newest message of each key (KEYS). The leader looks for those that have a
-// newer one, and takes them out of their queues with an entry of the log (entry.Compact). Messages that are younger than the topic's lag are
-// left alone, so who keeps up sees each one.
+// A topic with the attribute cleanup.policy=COMPACTION keeps the newest message of each key (KEYS). The leader finds the superseded
+// messages, and removes them from their queues with a log entry (entry.Compact). Messages younger than the topic's compaction lag are kept,
+// so a consumer that keeps up sees every message.
 
 const (
-	// compactionCheap is how many messages a queue may have to be read again for a single new one. Above that, half as many new ones are waited for as
-	// there are: so however many there are, each one costs a few reads in all.
-	compactionCheap = 10_000
+	// smallQueueMessages is the queue length up to which a single new message triggers compaction. A longer queue must first grow by half,
+	// so each message is read only a few times in total.
+	smallQueueMessages = 10_000
 	// compactionKeys bounds the memory of one run over a queue: the keys of messages that are new.
 	compactionKeys = 1 << 20
 	// compactionRead is how many bytes are read at once.
 	compactionRead = 256 << 10
-	// compactionBatch is how many messages one entry takes away.
+	// compactionBatch is the number of messages that one log entry removes.
 	compactionBatch = 4096
 	// compactionPause is the least time between two runs over a topic whose own lag is short.
 	compactionPause = 15 * time.Second
@@ -114,29 +114,29 @@ type compaction struct {
 	command entry.Compact
 	left    int64
 	gone    int
-	keys    map[keyed]message.QueueOffset // the newest message of each key, of those that are new
+	keys    map[keyHash]message.QueueOffset // the newest message of each key, of those that are new
 
-	expired    message.QueueOffset // the time of the tombstones before is over
-	marks      bool                // no other tombstones wait, so the time of those that stay begins with this run
-	tombstones message.QueueOffset // behind the last one that stays
+	expired              message.QueueOffset // tombstones before this offset have expired
+	startsTombstoneTimer bool                // no other tombstones wait, so the time of those that stay begins with this run
+	tombstones           message.QueueOffset // behind the last one that stays
 }
 
-// plan finds the end of a run, and says whether the run is worth its reads.
+// plan finds the end of a run, and reports whether the run is worth its reads.
 func (c *compaction) plan(ages *clock.Moment, times CompactionTimes) (end message.QueueOffset, due bool, err error) {
 	c.service.store.Shard.RLock()
 	before, left := c.Queue.CompactedTo()
 	waiting := c.Queue.Tombstones()
 	c.service.store.Shard.RUnlock()
-	c.command.Before, c.marks = max(before, c.Low), waiting.Before == 0
+	c.command.Before, c.startsTombstoneTimer = max(before, c.Low), waiting.Before == 0
 	if end, err = c.Young(ages, times.Lag); err != nil {
 		return 0, false, err
 	}
 	end = max(end, c.command.Before)
 	fresh := int64(end - c.command.Before)
-	due = fresh > 0 && (left <= compactionCheap || fresh >= left/2)
-	if age := time.Duration(ages.Of(waiting.Position, waiting.Time)) * time.Millisecond; !c.marks && age > times.Tombstone {
-		c.expired, c.marks = waiting.Before, true
-		due = due || left <= compactionCheap || age > DeletionTime
+	due = fresh > 0 && (left <= smallQueueMessages || fresh >= left/2)
+	if age := time.Duration(ages.Of(waiting.Position, waiting.Time)) * time.Millisecond; !c.startsTombstoneTimer && age > times.Tombstone {
+		c.expired, c.startsTombstoneTimer = waiting.Before, true
+		due = due || left <= smallQueueMessages || age > DeletionTime
 	}
 	if !due && fresh > 0 && times.MaxLag != entry.Forever {
 		var young message.QueueOffset
@@ -146,12 +146,12 @@ func (c *compaction) plan(ages *clock.Moment, times CompactionTimes) (end messag
 	return end, due, err
 }
 
-// keyed stands for the KEYS of a message: so much of their SHA-256 that no two are the same.
-type keyed [16]byte
+// keyHash identifies the KEYS of a message by a SHA-256 prefix that is long enough to rule out collisions.
+type keyHash [16]byte
 
 func (c *compaction) run(ctx context.Context, end message.QueueOffset) error {
 	before := c.command.Before
-	c.keys = map[keyed]message.QueueOffset{}
+	c.keys = map[keyHash]message.QueueOffset{}
 	err := c.each(ctx, before, end, func(e *queue.Entry, r *message.Record) (more bool, err error) {
 		if k, ok := keysOf(r); ok {
 			c.keys[k] = e.Offset
@@ -183,7 +183,7 @@ func (c *compaction) run(ctx context.Context, end message.QueueOffset) error {
 	if err != nil {
 		return err
 	}
-	c.command.Before, c.command.Marks, c.command.Tombstones = end, c.marks, c.tombstones
+	c.command.Before, c.command.Marks, c.command.Tombstones = end, c.startsTombstoneTimer, c.tombstones
 	if err := c.commit(ctx); err != nil {
 		return err
 	}
@@ -194,8 +194,8 @@ func (c *compaction) run(ctx context.Context, end message.QueueOffset) error {
 	return nil
 }
 
-// commit takes away what was found. A topic that was deleted and made again meanwhile has other messages at these offsets, so no topic changes until
-// the entry is folded.
+// commit removes the superseded messages that were found. Topic changes are blocked until the entry is folded, because a topic that was
+// deleted and created again would have other messages at these offsets.
 func (c *compaction) commit(ctx context.Context) error {
 	c.service.registry.Changing.Lock()
 	defer c.service.registry.Changing.Unlock()
@@ -267,8 +267,9 @@ func deletesKey(r *message.Record) bool {
 	return !empty
 }
 
-// keysOf is by what a message of a compacted topic is told from others. One that has none stays: the broker itself has sent it, or it is from before the policy.
-func keysOf(r *message.Record) (k keyed, ok bool) {
+// keysOf returns the hash of a message's compaction key. A message without a key is never compacted: the broker itself sent it, or it
+// predates the policy.
+func keysOf(r *message.Record) (k keyHash, ok bool) {
 	keys, ok := message.Property(r.Properties, message.PropertyKeys)
 	if ok {
 		sum := sha256.Sum256(keys)

@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// compressAgain is the pause after an error, and never is that after a segment has not shrunk.
-const compressAgain, never = time.Minute, 100 * 365 * 24 * time.Hour
+// compressRetryPause is the pause after an error, and never is the pause for a segment that did not shrink.
+const compressRetryPause, never = time.Minute, 100 * 365 * 24 * time.Hour
 
 // runCompression compresses old segments until ctx ends. Each replica does so for itself.
 func (s *Service) runCompression(ctx context.Context) error {
@@ -27,8 +27,8 @@ func (s *Service) runCompression(ctx context.Context) error {
 				postponed[start] = began.Add(never)
 			case ctx.Err() == nil && !errors.Is(err, commitlog.ErrDropped):
 				s.store.Log.Warn("a segment stays uncompressed for now", "error", err)
-				period.Sleep(ctx, compressAgain) // the next one would fail too if the disk is full
-				postponed[start] = began.Add(10 * compressAgain)
+				period.Sleep(ctx, compressRetryPause) // the next one would fail too if the disk is full
+				postponed[start] = began.Add(10 * compressRetryPause)
 			}
 		}
 	}
@@ -48,7 +48,7 @@ func (s *Service) dueForCompression(postponed map[message.Position]time.Time) (s
 	ages, checkpoint := now.OfSegments(segments), s.store.Shard.Checkpointed()
 	for i := 0; i < len(segments)-1 && segments[i+1].Start <= checkpoint && ages[i] >= after().Milliseconds(); i++ {
 		one := &segments[i]
-		if _, waits := postponed[one.Start]; !waits && one.DiskBytes == one.Size && int64(one.Start) >= s.givenUp.Load() {
+		if _, waits := postponed[one.Start]; !waits && one.DiskBytes == one.Size && int64(one.Start) >= s.dropTarget.Load() {
 			return one.Start, true
 		}
 	}
@@ -62,11 +62,11 @@ func (s *Service) paceCompression(ctx context.Context, bytes int) error {
 			return ctx.Err()
 		}
 	}
-	turn, err := s.store.ServerTurn(ctx)
+	permit, err := s.store.ServerTurn(ctx)
 	if err != nil {
 		return err
 	}
-	defer turn.Leave()
-	turn.Charge(int64(bytes))
+	defer permit.Leave()
+	permit.Charge(int64(bytes))
 	return ctx.Err()
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// runDiskWatch watches the disk until ctx ends, whatever holds up retention meanwhile:
-// giving up segments may take long just when the disk is full and slow.
+// runDiskWatch watches the disk until ctx ends. It runs apart from retention, because deleting segments may take long just when the disk is
+// full and slow.
 func (s *Service) runDiskWatch(ctx context.Context) error {
 	unmade := s.store.Shard.Full() // see EnsureSystem
 	for {
@@ -23,7 +23,7 @@ func (s *Service) runDiskWatch(ctx context.Context) error {
 	}
 }
 
-// diskUse is how full the disk is, by whomever.
+// diskUse is the use of the whole disk, including other programs' files.
 type diskUse struct {
 	used, free int64 // bytes
 	known      bool
@@ -37,7 +37,7 @@ func (u diskUse) share() float64 {
 	return float64(u.used) / float64(u.used+u.free)
 }
 
-// above is how many bytes more are in use than a share of the disk; 0 when it is not known.
+// above returns the number of used bytes above a fraction of the disk, or 0 if the use is unknown.
 func (u diskUse) above(share float64) int64 {
 	if u.share() <= share {
 		return 0
@@ -54,7 +54,7 @@ func (s *Service) WatchDisk() (u diskUse) {
 	if use > c.DiskStopUse {
 		why = &refusal.Error{Reason: refusal.Unavailable, Text: fmt.Sprintf("the disk of the broker is %.1f %% full, sends are refused above %.1f %% (diskSpaceWarningLevelRatio, disk-stop-use)", use*100, c.DiskStopUse*100)}
 	}
-	if why != nil && s.held.Load() {
+	if why != nil && s.pinnedByArchive.Load() {
 		why.Text += "; old messages stay because the archive lacks them: see metaq archive status"
 	}
 	switch before := s.store.Refusing.Swap(why); {
@@ -66,5 +66,5 @@ func (s *Service) WatchDisk() (u diskUse) {
 	return u
 }
 
-// DiskFull says whether this node's own disk is above disk-stop-use.
+// DiskFull reports whether this node's own disk is above disk-stop-use.
 func (s *Service) DiskFull() bool { return s.diskFull.Load() }

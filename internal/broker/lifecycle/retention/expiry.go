@@ -11,19 +11,19 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// The log is given up by whole segments, and a quiet shard may take months to fill one. So the leader also trims the queues by age.
+// The log is deleted in whole segments, and a quiet shard may take months to fill one. So the leader also trims the queues by age.
 
-// expiry is the state of that duty.
+// expiry is the state of the leader's task that trims queues by age.
 type expiry struct {
 	s    *Service
 	last int64 // ms, of the last round
 }
 
-// tend has a round in each exactness-th part of retention-time, if the log has something that is overdue by as much.
-func (e *expiry) tend(ctx context.Context) error {
+// runOnce trims the queues at most once per retention-time / retentionSlackDivisor, if the log has a message that is overdue by that much.
+func (e *expiry) runOnce(ctx context.Context) error {
 	st := e.s.store
 	keep, now := st.Config().RetentionTime, st.Now()
-	step := keep.Milliseconds() / exactness
+	step := keep.Milliseconds() / retentionSlackDivisor
 	if e.last = min(e.last, now); !st.Config().ExpireOnTime || keep <= 0 || now-e.last < step { // the clock may be set back
 		return nil
 	}

@@ -9,12 +9,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// laggards are the followers that lack a part of the log that is due to go, and since when.
-type laggards map[uint64]time.Time
+// laggingFollowers records since when each follower has lacked a part of the log that is due for deletion.
+type laggingFollowers map[uint64]time.Time
 
-// spare says how much of the log before a position can go without what followers need: the newest entry that each has confirmed, and all behind it.
-// None is waited for longer than limit, nor one that needs a snapshot anyway.
-func (l laggards) spare(before message.Position, segments []commitlog.SegmentInfo, confirmed map[uint64]uint64, limit time.Duration) message.Position {
+// deletableBefore returns the position, at most before, up to which the log can be deleted without harming followers. A follower needs the
+// newest entry that it has confirmed, and all later entries. No follower is waited for longer than limit, or if it needs a snapshot anyway.
+func (l laggingFollowers) deletableBefore(before message.Position, segments []commitlog.SegmentInfo, confirmed map[uint64]uint64, limit time.Duration) message.Position {
 	earlier, spare := maps.Clone(l), before
 	clear(l)
 	for id, index := range confirmed {
@@ -36,7 +36,7 @@ func (l laggards) spare(before message.Position, segments []commitlog.SegmentInf
 	return spare
 }
 
-// awaitFollowers holds back what retention would give up before a position, unless the disk needs the room.
+// awaitFollowers lowers the position up to which retention deletes, to keep what followers still need, unless the disk needs the space.
 func (r *retention) awaitFollowers(before message.Position, use diskUse) message.Position {
 	st, c := r.s.store, r.s.store.Config()
 	if before <= r.dropped || use.above(c.DiskMaxUse) > 0 || st.Shard.Full() {
@@ -46,10 +46,10 @@ func (r *retention) awaitFollowers(before message.Position, use diskUse) message
 	if c.FollowerWait > 0 {
 		spare = st.Shard.DeletableBefore(before)
 	}
-	spare = r.laggards.spare(spare, st.Shard.Log().Segments(), st.Shard.Confirmed(), c.FollowerWait)
-	if spare < before && !r.holds {
+	spare = r.laggards.deletableBefore(spare, st.Shard.Log().Segments(), st.Shard.Confirmed(), c.FollowerWait)
+	if spare < before && !r.pinnedByFollower {
 		st.Log.Info("old messages stay for a node that lacks them: see metaq cluster status", "retention_follower_wait", c.FollowerWait)
 	}
-	r.holds = spare < before
+	r.pinnedByFollower = spare < before
 	return spare
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Attributes of a topic that does not keep its messages as the log does.
+// The attributes that give a topic its own retention or compaction settings.
 const (
 	AttributeRetentionTime  = entry.AttributeRetentionTime
 	AttributeRetentionBytes = "retention.bytes" // of all queues of the topic together
@@ -34,8 +34,8 @@ type topicLimits struct {
 	inherited bool
 }
 
-// parseKeeping reads the attributes of a topic.
-func parseKeeping(attributes map[string]string) (k topicLimits, err error) {
+// parseTopicLimits reads the attributes of a topic.
+func parseTopicLimits(attributes map[string]string) (k topicLimits, err error) {
 	if text, ok := attributes[AttributeRetentionTime]; ok {
 		if k.time = entry.RetentionTime(attributes); k.time < MinTime {
 			return topicLimits{}, refusal.New(refusal.InvalidParameter, "attribute %s is %q: it is a duration of at least %v, like 24h or 2d, or %s",
@@ -50,7 +50,7 @@ func parseKeeping(attributes map[string]string) (k topicLimits, err error) {
 	return k, nil
 }
 
-// CompactionTimes are those of a topic.
+// CompactionTimes are the time settings for the compaction of a topic.
 type CompactionTimes struct {
 	Lag       time.Duration
 	MaxLag    time.Duration // entry.Forever: none
@@ -82,7 +82,7 @@ func ParseCompactionTimes(attributes map[string]string, lag time.Duration) (Comp
 // CheckTopic checks the retention that a topic is to have. old is nil for a new one.
 func (s *Service) CheckTopic(old, t *entry.Topic) error {
 	c := s.store.Config()
-	k, err := parseKeeping(t.Attributes)
+	k, err := parseTopicLimits(t.Attributes)
 	if _, invalid := ParseCompactionTimes(t.Attributes, c.CompactionLag); err != nil || invalid != nil {
 		return cmp.Or(err, invalid)
 	}
@@ -122,7 +122,7 @@ func (s *Service) NeedsFormat(old, t *entry.Topic) bool {
 		c.Archive == nil && c.Outlasts(entry.RetentionTime(t.Attributes))
 }
 
-// limitsOfTopics has those of the topics that have any. REQUIRES: the state lock, shared.
+// limitsOfTopics returns the retention limits of all topics that have any. REQUIRES: the state lock, shared.
 func (s *Service) limitsOfTopics() map[string]topicLimits {
 	all, outlasts := map[string]topicLimits{}, false
 	for name := range s.store.Topics.Names() {
@@ -130,7 +130,7 @@ func (s *Service) limitsOfTopics() map[string]topicLimits {
 		if len(attributes) == 0 {
 			continue
 		}
-		if k, err := parseKeeping(attributes); err == nil && k != (topicLimits{}) { // an attribute of a later version keeps everything
+		if k, err := parseTopicLimits(attributes); err == nil && k != (topicLimits{}) { // an attribute of a later version keeps everything
 			all[name], outlasts = k, outlasts || s.store.Config().Outlasts(k.time)
 		}
 	}

@@ -58,7 +58,7 @@ type diskSample struct {
 	starts message.Position // the sum of the logs' starts, which changes when a segment is deleted
 }
 
-// diskHistory is the last restTicks samples.
+// diskHistory is the last diskSampleCount samples.
 type diskHistory []diskSample
 
 // correct takes recently deleted segments out of the use of a disk. A file system may count them for some seconds, and more would be deleted.
@@ -71,7 +71,7 @@ func (h *diskHistory) correct(use diskUse, logBytes int64, starts message.Positi
 		}
 	}
 	if use.known {
-		*h = append((*h)[max(len(*h)-restTicks+1, 0):], now)
+		*h = append((*h)[max(len(*h)-diskSampleCount+1, 0):], now)
 	}
 	use.used, use.free = use.used-pending, use.free+pending
 	return use

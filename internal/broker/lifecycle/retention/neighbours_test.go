@@ -34,7 +34,7 @@ func TestDeletedSegmentsThatTheDiskStillCountsAreNotFreedTwice(t *testing.T) {
 	h = nil
 	require.Equal(t, disk(900), h.correct(disk(900), 700, 0))
 	require.Equal(t, disk(800), h.correct(disk(900), 600, 100), "100 bytes are deleted, and still counted")
-	for range restTicks - 1 {
+	for range diskSampleCount - 1 {
 		require.Equal(t, disk(860), h.correct(disk(960), 660, 100), "growth of the log counts at once")
 	}
 	require.Equal(t, disk(960), h.correct(disk(960), 660, 100), "the space has not come back")

@@ -17,8 +17,8 @@ import (
 // commandsPerEntry bounds an entry that has a command for each of many topics.
 const commandsPerEntry = 256
 
-// dropLog gives up the log between two positions, but not the messages of topics that outlive it, and returns where the log begins then.
-// With await it holds back what the archive lacks.
+// dropLog deletes the log between two positions, except for the messages of retained topics, and returns the log's new start. With await,
+// it keeps the segments that are not yet archived.
 func (s *Service) dropLog(ctx context.Context, dropped, before message.Position, why string, await bool) (message.Position, error) {
 	s.retaining.Lock() // the archive is not waited for on behalf of a retained topic, so none may cease to be that meanwhile
 	defer s.retaining.Unlock()

@@ -129,7 +129,7 @@ func TestTheLongestLagCompactsAQueueThatHasHardlyGrown(t *testing.T) {
 			synctest.Wait()
 			return len(r.offsets("T"))
 		}
-		const keys = compactionCheap + 1
+		const keys = smallQueueMessages + 1
 		for k := range keys {
 			r.send("T", 0, strconv.Itoa(k), "value")
 		}
@@ -152,13 +152,13 @@ func TestAQuietShardExpiresMessagesOnlyIfItIsToldTo(t *testing.T) {
 		r.send("T", 0, "k", "young")
 		r.pass(65 * time.Hour)
 		e := expiry{s: r.Service}
-		require.NoError(t, e.tend(t.Context()))
+		require.NoError(t, e.runOnce(t.Context()))
 		require.Len(t, r.offsets("T"), 2)
 
 		c := *r.store.Config()
 		c.ExpireOnTime = true
 		r.store.Configure(c)
-		require.NoError(t, e.tend(t.Context()))
+		require.NoError(t, e.runOnce(t.Context()))
 		require.Equal(t, []message.QueueOffset{1}, r.offsets("T"))
 		require.Len(t, r.offsets("Long"), 1)
 		require.Len(t, r.offsets("Compacted"), 1)
@@ -180,7 +180,7 @@ func TestDueRetriesAndDeadLettersLastAsLongAsTheirTopic(t *testing.T) {
 		r.do(&entry.CommitOffsets{Group: "G", Topic: "T", Items: at}, &entry.CommitOffsets{Group: "G", Topic: retries, Items: at}, &entry.CommitOffsets{Group: "H", Topic: "Short", Items: at})
 		trimAfter := func(d time.Duration) {
 			r.pass(d)
-			for _, topic := range r.keptTopics(nil) {
+			for _, topic := range r.limitedTopics(nil) {
 				require.NoError(t, r.trimTopic(t.Context(), topic))
 			}
 		}

@@ -11,50 +11,50 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// whyFull is why messages are given up before their time.
-const whyFull = "disk fuller than disk-max-use"
+// reasonDiskFull is the reason that is logged when messages are deleted early to free disk space.
+const reasonDiskFull = "disk fuller than disk-max-use"
 
-// restTicks is for how many looks at the disk deleted segments may still be counted as used.
-const restTicks = 10
+// diskSampleCount is the number of disk samples during which deleted segments may still count as used space.
+const diskSampleCount = 10
 
-// fullAgain is how often the operator is told that the disk is full of what is not ours.
-const fullAgain = 10 * time.Minute
+// diskFullWarnInterval is the interval between warnings that other programs' files fill the disk.
+const diskFullWarnInterval = 10 * time.Minute
 
-// retention gives up old segments.
+// retention is the state of the task that deletes old segments.
 type retention struct {
 	s       *Service
-	dropped message.Position // segments may stay for a while after they were given up, because a view needs them
+	dropped message.Position // the log is dropped up to here; segments that a view needs may stay for a while
 
 	history  diskHistory
 	reported bool // the last report to the leader asked for something
 
-	laggards laggards
-	holds    bool // for one of them
+	laggards         laggingFollowers
+	pinnedByFollower bool // a lagging follower pins segments that are due
 
-	jumped int64     // which jump of the clock the operator was told of
-	waited bool      // and that old messages wait for the clock
-	full   time.Time // and when, that others fill the disk
+	jumped int64     // the clock jump that was last logged
+	waited bool      // it was logged that old messages wait for the clock
+	full   time.Time // when it was last logged that other files fill the disk
 }
 
-// runRetention gives up old segments and watches the disk, until ctx ends.
+// runRetention deletes old segments and watches the disk, until ctx ends.
 func (s *Service) runRetention(ctx context.Context) error {
 	s.WatchDisk()
 	s.Trim() // what was found before the last stop may not have been kept
-	r := retention{s: s, laggards: laggards{}}
+	r := retention{s: s, laggards: laggingFollowers{}}
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-period.After(s.store.Config().RetentionPeriod):
-			r.tend(ctx)
+			r.runOnce(ctx)
 		}
 	}
 }
 
-// tend looks after the log once.
-func (r *retention) tend(ctx context.Context) {
+// runOnce runs one round of retention on the log.
+func (r *retention) runOnce(ctx context.Context) {
 	s := r.s
-	r.tellClock()
+	r.warnClockJump()
 	use := s.WatchDisk()
 	s.TrimIfStale()
 	logBytes, starts := s.logTotals()
@@ -66,9 +66,9 @@ func (r *retention) tend(ctx context.Context) {
 		r.follow()
 		if s.store.Term() == 0 {
 			clear(r.laggards)
-			s.held.Store(false)
+			s.pinnedByArchive.Store(false)
 			r.report(use, own)
-			r.tellFull(use)
+			r.warnDiskFull(use)
 			return
 		}
 		before = max(r.awaitFollowers(before, use), min(before, forDisk.before))
@@ -77,14 +77,14 @@ func (r *retention) tend(ctx context.Context) {
 	case err != nil:
 		s.store.Log.Warn("old segments cannot be given up", "error", err)
 	case before == r.dropped:
-		r.tellFull(use)
+		r.warnDiskFull(use)
 	default:
 		s.logDrop(before, why, forDisk)
 		r.free(before)
 	}
 }
 
-// awaitArchive holds back what the archive lacks of the log between two positions, however full the disk is.
+// awaitArchive lowers the position up to which retention deletes, to keep the messages that are not yet archived, however full the disk is.
 func (s *Service) awaitArchive(before, dropped message.Position) message.Position {
 	archived := before
 	if before > dropped && s.Archived != nil {
@@ -93,14 +93,14 @@ func (s *Service) awaitArchive(before, dropped message.Position) message.Positio
 			s.store.Log.Warn("old segments stay: it is not known whether the archive has their messages", "error", err)
 		}
 	}
-	s.held.Store(archived < before)
+	s.pinnedByArchive.Store(archived < before)
 	return archived
 }
 
-// AwaitsArchive says whether segments that are due stay because the archive lacks their messages.
-func (s *Service) AwaitsArchive() bool { return s.held.Load() }
+// AwaitsArchive reports whether segments that are due stay because the archive lacks their messages.
+func (s *Service) AwaitsArchive() bool { return s.pinnedByArchive.Load() }
 
-// follow frees what another leader has given up.
+// follow frees the segments that another leader has dropped from the log.
 func (r *retention) follow() {
 	r.s.store.Shard.RLock()
 	start := r.s.store.Queues.Start()
@@ -110,16 +110,16 @@ func (r *retention) follow() {
 	}
 }
 
-// free has the queues trimmed and the segments deleted, after the log was given up before a position.
+// free trims the queues and deletes the segments, after the log was dropped before a position.
 func (r *retention) free(before message.Position) {
 	r.dropped = before
-	r.s.givenUp.Store(int64(before))
+	r.s.dropTarget.Store(int64(before))
 	r.s.Trim()
 	r.s.store.Shard.CheckpointNow()
 }
 
-// tellClock tells the operator when a jump of the clock, or a start, holds up what is given up by age.
-func (r *retention) tellClock() {
+// warnClockJump logs when a clock jump, or a recent start, postpones deletion by age.
+func (r *retention) warnClockJump() {
 	by, since, jumped := r.s.store.Clock.Jump()
 	switch keep := r.s.store.Config().RetentionTime; {
 	case keep <= 0:
@@ -139,7 +139,8 @@ func (r *retention) tellClock() {
 	}
 }
 
-// expired says up to where retention gives the log up, and why. A disk needs the space before forDisk.
+// expired returns the position up to which retention deletes the log, and the reason. forDisk is the position up to which a full disk
+// requires deletion.
 func (s *Service) expired(forDisk message.Position) (before message.Position, why string) {
 	c := s.store.Config()
 	segments := s.store.Shard.Log().Segments()
@@ -153,7 +154,7 @@ func (s *Service) expired(forDisk message.Position) (before message.Position, wh
 		case c.RetentionBytes > 0 && total > c.RetentionBytes:
 			why = "more than retention-bytes"
 		case segments[i+1].Start <= forDisk:
-			why = whyFull
+			why = reasonDiskFull
 		default:
 			return before, why
 		}
@@ -163,7 +164,7 @@ func (s *Service) expired(forDisk message.Position) (before message.Position, wh
 	return before, why
 }
 
-// sizes is how many bytes segments take on the disk, and how many of them retention can give up.
+// sizes returns the bytes that segments take on the disk, and the most that retention can free.
 func sizes(segments []commitlog.SegmentInfo) (total, most int64) {
 	for i, s := range segments {
 		total += s.DiskBytes
@@ -174,11 +175,11 @@ func sizes(segments []commitlog.SegmentInfo) (total, most int64) {
 	return total, most
 }
 
-// tellFull tells the operator now and then who fills the disk, when it is not the log.
-func (r *retention) tellFull(use diskUse) {
+// warnDiskFull periodically logs what fills the disk, if the log is not the cause.
+func (r *retention) warnDiskFull(use diskUse) {
 	limit := r.s.store.Config().DiskMaxUse
 	needed := use.above(limit)
-	if needed <= 0 || time.Since(r.full) < fullAgain {
+	if needed <= 0 || time.Since(r.full) < diskFullWarnInterval {
 		return
 	}
 	var total, most int64
@@ -200,10 +201,10 @@ func (r *retention) tellFull(use diskUse) {
 		"disk_use", use.share(), "limit", limit, "too_much_bytes", needed, "log_bytes", total, "others_bytes", use.used-total)
 }
 
-// logDrop tells the operator what retention gave up: before its time, loudly, since nobody may have consumed it.
+// logDrop logs what retention has deleted. An early deletion is logged more severely, because the messages may be unconsumed.
 func (s *Service) logDrop(before message.Position, why string, forDisk diskDrop) {
 	level := slog.LevelInfo
-	if why == whyFull {
+	if why == reasonDiskFull {
 		level = slog.LevelWarn
 	}
 	log := s.store.Log
@@ -213,7 +214,7 @@ func (s *Service) logDrop(before message.Position, why string, forDisk diskDrop)
 	log.Log(context.Background(), level, "old messages are given up", "why", why, "log_begins_at", int64(before), "disk_use", forDisk.use)
 }
 
-// Trim finds the smallest offsets of all queues again, and says whether that is done.
+// Trim recomputes the smallest offsets of all queues, and reports whether it has succeeded.
 func (s *Service) Trim() (done bool) {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
@@ -246,19 +247,19 @@ func (s *Service) TrimIfStale() {
 	}
 }
 
-// TrimQueues finds the smallest offsets of all queues again, and writes them down (RocketMQ: cleanExpiredCQ).
+// TrimQueues recomputes and stores the smallest offsets of all queues (RocketMQ: cleanExpiredCQ).
 func (s *Service) TrimQueues() {
 	s.Trim()
 	s.store.Shard.CheckpointNow()
 }
 
-// DropExpired gives up at once what retention would give up next, by order of actor, and says whether there was anything.
+// DropExpired runs retention immediately on behalf of actor, and reports whether anything was deleted.
 func (s *Service) DropExpired(ctx context.Context, actor string) (dropped bool, err error) {
 	before, why, forDisk := s.due()
 	return s.dropNow(ctx, before, why, forDisk, actor, true)
 }
 
-// Due is the position before which retention wants to give up the log.
+// Due returns the position before which the log is due for deletion.
 func (s *Service) Due() message.Position {
 	before, _, _ := s.due()
 	return before
@@ -278,12 +279,12 @@ func (s *Service) due() (before message.Position, why string, forDisk diskDrop) 
 }
 
 func (s *Service) dropNow(ctx context.Context, before message.Position, why string, forDisk diskDrop, actor string, await bool) (dropped bool, err error) {
-	start := message.Position(s.givenUp.Load())
+	start := message.Position(s.dropTarget.Load())
 	if before, err = s.dropLog(ctx, start, before, why+", by order of "+actor, await); err != nil || before == start {
 		return false, err
 	}
 	s.logDrop(before, why, forDisk)
-	s.givenUp.Store(int64(before))
+	s.dropTarget.Store(int64(before))
 	s.Trim()
 	s.store.Shard.CheckpointNow()
 	return true, nil

@@ -14,9 +14,9 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Service gives up messages that are not to be kept any more.
+// Service deletes the messages of a shard that have exceeded their retention, and compacts topics.
 type Service struct {
-	// Archived, if set, says how much of the log before a position may go without messages that the archive lacks.
+	// Archived, if set, returns the position, at most before, up to which the log can be deleted without losing unarchived messages.
 	Archived func(before message.Position) (message.Position, error)
 	// Unarchived, if set, gives the position of the first message of a topic that the archive has yet to take, or one behind the log.
 	Unarchived func(topic string) (message.Position, error)
@@ -30,30 +30,30 @@ type Service struct {
 	clients  *clients.Table
 	meters   *metrics.Meters
 
-	diskFull  atomic.Bool  // this node's disk is above disk-stop-use
-	held      atomic.Bool  // segments that are due stay for the archive
-	givenUp   atomic.Int64 // the log is to be dropped up to here
-	trimming  sync.Mutex   // held by who finds the smallest offsets again: what was found later counts
-	trimmedTo atomic.Int64 // the start of the log plus the changes of retention, at the last successful Trim
+	diskFull        atomic.Bool  // this node's disk is above disk-stop-use
+	pinnedByArchive atomic.Bool  // segments that are due stay for the archive
+	dropTarget      atomic.Int64 // the log is to be dropped up to here
+	trimming        sync.Mutex   // serializes recomputing the smallest offsets, so that the latest result wins
+	trimmedTo       atomic.Int64 // the start of the log plus the changes of retention, at the last successful Trim
 
-	retaining sync.Mutex  // held by who says what is retained, or gives up the log
+	retaining sync.Mutex  // serializes changes of the retained topics with deletions from the log
 	moving    atomic.Bool // a retained topic is on its way to the archive
 	use       atomic.Pointer[retainedUse]
 }
 
-// New makes the service.
+// New creates the service.
 func New(st *store.Store, reg *registry.Registry, table *clients.Table, m *metrics.Meters) *Service {
 	s := &Service{store: st, registry: reg, clients: table, meters: m}
 	s.use.Store(new(retainedUse))
 	return s
 }
 
-// Run looks after the log and the disk until ctx ends, on every replica.
+// Run applies retention to the log and watches the disk until ctx ends. It runs on every replica.
 func (s *Service) Run(ctx context.Context) error {
 	return runAll(ctx, s.runRetention, s.runDiskWatch, s.runRetainedWatch, s.runCompression)
 }
 
-// Lead looks after the topics until ctx ends, on the leader.
+// Lead applies per-topic retention and compaction until ctx ends. It runs only on the leader.
 func (s *Service) Lead(ctx context.Context) error {
 	return runAll(ctx, s.runTopicRetention, s.runCompaction)
 }

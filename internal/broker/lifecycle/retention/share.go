@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
-// retainedUse is one measurement.
+// retainedUse is one measurement of the disk space of retained topics.
 type retainedUse struct {
 	topics map[string]sample.RetainedSpace
 	bytes  int64
@@ -25,7 +25,7 @@ func (s *Service) RetainedSpace(topic string) (space sample.RetainedSpace, ok bo
 	return space, ok
 }
 
-// RetainedBytes is this replica's part in retained-max-use.
+// RetainedBytes returns the bytes of this replica that count towards retained-max-use.
 func (s *Service) RetainedBytes() int64 { return s.use.Load().bytes }
 
 // RetainedUse says how much of their share of the disk the retained topics of all shards have.
@@ -65,7 +65,8 @@ func (s *Service) runRetainedWatch(ctx context.Context) error {
 	return nil
 }
 
-// sharingTopics leaves out those that were created compacted: they have never had a limit. REQUIRES: the state lock, shared.
+// sharingTopics lists the topics that count towards retained-max-use. Topics that were created compacted have never had a limit, and are
+// omitted. REQUIRES: the state lock, shared.
 func (s *Service) sharingTopics() (list []*queue.Topic) {
 	for name := range s.store.Topics.Names() {
 		if t := s.store.Queues.Topic([]byte(name)); t != nil && t.Retained() && !t.CreatedCompacted() {
@@ -75,7 +76,7 @@ func (s *Service) sharingTopics() (list []*queue.Topic) {
 	return list
 }
 
-// measureRetained takes the messages in the log to have the topic's average size.
+// measureRetained estimates a retained topic's disk space, assuming that its messages in the log have the topic's average size.
 func (s *Service) measureRetained(t *queue.Topic) sample.RetainedSpace {
 	space := sample.RetainedSpace{Stored: sample.RetainedCopies * t.RetainedBytes()}
 	if s.Size != nil {

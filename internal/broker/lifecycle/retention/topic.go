@@ -17,28 +17,28 @@ import (
 // A topic's own retention moves the smallest offsets of its queues up, by an entry. The bytes go with the segments of the log,
 // which all topics share, or with the next checkpoint if they are retained.
 
-// keptTopic is a topic with a retention of its own.
-type keptTopic struct {
+// limitedTopic is a topic with a retention of its own.
+type limitedTopic struct {
 	name string
 	topicLimits
-	next     int64            // ms, when its age is looked at again
-	given    message.Position // what has more bytes than it keeps is given up before
-	marks    []mark
-	removals int64 // of compaction, when the marks were made
+	next          int64            // ms, when its age is looked at again
+	trimmedBefore message.Position // the topic is trimmed by size up to this position
+	samples       []sizeSample
+	removals      int64 // the count of compaction removals when the samples were taken
 }
 
-// exactness is how exactly attributes are kept: a topic may have more than it should by one in so many.
-const exactness = 64
+// retentionSlackDivisor sets the precision of retention: a topic may exceed its time or size limit by the limit divided by this number.
+const retentionSlackDivisor = 64
 
-// topicsVersion changes with all that the limits of topics depend on. Offsets matter only once the log is given up.
+// topicsVersion changes whenever an input of the topics' limits changes. Offsets matter only once part of the log has been deleted.
 type topicsVersion struct {
 	changes int64
 	config  *config.Config
 }
 
-// runTopicRetention says which topics outlive the log, and gives up what topics no longer keep, until ctx ends.
+// runTopicRetention records which topics outlive the log, and deletes the messages that topics no longer keep, until ctx ends.
 func (s *Service) runTopicRetention(ctx context.Context) error {
-	var topics []*keptTopic
+	var topics []*limitedTopic
 	var known topicsVersion
 	expiry := expiry{s: s}
 	failed := func(err error) bool { return err != nil && ctx.Err() == nil }
@@ -49,7 +49,7 @@ func (s *Service) runTopicRetention(ctx context.Context) error {
 		case <-period.After(s.store.Config().RetentionPeriod):
 		}
 		if !s.store.Shard.Leads() {
-			known = topicsVersion{} // another one has looked after them meanwhile
+			known = topicsVersion{} // another leader has managed the topics meanwhile
 			continue
 		}
 		s.store.Shard.RLock()
@@ -57,7 +57,7 @@ func (s *Service) runTopicRetention(ctx context.Context) error {
 		s.store.Shard.RUnlock()
 		if now != known || s.moving.Load() {
 			err := s.UpdateRetained(ctx)
-			topics = s.keptTopics(topics)
+			topics = s.limitedTopics(topics)
 			if err == nil {
 				known = now
 			}
@@ -70,15 +70,15 @@ func (s *Service) runTopicRetention(ctx context.Context) error {
 				s.store.Log.Warn("old messages of a topic cannot be given up yet", "topic", t.name, "error", err)
 			}
 		}
-		if err := expiry.tend(ctx); failed(err) {
+		if err := expiry.runOnce(ctx); failed(err) {
 			s.store.Log.Warn("messages older than retention-time cannot be given up yet", "error", err)
 		}
 	}
 }
 
-// keptTopics finds the topics with a retention of their own. What is known of them stays, unless they have changed.
-func (s *Service) keptTopics(before []*keptTopic) (list []*keptTopic) {
-	known := map[string]*keptTopic{}
+// limitedTopics finds the topics with a retention of their own. What is known of them stays, unless they have changed.
+func (s *Service) limitedTopics(before []*limitedTopic) (list []*limitedTopic) {
+	known := map[string]*limitedTopic{}
 	for _, t := range before {
 		known[t.name] = t
 	}
@@ -88,19 +88,19 @@ func (s *Service) keptTopics(before []*keptTopic) (list []*keptTopic) {
 	for _, name := range slices.Sorted(maps.Keys(limits)) {
 		t := known[name]
 		if t == nil || t.topicLimits != limits[name] {
-			t = &keptTopic{name: name, topicLimits: limits[name]}
+			t = &limitedTopic{name: name, topicLimits: limits[name]}
 		}
 		list = append(list, t)
 	}
 	return list
 }
 
-// trimTopic gives up what a topic does not keep.
-func (s *Service) trimTopic(ctx context.Context, t *keptTopic) (err error) {
+// trimTopic deletes the messages that exceed a topic's own retention.
+func (s *Service) trimTopic(ctx context.Context, t *limitedTopic) (err error) {
 	size := s.measure(t.name)
-	before := t.given
+	before := t.trimmedBefore
 	if t.bytes > 0 {
-		if before, err = s.surplus(t, size); err != nil {
+		if before, err = s.excessBefore(t, size); err != nil {
 			return err
 		}
 	}
@@ -108,7 +108,7 @@ func (s *Service) trimTopic(ctx context.Context, t *keptTopic) (err error) {
 	t.next = min(t.next, now+time.Minute.Milliseconds()) // the clock may be set back
 	retries := t.inherited && message.IsRetryTopic(t.name)
 	aged := (t.time > 0 && t.time != entry.Forever || retries) && now >= t.next
-	if !aged && before == t.given {
+	if !aged && before == t.trimmedBefore {
 		return nil
 	}
 	found := trim{topic: size.topic}
@@ -136,13 +136,13 @@ func (s *Service) trimTopic(ctx context.Context, t *keptTopic) (err error) {
 		}
 	}
 	if aged {
-		t.next = now + min(t.time.Milliseconds()/exactness, time.Minute.Milliseconds())
+		t.next = now + min(t.time.Milliseconds()/retentionSlackDivisor, time.Minute.Milliseconds())
 	}
-	t.given = before
+	t.trimmedBefore = before
 	return s.storeTrims(ctx, "retention of the topic", found)
 }
 
-// finishedRetries is the offset before which the log has given up the retries of a queue, and no consumer needs them any more.
+// finishedRetries returns the offset of a retry queue before which the log has dropped the messages and no consumer needs them.
 func (s *Service) finishedRetries(w *store.Window) (message.QueueOffset, error) {
 	st, name := s.store, w.Queue.Topic().Name
 	st.Shard.RLock()

@@ -8,8 +8,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// mark says how many bytes of a topic there are before a position of the log, counted from anywhere.
-type mark struct {
+// sizeSample is the cumulative bytes of a topic before a log position. Only differences between samples are meaningful.
+type sizeSample struct {
 	at    message.Position
 	bytes int64
 }
@@ -19,7 +19,7 @@ type topicSize struct {
 	topic    *queue.Topic // nil if there is none
 	queues   int
 	start    message.Position // before which it has no messages
-	end      mark             // with the bytes that have come to it since the process began
+	end      sizeSample       // with the bytes that have come to it since the process began
 	removals int64
 }
 
@@ -38,41 +38,41 @@ func (s *Service) measure(topic string) (size topicSize) {
 	return size
 }
 
-// surplus says up to where in the log a topic has more bytes than it keeps. It remembers marks on the way from there to the
-// end, and reads the index only between two of them that are too far apart.
-func (s *Service) surplus(t *keptTopic, size topicSize) (message.Position, error) {
+// excessBefore returns the log position before which a topic's messages exceed its size limit. It keeps size samples from that position to
+// the end, and reads the index only between two samples that are too far apart.
+func (s *Service) excessBefore(t *limitedTopic, size topicSize) (message.Position, error) {
 	end := size.end
-	if len(t.marks) == 0 || end.bytes < t.marks[len(t.marks)-1].bytes || t.removals != size.removals { // it is new, was made again, or was compacted
-		t.given, t.marks, t.removals = size.start, []mark{{size.start, end.bytes - unknown}, end}, size.removals
+	if len(t.samples) == 0 || end.bytes < t.samples[len(t.samples)-1].bytes || t.removals != size.removals { // it is new, was made again, or was compacted
+		t.trimmedBefore, t.samples, t.removals = size.start, []sizeSample{{size.start, end.bytes - unknown}, end}, size.removals
 	}
-	fine := t.bytes / exactness
-	if end.bytes-t.marks[len(t.marks)-1].bytes > fine {
-		t.marks = append(t.marks, end)
+	fine := t.bytes / retentionSlackDivisor
+	if end.bytes-t.samples[len(t.samples)-1].bytes > fine {
+		t.samples = append(t.samples, end)
 	}
 	for {
-		n := sort.Search(len(t.marks), func(i int) bool { return end.bytes-t.marks[i].bytes < t.bytes })
+		n := sort.Search(len(t.samples), func(i int) bool { return end.bytes-t.samples[i].bytes < t.bytes })
 		if n == 0 {
-			return t.given, nil
+			return t.trimmedBefore, nil
 		}
-		t.marks = append(t.marks[:0], t.marks[n-1:]...)
-		from, to := t.marks[0], t.marks[1]
+		t.samples = append(t.samples[:0], t.samples[n-1:]...)
+		from, to := t.samples[0], t.samples[1]
 		if to.bytes-from.bytes <= fine || to.at-from.at < 2 {
 			return from.at, nil
 		}
-		between, err := s.spread(t.name, size.queues, from.at, to)
+		between, err := s.sampleSizes(t.name, size.queues, from.at, to)
 		if err != nil {
-			return t.given, err
+			return t.trimmedBefore, err
 		}
-		t.marks = slices.Replace(t.marks, 0, 1, between...)
+		t.samples = slices.Replace(t.samples, 0, 1, between...)
 	}
 }
 
-// unknown is more bytes than any topic has.
+// unknown stands for an unknown size, and is larger than any topic.
 const unknown = 1 << 60
 
-// spread finds out from the index how the bytes of a topic are spread over a part of the log, in steps that are shorter than it.
-func (s *Service) spread(topic string, queues int, from message.Position, to mark) (marks []mark, err error) {
-	step := (to.at-from)/(4*exactness) + 1
+// sampleSizes reads the index to take size samples of a topic within a part of the log.
+func (s *Service) sampleSizes(topic string, queues int, from message.Position, to sizeSample) (samples []sizeSample, err error) {
+	step := (to.at-from)/(4*retentionSlackDivisor) + 1
 	sums := make([]int64, (to.at-from)/step+1)
 	block := make([]queue.Entry, 1024)
 	for id := range int32(queues) {
@@ -101,9 +101,9 @@ func (s *Service) spread(topic string, queues int, from message.Position, to mar
 	for i, sum := range slices.Backward(sums) {
 		bytes -= sum
 		if sum > 0 || i > 0 && sums[i-1] > 0 { // where something begins or ends
-			marks = append(marks, mark{from + message.Position(i)*step, bytes})
+			samples = append(samples, sizeSample{from + message.Position(i)*step, bytes})
 		}
 	}
-	slices.Reverse(marks)
-	return marks, nil
+	slices.Reverse(samples)
+	return samples, nil
 }

@@ -9,14 +9,14 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/store"
 )
 
-// EventOvertaken names the event that retention has given up messages that a group had not consumed. Lines of the log have it as "event".
+// EventOvertaken is the "event" attribute of the log line which says that retention has deleted messages that a group had not consumed.
 const EventOvertaken = "group-overtaken"
 
-// overtakenLines bounds the lines that one step of retention writes about it.
+// overtakenLines limits the EventOvertaken lines that one round of retention logs.
 const overtakenLines = 10
 
-// lost counts the messages of a topic, or of all if it is "", that retention has given up before groups had consumed
-// them, as far as the groups have not moved on since.
+// lost counts the messages that retention has deleted before groups consumed them, for groups that have not moved on since. It covers one
+// topic, or all if topic is "".
 func (s *Service) lost(topic string) map[store.Pair]int64 {
 	out := map[store.Pair]int64{}
 	for _, p := range s.store.Pairs(topic) {

@@ -19,7 +19,7 @@ const (
 	maxDetails = 4 << 20 // bytes of one event
 )
 
-// details is what an event has no room for, or must not show to everybody.
+// details is the data of an event that is too large for the event's record, or that not every user may see.
 type details struct {
 	Before   json.RawMessage `json:"before,omitempty"`
 	After    json.RawMessage `json:"after,omitempty"`
@@ -51,7 +51,7 @@ func newEntry(e Event, change Change) entry {
 	return entry{e, encoded}
 }
 
-// limitDetails drops the details of the oldest entries, so that memory holds no more than the table would.
+// limitDetails drops the details of the oldest entries, so that memory has no more details than the table would.
 func limitDetails(list []entry) {
 	total := 0
 	for i := range slices.Backward(list) {
@@ -61,7 +61,7 @@ func limitDetails(list []entry) {
 	}
 }
 
-// storeDetails stores the details of entries before their events, and deletes the oldest to make room.
+// storeDetails stores the details of entries before their events, and deletes the oldest details to free space.
 func (t *Trail) storeDetails(ctx context.Context, list ...entry) error {
 	var puts, deletions []records.Change
 	for _, e := range list {
@@ -77,7 +77,7 @@ func (t *Trail) storeDetails(ctx context.Context, list ...entry) error {
 	}
 	excess := parts.Len(t.records) + len(puts) - maxParts
 	for r := range parts.Ascend(t.records, "") {
-		if len(deletions) >= excess && r.Key > oldest { // otherwise there is no room, or its event is gone
+		if len(deletions) >= excess && r.Key > oldest { // otherwise the table is full, or the record's event is gone
 			break
 		}
 		deletions = append(deletions, parts.Delete(r.Key))

@@ -1,3 +1,6 @@
-// Package audit keeps the newest changes that people have made to a shard: who, from where, before and after. They are records once there are users
-// or an environment. Until then they are only in memory, so that the data folder keeps its format.
+// Package audit keeps a [Trail] of the latest changes that people have made to a shard. Each [Event] has the user, the address, and the
+// state before and after the change.
+//
+// Events are stored in the log once users or an environment exist, and in a cluster also if the data format already allows it. Until then
+// events are kept only in memory, so that the format of the data folder does not change.
 package audit

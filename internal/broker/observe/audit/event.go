@@ -21,14 +21,14 @@ const (
 // Server is the user of a change that the server has made by itself.
 const Server = "(server)"
 
-// Change is what somebody has done.
+// Change describes an action to audit, with the state before and after the action.
 type Change struct {
 	Action, Kind, Name string // like "delete", "topic", "orders"
 	Before, After      any    // are kept as JSON, so they must have no secrets; nil: there was, or is, nothing
 	Personal           any    // what Before masks, such as an e-mail address; only those who manage users see it
 }
 
-// Event is a change as it is kept.
+// Event is an audited change in its stored form.
 type Event struct {
 	ID       string    `json:"id" doc:"Sorts by time."`
 	Time     time.Time `json:"time"`
@@ -47,7 +47,7 @@ type Event struct {
 	Personal string    `json:"personal,omitempty" doc:"JSON: what before masks. Only in a single event, for those who manage users."`
 }
 
-// ShownName returns the name with the dots of the topic or group in it.
+// ShownName returns the event's name for display, with the dots in topic and group names restored.
 func (e *Event) ShownName() string {
 	switch e.Kind {
 	case "application":
@@ -90,7 +90,7 @@ func (q *Query) matches(e *Event) bool {
 		(q.User == "" || q.User == e.User) && (q.Cursor == "" || e.ID < q.Cursor)
 }
 
-// encode gives a state as JSON. One that is too long becomes a string with its beginning, and is also returned whole.
+// encode returns a state as JSON. One that is too long becomes a string with its beginning, and is also returned whole.
 func encode(state any) (text string, whole []byte) {
 	b, err := json.Marshal(state)
 	switch {

@@ -22,29 +22,30 @@ const events = records.Table[Event]("audit")
 const (
 	maxUnstored = 1000
 	trimAtOnce  = 64
-	// patience is how long a change is followed whose caller has stopped waiting: hanging up must not keep it out of the trail.
-	patience = 10 * time.Second
+	// auditGracePeriod is how long a change continues after its caller has stopped waiting, so that disconnecting cannot keep the change
+	// out of the audit trail.
+	auditGracePeriod = 10 * time.Second
 )
 
-// Trail is the events of a shard.
+// Trail is the audit trail of a shard: its latest events.
 type Trail struct {
 	store         *store.Store
 	records       *records.Store
 	clusterFormat func() int
 
-	mu       sync.Mutex           // guards the following
-	last     int64                // the number in the newest ID
-	unstored []entry              // oldest first
-	lookers  map[looker]time.Time // when each was last audited
+	mu       sync.Mutex              // guards the following
+	last     int64                   // the number in the newest ID
+	unstored []entry                 // oldest first
+	readers  map[readerKey]time.Time // when each was last audited
 }
 
-// New gives the trail of a store. clusterFormat is nil outside a cluster.
+// New returns the trail of a store. clusterFormat is nil outside a cluster.
 func New(st *store.Store, r *records.Store, clusterFormat func() int) *Trail {
 	return &Trail{store: st, records: r, clusterFormat: clusterFormat}
 }
 
-// Record notes a change. If that consists of records, they are written with the event, and an error means that nothing was changed. Otherwise it has
-// happened already, and this is [Trail.Note].
+// Record audits a change. If the change consists of records (with), they are written atomically with the event, and an error means that
+// nothing was changed. Without records, the change has already happened, and Record acts like [Trail.RecordCompleted].
 func (t *Trail) Record(ctx context.Context, c *clients.Caller, change Change, with ...records.Change) error {
 	if len(with) == 0 {
 		t.Note(ctx, c, change)
@@ -61,8 +62,8 @@ func (t *Trail) Record(ctx context.Context, c *clients.Caller, change Change, wi
 	return nil
 }
 
-// Note notes a change that has happened. An event that cannot be stored now is stored with the next one. A caller with neither address nor user is
-// the server at its own work, which is left out.
+// Note audits a change that has already happened. An event that cannot be stored now is stored with the next event. A caller with neither
+// address nor user is the server itself, and is not audited.
 func (t *Trail) Note(ctx context.Context, c *clients.Caller, change Change) {
 	if !c.Addr.IsValid() && c.User == "" {
 		return
@@ -75,7 +76,7 @@ func (t *Trail) Note(ctx context.Context, c *clients.Caller, change Change) {
 	t.flush(ctx)
 }
 
-// Do calls f, which may fill in the change, and notes that if it succeeds.
+// Do calls f, which may fill in the change, and audits the change if f succeeds.
 func (t *Trail) Do(ctx context.Context, c *clients.Caller, change *Change, f func(context.Context) error) error {
 	ctx, cancel := t.Outlast(ctx)
 	defer cancel()
@@ -86,8 +87,8 @@ func (t *Trail) Do(ctx context.Context, c *clients.Caller, change *Change, f fun
 	return nil
 }
 
-// Watch looks at the state of a thing, nil if there is none, and again when done is called, and notes a difference. The change is to be made with the
-// returned context.
+// Watch reads an object's state now and again when done is called, and audits any difference. state returns nil if the object does not
+// exist. The caller must make the change with the returned context.
 func (t *Trail) Watch(ctx context.Context, c *clients.Caller, kind, name string, state func() any) (_ context.Context, done func()) {
 	ctx, cancel := t.Outlast(ctx)
 	before := state()
@@ -106,18 +107,19 @@ func (t *Trail) Watch(ctx context.Context, c *clients.Caller, kind, name string,
 	}
 }
 
-// stored reports whether events go into the log. A leader's memory is lost with its lead, so in a cluster they do unless that would raise the format.
+// stored reports whether events are written to the log. A leader's memory is lost when the leader changes, so a cluster writes events
+// unless that would raise the data format.
 func (t *Trail) stored() bool {
 	return t.store.Policy().Audited() || t.clusterFormat != nil && t.clusterFormat() >= logentry.KindPutRecord.Format()
 }
 
-// Outlast gives a context that ends a while after ctx, if the trail is stored.
+// Outlast returns a context that ends a grace period after ctx if events are written to the log, and otherwise ctx itself.
 func (t *Trail) Outlast(ctx context.Context) (context.Context, context.CancelFunc) {
 	if !t.stored() {
 		return ctx, func() {}
 	}
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(patience, cancel) })
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(auditGracePeriod, cancel) })
 	return later, func() { stop(); cancel() }
 }
 
@@ -174,7 +176,7 @@ func (t *Trail) inMemory() []entry {
 	return slices.Clone(t.unstored)
 }
 
-// trim is the deletions that make room for more events. A limit that was lowered is reached step by step.
+// trim returns the deletions that free space for more events. After the limit is lowered, the trail shrinks gradually.
 func (t *Trail) trim(more int) (changes []records.Change) {
 	excess := min(events.Len(t.records)+more-t.store.Config().MaxAuditEvents, more+trimAtOnce)
 	for old := range events.Ascend(t.records, "") {
@@ -186,7 +188,7 @@ func (t *Trail) trim(more int) (changes []records.Change) {
 	return changes
 }
 
-// List gives a page of events, newest first, and the cursor of the next one if there is more.
+// List returns a page of events, newest first, and the cursor of the next one if there is more.
 func (t *Trail) List(q Query) (list []Event, next string) {
 	for _, e := range t.inMemory() {
 		if q.matches(&e.Event) {

@@ -12,13 +12,13 @@ import (
 
 const (
 	nowhere message.Position = math.MaxInt64
-	// headBytes of a record hold its store time, whatever its hosts are, and no record is shorter.
+	// headBytes is the length of the record prefix that contains the store time, for any kind of host address. No record is shorter.
 	headBytes = 76
 	// diskTime is how long a reading may wait for the disk. Ages that are missing then come with the next one.
 	diskTime = 2 * time.Second
 )
 
-type place struct {
+type queueLocation struct {
 	queue  *queue.Queue
 	offset message.QueueOffset
 }
@@ -26,7 +26,7 @@ type place struct {
 // oldest finds which of some messages comes first in the log, so that only that one is read.
 type oldest struct {
 	position message.Position
-	cold     []place // whose index entries are on disk
+	cold     []queueLocation // whose index entries are on disk
 }
 
 func (o *oldest) reset() { o.position, o.cold = nowhere, o.cold[:0] }
@@ -35,16 +35,16 @@ func (o *oldest) reset() { o.position, o.cold = nowhere, o.cold[:0] }
 func (o *oldest) consider(q *queue.Queue, off message.QueueOffset) {
 	var e [1]queue.Entry
 	if n, err := q.Read(off, e[:]); err != nil {
-		o.cold = append(o.cold, place{q, off})
+		o.cold = append(o.cold, queueLocation{q, off})
 	} else if n > 0 && e[0].Size > 0 {
 		o.position = min(o.position, e[0].Position)
 	}
 }
 
-// memo keeps what is asked for in one reading until the end of the next.
+// memo is a cache that keeps each value used in one reading until the end of the next reading.
 type memo[K comparable, V any] struct{ now, before map[K]V }
 
-func (m *memo[K, V]) turn() { m.now, m.before = make(map[K]V, len(m.now)), m.now }
+func (m *memo[K, V]) rotate() { m.now, m.before = make(map[K]V, len(m.now)), m.now }
 
 func (m *memo[K, V]) get(k K, read func(K) (V, bool)) (v V, ok bool) {
 	if v, ok = m.now[k]; ok {
@@ -59,21 +59,21 @@ func (m *memo[K, V]) get(k K, read func(K) (V, bool)) (v V, ok bool) {
 	return v, ok
 }
 
-// ages tells how long the messages of a subscription have waited. A group that stands still costs no read.
+// ages computes how long the messages of a subscription have waited. A group that makes no progress costs no disk read.
 type ages struct {
 	lag, ready oldest // of the messages that were delivered, and of those that were not
 
 	store     *store.Store
 	now       int64 // ms
 	deadline  time.Time
-	positions memo[place, message.Position]
+	positions memo[queueLocation, message.Position]
 	times     memo[message.Position, int64]
 }
 
 func (a *ages) begin(st *store.Store) {
 	a.store, a.now, a.deadline = st, st.Now(), time.Now().Add(diskTime)
-	a.positions.turn()
-	a.times.turn()
+	a.positions.rotate()
+	a.times.rotate()
 }
 
 func (a *ages) mayRead() bool { return time.Now().Before(a.deadline) && a.store.Shard.Hangs() == nil }
@@ -105,7 +105,7 @@ func (a *ages) of(o *oldest) time.Duration {
 	return archived
 }
 
-func (a *ages) readPosition(p place) (message.Position, bool) {
+func (a *ages) readPosition(p queueLocation) (message.Position, bool) {
 	if !a.mayRead() {
 		return 0, false
 	}

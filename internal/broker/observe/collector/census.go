@@ -14,13 +14,13 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
-// perLock is how many topics are read before the fold gets its turn.
-const perLock = 256
+// topicsPerLock is the number of topics that are read before the state lock is released, so that log entries can be folded.
+const topicsPerLock = 256
 
 // census reads all topics and groups. It remembers what it has sorted, and what it has read from the disk.
 type census struct {
 	Sources
-	base  *counted // the last periodic reading
+	base  *cachedReading // the last periodic reading
 	sizes *sizes
 
 	tables [2]int64 // their changes, when the names were sorted
@@ -28,10 +28,10 @@ type census struct {
 	groups []string
 	ages   ages
 	stalls *stalls
-	dead   map[string]dead // by topic
+	dead   map[string]cachedDeadLetter // by topic
 }
 
-// topic is what stays the same while the table of topics does.
+// topic is the cached data of a topic, valid until the table of topics changes.
 type topic struct {
 	sample.Topic
 	queues *queue.Topic
@@ -49,7 +49,7 @@ func (c *census) list() {
 	slices.Sort(all)
 	slices.Sort(groups)
 	c.tables, c.topics, c.groups = tables, make([]topic, 0, len(all)), groups
-	for names := range slices.Chunk(all, perLock) {
+	for names := range slices.Chunk(all, topicsPerLock) {
 		c.Store.Shard.RLock()
 		for _, name := range names {
 			if config, queues := c.Store.Topics.Get([]byte(name)), c.Store.Queues.Topic([]byte(name)); config != nil && !config.Absent() && queues != nil {
@@ -86,7 +86,7 @@ func (c *census) take(r *sample.Reading) int {
 
 func (c *census) readTopics(r *sample.Reading) {
 	r.Topics = make([]sample.Topic, 0, len(c.topics))
-	for some := range slices.Chunk(c.topics, perLock) {
+	for some := range slices.Chunk(c.topics, topicsPerLock) {
 		c.Store.Shard.RLock()
 		for _, t := range some {
 			for _, q := range t.queues.Queues {
@@ -201,7 +201,7 @@ func withTopics(list []sample.Subscription, topics []string) []sample.Subscripti
 	return list
 }
 
-// readLag counts what a group has not acknowledged, and shows c.ages where that begins. It is false for a topic that is gone.
+// readLag counts the messages that a group has not acknowledged, and passes the oldest to c.ages. It returns false for a deleted topic.
 func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bool) bool {
 	c.Store.Shard.RLock()
 	defer c.Store.Shard.RUnlock()
@@ -215,7 +215,7 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 	c.ages.ready.reset()
 	if leased > 0 {
 		c.ages.lag.position = oldest
-		c.stalls.note(stallKey{group, s.Topic, PoppedMessages}, int64(oldest))
+		c.stalls.record(stallKey{group, s.Topic, PoppedMessages}, int64(oldest))
 	}
 	if waiting := c.Pops.Waiting(group, s.Topic, -1); waiting.Count > 0 {
 		s.Lag += int64(waiting.Count)
@@ -251,11 +251,11 @@ func (c *census) readLag(group string, s *sample.Subscription, counts, wanted bo
 		s.InFlight += int64(pulled - at)
 		if pulled > at {
 			c.ages.lag.consider(q, at)
-			c.stalls.note(stallKey{group, s.Topic, q.ID()}, int64(at))
+			c.stalls.record(stallKey{group, s.Topic, q.ID()}, int64(at))
 		}
 		if inOrder > 0 { // an ordered pop does not move the offset
 			if first, out := c.Pops.Oldest(group, s.Topic, q.ID()); out > 0 && first >= at {
-				c.stalls.note(stallKey{group, s.Topic, q.ID()}, int64(first))
+				c.stalls.record(stallKey{group, s.Topic, q.ID()}, int64(first))
 			}
 		}
 		if pulled < q.End() {

@@ -1,4 +1,5 @@
-// Package collector takes the [sample.Reading] of a shard from its views and counters, so that requests need count nothing for it.
+// Package collector builds the [sample.Reading] of a shard from the shard's views and counters, so that requests need no extra counting. A
+// [Sampler] takes the readings, and [LagTopics] decides which topics count towards a group's lag.
 //
-// The rates of topics come from the ends of their queues, every 10 s.
+// The message rates of topics are computed every 10 s from the end offsets of their queues.
 package collector

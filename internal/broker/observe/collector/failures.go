@@ -13,8 +13,8 @@ import (
 // maxProperty bounds what is kept of a dead letter's properties, in bytes.
 const maxProperty = 255
 
-// dead is the newest of the new dead letters of a topic that had got so much, and had so many new ones.
-type dead struct {
+// cachedDeadLetter caches a topic's newest unhandled dead letter, with the counts for which the cached value is valid.
+type cachedDeadLetter struct {
 	in, inBytes, unhandled int64
 	letter                 sample.DeadLetter
 }
@@ -22,11 +22,11 @@ type dead struct {
 // readFailures counts retries and dead letters by their topics. That covers every way in which they come about, and outlasts a restart.
 func (c *census) readFailures(r *sample.Reading) {
 	known := c.dead
-	c.dead = map[string]dead{}
+	c.dead = map[string]cachedDeadLetter{}
 	for i := range r.Topics {
 		t := &r.Topics[i]
 		if name, ok := message.GroupOfRetryTopic(t.Name); ok && t.In > 0 {
-			if g := retrying(r, name); g != nil {
+			if g := groupOfRetryTopic(r, name); g != nil {
 				g.Retries += t.In
 			}
 		}
@@ -45,7 +45,7 @@ func (c *census) readFailures(r *sample.Reading) {
 		}
 		if (d.in != t.In || d.inBytes != t.InBytes || d.unhandled != g.DeadLetters) && g.DeadLetters > 0 && c.ages.mayRead() {
 			if letter := c.newest(t.Name, set); letter.Stored != 0 {
-				d = dead{t.In, t.InBytes, g.DeadLetters, letter}
+				d = cachedDeadLetter{t.In, t.InBytes, g.DeadLetters, letter}
 			}
 		}
 		if d.letter.Stored != 0 && g.DeadLetters > 0 {
@@ -55,8 +55,8 @@ func (c *census) readFailures(r *sample.Reading) {
 	}
 }
 
-// retrying finds the group of a retry topic, whose name goes on with "+topic" or "_topic" if the group pops.
-func retrying(r *sample.Reading, name string) *sample.Group {
+// groupOfRetryTopic finds the group of a retry topic, whose name goes on with "+topic" or "_topic" if the group pops.
+func groupOfRetryTopic(r *sample.Reading, name string) *sample.Group {
 	name, _, _ = strings.Cut(name, "+")
 	for end := len(name); end > 0; end = strings.LastIndexByte(name[:end], '_') {
 		if g := r.Group(name[:end]); g != nil {

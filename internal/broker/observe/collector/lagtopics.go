@@ -22,7 +22,7 @@ type LiteSubscriptions interface {
 	Subscribed(group string) (parents, queues []string)
 }
 
-// LagTopics decides which topics count for the lag of a group, for samples and for all tools.
+// LagTopics decides which topics count towards the lag of a group, for samples and for all tools.
 type LagTopics struct {
 	Store   *store.Store
 	Pulling *pulling.Service
@@ -30,9 +30,10 @@ type LagTopics struct {
 	Lite    LiteSubscriptions // may be nil
 }
 
-// Of lists, in order, the topics that the members subscribe, those with offsets in any shard unless the members have turned to others, and the pop
-// retry topics of them all. The topics of broadcast members count unless other members are connected. For lite consumers, their light queues replace the parent.
-// The caller must hold no state lock.
+// Of lists, in order, the topics that count towards a group's lag: the topics that the members subscribe to, the topics with offsets in any
+// shard unless the members have switched to other topics, and the pop retry topics of all these. The topics of broadcast members count
+// unless other members are connected. For lite consumers, their light queues replace the parent topic. The caller must not hold the state
+// lock.
 func (l LagTopics) Of(group string, members []clients.Member) []string {
 	committed := l.Store.TopicsOf(group)
 	if conf := l.Store.Config(); conf.Others != nil {
@@ -99,7 +100,8 @@ func (l LagTopics) InShard(group string, members []clients.Member) []string {
 	})
 }
 
-// pulled says whether a connected member pulls a queue of the topic, as one may that both subscribes and assigns. REQUIRES: the state lock, shared.
+// pulled reports whether a connected member pulls a queue of the topic, as one may that both subscribes and assigns.
+// REQUIRES: the state lock, shared.
 func (l LagTopics) pulled(group, topic string) bool {
 	if t := l.Store.Queues.Topic([]byte(topic)); t != nil {
 		for _, q := range t.Queues {
@@ -111,7 +113,7 @@ func (l LagTopics) pulled(group, topic string) bool {
 	return false
 }
 
-// popped says whether the group holds leases in the topic; pops need no membership. REQUIRES: the state lock, shared.
+// popped reports whether the group has leases in the topic; pops need no membership. REQUIRES: the state lock, shared.
 func (l LagTopics) popped(group, topic string) bool {
 	leased, _, _ := l.Leases.Unacknowledged(group, topic)
 	return leased > 0 || l.Leases.Waiting(group, topic, -1).Count > 0

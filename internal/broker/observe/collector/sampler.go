@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// small is how many topics, groups and subscriptions are read anew for every scrape.
-	small = 2000
-	// maxAge is how long the reading of more serves scrapes: until the next periodic one, by default.
+	// maxFreshScrapeSize is the number of topics, groups and subscriptions up to which every metrics scrape takes a new reading.
+	maxFreshScrapeSize = 2000
+	// maxAge is how long the reading of a larger shard is reused for scrapes. By default, that is until the next periodic reading.
 	maxAge = metrics.SamplePeriod + time.Second
 )
 
@@ -48,11 +48,11 @@ type Sources struct {
 	Retained  func() sample.Retained
 }
 
-// Sampler reads a shard. Any goroutine may use it.
+// Sampler takes the periodic readings of a shard. It is safe for concurrent use.
 type Sampler struct {
 	src    Sources
-	census chan *census // holds the only one while nobody uses it
-	latest atomic.Pointer[counted]
+	census chan *census // contains the only census while it is not in use
+	latest atomic.Pointer[cachedReading]
 	sizes  *sizes
 	stalls stalls
 
@@ -62,8 +62,8 @@ type Sampler struct {
 	stepped time.Time
 }
 
-// counted is a reading with what it is valid for.
-type counted struct {
+// cachedReading is a reading together with the data that decides whether the reading is still valid.
+type cachedReading struct {
 	*sample.Reading
 	size  int
 	term  uint64
@@ -78,13 +78,13 @@ type totals struct {
 	syncs                               stats.Snapshot
 }
 
-// New makes a sampler.
+// New creates a sampler.
 func New(src Sources) *Sampler {
 	s := &Sampler{src: src, census: make(chan *census, 1)}
 	s.sizes = &sizes{store: src.Store, topics: map[*queue.Topic][]queueSize{}}
 	s.census <- &census{Sources: src, sizes: s.sizes, stalls: &s.stalls}
 	s.before = s.totals()
-	s.latest.Store(&counted{Reading: &sample.Reading{}})
+	s.latest.Store(&cachedReading{Reading: &sample.Reading{}})
 	return s
 }
 
@@ -116,7 +116,7 @@ func (s *Sampler) Health() sample.Replica {
 	}
 	r.Archive, r.Retained = s.src.Archive(), s.src.Retained()
 	s.src.Scheduled(&r)
-	s.readFloods(&r)
+	s.readRateLimits(&r)
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -157,11 +157,11 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 	case <-ctx.Done():
 		return s.Latest()
 	}
-	next := &counted{Reading: &sample.Reading{At: time.Now()}, term: s.src.Store.Term(), edits: s.edits()}
+	next := &cachedReading{Reading: &sample.Reading{At: time.Now()}, term: s.src.Store.Term(), edits: s.edits()}
 	if s.leads() {
 		next.size, next.Producers, next.ProducerGroups = c.take(next.Reading), s.producerUsers(), s.producerGroups()
 	}
-	s.readFloods(&next.Replica)
+	s.readRateLimits(&next.Replica)
 	if periodic && c.base != nil && c.base.term == next.term {
 		next.SetRates(c.base.Reading)
 	}
@@ -172,8 +172,8 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 	return next.Reading
 }
 
-// readFloods fills in who is slowed or held.
-func (s *Sampler) readFloods(r *sample.Replica) {
+// readRateLimits fills in the delays caused by rate limits, breakers and degradation.
+func (s *Sampler) readRateLimits(r *sample.Replica) {
 	r.Degradation, r.HeldBytes = s.src.Node.Degradation(), s.src.Node.HeldBytes()
 	if s.leads() {
 		r.Slowed, r.Breakers, r.DiskDelays = s.src.Throttle.Slowed(), s.src.Breakers.Tripped(), s.diskDelays()
@@ -202,9 +202,10 @@ func (s *Sampler) edits() int64 {
 	return st.Topics.Changes() + st.Groups.Changes() - int64(st.Topics.Len()+st.Groups.Len())
 }
 
-// Recent is a reading of topics and groups for a scrape: a new one, unless that is expensive and a young one is at hand.
+// Recent returns a reading of topics and groups for a metrics scrape. It takes a new reading, unless that is expensive and a recent one
+// exists.
 func (s *Sampler) Recent(ctx context.Context) *sample.Reading {
-	if l := s.latest.Load(); l.size <= small || time.Since(l.At) > maxAge || l.term != s.src.Store.Term() || l.edits != s.edits() {
+	if l := s.latest.Load(); l.size <= maxFreshScrapeSize || time.Since(l.At) > maxAge || l.term != s.src.Store.Term() || l.edits != s.edits() {
 		return s.count(ctx, false)
 	}
 	return s.Latest()

@@ -11,14 +11,15 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A queue counts only the bytes appended since the process began. The sizes of its older messages are read from the index once, the newest first.
-// Marks along the queue keep the sums, so that after retention only the messages up to the next mark have to be read again.
+// A queue counts only the bytes appended since the process began. The sizes of its older messages are read from the index once, the newest
+// first. Checkpoints along the queue keep the sums, so that after retention only the messages up to the next checkpoint have to be read
+// again.
 const (
-	firstRead   = 256  // index entries that give a queue its average size
-	readStep    = 4096 // index entries of a later read, and the least distance between marks
-	readCost    = 256  // the cost of starting a read, in entries
-	sparseCost  = 10   // the cost of an entry of a sparse queue, in entries of a dense one
-	markDivisor = 64   // a long queue has a mark after each such fraction of its length
+	firstRead         = 256  // index entries that give a queue its average size
+	readStep          = 4096 // index entries of a later read, and the least distance between checkpoints
+	readCost          = 256  // the cost of starting a read, in entries
+	sparseCost        = 10   // the cost of an entry of a sparse queue, in entries of a dense one
+	checkpointDivisor = 64   // a long queue has a checkpoint after each such fraction of its length
 )
 
 // budget limits the index reads of one reading or request.
@@ -27,7 +28,7 @@ type budget struct {
 	entries    int
 }
 
-// sizes measures the stored bytes of topics. Any goroutine may use it.
+// sizes measures the stored bytes of topics. It is safe for concurrent use.
 type sizes struct {
 	store *store.Store
 
@@ -45,17 +46,17 @@ type queueState struct {
 	left     int64               // messages before low that compaction has kept
 }
 
-// mark says that the messages from an offset on have as many bytes as the queue's counter exceeds appended.
-type mark struct {
+// sizeCheckpoint relates an offset to the queue's byte counter: the messages from the offset on have (counter - appended) bytes.
+type sizeCheckpoint struct {
 	offset   message.QueueOffset
 	appended int64
 }
 
 // queueSize is what is known about the size of a queue.
 type queueSize struct {
-	marks   []mark  // ascending
-	average float64 // bytes of a message; 0 before the first read
-	trimmed bool    // retention has passed a mark
+	checkpoints []sizeCheckpoint // ascending
+	average     float64          // bytes of a message; 0 before the first read
+	trimmed     bool             // retention has passed a checkpoint
 }
 
 // measure returns the size of a topic, and reads as much of its index as the budget allows.
@@ -95,16 +96,16 @@ func (z *sizes) readStates(t *queue.Topic) {
 }
 
 func (z *sizes) measureQueue(q *queueSize, s queueState, b *budget) sample.Size {
-	spacing := max(readStep, (s.end-s.low)/markDivisor)
-	for len(q.marks) > 0 && q.marks[0].offset < s.low {
-		q.marks, q.trimmed = q.marks[1:], true
+	spacing := max(readStep, (s.end-s.low)/checkpointDivisor)
+	for len(q.checkpoints) > 0 && q.checkpoints[0].offset < s.low {
+		q.checkpoints, q.trimmed = q.checkpoints[1:], true
 	}
-	if len(q.marks) == 0 || s.end-q.marks[len(q.marks)-1].offset >= spacing {
-		q.marks = append(q.marks, mark{s.end, s.appended})
+	if len(q.checkpoints) == 0 || s.end-q.checkpoints[len(q.checkpoints)-1].offset >= spacing {
+		q.checkpoints = append(q.checkpoints, sizeCheckpoint{s.end, s.appended})
 	}
 	for z.readOlder(q, s, spacing, b) {
 	}
-	first := q.marks[0]
+	first := q.checkpoints[0]
 	if first.offset < s.end {
 		q.average = float64(s.appended-first.appended) / float64(s.end-first.offset)
 	} else if q.average == 0 && s.left > 0 && b.firstReads > 0 { // compaction has reached the end
@@ -117,9 +118,9 @@ func (z *sizes) measureQueue(q *queueSize, s queueState, b *budget) sample.Size 
 	return sample.Size{Bytes: s.appended - first.appended + int64(q.average*float64(unread)), Estimated: unread > 0}
 }
 
-// readOlder moves the first mark towards the start of the queue, and reports whether it has done so.
+// readOlder moves the first checkpoint towards the start of the queue, and reports whether it has done so.
 func (z *sizes) readOlder(q *queueSize, s queueState, spacing message.QueueOffset, b *budget) bool {
-	first := q.marks[0]
+	first := q.checkpoints[0]
 	unread, step := first.offset-s.low, message.QueueOffset(readStep)
 	switch {
 	case unread == 0:
@@ -140,11 +141,11 @@ func (z *sizes) readOlder(q *queueSize, s queueState, spacing message.QueueOffse
 	if !complete {
 		return false
 	}
-	older := (mark{from, first.appended - bytes})
-	if len(q.marks) > 1 && q.marks[1].offset-first.offset < spacing {
-		q.marks[0] = older
+	older := (sizeCheckpoint{from, first.appended - bytes})
+	if len(q.checkpoints) > 1 && q.checkpoints[1].offset-first.offset < spacing {
+		q.checkpoints[0] = older
 	} else {
-		q.marks = slices.Insert(q.marks, 0, older)
+		q.checkpoints = slices.Insert(q.checkpoints, 0, older)
 	}
 	return true
 }

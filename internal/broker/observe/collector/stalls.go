@@ -13,7 +13,7 @@ type stallKey struct {
 	queue        int32
 }
 
-// stall is since when a message has been the oldest one that is delivered and not acknowledged.
+// stall records since when a message has been the oldest delivered but unacknowledged message.
 type stall struct {
 	message     int64 // its offset, or its position if it was popped
 	since, seen time.Time
@@ -33,7 +33,7 @@ func (s *stalls) last(key stallKey) (stall, bool) {
 	return stall{}, false
 }
 
-func (s *stalls) note(key stallKey, message int64) {
+func (s *stalls) record(key stallKey, message int64) {
 	now := time.Now()
 	found, ok := s.last(key)
 	found.seen = now

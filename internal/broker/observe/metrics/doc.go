@@ -1,2 +1,3 @@
-// Package metrics counts what a broker does: totals for Prometheus, and rates by topic and group for the tools of RocketMQ.
+// Package metrics counts a broker's activity. [Stats] has the totals for Prometheus, and [Meters] has the rates by topic and group that
+// RocketMQ's tools ask for.
 package metrics

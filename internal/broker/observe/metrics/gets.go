@@ -10,7 +10,7 @@ import (
 // NoGroup is the group under which the reads of Kafka's consumers count, because a fetch names none. No group can have this name.
 const NoGroup = "(kafka)"
 
-// Gets counts what groups are given, for the owner of a Tx. It remembers where it counts, and so takes no lock as a rule.
+// Gets counts the messages delivered to groups within a Tx. It caches the counter that it used last, and so usually takes no lock.
 type Gets struct {
 	meters  *Meters
 	tx      *store.Tx
@@ -23,7 +23,8 @@ type Gets struct {
 // Gets makes the counter that goes with a Tx.
 func (m *Meters) Gets(tx *store.Tx) Gets { return Gets{meters: m, tx: tx} }
 
-// Count counts messages that a group is given. Now and then it returns a probe, which is to be shown their records.
+// Count counts messages that are delivered to a group. For a sampled delivery it returns a probe, to which the caller must pass the
+// records.
 func (g *Gets) Count(topic, group string, count, bytes int) *Probe {
 	t := g.tally(topic, group)
 	t.add(count, bytes)
@@ -37,12 +38,12 @@ func (g *Gets) CountCommitted(topic, group string, count int64) {
 	t.committed.Add(count)
 }
 
-// Committed notes that a group is done with the messages of a queue before an offset.
+// Committed records that a group has finished the messages of a queue before an offset.
 func (g *Gets) Committed(topic, group string, queue int32, off message.QueueOffset) {
 	g.tally(topic, group).probe.acknowledged(queue, off, 0)
 }
 
-// Acked notes that a group is done with the message at base+i for each bit i; there is at least one.
+// Acked records that a group has acknowledged the message at base+i for each set bit i. At least one bit must be set.
 func (g *Gets) Acked(topic, group string, queue int32, base message.QueueOffset, bits uint64) {
 	g.tally(topic, group).probe.acknowledged(queue, base, bits)
 }
@@ -52,7 +53,7 @@ func (g *Gets) tally(topic, group string) *tally {
 		g.version, g.last, g.known = g.tx.Version, nil, map[store.Pair]*tally{}
 	}
 	if g.last == nil || g.of.Topic != topic || g.of.Group != group || g.last.dropped.Load() {
-		k := store.Pair{Group: collective(group), Topic: collective(topic)}
+		k := store.Pair{Group: statsName(group), Topic: statsName(topic)}
 		if g.of, g.last = (store.Pair{Group: group, Topic: topic}), g.known[k]; g.last == nil || g.last.dropped.Load() {
 			g.last = g.meters.tally(StatGroupGets, k.Topic, k.Group)
 			g.known[k] = g.last
@@ -61,13 +62,13 @@ func (g *Gets) tally(topic, group string) *tally {
 	return g.last
 }
 
-// Delivered is what a group has got of a topic since the process began.
+// Delivered counts the messages of a topic that were delivered to a group since the process began.
 type Delivered struct {
 	Count, Bytes int64
 	ByCommits    int64 // the part of Count that is known only from commits
 }
 
-// Delivered tells that for each group and topic.
+// Delivered returns the delivery counts for each group and topic.
 func (m *Meters) Delivered() map[store.Pair]Delivered {
 	m.mu.Lock()
 	defer m.mu.Unlock()

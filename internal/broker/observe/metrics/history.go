@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// point is what was counted at one moment.
+// point is the values of the counters at one moment.
 type point struct{ puts, gets, found, missed int64 }
 
 // history keeps a sample every ten seconds, and those of the last two midnights.
@@ -40,7 +40,7 @@ func (m *Meters) sample() {
 	}
 }
 
-// Traffic is how many messages came and went lately.
+// Traffic is the recent counts and rates of sent and delivered messages.
 type Traffic struct {
 	PutsMorning, PutsYesterday  int64 // at the last midnight, and the one before
 	GetsMorning, GetsYesterday  int64
@@ -48,7 +48,7 @@ type Traffic struct {
 	FoundTPS, MissTPS, TotalTPS [3]float64 // pulls that found something, nothing, all
 }
 
-// Traffic tells it as of the last Tick.
+// Traffic returns the message traffic as of the last Tick.
 func (m *Meters) Traffic() (i Traffic) {
 	h := &m.history
 	h.mu.Lock()

@@ -19,7 +19,7 @@ type jump struct {
 	at time.Time
 }
 
-// Jumped notes that the offset of a group has jumped by so many messages.
+// Jumped records that the offset of a group has jumped by a number of messages.
 func (m *Meters) Jumped(group, topic string, messages int64, cause string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -31,7 +31,7 @@ func (m *Meters) Jumped(group, topic string, messages int64, cause string) {
 	m.jumps[group] = j
 }
 
-// Jumps gives the largest recent jump of each group.
+// Jumps returns the largest recent jump of each group.
 func (m *Meters) Jumps() map[string]*sample.Jump {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// probesPerTick is about how many deliveries of a busy subscription are timed between two ticks. Of a quiet one all are.
+	// probesPerTick is the approximate number of deliveries of a busy subscription that are timed between two ticks. In a quiet
+	// subscription, all deliveries are timed.
 	probesPerTick = 64
 	// followPulled is how long a pulled message is waited for before another one is followed, in ms.
 	followPulled = int64(15 * time.Minute / time.Millisecond)
@@ -34,32 +35,33 @@ func (l *Latency) observe(ms int64) {
 	l.Sum.Add(max(ms, 0))
 }
 
-// Latencies are the times of some of a group's messages.
+// Latencies are the delivery and acknowledgement latencies of a sample of a group's messages.
 type Latencies struct {
 	Delivery Latency // from stored to delivered
 	Ack      Latency // from delivered to acknowledged
 }
 
-// Latencies gives those of each group that has got messages.
+// Latencies returns the latency histograms of each group that has received messages.
 func (m *Meters) Latencies() map[string]*Latencies {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return maps.Clone(m.latencies)
 }
 
-// Probe times some deliveries of a subscription, and follows one message at a time until it is acknowledged. Any goroutine may use it.
+// Probe times some deliveries of a subscription, and follows one message at a time until it is acknowledged. It is safe for concurrent use.
 type Probe struct {
 	store *store.Store
 	times *Latencies // nil: nothing is timed
 
-	// In messages delivered: from where the next is timed, how many there were at the last tick, and in the period before.
+	// Counts of delivered messages: the count at which to time the next delivery, the count at the last tick, and the count of the previous
+	// period.
 	next, ticked, period atomic.Int64
 
 	followed     atomic.Int64 // (offset+1)<<queueBits | queue; 0: none
 	since, until atomic.Int64 // ms: when it was delivered, and when it is given up
 }
 
-// due gives the probe if the delivery that has brought the count to n is to be timed, else nil.
+// due returns the probe if the delivery that has brought the count to n is to be timed, else nil.
 func (p *Probe) due(n int64) *Probe {
 	if n < p.next.Load() || p.times == nil {
 		return nil
@@ -95,7 +97,8 @@ func (p *Probe) Delivered(records []byte, within int64) {
 	}
 }
 
-// acknowledged notes that a group is done with the messages of a queue before an offset, or with those of bits from it on.
+// acknowledged records that a group has finished the messages of a queue before an offset, or the messages that bits selects from that
+// offset on.
 func (p *Probe) acknowledged(queue int32, off message.QueueOffset, bits uint64) {
 	f := p.followed.Load()
 	if f == 0 || int32(f&(1<<queueBits-1)) != queue {

@@ -16,8 +16,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// What passes is counted for tools that ask for rates (RocketMQ: BrokerStatsManager). What goes into topics is read off
-// their queues every ten seconds, so a send counts nothing for it. Pulls count once for each answer, in their pass.
+// The meters serve tools that ask for rates (RocketMQ: BrokerStatsManager). The input of topics is read from their queues every ten
+// seconds, so sends do no counting. Pulls count once for each response.
 
 // What is metered, by RocketMQ's names.
 const (
@@ -33,7 +33,7 @@ const (
 // meterKey names what is metered: a set by the name of its numbers, and a topic, topic@group or cluster in it.
 type meterKey struct{ set, key string }
 
-// tally counts messages and their bytes. Any goroutine may use it.
+// tally counts messages and their bytes. It is safe for concurrent use.
 type tally struct {
 	count, bytes stats.Counter
 	committed    stats.Counter // the part of count that is known only from commits
@@ -50,7 +50,7 @@ func (t *tally) reading(at int64) stats.Reading {
 	return stats.Reading{At: at, Count: t.count.Load(), Bytes: t.bytes.Load()}
 }
 
-// Meters are the meters of a broker.
+// Meters measure a broker's message rates by topic and group.
 type Meters struct {
 	Stats Stats
 
@@ -71,7 +71,7 @@ type Meters struct {
 	jumps     map[string]jump       // by group
 }
 
-// New makes the meters of a store.
+// New creates the meters of a store.
 func New(st *store.Store) *Meters {
 	return &Meters{store: st, latencies: map[string]*Latencies{}, jumps: map[string]jump{}}
 }
@@ -244,15 +244,15 @@ type Rates struct {
 	Minute, Hour, Day Rate
 }
 
-// Rate is how much there was, of it in a second, and on average of each.
+// Rate is the total, the rate per second and the average per event over one period.
 type Rate struct {
 	Sum       int64
 	PerSecond float64
 	Average   float64
 }
 
-// Rates tells what passed: a name of StatTopicPuts and its neighbours, and a topic, "topic@group" or, for the broker's, the
-// cluster. The error is that of RocketMQ when nothing has passed yet.
+// Rates returns the rates of one statistic. name is StatTopicPuts or a related constant. key is a topic, "topic@group" or, for broker-wide
+// statistics, the cluster name. If nothing has been counted yet, it returns the same error as RocketMQ.
 func (m *Meters) Rates(name, key string) (Rates, error) {
 	set, bytes := name, false
 	switch name {
@@ -339,7 +339,7 @@ func (m *Meters) PutRate(topic string) float64 { return m.perMinute(StatTopicPut
 func (m *Meters) GetRate(group string, topics []string) (sum float64) {
 	counted := map[string]bool{}
 	for _, topic := range topics {
-		if topic = collective(topic); !counted[topic] {
+		if topic = statsName(topic); !counted[topic] {
 			counted[topic] = true
 			sum += m.perMinute(StatGroupGets, statKey(topic, group))
 		}
@@ -347,8 +347,9 @@ func (m *Meters) GetRate(group string, topics []string) (sum float64) {
 	return sum
 }
 
-// collective is what a name counts as in statistics: there may be too many light queues for numbers of their own. A lite topic counts as its parent.
-func collective(name string) string {
+// statsName returns the name under which a topic is counted in statistics. Light queues may be too many to count separately, and a lite
+// topic counts as its parent.
+func statsName(name string) string {
 	if parent, _, ok := queue.SplitLite(name); ok {
 		return parent
 	}

@@ -9,33 +9,33 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// Stats are what the broker counts, besides its shard.
+// Stats are the broker's counters. The shard has counters of its own.
 type Stats struct {
 	Sends, SendBytes         stats.Counter // messages accepted
 	Pulled, PulledBytes      stats.Counter // messages handed out
 	Pulls, EmptyPulls        stats.Counter
 	ColdPulls                stats.Counter
 	PullTime                 stats.Histogram                // from reading a pull to its answer, without waiting for messages
-	Refused                  stats.Counter                  // sends
-	LastRefused              atomic.Pointer[refusal.Error]  // send
+	Refused                  stats.Counter                  // refused sends
+	LastRefused              atomic.Pointer[refusal.Error]  // the refusal of the last refused send
 	RefusedFor               [refusal.Reasons]stats.Counter // requests of all kinds
 	UnnameableTags           stats.Counter                  // messages with a tag that no tag expression selects
 	Delivered                stats.Counter                  // delayed messages
-	Recalled                 stats.Counter                  // of them, before their time
-	Undelivered              stats.Counter                  // of them, whose topics were gone
-	TimersUnread             stats.Counter                  // times that a record of one could not be read
+	Recalled                 stats.Counter                  // delayed messages cancelled before they were due
+	Undelivered              stats.Counter                  // delayed messages whose topics were deleted
+	TimersUnread             stats.Counter                  // failed reads of a delayed message's record
 	Late                     stats.Histogram
 	SendBacks, DeadLetters   stats.Counter
 	Resent, Dismissed        stats.Counter                     // dead letters
 	Checks                   stats.Counter                     // of transactions, sent to producers
 	Ended                    [entry.Resume + 1]stats.Counter   // transactions by decision
 	BranchesEnded            [entry.Rollback + 1]stats.Counter // XA branches by decision
-	Replies                  stats.Counter                     // given to who asked
-	Overtaken                stats.Counter                     // messages that retention gave up before a group had consumed them, for each group
-	IgnoredCommits           stats.Counter                     // of offsets, that did not count
+	Replies                  stats.Counter                     // replies delivered to their requesters
+	Overtaken                stats.Counter                     // messages that retention deleted before a group consumed them, counted for each group
+	IgnoredCommits           stats.Counter                     // offset commits that were ignored
 	Pops                     stats.Counter                     // requests
-	Popped, PopAcks          stats.Counter                     // messages given for a while, and acknowledged
-	PoppedBytes              stats.Counter                     // of those given
+	Popped, PopAcks          stats.Counter                     // messages that were leased, and that were acknowledged
+	PoppedBytes              stats.Counter                     // bytes of the popped messages
 	PopRetries, PopDead      stats.Counter                     // messages whose time was over: to be tried again, dead letters
 	PopRenewals, PopReleased stats.Counter                     // leases that the server has extended; messages that came back without an attempt
 	LiteExpired              stats.Counter                     // idle lite topics that were deleted

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Timed names what is timed for RocketMQ's histograms.
+// Timed selects one of the duration histograms that RocketMQ defines.
 type Timed int
 
 // What is timed.
@@ -36,7 +36,7 @@ var (
 	}
 )
 
-// Timings are those histograms. The zero value is ready; any goroutine may use it.
+// Timings has one duration histogram for each [Timed] value. The zero value is ready, and it is safe for concurrent use.
 type Timings [len(scales)]struct {
 	counts [maxBuckets]atomic.Int64
 	sum    atomic.Int64 // in thousandths of the unit: nanoseconds of long delays would overflow
@@ -55,7 +55,7 @@ func (t *Timings) Observe(what Timed, d time.Duration, n int64) {
 // Since counts the time since start.
 func (t *Timings) Since(what Timed, start time.Time) { t.Observe(what, time.Since(start), 1) }
 
-// Read gives a histogram in its unit. The counts are per bucket, and one more than the bounds.
+// Read returns a histogram in its unit. The counts are per bucket, and one more than the bounds.
 func (t *Timings) Read(what Timed) (counts, bounds []int64, sum float64) {
 	bounds = scales[what].bounds
 	for i := range len(bounds) + 1 {

@@ -2,7 +2,7 @@ package sample
 
 import "time"
 
-// Archive is how the archive of a shard gets on. Only the leader says what waits, and why.
+// Archive is the status of a shard's archive. Only the leader reports pending uploads and problems.
 type Archive struct {
 	Topics         int           // that have been archived
 	Bytes, Objects int64         // that have not expired

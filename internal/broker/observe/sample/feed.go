@@ -2,7 +2,7 @@ package sample
 
 import "sync"
 
-// Feed hands out the latest sample. The zero value is ready; any goroutine may use it.
+// Feed hands out the latest sample. The zero value is ready, and it is safe for concurrent use.
 type Feed struct {
 	mu        sync.Mutex // guards the following
 	latest    *Sample
@@ -19,7 +19,7 @@ func (f *Feed) Latest() *Sample {
 	return f.latest
 }
 
-// OnSample has listen called with each sample from now on. It must not block.
+// OnSample registers listen to be called with each new sample. listen must not block.
 func (f *Feed) OnSample(listen func(*Sample)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -20,10 +20,10 @@ type Slowed struct {
 
 	Since, Last time.Time // the first and the latest delay, without a pause of 10 s between them
 
-	Delayed int64         // sends that have waited, or times that a reader was held
+	Delayed int64         // sends that have waited, or times that a reader was blocked
 	Refused int64         // sends
 	Dropped int64         // one-way sends that were refused, which their senders do not learn
-	Waited  time.Duration // the sum over sends; for readers, the time in which they were held
+	Waited  time.Duration // the sum over sends; for readers, the time during which they were blocked
 }
 
 // DiskLimit is the Limit of a group that waits for a node's budget of disk reads.
@@ -69,7 +69,7 @@ func (s *Sample) BreakersOf(group string) []Breaker {
 	return s.Breakers[from:to]
 }
 
-// Slowing is Slowed with what follows from the sample before.
+// Slowing extends Slowed with values that are derived from the previous sample.
 type Slowing struct {
 	Slowed
 	Ongoing     bool    // it was delayed since the sample before, or within slowedPause
@@ -79,7 +79,7 @@ type Slowing struct {
 // slowedPause is the time without a delay that ends a period of slowing.
 const slowedPause = 10 * time.Second
 
-// setSlowed collects whom the leaders slow or hold.
+// setSlowed collects the topics, groups and users that the leaders delay or block.
 func (s *Sample) setSlowed(before *Sample) {
 	type key struct {
 		kind, name, limit, shard string

@@ -2,7 +2,7 @@ package sample
 
 import "time"
 
-// ProducerGroup is how much the connected clients of a producer group send.
+// ProducerGroup is the send statistics of a producer group's connected clients.
 type ProducerGroup struct {
 	Name            string
 	Members         int

@@ -9,7 +9,7 @@ import (
 // Recent is for how long an event, such as a step of the clock, stays in the readings.
 const Recent = 15 * time.Minute
 
-// Reading is what one replica says of its shard. Only that of the leader has topics and groups.
+// Reading is the measurements that one replica reports for its shard. Only the leader's reading has topics and groups.
 type Reading struct {
 	At time.Time
 	Replica
@@ -35,8 +35,8 @@ type Replica struct {
 	LogBytes           int64
 	Applied            int64         // position in the log
 	Behind             int64         // bytes that the leader had applied a sample ago, and this replica has not yet
-	Sync               time.Duration // that the slowest 1 % of the syncs since the last reading took at least
-	Hangs              string        // how the disk does not answer; empty while it does
+	Sync               time.Duration // the minimum duration of the slowest 1 % of syncs since the last reading
+	Hangs              string        // describes a disk that does not respond; empty while the disk responds
 	DamagedBytes       int64
 	Unreadable         int64         // records and commands
 	ClockStep          time.Duration // the largest recent one; negative: backwards
@@ -65,7 +65,7 @@ type Replica struct {
 	HeldBytes   int64       // of the sends that wait for a limit, on the node
 }
 
-// Topic is what a topic holds and gets.
+// Topic is the size and the input rate of a topic.
 type Topic struct {
 	Name    string
 	Type    string // its attribute message.type
@@ -82,7 +82,7 @@ type Topic struct {
 	Warnings     SendWarnings
 }
 
-// Group is how a consumer group gets on. Its lag is that of the subscriptions that are not dropped.
+// Group is the consumption progress of a consumer group. Its lag is the sum over the subscriptions that are not dropped.
 type Group struct {
 	Name          string
 	Deleted       bool // only its offsets are left; a Sample has no such group
@@ -102,20 +102,20 @@ type Group struct {
 	Topics      []Subscription
 }
 
-// IsUnused reports whether a shard has nothing to say of a group but its name.
+// IsUnused reports whether a shard has no data about a group except its name.
 func (g Group) IsUnused() bool {
 	return g.Members+len(g.Topics)+len(g.Conflicts) == 0 && g.Retries+g.Died+g.DeadLetters == 0 && g.Jump == nil
 }
 
-// Subscription is how a group gets on in one topic.
+// Subscription is the consumption progress of a group in one topic.
 type Subscription struct {
 	Topic     string
 	Committed bool // the group has offsets there
 	Dropped   bool // the group does not go by these offsets: its members subscribe other topics, or broadcast
 
 	Lag      int64 // messages that are not acknowledged
-	InFlight int64 // those of them that were delivered
-	Popped   int64 // those of them that lie before the group's offsets
+	InFlight int64 // the part of Lag that was delivered
+	Popped   int64 // the popped, unacknowledged messages before the group's offsets
 	Lost     int64 // deleted before the group consumed them
 	Done     int64 // acknowledged or passed over, ever
 
@@ -168,7 +168,7 @@ func (r *Reading) Topic(name string) *Topic { return find(r.Topics, name) }
 // Group finds a group; nil if there is none.
 func (r *Reading) Group(name string) *Group { return find(r.Groups, name) }
 
-// pairs calls f with each element of a sorted list and its namesake in another, or else the zero value.
+// pairs calls f with each element of a sorted list and the element of the same name in others, or the zero value if there is none.
 func pairs[T named](list, others []T, f func(x, other *T)) {
 	var none T
 	for i := range list {

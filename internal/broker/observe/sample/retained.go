@@ -6,7 +6,7 @@ type Retained struct {
 	Limit int64 // retained-max-use; 0 if there are no such bytes, or the disk does not tell its size
 }
 
-// Use is the part of the limit that is taken, from 0 on.
+// Use returns the used fraction of the limit, which may exceed 1.
 func (r Retained) Use() float64 {
 	if r.Limit == 0 {
 		return 0

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/usage"
 )
 
-// Sample is the whole cluster at one moment.
+// Sample is the merged measurements of the whole cluster at one moment.
 type Sample struct {
 	At       time.Time
 	Topics   []Topic
@@ -40,7 +40,7 @@ type Totals struct {
 	DiskUse                                                       float64 // of the fullest disk, 0 to 1
 }
 
-// Node is what a node answers when it is asked for its readings.
+// Node is a node's response to a request for its readings.
 type Node struct {
 	Name        string
 	Error       string // why it did not answer
@@ -69,7 +69,7 @@ func (s *Sample) Group(name string) *Group {
 	return find(s.Groups, name)
 }
 
-// Merge sums what the nodes say of the named shards. The sample before tells which replicas are behind.
+// Merge sums the nodes' readings of the named shards into a sample. The previous sample is used to find the replicas that are behind.
 func Merge(at time.Time, shards []string, nodes []Node, before *Sample) *Sample {
 	s := &Sample{At: at, Missing: slices.Sorted(slices.Values(shards)), Down: map[string]string{}, Certificates: map[string]time.Time{}}
 	s.Spools, s.Usage = map[string]Spool{}, map[string]usage.Process{}

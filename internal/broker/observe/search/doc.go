@@ -1,3 +1,3 @@
-// Package search finds messages by key or tag.
-// Keys have an index; for a tag, the newest part of each queue is read.
+// Package search finds messages by ID, key or tag. IDs and keys are looked up in the key index. Tags have no index, so a search by tag
+// scans the newest part of each queue.
 package search

@@ -10,31 +10,31 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// findID gives the positions of a topic's messages with a unique key; else of those that are delayed on their way to it; else of the one whose
-// offset id it is. The form of an id says nothing: some clients make keys that read as offset ids.
-func (s *Service) findID(ctx context.Context, turn *diskbudget.Turn, q *Query, index *key.Search) ([]message.Position, error) {
+// findID returns the positions of a topic's messages with a unique key. If there are none, it tries delayed messages for the topic, and
+// then treats the ID as an offset ID. The form of an ID proves nothing, because some clients create keys that look like offset IDs.
+func (s *Service) findID(ctx context.Context, permit *diskbudget.Turn, q *Query, index *key.Search) ([]message.Position, error) {
 	for _, in := range []string{q.Topic, message.TopicTimer, message.TopicSchedule} {
-		if found, err := s.findKey(ctx, turn, q, in, index); err != nil || len(found) > 0 {
+		if found, err := s.findKey(ctx, permit, q, in, index); err != nil || len(found) > 0 {
 			return found, err
 		}
 	}
 	if _, pos, err := message.ParseOffsetID(q.Key); err == nil {
 		_, r, err := s.store.RecordAt(pos)
 		if err == nil && q.inTopic(&r) && SameOffsetID(q.Key, r.StoreHost, pos, s.store.Replicated()) {
-			return []message.Position{pos}, turn.Pace(ctx)
+			return []message.Position{pos}, permit.Pace(ctx)
 		}
 	}
 	return nil, nil
 }
 
-// SameOffsetID says whether an offset ID names the record with a store host and position. In a cluster the ID may hold the address of another
-// node, because RocketMQ's tools are told the current leader's; the port identifies the shard.
+// SameOffsetID reports whether an offset ID names the record with a store host and position. In a cluster the ID may contain the address of
+// another node, because RocketMQ's tools are told the current leader's address. The port identifies the shard.
 func SameOffsetID(id string, stored netip.AddrPort, at message.Position, clustered bool) bool {
 	host, position, err := message.ParseOffsetID(id)
 	return err == nil && position == at && host.Port() == stored.Port() && (clustered || host.Addr().Unmap() == stored.Addr().Unmap())
 }
 
-// inTopic says whether a record is in the query's topic, or was delayed for it.
+// inTopic reports whether a record is in the query's topic, or was delayed for it.
 func (q *Query) inTopic(r *message.Record) bool {
 	switch string(r.Topic) {
 	case q.Topic:
@@ -46,8 +46,8 @@ func (q *Query) inTopic(r *message.Record) bool {
 	return false
 }
 
-// Locate gives the position that an id stands for: that of the topic's newest message with this unique key, else the one in an offset id.
-// The reason is InvalidParameter if it is neither.
+// Locate returns the log position for a message ID: the position of the topic's newest message with that unique key, or else the position
+// encoded in an offset ID. If the ID is neither, the refusal's reason is InvalidParameter.
 func (s *Service) Locate(ctx context.Context, topic, id string) (message.Position, error) {
 	res, err := s.Query(ctx, &Query{Topic: topic, Key: id, Kind: UniqueKey, Max: 1})
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 // ID names the messages with one unique key in one topic.
 type ID struct{ Topic, Key string }
 
-// maxSameID is how many of those EachWithID reads.
+// maxSameID is the most messages with the same ID that EachWithID reads.
 const maxSameID = 256
 
 // EachWithID calls visit with the newest messages of each ID. It scans the keys in memory once for all IDs.

@@ -20,12 +20,12 @@ type Service struct {
 	keys  *key.View
 }
 
-// New makes the service.
+// New creates the service.
 func New(st *store.Store, keys *key.View) *Service {
 	return &Service{store: st, keys: keys}
 }
 
-// KeyKind says what is asked for by a query.
+// KeyKind selects what a query searches by: a key, an ID or a tag.
 type KeyKind byte
 
 // The kinds.
@@ -45,8 +45,8 @@ type Query struct {
 	Max        int   // of messages, the newest ones
 }
 
-// withTimes is the query with the times that count. Clients guess those of an id from its digits or their clock, which fails for the ids of
-// other clients, in other time zones and for old messages.
+// withTimes returns the query with its effective time range. Clients guess the time range of an ID from its digits or their clock, which
+// fails for the IDs of other clients, in other time zones and for old messages.
 func (q Query) withTimes() *Query {
 	if q.Kind == UniqueKey {
 		q.Begin, q.End = 0, 0
@@ -61,19 +61,18 @@ func (q Query) withTimes() *Query {
 type Result struct {
 	Records []byte // whole records, in the order of the log
 	Count   int
-	// LastTime and LastPosition say up to where messages are found by keys.
+	// LastTime and LastPosition say how far the key index covers the log.
 	LastTime     int64
 	LastPosition message.Position
 }
 
-// Query looks for messages by a key or tag. It reads the disk, within the budget of
-// cold reads. Nothing found is no error.
+// Query finds messages by a key or tag. It reads the disk, within the disk read budget. An empty result is not an error.
 func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
-	turn, err := s.store.ServerTurn(ctx)
+	permit, err := s.store.ServerTurn(ctx)
 	if err != nil {
 		return Result{}, err
 	}
-	defer turn.Leave()
+	defer permit.Leave()
 	s.store.Shard.RLock()
 	search := s.keys.Search()
 	res.LastTime, res.LastPosition = s.keys.Last()
@@ -82,11 +81,11 @@ func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
 	var found []message.Position
 	switch q = q.withTimes(); q.Kind {
 	case Tag:
-		found, err = s.findTag(ctx, turn, q)
+		found, err = s.findTag(ctx, permit, q)
 	case UniqueKey:
-		found, err = s.findID(ctx, turn, q, search)
+		found, err = s.findID(ctx, permit, q, search)
 	default:
-		found, err = s.findKey(ctx, turn, q, q.Topic, search)
+		found, err = s.findKey(ctx, permit, q, q.Topic, search)
 	}
 	if err != nil {
 		return res, err
@@ -113,9 +112,9 @@ func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
 // queryBytes bounds the answer of a query; at least one message is returned.
 const queryBytes = 8 << 20
 
-// findKey gives the positions of the newest messages stored in a topic that have the key. It fails when
-// ctx ends before all that may have it were looked at: what is found then is not all.
-func (s *Service) findKey(ctx context.Context, turn *diskbudget.Turn, q *Query, in string, index *key.Search) (found []message.Position, err error) {
+// findKey returns the positions of the newest messages with the key in a topic. It fails if ctx ends before all candidates were examined,
+// because the result would be incomplete.
+func (s *Service) findKey(ctx context.Context, permit *diskbudget.Turn, q *Query, in string, index *key.Search) (found []message.Position, err error) {
 	var ended error
 	err = index.Each(key.Topic([]byte(in)).Of(q.indexed()), q.Begin, q.End, func(pos message.Position) bool {
 		if slices.Contains(found, pos) { // two words of a message may have one hash
@@ -125,13 +124,13 @@ func (s *Service) findKey(ctx context.Context, turn *diskbudget.Turn, q *Query, 
 		if err == nil && string(r.Topic) == in && q.matches(&r) {
 			found = append(found, pos)
 		}
-		ended = turn.Pace(ctx)
+		ended = permit.Pace(ctx)
 		return ended == nil && len(found) < q.Max
 	})
 	return found, errors.Join(err, ended)
 }
 
-// matches says whether a record is what a query asks for.
+// matches reports whether a record is what a query asks for.
 func (q *Query) matches(r *message.Record) bool {
 	if !q.inTopic(r) || r.StoreTime < q.Begin || r.StoreTime > q.End {
 		return false
@@ -165,9 +164,9 @@ func (q *Query) matches(r *message.Record) bool {
 // tagScan is how many index entries of a queue are looked at for a tag: the newest ones.
 const tagScan = 1 << 20
 
-// findTag gives the positions of the newest messages that have the tag. There is no
-// index of tags: the index of the topic's queues is read backwards.
-func (s *Service) findTag(ctx context.Context, turn *diskbudget.Turn, q *Query) (found []message.Position, err error) {
+// findTag returns the positions of the newest messages that have the tag. There is no index of tags: the index of the topic's queues is
+// read backwards.
+func (s *Service) findTag(ctx context.Context, permit *diskbudget.Turn, q *Query) (found []message.Position, err error) {
 	s.store.Shard.RLock()
 	var ends []message.QueueOffset
 	var queues []*queue.Queue
@@ -179,7 +178,7 @@ func (s *Service) findTag(ctx context.Context, turn *diskbudget.Turn, q *Query) 
 	}
 	s.store.Shard.RUnlock()
 	for i, one := range queues {
-		at, err := s.findTagIn(ctx, turn, q, one, ends[i])
+		at, err := s.findTagIn(ctx, permit, q, one, ends[i])
 		if err != nil {
 			return nil, err
 		}
@@ -189,7 +188,7 @@ func (s *Service) findTag(ctx context.Context, turn *diskbudget.Turn, q *Query) 
 	return found[max(len(found)-q.Max, 0):], nil
 }
 
-func (s *Service) findTagIn(ctx context.Context, turn *diskbudget.Turn, q *Query, in *queue.Queue, end message.QueueOffset) (found []message.Position, err error) {
+func (s *Service) findTagIn(ctx context.Context, permit *diskbudget.Turn, q *Query, in *queue.Queue, end message.QueueOffset) (found []message.Position, err error) {
 	tag := message.TagHash([]byte(q.Key))
 	least := max(in.Min(), end-tagScan)
 	var entries [1024]queue.Entry
@@ -214,7 +213,7 @@ func (s *Service) findTagIn(ctx context.Context, turn *diskbudget.Turn, q *Query
 			if err != nil {
 				return found, nil // older ones are gone, too
 			}
-			if err := turn.Pace(ctx); err != nil {
+			if err := permit.Pace(ctx); err != nil {
 				return nil, err
 			}
 			if r.StoreTime < q.Begin {

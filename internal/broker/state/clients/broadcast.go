@@ -18,10 +18,10 @@ const (
 	AttributeRetry    = "broadcast.retry"
 )
 
-// PropertyMember is a property of messages in a retry topic: the member that they are for.
+// PropertyMember is the message property that names the broadcast member that a retry is for.
 const PropertyMember = "BROADCAST_MEMBER"
 
-// broadcasts says whether a client is a member of a group in broadcast mode.
+// broadcasts reports whether a client is a member of a group in broadcast mode.
 func (t *Table) broadcasts(c *Client, group []byte) bool {
 	if c == nil {
 		return false
@@ -32,7 +32,7 @@ func (t *Table) broadcasts(c *Client, group []byte) bool {
 	return m != nil && m.Model == Broadcasting
 }
 
-// MemberOf is the name under which a client's progress is kept when the server keeps it for each member; "" when it does not.
+// MemberOf returns the name under which the server stores a broadcast client's progress, or "" if the server stores no progress per member.
 func (t *Table) MemberOf(g *group.Group, c *Client) string {
 	if name := ProgressName(g, c); name != "" && t.broadcasts(c, []byte(g.Name)) {
 		return name
@@ -48,7 +48,8 @@ func ProgressName(g *group.Group, c *Client) string {
 	return store.MemberName(g.Name, c.ID)
 }
 
-// RetryMember is the client that a group's retries are for when each member has its own; "" when they are for any.
+// RetryMember returns the client that a group's retries are addressed to if each member has its own retries, or "" if any member may get
+// them.
 func (t *Table) RetryMember(g *entry.Group, c *Client) string {
 	if !RetriesByMember(g) || !t.broadcasts(c, []byte(g.Name)) {
 		return ""
@@ -121,7 +122,7 @@ func (m Member) Reads(topic string) bool {
 	return m.Consumer.Of([]byte(topic)) != nil
 }
 
-// PullPositions holds the offsets of a broadcast member's latest pulls. It ends with the connection.
+// PullPositions records the offsets of a broadcast member's latest pulls. It lives as long as the connection.
 type PullPositions struct {
 	mu         sync.Mutex // guards the following
 	at         map[store.Pair][]message.QueueOffset

@@ -13,11 +13,12 @@ import (
 // Identity is the part of a Caller that nodes forward.
 type Identity = admission.Identity
 
-// Caller is who makes a request. A door keeps one for each connection and passes it with every call. Any goroutine may use it.
+// Caller is the origin of a request. A protocol handler keeps one Caller for each connection and passes it with every call. It is safe for
+// concurrent use.
 type Caller struct {
 	Identity
 	Host  netip.AddrPort // the broker's address as it is told to the caller, and stored with its messages
-	Peer  Peer           // nil: the broker cannot speak to it first, so it can be no member of a group
+	Peer  Peer           // nil if the broker cannot send requests to the caller, which then cannot join a group
 	Relay *Relay         // how it reaches the leader of a cluster; nil on a single server
 
 	Calls sync.Map // the broker's: blocking calls of this caller that may wait for messages
@@ -27,10 +28,10 @@ type Caller struct {
 	client atomic.Pointer[Client]
 	name   atomic.Pointer[callerName]
 
-	// What Senders knows of it.
+	// The following fields are used by Senders.
 	sender atomic.Int64     // txn.Sender; 0 before the first heartbeat, which may come after the first send, or never (VIP port)
 	listed atomic.Bool      // it has brought a half message, or has ended
-	left   atomic.Bool      // a producer has unregistered: from then on only heartbeats say who is there
+	left   atomic.Bool      // a producer has unregistered, so only heartbeats show which producers remain
 	asked  atomic.Int64     // ms, when it got the first check since its last answer; 0: it got none
 	from   message.Position // none of its half messages lies before; set when it is listed
 
@@ -39,7 +40,7 @@ type Caller struct {
 	usesOffsets  atomic.Bool
 }
 
-// callerName is what Actor says as long as the caller is one client.
+// callerName caches the result of Actor for as long as the caller's client stays the same.
 type callerName struct {
 	of   *Client
 	text string
@@ -58,23 +59,23 @@ func (c *Caller) connection() *Caller {
 	return c
 }
 
-// Client is who its last heartbeat has said that it is; nil before the first one.
+// Client returns the client that the caller's last heartbeat named, or nil before the first heartbeat.
 func (c *Caller) Client() *Client { return c.connection().client.Load() }
 
-// NoteOffsets notes that the caller's connection has read or committed the offsets of a group, which broadcast members do not need.
+// NoteOffsets records that the caller's connection has read or committed the offsets of a group, which broadcast members do not need to do.
 func (c *Caller) NoteOffsets() {
 	if !c.UsesOffsets() {
 		c.connection().usesOffsets.Store(true)
 	}
 }
 
-// UsesOffsets reports whether [Caller.NoteOffsets] was called.
+// UsesOffsets reports whether [Caller.RecordOffsetUse] was called.
 func (c *Caller) UsesOffsets() bool { return c.connection().usesOffsets.Load() }
 
-// IsTool says whether the caller has shown no sign of being a client: neither a heartbeat nor a half message.
+// IsTool reports whether the caller has shown no sign of being a client: neither a heartbeat nor a half message.
 func (c *Caller) IsTool() bool { return c.Client() == nil && !c.connection().listed.Load() }
 
-// Actor is how the log names the caller when it changes something.
+// Actor returns the name under which the caller's changes are logged.
 func (c *Caller) Actor() string {
 	client := c.Client()
 	if n := c.name.Load(); n != nil && n.of == client {
@@ -91,7 +92,7 @@ func (c *Caller) Actor() string {
 	return n.text
 }
 
-// Actor is how the log names a client at an address; c may be nil.
+// Actor returns the name under which the changes of a client at an address are logged. c may be nil.
 func Actor(c *Client, from netip.AddrPort) string {
 	if c == nil {
 		return from.String()

@@ -5,21 +5,22 @@ import (
 	"time"
 )
 
-// A consumer group whose members were told of a change is not told of the next one before a pause, which is longer for many
-// members: they may all come or go at a moment, with a deployment or a broken line, and each would be told of each.
+// After the members of a consumer group are notified of a change, the next notification waits for a pause, which is longer for large
+// groups. Many members may join or leave at once, after a deployment or a network failure, and each member would be notified of every
+// change.
 const (
 	changesPause = 100 * time.Millisecond
 	memberPause  = time.Millisecond
 )
 
-// changes are the consumer groups that are in their pause.
+// changes tracks the consumer groups whose change notifications are paused.
 type changes struct {
 	mu     sync.Mutex
 	groups map[string]bool // whether they have changed since
 }
 
-// note says that a group changed, and whether it is to be told now.
-func (c *changes) note(group string) bool {
+// record records that a group has changed, and reports whether to notify its members now.
+func (c *changes) record(group string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, pausing := c.groups[group]
@@ -27,8 +28,8 @@ func (c *changes) note(group string) bool {
 	return !pausing
 }
 
-// over ends the pause of a group, unless it has changed meanwhile.
-func (c *changes) over(group string) bool {
+// endPause ends the pause of a group, unless it has changed meanwhile.
+func (c *changes) endPause(group string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.groups[group] {
@@ -53,13 +54,13 @@ func (t *Table) changed(name string) {
 
 // notify tells the members of a group that it changed, now or after the pause.
 func (t *Table) notify(group string) {
-	if t.changes.note(group) {
-		t.tell(group)
+	if t.changes.record(group) {
+		t.notifyNow(group)
 	}
 }
 
-// tell tells the members of a group that it changed; members that broadcast or speak gRPC do not care.
-func (t *Table) tell(group string) {
+// notifyNow tells the members of a group that it changed; members that broadcast or speak gRPC do not care.
+func (t *Table) notifyNow(group string) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	classic := t.rosterOf(group).classic
@@ -69,8 +70,8 @@ func (t *Table) tell(group string) {
 		}
 	}
 	time.AfterFunc(max(changesPause, time.Duration(len(classic))*memberPause), func() {
-		if !t.changes.over(group) {
-			t.tell(group)
+		if !t.changes.endPause(group) {
+			t.notifyNow(group)
 		}
 	})
 }

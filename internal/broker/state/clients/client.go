@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/filter"
 )
 
-// Name names a client; it is empty for one that has not said who it is.
+// Name returns the client's name, or "" if the client has not identified itself.
 func (c *Client) Name() string {
 	if c == nil {
 		return ""
@@ -34,7 +34,7 @@ type Client struct {
 	Release  string // see [Heartbeat]
 	Peer     Peer
 
-	Balances atomic.Bool // it has asked with whom it divides queues
+	Balances atomic.Bool // the client has asked for the members with which it divides queues
 	Gone     atomic.Bool // its connection has ended, or it has been silent for too long
 
 	Pulls   PullPositions // as a broadcast member
@@ -63,7 +63,7 @@ func (c *Client) Identity() *Identity {
 	return &Identity{Protocol: admission.Classic}
 }
 
-// Traits returns those of the client's protocol.
+// Traits returns the traits of the client's protocol.
 func (c *Client) Traits() *admission.Traits { return c.Identity().Traits() }
 
 // IsAlso reports whether two connections are known to be one process. A gRPC client has a random ID, and a connection to each of its endpoints.
@@ -77,7 +77,7 @@ func (c *Client) mayReplace(other *Client) bool {
 	return user == "" || user == c.Identity().User
 }
 
-// Consumer is what a client said of its membership in a group. Immutable.
+// Consumer is a client's membership in a consumer group, as declared in its heartbeat. It is immutable.
 type Consumer struct {
 	Group         string
 	Type          string // CONSUME_ACTIVELY, CONSUME_PASSIVELY, CONSUME_POP
@@ -91,7 +91,7 @@ type Consumer struct {
 	byTopic   map[string]int // index of Subscriptions; nil if they are few
 }
 
-// Subscription is what a consumer wants of a topic. Immutable.
+// Subscription is a consumer's subscription to a topic, with its filter. It is immutable.
 type Subscription struct {
 	Topic      string
 	Type       string // TAG or another type of expression
@@ -100,11 +100,11 @@ type Subscription struct {
 	// ByClass says that the client filters by itself, with a class of its own: obsolete.
 	ByClass bool
 
-	Filter  filter.Filter // what Beat makes of the expression
-	refused error         // why it makes nothing of it
+	Filter  filter.Filter // the expression as parsed by Beat
+	refused error         // why the expression could not be parsed
 }
 
-// Same says whether two subscriptions of a topic want the same.
+// Same reports whether two subscriptions to a topic select the same messages.
 func (s *Subscription) Same(o *Subscription) bool {
 	return s.Expression == o.Expression && s.Type == o.Type && s.ByClass == o.ByClass
 }

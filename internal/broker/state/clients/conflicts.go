@@ -17,7 +17,7 @@ const (
 	ConflictModel    = "model"     // some broadcast, and some do not
 )
 
-// Conflict is something that the members of a group should agree on and do not.
+// Conflict is a setting on which the members of a group should agree, but differ.
 type Conflict struct {
 	Group, Kind string
 	Text        string // who differs, what happens to their messages, and what to do
@@ -26,15 +26,15 @@ type Conflict struct {
 // conflictNames bounds the lists in the text of a conflict.
 const conflictNames = 5
 
-// some joins the first names of a list.
-func some(names []string, separator string) string {
+// joinFirst joins the first names of a list.
+func joinFirst(names []string, separator string) string {
 	if more := len(names) - conflictNames; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(names[:conflictNames], separator), more)
 	}
 	return strings.Join(names, separator)
 }
 
-// Conflicts lists those of a group's connected members, one of each kind at most.
+// Conflicts lists the conflicts among a group's connected members, at most one of each kind.
 func (t *Table) Conflicts(group string) (list []Conflict) {
 	members := t.Members(group)
 	var twins, broadcasters []string
@@ -54,11 +54,11 @@ func (t *Table) Conflicts(group string) (list []Conflict) {
 		if len(broadcasters) == len(members) {
 			what = "they share their progress, so one may skip after a restart what only the other has consumed"
 		}
-		list = append(list, Conflict{group, ConflictClientID, "members have the same client id (" + some(twins, "; ") + "): " + what +
+		list = append(list, Conflict{group, ConflictClientID, "members have the same client id (" + joinFirst(twins, "; ") + "): " + what +
 			"; give each process its own instance name"})
 	}
 	if len(broadcasters) > 0 && len(broadcasters) < len(members) {
-		list = append(list, Conflict{group, ConflictModel, "some members broadcast (" + some(broadcasters, ", ") +
+		list = append(list, Conflict{group, ConflictModel, "some members broadcast (" + joinFirst(broadcasters, ", ") +
 			"): each of them gets every message, and so does one of the others; give them a group of their own"})
 	}
 	if len(subgroups) > 1 {
@@ -76,7 +76,7 @@ func differences(group string, subgroups map[string][]Member, ordered bool) Conf
 		for _, m := range members {
 			ids = append(ids, m.Client.ID)
 		}
-		who = append(who, some(ids, ", ")+": "+cmp.Or(some(members[0].Consumer.wishes(), ", "), "nothing"))
+		who = append(who, joinFirst(ids, ", ")+": "+cmp.Or(joinFirst(members[0].Consumer.subscriptionKeys(), ", "), "nothing"))
 		for i := range members[0].Consumer.Subscriptions {
 			topics[members[0].Consumer.Subscriptions[i].Topic]++
 		}
@@ -92,7 +92,7 @@ func differences(group string, subgroups map[string][]Member, ordered bool) Conf
 	if len(subgroups) > maxSubgroups {
 		what = fmt.Sprintf("only %d different subscriptions are served in full, and the others miss messages", maxSubgroups)
 	}
-	return Conflict{group, kind, "members subscribe different " + kind + " (" + some(who, "; ") + "): " + what +
+	return Conflict{group, kind, "members subscribe different " + kind + " (" + joinFirst(who, "; ") + "): " + what +
 		"; unless a deployment is under way, give each application its own group"}
 }
 
@@ -107,7 +107,7 @@ func (t *Table) AllConflicts() (list []Conflict) {
 	return list
 }
 
-// report writes conflicts into the log that begin or end with a change of a group's members.
+// report logs the conflicts that begin or end with a change of a group's members.
 func (t *Table) report(group string) {
 	t.reporting.Lock()
 	defer t.reporting.Unlock()

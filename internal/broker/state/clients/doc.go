@@ -1,3 +1,8 @@
-// Package clients knows who is connected: callers, their heartbeats and subscriptions, the subgroups of members that differ, queue
-// locks, and the senders of half messages. Only the holders of locks are in the log; clients bring the rest back after a restart.
+// Package clients tracks the clients that are connected to a shard.
+//
+// A [Caller] is the origin of a request, and a [Client] is a caller that has sent a heartbeat. The [Table] has the members and
+// subscriptions of each group, and splits a group into subgroups if the members' subscriptions differ. [Locks] has the queue locks of
+// ordered consumers. [Senders] finds the producer to ask about a half message (the message of an open transaction).
+//
+// Only the owners of queue locks are stored in the log. After a restart, the clients' heartbeats restore the other state.
 package clients

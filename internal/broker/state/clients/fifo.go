@@ -54,5 +54,5 @@ func orderConflict(group string, members []Member) []Conflict {
 	}
 	slices.Sort(topics)
 	return []Conflict{{group, ConflictOrder, fmt.Sprintf("gRPC members get topics of type FIFO in parallel, not in order (%s): run `metaq group update %s --attribute %s=%s`, "+
-		"or with =%s to accept that", some(slices.Compact(topics), ", "), group, AttributeFIFOTopics, Ordered, Parallel)}}
+		"or with =%s to accept that", joinFirst(slices.Compact(topics), ", "), group, AttributeFIFOTopics, Ordered, Parallel)}}
 }

@@ -41,7 +41,7 @@ func (t *Table) arbitrate(c *Client, h *Heartbeat) (changed []string, accepted b
 		return nil, true
 	}
 	accepted = true
-	for _, other := range t.namesakes(c, h) {
+	for _, other := range t.connectionsWithSameID(c, h) {
 		switch {
 		case !c.mayReplace(other):
 		case h.IfAbsent:
@@ -60,10 +60,11 @@ func (t *Table) arbitrate(c *Client, h *Heartbeat) (changed []string, accepted b
 	return changed, accepted
 }
 
-// namesakes lists the other connections with the client's ID. A single server has no index of IDs, so the heartbeat's groups are searched too.
+// connectionsWithSameID lists the other connections with the client's ID. A single server has no index of IDs, so the heartbeat's groups
+// are searched too.
 // REQUIRES: mu.
-func (t *Table) namesakes(c *Client, h *Heartbeat) (list []*Client) {
-	all := slices.AppendSeq(slices.Collect(maps.Keys(t.byID[c.ID])), maps.Keys(t.asking[c.ID]))
+func (t *Table) connectionsWithSameID(c *Client, h *Heartbeat) (list []*Client) {
+	all := slices.AppendSeq(slices.Collect(maps.Keys(t.byID[c.ID])), maps.Keys(t.producersByID[c.ID]))
 	for _, n := range h.Consumers {
 		all = append(all, t.rosterOf(n.Group).byID[c.ID]...)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Heartbeat is what a client says every 30 seconds.
+// Heartbeat is the registration that a client sends every 30 seconds: its identity, groups and subscriptions.
 type Heartbeat struct {
 	ClientID, Language string
 	Version            int32  // the ordinal of the RocketMQ release that the client behaves like
@@ -33,7 +33,7 @@ func (t *Table) beat(c *Client, h *Heartbeat) (changed []string) {
 	if c.seen = h.Replayed; c.seen.IsZero() {
 		c.seen = time.Now()
 	}
-	t.noteHeard(c, h)
+	t.recordHeartbeat(c, h)
 	changed, accepted := t.arbitrate(c, h)
 	if accepted && c.relay != nil {
 		var replaced []string
@@ -50,7 +50,7 @@ func (t *Table) beat(c *Client, h *Heartbeat) (changed []string) {
 		if _, ok := c.producers[p]; !ok {
 			put(&c.producers, p)
 			link(t.producers, p, c)
-			link(t.asking, c.ID, c)
+			link(t.producersByID, c.ID, c)
 		}
 	}
 	for _, n := range h.Consumers {
@@ -76,14 +76,15 @@ func (t *Table) beat(c *Client, h *Heartbeat) (changed []string) {
 	return changed
 }
 
-// Beat takes a heartbeat. changed lists the groups whose members or subscriptions it has changed, needs those that have to be made, or whose retry
-// topic has. The error says that some groups were left out, for there are too many. REQUIRES: the state lock.
+// Beat processes a heartbeat. changed lists the groups whose members or subscriptions have changed. needs lists the groups that must be
+// created, or whose retry topic must be created. An error means that some groups were ignored because there are too many.
+// REQUIRES: the state lock.
 func (t *Table) Beat(c *Client, h *Heartbeat) (changed, needs []string, err error) {
 	err = t.admit(h)
 	for _, n := range h.Consumers {
 		n.index()
 		old := t.Consumer(c, n.Group)
-		t.understand(n, old)
+		t.parseFilters(n, old)
 		if n.unordered = t.unorderedTopics(c, n); old != nil && len(old.unordered) != len(n.unordered) {
 			defer t.report(n.Group) // the group or a topic has changed
 		}
@@ -120,9 +121,8 @@ func (t *Table) needsRetryTopic(n *Consumer) bool {
 	return slices.ContainsFunc(n.Subscriptions, func(s Subscription) bool { return t.store.TopicOf([]byte(s.Topic)) != nil })
 }
 
-// understand reads the expressions of a heartbeat. Conditions that the one before had
-// are taken from there.
-func (t *Table) understand(n, old *Consumer) {
+// parseFilters parses the filter expressions of a heartbeat. It reuses the parsed filters of the previous heartbeat.
+func (t *Table) parseFilters(n, old *Consumer) {
 	for i := range n.Subscriptions {
 		s := &n.Subscriptions[i]
 		if s.ByClass {
@@ -153,14 +153,14 @@ func (t *Table) ParseFilter(typ, expression []byte) (filter.Filter, error) {
 	return f, nil
 }
 
-// CheckExpression says whether an expression can be evaluated.
+// CheckExpression reports whether an expression can be evaluated.
 func (t *Table) CheckExpression(typ, expression string) error {
 	_, err := t.ParseFilter([]byte(typ), []byte(expression))
 	return err
 }
 
-// admit leaves groups out of a heartbeat whose names would be too many among those of connected clients, and says so. Groups of producers, and those for
-// light queues, are nowhere else.
+// admit removes from a heartbeat the groups that would exceed the limit on the group names of connected clients, and returns an error if it
+// removes any. Producer groups, and groups for light queues, are not counted anywhere else.
 func (t *Table) admit(h *Heartbeat) (err error) {
 	limit := t.store.Config().MaxGroups + t.store.Config().MaxLights
 	t.mu.RLock()

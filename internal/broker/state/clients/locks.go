@@ -19,26 +19,28 @@ type QueueID struct {
 	Queue int32
 }
 
-// Locks says which client may consume a queue of a group in order. A lock is held until its lease is over, or it is given back. Only then does anybody
-// else get it: a client whose connection breaks, or that is silent, may still be at work on a message. Whoever does not hold the lock of a locked
-// queue gets no messages of it and cannot commit, nor does who has let the lease pass, until it takes the lock again: so a consumer that lost its lock
-// without knowing can do no harm. That holds for connections that have said in a heartbeat whose they are: old Java clients commit through a second
-// one, which has not.
+// Locks decides which client may consume a queue of a group in order. A client holds a lock until the lease expires or the client unlocks.
+// Only then can another client get the lock, because a disconnected or silent client may still be processing a message.
 //
-// Leases are in memory. Who holds a lock is in the log too (see owners.go), so that it still does after a restart.
+// A client that does not hold the lock of a locked queue gets no messages from the queue and cannot commit. The same applies to a client
+// whose lease has expired, until it locks the queue again. So a consumer that has lost its lock without noticing can do no harm. This
+// applies only to connections that have sent a heartbeat: old Java clients commit through a second connection, which has not.
+//
+// Leases are in memory. The owner of each lock is also in the log (see owners.go), so that it keeps the lock after a restart.
 type Locks struct {
 	store   *store.Store
 	pool    *pool.Pool
-	storing chan struct{} // taken by who stores the holders
+	storing chan struct{} // serializes the storing of lock owners
 	lease   func() time.Duration
 	now     func() time.Time
 	count   atomic.Int64 // of entries, so that the usual case costs nothing
-	// confirm has renewals stored too: only the log tells a replica that it still leads, and that nobody else has given the lock away.
+	// confirm also stores renewals. Only a write to the log proves that a replica still leads, and that no other leader has granted the
+	// lock.
 	confirm bool
 
 	mu      sync.Mutex // guards the following
 	groups  map[string]map[QueueID]*lock
-	changed map[lockID]struct{} // those whose holder the log does not know
+	changed map[lockID]struct{} // the locks whose owner is not yet in the log
 }
 
 // lockID names a lock.
@@ -50,20 +52,21 @@ type lockID struct {
 type lock struct {
 	client string    // empty: nobody
 	until  time.Time // end of the lease, or when it was given back; monotonic
-	lost   []string  // clients that let the lease pass, and have not taken the lock since
-	stored string    // the holder as the log has it; empty: nobody
+	lost   []string  // clients whose lease has expired, and that have not locked again since
+	stored string    // the owner according to the log; empty: nobody
 }
 
 const (
-	// maxLost bounds the memory of a lock that one client after the other loses.
+	// maxLost limits how many former owners with expired leases a lock remembers.
 	maxLost = 16
-	// lostFor is how long after the end of a lease it is known who has lost the lock.
+	// lostFor is how long a lock remembers a former owner after the lease has expired.
 	lostFor = time.Hour
 	// maxLocks bounds the memory: beyond it, queues that nobody has locked yet stay so.
 	maxLocks = 1 << 18
 )
 
-// OpenLocks makes the locks that the log knows of. Leases go by now; holders that nobody waits for are stored on the pool.
+// OpenLocks loads the locks from the log. now is the clock for leases. Changes of owner that no request waits for are stored on the
+// background pool.
 func OpenLocks(st *store.Store, owners *owner.View, background *pool.Pool, now func() time.Time) *Locks {
 	l := newLocks(func() time.Duration { return st.Config().LockLease }, now)
 	l.store, l.pool, l.storing = st, background, make(chan struct{}, 1)
@@ -76,10 +79,10 @@ func newLocks(lease func() time.Duration, now func() time.Time) *Locks {
 	return &Locks{lease: lease, now: now, groups: map[string]map[QueueID]*lock{}, changed: map[lockID]struct{}{}}
 }
 
-// free says whether anybody may take the lock.
+// free reports whether anybody may take the lock.
 func (k *lock) free(now time.Time) bool { return !now.Before(k.until) }
 
-// leave takes the lock from its client, who knows of it.
+// leave releases the lock with its owner's knowledge.
 func (k *lock) leave(now time.Time) {
 	if !k.free(now) {
 		k.until = now
@@ -87,15 +90,15 @@ func (k *lock) leave(now time.Time) {
 	k.client = ""
 }
 
-// take locks queues for a client, or renews its locks, and returns those it now holds. Those of them that it did not hold are anew. stored says
-// that the log knows it, for all of them.
+// take locks queues for a client, or renews its locks. got is the queues that the client now holds, and anew is the newly acquired ones.
+// stored reports whether the log already has the owner of all these locks.
 func (l *Locks) take(group, client string, queues []QueueID) (got, anew []QueueID, stored bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.now()
 	stored = true
 	for _, q := range queues {
-		k := l.reach(group, q, client)
+		k := l.findOrCreate(group, q, client)
 		if k == nil {
 			continue
 		}
@@ -122,30 +125,30 @@ func (l *Locks) take(group, client string, queues []QueueID) (got, anew []QueueI
 	return got, anew, stored
 }
 
-// reach finds a lock, and makes it if it can be one that a client has.
-func (l *Locks) reach(group string, q QueueID, client string) *lock {
-	held := l.groups[group]
-	if k := held[q]; k != nil {
+// findOrCreate returns a queue's lock, and creates the lock if the client could own it.
+func (l *Locks) findOrCreate(group string, q QueueID, client string) *lock {
+	groupLocks := l.groups[group]
+	if k := groupLocks[q]; k != nil {
 		return k
 	}
 	if l.count.Load() >= maxLocks || len(client) > maxClient || message.ValidGroup(group) != nil || message.ValidTopic(q.Topic) != nil && message.ValidLight(q.Topic) != nil {
 		return nil
 	}
-	if held == nil {
-		held = map[QueueID]*lock{}
-		l.groups[group] = held
+	if groupLocks == nil {
+		groupLocks = map[QueueID]*lock{}
+		l.groups[group] = groupLocks
 	}
-	held[q] = &lock{}
+	groupLocks[q] = &lock{}
 	l.count.Add(1)
-	return held[q]
+	return groupLocks[q]
 }
 
 func (k *lock) forget(client string) {
 	k.lost = slices.DeleteFunc(k.lost, func(c string) bool { return c == client })
 }
 
-// giveBack unlocks queues that the client holds, and says whether the log has to be told.
-func (l *Locks) giveBack(group, client string, queues []QueueID) (changed bool) {
+// unlock releases the client's locks on the queues, and reports whether the change must be stored in the log.
+func (l *Locks) unlock(group, client string, queues []QueueID) (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, q := range queues {
@@ -157,7 +160,8 @@ func (l *Locks) giveBack(group, client string, queues []QueueID) (changed bool) 
 	return changed
 }
 
-// release unlocks everything that a client holds in a group, forgets what it has lost, and says whether the log has to be told.
+// release releases all of a client's locks in a group, forgets its expired leases, and reports whether the change must be stored in the
+// log.
 func (l *Locks) release(group, client string) (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -171,7 +175,7 @@ func (l *Locks) release(group, client string) (changed bool) {
 	return changed
 }
 
-// clear makes a lock nobody's, and says whether the log has to be told.
+// clear removes a lock's owner, and reports whether the change must be stored in the log.
 func (l *Locks) clear(group string, q QueueID, k *lock) bool {
 	k.leave(l.now())
 	if k.stored != "" {
@@ -180,7 +184,8 @@ func (l *Locks) clear(group string, q QueueID, k *lock) bool {
 	return k.stored != ""
 }
 
-// expire forgets locks whose lease has been over for long: their clients may never come again. It says whether the log has to be told something.
+// expire forgets locks whose lease expired long ago, because their clients may never return. It reports whether a change must be stored in
+// the log.
 func (l *Locks) expire() (changed bool) {
 	if l.count.Load() == 0 {
 		return false
@@ -188,8 +193,8 @@ func (l *Locks) expire() (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := l.now()
-	for group, held := range l.groups {
-		for q, k := range held {
+	for group, groupLocks := range l.groups {
+		for q, k := range groupLocks {
 			if k.free(now.Add(-lostFor)) {
 				k.leave(now)
 				k.lost = nil
@@ -203,7 +208,8 @@ func (l *Locks) expire() (changed bool) {
 	return len(l.changed) > 0
 }
 
-// owner is who is to have the lock after a restart. A client that has been silent since its lease ended, for as long again, is not waited for.
+// owner returns the client that should own the lock after a restart. A client that has been silent for a further lease period after its
+// lease expired no longer counts.
 func (k *lock) owner(now time.Time, lease time.Duration) string {
 	if k.free(now.Add(-lease)) {
 		return ""
@@ -226,8 +232,8 @@ func (l *Locks) Gone(commands []entry.Command) {
 func (l *Locks) drop(which func(group, topic string) bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for group, held := range l.groups {
-		for q, k := range held {
+	for group, groupLocks := range l.groups {
+		for q, k := range groupLocks {
 			if which(group, q.Topic) {
 				*k = lock{}
 			}
@@ -236,21 +242,21 @@ func (l *Locks) drop(which func(group, topic string) bool) {
 	}
 }
 
-// tidy removes what says nothing.
+// tidy removes a group's lock entries that no longer carry any information.
 func (l *Locks) tidy(group string) {
-	held := l.groups[group]
-	for q, k := range held {
+	groupLocks := l.groups[group]
+	for q, k := range groupLocks {
 		if k.client == "" && len(k.lost) == 0 && k.stored == "" {
-			delete(held, q)
+			delete(groupLocks, q)
 			l.count.Add(-1)
 		}
 	}
-	if len(held) == 0 {
+	if len(groupLocks) == 0 {
 		delete(l.groups, group)
 	}
 }
 
-// Held says whether anybody holds a lock in the group.
+// Held reports whether anybody holds a lock in the group.
 func (l *Locks) Held(group string) bool {
 	if l.count.Load() == 0 {
 		return false
@@ -266,7 +272,7 @@ func (l *Locks) Held(group string) bool {
 	return false
 }
 
-// Holds says whether a client has the lock of a queue.
+// Holds reports whether a client has the lock of a queue.
 func (l *Locks) Holds(group, topic string, queue int32, client *Client) bool {
 	if l.count.Load() == 0 {
 		return false
@@ -277,7 +283,7 @@ func (l *Locks) Holds(group, topic string, queue int32, client *Client) bool {
 	return k != nil && k.client == client.ID && !k.free(l.now())
 }
 
-// Denies says whether another client holds the lock of a queue, or this one has lost it.
+// Denies reports whether another client holds the lock of a queue, or this one has lost it.
 func (l *Locks) Denies(group, topic string, queue int32, client *Client) bool {
 	if l.count.Load() == 0 || client == nil {
 		return false
@@ -295,8 +301,9 @@ func (l *Locks) Denies(group, topic string, queue int32, client *Client) bool {
 	return !free || slices.Contains(k.lost, client.ID)
 }
 
-// LockQueues locks queues of a group for a client and returns those that it holds. Its pulls that wait look again: what came while it had no lock did
-// not wake them. If the locks are not stored, they have changed hands: the client may hear of them after StoreOwners.
+// LockQueues locks queues of a group for a client, and returns the queues that the client holds. It wakes the client's waiting pulls, which
+// ignored messages while the client had no lock. If stored is false, an owner has changed, and the caller must call StoreOwners before it
+// responds.
 func (l *Locks) LockQueues(tx *store.Tx, group, client string, queues []QueueID) (got []QueueID, stored bool) {
 	got, anew, stored := l.take(group, client, queues)
 	for _, q := range anew {
@@ -307,9 +314,9 @@ func (l *Locks) LockQueues(tx *store.Tx, group, client string, queues []QueueID)
 	return got, stored
 }
 
-// UnlockQueues gives back locks that the client holds. Others may have them at once.
+// UnlockQueues releases locks that the client holds. Other clients may acquire the locks at once.
 func (l *Locks) UnlockQueues(group, client string, queues []QueueID) {
-	if l.giveBack(group, client, queues) {
+	if l.unlock(group, client, queues) {
 		l.storeOwnersSoon()
 	}
 }

@@ -27,7 +27,7 @@ func (t *Table) AllProducers() map[string][]Producer {
 	return out
 }
 
-// SubscriptionOf is what the members of a group want of a topic; nil when none of them subscribes it.
+// SubscriptionOf returns the subscription of a group's members to a topic, or nil if no member subscribes to the topic.
 func (t *Table) SubscriptionOf(group, topic string) *Subscription {
 	for _, m := range t.Members(group) {
 		if s := m.Consumer.Of([]byte(topic)); s != nil {
@@ -37,12 +37,12 @@ func (t *Table) SubscriptionOf(group, topic string) *Subscription {
 	return nil
 }
 
-// Requester finds the client that a reply is for: the connection with this client
-// id and a producer that was heard of last; nil when there is none.
+// Requester finds the client that a reply is for: the producer connection with this client ID and the latest heartbeat. It returns nil if
+// there is none.
 func (t *Table) Requester(id string) (newest *Client) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	for c := range t.asking[id] {
+	for c := range t.producersByID[id] {
 		if newest == nil || c.seen.After(newest.seen) {
 			newest = c
 		}
@@ -88,7 +88,7 @@ func (t *Table) Producers(name string) (out []*Client) {
 	return out
 }
 
-// Produces says whether a producer of a group is connected.
+// Produces reports whether a producer of a group is connected.
 func (t *Table) Produces(group string) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -106,8 +106,8 @@ func (t *Table) ConsumerGroups() (out []string) {
 	return out
 }
 
-// At finds the member of a group at an address, of several the one that reads a queue; nil when there is none. It is not sure when they belong to
-// different subgroups that subscribe the topic (nil: any).
+// At finds the member of a group at an IP address, or returns nil. Of several members, it prefers the one that reads the queue. The result
+// is uncertain if the members belong to different subgroups that subscribe to the topic (nil: any topic).
 func (t *Table) At(group string, topic []byte, addr netip.Addr, reader func(name string) *Client) (found *Client, sure bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -134,7 +134,8 @@ func (t *Table) At(group string, topic []byte, addr netip.Addr, reader func(name
 	return found, true
 }
 
-// Asker is the client that asks about a group and a topic (nil: any): the caller's, or for a connection without a heartbeat a member at its address, or nil.
+// Asker returns the client behind a request about a group and a topic (nil: any topic). This is the caller's client or, for a connection
+// without a heartbeat, a member at the same address. It returns nil if there is none.
 func (t *Table) Asker(group string, topic []byte, caller *Caller) *Client {
 	c := caller.Client()
 	if c == nil && t.Role(nil, group).Split != nil { // else all are told the same
@@ -143,7 +144,7 @@ func (t *Table) Asker(group string, topic []byte, caller *Caller) *Client {
 	return c
 }
 
-// Newest finds a member of a group by its client id: of several, the one that was heard of last; nil when there is none.
+// Newest finds a member of a group by its client ID, or returns nil. Of several matches, it returns the one with the latest heartbeat.
 func (t *Table) Newest(group, id string) (found *Client) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -162,7 +163,7 @@ func (t *Table) Size(group string) int {
 	return len(t.groups[group])
 }
 
-// Counts say who is connected.
+// Counts has the numbers of connected clients and of their groups.
 type Counts struct {
 	Clients        int // that have sent a heartbeat
 	Consumers      int // memberships in consumer groups
@@ -170,7 +171,7 @@ type Counts struct {
 	ProducerGroups int // with members
 }
 
-// Counts counts them.
+// Counts returns the numbers of connected clients and of their groups.
 func (t *Table) Counts() Counts {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

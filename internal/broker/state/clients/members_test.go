@@ -33,6 +33,6 @@ func TestWhoIsGivenAReply(t *testing.T) {
 		table.leave(two, "", "", true)
 		require.Nil(t, table.Requester("c"))
 		table.leave(one, "", "", true)
-		require.Empty(t, table.asking)
+		require.Empty(t, table.producersByID)
 	})
 }

@@ -15,7 +15,8 @@ type GroupQueue struct {
 	Queue        int32
 }
 
-// Origins holds, for each queue that a client has pulled, the ID of the topic that the client's offset belongs to. It ends with the connection.
+// Origins records, for each queue that a client has pulled, the ID of the topic that the client's offset belongs to. It lives as long as
+// the connection.
 type Origins struct {
 	mu  sync.Mutex // guards ids
 	ids map[GroupQueue]uint64
@@ -25,8 +26,8 @@ type Origins struct {
 func (o *Origins) Check(q GroupQueue, topicID uint64) (known, former bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	held, known := o.ids[q]
-	return known, known && entry.Remade(held, topicID)
+	storedID, known := o.ids[q]
+	return known, known && entry.Remade(storedID, topicID)
 }
 
 // Set records that the client's offset in a queue belongs to the topic with an ID.

@@ -11,17 +11,17 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// Who holds the lock of a queue is in the log, so that a restart does not take it away: then the owner renews at once, and others wait for its lease.
-// Only changes of hands are written. One goroutine at a time writes all there are, for all who wait, so the log has them in the order in which they
-// came to be.
+// The owner of each queue lock is stored in the log, so that the lock survives a restart: the owner can renew at once, and other clients
+// wait for the lease to expire. Only changes of owner are written. One goroutine at a time writes all pending changes, so the log has them
+// in order.
 
-// change is a lock whose holder is to be stored.
+// change is a lock whose new owner has to be stored.
 type change struct {
 	lockID
 	client string // empty: nobody
 }
 
-// StoreOwners puts into the log which queues have changed hands, and returns when that is stored.
+// StoreOwners writes the pending changes of lock owners to the log, and returns when they are stored.
 func (l *Locks) StoreOwners(ctx context.Context) error {
 	select {
 	case l.storing <- struct{}{}:
@@ -41,7 +41,8 @@ func (l *Locks) StoreOwners(ctx context.Context) error {
 	return err
 }
 
-// storeOwnersSoon is StoreOwners when nobody waits for it. What cannot be stored now is with the next change, or when locks are looked at again.
+// storeOwnersSoon runs StoreOwners in the background. After a failure, the owners are stored with the next change or the next cleanup of
+// the locks.
 func (l *Locks) storeOwnersSoon() {
 	l.pool.Go(func() {
 		ctx, cancel := context.WithTimeout(l.store.InTerm(context.Background(), l.store.Term()), storingTime)
@@ -52,7 +53,7 @@ func (l *Locks) storeOwnersSoon() {
 	}, true)
 }
 
-// ownCommands says the changes, one command for all queues of a topic that go to the same client.
+// ownCommands converts changes into log commands, with one command for all queues of a topic that go to the same client.
 func ownCommands(changes []change) (commands []entry.Command) {
 	slices.SortFunc(changes, func(x, y change) int {
 		return cmp.Or(cmp.Compare(x.group, y.group), cmp.Compare(x.Topic, y.Topic), cmp.Compare(x.client, y.client), cmp.Compare(x.Queue, y.Queue))
@@ -68,7 +69,7 @@ func ownCommands(changes []change) (commands []entry.Command) {
 	return commands
 }
 
-// changes takes what is to be stored.
+// changes removes and returns the changes of owner that have to be stored.
 func (l *Locks) changes() (out []change) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,7 +83,7 @@ func (l *Locks) changes() (out []change) {
 	return out
 }
 
-// stored notes that the log knows the changes, or that they are to be stored later.
+// stored marks the changes as stored or, unless ok, as pending again.
 func (l *Locks) stored(changes []change, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,14 +104,14 @@ func (l *Locks) stored(changes []change, ok bool) {
 
 // restore takes a lock from the log. Its lease begins now.
 func (l *Locks) restore(group, topic string, queue int32, client string) {
-	held := l.groups[group]
-	if held == nil {
-		held = map[QueueID]*lock{}
-		l.groups[group] = held
+	groupLocks := l.groups[group]
+	if groupLocks == nil {
+		groupLocks = map[QueueID]*lock{}
+		l.groups[group] = groupLocks
 	}
-	held[QueueID{topic, queue}] = &lock{client: client, until: l.now().Add(l.lease()), stored: client}
+	groupLocks[QueueID{topic, queue}] = &lock{client: client, until: l.now().Add(l.lease()), stored: client}
 	l.count.Add(1)
 }
 
-// storingTime is more than it may take to store the holders of locks.
+// storingTime is the timeout for storing the owners of locks.
 const storingTime = 15 * time.Second

@@ -9,10 +9,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// AdminPeer is what administrators want of a consumer that is connected. Methods wait for its answer, unless they say
-// otherwise; their errors are why there is none.
+// AdminPeer is the administrative requests that the broker can send to a connected consumer. Methods wait for the consumer's response
+// unless they say otherwise, and return an error if there is no response.
 type AdminPeer interface {
-	// RunningInfo asks what the consumer is doing; stacks: with what its threads do.
+	// RunningInfo asks for the consumer's runtime status, with thread stacks if stacks is set.
 	RunningInfo(ctx context.Context, group, clientID string, stacks bool) (Told, error)
 	// ConsumeNow has the consumer consume a message, outside of its queue. Nothing is committed.
 	ConsumeNow(ctx context.Context, m *DirectMessage) (Told, error)
@@ -22,7 +22,7 @@ type AdminPeer interface {
 	OffsetsReset(r *ClientReset)
 }
 
-// Told is what a client answered, in its own words.
+// Told is a client's unparsed response to an administrative request.
 type Told struct {
 	Code   int32
 	Remark string
@@ -42,24 +42,22 @@ type DirectMessage struct {
 	Record                     []byte // as it is stored
 }
 
-// ClientReset says where a client is to go on.
+// ClientReset tells a client the new offsets from which to consume.
 type ClientReset struct {
 	Group, Topic, Broker string
 	Items                []entry.QueueAt
 	Timestamp            int64 // ms, that was asked for
 	Force                bool
-	ForC                 bool // the client reads no objects as keys
+	ForC                 bool // the client cannot parse JSON objects as map keys
 }
 
-// Peer is the connection of a client, as far as the broker speaks first. Methods
-// must not block, unless they say so.
+// Peer sends broker-initiated requests over a client's connection. Methods must not block, unless they say so.
 type Peer interface {
 	// ConsumersChanged says that the members or the subscriptions of a group changed.
 	ConsumersChanged(group string)
 	// CheckTransaction asks a producer what became of a transaction.
 	CheckTransaction(c *TransactionCheck)
-	// PushReply gives the client the reply to a request of its, and waits until it
-	// says that it has it. The error is why it has not.
+	// PushReply delivers the reply to one of the client's requests, and waits for the client's confirmation.
 	PushReply(ctx context.Context, r *PushedReply) error
 	// Addr is the client's address.
 	Addr() netip.AddrPort
@@ -77,10 +75,10 @@ type TransactionCheck struct {
 	Record []byte              // the half message, with the topic and the queue that it is for
 }
 
-// PushedReply is a reply as the client is told that asked.
+// PushedReply is a reply message in the form in which it is delivered to the requesting client.
 type PushedReply struct {
-	message.Record        // with the broker's properties and the time; it has no place in the log
-	Producer       []byte // the group of who replies
+	message.Record        // with the broker's properties and the time; it has no position in the log
+	Producer       []byte // the producer group of the replying client
 	// What follows is passed on as it came.
 	DefaultTopic  []byte
 	DefaultQueues int32

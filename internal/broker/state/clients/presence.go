@@ -28,8 +28,8 @@ type lastHeard struct {
 	streamed bool // some heartbeat came from a session with a telemetry stream
 }
 
-// noteHeard records the heartbeat of a gRPC client. REQUIRES: mu.
-func (t *Table) noteHeard(c *Client, h *Heartbeat) {
+// recordHeartbeat records the heartbeat of a gRPC client. REQUIRES: mu.
+func (t *Table) recordHeartbeat(c *Client, h *Heartbeat) {
 	if !c.Traits().SpreadsCalls {
 		return
 	}
@@ -41,7 +41,7 @@ func (t *Table) noteHeard(c *Client, h *Heartbeat) {
 	}
 }
 
-func (t *Table) noteLeft(group, id string) {
+func (t *Table) recordDeparture(group, id string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if _, known := t.heard[memberKey{group, id}]; known {
@@ -49,7 +49,7 @@ func (t *Table) noteLeft(group, id string) {
 	}
 }
 
-// Presence tells whether a gRPC client is a member of a group.
+// Presence reports whether a gRPC client is a member of a group.
 func (t *Table) Presence(group, id string) Presence {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -72,7 +72,7 @@ func (t *Table) TopicsOf(group, id string) []string {
 	return nil
 }
 
-// Topics lists those of the subscriptions. c may be nil.
+// Topics lists the topics that the consumer subscribes to. c may be nil.
 func (c *Consumer) Topics() (names []string) {
 	for i := 0; c != nil && i < len(c.Subscriptions); i++ {
 		names = append(names, c.Subscriptions[i].Topic)

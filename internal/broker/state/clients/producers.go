@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// maxSendingGroups bounds the producer groups that are noted for one connection.
+// maxSendingGroups limits the producer groups that are tracked for one connection.
 const maxSendingGroups = 256
 
 // SendingGroup is a producer group that has sent over a connection that is still open. Heartbeats alone do not tell: a client may send
@@ -18,8 +18,8 @@ type SendingGroup struct {
 	connections int // guarded by Senders.mu
 }
 
-// Sends notes that a producer group sends over the connection of a caller. The result is nil if the group is not noted.
-// Only the first call for a group and a connection locks or allocates.
+// Sends records that a producer group sends over a caller's connection. It returns nil if the group is not tracked. Only the first call for
+// a group and a connection locks or allocates.
 func (s *Senders) Sends(c *Caller, group []byte) *SendingGroup {
 	if c.Peer == nil || len(group) == 0 {
 		return nil

@@ -12,10 +12,10 @@ import (
 // heartbeat of every connection to a new leader. The table keeps such a client once: its newest heartbeat replaces the indirect connections with the
 // same ID at other nodes. Two connections to one address, or a replaced one that goes on with heartbeats, are separate processes.
 
-// Relay is the way by which a connection reaches the leader of a cluster.
+// Relay describes the path by which a client's connection reaches the leader in a cluster.
 type Relay struct {
 	Entry     netip.AddrPort // the address that the client has connected to
-	Forwarded bool           // that is another node
+	Forwarded bool           // Entry belongs to another node
 	// Unregister removes groups from the heartbeat that the entry node would replay; with two empty names, all. It must not block.
 	Unregister func(clientID, producer, consumer string)
 

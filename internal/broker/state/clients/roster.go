@@ -2,26 +2,26 @@ package clients
 
 import "slices"
 
-// roster indexes the members of a consumer group, so that one who comes or goes does not cost a look at all the others.
+// roster indexes the members of a consumer group, so that a join or a leave does not require a scan of all members.
 type roster struct {
-	byID       map[string][]*Client
-	twins      map[string]struct{}             // IDs with several connections that may be different processes
-	classic    map[*Client]struct{}            // members that do not speak gRPC
-	pullers    map[*Client]struct{}            // those of them that may pull
-	subgroups  map[string]map[*Client]struct{} // by name
-	members    int
-	broadcast  int  // members
-	unreported bool // the kinds of its conflicts may have changed since the last report
+	byID         map[string][]*Client
+	duplicateIDs map[string]struct{}             // IDs with several connections that may be different processes
+	classic      map[*Client]struct{}            // members that do not speak gRPC
+	pullers      map[*Client]struct{}            // those of them that may pull
+	subgroups    map[string]map[*Client]struct{} // by name
+	members      int
+	broadcast    int  // members
+	unreported   bool // the kinds of its conflicts may have changed since the last report
 }
 
-// shape is what decides the kinds of a group's conflicts.
-type shape struct {
+// conflictInputs is what decides the kinds of a group's conflicts.
+type conflictInputs struct {
 	twins, mixed bool
 	subgroups    int
 }
 
-func (r *roster) shape() shape {
-	return shape{len(r.twins) > 0, r.broadcast > 0 && r.broadcast < r.members, len(r.subgroups)}
+func (r *roster) shape() conflictInputs {
+	return conflictInputs{len(r.duplicateIDs) > 0, r.broadcast > 0 && r.broadcast < r.members, len(r.subgroups)}
 }
 
 // addMember sets what a client says of its membership in a group. REQUIRES: mu.
@@ -108,16 +108,16 @@ func (r *roster) remove(c *Client, n *Consumer) {
 }
 
 // update follows a change of the connections with an ID.
-func (r *roster) update(id string, before shape) {
+func (r *roster) update(id string, before conflictInputs) {
 	if same := r.byID[id]; len(same) > 1 && slices.ContainsFunc(same, func(c *Client) bool { return !c.Traits().SpreadsCalls }) {
-		put(&r.twins, id)
+		put(&r.duplicateIDs, id)
 	} else {
-		delete(r.twins, id)
+		delete(r.duplicateIDs, id)
 	}
 	r.unreported = r.unreported || r.shape() != before
 }
 
-// takeUnreported says whether the conflicts of a group have to be looked at again.
+// takeUnreported reports whether the conflicts of a group have to be looked at again.
 func (t *Table) takeUnreported(group string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

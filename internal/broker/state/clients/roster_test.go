@@ -53,7 +53,7 @@ func TestTheRosterAgreesWithTheMembers(t *testing.T) {
 	for i := range 8 {
 		all = append(all, speaking([]string{admission.GRPC, admission.Classic}[i%2], fmt.Sprint(i%3), nil))
 	}
-	var reported shape
+	var reported conflictInputs
 	for range 2000 {
 		c := all[random.IntN(len(all))]
 		if random.IntN(2) == 0 {
@@ -65,7 +65,7 @@ func TestTheRosterAgreesWithTheMembers(t *testing.T) {
 			}}})
 		}
 		members, r := table.Members("G"), table.rosterOf("G")
-		var want shape
+		var want conflictInputs
 		subgroups := map[string]int{}
 		for _, m := range members {
 			want.twins = want.twins || slices.ContainsFunc(members, func(o Member) bool { return o != m && o.Client.ID == m.Client.ID && !o.Client.IsAlso(m.Client) })

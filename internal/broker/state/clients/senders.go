@@ -12,17 +12,17 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Only the producer that sent a half message knows whether its local transaction is still running: another one finds nothing
-// in the database, and rolls back. So the sender is asked as long as it is there. It is found by the connection that brought the
-// message, and when that has ended, by its client id, which is in the log.
+// Only the producer that sent a half message knows whether its local transaction is still running. Another producer would find nothing in
+// the database, and roll back. So the broker asks the sender for as long as the sender is connected. The sender is found by the connection
+// that brought the message or, once that has closed, by the client ID in the log.
 
-// Answered says that the answer to a check has come, whatever it is.
+// Answered records that the caller has answered a transaction check, with any result.
 func (c *Caller) Answered() { c.connection().asked.Store(0) }
 
-// Left says that a producer has unregistered.
+// Left records that a producer on the caller's connection has unregistered.
 func (c *Caller) Left() { c.connection().left.Store(true) }
 
-// silent says whether a check has been without an answer for an interval; now and interval are in ms.
+// silent reports whether a check has been without an answer for an interval; now and interval are in ms.
 func (c *Caller) silent(now, interval int64) bool {
 	asked := c.asked.Load()
 	return asked != 0 && (now-asked >= interval || now < asked)
@@ -34,14 +34,14 @@ const maxGrace = time.Minute
 // maxMissed is how many producers are waited for at a time.
 const maxMissed = 1 << 16
 
-// Senders is what is known of those who send half messages.
+// Senders tracks the connections of producers that send half messages, so that transaction checks reach the original sender.
 type Senders struct {
 	store   *store.Store
 	clients *Table
 
 	mu    sync.Mutex                 // guards the following
-	conns map[netip.AddrPort]*Caller // that have brought half messages
-	named map[netip.AddrPort]*Caller // that brought some before their first heartbeat, which has come now
+	conns map[netip.AddrPort]*Caller // the connections that have sent half messages
+	named map[netip.AddrPort]*Caller // connections whose first heartbeat has just arrived, after their first half message
 	lost  map[txn.Sender]int64       // producers whose connections broke lately, and when (ms)
 
 	sending map[string]*SendingGroup // by name; guarded by mu
@@ -50,7 +50,7 @@ type Senders struct {
 	inherited message.Position // what lies before was stamped by other leaders' clocks
 }
 
-// NewSenders makes the list of a store.
+// NewSenders returns an empty Senders for a store and its table of clients.
 func NewSenders(st *store.Store, t *Table) *Senders {
 	return &Senders{
 		store: st, clients: t, started: st.Now(), conns: map[netip.AddrPort]*Caller{}, named: map[netip.AddrPort]*Caller{}, lost: map[txn.Sender]int64{},
@@ -58,7 +58,7 @@ func NewSenders(st *store.Store, t *Table) *Senders {
 	}
 }
 
-// BringsHalf notes that a half message comes over a connection, which may be nil, and says who sends it.
+// BringsHalf records that a half message has arrived from a caller, which may be nil, and returns the sender's identifier.
 func (s *Senders) BringsHalf(c *Caller) txn.Sender {
 	if c == nil || c.Peer == nil {
 		return 0
@@ -73,7 +73,7 @@ func (s *Senders) BringsHalf(c *Caller) txn.Sender {
 	return txn.Sender(c.sender.Load())
 }
 
-// Identify gives the client that a heartbeat of a caller names. old is the one that the caller was until now, if that is another.
+// Identify returns the client that a caller's heartbeat names. old is the caller's previous client, if that was a different client.
 func (s *Senders) Identify(c *Caller, h *Heartbeat) (client, old *Client) {
 	id, c := &c.Identity, c.connection()
 	if old = c.Client(); old != nil && old.ID == h.ClientID {
@@ -109,7 +109,7 @@ func (s *Senders) Disconnected(c *Caller) {
 // InnerProducer is the group of the producer that official clients have for their own use.
 const InnerProducer = "CLIENT_INNER_PRODUCER"
 
-// producing says whether a client has a producer of the application.
+// producing reports whether a client has a producer of the application.
 func (t *Table) producing(c *Client) bool {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -121,7 +121,7 @@ func (t *Table) producing(c *Client) bool {
 	return false
 }
 
-// Named says who has sent the half messages of a connection, none of which lies before a position.
+// Named identifies the sender of a connection's half messages, and the log position before which the connection has no half message.
 type Named struct {
 	Sender txn.Sender
 	From   message.Position
@@ -140,8 +140,8 @@ func (s *Senders) Tidy(now int64) (named map[netip.AddrPort]Named) {
 	return named
 }
 
-// find is the connection that brought a half message from an address, nil when it has ended; and since when (ms) its sender is
-// missed if it is not connected: since its connection broke, or since the start.
+// find returns the connection that sent a half message from an address, or nil if the connection has closed. missed is the time (ms) since
+// which a disconnected sender has been missing: since its connection broke, or since the start.
 func (s *Senders) find(o *txn.Open, born netip.AddrPort) (c *Caller, missed int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -155,13 +155,13 @@ func (s *Senders) find(o *txn.Open, born netip.AddrPort) (c *Caller, missed int6
 	return c, missed
 }
 
-// Askable is the connected producers of a group.
+// Askable is the connected producers of a group, indexed for transaction checks.
 type Askable struct {
 	all  []*Client
 	byID map[txn.Sender][]*Client
 }
 
-// NewAskable indexes them.
+// NewAskable indexes the connected producers of a group.
 func NewAskable(clients []*Client) Askable {
 	a := Askable{all: clients, byID: map[txn.Sender][]*Client{}}
 	for _, c := range clients {
@@ -171,8 +171,8 @@ func NewAskable(clients []*Client) Askable {
 	return a
 }
 
-// Whom says who is asked now (ms) about a half message that came from an address, and counts the check in o. Nil: nobody is,
-// because its sender has one check interval to come back, or nobody else may be asked.
+// Whom chooses the producer to ask at time now (ms) about a half message that came from an address, and counts the check in o. It returns
+// nil if the sender still has one check interval to reconnect, or if no other producer may be asked.
 func (s *Senders) Whom(o *txn.Open, born netip.AddrPort, group Askable, now int64) Peer {
 	interval := s.store.Config().TransactionInterval.Milliseconds()
 	conn, missed := s.find(o, born)
@@ -185,12 +185,12 @@ func (s *Senders) Whom(o *txn.Open, born netip.AddrPort, group Askable, now int6
 	case conn != nil && !conn.silent(now, interval) && (!conn.left.Load() || slices.ContainsFunc(same, conn.is)):
 		conn.asked.CompareAndSwap(0, now)
 		peer = conn.Peer
-	case len(same) > 0: // in turns: its old connection may be dead without anybody knowing
+	case len(same) > 0: // round-robin, because the sender's old connection may be dead without anybody knowing
 		peer = same[int(o.Checks)%len(same)].Peer
 	case len(group.all) == 0, conn == nil && o.Sender != 0 && max(now-missed, missed-now) < min(interval, maxGrace.Milliseconds()):
 		return nil
 	default:
-		peer = group.other(o, born.Addr())
+		peer = group.fallbackProducer(o, born.Addr())
 		o.Others++
 	}
 	o.Checks++
@@ -199,9 +199,9 @@ func (s *Senders) Whom(o *txn.Open, born netip.AddrPort, group Askable, now int6
 
 func (c *Caller) is(client *Client) bool { return client.Peer == c.Peer }
 
-// other is the producer whose turn it is when the sender is gone. The turns begin at the sender's host, where it may live on
-// under a name that is not known as its.
-func (a Askable) other(o *txn.Open, host netip.Addr) Peer {
+// fallbackProducer picks another producer round-robin when the sender is gone. The rotation starts at the sender's host, where the sender
+// may have restarted under another client ID.
+func (a Askable) fallbackProducer(o *txn.Open, host netip.Addr) Peer {
 	first := slices.IndexFunc(a.all, func(c *Client) bool { return c.Peer.Addr().Addr() == host })
 	if first < 0 {
 		first = int(int64(o.Offset) % int64(len(a.all)))

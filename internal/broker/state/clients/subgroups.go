@@ -14,12 +14,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Classic clients divide the queues of a topic among all members of their group, whatever these subscribe. Where members differ, as they do during a
-// deployment that changes a tag or a topic, a message would be lost with the member that has its queue and does not want it.
+// Classic clients divide the queues of a topic among all members of their group, whatever the members subscribe to. Members differ during a
+// deployment that changes a tag or a topic. A message would then be lost if the member with its queue does not want the message.
 //
-// So such a group is split: members with the same subscriptions are a subgroup. They are told only of each other, and so divide all queues among
-// themselves. Each subgroup has offsets of its own, under the name GROUP@subscription-HASH; those of the group follow the slowest one that is connected.
-// A message that several subgroups want goes to one of them: see package pulling.
+// So such a group is split: members with the same subscriptions form a subgroup. They are told only of each other, and so divide all queues
+// among themselves. Each subgroup has its own offsets, under the name GROUP@subscription-HASH. The group's offsets follow the slowest
+// connected subgroup. A message that several subgroups want goes to one of them: see package pulling.
 
 const (
 	// maxSubgroups bounds the work for each message of a split group. Members beyond it are treated as if it were not split.
@@ -28,13 +28,13 @@ const (
 	subgroupAbsence = 10 * time.Minute
 )
 
-// Subgroup is the members of a group that subscribe the same.
+// Subgroup is the members of a group that have identical subscriptions.
 type Subgroup struct {
 	Name     string
 	Consumer *Consumer // what they subscribe; nil: none has connected since the start
 	Members  int
-	Came     time.Time // tells it from an earlier one of its name
-	left     time.Time // since when it has had none
+	Came     time.Time // distinguishes the subgroup from an earlier one of the same name
+	left     time.Time // since when the subgroup has had no members
 }
 
 // Split is the subgroups of a group, by name. Immutable.
@@ -52,11 +52,11 @@ func (s *Split) Has(name string) bool {
 	return slices.ContainsFunc(s.All(), func(g Subgroup) bool { return g.Name == name })
 }
 
-// Reads says whether connected members subscribe a topic.
+// Reads reports whether connected members subscribe a topic.
 func (g *Subgroup) Reads(topic []byte) bool { return g.Members > 0 && g.Consumer.Of(topic) != nil }
 
-// wishes lists what a consumer subscribes but its retry topic, in a form that is the same for those who want the same.
-func (c *Consumer) wishes() (list []string) {
+// subscriptionKeys lists a consumer's subscriptions, except its retry topic, in a canonical form that is equal for equal subscriptions.
+func (c *Consumer) subscriptionKeys() (list []string) {
 	for i := range c.Subscriptions {
 		s := &c.Subscriptions[i]
 		switch {
@@ -78,7 +78,7 @@ func (c *Consumer) subgroupName() string {
 	if c.Model == Broadcasting || len(c.Subscriptions) == 0 {
 		return ""
 	}
-	sum := sha256.Sum256([]byte(strings.Join(c.wishes(), "\x00")))
+	sum := sha256.Sum256([]byte(strings.Join(c.subscriptionKeys(), "\x00")))
 	return store.MemberName(c.Group, fmt.Sprintf("%s%x", store.SubgroupMark, sum[:8]))
 }
 
@@ -118,7 +118,7 @@ func (t *Table) regroup(group string) {
 	}
 }
 
-// Role is what a client is to a group.
+// Role describes a client's membership in a group.
 type Role struct {
 	Consumer *Consumer // nil: it is no member
 	Split    *Split    // of the group; nil: it is not split
@@ -144,10 +144,11 @@ func (t *Table) Role(c *Client, group string) Role {
 	return r
 }
 
-// Divides says whether it is a member that leaves queues to others.
+// Divides reports whether the client is a member that divides the queues with other members, and does not broadcast.
 func (r *Role) Divides() bool { return r.Consumer != nil && r.Consumer.Model != Broadcasting }
 
-// Partners lists the client ids of those with whom a client divides the queues of a group, each once and in order. Who is no member is told of all.
+// Partners returns the sorted, unique IDs of the clients with which a client divides the queues of a group. A non-member gets the IDs of
+// all members.
 func (t *Table) Partners(group string, c *Client) (ids []string) {
 	own := t.Role(c, group)
 	if c != nil {
@@ -165,7 +166,7 @@ func (t *Table) Partners(group string, c *Client) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// resumeGroups notes at the start which groups may have members from before, and which were split.
+// resumeGroups records at startup which groups may have had members before, and which groups were split.
 func (t *Table) resumeGroups() {
 	s := &start{time.Now(), map[string]bool{}}
 	defer t.start.Store(s)
@@ -177,7 +178,8 @@ func (t *Table) resumeGroups() {
 	}
 }
 
-// retire takes out subgroups that have been absent for too long, and the last one of a group: it is the group again. It returns all whose offsets can go.
+// retire removes the subgroups that have been absent for too long, and a group's last subgroup, which merges back into the group. It
+// returns the subgroups whose offsets can be deleted.
 func (t *Table) retire(now time.Time) (absent, last []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -248,7 +250,7 @@ func (t *Table) RetireSubgroups(ctx context.Context) {
 	}
 }
 
-// inherit is the commands by which a group goes on where its last subgroup is.
+// inherit returns the commands that give a group the offsets of its last subgroup.
 func (t *Table) inherit(name string) (commands []entry.Command) {
 	group, _, _ := store.SplitMember(name)
 	for _, topic := range t.store.TopicsOf(name) {
@@ -257,7 +259,7 @@ func (t *Table) inherit(name string) (commands []entry.Command) {
 	return commands
 }
 
-// ForgetSubgroups is for a group whose offsets were deleted.
+// ForgetSubgroups forgets the subgroups of a group whose offsets were deleted.
 func (t *Table) ForgetSubgroups(group string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -268,7 +270,8 @@ func (t *Table) ForgetSubgroups(group string) {
 // SharePatience is how long a subgroup is waited for that commits nothing. After that, others get its messages too.
 const SharePatience = time.Minute
 
-// Retries says whether a message of the retry topic is for a subgroup: it subscribes what the message was, or nobody does who is connected.
+// Retries reports whether a message of the retry topic is for a subgroup: either the subgroup subscribes to the original message, or no
+// connected subgroup does.
 func (s *Split) Retries(g *Subgroup, props []byte) bool {
 	topic, _ := message.Property(props, message.PropertyRetryTopic)
 	wants := func(g *Subgroup) bool {

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/group"
 )
 
-// Table is the table of connected clients.
+// Table tracks the connected clients of a shard, with their groups and subscriptions.
 type Table struct {
 	Locks *Locks
 
@@ -19,17 +19,17 @@ type Table struct {
 	filters filter.Parser
 	start   atomic.Pointer[start]
 
-	mu        sync.RWMutex // guards the following, and the fields of Client that belong to the table
-	groups    map[string]map[*Client]struct{}
-	producers map[string]map[*Client]struct{}
-	asking    map[string]map[*Client]struct{} // those with a producer, by client id
-	all       map[*Client]struct{}
-	byID      map[string]map[*Client]struct{} // all, by client ID; only in a cluster
-	departed  map[departure]time.Time         // recent unregistrations; only in a cluster
-	heard     map[memberKey]lastHeard         // of gRPC members
-	rosters   map[string]*roster              // the members of each group again, indexed
-	splits    map[string]*Split               // of groups whose members differ
-	retired   map[string]struct{}             // subgroups whose offsets are still to be deleted
+	mu            sync.RWMutex // guards the following, and the fields of Client that belong to the table
+	groups        map[string]map[*Client]struct{}
+	producers     map[string]map[*Client]struct{}
+	producersByID map[string]map[*Client]struct{} // those with a producer, by client id
+	all           map[*Client]struct{}
+	byID          map[string]map[*Client]struct{} // all, by client ID; only in a cluster
+	departed      map[departure]time.Time         // recent unregistrations; only in a cluster
+	heard         map[memberKey]lastHeard         // of gRPC members
+	rosters       map[string]*roster              // the members of each group again, indexed
+	splits        map[string]*Split               // of groups whose members differ
+	retired       map[string]struct{}             // subgroups whose offsets are still to be deleted
 
 	kafkaCommitted map[string]struct{} // groups for which a Kafka consumer has committed since another member last joined
 
@@ -45,7 +45,7 @@ type start struct {
 	groups map[string]bool
 }
 
-// Open makes the table of a store, with the subgroups that its offsets tell of.
+// Open creates the client table of a store, and restores the subgroups from the stored offsets.
 func Open(st *store.Store, l *Locks) *Table {
 	t := newTable()
 	t.store, t.Locks = st, l
@@ -55,7 +55,7 @@ func Open(st *store.Store, l *Locks) *Table {
 
 func newTable() *Table {
 	return &Table{
-		groups: map[string]map[*Client]struct{}{}, producers: map[string]map[*Client]struct{}{}, asking: map[string]map[*Client]struct{}{},
+		groups: map[string]map[*Client]struct{}{}, producers: map[string]map[*Client]struct{}{}, producersByID: map[string]map[*Client]struct{}{},
 		all: map[*Client]struct{}{}, byID: map[string]map[*Client]struct{}{}, departed: map[departure]time.Time{},
 		changes: changes{groups: map[string]bool{}},
 		rosters: map[string]*roster{},
@@ -63,11 +63,9 @@ func newTable() *Table {
 	}
 }
 
-// Subscription finds what a pull that brings no expression filters by: the
-// subscription of the client that asks. A subscription that is older than the
-// pull's version says too little, and so does another member's where members differ.
-// If both are about tags, nothing is filtered here: the client
-// does it itself. It does not do that for other expressions; what it wants is stale then.
+// Subscription returns the filter for a pull without an expression: the subscription of the pulling client. A subscription is unreliable if
+// it is older than the pull's version, or if it belongs to another member while members differ. In that case a pull by tag is not filtered,
+// because the client filters tags itself. Clients do not evaluate other expressions, so the subscription is then reported as stale.
 func (t *Table) Subscription(client *Client, g *group.Group, topic []byte, version int64, byTag bool) (f filter.Filter, stale bool, err error) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -139,7 +137,7 @@ func (t *Table) leave(c *Client, producer, consumer string, everything bool) (ch
 	return t.leaveLocked(c, producer, consumer, everything)
 }
 
-// leaveLocked is leave. REQUIRES: mu.
+// leaveLocked is leave for a caller that holds the lock. REQUIRES: mu.
 func (t *Table) leaveLocked(c *Client, producer, consumer string, everything bool) (changed []string) {
 	for p := range c.producers {
 		if everything || p == producer {
@@ -148,7 +146,7 @@ func (t *Table) leaveLocked(c *Client, producer, consumer string, everything boo
 		}
 	}
 	if len(c.producers) == 0 {
-		unlink(t.asking, c.ID, c)
+		unlink(t.producersByID, c.ID, c)
 	}
 	for g := range c.consumers {
 		if everything || g == consumer {
@@ -186,17 +184,17 @@ func (t *Table) ExpireClients(before time.Time) {
 	t.expireDepartures(before)
 }
 
-// Consumer is what a client has said of its membership in a group; nil when it has not.
+// Consumer returns a client's declared membership in a group, or nil if the client has declared none.
 func (t *Table) Consumer(c *Client, group string) *Consumer {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return c.consumers[group]
 }
 
-// Unregister takes a client out of the groups it names (UNREGISTER_CLIENT), and gives its queue locks back. c is the client as far as the connection
-// has said in a heartbeat that it is the one; else nil.
+// Unregister removes a client from the named groups (UNREGISTER_CLIENT), and releases its queue locks. c is the connection's client if a
+// heartbeat has identified it as this client, and otherwise nil.
 func (t *Table) Unregister(c *Client, id, producer, consumer string) {
-	t.noteLeft(consumer, id)
+	t.recordDeparture(consumer, id)
 	if c != nil {
 		for _, g := range t.leave(c, producer, consumer, false) {
 			t.changed(g)
@@ -212,8 +210,8 @@ func (t *Table) Unregister(c *Client, id, producer, consumer string) {
 	}
 }
 
-// Gone says that a client's connection has ended: it is in no group any more. Its queue locks stay until their leases are over: it may be at work still,
-// and come back.
+// Gone removes a client whose connection has ended from all groups. The client's queue locks stay until their leases expire, because the
+// client may still be processing messages and reconnect.
 func (t *Table) Gone(c *Client) {
 	for _, g := range t.leave(c, "", "", true) {
 		t.changed(g)
@@ -223,7 +221,7 @@ func (t *Table) Gone(c *Client) {
 // startGrace is how long after a start a connection without a heartbeat may be that of a member: they send one every 30 s.
 const startGrace = 30 * time.Second
 
-// Returning says whether members of a group from before the start may be back that have not said who they are.
+// Returning reports whether members of a group from before the start may have reconnected without having sent a heartbeat yet.
 func (t *Table) Returning(group string) bool {
 	s := t.start.Load()
 	return s.groups[group] && time.Since(s.at) < startGrace

@@ -7,7 +7,8 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/owner"
 )
 
-// TakeOver makes the locks those that the log knows of, for a replica that begins to lead. Their leases begin now, so none ends before the last leader's would.
+// TakeOver reloads the locks from the log when a replica becomes leader. The leases restart now, so no lease expires earlier than it would
+// have under the previous leader.
 func (l *Locks) TakeOver(ctx context.Context, owners *owner.View) error {
 	select {
 	case l.storing <- struct{}{}:
@@ -26,7 +27,7 @@ func (l *Locks) TakeOver(ctx context.Context, owners *owner.View) error {
 	return nil
 }
 
-// TakeOver makes the table what it is after a start, for a replica that begins to lead.
+// TakeOver resets the table to its state at startup when a replica becomes leader.
 func (t *Table) TakeOver() {
 	t.ExpireClients(time.Now().Add(time.Hour))
 	t.store.Shard.RLock()
@@ -39,7 +40,7 @@ func (t *Table) TakeOver() {
 	t.resumeGroups()
 }
 
-// TakeOver gives all senders the time to come back that they have after a start, for a replica that begins to lead.
+// TakeOver gives all senders the same time to reconnect as after a start, when a replica becomes leader.
 func (s *Senders) TakeOver() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

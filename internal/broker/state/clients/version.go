@@ -20,7 +20,8 @@ func (c *Client) VersionName() string {
 	return VersionName(c.Version)
 }
 
-// ShownVersion is the ordinal for RocketMQ's tools: that of the client's own version, if they have a name for it.
+// ShownVersion returns the version ordinal to show in RocketMQ's tools. This is the ordinal of the client's own version, if the tools have
+// a name for it.
 func (c *Client) ShownVersion() int32 {
 	var minor, patch int32
 	if n, _ := fmt.Sscanf(c.Release, "5.%d.%d", &minor, &patch); n == 2 && min(minor, patch) >= 0 && max(minor, patch) <= 9 {

@@ -155,7 +155,8 @@ func (p *Table) append(q Queue) {
 	p.Ranges = append(p.Ranges, Range{q.Shard, q.ID, 1})
 }
 
-// Update makes the stored tables cover their topics, and returns them. With exact it also marks them. Only the control shard's leader can.
+// Update extends the stored tables to cover their topics, and returns the tables. With exact it also sets their Exact flag. Only the
+// control shard's leader can call it.
 func Update(ctx context.Context, s *records.Store, topics []entry.Topic, shards []string, exact bool) ([]Table, error) {
 	for {
 		tables, changes := make([]Table, len(topics)), []records.Change(nil)

@@ -6,7 +6,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/admission"
 )
 
-// Shared are the tables that every shard needs a copy of, in the order in which they are to be copied.
+// Shared lists the tables that every shard needs a copy of, in the order in which they are copied.
 var Shared = []string{
 	admission.TopicPermits, admission.BroadcastBans, admission.GroupPermits, admission.ProducerPermits, admission.Principals, admission.Grants, admission.Policies,
 }

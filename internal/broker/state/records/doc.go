@@ -1,7 +1,9 @@
-// Package records keeps small typed tables in the log: users, applications, alarms and the like. Every replica reads them from memory; the leader
-// changes them, several rows at once and by compare-and-set. Who uses a table bounds its size.
+// Package records stores small typed tables in the log, such as users, applications and alarms. Every replica reads a [Table] from memory.
+// Only the leader writes, and it can change several rows atomically, with compare-and-set. The code that uses a table must limit the
+// table's size.
 //
-// The leader compares the versions, one write at a time. The log holds no conditions, so it means the same if a part of it is lost.
+// The leader compares the row versions before it appends, one write at a time. The log contains no conditions, so its entries keep their
+// meaning even if a part of the log is lost.
 //
-// A [Transfer] writes messages in one entry with the records of their progress.
+// A [Transfer] writes messages from another source, and the records that track its progress, in the same log entry.
 package records

@@ -21,7 +21,7 @@ const LargeFormat = 12
 // ErrConflict says that a record did not have the expected version. Nothing was written.
 var ErrConflict = refusal.New(refusal.Conflict, "somebody else has changed this meanwhile: look at it again, and repeat the request")
 
-// Store is the records of a shard.
+// Store reads and writes the record tables of a shard.
 type Store struct {
 	store *store.Store
 	// writing is taken from the comparison of versions until the write is folded or has failed. The log therefore needs no conditions, and
@@ -31,7 +31,7 @@ type Store struct {
 	transfers chan chan struct{}
 }
 
-// New gives the records of a store. There must be only one for each.
+// New returns the records of a store. There must be only one for each.
 func New(st *store.Store) *Store {
 	s := &Store{store: st, writing: make(chan struct{}, 1), transfers: make(chan chan struct{}, 1)}
 	s.transfers <- nil
@@ -41,7 +41,8 @@ func New(st *store.Store) *Store {
 // Now is the time by the broker's clock, in UTC.
 func (s *Store) Now() time.Time { return time.UnixMilli(s.store.Now()).UTC() }
 
-// Past says whether a time is over by a clock that has been right for a while, so that something may be given up for it.
+// Past reports whether a time has passed according to a clock that has been stable for a while, so that data may safely be deleted as
+// expired.
 func (s *Store) Past(t time.Time) bool { return s.store.Clock.Old() >= t.UnixMilli() }
 
 // Change sets or removes a record when it is written.

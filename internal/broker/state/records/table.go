@@ -90,7 +90,7 @@ func (t Table[T]) decode(s *Store, r *record.Row) Row[T] {
 	return row
 }
 
-// Changed is closed at the next change of the table. Get it before reading, so as to miss none.
+// Changed returns a channel that is closed at the next change of the table. Call it before reading, so that no change is missed.
 func (t Table[T]) Changed(s *Store) <-chan struct{} { return s.store.Records.Changed(string(t)) }
 
 // Put is the change that sets a record. The key must not be empty.

@@ -6,8 +6,8 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// Deleted is a group that is deleted while it has members. They make it again with their next request, and it then gets the settings that it had:
-// the defaults would lift limits and bans without anybody having asked for that.
+// Deleted is a group that was deleted while it had members. The members create the group again with their next request, and the group then
+// gets its former settings. The defaults would remove limits and bans that nobody asked to remove.
 type Deleted struct {
 	Group entry.Group
 	Modes []entry.PopMode
@@ -23,7 +23,7 @@ func (reg *Registry) Remember(d Deleted) {
 	}
 }
 
-// usedGroup is the group that a client makes by using it; it appends the commands for that. REQUIRES: Changing.
+// usedGroup returns the group that a client creates by first use, and appends the commands that create the group. REQUIRES: Changing.
 func (reg *Registry) usedGroup(commands []entry.Command, name string, attributes map[string]string) (entry.Group, []entry.Command) {
 	d, ok := reg.deleted[name]
 	if !ok || !d.InUse() {

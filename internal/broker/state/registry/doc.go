@@ -1,2 +1,3 @@
-// Package registry makes topics, groups and light queues when they are first needed, and those that every broker has.
+// Package registry creates topics, groups and light queues on first use, within their limits. The [Registry] also creates the system topics
+// and groups that every broker has.
 package registry

@@ -23,18 +23,18 @@ func (reg *Registry) Groups() (list []entry.Group, counter, changed int64) {
 	return list, v.Counter, v.Time
 }
 
-// RetryTopic is the retry topic of a group as it is made. A group without retry queues has one too, for tools find a group's brokers by it.
-// Only groups of light queues have none.
+// RetryTopic returns the initial configuration of a group's retry topic. Even a group without retry queues has one, because tools find a
+// group's brokers by it. Only groups of light queues have none.
 func RetryTopic(g *entry.Group) (t entry.Topic, has bool) {
 	queues := max(g.RetryQueues, 1)
 	return entry.Topic{Name: message.RetryTopic(g.Name), ReadQueues: queues, WriteQueues: queues, Perm: config.PermReadWrite}, !message.IsLight(g.Name)
 }
 
-// groupsAtOnce is how many groups are made in one entry: many, for each entry takes a sync, but no more than others can wait for.
+// groupsAtOnce is the number of groups that one log entry creates. Large entries save syncs, but must not delay other writes for too long.
 const groupsAtOnce = 500
 
-// EnsureGroups makes groups, as far as they are missing and may be made, and their
-// retry topics. The error says why one of them may not be made, or why nothing could be written.
+// EnsureGroups creates the missing groups that may be created, and their retry topics. The error says why a group may not be created, or
+// why nothing could be written.
 func (reg *Registry) EnsureGroups(ctx context.Context, names []string) error {
 	return reg.EnsureGroupsWith(ctx, names, nil)
 }
@@ -55,13 +55,13 @@ func (reg *Registry) ensureGroups(ctx context.Context, names []string, attribute
 		if err != nil {
 			return err
 		}
-		refused = graver(refused, why)
+		refused = moreSevere(refused, why)
 	}
 	return refused
 }
 
-// graver is the one of two refusals that a client is told: that a limit is reached rather than that a group may not be.
-func graver(a, b error) error {
+// moreSevere chooses which of two refusals to report to a client. A reached limit takes precedence over a group that is not allowed.
+func moreSevere(a, b error) error {
 	if a == nil || b != nil && refusal.Of(b).Reason == refusal.Internal && refusal.Of(a).Reason != refusal.Internal {
 		return b
 	}
@@ -78,7 +78,7 @@ func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes 
 		g, ok := reg.store.Group(name)
 		if !ok {
 			if why := reg.mayMakeGroup(name, made); why != nil {
-				refused = graver(refused, why)
+				refused = moreSevere(refused, why)
 				continue
 			}
 			made++
@@ -101,7 +101,7 @@ func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes 
 	return refused, reg.create(ctx, commands...)
 }
 
-// haveGroups says whether groups are there, with their retry topics.
+// haveGroups reports whether groups are there, with their retry topics.
 func (reg *Registry) haveGroups(names []string, here bool) bool {
 	find := reg.store.TopicOf
 	if !here {

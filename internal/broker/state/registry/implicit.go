@@ -8,8 +8,8 @@ import (
 // oldTemplate is another name of TBW102, which many applications still set as their createTopicKey.
 const oldTemplate = "AUTO_CREATE_TOPIC_KEY"
 
-// Implicit is the topic that a name stands for as long as there is none: the template under its old name, or the retry topic of a group that
-// its first heartbeat will make. Consumers ask for that route before the heartbeat, and not again for 30 s. It makes nothing.
+// Implicit returns the topic that a name stands for while no such topic exists: the template under its old name, or the retry topic that a
+// group's first heartbeat will create. Consumers ask for that route before the heartbeat, and not again for 30 s. Implicit creates nothing.
 func (reg *Registry) Implicit(name string) (t entry.Topic, ok bool) {
 	c := reg.store.Config()
 	if name == oldTemplate {

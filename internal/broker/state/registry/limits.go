@@ -6,10 +6,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A name that a client uses becomes a topic or a group, so there are limits to both: max-topics and max-groups. They concern what is new. What is there
-// goes on, also above a limit that was lowered, with all that the broker makes for it: topics for retries and dead letters are counted, but not refused.
+// Clients create topics and groups just by using a name, so max-topics and max-groups limit their numbers. The limits apply only to new
+// names. Existing topics and groups keep working above a lowered limit, and their retry and dead-letter topics are counted but never
+// refused.
 
-// CheckTopics refuses a topic that would be one too many, besides more that are about to be made. REQUIRES: changing is held, and this shard lacks the topic.
+// CheckTopics refuses a new topic that would exceed max-topics. more is the number of other topics that are about to be created.
+// REQUIRES: Changing is held, and this shard lacks the topic.
 func (reg *Registry) CheckTopics(name string, more int) error {
 	if err := reg.checkGone(name); err != nil {
 		return err
@@ -41,7 +43,8 @@ func (reg *Registry) CheckGroups(name string, more int) error {
 		"Those that are there go on; deleteSubGroup removes one, and the setting may be changed while the broker runs", name, n, c.MaxGroups)
 }
 
-// mayMakeGroup says why a group that somebody uses may not be made, besides more that are about to be; nil if it may. REQUIRES: as CheckTopics.
+// mayMakeGroup returns an error if a group may not be created by first use. more is the number of other groups that are about to be
+// created. REQUIRES: as CheckTopics.
 func (reg *Registry) mayMakeGroup(name string, more int) error {
 	if err := message.ValidGroup(name); err != nil {
 		return &refusal.Error{Reason: refusal.InvalidParameter, Text: err.Error()}

@@ -16,11 +16,11 @@ import (
 type Placer interface {
 	// Narrow reports whether new topics lie on some shards only.
 	Narrow() bool
-	// Open lists the shards that take new topics, and says on how many of them one lies. The list must not be changed.
+	// Open lists the shards that accept new topics, and returns the number of shards that a new topic gets. The list must not be changed.
 	Open() (shards []string, width int)
 	// Choose picks the count shards of a list that have the least load.
 	Choose(among []string, count int) []string
-	// Expect notes that a topic is put on some shards.
+	// Expect records that a topic is about to be placed on the shards.
 	Expect(shards []string)
 }
 
@@ -39,7 +39,7 @@ func (reg *Registry) avoided() bool {
 	return !slices.Contains(open, reg.store.Config().Name)
 }
 
-// ChooseShards picks those of a new topic, up to a limit; nil if the topic lies on all.
+// ChooseShards picks at most limit shards for a new topic. It returns nil if the topic belongs on all shards.
 func (reg *Registry) ChooseShards(limit int) []string {
 	if !reg.Narrow() {
 		return nil
@@ -83,7 +83,7 @@ func (reg *Registry) NewRetryTopic(g *entry.Group) (t entry.Topic, has bool) {
 // TemplateShards are those on which a send would create a topic now; nil if it would lie on all.
 func (reg *Registry) TemplateShards() []string { return reg.stripeOf("") }
 
-// stripeOf returns the stripe of a shard or, if the shard takes no new topics, the one whose turn it is.
+// stripeOf returns the stripe of a shard or, if the shard accepts no new topics, the current stripe in round-robin order.
 func (reg *Registry) stripeOf(shard string) []string {
 	if !reg.Narrow() {
 		return nil

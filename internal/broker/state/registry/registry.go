@@ -9,7 +9,7 @@ import (
 
 // Registry makes topics, groups and light queues when they are first needed, within their limits.
 type Registry struct {
-	// Changing is held by who changes topics or groups, because that means looking first.
+	// Changing serializes changes of topics and groups, because each change first reads the current state.
 	Changing sync.Mutex
 	Sharing  Sharing
 
@@ -17,10 +17,10 @@ type Registry struct {
 	deleted map[string]Deleted // guarded by Changing
 }
 
-// New makes the registry of a store.
+// New creates the registry of a store.
 func New(st *store.Store) *Registry { return &Registry{store: st, deleted: map[string]Deleted{}} }
 
-// rowsOf lists a table of topics or groups in no order, with its version. The rows never change, so they can be looked at without holding up others.
+// rowsOf lists a table of topics or groups in no order, with its version. Rows are immutable, so the caller can read them without a lock.
 func rowsOf[T any, R catalog.Row[T]](reg *Registry, t *catalog.Table[T, R]) ([]*T, catalog.Version) {
 	reg.store.Shard.RLock()
 	defer reg.store.Shard.RUnlock()

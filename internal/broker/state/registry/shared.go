@@ -24,7 +24,7 @@ const (
 	DeletedOffsets = "offsets" // a group with them
 )
 
-// Sharing is a registry's place in a cluster. It is set before the broker serves.
+// Sharing connects a registry to the other shards of a cluster. It is set before the broker serves.
 type Sharing struct {
 	// Shards names all shards if there are several. It is set on the control shard.
 	Shards func() []string
@@ -36,7 +36,7 @@ type Sharing struct {
 	Request func(context.Context, Missing) error
 }
 
-// Missing is what clients use on a shard that does not have it.
+// Missing lists the topics and groups that clients use on a shard that does not have them yet.
 type Missing struct {
 	Shard  string
 	Topics []entry.Topic
@@ -105,7 +105,7 @@ func (reg *Registry) createFor(ctx context.Context, shard string, commands ...en
 	return reg.store.Do(ctx, commands...)
 }
 
-// Provide makes what another shard misses. What is there stays as it is; only retry topics grow.
+// Provide creates the topics and groups that another shard is missing. Existing ones stay unchanged, except that retry topics may grow.
 func (reg *Registry) Provide(ctx context.Context, m Missing) error {
 	err := reg.ensureGroups(ctx, m.Groups, m.GroupAttributes, !reg.Narrow())
 	for i := 0; err == nil && i < len(m.Topics); i++ {
@@ -126,7 +126,7 @@ func (reg *Registry) provideTopic(ctx context.Context, t entry.Topic, shard stri
 		}
 		t = config
 		t.ReadQueues, t.WriteQueues = max(t.ReadQueues, n), max(t.WriteQueues, n)
-	case !ofGroup(t.Name) && !message.IsSystemTopic(t.Name):
+	case !isGroupTopic(t.Name) && !message.IsSystemTopic(t.Name):
 		if err := reg.CheckTopics(t.Name, 0); err != nil {
 			return err
 		}
@@ -137,11 +137,11 @@ func (reg *Registry) provideTopic(ctx context.Context, t entry.Topic, shard stri
 	return reg.createFor(ctx, shard, &entry.PutTopic{Topic: t})
 }
 
-// ofGroup says that a topic holds retries or dead letters.
-func ofGroup(topic string) bool { return strings.HasPrefix(topic, "%") }
+// isGroupTopic reports whether a topic contains a group's retries or dead letters.
+func isGroupTopic(topic string) bool { return strings.HasPrefix(topic, "%") }
 
-// WithTombstones adds what has the other shards repeat a deletion, also if the name is in use again when they look. The first command is the one
-// that was asked for. REQUIRES: Changing.
+// WithTombstones adds the tombstones that make the other shards repeat a deletion, even if the name has been reused by then. The first
+// command must be the requested deletion. REQUIRES: Changing.
 func (reg *Registry) WithTombstones(commands []entry.Command) []entry.Command {
 	if len(reg.Shards()) == 0 {
 		return commands
@@ -206,9 +206,9 @@ func (reg *Registry) CheckRemoved(topic, shard string) error {
 	return nil
 }
 
-// pending says whether the deletion of a topic is still under way. Retries and dead letters do not wait for it.
+// pending reports whether the deletion of a topic is still under way. Retries and dead letters do not wait for it.
 func (reg *Registry) pending(t Tombstone) bool {
-	if ofGroup(t.Name) || len(reg.Shards()) == 0 {
+	if isGroupTopic(t.Name) || len(reg.Shards()) == 0 {
 		return false
 	}
 	reg.store.Shard.RLock()

@@ -54,8 +54,8 @@ func systemTopics(c *config.Config) []entry.Topic {
 	}
 }
 
-// EnsureSystem makes the topics and groups that are always there, as far as they are missing. A disk that takes no writes is no error: runDiskWatch
-// makes up for it.
+// EnsureSystem creates the missing system topics and groups. A disk that refuses writes is not an error, because retention's disk watcher
+// tries again later.
 func (reg *Registry) EnsureSystem(ctx context.Context) error {
 	if err := reg.MakeSystem(ctx); !errors.Is(err, shard.ErrFull) {
 		return err
@@ -65,7 +65,7 @@ func (reg *Registry) EnsureSystem(ctx context.Context) error {
 
 func (reg *Registry) MakeSystem(ctx context.Context) error {
 	reg.store.Shard.RLock()
-	missing := reg.queueless()
+	missing := reg.addMissingQueues()
 	for _, t := range systemTopics(reg.store.Config()) {
 		old := reg.store.Topics.Get([]byte(t.Name))
 		if old == nil || t.Name == message.TopicAutoCreate && !old.Equal(&t) || old.WriteQueues < t.WriteQueues {

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// EnsureLights makes light queues, as far as they are missing. Other names are passed over.
+// EnsureLights creates the missing light queues among names, and ignores all other names.
 func (reg *Registry) EnsureLights(ctx context.Context, names ...[]byte) error {
 	missing, n, expiring := reg.missingLights(names)
 	if expiring { // the expiry holds the lock until the queue is deleted
@@ -73,7 +73,7 @@ func (reg *Registry) EnsureRetry(ctx context.Context, group, name string) (entry
 	return g, reg.ensureTopic(ctx, entry.Topic{Name: name, ReadQueues: queues, WriteQueues: queues, Perm: config.PermReadWrite})
 }
 
-// ensureTopic makes a topic that the broker needs for what is there, unless it is there itself. It may be one more than max-topics.
+// ensureTopic creates a missing topic that the broker needs for an existing topic or group. It may exceed max-topics.
 func (reg *Registry) ensureTopic(ctx context.Context, t entry.Topic) error {
 	reg.Changing.Lock()
 	defer reg.Changing.Unlock()
@@ -83,8 +83,8 @@ func (reg *Registry) ensureTopic(ctx context.Context, t entry.Topic) error {
 	return reg.create(ctx, &entry.PutTopic{Topic: t})
 }
 
-// FromTemplate makes a topic like another one for a client, if it is missing and may be made, with so many queues at most;
-// without a positive number, with those of the template.
+// FromTemplate creates a missing topic for a client from the template topic like, if that is allowed. The topic gets at most wanted queues,
+// or the template's number if wanted is not positive.
 func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted int32, client netip.AddrPort) error {
 	if _, ok := reg.store.Topic(name); ok {
 		return nil
@@ -120,7 +120,7 @@ func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted
 	return reg.create(ctx, &entry.PutTopic{Topic: t})
 }
 
-// EnsureQueue is EnsureTopic for a topic with one queue.
+// EnsureQueue creates a topic with one queue, unless the topic exists.
 func (reg *Registry) EnsureQueue(ctx context.Context, name string) error {
 	return reg.ensureTopic(ctx, entry.Topic{Name: name, ReadQueues: 1, WriteQueues: 1, Perm: config.PermReadWrite})
 }
@@ -140,8 +140,8 @@ func (reg *Registry) EnsureQueues(ctx context.Context, name string, n int32) err
 	return reg.create(ctx, &entry.PutTopic{Topic: t})
 }
 
-// queueless is the commands that give queues to the topics that earlier versions made without any. REQUIRES: the state lock, shared.
-func (reg *Registry) queueless() (commands []entry.Command) {
+// addMissingQueues is the commands that give queues to the topics that earlier versions made without any. REQUIRES: the state lock, shared.
+func (reg *Registry) addMissingQueues() (commands []entry.Command) {
 	n := reg.store.Config().DefaultQueues
 	for name := range reg.store.Topics.Names() {
 		if t := reg.store.Topics.Get([]byte(name)).Topic; t.ReadQueues == 0 && t.WriteQueues == 0 && !t.Absent() {

@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	// minRun is from how many bytes on records that may be neighbours are worth a search for a run.
+	// minRun is the size from which it pays to check whether records are adjacent in the log.
 	minRun = 2 << 10
-	// minLoan is from how many bytes on a system call of its own is cheaper than copying.
+	// minLoan is the size from which sending a file range with a separate system call is cheaper than copying the bytes.
 	minLoan = 32 << 10
 	// maxPackedSize is about the classic size of the largest usual member.
 	maxPackedSize = 1536
 )
 
-// Answer says in which other forms than a copy of classic records a connection takes them.
+// Answer describes the forms in which a connection accepts records, besides copies in the classic encoding.
 type Answer struct {
 	Members  bool // packed records, see [packed.Stream]
 	Lends    bool // ranges of files
@@ -25,14 +25,14 @@ type Answer struct {
 	Loans []PlacedLoan // the result; their receiver has to close them
 }
 
-// PlacedLoan belongs at an index of the bytes of an answer.
+// PlacedLoan is a borrowed file range, with the index in the response's bytes at which the range is inserted.
 type PlacedLoan struct {
 	*commitlog.Loan
 	At int
 }
 
-// AppendAnswer is a hot AppendRecords that leaves neighbouring records as they are stored, as far as the connection allows. The first record is always
-// appended, in the classic encoding.
+// AppendAnswer is like AppendRecords without disk reads, but leaves adjacent records in their stored form as far as the connection allows.
+// The first record is always appended, in the classic encoding.
 func (s *Store) AppendAnswer(dst []byte, entries []queue.Entry, a *Answer) ([]byte, error) {
 	log, out, ok := s.Shard.Log(), dst, true
 	if !a.Overflow && (a.Members || a.Lends) && mayOverflow(log, entries) {
@@ -84,7 +84,7 @@ func mayOverflow(log *commitlog.Log, entries []queue.Entry) bool {
 	return false
 }
 
-// neighbours is how many of the first entries may lie one behind the other; 0 if a run of them would gain nothing.
+// neighbours returns how many of the first entries may be adjacent in the log, or 0 if reading them as one run would gain nothing.
 func (a *Answer) neighbours(entries []queue.Entry) (n int) {
 	bytes := int(entries[0].Size)
 	if !a.Members && (!a.Lends || bytes <= maxPackedSize) {

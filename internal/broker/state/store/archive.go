@@ -22,11 +22,11 @@ func (s *Store) linkArchive(series *archive.Series) {
 	}
 }
 
-// ReadStored is [queue.Stored.Read], or with ahead ReadAhead, for a queue that may begin in the archive. turn may be nil.
-func (s *Store) ReadStored(turn *diskbudget.Turn, stored queue.Stored, from message.QueueOffset, dst []queue.Entry, ahead bool) (n int, err error) {
+// ReadStored is [queue.Stored.Read], or ReadAhead if ahead is set, for a queue that may begin in the archive. permit may be nil.
+func (s *Store) ReadStored(permit *diskbudget.Turn, stored queue.Stored, from message.QueueOffset, dst []queue.Entry, ahead bool) (n int, err error) {
 	for q := stored.Queue(); ; {
 		if indexed := q.Indexed(); from < indexed && q.Archived() {
-			if n, err = s.Archived.Entries(turn, q.Topic().Name, q.ID(), from, dst); n > 0 || err != nil {
+			if n, err = s.Archived.Entries(permit, q.Topic().Name, q.ID(), from, dst); n > 0 || err != nil {
 				return n, err
 			}
 			from = indexed // an operator has given up the messages between
@@ -43,22 +43,23 @@ func (s *Store) ReadStored(turn *diskbudget.Turn, stored queue.Stored, from mess
 }
 
 // readDropped appends the record of an entry whose segment is deleted.
-func (s *Store) readDropped(turn *diskbudget.Turn, dst []byte, e queue.Entry) ([]byte, error) {
+func (s *Store) readDropped(permit *diskbudget.Turn, dst []byte, e queue.Entry) ([]byte, error) {
 	out, err := s.Shard.ReadKept(dst, e.Position)
 	if !errors.Is(err, commitlog.ErrDropped) {
-		if turn != nil {
-			turn.Charge(int64(len(out) - len(dst)))
+		if permit != nil {
+			permit.Charge(int64(len(out) - len(dst)))
 		}
 		return out, err
 	}
-	record, err := s.Archived.Record(turn, e.Position)
+	record, err := s.Archived.Record(permit, e.Position)
 	return append(dst, record[:min(int(e.Size), len(record))]...), err
 }
 
 // wholeRecord is the size of an entry that stands for a record of any size.
 const wholeRecord = math.MaxInt32
 
-// ArchivedSince is at most the store time of the message at an offset that the index no longer has, in ms. It reads only the catalog.
+// ArchivedSince returns a lower bound, in ms, of the store time of an archived message that the index no longer has. It reads only the
+// catalog.
 func (s *Store) ArchivedSince(q *queue.Queue, offset message.QueueOffset) (ms int64, ok bool) {
 	series := s.Archive.Of(q.Topic().Name)
 	if series == nil || offset >= q.Indexed() {
@@ -91,7 +92,8 @@ func (w *Window) Around(ms int64) (from, until message.QueueOffset) {
 	return from, until
 }
 
-// EndAt is at most where a queue ended when the log ended at a position. Of the archive it reads only the catalog.
+// EndAt returns a lower bound of the queue's end offset at the time when the log ended at a position. It reads only the archive's catalog,
+// not its objects.
 func (w *Window) EndAt(at message.Position) message.QueueOffset {
 	end, _ := w.Since(at) // a read error gives a lower offset
 	view, series := w.s.Archive, w.s.Archive.Of(w.Queue.Topic().Name)

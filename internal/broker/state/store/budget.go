@@ -6,22 +6,22 @@ import (
 	"github.com/metaqio/metaq/internal/broker/flow/diskbudget"
 )
 
-// GroupTurn waits until a group may read the disk. The views must not be held.
+// GroupTurn waits for a permit for a group to read the disk. The caller must not hold the state lock.
 func (s *Store) GroupTurn(ctx context.Context, group string, mode diskbudget.Mode) (*diskbudget.Turn, error) {
 	g, _ := s.Group(group)
 	return s.Budget.Enter(ctx, diskbudget.Reader{Group: group, Limit: diskbudget.LimitOf(g.Attributes), Mode: mode})
 }
 
-// ServerTurn waits until a reader without a group may read the disk.
+// ServerTurn waits for a permit to read the disk on the server's own account.
 func (s *Store) ServerTurn(ctx context.Context) (*diskbudget.Turn, error) {
 	return s.Budget.Enter(ctx, diskbudget.Reader{Group: diskbudget.Server})
 }
 
-// AwaitServerTurn is for work that reads a little and then does something else: it waits for a turn without keeping it.
+// AwaitServerTurn waits for a disk read permit and releases it at once. It throttles work that reads a little and then does something else.
 func (s *Store) AwaitServerTurn(ctx context.Context) error {
-	turn, err := s.ServerTurn(ctx)
+	permit, err := s.ServerTurn(ctx)
 	if err == nil {
-		turn.Leave()
+		permit.Leave()
 	}
 	return err
 }

@@ -11,7 +11,7 @@ const bulkBytes = 64 << 10
 
 // DoAll is Do for any number of commands, in as many entries as they need. After an error the first ones may be stored.
 func (s *Store) DoAll(ctx context.Context, commands ...entry.Command) error {
-	s.identify(commands)
+	s.assignIDs(commands)
 	return s.CopyAll(ctx, commands...)
 }
 

@@ -23,7 +23,7 @@ func (tx *Tx) Offsets(name, topic string) *offset.Table {
 	return tx.lastTable
 }
 
-// Forward notes an offset that is kept under a name, for the batch. It takes none back.
+// Forward adds an offset commit for a group or member name to the batch. It never moves an offset back.
 func (tx *Tx) Forward(name, topic string, queue int32, off message.QueueOffset) {
 	for i := range tx.commits {
 		if c := &tx.commits[i]; c.at.Queue == queue && c.topic == topic && c.group == name {
@@ -36,14 +36,14 @@ func (tx *Tx) Forward(name, topic string, queue int32, off message.QueueOffset) 
 	tx.commits = append(tx.commits, pendingCommit{name, topic, entry.QueueAt{Queue: queue, Offset: off}, known})
 }
 
-// Rewind sets an offset in the place of what was noted for its queue. Who asks for it right behind is told the new one.
+// Rewind resets an offset, replacing any commit for the queue in this Tx. A lookup right afterwards returns the new offset.
 func (tx *Tx) Rewind(name, topic string, at entry.QueueAt, pending bool, actor string) {
 	tx.commits = slices.DeleteFunc(tx.commits, func(c pendingCommit) bool { return c.group == name && c.topic == topic && c.at.Queue == at.Queue })
 	tx.Offsets(name, topic).AnnounceReset(at.Queue, at.Offset)
 	tx.Batch.Command(&entry.ResetOffsets{Group: name, Topic: topic, Items: []entry.QueueAt{at}, Pending: pending, Actor: actor})
 }
 
-// Committing lists the names under which offsets were noted.
+// Committing lists the group and member names for which the Tx has pending commits.
 func (tx *Tx) Committing() (names []string) {
 	for i := range tx.commits {
 		names = append(names, tx.commits[i].group)
@@ -51,8 +51,8 @@ func (tx *Tx) Committing() (names []string) {
 	return names
 }
 
-// flushCommits puts the noted offsets into the batch. When it has nothing else, and nobody is told of them, it may come late.
-// Offsets are announced if later passes can run before the batch is folded, which is always so on a replicated shard.
+// flushCommits adds the pending commits to the batch. A batch that has nothing else, and that no response waits for, may be written late.
+// The offsets are announced early if later passes can run before the batch is folded, which is always the case on a replicated shard.
 func (tx *Tx) flushCommits() {
 	tx.Batch.Lazy = !tx.Durable && len(tx.Batch.Msgs) == 0
 	tx.Batch.Late = tx.Batch.Lazy && !tx.Prompt && tx.Batch.Empty()

@@ -1,3 +1,6 @@
-// Package store is what the broker's features stand on: the shard, the views of topics, groups, queues and offsets, the
-// configuration and the clock. A [Tx] reads the views and collects changes; the methods of [Store] read records, also from the disk.
+// Package store is the common base of the broker's features. A [Store] combines the shard, the views of topics, groups, queues and offsets,
+// the configuration and the clock.
+//
+// A [Tx] reads the views under the shard's state lock and collects changes in a batch. The methods of [Store] read message records, from
+// the disk if necessary.
 package store

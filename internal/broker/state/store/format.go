@@ -12,14 +12,14 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// raised is the newest format that the data folder is known to name: see Options.Raise.
-type raised struct {
+// folderFormat caches the newest data format that the data folder is known to declare; see Options.Raise.
+type folderFormat struct {
 	format atomic.Int64
-	mu     sync.Mutex // held by who raises it
+	mu     sync.Mutex // serializes raising the format
 }
 
-// Allow makes sure that no program opens the data folder that would pass over a command. It may block: commands of new kinds are written by do, not
-// by passes.
+// Allow raises the data format if necessary, so that releases which would skip commands of this kind cannot open the data folder. It may
+// block, so commands of new kinds are written by Do, not from an event loop.
 func (s *Store) Allow(kind entry.Kind) error { return s.allow(int64(kind.Format()), kind.String()) }
 
 // CheckFormat fails while a node of the cluster does not read a format. It changes nothing.
@@ -30,10 +30,10 @@ func (s *Store) CheckFormat(format int) error {
 	return s.opts.CheckFormat(format)
 }
 
-// Allowed says whether a pass may write a command. If not, call Allow outside of the pass.
+// Allowed reports whether the data format already allows commands of a kind. If not, call Allow from a goroutine that may block.
 func (s *Store) Allowed(kind entry.Kind) bool { return s.HasFormat(kind.Format()) }
 
-// HasFormat says whether a pass may write what needs a format. If not, call RequireFormat outside of the pass.
+// HasFormat reports whether the data folder already has a format. If not, call RequireFormat from a goroutine that may block.
 func (s *Store) HasFormat(format int) bool {
 	return s.opts.Raise == nil || int64(format) <= max(s.raised.format.Load(), 1)
 }

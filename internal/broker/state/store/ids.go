@@ -6,9 +6,9 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// identify gives each topic and group that commands put the ID that it has, or a new one if it does not exist. Whatever ID a command has is
-// replaced, because it may stem from the settings of a deleted topic or group.
-func (s *Store) identify(commands []entry.Command) {
+// assignIDs sets the ID of each topic and group that the commands put: the existing ID, or a new ID for a new name. It overwrites any ID in
+// a command, because that ID may come from the settings of a deleted topic or group.
+func (s *Store) assignIDs(commands []entry.Command) {
 	var made map[Change]uint64 // a list may put a new name twice
 	for _, c := range commands {
 		var id *uint64

@@ -28,8 +28,8 @@ func (s *Store) Committed(group, topic string) (items []entry.QueueAt) {
 	return items
 }
 
-// Lag counts what is in the queues of a topic behind a group's offsets; where it has none, everything is. Lost is what
-// would be there too if retention had left it. It is false for a topic that is gone.
+// Lag counts a topic's messages after a group's offsets, or all messages of a queue without an offset. lost counts the unconsumed messages
+// that retention has deleted. ok is false for a deleted topic.
 func (s *Store) Lag(group, topic string) (n, lost int64, ok bool) {
 	s.Shard.RLock()
 	defer s.Shard.RUnlock()
@@ -75,7 +75,7 @@ func (s *Store) MustBeYoung(first queue.Entry) error {
 	return nil
 }
 
-// FirstOffset is Offset for a group without one, when the queue's first index entry is not in memory.
+// FirstOffset returns the start offset for a group without a committed offset, when the queue's first index entry is not in memory.
 func (s *Store) FirstOffset(topic string, queueID int32) (message.QueueOffset, error) {
 	w, ok := s.Window(topic, queueID)
 	if !ok || w.Logged() > 0 || w.High == 0 {

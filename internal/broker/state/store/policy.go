@@ -13,14 +13,14 @@ type cachedPolicy struct {
 	changes int64 // of the records
 }
 
-// Policy is the one in force. It must not be changed.
+// Policy returns the current admission policy, which must not be changed.
 func (s *Store) Policy() *admission.Policy {
 	s.Shard.RLock()
 	defer s.Shard.RUnlock()
 	return s.policy()
 }
 
-// Secured says whether there were users when the last Tx began. It takes no lock.
+// Secured reports whether there were users when the last Tx began. It takes no lock.
 func (s *Store) Secured() bool {
 	p := s.lastPolicy.Load()
 	return p != nil && p.Secured

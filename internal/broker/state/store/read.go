@@ -20,8 +20,8 @@ func (s *Store) AppendRecords(dst []byte, entries []queue.Entry, hot bool) ([]by
 	return s.AppendRecordsIn(nil, dst, entries, hot)
 }
 
-// AppendRecordsIn is AppendRecords that charges a turn, unless that is nil.
-func (s *Store) AppendRecordsIn(turn *diskbudget.Turn, dst []byte, entries []queue.Entry, hot bool) ([]byte, error) {
+// AppendRecordsIn is like AppendRecords, but charges the disk reads to permit, unless that is nil.
+func (s *Store) AppendRecordsIn(permit *diskbudget.Turn, dst []byte, entries []queue.Entry, hot bool) ([]byte, error) {
 	start := len(dst)
 	log := s.Shard.Log()
 	dst, ok := gather(log, dst, entries)
@@ -38,14 +38,14 @@ func (s *Store) AppendRecordsIn(turn *diskbudget.Turn, dst []byte, entries []que
 	if hot {
 		return dst[:start], ErrCold
 	}
-	s.fetch(turn, entries)
+	s.fetch(permit, entries)
 	if dst, ok = gather(log, dst, entries); ok {
 		return dst, nil
 	}
 	for _, e := range entries {
 		out, err := log.ReadRecord(dst, e.Position, int(e.Size))
 		if errors.Is(err, commitlog.ErrDropped) {
-			out, err = s.readDropped(turn, dst, e)
+			out, err = s.readDropped(permit, dst, e)
 		}
 		if err != nil {
 			return dst[:start], fmt.Errorf("read records: %w", err)
@@ -72,16 +72,16 @@ func gather(log *commitlog.Log, dst []byte, entries []queue.Entry) (out []byte, 
 	return out, true
 }
 
-// serverReadAhead is what a read without a turn may fetch besides its records. It is Linux's default.
+// serverReadAhead is the read-ahead size for a read without a permit. It is Linux's default.
 const serverReadAhead = 128 << 10
 
 // fetch reads the pages of records, and charges the budget with what has come from the disk.
-func (s *Store) fetch(turn *diskbudget.Turn, entries []queue.Entry) {
+func (s *Store) fetch(permit *diskbudget.Turn, entries []queue.Entry) {
 	at := func(i int) (message.Position, int) { return entries[i].Position, int(entries[i].Size) }
-	if turn == nil {
+	if permit == nil {
 		s.Budget.Charge(s.Shard.Log().Fetch(len(entries), at, serverReadAhead))
 	} else {
-		turn.Charge(s.Shard.Log().Fetch(len(entries), at, turn.Allowance()))
+		permit.Charge(s.Shard.Log().Fetch(len(entries), at, permit.Allowance()))
 	}
 }
 
@@ -112,7 +112,7 @@ func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
 			_, err = r.Parse(raw)
 		}
 		if err != nil {
-			return nil, r, notRead(pos, err)
+			return nil, r, unreadableError(pos, err)
 		}
 		return raw, r, nil
 	}
@@ -127,7 +127,7 @@ func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
 		return nil, message.Record{}, refusal.New(refusal.NoMessage, "can not find message by the offset, %d", pos)
 	}
 	if err != nil {
-		return nil, message.Record{}, notRead(pos, err)
+		return nil, message.Record{}, unreadableError(pos, err)
 	}
 	size := int32(binary.BigEndian.Uint32(head))
 	if size <= 0 || size > maxRecord {
@@ -136,7 +136,7 @@ func (s *Store) RecordAt(pos message.Position) ([]byte, message.Record, error) {
 	var r message.Record
 	raw, err := s.AppendRecords(nil, []queue.Entry{{Position: pos, Size: size}}, false)
 	if err != nil && !errors.Is(err, commitlog.ErrBeyondTail) {
-		return nil, message.Record{}, notRead(pos, err)
+		return nil, message.Record{}, unreadableError(pos, err)
 	}
 	if _, err = r.Parse(raw); err != nil || r.Position != pos {
 		return nil, message.Record{}, refusal.New(refusal.NoMessage, "can not find message by the offset, %d", pos)
@@ -152,8 +152,8 @@ func (s *Store) Entries(in *queue.Queue, from message.QueueOffset, dst []queue.E
 	return s.EntriesIn(nil, in, from, dst)
 }
 
-// EntriesIn is Entries for a reader that has a turn.
-func (s *Store) EntriesIn(turn *diskbudget.Turn, in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
+// EntriesIn is like Entries, for a reader that has a disk read permit.
+func (s *Store) EntriesIn(permit *diskbudget.Turn, in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
 	for {
 		s.Shard.RLock()
 		n, err := in.Read(from, dst)
@@ -162,7 +162,7 @@ func (s *Store) EntriesIn(turn *diskbudget.Turn, in *queue.Queue, from message.Q
 		if err == nil {
 			return dst[:n], nil
 		}
-		n, err = s.ReadStored(turn, stored, from, dst, false)
+		n, err = s.ReadStored(permit, stored, from, dst, false)
 		switch indexed := in.Indexed(); {
 		case err != nil || n > 0:
 			return dst[:n], err

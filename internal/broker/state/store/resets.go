@@ -12,10 +12,11 @@ import (
 type resets struct {
 	mu       sync.Mutex // guards the following
 	inFlight map[Pair]int
-	holds    map[Pair][]chan struct{} // a channel is closed when its hold is released
+	blockers map[Pair][]chan struct{} // a channel is closed when its blocker is released
 }
 
-// BeginResets announces the resets among some commands, and waits for the holds on their offsets. The caller stores the commands, and then calls end.
+// BeginResets announces the offset resets among the commands, and waits until nothing blocks resets of those offsets. The caller stores the
+// commands, and then calls end.
 func (s *Store) BeginResets(ctx context.Context, commands []entry.Command) (end func(), _ error) {
 	pairs := map[Pair]bool{}
 	for _, c := range commands {
@@ -43,7 +44,7 @@ func (r *resets) begin(pairs map[Pair]bool) (holds []chan struct{}) {
 	}
 	for pair := range pairs {
 		r.inFlight[pair]++
-		holds = append(holds, r.holds[pair]...)
+		holds = append(holds, r.blockers[pair]...)
 	}
 	return holds
 }
@@ -65,7 +66,8 @@ func (s *Store) Resetting(group, topic string) bool {
 	return s.resets.inFlight[Pair{group, topic}] > 0
 }
 
-// HoldResets delays the resets of a group's offsets in a topic until release is called, after the batch is done. It returns nil during a reset.
+// HoldResets blocks resets of a group's offsets in a topic until release is called, after the batch is done. It returns nil if a reset is
+// in progress.
 func (tx *Tx) HoldResets(group, topic string) (release func()) {
 	r, pair := &tx.store.resets, Pair{group, topic}
 	r.mu.Lock()
@@ -73,17 +75,17 @@ func (tx *Tx) HoldResets(group, topic string) (release func()) {
 	if r.inFlight[pair] > 0 {
 		return nil
 	}
-	if r.holds == nil {
-		r.holds = map[Pair][]chan struct{}{}
+	if r.blockers == nil {
+		r.blockers = map[Pair][]chan struct{}{}
 	}
 	released := make(chan struct{})
-	r.holds[pair] = append(r.holds[pair], released)
+	r.blockers[pair] = append(r.blockers[pair], released)
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.holds[pair] = slices.DeleteFunc(r.holds[pair], func(c chan struct{}) bool { return c == released })
-		if len(r.holds[pair]) == 0 {
-			delete(r.holds, pair)
+		r.blockers[pair] = slices.DeleteFunc(r.blockers[pair], func(c chan struct{}) bool { return c == released })
+		if len(r.blockers[pair]) == 0 {
+			delete(r.blockers, pair)
 		}
 		close(released)
 	}

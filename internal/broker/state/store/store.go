@@ -47,7 +47,7 @@ type Options struct {
 	IndexMemory  int                    // bytes of queue index that stay in memory
 	YoungBytes   int64                  // how far back in the log a new group begins with the first message
 	Now          func() time.Time       // nil: the machine's clock
-	Raise        func(format int) error // notes a newer data format in the folder; may be nil
+	Raise        func(format int) error // records a newer data format in the folder; may be nil
 	CheckFormat  func(format int) error // fails while a node of the cluster does not read a format; may be nil
 	// Applied, if set, is called with the commands of each Do that has succeeded, in the order of the log. It must not wait.
 	Applied func([]entry.Command)
@@ -75,13 +75,13 @@ type Store struct {
 	// RefusingRetained is the same for the topics that have a share in retained-max-use.
 	RefusingRetained atomic.Pointer[refusal.Error]
 
-	opts       Options
-	conf       atomic.Pointer[config.Config]
-	raised     raised
-	lastPolicy atomic.Pointer[cachedPolicy]
-	unheard    atomic.Bool // commits that were announced may have failed
-	resets     resets
-	serving    atomic.Uint64 // see Serve
+	opts                 Options
+	conf                 atomic.Pointer[config.Config]
+	raised               folderFormat
+	lastPolicy           atomic.Pointer[cachedPolicy]
+	commitsMayHaveFailed atomic.Bool // commits that were announced may have failed
+	resets               resets
+	serving              atomic.Uint64 // see Serve
 }
 
 // Open opens the shard and recovers its views. After [shard.ErrReopen], call it again with new views.
@@ -115,7 +115,7 @@ func Open(o Options) (*Store, commitlog.Recovery, error) {
 	return s, rec, nil
 }
 
-// folded runs after entries were folded, on the goroutine that holds the tail.
+// folded runs after entries were folded, on the goroutine that is appending to the log.
 func (s *Store) folded() {
 	s.Queues.Arrived(func(q *queue.Queue) { q.Waiters.NotifyAll() })
 	if f := s.opts.Shard.Folded; f != nil {
@@ -134,7 +134,7 @@ func (s *Store) Now() int64 { return s.Clock.Now() }
 
 // Do writes commands as one entry and waits for it. It sets the IDs of topics and groups: see identify.
 func (s *Store) Do(ctx context.Context, commands ...entry.Command) error {
-	s.identify(commands)
+	s.assignIDs(commands)
 	return s.write(ctx, commands)
 }
 
@@ -166,9 +166,10 @@ func (s *Store) Submit(ctx context.Context, batch *shard.Batch) error {
 	return s.Shard.Do(ctx, batch)
 }
 
-// Landed is for the Done of a batch that a Tx has filled: offsets that were told before they were stored are forgotten if it failed.
+// Landed must be called from the Done callback of a batch that a Tx has filled. If the batch failed, the offsets that were announced before
+// they were stored are forgotten.
 func (s *Store) Landed(batch *shard.Batch) {
 	if batch.Err != nil && len(batch.Commands) > 0 {
-		s.unheard.Store(true)
+		s.commitsMayHaveFailed.Store(true)
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Each group may read each topic, so their limits do not bound what is kept for a pair of them: offsets, meters, popped messages and
-// their retry topic. max-subscriptions does. Like those limits it concerns what is new, and retry topics are counted but not
-// refused. Requests that are on their way when it is reached may pass it.
+// Any group may read any topic, so max-topics and max-groups do not limit the state for each pair of them: offsets, meters, popped messages
+// and their retry topic. max-subscriptions limits the pairs. It applies only to new pairs, and retry topics are counted but not refused.
+// Requests that are in flight when the limit is reached may exceed it.
 
 // CheckSubscription refuses a group, or a member that broadcasts, its first offset in a topic when there are too many such
 // pairs. REQUIRES: the state lock, shared.
@@ -19,7 +19,7 @@ func (s *Store) CheckSubscription(group, topic string) error {
 	return TooManySubscriptions(group, topic, limit)
 }
 
-// MaySubscribe is CheckSubscription for who does not hold the lock.
+// MaySubscribe is CheckSubscription for a caller that does not hold the state lock.
 func (s *Store) MaySubscribe(group, topic string) error {
 	s.Shard.RLock()
 	defer s.Shard.RUnlock()

@@ -19,9 +19,9 @@ type termKey struct{}
 // Replicated says that the shard has, or can get, other replicas.
 func (s *Store) Replicated() bool { return s.opts.Shard.Send != nil }
 
-// Serve says that the features of a replica are ready to lead in a term; 0: they do not lead any more.
+// Serve records that the replica's features are ready to lead in a term. Term 0 means that they no longer lead.
 func (s *Store) Serve(term uint64) {
-	s.unheard.Store(true)
+	s.commitsMayHaveFailed.Store(true)
 	s.serving.Store(term)
 }
 

@@ -14,15 +14,16 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/topic"
 )
 
-// Tx reads the views and collects changes in one batch, which is stored as a whole or not at all. From Begin to Finish or Pause it holds the
-// state lock: do not block, and call nothing that takes that lock. It belongs to one goroutine, which may use it again and again.
+// Tx reads the views and collects changes in one batch, which is stored atomically. From Begin to Finish or Unlock it holds the state lock:
+// do not block, and call nothing that takes that lock. A Tx belongs to one goroutine, which may reuse it.
 type Tx struct {
 	Batch   *shard.Batch
 	Config  *config.Config
 	Term    uint64 // see shard.Batch.Term; 0: this node does not lead
-	Durable bool   // somebody is told that the commands are stored, so they are synced
+	Durable bool   // a response confirms that the commands are stored, so they are synced
 	Prompt  bool   // the commits may not wait for a later batch
-	// Version changes with the configuration and the tables of topics, groups and records: what was looked up in another one is void.
+	// Version changes with the configuration and the tables of topics, groups and records. Lookups cached under another version are
+	// invalid.
 	Version int64
 	// Admission is what Admit reads.
 	Admission admission.State
@@ -33,7 +34,7 @@ type Tx struct {
 	known   map[string]*Topic
 	last    *Topic
 
-	// The offsets that were looked up last; void when the views are given back.
+	// The offsets that were looked up last; invalid once the state lock is released.
 	lastPair  Pair
 	lastTable *offset.Table
 
@@ -52,7 +53,7 @@ type Topic struct {
 // MaxKnown bounds the look-ups that are remembered with a Tx.
 const MaxKnown = 1024
 
-// NewTx makes a Tx that has not begun.
+// NewTx creates a Tx that has not begun.
 func (s *Store) NewTx() *Tx { return &Tx{store: s, known: map[string]*Topic{}} }
 
 // Begin begins a new Tx with a new batch.
@@ -62,12 +63,12 @@ func (s *Store) Begin() *Tx {
 	return tx
 }
 
-// Begin takes the views; changes go into batch.
+// Begin takes the state lock for reading. Changes are collected in batch.
 func (tx *Tx) Begin(batch *shard.Batch) {
 	s := tx.store
 	tx.Term = s.Term() // before the views
 	s.Shard.RLock()
-	if s.unheard.Load() && s.unheard.Swap(false) {
+	if s.commitsMayHaveFailed.Load() && s.commitsMayHaveFailed.Swap(false) {
 		s.Offsets.Forget()
 	}
 	tx.Batch, tx.lastTable = batch, nil
@@ -79,10 +80,10 @@ func (tx *Tx) Begin(batch *shard.Batch) {
 	}
 }
 
-// Pause gives the views back and leaves the batch as it is: for a later Begin, or to be dropped.
+// Pause releases the state lock and leaves the batch unchanged, for a later Begin or to be dropped.
 func (tx *Tx) Pause() { tx.store.Shard.RUnlock() }
 
-// Finish gives the views back and returns the batch, which is to be submitted unless it is empty.
+// Finish releases the state lock and returns the batch, which the caller must submit unless it is empty.
 func (tx *Tx) Finish() *shard.Batch {
 	tx.flushCommits()
 	if tx.store.Replicated() && !tx.Batch.Empty() {

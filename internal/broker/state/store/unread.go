@@ -11,39 +11,40 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A disk that fails to read a record may read it the next time. So the message stays where it is and is tried again, after a second first and each minute
-// at last, while others go on. Only a record that is damaged, or that retention has taken, is given up.
+// A failed disk read may succeed the next time. So an unreadable message stays in place and is retried, first after a second and finally
+// once a minute, while other messages proceed. Only a record that is damaged, or that retention has deleted, is abandoned.
 
-// lastPause is the longest time between two tries.
-const lastPause = time.Minute
+// maxRetryPause is the longest time between two tries.
+const maxRetryPause = time.Minute
 
-// WhereToLook tells an operator what to do about damage.
+// WhereToLook is the command that messages about damaged data recommend to the operator.
 const WhereToLook = "metaq doctor"
 
-// Backoff are messages that could not be read, or not be stored elsewhere. It belongs to one goroutine.
-type Backoff map[message.Position]*try
+// Backoff schedules the retries of messages that could not be read or stored elsewhere. It belongs to one goroutine.
+type Backoff map[message.Position]*retrySchedule
 
-// try is when a message is tried again: at a time of the broker's clock, which may stand still, or when so much has really passed.
-type try struct {
+// retrySchedule says when to retry a message: at a time on the broker's clock, or after enough real time, because that clock may stand
+// still.
+type retrySchedule struct {
 	at    int64 // ms
 	again time.Time
 	pause time.Duration
 }
 
-// Waits says whether a message is not to be tried yet.
+// Waits reports whether a message is not to be tried yet.
 func (u Backoff) Waits(at message.Position, now int64) bool {
 	t := u[at]
 	return t != nil && now < t.at && time.Now().Before(t.again)
 }
 
-// Failed says that a try has failed, and returns after what time there is another one.
+// Failed records a failed attempt, and returns the time until the next attempt.
 func (u Backoff) Failed(at message.Position, now int64) time.Duration {
 	t := u[at]
 	if t == nil {
-		t = &try{pause: time.Second / 2}
+		t = &retrySchedule{pause: time.Second / 2}
 		u[at] = t
 	}
-	t.pause = min(2*t.pause, lastPause)
+	t.pause = min(2*t.pause, maxRetryPause)
 	t.at, t.again = now+t.pause.Milliseconds(), time.Now().Add(t.pause)
 	return t.pause
 }
@@ -51,13 +52,13 @@ func (u Backoff) Failed(at message.Position, now int64) time.Duration {
 // Tidy forgets messages that nobody has tried again for a while: they are not there any more.
 func (u Backoff) Tidy() {
 	for at, t := range u {
-		if time.Since(t.again) > lastPause {
+		if time.Since(t.again) > maxRetryPause {
 			delete(u, at)
 		}
 	}
 }
 
-// Whole reads a record of which a copy is made: a body that the disk has damaged must not become a message that looks whole.
+// Whole reads and verifies a record that is about to be copied, so that a damaged body cannot become a message that looks intact.
 func (s *Store) Whole(e queue.Entry) (message.Record, error) {
 	r, err := s.Record(e)
 	if err == nil {
@@ -66,13 +67,13 @@ func (s *Store) Whole(e queue.Entry) (message.Record, error) {
 	return r, err
 }
 
-// IsGone says whether the error of a read means that there is no use in another one.
+// IsGone reports whether a read error is permanent, so that a retry is useless.
 func IsGone(err error) bool {
 	return errors.Is(err, commitlog.ErrDamaged) || errors.Is(err, commitlog.ErrDropped) || errors.Is(err, message.ErrMalformed) || errors.Is(err, message.ErrShort)
 }
 
-// notRead is what a client is told whose request names the position of a record that could not be read.
-func notRead(at message.Position, err error) error {
+// unreadableError returns the error for a client whose request names the position of an unreadable record.
+func unreadableError(at message.Position, err error) error {
 	if IsGone(err) || errors.Is(err, commitlog.ErrBeyondTail) {
 		return refusal.New(refusal.NoMessage, "can not find message by the offset, %d", at)
 	}
@@ -82,7 +83,7 @@ func notRead(at message.Position, err error) error {
 	return refusal.New(refusal.Unavailable, "the disk of the broker cannot read the message at %d now: it is kept, try again (%v)", at, err)
 }
 
-// ConcernsAll says whether an error is the shard's, and not that of one message.
+// ConcernsAll reports whether an error affects the whole shard, and not just one message.
 func ConcernsAll(err error) bool {
 	for _, of := range []error{shard.ErrStopped, shard.ErrNotLeader, shard.ErrFull, shard.ErrBusy, shard.ErrLost, commitlog.ErrClosed} {
 		if errors.Is(err, of) {

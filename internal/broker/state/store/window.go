@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Window is what is needed to look into a queue from a goroutine that may block.
+// Window is a queue with a snapshot of its offset range, for reading from a goroutine that may block.
 type Window struct {
 	s         *Store
 	Queue     *queue.Queue
@@ -97,7 +97,7 @@ func (s *Store) SearchOffset(_ context.Context, topic string, queueID int32, at 
 // Logged is the first offset that is not only in the archive.
 func (w *Window) Logged() message.QueueOffset { return min(max(w.Low, w.Queue.Indexed()), w.High) }
 
-// Young finds the first offset from Logged on whose message is not older than a time.
+// Young returns the first offset from Logged on whose message is not older than keep.
 func (w *Window) Young(m *clock.Moment, keep time.Duration) (message.QueueOffset, error) {
 	var failed error
 	low := w.Logged()

@@ -1,2 +1,3 @@
-// Package backups has the records in which the control shard notes its newest backup, and the restore that it comes from.
+// Package backups defines the records in which the control shard stores the status of the cluster's latest backup, and the restore that the
+// cluster was created from.
 package backups

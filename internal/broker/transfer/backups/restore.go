@@ -11,7 +11,8 @@ import (
 // Restores has one record, under Key, in a cluster that comes from a backup. Part of the on-disk format.
 const Restores = records.Table[health.Restore]("restores")
 
-// HoldFormat is the data format of a restored folder that holds an import. An older release would let the copy take the original's clients.
+// HoldFormat is the data format of a restored folder in which an import is blocked. An older release would let the copy take the original's
+// clients.
 const HoldFormat = 13
 
 // Restored returns the restore that a cluster comes from; nil if there was none.
@@ -22,7 +23,7 @@ func Restored(control *records.Store) *health.Restore {
 	return nil
 }
 
-// CheckReleased refuses a step of an import that a restored copy holds.
+// CheckReleased refuses a step of an import that is blocked because the cluster is a restored copy.
 func CheckReleased(control *records.Store, shard string, begun time.Time) error {
 	if !Restored(control).Holds(shard, begun) {
 		return nil

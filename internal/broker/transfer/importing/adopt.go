@@ -85,7 +85,7 @@ func (a *adopter) flush(ctx context.Context) error {
 	return a.transfer.Commit(ctx, changes...)
 }
 
-// maxCursors bounds those of one batch, so that they fit into the room that sizeOf leaves.
+// maxCursors limits the cursors of one batch, so that they fit into the headroom that sizeOf leaves.
 const maxCursors = 64
 
 // adopt stores a record. has is nil if no copy of it can exist.
@@ -95,7 +95,7 @@ func (a *adopter) adopt(ctx context.Context, rec *message.Record, has *copies) e
 			return err
 		}
 	}
-	if err := a.lookAgain(ctx, rec, has); err != nil {
+	if err := a.refreshCopies(ctx, rec, has); err != nil {
 		return err
 	}
 	switch {
@@ -106,7 +106,7 @@ func (a *adopter) adopt(ctx context.Context, rec *message.Record, has *copies) e
 	case isRecall(rec), has.any():
 		return nil
 	}
-	a.note(rec)
+	a.track(rec)
 	id, _ := strconv.ParseInt(property(rec, message.PropertyRealQueueID), 10, 32)
 	r := sending.Copy(rec, []byte(property(rec, message.PropertyRealTopic)), int32(id))
 	r.Properties = message.AppendWithout(nil, rec.Properties, parkingProperties...)
@@ -121,13 +121,13 @@ func (a *adopter) adopt(ctx context.Context, rec *message.Record, has *copies) e
 	return a.send(r)
 }
 
-func (a *adopter) note(rec *message.Record) {
+func (a *adopter) track(rec *message.Record) {
 	id := identityOf(rec)
 	a.seen[search.ID{Topic: id.topic, Key: id.key}] = id
 }
 
-// lookAgain brings has up to date if this call has stored a message with the record's key.
-func (a *adopter) lookAgain(ctx context.Context, rec *message.Record, has *copies) error {
+// refreshCopies updates has if this call has already stored a message with the record's key.
+func (a *adopter) refreshCopies(ctx context.Context, rec *message.Record, has *copies) error {
 	if has == nil {
 		return nil
 	}
@@ -183,7 +183,7 @@ func (a *adopter) adoptArrival(ctx context.Context, rec *message.Record, has *co
 		}
 		a.counts.Arrivals++
 		if has != nil {
-			a.note(rec)
+			a.track(rec)
 		}
 	}
 	a.cursors[key] = cursor{c.Cut, rec.QueueOffset + 1}

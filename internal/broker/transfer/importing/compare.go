@@ -16,7 +16,7 @@ type Difference struct {
 
 // Compare looks for the source's records: for copied ones at their offsets, and for adopted ones by their identity.
 func (s *Service) Compare(ctx context.Context, raw []byte) (found []Difference, err error) {
-	note := func(rec *message.Record, what string) {
+	addDifference := func(rec *message.Record, what string) {
 		if what != "" {
 			found = append(found, Difference{Place{string(rec.Topic), rec.QueueID, int64(rec.QueueOffset)}, what})
 		}
@@ -40,12 +40,12 @@ func (s *Service) Compare(ctx context.Context, raw []byte) (found []Difference, 
 				return nil, err
 			}
 		}
-		note(rec, what)
+		addDifference(rec, what)
 	}
 	copies, err := s.findCopies(adopted)
 	for i, c := range copies {
 		if !c.any() {
-			note(adopted[i], "it was not taken over")
+			addDifference(adopted[i], "it was not taken over")
 		}
 	}
 	if err == nil {

@@ -21,13 +21,13 @@ func identityOf(rec *message.Record) identity {
 	return id
 }
 
-// isParked says whether a record waits for a time or a decision.
+// isParked reports whether a record is a pending delayed message or a half message.
 func isParked(rec *message.Record) bool {
 	topic := string(rec.Topic)
 	return topic == message.TopicTimer || topic == message.TopicSchedule || topic == message.TopicHalf
 }
 
-// wasParked says whether a record in an ordinary topic has waited.
+// wasParked reports whether a record in an ordinary topic was a delayed message or a half message.
 func wasParked(rec *message.Record) bool {
 	return has(rec, message.PropertyRealTopic) || has(rec, message.PropertyTimerOutMs) || rec.SysFlag&message.FlagTransactionMask == message.FlagTransactionCommit
 }
@@ -42,18 +42,18 @@ func (c *copies) any() bool { return c.delivered || c.timer != nil || c.half != 
 
 // findCopies looks for each record in its topic, among delayed messages and among half messages. For a recall it finds the timer with the key.
 func (s *Service) findCopies(recs []*message.Record) ([]copies, error) {
-	const places = 3
+	const locations = 3
 	var ids []search.ID
 	wanted := make([]identity, len(recs))
 	for i, rec := range recs {
 		wanted[i] = identityOf(rec)
-		for _, topic := range [places]string{wanted[i].topic, message.TopicTimer, message.TopicHalf} {
+		for _, topic := range [locations]string{wanted[i].topic, message.TopicTimer, message.TopicHalf} {
 			ids = append(ids, search.ID{Topic: topic, Key: wanted[i].key})
 		}
 	}
 	found := make([]copies, len(recs))
 	err := s.Search.EachWithID(ids, func(n int, r *message.Record) {
-		i, id := n/places, identityOf(r)
+		i, id := n/locations, identityOf(r)
 		switch c := &found[i]; {
 		case id != wanted[i] && (!isRecall(recs[i]) || id.topic != wanted[i].topic):
 		case string(r.Topic) == message.TopicTimer:

@@ -38,7 +38,7 @@ type Queue struct {
 	Swept int64  `json:"swept,omitempty" doc:"The source's offset of the next late arrival."`
 }
 
-// Contents is what the shard has.
+// Contents lists the queues that the shard has for an import.
 type Contents struct {
 	Queues []Queue `json:"queues"`
 	Sealed bool    `json:"sealed,omitempty" doc:"The copy has ended."`
@@ -121,7 +121,7 @@ func (s *Service) Forget(ctx context.Context) error {
 	return s.Records.WriteAll(ctx, changes...)
 }
 
-// Place is an offset in a queue.
+// Place identifies a message by its queue and offset.
 type Place struct {
 	Topic  string `json:"topic"`
 	Queue  int32  `json:"queue" minimum:"0"`
@@ -137,7 +137,7 @@ func (s *Service) queue(topic []byte, id int32) (*queue.Queue, error) {
 }
 
 // Skip has queues continue at offsets, because the source has no older messages.
-func (s *Service) Skip(ctx context.Context, places []Place) error {
+func (s *Service) Skip(ctx context.Context, locations []Place) error {
 	ctx, transfer, err := s.enter(ctx)
 	if err != nil {
 		return err
@@ -147,7 +147,7 @@ func (s *Service) Skip(ctx context.Context, places []Place) error {
 		return err
 	}
 	var commands []entry.Command
-	for _, p := range places {
+	for _, p := range locations {
 		s.Store.Shard.RLock()
 		_, err := s.queue([]byte(p.Topic), p.Queue)
 		s.Store.Shard.RUnlock()
@@ -182,7 +182,7 @@ func (s *Service) SetOffsets(ctx context.Context, offsets []Offset, dryRun bool)
 		return nil, err
 	}
 	var commands []entry.Command
-	for some := range slices.Chunk(offsets, 1024) { // gives the views back in between
+	for some := range slices.Chunk(offsets, 1024) { // releases the state lock between chunks
 		found, err := s.differingOffsets(some)
 		if err != nil {
 			return nil, err

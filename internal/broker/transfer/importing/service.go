@@ -18,7 +18,7 @@ import (
 // actor is how the log names an import.
 const actor = "import"
 
-// Sources are what the service works with.
+// Sources are the dependencies of a [Service].
 type Sources struct {
 	Store        *store.Store
 	Records      *records.Store
@@ -31,7 +31,7 @@ type Sources struct {
 // Service stores the messages of another broker. Its methods may block.
 type Service struct{ Sources }
 
-// New makes the service.
+// New creates the service.
 func New(s Sources) *Service { return &Service{s} }
 
 // enter begins an operation that writes. The next operation finds all entries that were submitted with the returned context applied or refused.
@@ -70,8 +70,8 @@ func parse(raw []byte) iter.Seq2[*message.Record, error] {
 	}
 }
 
-// normalize removes what means something only in the source's log. Clients name a message without a unique key by its place in that log, so this
-// becomes its unique key.
+// normalize removes the data that has a meaning only in the source's log. Clients identify a message without a unique key by its position
+// in that log, so the position becomes the message's unique key.
 func normalize(rec *message.Record) {
 	rec.PreparedOffset = 0
 	var hasKey, hasOffsets bool

@@ -24,12 +24,12 @@ const (
 
 var phases = []Phase{Following, Switching, Sweeping, Moved}
 
-// Precedes says whether a phase comes directly before another one.
+// Precedes reports whether a phase comes directly before another one.
 func (p Phase) Precedes(next Phase) bool {
 	return slices.Index(phases, p)+1 == slices.Index(phases, next)
 }
 
-// Serves says whether the shard serves clients, so that there is no way back.
+// Serves reports whether the shard serves clients in this phase, so that the import can no longer be undone.
 func (p Phase) Serves() bool { return p == Sweeping || p == Moved }
 
 // Source is the broker that a shard is imported from.
@@ -50,7 +50,7 @@ type Progress struct {
 	Problem  string `json:"problem,omitempty" maxLength:"2000" doc:"Why the importer does not get on."`
 }
 
-// Import is the state of one.
+// Import is the stored state of the import into one shard.
 type Import struct {
 	Source
 	Phase    Phase     `json:"phase" enum:"following,switching,sweeping,moved"`
@@ -62,7 +62,7 @@ type Import struct {
 	Progress Progress  `json:"progress"`
 }
 
-// Hold is what the shard refuses at the moment; nil: nothing.
+// Hold returns the requests that the shard currently blocks because of the import, or nil if it blocks none.
 func (i *Import) Hold() *config.Hold {
 	if i.Phase.Serves() && len(i.Held) == 0 {
 		return nil
@@ -70,7 +70,7 @@ func (i *Import) Hold() *config.Hold {
 	return &config.Hold{All: !i.Phase.Serves(), Topics: i.Held}
 }
 
-// Silence is how long the importer has not got on. It is 0 when no importer is needed any more.
+// Silence returns how long the importer has reported no progress. It is 0 once the importer is no longer needed.
 func (i *Import) Silence(now time.Time) time.Duration {
 	if i.Phase == Moved {
 		return 0

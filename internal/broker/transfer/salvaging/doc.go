@@ -1,8 +1,10 @@
-// Package salvaging is a shard's side of `metaq cluster salvage`: it stores messages of a former cluster as new ones, once each.
+// Package salvaging implements a shard's side of `metaq cluster salvage`: it stores the messages of a former cluster as new messages, each
+// exactly once.
 //
-// Messages come in the order of the former log. Each entry also holds the place of its last message, so a request may be repeated, and the data
-// folders of several former nodes may follow each other.
+// Messages arrive in the order of the former log. Each new log entry also records the origin of its last message in the former log. So a
+// request may be repeated, and the data folders of several former nodes may be salvaged one after the other.
 //
-// Two kinds of message can reach this cluster in another way too. That of an XA branch is skipped if the branch is committed here, and that of a
-// spool if the spool's record has passed it. So such messages share no entry with others, and carry the command of their entry.
+// Two kinds of message can also reach this cluster in another way. A message of an XA branch is skipped if the branch is committed here. A
+// message from a spool is skipped if the spool's progress record shows that it was delivered. Such messages therefore share no entry with
+// other messages, and carry the command of their original entry.
 package salvaging

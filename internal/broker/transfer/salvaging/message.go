@@ -97,18 +97,19 @@ func (m *Message) parseCommand(b []byte) (rest []byte, err error) {
 	return b[end:], err
 }
 
-// Place is the progress of a salvage that ends with the message, without its count and time.
+// Place returns the message's origin in the former log, as the progress of a salvage that ends with the message. The count and the time are
+// not set.
 func (m *Message) Place() takeover.Salvaged {
 	return takeover.Salvaged{Entry: m.Entry, Record: m.Number}
 }
 
-// After says whether the message follows those that are salvaged.
+// After reports whether the message follows those that are salvaged.
 func (m *Message) After(s takeover.Salvaged) bool { return m.Place().After(s) }
 
-// IsHalf says whether the record waited for its producer's decision.
+// IsHalf reports whether the record waited for its producer's decision.
 func (m *Message) IsHalf() bool { return string(m.Record.Topic) == message.TopicHalf }
 
-// IsDelayed says whether the record waited for its time.
+// IsDelayed reports whether the record waited for its time.
 func (m *Message) IsDelayed() bool {
 	return string(m.Record.Topic) == message.TopicTimer || string(m.Record.Topic) == message.TopicSchedule
 }

@@ -27,7 +27,7 @@ const Progress = records.Table[takeover.Salvaged]("salvaged")
 // Format is the data format that the salvage of a log with another name needs. An older release would take it for the shard's own.
 const Format = 13
 
-// Sources are what the service works with.
+// Sources are the dependencies of a [Service].
 type Sources struct {
 	Store    *store.Store
 	Records  *records.Store
@@ -40,7 +40,7 @@ type Sources struct {
 // Service stores the messages of former clusters. Its methods may block.
 type Service struct{ src Sources }
 
-// New makes the service.
+// New creates the service.
 func New(src Sources) *Service { return &Service{src} }
 
 // Request is the next messages of a log.
@@ -62,8 +62,8 @@ func (s *Service) Records() map[string]takeover.Salvaged {
 	return all
 }
 
-// Store stores those of some encoded messages that are not salvaged yet, and says how far that has come. After an error the first ones may be stored.
-// catalog is this node's service of the control shard.
+// Store stores the encoded messages that are not yet salvaged, and returns the progress. After an error, the first messages may have been
+// stored. catalog is this node's service for the control shard.
 func (s *Service) Store(ctx context.Context, c *clients.Caller, catalog *Service, r Request, host netip.AddrPort) (takeover.Salvaged, error) {
 	t, err := s.src.Records.BeginTransfer(ctx)
 	if err != nil {
@@ -166,7 +166,7 @@ func (w *writer) prepare(ctx context.Context, b *entry.PrepareBranch) error {
 	return w.Branches.AdoptPrepare(ctx, w.caller, *b)
 }
 
-// decide ends a branch that is prepared here as the former cluster has ended it, and says whether this shard has the branch's messages.
+// decide ends a branch that is prepared here as the former cluster has ended it, and reports whether this shard has the branch's messages.
 func (w *writer) decide(ctx context.Context, end *entry.EndBranch) (committed bool, _ error) {
 	prepared, committed := w.Branches.State(end)
 	if !prepared {
@@ -180,8 +180,8 @@ func (w *writer) decide(ctx context.Context, end *entry.EndBranch) (committed bo
 	return committed, err
 }
 
-// followSpool says whether a spool has delivered a message to this cluster too. For the command behind the messages it returns the change that
-// keeps the spool from delivering them later.
+// followSpool reports whether a spool has delivered a message to this cluster too. For the command behind the messages it returns the
+// change that keeps the spool from delivering them later.
 func (w *writer) followSpool(m *Message, c *entry.PutRecord) (delivered bool, _ []records.Change) {
 	former, ok := spooled.RecordOf(c)
 	own, _ := w.Spooled.Progress(w.catalog.src.Spooled, former.ID)

@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// RefusedTopic keeps the messages that were acknowledged by a spool, and that their topic takes no more.
+// RefusedTopic is the topic for messages that a spool has acknowledged, but that their own topic no longer accepts.
 const RefusedTopic = message.DLQPrefix + letters.SpoolGroup
 
 // Bounds of Spool.Refusals.
@@ -45,7 +45,7 @@ func (s *Service) Deliver(ctx context.Context, catalog *Service, d *Delivery) (S
 	if before.Next() != d.From || d.First < d.From {
 		return before, nil
 	}
-	e := filler{Service: s, catalog: catalog, transfer: t, pass: s.sending.In(t.Tx), spool: before}
+	e := entryBuilder{Service: s, catalog: catalog, transfer: t, pass: s.sending.In(t.Tx), spool: before}
 	e.spool.Refusals, e.spool.Salvaged = slices.Clone(before.Refusals), before.Salvaged || d.Spool.Salvaged
 	e.spool.Lost += d.First - d.From
 	for _, b := range d.Messages {
@@ -69,8 +69,8 @@ func (s *Service) Deliver(ctx context.Context, catalog *Service, d *Delivery) (S
 	return e.spool, nil
 }
 
-// filler collects the messages of one log entry.
-type filler struct {
+// entryBuilder collects the messages of one log entry.
+type entryBuilder struct {
 	*Service
 	catalog  *Service
 	transfer *records.Transfer
@@ -81,20 +81,20 @@ type filler struct {
 var errFull = errors.New("the entry is full")
 
 // add deals with a message. After an error the message has to wait.
-func (e *filler) add(ctx context.Context, b []byte) error {
+func (e *entryBuilder) add(ctx context.Context, b []byte) error {
 	m, err := decode(b)
 	if err != nil {
 		e.spool.Lost++
-		e.note(fmt.Sprint("a message cannot be decoded: ", err))
+		e.recordRefusal(fmt.Sprint("a message cannot be decoded: ", err))
 		return nil
 	}
 	if e.pass.Full(m.request()) {
 		return errFull
 	}
 	switch {
-	case e.catalog.remade(m):
+	case e.catalog.topicRecreated(m):
 		return e.refuse(ctx, m, refusal.Of(refusal.New(refusal.TopicNotFound, "topic %s was deleted and created again", m.Topic)))
-	case e.remade(m):
+	case e.topicRecreated(m):
 		return refusal.New(refusal.Unavailable, "shard %s has not yet copied a change of topic %s", e.store.Config().Name, m.Topic)
 	}
 	if err = e.stage(m.request()); err == nil {
@@ -115,7 +115,7 @@ func (e *filler) add(ctx context.Context, b []byte) error {
 }
 
 // stage admits the sender again, because only a leader knows the current rights.
-func (e *filler) stage(r *sending.Request) error {
+func (e *entryBuilder) stage(r *sending.Request) error {
 	return e.transfer.Fill(func() (err error) {
 		admitted := admission.Copied()
 		if r.Caller != nil { // it was acknowledged, so no rate limit applies
@@ -129,7 +129,7 @@ func (e *filler) stage(r *sending.Request) error {
 }
 
 // refuse puts a message into RefusedTopic.
-func (e *filler) refuse(ctx context.Context, m *decoded, why *refusal.Error) error {
+func (e *entryBuilder) refuse(ctx context.Context, m *decoded, why *refusal.Error) error {
 	r := sending.Copy(&m.Record, []byte(RefusedTopic), 0)
 	letter := sending.DeadLetter{Reason: why.Reason.String(), Client: m.BornHost.String(), At: e.store.Now()}
 	props := message.AppendWithout(nil, m.Properties, message.PropertyRetryTopic)
@@ -143,11 +143,11 @@ func (e *filler) refuse(ctx context.Context, m *decoded, why *refusal.Error) err
 		return refusal.New(refusal.Unavailable, "a message is refused (%v), and %s does not take it: %v", why, RefusedTopic, err)
 	}
 	e.spool.Refused++
-	e.note(why.Text)
+	e.recordRefusal(why.Text)
 	return nil
 }
 
-func (e *filler) note(cause string) {
+func (e *entryBuilder) recordRefusal(cause string) {
 	cause = strings.ToValidUTF8(cause[:min(len(cause), maxRefusalBytes)], "")
 	if len(e.spool.Refusals) < maxRefusals && !slices.Contains(e.spool.Refusals, cause) {
 		e.spool.Refusals = append(e.spool.Refusals, cause)

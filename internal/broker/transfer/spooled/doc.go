@@ -1,3 +1,5 @@
-// Package spooled is a shard's side of available topics. It checks and encodes the sends that a node keeps in its spool, and later stores each of
-// them once: every entry with such messages also holds the spool's record, which says how far the spool is stored.
+// Package spooled implements a shard's side of available topics, which accept sends even while a node reaches no leader.
+//
+// The [Service] checks and encodes the sends that the node keeps in its spool on disk, and later stores each of them exactly once. For
+// this, every log entry with spooled messages also contains the [Spool] record, which says how much of the spool is stored.
 package spooled

@@ -30,7 +30,7 @@ type Accepted struct {
 	Sent     sending.Sent // the answer, once they are synced
 }
 
-// Available says whether a spool may take the messages of a topic for a shard. REQUIRES: this is a replica of the control shard.
+// Available reports whether a spool may take the messages of a topic for a shard. REQUIRES: this is a replica of the control shard.
 func (s *Service) Available(topic []byte, shard string) bool {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
@@ -100,14 +100,14 @@ func (s *Service) topicID(name []byte) uint64 {
 	return 0
 }
 
-// remade reports whether this shard's topic is another one than that for which a message was kept.
-func (s *Service) remade(m *decoded) bool {
+// topicRecreated reports whether this shard's topic is another one than that for which a message was kept.
+func (s *Service) topicRecreated(m *decoded) bool {
 	return m.TopicID != nil && entry.Remade(*m.TopicID, s.topicID(m.Topic))
 }
 
-// Keeper is a node's spool, as the protocols see it. Its methods do not block.
+// Keeper is the interface through which protocol handlers use a node's spool. Its methods do not block.
 type Keeper interface {
-	// CutOff says whether this node has been without a leader of a shard for longer than an election takes.
+	// CutOff reports whether this node has been without a leader of a shard for longer than an election takes.
 	CutOff(shard string) bool
 	// Keep spools a send that no leader can have stored. It calls done once, possibly before it returns, and needs the request until then.
 	// done must not block.

@@ -23,12 +23,13 @@ type Service struct {
 	meters   *metrics.Meters
 }
 
-// New makes the service.
+// New creates the service.
 func New(st *store.Store, reg *registry.Registry, rec *records.Store, send *sending.Service, m *metrics.Meters) *Service {
 	return &Service{st, reg, rec, send, m}
 }
 
-// Spool is what one node has kept for one shard while it reached no leader. Its JSON is part of the on-disk format.
+// Spool is the delivery progress of the messages that one node has spooled for one shard while it reached no leader. Its JSON is part of
+// the on-disk format.
 type Spool struct {
 	ID        string    `json:"id"`
 	Node      string    `json:"node"`
@@ -70,7 +71,7 @@ func (s *Service) Progress(catalog *Service, id string) (_ Spool, known bool) {
 // keptRecords is how many finished spools of a node a shard remembers.
 const keptRecords = 20
 
-// Spools lists those of which the shard has got messages.
+// Spools lists the spools from which the shard has received messages.
 func (s *Service) Spools() (list []Spool) {
 	for row := range spools.Ascend(s.records, "") {
 		list = append(list, row.Value)

@@ -8,12 +8,12 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// Note writes down what an administrator changed that is kept elsewhere: settings of the process, what name servers keep.
+// Note records an administrator's change to state outside the shard, such as process settings or name server data.
 func (a *Admin) Note(ctx context.Context, what, detail string) error {
 	return a.f.Store.Do(ctx, &entry.Note{What: what, Detail: detail, Actor: a.caller.Actor()})
 }
 
-// NoteSettings writes down that settings of the running process were changed, by RocketMQ's names.
+// NoteSettings records that settings of the running process were changed. The keys of changes are RocketMQ's setting names.
 func (a *Admin) NoteSettings(ctx context.Context, changes map[string]string) error {
 	var commands []entry.Command
 	for name, value := range changes {

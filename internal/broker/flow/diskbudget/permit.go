@@ -9,20 +9,20 @@ import (
 )
 
 const (
-	// Patience is how long a consumer's request waits for a limit. Every client waits longer for its answer.
+	// Patience is how long a consumer's request waits for a rate limit. It is shorter than the request timeout of every client.
 	Patience = 2 * time.Second
 
-	// A turn is expected to read what its limits allow in turnTime, and at most maxAllowance.
-	turnTime     = 125 * time.Millisecond
+	// A permit is expected to read what its limits allow in permitTime, and at most maxAllowance.
+	permitTime   = 125 * time.Millisecond
 	maxAllowance = 2 << 20
 	// maxCredit is how much a group may catch up after a pause, so that one request at a time gets the same share as many.
 	maxCredit = 8 * maxAllowance
-	// maxLead is how far a group may be ahead of another that needs the disk, before it gets only one slot. A disk serves requests, not groups:
-	// without a rate, the order of turns alone would favour the group with the most requests.
+	// maxLead is how many bytes a group may be ahead of a competing group before it is restricted to one slot. A disk serves requests, not
+	// groups: without a rate limit, the order of permits alone would favour the group with the most requests.
 	maxLead = 2 * maxAllowance
 )
 
-// ErrLimited says that a limit has held a reader for all of its Patience.
+// ErrLimited is returned when a rate limit has delayed a reader for the whole of MaxWait.
 var ErrLimited = errors.New("disk reads are over their limit")
 
 // Mode says how a reader waits.
@@ -30,36 +30,37 @@ type Mode byte
 
 // The modes.
 const (
-	// Patient waits until its context ends.
+	// Patient makes a reader wait until its context ends.
 	Patient Mode = iota
-	// Poll gets ErrLimited after Patience: its client asks again.
+	// Poll makes a reader fail with ErrLimited after MaxWait, so that its client asks again.
 	Poll
-	// Leased reads messages whose lease runs already. It waits only for a slot, and leaves its group owing a turn.
+	// Leased is for reading messages whose lease has already started. The reader waits only for a slot, and its group's next pop waits for
+	// a permit.
 	Leased
 )
 
-// Reader is who asks for a turn.
+// Reader describes a request for a permit.
 type Reader struct {
 	Group string
 	Limit float64 // of the group, in bytes a second; 0: none
 	Mode  Mode
 }
 
-// Turn is the right to read the disk, for one goroutine.
+// Turn is the permission for one goroutine to read the disk.
 type Turn struct {
 	budget  *Budget
 	account *account
 	mode    Mode
 	granted chan struct{}
-	since   time.Time // of the wait, and then of the turn
+	since   time.Time // the start of the wait, and then of the permit
 
-	held      bool
-	allowance int64
-	reserved  int64 // debited in advance, so that simultaneous turns cannot all spend the same tokens
-	mark      int64 // the account's bytes when the turn began
+	active       bool
+	allowance    int64
+	reserved     int64 // debited in advance, so that concurrent permits cannot all spend the same tokens
+	bytesAtStart int64 // the account's bytes when the permit was granted
 }
 
-// Enter waits for a turn. The caller ends it with Leave.
+// Enter waits for a permit to read the disk. The caller must release the permit.
 func (b *Budget) Enter(ctx context.Context, r Reader) (*Turn, error) {
 	b.mu.Lock()
 	now := time.Now()
@@ -73,7 +74,7 @@ func (b *Budget) Enter(ctx context.Context, r Reader) (*Turn, error) {
 	return t, nil
 }
 
-// enqueue has the turn wait. REQUIRES: mu.
+// enqueue adds the permit to its account's waiters. REQUIRES: mu.
 func (t *Turn) enqueue(now time.Time) {
 	b, a := t.budget, t.account
 	if len(a.waiters) == 0 {
@@ -90,7 +91,7 @@ func (t *Turn) enqueue(now time.Time) {
 // dequeue ends the wait. REQUIRES: mu.
 func (t *Turn) dequeue(now time.Time) {
 	b, a := t.budget, t.account
-	a.delays.note(t.since, now, b.limits(a))
+	a.delays.record(t.since, now, b.limits(a))
 	if a.waiters = remove(a.waiters, t); len(a.waiters) == 0 {
 		b.waiting = remove(b.waiting, a)
 	}
@@ -128,7 +129,7 @@ func (t *Turn) giveUp() bool {
 	b := t.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if t.held || !b.limits(t.account) {
+	if t.active || !b.limits(t.account) {
 		return false
 	}
 	t.dequeue(time.Now())
@@ -137,20 +138,20 @@ func (t *Turn) giveUp() bool {
 
 func (b *Budget) limits(a *account) bool { return b.node.Rate() > 0 || a.limit.Rate() > 0 }
 
-// Group is whom the turn is for.
+// Group returns the name of the group that the permit is for.
 func (t *Turn) Group() string { return t.account.name }
 
-// Ended returns a turn of a group that is over already. It names the group for work in the background, and may be charged.
+// Ended returns an already released permit of a group. Background work uses such a permit to name the group and to charge its reads.
 func (b *Budget) Ended(group string) *Turn {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return &Turn{budget: b, account: b.account(group, time.Now())}
 }
 
-// Allowance is how many bytes the turn may read ahead of what it needs.
+// Allowance returns how many bytes the permit's owner may read ahead.
 func (t *Turn) Allowance() int64 { return t.allowance }
 
-// Charge counts what the turn has read from the disk.
+// Charge accounts for bytes that were read from the disk under the permit.
 func (t *Turn) Charge(bytes int64) {
 	b := t.budget
 	b.mu.Lock()
@@ -164,16 +165,16 @@ func (t *Turn) Charge(bytes int64) {
 	}
 }
 
-// Pace is for long readers: once the account has used up the turn's allowance, it waits for the next turn.
+// Pace throttles long reads: once the account has used up the permit's allowance, Pace waits for a new permit.
 func (t *Turn) Pace(ctx context.Context) error {
 	b := t.budget
 	b.mu.Lock()
-	if t.held && t.account.bytes-t.mark < t.allowance {
+	if t.active && t.account.bytes-t.bytesAtStart < t.allowance {
 		b.mu.Unlock()
 		return context.Cause(ctx)
 	}
 	now := time.Now()
-	if t.held { // else it has waited for the archive
+	if t.active { // otherwise the permit was released to wait for the archive
 		t.release(now)
 	}
 	t.enqueue(now)
@@ -181,13 +182,13 @@ func (t *Turn) Pace(ctx context.Context) error {
 	return t.await(ctx)
 }
 
-// Leave ends the turn. It may be called again.
+// Leave releases the permit. It may be called more than once.
 func (t *Turn) Leave() {
 	b := t.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	now := time.Now()
-	if t.held {
+	if t.active {
 		t.release(now)
 	} else if slices.Contains(t.account.waiters, t) {
 		t.dequeue(now)
@@ -198,13 +199,13 @@ func (t *Turn) Leave() {
 // release frees the slot. REQUIRES: mu.
 func (t *Turn) release(now time.Time) {
 	t.budget.debit(t.account, now, -t.reserved)
-	t.held, t.reserved = false, 0
+	t.active, t.reserved = false, 0
 	t.account.running--
 	t.account.expected = now.Add(min(now.Sub(t.since), time.Second))
 	t.budget.running--
 }
 
-// dispatch gives out the turns that are possible now, and sets the timer for those that wait for tokens. REQUIRES: mu.
+// dispatch grants all permits that are possible now, and sets the timer for readers that wait for tokens. REQUIRES: mu.
 func (b *Budget) dispatch(now time.Time) {
 	slots := b.slots
 	if b.reduced() {
@@ -220,12 +221,13 @@ func (b *Budget) dispatch(now time.Time) {
 	}
 }
 
-// choose finds the account that has read least of those that may read. Without one, wait is the time until a debt ends, or 0. REQUIRES: mu.
+// choose returns the eligible account that has read least. If no account is eligible, wait is the time until a debt ends, or 0.
+// REQUIRES: mu.
 func (b *Budget) choose(now time.Time, groupSlots int) (next *account, wait time.Duration) {
-	nodeWait, behind := b.node.Wait(b.clock(now)), b.leastOfReading(now)
-	var least *account // of those that their own limit does not hold
+	nodeWait, behind := b.node.Wait(b.clock(now)), b.minServedOfReaders(now)
+	var least *account // among the accounts that their own limit does not delay
 	for _, a := range b.waiting {
-		a.served = max(a.served, b.floor-maxCredit)
+		a.served = max(a.served, b.minServed-maxCredit)
 		ownWait := a.limit.Wait(b.clock(now))
 		if ownWait == 0 && (least == nil || a.served < least.served) {
 			least = a
@@ -241,13 +243,13 @@ func (b *Budget) choose(now time.Time, groupSlots int) (next *account, wait time
 		}
 	}
 	if next != nil && least != nil && nodeWait == 0 {
-		b.floor = max(b.floor, least.served)
+		b.minServed = max(b.minServed, least.served)
 	}
 	return next, wait
 }
 
-// leastOfReading is the least that a group was served which reads now, or is expected back. REQUIRES: mu.
-func (b *Budget) leastOfReading(now time.Time) int64 {
+// minServedOfReaders returns the fewest bytes served to any group that is reading now or is expected to continue. REQUIRES: mu.
+func (b *Budget) minServedOfReaders(now time.Time) int64 {
 	b.reading = slices.DeleteFunc(b.reading, func(a *account) bool { return a.running == 0 && now.After(a.expected) })
 	least := int64(math.MaxInt64)
 	for _, a := range b.reading {
@@ -256,17 +258,17 @@ func (b *Budget) leastOfReading(now time.Time) int64 {
 	return least
 }
 
-// grant begins a turn. REQUIRES: mu.
+// grant activates a waiting permit. REQUIRES: mu.
 func (b *Budget) grant(t *Turn, now time.Time) {
 	a := t.account
 	t.dequeue(now)
 	t.allowance = maxAllowance
 	for _, rate := range []float64{b.node.Rate(), a.limit.Rate()} {
 		if rate > 0 {
-			t.allowance = int64(max(min(float64(t.allowance), rate*turnTime.Seconds()), 1))
+			t.allowance = int64(max(min(float64(t.allowance), rate*permitTime.Seconds()), 1))
 		}
 	}
-	t.held, t.reserved, t.mark, t.since = true, t.allowance, a.bytes, now
+	t.active, t.reserved, t.bytesAtStart, t.since = true, t.allowance, a.bytes, now
 	if !slices.Contains(b.reading, a) {
 		b.reading = append(b.reading, a)
 	}

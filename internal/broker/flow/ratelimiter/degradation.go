@@ -43,14 +43,14 @@ const (
 	minPace = 1 << 20
 	// paceTick is the period in which paced sends are released together. Other topics wait behind each of their commits, however small.
 	paceTick = 25 * time.Millisecond
-	// crowd is how many less important sends in an interval can be the cause of a late important one.
-	crowd = 100
+	// minCompetingSends is the number of less important sends in an interval from which they count as the cause of a late important send.
+	minCompetingSends = 100
 )
 
 func weight(messages, bytes int) int { return messages*messageWeight + bytes }
 
-// signals is the part of the ladder that sends read and write.
-type signals struct {
+// sendSignals is the part of the degradation state that sends read and write.
+type sendSignals struct {
 	step atomic.Int32
 	pace [High + 1]atomic.Int64 // weight a second for each topic of an importance; 0: not paced
 	next atomic.Int64           // the end of the interval
@@ -63,22 +63,22 @@ type signals struct {
 	paced    atomic.Bool            // a pace has delayed a send
 }
 
-// ladder is the state that only the end of an interval changes.
-type ladder struct {
+// degradationState is the part of the degradation state that changes only at the end of an interval.
+type degradationState struct {
 	settings Settings
 	changed  time.Time
 	timer    *time.Timer // ends intervals without sends while the node is degraded
 	closed   bool
 
 	start, lastSend time.Duration
-	active          [High + 1]time.Duration // until when
+	active          [High + 1]time.Duration // by importance: until when its topics count as active
 	mean            time.Duration
-	slow            int           // intervals
-	calmSince       time.Duration // nothing was slow or paced
+	slow            int           // the count of slow intervals, for stepUpAfter
+	calmSince       time.Duration // since when no send was slow or paced
 	limit           int64         // the pace
 	// unavoidable is the wait of important sends when all else has been reduced, as on a disk with slow syncs. Only twice as much is slow.
 	unavoidable time.Duration
-	// usual is the longest wait of important sends that nine of ten intervals keep while nothing else is busy.
+	// usual estimates the 90th percentile, over intervals, of the longest wait of important sends while nothing else is busy.
 	usual time.Duration
 }
 
@@ -109,7 +109,7 @@ func (n *Node) Observe(began time.Time, wait time.Duration, sends int, i Importa
 	}
 }
 
-// reading is what has happened in an interval.
+// reading is the measurements of one interval.
 type reading struct {
 	sends, others       int64 // all, and the less important ones
 	mean, high, longest time.Duration
@@ -169,8 +169,8 @@ func (n *Node) read(now time.Duration) (r reading) {
 	return r
 }
 
-// highest is the last step that helps somebody: topics are paced only for the sake of more important ones.
-func (n *Node) highest(now time.Duration) int {
+// highestUsefulStep returns the highest degradation step that has a benefit. Topics are paced only to protect more important topics.
+func (n *Node) highestUsefulStep(now time.Duration) int {
 	switch {
 	case now < n.active[High]:
 		return limitconfig.StepNormal
@@ -200,7 +200,7 @@ func (n *Node) adjust(now time.Duration, r *reading) {
 		n.calmSince = now
 	}
 	n.adjustPace(step, slow || late, r)
-	switch highest := n.highest(now); {
+	switch highest := n.highestUsefulStep(now); {
 	case step > highest:
 		n.setStep(highest)
 	case n.slow >= stepUpAfter && step < highest:
@@ -213,7 +213,8 @@ func (n *Node) adjust(now time.Duration, r *reading) {
 	}
 }
 
-// late says whether other topics have delayed single important sends, which the mean hides. It learns what is usual while they have not.
+// late reports whether other topics have delayed individual important sends, which the mean wait would hide. Otherwise it updates the usual
+// wait.
 func (n *Node) late(r *reading) bool {
 	if r.longest == 0 {
 		return false
@@ -221,7 +222,7 @@ func (n *Node) late(r *reading) bool {
 	n.usual = max(n.usual, n.settings.WaitHigh)
 	var change time.Duration
 	switch {
-	case r.others < crowd && !r.paced:
+	case r.others < minCompetingSends && !r.paced:
 		change = n.usual / 8
 	case r.paced && n.limit <= minPace: // more cannot be done
 		change = n.usual / 64
@@ -231,7 +232,7 @@ func (n *Node) late(r *reading) bool {
 	} else {
 		n.usual -= change / 9
 	}
-	return (r.others >= crowd || r.paced) && r.longest > n.usual*3/2
+	return (r.others >= minCompetingSends || r.paced) && r.longest > n.usual*3/2
 }
 
 // adjustPace halves the rate of the heaviest paced topic while sends are slow, and otherwise lets the paced topics grow slowly.
@@ -261,7 +262,7 @@ func (n *Node) publishPace() {
 	}
 }
 
-// pin follows a change of the setting. A pinned step paces as far as pacing goes.
+// pin applies a change of the setting that fixes the degradation step. A fixed step paces topics at the minimum rate.
 func (n *Node) pin() {
 	n.limit = 0
 	n.setStep(max(n.settings.Step, limitconfig.StepNone))
