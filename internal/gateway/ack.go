@@ -64,7 +64,8 @@ func byShard(receipts []popping.Receipt) map[string][]popping.Receipt {
 	return lists
 }
 
-// Ack says that a group is done with messages, of any shards. A repeat succeeds. If a receipt is over, that is the error, and the others count.
+// Ack acknowledges messages of any shards. A repeated acknowledgement succeeds. If a receipt has expired, Ack returns that error, but still
+// acknowledges the other messages.
 func (s *Session) Ack(ctx context.Context, receipts ...popping.Receipt) (err error) {
 	for shard, list := range byShard(receipts) {
 		_, failed := call(ctx, s, ackOp, shard, list)
@@ -76,7 +77,7 @@ func (s *Session) Ack(ctx context.Context, receipts ...popping.Receipt) (err err
 	return err
 }
 
-// ChangeInvisible has a message come again so long from now, and returns its new receipt. The server no longer renews its lease.
+// ChangeInvisible makes a message visible again after d, and returns its new receipt. The server stops renewing the message's lease.
 func (s *Session) ChangeInvisible(ctx context.Context, r popping.Receipt, d time.Duration) (popping.Receipt, error) {
 	return s.Fail(ctx, Renewal{Receipt: r, Invisible: d})
 }
@@ -108,8 +109,8 @@ func (s *Session) DeadLetter(ctx context.Context, r popping.Receipt) error {
 	return err
 }
 
-// Release has messages come again at once, without counting an attempt. It is for callers whose client has gone: it works after ctx has ended,
-// and after Close.
+// Release makes messages available for redelivery at once, without counting an attempt. It serves callers whose client has gone, so it
+// works after ctx has ended and after Close.
 func (s *Session) Release(ctx context.Context, receipts ...popping.Receipt) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTime)
 	defer cancel()

@@ -28,7 +28,7 @@ type attachRequest struct {
 	Lite  []*lite.Request    // the client's lite subscriptions
 }
 
-// question is what a leader says to a session: notices, or one of the other fields.
+// question is a request from a leader to a session. Either Notices or one of the other fields is set.
 type question struct {
 	Notices []notice
 	Reply   *clients.PushedReply
@@ -37,7 +37,7 @@ type question struct {
 	Offsets *offsetsQuestion
 }
 
-// notice has one of its fields set.
+// notice is a one-way notification from a leader to a session. Exactly one field is set.
 type notice struct {
 	Changed string // a group
 	Check   *clients.TransactionCheck
@@ -84,7 +84,7 @@ var errDetached = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.No
 // attachTime is how long a request waits at a leader for its session, which arrives by another operation.
 const attachTime = 2 * time.Second
 
-// callerAt is who calls an operation: the same caller for all requests of a session.
+// callerAt returns the broker's Caller for an operation. All requests of a session share one Caller.
 func (g *Gateway) callerAt(ctx context.Context, s leader.Shard) (*broker.Caller, error) {
 	if s.Session == "" {
 		s.Caller.Host = g.opts.Host(s.Name)

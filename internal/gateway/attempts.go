@@ -25,7 +25,8 @@ var rereadOp = leader.Op[[]popping.Receipt, []*message.Record]{Name: "reread", R
 
 type attemptKey struct{ user, group, topic, id string }
 
-// attempts is the answers that may have been lost. When the newer generation is full, the older one is dropped.
+// attempts remembers the responses to receives, which the client may have lost. When the newer generation is full, the older one is
+// dropped.
 type attempts struct {
 	used atomic.Bool // saves the lock on a node without gRPC consumers
 

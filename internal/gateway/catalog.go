@@ -55,7 +55,7 @@ func (c Catalog) CheckFormat(format int) error { return c.control.CheckFormat(fo
 // Now is the broker's time, in ms since 1970.
 func (c Catalog) Now() int64 { return c.control.Admin(nil).Now() }
 
-// Leader tells who leads the control shard.
+// Leader returns the leader of the control shard.
 func (c Catalog) Leader() broker.Leader { return c.control.Leader() }
 
 // InTerm returns a context in which changes are stored only while this node leads the control shard in a term.

@@ -17,33 +17,33 @@ import (
 // A new leader recognizes an unanswered send by the sender's address and the content. The record of another send with the same address and content
 // must not be taken for it. So such sends go one at a time, and each search begins behind the answers that preceded its send.
 
-// markAge is how old a mark may be. It bounds the part of the log that a new leader searches.
-const markAge = time.Second
+// logEndMaxAge is how long a known end of the log is reused. It limits the part of the log that a new leader searches.
+const logEndMaxAge = time.Second
 
-// mark is what this node knows of the end of a shard's log.
-type mark struct {
+// logEnd is this node's latest knowledge of where a shard's log ends.
+type logEnd struct {
 	mu    sync.Mutex // guards the following
 	doubt sending.Doubt
 	at    time.Time
 }
 
-func (g *Gateway) markOf(shard string) *mark {
-	m, ok := g.marks.Load(shard)
+func (g *Gateway) logEndOf(shard string) *logEnd {
+	m, ok := g.logEnds.Load(shard)
 	if !ok {
-		m, _ = g.marks.LoadOrStore(shard, new(mark))
+		m, _ = g.logEnds.LoadOrStore(shard, new(logEnd))
 	}
-	return m.(*mark)
+	return m.(*logEnd)
 }
 
-// bound says where the record of a send to a leader will be.
-func (m *mark) bound(ctx context.Context, r *leader.Router, to leader.Target, l broker.Leader) (sending.Doubt, error) {
+// bound returns the point in the log after which the record of a send to the leader will be stored.
+func (m *logEnd) bound(ctx context.Context, r *leader.Router, to leader.Target, l broker.Leader) (sending.Doubt, error) {
 	m.mu.Lock()
-	doubt, fresh := m.doubt, m.doubt.Term == l.Term && time.Since(m.at) < markAge
+	doubt, fresh := m.doubt, m.doubt.Term == l.Term && time.Since(m.at) < logEndMaxAge
 	m.mu.Unlock()
 	if fresh {
 		return doubt, nil
 	}
-	from, err := markOp.Attempt(ctx, r, to, l, none{})
+	from, err := logEndOp.Attempt(ctx, r, to, l, none{})
 	switch {
 	case refusal.OutcomeUnknown(err):
 		return sending.Doubt{}, leader.NotSent(err)
@@ -59,8 +59,8 @@ func (m *mark) bound(ctx context.Context, r *leader.Router, to leader.Target, l 
 	return m.doubt, nil
 }
 
-// answered notes the positions in the answer to a send.
-func (m *mark) answered(term uint64, positions []message.Position) {
+// answered records the log positions from the response to a send.
+func (m *logEnd) answered(term uint64, positions []message.Position) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.doubt.Term == term && len(positions) > 0 {

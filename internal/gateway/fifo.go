@@ -20,8 +20,8 @@ func receiveOpOf(r *popping.Request) leader.Op[*popping.Request, broker.Received
 	return receiveOp
 }
 
-// findAttempt asks all shards for the messages that they have leased to the attempt ID of a receive by message group. That has to come before any
-// shard gives others. found is also true, with More, while such a lease is being stored. A shard that fails does not hold up the others.
+// findAttempt asks all shards for the messages that they have leased to the attempt ID of a FIFO receive. This must happen before any shard
+// leases other messages. found is also true, with More set, while such a lease is being stored. A failing shard does not delay the others.
 func (s *Session) findAttempt(ctx context.Context, shards []string, r popping.Request) (got broker.Received, found bool) {
 	if !r.ByMessageGroup || r.Subscriber != "" || len(r.Attempt) == 0 || len(shards) < 2 {
 		return got, false

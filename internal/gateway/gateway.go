@@ -13,12 +13,12 @@ import (
 	"github.com/metaqio/metaq/internal/leader"
 )
 
-// Options say what a gateway stands on.
+// Options configure a gateway and supply its dependencies.
 type Options struct {
 	Router *leader.Router
 	// Host is this node's address for a shard, which is stored with the messages. It may be nil.
 	Host func(shard string) netip.AddrPort
-	// Settle waits a moment for all shards to have what the control shard has. It may be nil.
+	// Settle waits briefly for all shards to catch up with the control shard's catalog. It may be nil.
 	Settle func(context.Context)
 	// Spool takes the sends to available topics while no leader is in reach. It may be nil.
 	Spool spooled.Keeper
@@ -27,12 +27,12 @@ type Options struct {
 	Log             *slog.Logger // default: nothing is logged
 }
 
-// Gateway opens sessions, and serves those of all nodes at the shards that this node leads. Any goroutine may use it.
+// Gateway opens sessions, and serves those of all nodes at the shards that this node leads. It is safe for concurrent use.
 type Gateway struct {
 	opts   Options
 	router *leader.Router
 
-	marks     sync.Map // *mark by shard
+	logEnds   sync.Map // *logEnd by shard
 	sending   identicalSends
 	attempts  attempts
 	windows   windows
@@ -43,7 +43,7 @@ type Gateway struct {
 	registered chan struct{} // is closed and replaced with each new attachment
 }
 
-// New makes a gateway, and adds its operations to the router.
+// New creates a gateway, and adds its operations to the router.
 func New(o Options) *Gateway {
 	if o.Host == nil {
 		o.Host = func(string) netip.AddrPort { return netip.AddrPort{} }
@@ -76,7 +76,7 @@ func (g *Gateway) Memory() *memory.Budget { return g.router.Memory() }
 // none is the input or output of an operation that has none.
 type none = struct{}
 
-// handle gives an operation its code, which gets the caller of the session.
+// handle registers the handler of an operation. The handler gets the session's Caller.
 func handle[In, Out any](g *Gateway, op leader.Op[In, Out], run func(context.Context, *broker.Broker, *broker.Caller, In) (Out, error)) {
 	leader.Handle(g.router, op, func(ctx context.Context, s leader.Shard, in In) (out Out, err error) {
 		c, err := g.callerAt(ctx, s)

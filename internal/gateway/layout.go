@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Part is a topic on one shard. Its Perm is limited by the shard's.
+// Part describes the queues of a topic on one shard. Its Perm is limited by the shard's permission.
 type Part struct {
 	Shard string
 	entry.Topic

@@ -36,7 +36,8 @@ func (g *Gateway) handleLite() {
 	})
 }
 
-// ChooseLite names the queue for a message of a lite topic, and returns its properties with the light queue added. They must name no other.
+// ChooseLite chooses the queue for a message of a lite topic, and returns the message's properties with the light queue added. The
+// properties must not name another light queue.
 func (r *Route) ChooseLite(name string, properties []byte) (Queue, []byte, error) {
 	if err := lite.CheckName(name); err != nil {
 		return Queue{}, nil, err
@@ -115,7 +116,7 @@ func (s *Session) liteShards(r *lite.Request) (shards []string, required map[str
 	}
 	all := slices.DeleteFunc(slices.Clone(s.router.Shards()), func(shard string) bool { _, ok := t.On(shard); return !ok })
 	if t.Name == "" || len(all) == 0 {
-		return []string{s.router.Control()}, required // which says what is wrong
+		return []string{s.router.Control()}, required // the control shard reports the error
 	}
 	if shards = slices.DeleteFunc(slices.Clone(all), func(shard string) bool { return s.router.Leader(shard).ID == 0 && !required[shard] }); len(shards) == 0 {
 		shards = all

@@ -101,9 +101,9 @@ func (s *Session) Heartbeat(ctx context.Context, h *clients.Heartbeat) error {
 func (s *Session) Unregister(ctx context.Context, clientID, producer, consumer string) error {
 	d := departure{clientID, producer, consumer}
 	s.forget(d, false)
-	held := s.leaveGroup(consumer)
+	receipts := s.leaveGroup(consumer)
 	err := callAll(ctx, s, s.departureShards(ctx, d), unregisterOp, d) // first, so that the client's own waiting receives do not take the messages
-	return cmp.Or(err, s.Release(ctx, held...))
+	return cmp.Or(err, s.Release(ctx, receipts...))
 }
 
 // departureShards lists the shards that may know a client in a group. The client may have joined through another session.
@@ -157,7 +157,7 @@ func (s *Session) Lock(ctx context.Context, shard, group, clientID string, queue
 	return call(ctx, s, lockOp, shard, lockRequest{group, clientID, queues})
 }
 
-// Unlock gives locks back.
+// Unlock releases a client's locks on queues of a shard.
 func (s *Session) Unlock(ctx context.Context, shard, group, clientID string, queues []clients.QueueID) error {
 	return errorOf(call(ctx, s, unlockOp, shard, lockRequest{group, clientID, queues}))
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/leader"
 )
 
-// A simple gRPC consumer asks for its topics in turn. So its wait at a quiet topic ends, without messages, when another one has some.
+// A simple gRPC consumer polls its topics round-robin. So its long poll on a quiet topic ends early, without messages, when another topic
+// has some.
 
 const (
 	maxOtherTopics  = 16                   // that one receive watches

@@ -85,7 +85,7 @@ func serveAppend(ctx context.Context, b *broker.Broker, c *broker.Caller, r *bro
 // Shards names all shards, the control shard first.
 func (g *Gateway) Shards() []string { return g.router.Shards() }
 
-// Leader tells who leads a shard, for a protocol that sends its clients there.
+// Leader returns the leader of a shard, for a protocol that redirects its clients to the leader.
 func (g *Gateway) Leader(shard string) broker.Leader { return g.router.Leader(shard) }
 
 // Partitions returns the table of each topic. The control shard's leader is needed only for queues that have no number yet; after its error,

@@ -23,33 +23,33 @@ const (
 	maxWaiting      = 4096            // messages that a window remembers
 	minHorizon      = 3 * time.Second // of work that may wait at a member
 	// probeTime is when a member that settles nothing gets one more message, because the earlier ones may have been lost. It doubles each time.
-	probeTime   = time.Minute
-	maxHoldStep = time.Second // between two looks at a full window
-	idleWindow  = time.Hour   // after which a window is forgotten
+	probeTime      = time.Minute
+	maxWindowPause = time.Second // between two checks of a full window
+	idleWindow     = time.Hour   // an idle window is forgotten after this time
 )
 
 type windowKey struct{ shard, user, group, topic, member string }
 
-// windows has those of the push consumers at the shards that this node leads.
+// windows has the prefetch windows of the push consumers at the shards that this node leads.
 type windows struct {
 	mu      sync.Mutex // guards the following
 	all     map[windowKey]*window
-	sweepAt int // so many windows
+	sweepAt int // the number of windows at which idle ones are removed
 }
 
-// window is what one member has got of a topic in a shard.
+// window tracks the messages of a topic that one shard has delivered to one member, and that may still wait there.
 type window struct {
 	mu        sync.Mutex // guards the following
 	waiting   []popping.Receipt
-	delivered []time.Time   // of each
-	last      time.Time     // delivery
+	delivered []time.Time   // the delivery time of each message
+	last      time.Time     // the time of the last delivery
 	attempt   string        // of the last delivery
 	begun     float64       // messages, of which older ones count less
-	begunAt   time.Time     // the time for which begun holds
+	begunAt   time.Time     // the time at which begun was computed
 	fastest   time.Duration // from a delivery until it was found settled; 0: unknown
 }
 
-// receive is [broker.Broker.Receive] that holds a push consumer back while its window is full.
+// receive calls [broker.Broker.Receive], but delays a push consumer while its prefetch window is full.
 func (ws *windows) receive(ctx context.Context, b *broker.Broker, c *broker.Caller, request *popping.Request) (broker.Received, error) {
 	if !request.Renew || request.Member == "" || request.Subscriber != "" || request.Only != popping.Take || request.RepeatOnly {
 		return b.Receive(ctx, c, request)
@@ -62,7 +62,7 @@ func (ws *windows) receive(ctx context.Context, b *broker.Broker, c *broker.Call
 		if r.Max = w.allowance(time.Now(), request, prefetch, b.LastSettled); r.Max > 0 {
 			break
 		}
-		if r.Wait == 0 || !period.Sleep(ctx, min(max(waited/4, time.Millisecond), maxHoldStep, r.Wait)) {
+		if r.Wait == 0 || !period.Sleep(ctx, min(max(waited/4, time.Millisecond), maxWindowPause, r.Wait)) {
 			return broker.Received{}, context.Cause(ctx)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // Publisher lets one connection have many sends in flight. It collects the messages that arrive while earlier ones are being stored, and
-// passes them to [Session.SendAll] together. Any goroutine may use it.
+// passes them to [Session.SendAll] together. It is safe for concurrent use.
 type Publisher struct {
 	session *Session
 	ctx     context.Context
@@ -28,7 +28,7 @@ type publication struct {
 
 var errPublisherPanicked = errors.New("the send has failed in the server, and may be stored: see the server's log")
 
-// NewPublisher makes a publisher with at most so many messages in flight. Sends fail once ctx has ended.
+// NewPublisher creates a publisher with at most so many messages in flight. Sends fail once ctx has ended.
 func (s *Session) NewPublisher(ctx context.Context, maxInFlight int) *Publisher {
 	return &Publisher{session: s, ctx: ctx, slots: make(chan struct{}, maxInFlight)}
 }

@@ -54,12 +54,12 @@ func (s *Session) Commit(ctx context.Context, shard string, r *pulling.CommitReq
 	return call(ctx, s, commitOp, shard, r)
 }
 
-// Offset tells how far a group has consumed a queue of a shard.
+// Offset returns a group's committed offset in a queue of a shard.
 func (s *Session) Offset(ctx context.Context, shard string, r *broker.OffsetRequest) (message.QueueOffset, error) {
 	return call(ctx, s, offsetOp, shard, r)
 }
 
-// SendBack has a group get a pulled message of a shard again later.
+// SendBack schedules a pulled message of a shard for later redelivery to a group.
 func (s *Session) SendBack(ctx context.Context, shard string, r *retries.Request) error {
 	return errorOf(call(ctx, s, sendBackOp, shard, r))
 }

@@ -24,7 +24,7 @@ type Credit struct {
 	added    chan struct{}
 }
 
-// NewCredit makes a credit of so many messages.
+// NewCredit creates a credit of so many messages.
 func NewCredit(messages int) *Credit {
 	c := &Credit{added: make(chan struct{}, 1)}
 	c.Add(messages)

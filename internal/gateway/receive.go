@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	filterTime  = time.Second           // that a request which does not wait may pass over messages that its filter does not want
+	filterTime  = time.Second           // how long a request without a wait may skip messages that its filter rejects
 	missPause   = 25 * time.Millisecond // at most, after messages have arrived that were not for the request
 	awaitTime   = 5 * time.Second       // after which a waiting request looks again which shards have leaders
 	failedPause = time.Second           // before a shard that has failed ends the wait at the others
@@ -74,8 +74,8 @@ func (s *Session) ReceiveFrom(ctx context.Context, shard string, r *popping.Requ
 	return got, err
 }
 
-// Receive returns messages of one shard, as soon as any has some; only names the one shard to be asked, or is "". Full and Crowded are set if no
-// shard has more to say. A receive ends without messages when the client leaves the group.
+// Receive returns messages from one shard, as soon as any shard has some. If only is not empty, only that shard is asked. Full and Crowded
+// are set if no shard has another result. A receive ends without messages when the client leaves the group.
 func (s *Session) Receive(ctx context.Context, only string, request *popping.Request) (got broker.Received, err error) {
 	if s.peer == nil {
 		if request.Renew {
@@ -187,21 +187,21 @@ func (s *Session) awaitAny(ctx context.Context, shards []string, r popping.Reque
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	r.Wait, r.Only = min(r.Wait, awaitTime), popping.Ask
-	places, asks := slices.Clone(shards), slices.Repeat([]popping.Request{r}, len(shards))
+	targets, asks := slices.Clone(shards), slices.Repeat([]popping.Request{r}, len(shards))
 	for _, topic := range others {
 		where := shards
 		if s.followsTopics() {
 			where = s.router.LedOf(s.shardsOf(topic))
 		}
 		ask := popping.Request{Group: r.Group, Topic: []byte(topic), QueueID: r.QueueID, Wait: r.Wait, FromEnd: r.FromEnd, Only: popping.Ask}
-		places, asks = append(places, where...), append(asks, slices.Repeat([]popping.Request{ask}, len(where))...)
+		targets, asks = append(targets, where...), append(asks, slices.Repeat([]popping.Request{ask}, len(where))...)
 	}
 	more := make([]bool, len(asks))
 	var waits panics.Group
 	for i := range more {
 		waits.Go(func() {
 			defer stop()
-			got, err := s.ReceiveFrom(ctx, places[i], &asks[i])
+			got, err := s.ReceiveFrom(ctx, targets[i], &asks[i])
 			switch more[i] = got.More; {
 			case err != nil && i >= len(shards): // the topic's own receive reports that
 				period.Sleep(ctx, r.Wait)

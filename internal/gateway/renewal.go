@@ -26,7 +26,7 @@ const (
 
 	maxRenewal    = 3 * time.Hour   // after which a message comes again although its session lives
 	renewalsEach  = 4               // rounds in the time of a lease, so that a lease outlasts an election
-	renewCallTime = 5 * time.Second // that one shard may hold up a round
+	renewCallTime = 5 * time.Second // how long one shard may delay a round
 	renewBatch    = 1024            // receipts in one call
 )
 
@@ -60,7 +60,7 @@ type lease struct {
 	missed    int // rounds in a row in which the client was absent
 }
 
-// leases are those that a session renews. They are guarded by the session's lock.
+// leases is the set of leases that a session renews. The session's lock guards it.
 type leases struct {
 	all      map[leaseKey]lease      // nil: no goroutine renews them
 	length   time.Duration           // of the last receive
@@ -205,14 +205,14 @@ func (s *Session) renew(ctx context.Context, shard string, receipts []popping.Re
 			}
 		}
 		if member != "" {
-			s.noteAbsence(some, len(running) == 0)
+			s.recordAbsence(some, len(running) == 0)
 		}
 	}
 	return nil
 }
 
-// noteAbsence counts the rounds in which the leader has not found the client. Its stream may be between two connections.
-func (s *Session) noteAbsence(receipts []popping.Receipt, absent bool) {
+// recordAbsence counts the rounds in which the leader has not found the client. Its stream may be between two connections.
+func (s *Session) recordAbsence(receipts []popping.Receipt, absent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i := range receipts {
@@ -228,7 +228,7 @@ func (s *Session) noteAbsence(receipts []popping.Receipt, absent bool) {
 }
 
 // leaveGroup ends the client's receives in a group, and returns the receipts that the session was renewing there.
-func (s *Session) leaveGroup(group string) (held []popping.Receipt) {
+func (s *Session) leaveGroup(group string) (receipts []popping.Receipt) {
 	if s.peer == nil || group == "" {
 		return nil
 	}
@@ -241,9 +241,9 @@ func (s *Session) leaveGroup(group string) (held []popping.Receipt) {
 	}
 	for key, one := range s.leases.all {
 		if key.group == group {
-			held = append(held, one.receipt)
+			receipts = append(receipts, one.receipt)
 			delete(s.leases.all, key)
 		}
 	}
-	return held
+	return receipts
 }

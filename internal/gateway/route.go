@@ -36,13 +36,13 @@ type Queue struct {
 
 // Route chooses the queues for the messages of one request.
 type Route struct {
-	Topic  entry.Topic
-	router *leader.Router
-	open   []string // the shards that take messages
-	turn   int      // messages that leave the choice open go to the same shard
+	Topic           entry.Topic
+	router          *leader.Router
+	open            []string // the shards that take messages
+	roundRobinIndex int      // chooses one shard for all messages that do not name a shard
 }
 
-// Route finds a topic that is sent to, and creates it if that is allowed.
+// Route returns the route for sending to a topic, and creates the topic if that is allowed.
 func (s *Session) Route(ctx context.Context, topic string) (r *Route, err error) {
 	t, ok := s.router.Catalog().CatalogTopic(topic)
 	switch {
@@ -64,7 +64,7 @@ func (s *Session) Route(ctx context.Context, topic string) (r *Route, err error)
 func (s *Session) Writable(t entry.Topic) bool { return len(s.routeOf(t).open) > 0 }
 
 func (s *Session) routeOf(t entry.Topic) *Route {
-	r, catalog := &Route{Topic: t, router: s.router, turn: rand.Int()}, s.router.Catalog()
+	r, catalog := &Route{Topic: t, router: s.router, roundRobinIndex: rand.Int()}, s.router.Catalog()
 	for _, shard := range s.router.Shards() {
 		if own, ok := t.On(shard); ok && own.WriteQueues > 0 && own.Perm&catalog.Config().SettingsOf(shard).Permission&config.PermWrite != 0 {
 			r.open = append(r.open, shard)
@@ -73,8 +73,8 @@ func (s *Session) routeOf(t entry.Topic) *Route {
 	return r
 }
 
-// ChooseRanked names the shard for a message with a priority: the same for the whole topic, or the next while that has no leader. Priority
-// orders the messages of one shard, and push consumers receive from all shards at once.
+// ChooseRanked chooses the shard for a message with a priority. A topic always uses the same shard, or the next shard while that one has no
+// leader, because priorities order only the messages of one shard and push consumers receive from all shards at once.
 func (r *Route) ChooseRanked() Queue {
 	shards := slices.Sorted(slices.Values(r.open))
 	first := int(crc32.ChecksumIEEE([]byte(r.Topic.Name)) % uint32(len(shards)))
@@ -86,7 +86,8 @@ func (r *Route) ChooseRanked() Queue {
 	return Queue{shards[first], -1}
 }
 
-// Choose names the shard for a message, and the queue if it has an order key. That goes where the Go client sends it, also while its shard is down.
+// Choose chooses the shard for a message, and also the queue if the message has an order key. A message with an order key goes to the queue
+// that the Go client would choose, even while that queue's shard is down.
 func (r *Route) Choose(q Queue, orderKey string) (Queue, error) {
 	all := r.router.Shards()
 	if q.Shard == "" && q.ID >= 0 {
@@ -110,7 +111,7 @@ func (r *Route) Choose(q Queue, orderKey string) (Queue, error) {
 		if led := slices.DeleteFunc(slices.Clone(shards), func(shard string) bool { return r.router.Leader(shard).ID == 0 }); len(led) > 0 {
 			shards = led
 		}
-		q.Shard = shards[r.turn%len(shards)]
+		q.Shard = shards[r.roundRobinIndex%len(shards)]
 	}
 	return q, nil
 }

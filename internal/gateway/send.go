@@ -22,7 +22,7 @@ type resendRequest struct {
 var (
 	sendOp   = leader.Op[*sending.Request, sending.Sent]{Name: "send"}
 	resendOp = leader.Op[resendRequest, sending.Sent]{Name: "settle-send"}
-	markOp   = leader.Op[none, message.Position]{Name: "mark"}
+	logEndOp = leader.Op[none, message.Position]{Name: "mark"}
 	endOp    = leader.Op[*transactions.EndRequest, none]{Name: "end", Repeatable: true}
 	recallOp = leader.Op[*timers.RecallRequest, string]{Name: "recall-own"}
 )
@@ -39,7 +39,7 @@ func (g *Gateway) handleSends() {
 		}
 		return b.SendAgain(ctx, c, r.Request, earlier)
 	})
-	leader.Handle(g.router, markOp, func(_ context.Context, s leader.Shard, _ none) (message.Position, error) {
+	leader.Handle(g.router, logEndOp, func(_ context.Context, s leader.Shard, _ none) (message.Position, error) {
 		return s.Shard().Applied(), nil
 	})
 	handle(g, endOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, r *transactions.EndRequest) (none, error) {
@@ -71,7 +71,7 @@ func (s *Session) Send(ctx context.Context, shard string, r *sending.Request) (s
 		return sent, err
 	}
 	defer done()
-	send := clusterSend{router: s.router, to: to, request: r, mark: s.gateway.markOf(to.Shard)}
+	send := clusterSend{router: s.router, to: to, request: r, logEnd: s.gateway.logEndOf(to.Shard)}
 	err = s.router.Do(ctx, to.Shard, true, func(ctx context.Context, l broker.Leader) (err error) {
 		sent, err = send.attempt(ctx, l)
 		return err
@@ -91,7 +91,7 @@ func (s *Session) End(ctx context.Context, shard string, r *transactions.EndRequ
 func (s *Session) Recall(ctx context.Context, r *timers.RecallRequest) (string, error) {
 	h, err := message.ParseRecallHandle(r.Handle)
 	if err != nil || !slices.Contains(s.router.Shards(), h.Broker) {
-		h.Broker = s.router.Control() // which says what is wrong
+		h.Broker = s.router.Control() // the control shard reports the error
 	}
 	return call(ctx, s, recallOp, h.Broker, r)
 }
@@ -101,18 +101,19 @@ type clusterSend struct {
 	router  *leader.Router
 	to      leader.Target
 	request *sending.Request
-	mark    *mark
+	logEnd  *logEnd
 
 	doubt   sending.Doubt // where its record is, if the first unanswered attempt has stored one
 	unknown error         // of the last unanswered attempt; nil while there was none
 	until   uint64        // the term of that attempt
 }
 
-// attempt sends to a leader. After an unanswered attempt, only the leader of a later term has all that will ever be committed of it.
+// attempt sends the request to a leader. After an unanswered attempt, only the leader of a later term can know whether that attempt was
+// committed.
 func (c *clusterSend) attempt(ctx context.Context, l broker.Leader) (sent sending.Sent, err error) {
 	switch {
 	case c.unknown == nil:
-		if c.doubt, err = c.mark.bound(ctx, c.router, c.to, l); err != nil {
+		if c.doubt, err = c.logEnd.bound(ctx, c.router, c.to, l); err != nil {
 			return sent, err
 		}
 		sent, err = sendOp.Attempt(ctx, c.router, c.to, l, c.request)
@@ -122,7 +123,7 @@ func (c *clusterSend) attempt(ctx context.Context, l broker.Leader) (sent sendin
 		sent, err = resendOp.Attempt(ctx, c.router, c.to, l, resendRequest{c.request, c.doubt})
 	}
 	if err == nil {
-		c.mark.answered(l.Term, sent.Positions)
+		c.logEnd.answered(l.Term, sent.Positions)
 	} else if refusal.OutcomeUnknown(err) {
 		c.unknown, c.until = err, l.Term
 	}

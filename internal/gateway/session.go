@@ -16,8 +16,8 @@ import (
 // reattachPause is how long a session waits before it tries again at a shard that is down, unless a leader appears.
 const reattachPause = time.Second
 
-// Session is one client of the cluster. Its methods mean what those of [broker.Broker] do. They may block, and be called concurrently.
-// Where a method takes a shard, "" names the only one.
+// Session represents one client of the cluster. Its methods correspond to the methods of [broker.Broker]. They may block, and may be called
+// concurrently. A shard name of "" means the only shard.
 type Session struct {
 	gateway  *Gateway
 	router   *leader.Router
@@ -51,7 +51,7 @@ func (g *Gateway) Open(id broker.Identity, peer Peer) *Session {
 	return s
 }
 
-// Close says that the client's connection has ended. The peer is not called afterwards.
+// Close ends the session when the client's connection has ended. The peer is not called afterwards.
 func (s *Session) Close() {
 	if s.peer != nil {
 		s.mu.Lock()
@@ -113,7 +113,8 @@ func (s *Session) leaveIfRemoved(shard string) bool {
 	return true
 }
 
-// replay is what a new leader learns of the client: its lite subscriptions, and its last heartbeat unless it has missed more than one.
+// replay returns the client state for a new leader: the lite subscriptions, and the last heartbeat unless the client has missed more than
+// one.
 func (s *Session) replay(shard string) attachRequest {
 	r := attachRequest{Entry: s.gateway.opts.Host(s.router.Control())}
 	s.mu.Lock()

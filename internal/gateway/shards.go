@@ -54,7 +54,8 @@ func (s *Session) presentShards(h *clients.Heartbeat) []string {
 	return slices.Compact(shards)
 }
 
-// membersShard is the shard that speaks for the members of a group. It knows them all, and the client is told of each change once.
+// membersShard returns the shard that answers questions about a group's members. That shard knows all members, so the client is notified of
+// each change once.
 func (s *Session) membersShard(group string) string {
 	if home := s.router.Catalog().Registry.HomeOfGroup(group); home != "" {
 		return home

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 )
 
-// spools says whether the node's spool takes a send if no leader does.
+// spools reports whether the node's spool takes a send if no leader does.
 func (s *Session) spools(shard string, r *sending.Request) bool {
 	return s.gateway.opts.Spool != nil && s.router.Catalog().Spooled.Available(r.Topic, shard)
 }
@@ -33,8 +33,8 @@ func (s *Session) spool(ctx context.Context, shard string, r *sending.Request) (
 // leaderPause is between two looks for a leader.
 const leaderPause = 25 * time.Millisecond
 
-// spoolsNow says whether a send goes into the spool without an attempt at a leader. It waits out an election: the router would wait for longer
-// than clients do. With a leader it costs other topics no look-up.
+// spoolsNow reports whether a send goes into the spool without an attempt at a leader. It waits for an election itself, because the router
+// would wait longer than clients do. While there is a leader, it does not look up the topic.
 func (s *Session) spoolsNow(ctx context.Context, shard string, r *sending.Request) bool {
 	for s.router.Leader(shard).ID == 0 && s.spools(shard, r) {
 		if s.gateway.opts.Spool.CutOff(shard) {

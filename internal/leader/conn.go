@@ -252,10 +252,10 @@ func (c *conn) cancel(id uint64) {
 // serve runs a call of the other side, and answers it.
 func (c *conn) serve(ctx context.Context, f frame) {
 	out, err := c.execute(ctx, f)
-	held, counted := out.(heldResult)
+	reserved, counted := out.(reservedResult)
 	if counted {
-		defer held.memory.Release()
-		out = held.out
+		defer reserved.memory.Release()
+		out = reserved.out
 	}
 	var b []byte
 	if err == nil {
@@ -291,7 +291,7 @@ func (c *conn) execute(ctx context.Context, f frame) (out any, err error) {
 			return c.call(ctx, request{Parent: f.id}, question, answer)
 		}}
 		if r.Reserves {
-			return c.serveHeld(ctx, &r.header, decode)
+			return c.serveWithReservation(ctx, &r.header, decode)
 		}
 		return c.router.serve(ctx, &r.header, decode)
 	}

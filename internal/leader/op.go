@@ -32,7 +32,7 @@ type Target struct {
 	Linger bool `cbor:"-"`
 }
 
-// Shard is what an operation gets at the leader. One for a node has no Broker.
+// Shard is the context that an operation's handler gets at the leader. For an operation on a node, Broker is nil.
 type Shard struct {
 	*broker.Broker
 	Name     string
@@ -64,7 +64,7 @@ func decodeAs[In any](decode decoder) (any, error) {
 	return in, err
 }
 
-// Handle gives an operation its code. It is called before the router serves.
+// Handle registers the handler of an operation. It must be called before the router serves.
 func Handle[In, Out any](r *Router, op Op[In, Out], run func(context.Context, Shard, In) (Out, error)) {
 	if _, taken := r.handlers[op.Name]; taken {
 		panic("leader: two operations are named " + op.Name)
@@ -113,7 +113,7 @@ func Each[K, Out any](keys []K, f func(K) (Out, error)) ([]Out, []error) {
 
 // serve runs a call of another node. It believes the identity in the header.
 func (r *Router) serve(ctx context.Context, h *header, decode decoder) (any, error) {
-	if h.Identity.Protocol == "" && !h.Identity.Addr.IsValid() { // nodes of 29aaa797 and before name no protocol when they act by themselves
+	if h.Identity.Protocol == "" && !h.Identity.Addr.IsValid() { // older releases name no protocol when a node acts by itself
 		h.Identity.Protocol = admission.Server
 	}
 	op, ok := r.handlers[h.Op]
@@ -163,7 +163,7 @@ type Callback struct {
 	ask    func(ctx context.Context, question, answer any) error
 }
 
-// NewCallback makes a callback. f is called only until the operation returns, by as many goroutines as ask.
+// NewCallback creates a callback. f is called only until the operation returns, by as many goroutines as ask.
 func NewCallback[Q, A any](f func(context.Context, Q) (A, error)) *Callback {
 	return &Callback{decodeAs[Q], func(ctx context.Context, question, answer any) error {
 		a, err := f(ctx, question.(Q))

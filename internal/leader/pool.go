@@ -23,7 +23,7 @@ type dial struct {
 	ended atomic.Uint64 // of those
 }
 
-// stale says whether the next call needs another connection. A failure counts for retryPause, so that callers share their attempts.
+// stale reports whether the next call needs another connection. A failure counts for retryPause, so that callers share their attempts.
 func (d *dial) stale() bool {
 	select {
 	case <-d.done:

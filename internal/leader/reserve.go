@@ -8,23 +8,24 @@ import (
 )
 
 const (
-	// resultCopies is how often a result is in the caller's memory: as a frame, and decoded.
+	// resultCopies is the number of copies of a result in the caller's memory: the frame, and the decoded value.
 	resultCopies = 2
-	// reserveTime is how long a result waits for the caller's memory before it is sent anyway. Two nodes may each hold what the other waits for.
+	// reserveTime is how long a result waits for the caller's memory before it is sent anyway. Otherwise two nodes could deadlock on each
+	// other's reservations.
 	reserveTime = 5 * time.Second
 )
 
-// heldResult is a result with the memory that its operation has taken.
-type heldResult struct {
+// reservedResult is a result together with the memory reservation of its operation.
+type reservedResult struct {
 	out    any
 	memory *memory.Hold
 }
 
-// serveHeld runs an operation within this node's memory for the caller's client.
-func (c *conn) serveHeld(ctx context.Context, h *header, decode decoder) (any, error) {
-	held := c.router.Memory().Begin(ctx, h.Identity.Addr.Addr(), nil)
-	out, err := c.router.serve(held, h, decode)
-	return heldResult{out, held}, err
+// serveWithReservation runs an operation under a reservation of this node's memory, charged to the caller's client.
+func (c *conn) serveWithReservation(ctx context.Context, h *header, decode decoder) (any, error) {
+	reservation := c.router.Memory().Begin(ctx, h.Identity.Addr.Addr(), nil)
+	out, err := c.router.serve(reservation, h, decode)
+	return reservedResult{out, reservation}, err
 }
 
 // announce waits until the caller has memory for a large result. The reader of a connection cannot wait, for it serves all calls.
@@ -34,7 +35,7 @@ func (c *conn) announce(ctx context.Context, id uint64, size int) {
 	}
 }
 
-// reserve takes memory for the result of an own call.
+// reserve reserves memory for the result of a call that this side has made.
 func (c *conn) reserve(id uint64, bytes int64) {
 	c.mu.Lock()
 	p := c.pending[id]

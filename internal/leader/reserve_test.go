@@ -22,8 +22,8 @@ func TestALargeResultWaitsForTheCallersMemory(t *testing.T) {
 		other, own := p.near.Memory().Begin(t.Context(), netip.Addr{}, nil), p.near.Memory().Begin(t.Context(), netip.Addr{}, nil)
 		other.Add(memory.DefaultLimit / 2)
 		time.AfterFunc(time.Second, func() {
-			if held := p.far.Memory().Stats().Held; held != size {
-				t.Errorf("the leader holds %d bytes", held)
+			if reservation := p.far.Memory().Stats().Held; reservation != size {
+				t.Errorf("the leader holds %d bytes", reservation)
 			}
 			other.Release()
 		})

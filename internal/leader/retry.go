@@ -15,10 +15,10 @@ import (
 const CallTime = 28 * time.Second
 
 const (
-	electionTime = 4 * time.Second        // that a call waits for a leader
+	electionTime = 4 * time.Second        // how long a call waits for a leader
 	retryPause   = 25 * time.Millisecond  // between two attempts, at most
-	downTime     = 15 * time.Second       // that later calls do not wait, if no leader has come
-	deposedTime  = 2 * time.Second        // that a node which has lost the lead gets to answer
+	downTime     = 15 * time.Second       // how long later calls do not wait, after no leader was elected in time
+	deposedTime  = 2 * time.Second        // how long a deposed leader gets to answer
 	watchDelay   = 250 * time.Millisecond // before a call gets a goroutine that watches its leader
 )
 
@@ -49,7 +49,7 @@ func Unanswered(shard string, cause error) error {
 	}
 }
 
-// classify says what the error of an operation that has run means for its caller.
+// classify converts the error of an operation that has run into the error for its caller.
 func classify(ctx context.Context, shard string, err error) error {
 	switch why := refusal.Of(err); {
 	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
@@ -103,7 +103,7 @@ func (r *Router) Do(ctx context.Context, shard string, repeatable bool, attempt 
 	}
 }
 
-// giveUp notes that a shard is down, and returns the error of the call.
+// giveUp records that a shard is down, and returns the error of the call.
 func (r *Router) giveUp(shard string, unknown, last error) error {
 	r.gaveUp.Store(shard, time.Now())
 	if unknown != nil {
@@ -118,7 +118,7 @@ func (r *Router) giveUp(shard string, unknown, last error) error {
 	}
 }
 
-// down says whether waiting for the leader of a shard has just been in vain.
+// down reports whether a recent wait for the leader of a shard has timed out.
 func (r *Router) down(shard string) bool {
 	at, ok := r.gaveUp.Load(shard)
 	return ok && time.Since(at.(time.Time)) < downTime

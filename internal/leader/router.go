@@ -31,7 +31,7 @@ type Cluster struct {
 	Dial func(ctx context.Context, node uint64) (net.Conn, error)
 }
 
-// Router carries operations to leaders, and serves those of other nodes. Any goroutine may use it.
+// Router carries operations to leaders, and serves those of other nodes. It is safe for concurrent use.
 type Router struct {
 	opts     Options
 	handlers map[string]handler // complete before the first call
@@ -45,7 +45,7 @@ type Router struct {
 	dials map[uint64]*dial
 }
 
-// New makes a router. Operations are added with [Handle].
+// New creates a router. Operations are added with [Handle].
 func New(o Options) *Router {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	o.Memory = cmp.Or(o.Memory, memory.New(memory.DefaultLimit))
@@ -68,7 +68,7 @@ func (r *Router) Close() error {
 	return nil
 }
 
-// Clustered says whether the server is a node of a cluster.
+// Clustered reports whether the server is a node of a cluster.
 func (r *Router) Clustered() bool { return r.opts.Cluster != nil }
 
 // Catalog is this node's broker of the control shard, which knows all topics and groups. It may be a follower.
@@ -77,7 +77,7 @@ func (r *Router) Catalog() *broker.Broker { return r.opts.Control }
 // Memory is the budget of this node's requests.
 func (r *Router) Memory() *memory.Budget { return r.opts.Memory }
 
-// Control names the shard whose log has what concerns the whole cluster.
+// Control returns the name of the control shard, whose log has the cluster-wide state.
 func (r *Router) Control() string { return r.opts.Control.Config().Name }
 
 // Shards names all shards, the control shard first.
@@ -88,10 +88,10 @@ func (r *Router) Shards() []string {
 	return r.opts.Cluster.Shards()
 }
 
-// Led names the shards that have a leader or, if none has, all.
+// Led returns the shards that have a leader, or all shards if none has a leader.
 func (r *Router) Led() []string { return r.LedOf(r.Shards()) }
 
-// LedOf is Led for some shards.
+// LedOf returns the shards among all that have a leader, or the whole list if none has a leader.
 func (r *Router) LedOf(all []string) []string {
 	if some := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return r.Leader(name).ID == 0 }); len(some) > 0 {
 		return some
@@ -115,7 +115,7 @@ func (r *Router) Resolve(shard string) (string, error) {
 	return shard, nil
 }
 
-// Leader tells who leads a shard, as far as this node knows.
+// Leader returns the leader of a shard, as far as this node knows.
 func (r *Router) Leader(shard string) broker.Leader {
 	if !r.Clustered() {
 		return r.opts.Control.Leader()
