@@ -1,6 +1,6 @@
 package admission
 
-// Action is what a request does.
+// Action is the kind of operation that a request performs, for access control.
 type Action uint8
 
 // The actions. The zero value is none, and is always refused.
@@ -29,7 +29,7 @@ const (
 	Delete         // a topic or group
 	ChangeOffsets  // reset, clone, delete
 	Redeliver      // resend dead letters, have a consumer process a message
-	Intervene      // end or resume a transaction, or recall a delayed message, in place of the producer
+	Intervene      // end or resume a transaction, or recall a delayed message, on behalf of the producer
 	Operate        // change nodes, leaders and routes; clean up the log
 	RecoverShard   // may give up acknowledged messages
 	Configure      // settings and the environment
@@ -60,7 +60,7 @@ type requirement struct {
 
 	client    bool // producers and consumers need the action, so it is open to protocols without roles
 	messaging bool // where authentication is required, a role is not enough
-	messages  bool // the action stores or shows messages, so a wildcard does not cover the topics that hold those of others
+	messages  bool // the action stores or shows messages, so a wildcard does not cover topics that contain other topics' messages
 	open      bool // the action needs no role and no credentials
 }
 

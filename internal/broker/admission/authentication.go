@@ -14,7 +14,7 @@ func (s *State) checkAuthenticated(id *Identity, action Action, on *Resource) er
 	if slot.is(id, action, on) {
 		return nil
 	}
-	o, refused := s.object(id, action, on)
+	o, refused := s.findObjection(id, action, on)
 	if !refused {
 		slot.set(id, action, on)
 		return nil
@@ -26,8 +26,8 @@ func (s *State) checkAuthenticated(id *Identity, action Action, on *Resource) er
 	return nil
 }
 
-// object finds what is wrong with a caller's credentials or rights.
-func (s *State) object(id *Identity, action Action, on *Resource) (o objection, refused bool) {
+// findObjection returns what is wrong with a caller's credentials or rights.
+func (s *State) findObjection(id *Identity, action Action, on *Resource) (o objection, refused bool) {
 	need := &requirements[action]
 	switch {
 	case id.User != "":
@@ -63,7 +63,7 @@ func (s *State) object(id *Identity, action Action, on *Resource) (o objection, 
 
 // Authenticated returns nil if an identity is that of a user, and otherwise the refusal of a server that requires authentication.
 func Authenticated(s *State, id *Identity) error {
-	if o, refused := s.object(id, Connect, new(Client.Any())); refused {
+	if o, refused := s.findObjection(id, Connect, new(Client.Any())); refused {
 		return o.refusal(id)
 	}
 	return nil

@@ -8,16 +8,16 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// missing is a right that a request needs and its user lacks. The zero value stands for none.
-type missing struct {
+// missingRight is a right that a request needs and its user lacks. The zero value means that nothing is missing.
+type missingRight struct {
 	verbs  verbs // any of them would do
 	kind   Kind
 	name   []byte // empty: all of the kind
 	denied bool   // by a rule
-	kept   verbs  // that the user's rule for this name allows
+	kept   verbs  // the verbs that the user's rule for this name already allows
 }
 
-func (m missing) none() bool { return m.verbs == 0 }
+func (m missingRight) none() bool { return m.verbs == 0 }
 
 // authorizer applies the rules and grants of one user to a request.
 type authorizer struct {
@@ -32,7 +32,7 @@ type authorizer struct {
 }
 
 // request decides an action on a resource.
-func (a *authorizer) request(action Action, on *Resource) missing {
+func (a *authorizer) request(action Action, on *Resource) missingRight {
 	need := requirements[action].verbs
 	a.listing = on.List
 	if on.List {
@@ -40,9 +40,9 @@ func (a *authorizer) request(action Action, on *Resource) missing {
 	}
 	switch {
 	case need == 0, on.Unresolved:
-		return missing{}
+		return missingRight{}
 	case action == Lookup && on.Kind == Topic && string(on.Name) == message.TopicAutoCreate: // the Go client probes a broker by its offset
-		return missing{}
+		return missingRight{}
 	case on.Kind == Topic:
 		return a.topic(need, on.Name, nil)
 	case on.Kind == Group:
@@ -51,17 +51,18 @@ func (a *authorizer) request(action Action, on *Resource) missing {
 		}
 		return a.topic(need, on.Topic, on.Name)
 	case action == Send, action == Consume: // asked again with the topic
-		return missing{}
+		return missingRight{}
 	case action == Lookup && a.usesAny(pub|sub): // the broker's limits
-		return missing{}
+		return missingRight{}
 	case need&get != 0:
 		return a.resource(get, Cluster, []byte(a.s.Cluster), nil)
 	}
 	return a.resource(update, Cluster, []byte(a.s.Cluster), nil)
 }
 
-// topic decides on a topic, which a group consumes if one is given. The topics that clients use by themselves go with the right that they serve.
-func (a *authorizer) topic(need verbs, name, group []byte) missing {
+// topic checks the right to a topic, which a group consumes if one is given. A topic that clients use implicitly is covered by the right
+// that it serves.
+func (a *authorizer) topic(need verbs, name, group []byte) missingRight {
 	switch parent := OwnerTopic(name); {
 	case hasPrefix(name, message.RetryPrefix):
 		return a.retries(need, name[len(message.RetryPrefix):], group)
@@ -76,14 +77,14 @@ func (a *authorizer) topic(need verbs, name, group []byte) missing {
 		return a.reading(need, name, group)
 	case a.p.custom.kinds[Topic].names[string(name)] != nil:
 	case string(name) == message.TopicTrace && a.usesAny(pub|sub), isReplyTopic(name, a.s.Cluster) && a.usesAny(sub):
-		a.note(need, Topic, name, Step{Allowed: true, Reason: "clients need it for what the user may do otherwise"})
-		return missing{}
+		a.explainStep(need, Topic, name, Step{Allowed: true, Reason: "clients need it for what the user may do otherwise"})
+		return missingRight{}
 	}
 	return a.resource(need, Topic, name, group)
 }
 
-// deadLetters decides on a dead-letter topic by its group, unless a rule names the topic.
-func (a *authorizer) deadLetters(need verbs, name, group []byte) missing {
+// deadLetters checks the right to a dead-letter topic by its group, unless a rule names the topic.
+func (a *authorizer) deadLetters(need verbs, name, group []byte) missingRight {
 	least := 0
 	if a.messages {
 		least = len(message.DLQPrefix)
@@ -94,29 +95,29 @@ func (a *authorizer) deadLetters(need verbs, name, group []byte) missing {
 	return a.resource(asConsumer(need), Group, name[len(message.DLQPrefix):], nil)
 }
 
-// reading decides on a topic for a request that does not send to it. The messages of a topic that holds those of many owners need a rule that names
-// that topic, or the right to all of the owners.
-func (a *authorizer) reading(need verbs, name, group []byte) missing {
+// reading checks the right to a topic for a request that does not send to it. If the topic contains the messages of many owners, the user
+// needs a rule that names that topic, or the right to all of the owners.
+func (a *authorizer) reading(need verbs, name, group []byte) missingRight {
 	light, least := message.IsLight(name), len(name)
-	if !a.messages || !light && !holdsWaiting(name) && !isReplyTopic(name, a.s.Cluster) {
+	if !a.messages || !light && !isStagingTopic(name) && !isReplyTopic(name, a.s.Cluster) {
 		return a.resource(need, Topic, name, group)
 	}
 	if light {
 		least = len(message.LightPrefix)
 	}
 	m, decided := a.byOwnRule(need, name, group, least, least)
-	if !decided && a.resource(need, Topic, nil, nil).none() && (light || a.resource(need, Group, nil, nil).none()) { // light queues hold no retries
-		return missing{}
+	if !decided && a.resource(need, Topic, nil, nil).none() && (light || a.resource(need, Group, nil, nil).none()) { // light queues contain no retries
+		return missingRight{}
 	}
 	return m
 }
 
-// byOwnRule decides on a topic by the rules that spell at least so many bytes of its name: allow bytes to allow it, and deny bytes to deny it.
-// Without such a rule the owners of the topic's messages decide.
-func (a *authorizer) byOwnRule(need verbs, name, group []byte, allow, deny int) (m missing, decided bool) {
-	m = a.spelled(need, Topic, name, group, allow)
+// byOwnRule checks a topic against the rules that match enough literal bytes of its name: at least allow bytes to allow it, and deny bytes
+// to deny it. Without such a rule, the rights to the owners of the topic's messages decide.
+func (a *authorizer) byOwnRule(need verbs, name, group []byte, allow, deny int) (m missingRight, decided bool) {
+	m = a.resourceBySpecificRule(need, Topic, name, group, allow)
 	rule := a.p.custom.find(need, Topic, name, a.from)
-	return m, m.none() || rule != nil && rule.denies && rule.spells >= deny
+	return m, m.none() || rule != nil && rule.denies && rule.literalBytes >= deny
 }
 
 func isReplyTopic(name []byte, cluster string) bool {
@@ -131,11 +132,12 @@ func asConsumer(need verbs) verbs {
 	return need
 }
 
-// retries decides on a retry topic by its group. A pop's retry topic is named GROUP_TOPIC or GROUP+TOPIC, unless a group has that name.
-func (a *authorizer) retries(need verbs, name, group []byte) missing {
+// retries checks the right to a retry topic by its group. A pop's retry topic is named GROUP_TOPIC or GROUP+TOPIC, unless a group has that
+// name.
+func (a *authorizer) retries(need verbs, name, group []byte) missingRight {
 	if topic, ok := bytes.CutPrefix(name, group); ok && len(group) > 0 {
 		if len(topic) == 0 {
-			return missing{}
+			return missingRight{}
 		}
 		if topic[0] == '+' || topic[0] == '_' && a.s.Groups.Get(name) == nil {
 			return a.resource(need, Topic, topic[1:], group)
@@ -161,36 +163,36 @@ func (a *authorizer) grantee() string {
 	return a.user
 }
 
-// resource allows a request if one of the actions that would do is allowed.
-func (a *authorizer) resource(need verbs, kind Kind, name, group []byte) missing {
-	return a.spelled(need, kind, name, group, 0)
+// resource checks the right to a resource. Any one of the needed verbs is enough.
+func (a *authorizer) resource(need verbs, kind Kind, name, group []byte) missingRight {
+	return a.resourceBySpecificRule(need, kind, name, group, 0)
 }
 
-// spelled is resource without the rules that allow by fewer than least bytes of the name.
-func (a *authorizer) spelled(need verbs, kind Kind, name, group []byte, least int) missing {
-	m := missing{verbs: need, kind: kind, name: name}
+// resourceBySpecificRule is like resource, but ignores allow rules that match fewer than least literal bytes of the name.
+func (a *authorizer) resourceBySpecificRule(need verbs, kind Kind, name, group []byte, least int) missingRight {
+	m := missingRight{verbs: need, kind: kind, name: name}
 	for rest := need; rest != 0; rest &= rest - 1 {
 		verb := rest & -rest
-		rule := a.p.custom.find(verb, kind, name, a.from).spelling(least)
+		rule := a.p.custom.find(verb, kind, name, a.from).ifSpecific(least)
 		if rule == nil {
 			if application := a.grant(verb, kind, name, group); application != "" {
-				a.note(verb, kind, name, Step{Allowed: true, Application: application})
-				return missing{}
+				a.explainStep(verb, kind, name, Step{Allowed: true, Application: application})
+				return missingRight{}
 			}
-			rule = a.p.defaults.find(verb, kind, name, a.from).spelling(least)
+			rule = a.p.defaults.find(verb, kind, name, a.from).ifSpecific(least)
 		}
 		switch {
 		case rule == nil:
-			a.note(verb, kind, name, Step{})
+			a.explainStep(verb, kind, name, Step{})
 		case rule.denies:
-			a.note(verb, kind, name, Step{Rule: rule.Rule})
+			a.explainStep(verb, kind, name, Step{Rule: rule.Rule})
 			m.denied = true
 		case len(name) == 0 && !a.listing && (a.p.custom.kinds[kind].denied|a.p.defaults.kinds[kind].denied)&verb != 0:
-			a.note(verb, kind, name, Step{Reason: "a rule denies some of them"})
+			a.explainStep(verb, kind, name, Step{Reason: "a rule denies some of them"})
 			m.denied = true
 		default:
-			a.note(verb, kind, name, Step{Allowed: true, Rule: rule.Rule})
-			return missing{}
+			a.explainStep(verb, kind, name, Step{Allowed: true, Rule: rule.Rule})
+			return missingRight{}
 		}
 	}
 	if own := a.p.custom.kinds[kind].names[string(name)]; own != nil && !own.denies {

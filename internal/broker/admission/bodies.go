@@ -44,7 +44,7 @@ func (s *State) bodiesRefusal(id *Identity, topic []byte) error {
 	a := authorizer{s: s, p: s.principal([]byte(id.User)), user: id.User, from: id.Addr.Addr().Unmap().WithZone(""), messages: true}
 	right := a.topic(sub, topic, nil)
 	if right.none() { // the role is too low
-		right = missing{verbs: sub, kind: Topic, name: topic}
+		right = missingRight{verbs: sub, kind: Topic, name: topic}
 	}
 	next := "apply for a subscription, or have an administrator run " + allowCommand(id.User, right)
 	if id.Key == "" && !id.Role.Includes(Developer) {

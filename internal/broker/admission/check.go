@@ -14,8 +14,8 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/topic"
 )
 
-// State is what the rules read: one shard's in-memory copies. The views require the shard's state lock, and are read only in a controlled environment
-// and for authenticated callers.
+// State is the input of the access checks: one shard's in-memory copies of settings and tables. The views require the shard's state lock,
+// and are read only in a controlled environment and for authenticated callers.
 type State struct {
 	Policy          Policy
 	Authentication  config.Authentication
@@ -29,7 +29,8 @@ type State struct {
 	Denials         *Denials
 	Gates           *readgate.Set
 
-	// Caches has allowed requests remembered. The State then belongs to one goroutine, which replaces it when a view or the configuration changes.
+	// Caches enables the caching of allowed requests. The State then belongs to one goroutine, which replaces it when a view or the
+	// configuration changes.
 	Caches bool
 	recent *recentDecisions
 }
@@ -57,7 +58,7 @@ func Check(s *State, id *Identity, action Action, on Resource) error {
 	return s.checkRoleAndAddress(id, action, &on)
 }
 
-// Permits is Check for a question that is no request, and is therefore not listed among the denials.
+// Permits reports whether Check would succeed, without recording a denial.
 func Permits(s *State, id *Identity, action Action, on Resource) bool {
 	quiet := *s
 	quiet.Denials = nil

@@ -25,18 +25,18 @@ const (
 	Causes // their number
 )
 
-// String is the cause as metrics have it.
+// String returns the cause's label in metrics.
 func (c Cause) String() string {
 	return [...]string{"no-credentials", "wrong-credentials", "no-right"}[c]
 }
 
-// objection is why a request is refused where authentication is required. Making one allocates nothing.
+// objection is the reason why a request is refused when authentication is required. Creating one allocates nothing.
 type objection struct {
 	cause Cause
-	right missing // for NoRight; none: only administrators may
+	right missingRight // for NoRight; none: only administrators may
 }
 
-// refusal says what to do. It must not tell which users exist.
+// refusal returns the error for the client, with advice. It must not reveal which users exist.
 func (o objection) refusal(id *Identity) *refusal.Error {
 	switch {
 	case o.cause == NoCredentials:
@@ -61,10 +61,10 @@ func (o objection) refusal(id *Identity) *refusal.Error {
 		id.User, o.right.verbs, resourceTypes[o.right.kind]+":"+name, id.Addr.Addr().Unmap(), why, next)}
 }
 
-// WrongKey refuses a key without telling what is wrong with it.
+// WrongKey is the text that refuses a key, without revealing what is wrong with it.
 const WrongKey = "the access key or the secret is wrong, or no longer valid: use a user's name and a secret of that user; `metaq access key create` makes one"
 
-// WrongCertificate refuses a valid client certificate without telling what is wrong with its user.
+// WrongCertificate is the text that refuses a valid client certificate, without revealing what is wrong with its user.
 const WrongCertificate = "the common name of the client certificate is not an enabled user with a key or a rule: add that user, or get a certificate for another one"
 
 // Denial is a client that was refused, or would have been, with the reason.
@@ -84,7 +84,7 @@ const (
 	denialTime = 24 * time.Hour // after its last request
 )
 
-// Denials are the latest of a shard. The zero value is ready, and nil records nothing.
+// Denials records the most recent denials of a shard. The zero value is ready to use, and a nil pointer records nothing.
 type Denials struct {
 	// Refused and Observed count requests by cause.
 	Refused, Observed [Causes]atomic.Int64
@@ -125,7 +125,7 @@ func (d *Denials) add(id *Identity, o objection, enforced bool) {
 	defer d.mu.Unlock()
 	row := d.rows[key]
 	if row == nil {
-		d.makeRoom()
+		d.evictIfFull()
 		row = &Denial{Address: key.from, User: key.user, Protocol: key.protocol, Reason: o.refusal(id).Text, Enforced: enforced, First: now}
 		d.rows[key] = row
 	}
@@ -133,8 +133,8 @@ func (d *Denials) add(id *Identity, o objection, enforced bool) {
 	row.Last = now
 }
 
-// makeRoom drops the oldest of a few rows if there are too many. REQUIRES: mu.
-func (d *Denials) makeRoom() {
+// evictIfFull drops the oldest of a few rows if the table is full. REQUIRES: mu.
+func (d *Denials) evictIfFull() {
 	if d.rows == nil {
 		d.rows = map[denialKey]*Denial{}
 	}

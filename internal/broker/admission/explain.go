@@ -30,7 +30,7 @@ type Step struct {
 	Reason      string `json:"reason"`
 }
 
-// Explain answers a question by the code that decides requests.
+// Explain answers a Question with the same code that checks requests.
 func Explain(s *State, q Question) (v Verdict, err error) {
 	action, err := oneOf("action", q.Action, verbNames[:len(verbNames)-1]...)
 	if err != nil {
@@ -59,8 +59,8 @@ func Explain(s *State, q Question) (v Verdict, err error) {
 	return v, nil
 }
 
-// note adds a step to an explanation, if one is wanted.
-func (a *authorizer) note(verb verbs, kind Kind, name []byte, step Step) {
+// explainStep adds a step to the explanation, if one was requested.
+func (a *authorizer) explainStep(verb verbs, kind Kind, name []byte, step Step) {
 	if a.steps != nil {
 		a.addStep(verb, kind, name, step)
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Identity is who makes a request. Nodes forward it as one value with every request.
+// Identity describes the caller of a request. Nodes forward it as one value with every request.
 type Identity struct {
 	Protocol string         // by which the request has come; see [Traits]
 	User     string         // "": anonymous

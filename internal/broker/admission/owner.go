@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Owner is what a message belongs to, wherever it is stored.
+// Owner is the topic and group to which a message belongs, whichever topic stores it.
 type Owner struct {
 	Topic []byte // that its producer has sent it to
 	Group []byte // of a retry or a dead letter
@@ -17,7 +17,7 @@ type Owner struct {
 // OwnerOf returns the owner of a stored message. The names alias the record.
 func OwnerOf(rec *message.Record) (o Owner) {
 	o.Topic = rec.Topic
-	if holdsWaiting(o.Topic) {
+	if isStagingTopic(o.Topic) {
 		o.Topic = propertyOr(rec, message.PropertyRealTopic, o.Topic)
 	}
 	rest, retry := bytes.CutPrefix(o.Topic, []byte(message.RetryPrefix))
@@ -56,8 +56,8 @@ func propertyOr(rec *message.Record, name string, otherwise []byte) []byte {
 	return otherwise
 }
 
-// holdsWaiting reports whether a topic holds messages that are not in their own topic yet, or will never be.
-func holdsWaiting(topic []byte) bool {
+// isStagingTopic reports whether a system topic contains messages that have not reached their own topic yet, or never will.
+func isStagingTopic(topic []byte) bool {
 	switch string(topic) {
 	case message.TopicSchedule, message.TopicTimer, message.TopicHalf, message.TopicTransactionStale, message.TopicUndelivered:
 		return true

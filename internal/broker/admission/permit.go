@@ -18,7 +18,7 @@ const (
 	BroadcastBans   = "broadcast-bans" // has the consumer groups that may not broadcast
 )
 
-// Policy is what users and the environment mean to a broker. Each record of Policies sets some of its fields.
+// Policy is the part of the user and environment settings that a broker enforces. Each record of Policies sets some of its fields.
 type Policy struct {
 	Secured     bool   `json:"secured,omitempty"`     // there are users
 	Environment string `json:"environment,omitempty"` // its name, once one is set
@@ -26,7 +26,7 @@ type Policy struct {
 	URL         string `json:"url,omitempty"`         // at which people reach the server
 }
 
-// Audited says whether a single server stores the audit trail.
+// Audited reports whether a single server stores the audit trail.
 func (p *Policy) Audited() bool { return p.Secured || p.Environment != "" }
 
 // needsPermit reports whether a controlled environment restricts an action. The server itself, which has no address, may define any name.
@@ -34,7 +34,7 @@ func needsPermit(id *Identity, action Action) bool {
 	return action == Use || action == Define && id.Addr.IsValid()
 }
 
-// checkPermit refuses a name that the environment has not approved.
+// checkPermit refuses a name that the controlled environment has not approved.
 func (s *State) checkPermit(on *Resource) error {
 	switch on.Kind {
 	case Topic:
@@ -73,7 +73,7 @@ func (s *State) groupPermit(name []byte) error {
 	return s.permit(GroupPermits, "group", name, s.Groups.Get(name) != nil || hasPrefix(name, message.SystemGroupPrefix))
 }
 
-// permit refuses what has no permit, unless it needs none, and what has lost it.
+// permit refuses a name whose permit has ended, and a name without a permit unless needsNone is set.
 func (s *State) permit(table, kind string, name []byte, needsNone bool) error {
 	permit := s.Records.Table(table).Get(name)
 	if permit == nil && needsNone || permit != nil && permit.Value == "true" {
@@ -95,7 +95,8 @@ func hasPrefix(name []byte, prefix string) bool {
 	return len(name) >= len(prefix) && string(name[:len(prefix)]) == prefix
 }
 
-// IsToolProducer says whether a producer group is one that clients and tools use for themselves: for retries, traces and single messages.
+// IsToolProducer reports whether a producer group is one that clients and tools use for themselves: for retries, traces and single
+// messages.
 func IsToolProducer(name []byte) bool {
 	switch string(name) {
 	case "", "CLIENT_INNER_PRODUCER", "metaq-cli", "metaq-trace":

@@ -18,7 +18,7 @@ const (
 // GrantKey names the right that an approved application gives its owner. The application is topic/NAME, group/NAME or subscription/GROUP/TOPIC.
 func GrantKey(owner, application string) string { return owner + "/" + application }
 
-// Principal is what every shard knows of a user who has keys, rules, an owner or a limit.
+// Principal is the record that every shard has of a user with keys, rules, an owner or a rate limit.
 type Principal struct {
 	Role     Role   `json:"role"`
 	Disabled bool   `json:"disabled,omitempty"`
@@ -85,13 +85,13 @@ func (s *State) LimitOf(user string) limitconfig.Rate { return s.principal([]byt
 
 // accepts reports whether a key, by its ID, still authenticates the user.
 func (p *principal) accepts(key string) bool {
-	if key == CertificateKey { // a person's record may hold only a limit, which must not open a way in
+	if key == CertificateKey { // a person's record may contain only a limit, which must not allow signing in
 		return !p.Disabled && (p.Role == Service || len(p.Keys)+len(p.Rules) > 0)
 	}
 	return !p.Disabled && slices.ContainsFunc(p.Keys, func(k Key) bool { return k.ID == key })
 }
 
-// maxUserName is more than a user's name can have.
+// maxUserName is an upper bound of the length of a user name.
 const maxUserName = 128
 
 // KeysOf returns the user whom an access key names and that user's valid keys, which must not be changed. user is empty if there is none.

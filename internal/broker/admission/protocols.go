@@ -85,5 +85,5 @@ func TraitsOf(protocol string) *Traits {
 	return &unknownProtocol
 }
 
-// Traits returns those of the identity's protocol.
+// Traits returns the traits of the identity's protocol.
 func (id *Identity) Traits() *Traits { return TraitsOf(id.Protocol) }

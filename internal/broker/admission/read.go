@@ -5,8 +5,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// AdmittedRead is the result of [CheckRead]. Delivering messages to a group needs it as an argument, because it is the reader's only way to the
-// gates: rate limits and breakers. A request that has waited needs a new one.
+// AdmittedRead is the result of [CheckRead]. Delivering messages to a group requires it, because it is the only access to the read gates:
+// rate limits and circuit breakers. A request that has waited needs a new one.
 type AdmittedRead struct {
 	reader *Identity
 	gates  *readgate.Set

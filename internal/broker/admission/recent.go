@@ -6,7 +6,7 @@ import (
 	"net/netip"
 )
 
-// recentDecisions are sends and receives that keys were allowed under one State. Each has one slot, by a hash.
+// recentDecisions caches the sends and receives that keys were allowed under one State. A hash selects the slot.
 type recentDecisions [32]allowedRequest
 
 type allowedRequest struct {

@@ -8,7 +8,7 @@ import (
 
 // allowCommand is the command that gives a user a missing right. A rule replaces the user's rule for its resource, so the command repeats the
 // actions of that rule.
-func allowCommand(user string, m missing) string {
+func allowCommand(user string, m missingRight) string {
 	least := m.verbs & -m.verbs
 	if m.verbs&get != 0 {
 		least = get

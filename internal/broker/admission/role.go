@@ -15,16 +15,16 @@ type Role string
 // The roles.
 const (
 	Service       Role = "service"       // has keys and rules, but no password
-	Viewer        Role = "viewer"        // looks
+	Viewer        Role = "viewer"        // has read-only access
 	Developer     Role = "developer"     // applies for topics and groups
 	Operator      Role = "operator"      // changes topics, groups and offsets; reviews applications
 	Administrator Role = "administrator" // manages users and the environment
 )
 
-// Roles lists them in order: each may do all that those before it may.
+// Roles lists the roles in ascending order: each includes the roles before it.
 var Roles = []Role{Service, Viewer, Developer, Operator, Administrator}
 
-// Includes says whether r may do all that another role may.
+// Includes reports whether r may do all that another role may.
 func (r Role) Includes(other Role) bool {
 	return slices.Index(Roles, r) >= slices.Index(Roles, other)
 }

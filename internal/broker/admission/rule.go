@@ -50,10 +50,10 @@ const (
 	allVerbs = 1<<iota - 1
 )
 
-// verbNames are in the order of the bits.
+// verbNames are the names of the verbs, in the order of their bits.
 var verbNames = []string{"Pub", "Sub", "Create", "Update", "Delete", "Get", "List", "All"}
 
-// namespaceType is that of the rules for all topics and groups in a namespace.
+// namespaceType is the resource type of rules that cover all topics and groups in a namespace.
 const namespaceType = "Namespace"
 
 // resourceTypes are in the order of the kinds.

@@ -12,10 +12,10 @@ import (
 // indexedRule is a rule with its parsed parts.
 type indexedRule struct {
 	*Rule
-	verbs   verbs
-	sources []netip.Prefix
-	denies  bool
-	spells  int // bytes of the names that it matches; the more, the more specific the rule is
+	verbs        verbs
+	sources      []netip.Prefix
+	denies       bool
+	literalBytes int // literal bytes of the name that the rule matches; the more, the more specific
 
 	next *indexedRule // a rule for another spelling of the same name; those that deny come first
 }
@@ -46,9 +46,9 @@ func (r *indexedRule) applies(verb verbs, from netip.Addr) bool {
 	return len(r.sources) == 0 || slices.ContainsFunc(r.sources, func(n netip.Prefix) bool { return n.Contains(from) })
 }
 
-// spelling returns the rule, which may be nil, unless it allows by fewer than least bytes of a name.
-func (r *indexedRule) spelling(least int) *indexedRule {
-	if r != nil && !r.denies && r.spells < least {
+// ifSpecific returns the rule, which may be nil, unless it is an allow rule that matches fewer than least literal bytes of a name.
+func (r *indexedRule) ifSpecific(least int) *indexedRule {
+	if r != nil && !r.denies && r.literalBytes < least {
 		return nil
 	}
 	return r
@@ -92,26 +92,26 @@ func (x *ruleIndex) addAs(resource string, rule *Rule) {
 		r.sources = append(r.sources, networkOf(source))
 	}
 	kind, name, _ := strings.Cut(resource, ":")
-	r.spells = len(strings.TrimSuffix(name, "*"))
+	r.literalBytes = len(strings.TrimSuffix(name, "*"))
 	switch i := slices.Index(resourceTypes, kind); {
 	case resource == "*":
 		x.everything = r
-		x.kinds[Topic].note(r, true)
-		x.kinds[Group].note(r, true)
+		x.kinds[Topic].trackVerbs(r, true)
+		x.kinds[Group].trackVerbs(r, true)
 	case kind == namespaceType:
 		x.namespaces.add(name, r)
 		if !strings.HasSuffix(name, "*") {
-			r.spells += len("%")
+			r.literalBytes += len("%")
 		}
-		x.kinds[Topic].note(r, false)
-		x.kinds[Group].note(r, false)
+		x.kinds[Topic].trackVerbs(r, false)
+		x.kinds[Group].trackVerbs(r, false)
 	case i >= 0 && i < len(x.kinds):
 		x.kinds[i].add(name, r)
 	}
 }
 
-// note adds the actions of a rule to those that some rule allows or denies. all says that the rule matches every name.
-func (k *kindIndex) note(r *indexedRule, all bool) {
+// trackVerbs adds the actions of a rule to those that some rule allows or denies. all means that the rule matches every name.
+func (k *kindIndex) trackVerbs(r *indexedRule, all bool) {
 	if !r.denies {
 		k.allowed |= r.verbs
 	} else if !all {
@@ -123,7 +123,7 @@ func (k *kindIndex) add(pattern string, r *indexedRule) {
 	if k.names == nil {
 		k.names, k.prefixes = map[string]*indexedRule{}, map[string]*indexedRule{}
 	}
-	k.note(r, pattern == "*")
+	k.trackVerbs(r, pattern == "*")
 	prefix, ok := strings.CutSuffix(pattern, "*")
 	if !ok {
 		k.names[pattern] = k.names[pattern].chain(r)
@@ -140,7 +140,7 @@ func (x *ruleIndex) find(verb verbs, kind Kind, name []byte, from netip.Addr) *i
 	r := x.kinds[kind].find(verb, name, from)
 	if x.namespaces.names != nil && kind != Cluster {
 		if end := bytes.IndexByte(name, '%'); end > 0 {
-			if n := x.namespaces.find(verb, name[:end], from); n != nil && (r == nil || n.spells > r.spells || n.spells == r.spells && n.denies) {
+			if n := x.namespaces.find(verb, name[:end], from); n != nil && (r == nil || n.literalBytes > r.literalBytes || n.literalBytes == r.literalBytes && n.denies) {
 				return n
 			}
 		}

@@ -2,7 +2,7 @@ package admission
 
 import "time"
 
-// Load is the messages that a request wants to store.
+// Load describes the messages that a request wants to store, for rights and rate limits.
 type Load struct {
 	Part
 	More   []Part // of a request with several topics
@@ -19,10 +19,10 @@ type Part struct {
 	PropertyBytes int
 }
 
-// Len is the number of parts.
+// Len returns the number of parts.
 func (l *Load) Len() int { return 1 + len(l.More) }
 
-// At returns a part.
+// At returns the part with index i.
 func (l *Load) At(i int) *Part {
 	if i == 0 {
 		return &l.Part
@@ -45,15 +45,16 @@ type Limiter interface {
 // AdmittedSend is the result of [CheckSend]. Storing a message needs it as an argument.
 type AdmittedSend struct {
 	sender *Identity
-	// Delay is how long the request has to be held before it is stored. If it is positive, the holder releases the load's memory.
+	// Delay is how long the request has to wait before it is stored. If it is positive, the caller has to release the load's reserved
+	// memory.
 	Delay time.Duration
 }
 
-// Copied stands in for the result of [CheckSend] where the broker stores a copy of a message that was admitted before: a due timer, a commit,
-// a retry or a dead letter. It is refused for a client's message.
+// Copied replaces the result of [CheckSend] when the broker stores a copy of a message that was admitted before: a due timer, a commit, a
+// retry or a dead letter. It is refused for a client's message.
 func Copied() AdmittedSend { return AdmittedSend{} }
 
-// Sender is who was admitted; nil for [Copied].
+// Sender returns the admitted identity, or nil for [Copied].
 func (a AdmittedSend) Sender() *Identity { return a.sender }
 
 // CheckSend applies the rights and the rate limits to all parts of a load, and charges all of them or none. A caller that then stores nothing

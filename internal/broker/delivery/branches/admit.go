@@ -13,7 +13,7 @@ import (
 func (w *Work) load() *admission.Load {
 	load := new(admission.Load)
 	for _, m := range w.Messages {
-		load.More, load.Memory = append(load.More, m.Load().Part), load.Memory+len(m.Body)+len(m.Properties)+itemRoom
+		load.More, load.Memory = append(load.More, m.Load().Part), load.Memory+len(m.Body)+len(m.Properties)+itemOverhead
 	}
 	load.Part, load.More = load.More[0], load.More[1:]
 	return load

@@ -29,7 +29,7 @@ func (s *Service) AdoptDecision(ctx context.Context, c *clients.Caller, end *ent
 	})
 }
 
-// State says whether the branch that a former cluster has ended is prepared here, or committed.
+// State reports whether the branch that a former cluster has ended is prepared here, or committed.
 func (s *Service) State(end *entry.EndBranch) (prepared, committed bool) {
 	s.src.Store.Shard.RLock()
 	defer s.src.Store.Shard.RUnlock()

@@ -26,7 +26,7 @@ const (
 	DuplicateXID      Code = -8  // XAER_DUPID
 )
 
-// Error is a refusal for which XA has a code. After any other error the request may be repeated.
+// Error is a refusal that has an XA return code. After any other error the request may be repeated.
 type Error struct {
 	Code Code
 	Why  *refusal.Error
@@ -35,12 +35,12 @@ type Error struct {
 func (e *Error) Error() string { return e.Why.Text }
 func (e *Error) Unwrap() error { return e.Why }
 
-// Refuse gives a refusal a code.
+// Refuse returns a refusal with an XA return code.
 func Refuse(code Code, reason refusal.Reason, format string, args ...any) error {
 	return &Error{code, refusal.Of(refusal.New(reason, format, args...))}
 }
 
-// rolledBack is the vote of a branch whose work is refused.
+// rolledBack converts the refusal of a branch's work to an XA rollback error.
 func rolledBack(err error) error {
 	why := refusal.Of(err)
 	switch _, coded := errors.AsType[*Error](err); {
@@ -57,7 +57,7 @@ func rolledBack(err error) error {
 // maxXIDPart is the length of a global transaction ID and of a branch qualifier, in bytes.
 const maxXIDPart = 64
 
-// checkXID accepts only the one way to write an XID.
+// checkXID accepts only the canonical form of an XID.
 func checkXID(xid string) error {
 	isPart := func(s string) bool {
 		return len(s)%2 == 0 && len(s) <= 2*maxXIDPart && strings.Trim(s, "0123456789abcdef") == ""

@@ -20,7 +20,7 @@ import (
 // overtaken its prepare.
 func (s *Service) End(ctx context.Context, c *clients.Caller, xid string, d entry.Decision) error {
 	return s.run(ctx, c, xid, false, func(st *step) error {
-		b, err := st.own()
+		b, err := st.ownBranch()
 		switch {
 		case err != nil:
 			return err
@@ -35,8 +35,8 @@ func (s *Service) End(ctx context.Context, c *clients.Caller, xid string, d entr
 	})
 }
 
-// own finds the step's branch, which may be nil.
-func (st *step) own() (*branch.Branch, error) {
+// ownBranch returns the branch with the step's XID, or nil if there is none.
+func (st *step) ownBranch() (*branch.Branch, error) {
 	b := st.src.View.Get(st.xid)
 	if b != nil && !owns(&st.tx.Admission, st.caller, b) {
 		return nil, refusal.New(refusal.NoPermission, "another user has prepared branch %s: use that user's key, or have an operator decide it", st.xid)
@@ -109,7 +109,7 @@ func (st *step) publish(record []byte) error {
 // Forget ends a branch that an operator has decided, for its transaction manager.
 func (s *Service) Forget(ctx context.Context, c *clients.Caller, xid string) error {
 	return s.run(ctx, c, xid, false, func(st *step) error {
-		b, err := st.own()
+		b, err := st.ownBranch()
 		if _, ended := st.src.View.Outcome(xid); err != nil || b == nil && ended {
 			return err
 		}

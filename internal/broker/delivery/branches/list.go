@@ -21,7 +21,7 @@ const (
 	WasRolledBack = "rolled-back"
 )
 
-// Branch is one as an operator sees it.
+// Branch describes an XA branch for an operator.
 type Branch struct {
 	Shard    string    `json:"shard"`
 	XID      string    `json:"xid" doc:"Format, global transaction ID and branch qualifier, the last two in hex."`

@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/branch"
 )
 
-// Sources are what the service works with.
+// Sources are the dependencies of the service.
 type Sources struct {
 	Store   *store.Store
 	Sending *sending.Service
@@ -30,7 +30,7 @@ type Sources struct {
 	View    *branch.View
 }
 
-// Service is the branches of one shard. Its methods may block, and may be repeated after an error without a [Code].
+// Service manages the XA branches of one shard. Its methods may block, and may be repeated after an error without a [Code].
 type Service struct {
 	src    Sources
 	xids   keylock.Set[string]
@@ -40,7 +40,7 @@ type Service struct {
 // New makes the service.
 func New(src Sources) *Service { return &Service{src: src} }
 
-// step is the entry of one request.
+// step is one XA request while it builds its log entry.
 type step struct {
 	*Service
 	xid    string
@@ -57,7 +57,7 @@ type step struct {
 	answer   error // to be returned once the entry is stored
 }
 
-// run has fill make an entry, and stores that unless fill fails. keepLeases says that fill looks at leases which are not pinned.
+// run calls fill to build an entry, and stores the entry unless fill fails. keepLeases means that fill reads leases that are not pinned.
 func (s *Service) run(ctx context.Context, c *clients.Caller, xid string, keepLeases bool, fill func(*step) error) error {
 	if err := checkXID(xid); err != nil {
 		return err
@@ -137,7 +137,7 @@ func (st *step) count(done *shard.Batch) {
 	}
 }
 
-// confirm replaces the entry by one that changes nothing, and has a refusal returned once that is stored.
+// confirm replaces the entry by one that changes nothing, and makes the step return answer once that entry is stored.
 func (st *step) confirm(answer error) error {
 	st.tx.Batch.Reset()
 	st.tx.Batch.Command(&entry.Note{What: "refuse XA request", Detail: st.xid, Actor: st.caller.Actor()})
@@ -155,7 +155,7 @@ func (st *step) end(d entry.Decision, digest uint64, heuristic bool) {
 	st.ended = d
 }
 
-// owns says whether a caller may see and end a branch. No right is needed, so none can be withdrawn.
+// owns reports whether a caller may see and end a branch. That needs no right, so withdrawing a right cannot strand a branch.
 func owns(state *admission.State, c *clients.Caller, b *branch.Branch) bool {
 	return b.Owner == c.User || b.Owner == "" || !state.Authenticates()
 }

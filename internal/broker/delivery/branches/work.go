@@ -19,17 +19,18 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Work is what a branch does. A message without a queue goes to that of its order key among the shard's queues, or else to any.
+// Work is the sends and acknowledgements of a branch. A message without a queue goes to the shard's queue for its order key, or else to any
+// queue.
 type Work struct {
 	XID      string
 	Messages []*sending.Request
 	Receipts []popping.Receipt // each for one message
 }
 
-// itemRoom is more than a message or a lease takes in the entry of its commit, besides what it takes at first.
-const itemRoom = 512
+// itemOverhead is an upper bound of the bytes that a message or a lease adds in the entry of its commit.
+const itemOverhead = 512
 
-// digest leaves out what may differ between the attempts of one request: generated keys, and the times of receipts.
+// digest returns a hash of the work, without what may differ between the attempts of one request: generated keys and the times of receipts.
 func (w *Work) digest() uint64 {
 	var h xxhash.Digest
 	h.Reset()
@@ -87,7 +88,7 @@ func (s *Service) begin(ctx context.Context, c *clients.Caller, w *Work, prepare
 	return err
 }
 
-// perform puts the work into the entry, or the command that holds it.
+// perform puts the work into the entry, or a prepare command that contains the work.
 func (st *step) perform(w *Work, digest uint64, prepare bool) error {
 	leases, err := st.stage(w)
 	switch {
@@ -106,7 +107,7 @@ func (st *step) perform(w *Work, digest uint64, prepare bool) error {
 	return nil
 }
 
-// repeated answers a request whose XID is known.
+// repeated returns the answer to a request whose XID is already known.
 func (st *step) repeated(digest uint64, prepare bool) (known bool, answer error) {
 	duplicate := func() error {
 		return Refuse(DuplicateXID, refusal.Conflict, "the ID %s belongs to another transaction, so nothing was stored", st.xid)
@@ -155,17 +156,17 @@ func (st *step) stage(w *Work) (leases []entry.Lease, err error) {
 			return nil, refusal.New(refusal.Busy, "another transaction is acknowledging message %d of queue %d of %s", l.Offset, l.Queue, l.Topic)
 		}
 		own[key], st.locked, leases = true, append(st.locked, key), append(leases, l)
-		size += 2*(len(l.Group)+len(l.Topic)) + itemRoom
+		size += 2*(len(l.Group)+len(l.Topic)) + itemOverhead
 	}
 	for _, m := range w.Messages {
-		if size += itemRoom; size+len(st.tx.Batch.Records)+len(m.Body)+len(m.Properties) > limit {
+		if size += itemOverhead; size+len(st.tx.Batch.Records)+len(m.Body)+len(m.Properties) > limit {
 			return nil, tooLarge()
 		}
 		if err := st.stageMessage(m); err != nil {
 			return nil, err
 		}
 	}
-	if size+len(st.tx.Batch.Records)+itemRoom > limit {
+	if size+len(st.tx.Batch.Records)+itemOverhead > limit {
 		return nil, tooLarge()
 	}
 	return leases, nil
@@ -189,7 +190,7 @@ func (st *step) stageMessage(m *sending.Request) error {
 	return nil
 }
 
-// prepare replaces the staged messages, which have passed all checks, by the command that holds them.
+// prepare replaces the staged messages, which have passed all checks, by a prepare command that contains them.
 func (st *step) prepare(w *Work, leases []entry.Lease, digest uint64) error {
 	command := entry.PrepareBranch{XID: st.xid, Digest: digest, Owner: st.caller.User, Leases: leases}
 	for _, m := range w.Messages {
@@ -198,10 +199,10 @@ func (st *step) prepare(w *Work, leases []entry.Lease, digest uint64) error {
 			Properties: m.Properties, Body: m.Body,
 		}))
 	}
-	if held, limit := st.src.View.Bytes(), st.tx.Config.MaxPreparedBytes; held+branch.Size(&command) > limit {
+	if used, limit := st.src.View.Bytes(), st.tx.Config.MaxPreparedBytes; used+branch.Size(&command) > limit {
 		return rolledBack(&refusal.Error{
 			Reason: refusal.Busy, Setting: "max-prepared-bytes",
-			Text: fmt.Sprintf("[OVERLOAD]prepared XA branches hold %d bytes, the limit is %d (max-prepared-bytes): see `metaq txn branch list`", held, limit),
+			Text: fmt.Sprintf("[OVERLOAD]prepared XA branches hold %d bytes, the limit is %d (max-prepared-bytes): see `metaq txn branch list`", used, limit),
 		})
 	}
 	st.tx.Batch.Reset()

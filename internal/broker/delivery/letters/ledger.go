@@ -43,7 +43,7 @@ type ResendRoute struct {
 	To    string `json:"to"`
 }
 
-// Ledger reads and changes the states in a shard.
+// Ledger reads and changes the states of the dead letters in a shard.
 type Ledger struct {
 	store   *store.Store
 	records *records.Store
@@ -64,7 +64,7 @@ func (l *Ledger) Read(group string) (Set, error) {
 	return set, err
 }
 
-// read also returns the keys of the pages whose letters are deleted.
+// read is like Read, and also returns the keys of the pages whose letters are deleted.
 func (l *Ledger) read(group string) (set Set, obsolete []string, _ error) {
 	rows := pageTable.WithPrefix(l.records, group+"/") // before the windows, which then cover all that the pages know
 	for {

@@ -92,7 +92,7 @@ type Letter struct {
 	Position message.Position    `json:"position"`
 }
 
-// LetterOf locates a record.
+// LetterOf returns the location of a dead letter's record.
 func LetterOf(r *message.Record) Letter { return Letter{r.QueueID, r.QueueOffset, r.Position} }
 
 // newPage makes a page of runs. It drops empty runs and joins neighbours with the same state.
@@ -109,7 +109,7 @@ func newPage(from message.QueueOffset, anchor Letter, runs []run) *page {
 	return p
 }
 
-// until is the offset after the page.
+// until returns the first offset after the page.
 func (p *page) until() message.QueueOffset { return p.From + message.QueueOffset(p.Counts.Of("")) }
 
 // all yields each run with its first offset.

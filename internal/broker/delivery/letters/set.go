@@ -12,7 +12,7 @@ import (
 // Set is the states of a group's dead letters in one shard, at one moment. It has a Queue for each queue of the dead-letter topic, by queue ID.
 type Set []Queue
 
-// Queue is the states in one queue.
+// Queue contains the states of the dead letters in one queue.
 type Queue struct {
 	store.Window
 	pages []*page // cover the window without gaps; the first may begin before it

@@ -40,7 +40,7 @@ func (l *Ledger) Begin(ctx context.Context, group string) (*Update, error) {
 // End drops the update, unless it is committed.
 func (u *Update) End() { u.transfer.End() }
 
-// Mark gives a letter a state other than New. REQUIRES: [Ledger.Has] is true for the letter.
+// Mark sets the state of a letter to one other than New. REQUIRES: [Ledger.Has] is true for the letter.
 func (u *Update) Mark(l Letter, s State) {
 	q := &u.Set[l.Queue]
 	last := q.find(l.Offset)
@@ -99,7 +99,7 @@ func (u *Update) changes() []records.Change {
 	return changes
 }
 
-// Dismiss marks those of some letters that are new, and returns how many it has marked, also with an error.
+// Dismiss sets the listed letters that are new to Dismissed. It returns how many it has changed, also with an error.
 func (l *Ledger) Dismiss(ctx context.Context, group string, list []Letter) (dismissed int64, err error) {
 	for len(list) > 0 && err == nil {
 		var n int64

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
-// expiryActor is how the log names who deletes idle lite topics.
+// expiryActor is the actor that the log records for the deletion of idle lite topics.
 const expiryActor = "lite topic expiration"
 
 // idleTopic is a lite topic to which this process has seen no send for its time to live.

@@ -14,8 +14,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Release has the messages of lite receipts come again at once, without counting an attempt. It skips those that were acknowledged, or delivered
-// again, also for the same attempt ID.
+// Release makes the messages of lite receipts available again at once, without counting an attempt. It skips messages that were
+// acknowledged or redelivered, also for the same attempt ID.
 func (s *Service) Release(ctx context.Context, receipts []popping.Receipt) error {
 	var commands []entry.Command
 	s.store.Shard.RLock()
@@ -69,13 +69,13 @@ func (s *Service) deadLetter(ctx context.Context, group, name, reason string, ch
 	}
 	s.store.Shard.RLock()
 	out, at, ok := find()
-	places := s.src.Pops.Places(nil, []byte(group), []byte(name), 0)
+	locations := s.src.Pops.Places(nil, []byte(group), []byte(name), 0)
 	s.store.Shard.RUnlock()
 	if !ok {
 		return nil
 	}
 	bit := uint64(1) << (at - out.Base)
-	letter, err := s.letter(ctx, group, reason, places[bits.OnesCount64(out.Left&(bit-1))], max(out.Count, 0))
+	letter, err := s.letter(ctx, group, reason, locations[bits.OnesCount64(out.Left&(bit-1))], max(out.Count, 0))
 	if err != nil {
 		return err
 	}
@@ -111,8 +111,8 @@ func (s *Service) restartAttempts(tx *store.Tx, group, name string, out *pop.InO
 		return
 	}
 	last := entry.Place{}
-	for _, place := range s.src.Pops.Places(nil, []byte(group), []byte(name), 0)[1:] {
-		rest.Places, last = entry.AppendPlace(rest.Places, last, place), place
+	for _, location := range s.src.Pops.Places(nil, []byte(group), []byte(name), 0)[1:] {
+		rest.Places, last = entry.AppendPlace(rest.Places, last, location), location
 	}
 	tx.Batch.Command(&entry.Pop{Group: group, Topic: name, Time: s.store.Now(), Order: true, Count: -1, Items: []entry.Popped{rest}})
 }

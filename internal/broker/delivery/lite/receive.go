@@ -17,13 +17,13 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// Result is what a receive has got.
+// Result is the result of a receive.
 type Result struct {
 	Popped  []*popping.Popped // one for each lite topic
 	More    bool              // of a request that only asks: there are messages
-	Crowded bool              // the request could not wait, because too many do
+	Crowded bool              // the request could not wait, because max-waiters is reached
 
-	held time.Duration // if positive, a gate holds the group for so long
+	blockedFor time.Duration // if positive, a read gate blocks the group for this long
 }
 
 // Receive takes messages of the lite topics that r.Subscriber has subscribed below r.Topic, and waits for them as long as r allows. A lite
@@ -47,7 +47,7 @@ func (s *Service) Receive(ctx context.Context, c *clients.Caller, r *popping.Req
 		switch {
 		case ctx.Err() != nil:
 			return result, context.Cause(ctx)
-		case !exhausted && result.held == 0:
+		case !exhausted && result.blockedFor == 0:
 			continue
 		case !present || r.Wait <= 0:
 			return result, rc.leads(ctx)
@@ -57,8 +57,8 @@ func (s *Service) Receive(ctx context.Context, c *clients.Caller, r *popping.Req
 			return result, nil
 		}
 		var retry <-chan time.Time
-		if result.held > 0 {
-			wake, retry = nil, time.After(result.held)
+		if result.blockedFor > 0 {
+			wake, retry = nil, time.After(result.blockedFor)
 		}
 		woken := false
 		select {
@@ -140,7 +140,7 @@ func (r *receive) check(ctx context.Context, tx *store.Tx, pass *popping.Pass) e
 	return checkBinding(&r.store.Groups.Get(q.Group).Group, &tx.Find(q.Topic).Config.Topic)
 }
 
-// round is one look at the subscriber's ready feeds, with one log entry for all that it takes.
+// round is one scan of the subscriber's ready feeds, with one log entry for all messages that it takes.
 type round struct {
 	*receive
 	pass        *popping.Pass
@@ -149,7 +149,7 @@ type round struct {
 	count, size int     // of their messages
 	full        bool
 	cold, spent []*feed // the index is on the disk; the first message has had its last attempt
-	held        []*feed // by a gate
+	blocked     []*feed // feeds that a read gate blocks
 }
 
 // round takes what the ready feeds have. exhausted says that none is left.
@@ -163,7 +163,7 @@ func (r *receive) round(ctx context.Context) (_ Result, exhausted bool, err erro
 			err = n.pop(f)
 		}
 	}
-	for _, f := range n.held {
+	for _, f := range n.blocked {
 		r.table.release(f, true, 0)
 	}
 	tx.Batch.Done = func(b *shard.Batch) {
@@ -218,7 +218,7 @@ func (n *round) pop(f *feed) error {
 		n.table.release(f, false, 0)
 		return err
 	case got.Held: // a breaker learns of the failures in other feeds only if the round goes on
-		n.full, n.result.held, n.held = !n.pass.BreakerHolds(g), got.Patience(time.Hour), append(n.held, f)
+		n.full, n.result.blockedFor, n.blocked = !n.pass.BreakerHolds(g), got.Patience(time.Hour), append(n.blocked, f)
 	case got.Idle() && got.Blocked != 0: // a probe passes over retries
 		n.table.release(f, false, got.Patience(time.Hour))
 	case got.Taken() == 0:
@@ -254,7 +254,7 @@ func (n *round) settle(stored bool) {
 	}
 }
 
-// prepare does the blocking work that feeds need before the next round. After a failure of its own a feed waits for Rescan, and holds up no other.
+// prepare does the blocking work that feeds need before the next round. A feed whose work fails waits for Rescan, and delays no other feed.
 func (n *round) prepare(ctx context.Context) (first error) {
 	finish := func(f *feed, err error) {
 		n.table.release(f, err == nil || ctx.Err() != nil || errors.Is(err, diskbudget.ErrLimited), 0)

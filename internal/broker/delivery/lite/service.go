@@ -32,7 +32,7 @@ type Sources struct {
 	Closed   <-chan struct{} // ends waiting receives
 }
 
-// Service keeps the lite subscriptions of a shard and serves their receives. Any goroutine may use it, and its methods may block.
+// Service keeps the lite subscriptions of a shard and serves their receives. It is safe for concurrent use, and its methods may block.
 type Service struct {
 	src     Sources
 	store   *store.Store
@@ -50,7 +50,7 @@ func New(src Sources) *Service {
 	return s
 }
 
-// appended is called by the fold when a light queue has got a message.
+// appended is called while log entries are applied, when a light queue has got a message.
 func (s *Service) appended(queue string) {
 	s.table.mu.Lock()
 	defer s.table.mu.Unlock()
@@ -59,7 +59,7 @@ func (s *Service) appended(queue string) {
 	}
 }
 
-// changed is called when a group may get something of a queue sooner than was known: after an acknowledgement, for example.
+// changed is called when a queue may have become deliverable to a group sooner than expected, for example after an acknowledgement.
 func (s *Service) changed(group, queue string) {
 	s.table.mu.Lock()
 	defer s.table.mu.Unlock()
@@ -129,7 +129,7 @@ func (s *Service) Tidy(silentSince time.Time) {
 	}
 }
 
-// feedsPerLock is how many lite topics are read before the fold gets its turn.
+// feedsPerLock is how many lite topics are read before the state lock is released, so that log entries can be applied.
 const feedsPerLock = 256
 
 // Rescan wakes the subscribers of all lite topics with a backlog. It covers changes that no event reports: an administrator's reset of

@@ -35,7 +35,7 @@ type subscriber struct {
 	attempted []string
 }
 
-// feed is a lite topic as one group receives it.
+// feed is the delivery state of one lite topic for one group.
 type feed struct {
 	group, queue string
 	members      []*subscription
@@ -126,7 +126,7 @@ func (t *table) unsubscribe(sub *subscription) {
 	}
 }
 
-// markReady has the subscribers of a feed look at it. For a claimed feed, release does that.
+// markReady puts a feed on the ready lists of its subscribers. For a claimed feed, release does that.
 func (f *feed) markReady() {
 	f.ready = true
 	if f.claimed {

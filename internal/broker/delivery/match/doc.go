@@ -1,5 +1,5 @@
-// Package match chooses the messages of a queue that a filter wants, for pulls and pops, with a bounded amount of work.
+// Package match selects the messages of a queue that match a filter, for pulls and pops, with a bounded amount of work.
 //
-// It compares tag hashes and then tags, or evaluates the SQL92 condition. A pull that matches nothing returns how far it got. Filters run
-// at pull time, because precomputed bitmaps would slow every send and help only the consumers that were known at that time.
+// It compares tag hashes and then tags, or evaluates the SQL92 condition. A pull that matches nothing returns how far it has scanned.
+// Filters run at pull time, because precomputed bitmaps would slow every send and help only the consumers that were known at that time.
 package match

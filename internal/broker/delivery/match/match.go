@@ -13,23 +13,20 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A pull that filters looks at more messages than it gives away. What it may look at
-// is bounded (Config.MaxScan, Config.MaxScanBytes); a pull that has found nothing by
-// then is answered with how far it came, and goes on with the next request. So a
-// subscription that wants one message in 100,000 neither keeps others waiting nor
-// waits itself until its client gives up.
+// A filtering pull examines more messages than it returns, up to Config.MaxScan and Config.MaxScanBytes. A pull that has found nothing by
+// then is answered with the offset that it reached, and the next request continues there. A subscription that matches one message in
+// 100,000 thus neither delays other requests nor makes its client time out.
 const (
-	// passScans is how many times the bytes of a pull the pulls of one pass may look
-	// at. Those that come then are served on the pool, beside the passes.
+	// passScans times Config.MaxScanBytes is how much all pulls of one pass may scan. Further pulls are served on the worker pool.
 	passScans = 4
-	// recordWork is what looking at a record costs besides its bytes, in bytes.
+	// recordWork is the fixed cost of examining a record, expressed in bytes.
 	recordWork = 4 << 10
-	// A run is the records that are read at once: so many, and so many bytes.
+	// runEntries and runBytes limit a run, which is the records that are read at once.
 	runEntries = 32
 	runBytes   = 256 << 10
 )
 
-// Scan says which messages of a queue are looked for.
+// Scan describes the range of a queue to search, and the filter to apply.
 type Scan struct {
 	Queue    *queue.Queue
 	Filter   filter.Filter
@@ -37,19 +34,20 @@ type Scan struct {
 	End      message.QueueOffset // up to here, if it is positive
 	Max      int
 	MaxBytes int // lowers max-pull-bytes, if it is positive
-	// Start passes over the records before it. Retention has given those up, though a queue lists them until it is trimmed.
+	// Start is the log position before which records are skipped. Retention has dropped those, though a queue lists them until it is
+	// trimmed.
 	Start  message.Position
-	Rivals []*filter.Filter // the scan stops in front of a message that it does not want and one of these does
-	// Claim, when it is set, has the last word on each message that the filter wants.
+	Rivals []*filter.Filter // other members' filters; the scan stops before a message that only they match
+	// Claim, if set, makes the final decision on each message that matches the filter.
 	Claim func(off message.QueueOffset, props []byte) Verdict
-	Held  bool // is set when the scan has stopped in front of a message
+	Held  bool // set when the scan has stopped before a message that is left to another consumer
 }
 
-// Picker chooses the messages of answers, for the owner of a Tx.
+// Picker selects the messages for the answers to pulls and pops. It belongs to the owner of a Tx.
 type Picker struct {
-	Entries []queue.Entry    // chosen last
+	Entries []queue.Entry    // the result of the last selection
 	Scanned int              // bytes that filters have looked at; the owner sets it to 0 for each pass
-	Turn    *diskbudget.Turn // charged for what filters read from the disk; nil: the server is
+	Turn    *diskbudget.Turn // charged for the disk reads of filters; nil: the server is charged
 
 	store   *store.Store
 	tx      *store.Tx
@@ -60,9 +58,11 @@ type Picker struct {
 // NewPicker makes the picker that goes with a Tx.
 func NewPicker(st *store.Store, tx *store.Tx) *Picker { return &Picker{store: st, tx: tx} }
 
-// Pick is Choose for the index entries in memory. ErrCold: it needs the disk, or the pass has looked at enough. REQUIRES: the Tx has begun.
+// Pick calls Choose with the index entries that are in memory. It returns ErrCold if it needs the disk, or if the pass has used up its scan
+// budget.
+// REQUIRES: the Tx has begun.
 func (p *Picker) Pick(q *Scan) (next message.QueueOffset, err error) {
-	if q.selects() && p.Scanned >= passScans*p.tx.Config.MaxScanBytes {
+	if q.needsRecords() && p.Scanned >= passScans*p.tx.Config.MaxScanBytes {
 		return 0, store.ErrCold
 	}
 	want := q.Want(p.tx.Config)
@@ -76,10 +76,10 @@ func (p *Picker) Pick(q *Scan) (next message.QueueOffset, err error) {
 	return p.Choose(q, p.Entries[:n], q.Queue.End(), q.Bytes(p.tx.Config), true)
 }
 
-// selects says whether records have to be read to know which are chosen.
-func (q *Scan) selects() bool { return !q.Filter.All() || q.Claim != nil }
+// needsRecords reports whether records have to be read to select messages.
+func (q *Scan) needsRecords() bool { return !q.Filter.All() || q.Claim != nil }
 
-// Bytes is how large the records of a pull may be together.
+// Bytes returns the limit of the total size of a pull's records.
 func (q *Scan) Bytes(c *config.Config) int {
 	if q.MaxBytes > 0 {
 		return min(q.MaxBytes, c.MaxPullBytes)
@@ -87,17 +87,17 @@ func (q *Scan) Bytes(c *config.Config) int {
 	return c.MaxPullBytes
 }
 
-// Want is how many entries a pull looks at.
+// Want returns how many index entries a pull examines.
 func (q *Scan) Want(c *config.Config) int {
-	if !q.selects() {
+	if !q.needsRecords() {
 		return q.Max
 	}
 	return max(c.MaxScan, q.Max)
 }
 
-// Choose sets Entries to those found that match, up to room bytes, and says where to go on in a queue that ends at end. With a filter it has to read
-// records: hot, only what is in memory. It fails only if it could not look at anything.
-func (p *Picker) Choose(q *Scan, found []queue.Entry, end message.QueueOffset, room int, hot bool) (next message.QueueOffset, err error) {
+// Choose sets Entries to the entries of found that match, up to maxBytes, and returns the offset at which to continue in a queue that ends
+// at end. A filter has to read records; with hot set, only records in memory are read. Choose fails only if it could not examine anything.
+func (p *Picker) Choose(q *Scan, found []queue.Entry, end message.QueueOffset, maxBytes int, hot bool) (next message.QueueOffset, err error) {
 	if q.End > 0 {
 		before, _ := slices.BinarySearchFunc(found, q.End, func(e queue.Entry, end message.QueueOffset) int { return cmp.Compare(e.Offset, end) })
 		if before == 0 && len(found) > 0 {
@@ -107,8 +107,8 @@ func (p *Picker) Choose(q *Scan, found []queue.Entry, end message.QueueOffset, r
 		found, end = found[:before], min(end, q.End)
 	}
 	looked := 0
-	c := chosen{picker: p, wanted: q, found: found, room: room, left: p.tx.Config.MaxScanBytes, damaged: p.store.Shard.Log().Damaged() != nil}
-	if !q.selects() {
+	c := chosen{picker: p, wanted: q, found: found, maxBytes: maxBytes, left: p.tx.Config.MaxScanBytes, damaged: p.store.Shard.Log().Damaged() != nil}
+	if !q.needsRecords() {
 		looked = c.takeFirst(min(len(found), q.Max))
 	} else {
 		if looked, err = c.scan(hot); err != nil && looked == 0 {
@@ -126,26 +126,26 @@ func (p *Picker) Choose(q *Scan, found []queue.Entry, end message.QueueOffset, r
 	return q.Offset, nil
 }
 
-// chosen is the entries of an answer, moved to the front of those that were found.
+// chosen collects the entries of an answer by moving them to the front of found.
 type chosen struct {
 	picker   *Picker
 	wanted   *Scan
-	room     int
+	maxBytes int
 	found    []queue.Entry
 	n, bytes int
 	left     int  // bytes that may still be looked at
-	damaged  bool // the log is, in places
+	damaged  bool // parts of the log are damaged
 }
 
-// fits says whether the answer has room for an entry; it always has for the first.
+// fits reports whether an entry fits into the answer. The first entry always fits.
 func (c *chosen) fits(e *queue.Entry) bool {
-	return c.n == 0 || c.bytes+int(e.Size) <= c.room
+	return c.n == 0 || c.bytes+int(e.Size) <= c.maxBytes
 }
 
-// takeFirst chooses of the first n entries those that have room in the answer, and returns how many were looked at.
+// takeFirst selects as many of the first n entries as fit into the answer, and returns how many it has examined.
 func (c *chosen) takeFirst(n int) (looked int) {
 	if !c.damaged && (n == 0 || c.found[0].Position >= c.wanted.Start) { // as a rule all stay where they are
-		bytes, limit := 0, c.room
+		bytes, limit := 0, c.maxBytes
 		for found := c.found[:n]; looked < len(found) && found[looked].Size != 0 && bytes+int(found[looked].Size) <= limit; looked++ {
 			bytes += int(found[looked].Size)
 		}
@@ -159,12 +159,12 @@ func (c *chosen) takeFirst(n int) (looked int) {
 	return looked
 }
 
-// lost says whether the log has lost the message of an entry.
+// lost reports whether the log has lost the message of an entry.
 func (c *chosen) lost(e *queue.Entry) bool {
 	return e.Size == 0 || e.Position < c.wanted.Start || c.damaged && c.picker.store.Shard.Log().IsDamagedRecord(e.Position)
 }
 
-// take chooses an entry, if it has room in the answer.
+// take selects an entry if it fits into the answer.
 func (c *chosen) take(i int) bool {
 	e := c.found[i]
 	if c.n == c.wanted.Max || !c.fits(&e) {
@@ -196,8 +196,8 @@ func (c *chosen) scan(hot bool) (looked int, err error) {
 	}
 }
 
-// candidates finds the next entries that the first stage of the filter lets through,
-// as many as a run has, and where it ended. What retention takes away matches nothing.
+// candidates fills run with the indexes of the next entries that pass the first stage of the filter, and returns their number and where it
+// stopped. Entries that retention is removing match nothing.
 func (c *chosen) candidates(run []int, from int) (n, next int) {
 	start, bytes := c.picker.store.Shard.Log().Start(), 0
 	if c.wanted.Queue.OutlivesLog() {
@@ -223,9 +223,8 @@ func (c *chosen) candidates(run []int, from int) (n, next int) {
 	return n, next
 }
 
-// match reads the records of a run and chooses those that match. A number that is not
-// negative says how many entries were looked at when there was an end to it: no room
-// in the answer, nothing left of the budget, or an error.
+// match reads the records of a run and selects those that match. If the scan has to stop (the answer is full, the budget is spent, or an
+// error occurred), end is the number of examined entries; otherwise it is negative.
 func (c *chosen) match(run []int, hot bool) (end int, err error) {
 	p := c.picker
 	p.run = p.run[:0]
@@ -263,26 +262,26 @@ func (c *chosen) match(run []int, hot bool) (end int, err error) {
 	return -1, nil
 }
 
-// leaves says whether a pop leaves a message to another member.
-func (q *Scan) leaves(props []byte) bool {
+// isForRival reports whether a message matches another member's filter, so that a pop leaves it to that member.
+func (q *Scan) isForRival(props []byte) bool {
 	return slices.ContainsFunc(q.Rivals, func(f *filter.Filter) bool { return f.MatchProperties(props) })
 }
 
-// Verdict is what a pull does with a message.
+// Verdict is the decision of a scan on one message.
 type Verdict byte
 
 // The verdicts.
 const (
 	Deliver Verdict = iota
 	Skip
-	Hold // it stops in front of it
+	Hold // the scan stops before the message
 )
 
 // decide says what a pull of a split group does with the message at an offset, which its filter wants or not.
 func (q *Scan) decide(off message.QueueOffset, props []byte, wanted bool) Verdict {
 	switch {
 	case !wanted:
-		if q.leaves(props) {
+		if q.isForRival(props) {
 			return Hold
 		}
 		return Skip

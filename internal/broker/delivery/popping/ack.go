@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Acked is an acknowledgement, or a change of the invisible time, on its way into the log.
+// Acked is an acknowledgement, or a change of the invisible time, that is being written to the log.
 type Acked struct {
 	Group, Topic string
 	entry.Acked
@@ -20,12 +20,12 @@ type Acked struct {
 	Order     bool  // of a pop in order
 	Hidden    bool  // the message gets another time; it is not acknowledged
 	Renewed   int64 // ms, the time of its new receipt then
-	// Void is set when the time of some was over before the acknowledgement was stored: they come again.
+	// Void is set if some leases expired before the acknowledgement was stored. Those messages are redelivered.
 	Void bool
 }
 
-// among gives those of its bits whose messages are among others.
-func (r *Acked) among(base message.QueueOffset, b uint64) (found uint64) {
+// overlap returns the bits of r whose messages are also in the bitmap b, which starts at base.
+func (r *Acked) overlap(base message.QueueOffset, b uint64) (found uint64) {
 	for ; b != 0; b &= b - 1 {
 		if i := base + message.QueueOffset(bits.TrailingZeros64(b)) - r.Base; i >= 0 && i < 64 {
 			found |= r.Bits & (1 << i)
@@ -34,15 +34,15 @@ func (r *Acked) among(base message.QueueOffset, b uint64) (found uint64) {
 	return found
 }
 
-// pendingAck is what this pass acknowledges of a pop.
+// pendingAck collects the acknowledgements of one pop in the current pass.
 type pendingAck struct {
 	group, topic string
 	entry.Acked
 }
 
-// Ack puts an acknowledgement into the pass's batch, which does not wait for a sync: after a power cut the last ones may come again. It is
-// final once the batch is done, unless the receipts are void then. put is false when
-// nothing is left to do, because all messages were acknowledged before.
+// Ack adds an acknowledgement to the pass's batch. The batch does not wait for a sync, so after a power cut the last acknowledged messages
+// may be redelivered. The acknowledgement is final once the batch is done, unless Void is then set. put is false if all messages were
+// acknowledged before.
 func (p *Pass) Ack(r *Receipt) (a Acked, put bool, err error) {
 	d, g, err := p.receipts(r)
 	if err != nil {
@@ -53,7 +53,7 @@ func (p *Pass) Ack(r *Receipt) (a Acked, put bool, err error) {
 	now := p.store.Now()
 	for rest := r.Bits &^ a.Bits; rest != 0; rest &= rest - 1 {
 		off := r.Base + message.QueueOffset(bits.TrailingZeros64(rest))
-		out, e := p.held(r, d, off, now)
+		out, e := p.isLeased(r, d, off, now)
 		if e != nil && err == nil {
 			err = e
 		}
@@ -97,8 +97,9 @@ func (p *Pass) receipts(r *Receipt) (d *store.Topic, name string, err error) {
 	return d, g.Name, nil
 }
 
-// held says whether the group has a message by the receipt at hand. It does not, without an error, if it has acknowledged it.
-func (p *Pass) held(r *Receipt, d *store.Topic, off message.QueueOffset, now int64) (bool, error) {
+// isLeased reports whether the group still has the lease that a receipt names. For an acknowledged message it returns false without an
+// error.
+func (p *Pass) isLeased(r *Receipt, d *store.Topic, off message.QueueOffset, now int64) (bool, error) {
 	q := d.Queues.Queues[r.Queue]
 	if off < q.Min() || off >= q.End() {
 		if h := p.pops.Held(r.Group, d.Name, r.Queue, off, r.Time); h == pop.HeldOut { // retention has given it up, the group has it
@@ -133,7 +134,7 @@ func (p *Pass) poppedUpTo(r *Receipt, d *store.Topic) message.QueueOffset {
 	return max(o.Next, p.store.Offsets.Of(r.Group, d.Name).At(r.Queue))
 }
 
-// acknowledge notes receipts for the pass's batch.
+// acknowledge collects an acknowledgement for the pass's batch.
 func (p *Pass) acknowledge(a *Acked) {
 	if n := len(p.acks); n > 0 {
 		last := &p.acks[n-1]
@@ -148,7 +149,7 @@ func (p *Pass) acknowledge(a *Acked) {
 	p.acks = append(p.acks, pendingAck{a.Group, a.Topic, entry.Acked{Queue: a.Queue, Time: a.Time, Base: a.Base + message.QueueOffset(first), Bits: a.Bits >> first}})
 }
 
-// Flush puts the noted receipts into the batch.
+// Flush adds the collected acknowledgements to the batch.
 func (p *Pass) Flush() {
 	c := &p.ackCommand
 	for i := 0; i < len(p.acks); {
@@ -162,10 +163,10 @@ func (p *Pass) Flush() {
 	p.acks = p.acks[:0]
 }
 
-// Hide puts into the pass's batch that a message comes again so many ms from now.
+// Hide adds a command to the pass's batch that makes a message invisible for this many ms from now.
 func (p *Pass) Hide(r *Receipt, invisible int64) (Acked, error) { return p.hide(r, invisible, false) }
 
-// Postpone is Hide after which the next delivery counts no attempt. REQUIRES: the data format allows entry.KindPostponePop.
+// Postpone is like Hide, but the next delivery does not count as an attempt. REQUIRES: the data format allows entry.KindPostponePop.
 func (p *Pass) Postpone(r *Receipt, invisible int64) (Acked, error) {
 	if r.Order && r.Lite == "" {
 		return Acked{}, errOrdered
@@ -182,7 +183,7 @@ func (p *Pass) hide(r *Receipt, invisible int64, uncounted bool) (a Acked, err e
 		return a, err
 	}
 	now := p.store.Now()
-	out, err := p.held(r, d, r.Base, now)
+	out, err := p.isLeased(r, d, r.Base, now)
 	if err != nil {
 		return a, err
 	}
@@ -216,7 +217,7 @@ func (p *Pass) topicOf(group, topic []byte, kind Kind) []byte {
 	return p.poppers.find(group, topic).names[kind]
 }
 
-// Err says why it did not count, once it is stored; nil: it did.
+// Err returns why a stored acknowledgement had no effect, or nil.
 func (r *Acked) Err() error {
 	if !r.Void {
 		return nil

@@ -13,7 +13,7 @@ import (
 
 // Consumers of RocketMQ 5 may ask the server which queues are theirs, and whether they pull or pop them.
 
-// QueueOf is a queue of a topic on a broker; queue -1 stands for all that the broker has.
+// QueueOf identifies a queue of a topic on a broker. The ID -1 stands for all queues of the broker.
 type QueueOf struct {
 	Broker string
 	ID     int32
@@ -27,8 +27,8 @@ type AssignRequest struct {
 	Queues               []QueueOf // that the topic has, on all brokers, in the order that all members see
 }
 
-// deal gives the queues of the member at one place among several: equal shares of what follows each other, or by turns.
-func (r *AssignRequest) deal(at, members int) []QueueOf {
+// queuesOf returns the queues of the member with index at: an equal share of consecutive queues, or a round-robin share.
+func (r *AssignRequest) queuesOf(at, members int) []QueueOf {
 	if r.Strategy == "AVG" {
 		share, more := len(r.Queues)/members, len(r.Queues)%members
 		from := at*share + min(at, more)
@@ -44,8 +44,8 @@ func (r *AssignRequest) deal(at, members int) []QueueOf {
 	return out
 }
 
-// Assign tells the queues of a member, and whether it pops them. known is false when the member is to keep what it has: it is none of the
-// group, as far as is known here, or the strategy has no meaning.
+// Assign returns the queues of a member, and whether the member pops them. known is false if the member has to keep its current queues,
+// because it is not known as a member here or the strategy is unknown.
 func (s *Service) Assign(r *AssignRequest) (queues []QueueOf, pops, known bool) {
 	var mode pop.Mode
 	if !message.IsRetryTopic(r.Topic) {
@@ -63,7 +63,7 @@ func (s *Service) Assign(r *AssignRequest) (queues []QueueOf, pops, known bool) 
 	}
 	switch {
 	case !mode.Pop:
-		return r.deal(at, len(members)), false, true
+		return r.queuesOf(at, len(members)), false, true
 	case mode.Share <= 0 || int(mode.Share) >= len(members)-1:
 		for _, q := range r.Queues {
 			if all := (QueueOf{q.Broker, -1}); !slices.Contains(queues, all) {
@@ -76,13 +76,13 @@ func (s *Service) Assign(r *AssignRequest) (queues []QueueOf, pops, known bool) 
 		}
 	default:
 		for i := range int(mode.Share) + 1 {
-			queues = append(queues, r.deal((at+i)%len(members), len(members))...)
+			queues = append(queues, r.queuesOf((at+i)%len(members), len(members))...)
 		}
 	}
 	return queues, true, true
 }
 
-// SetPopMode says how the members of a group consume a topic that ask the server.
+// SetPopMode sets whether a group pulls or pops a topic, for members that ask the server for their assignment.
 func (s *Service) SetPopMode(ctx context.Context, m *entry.PopMode) error {
 	if message.IsRetryTopic(m.Topic) {
 		return refusal.New(refusal.NoPermission, "retry topic is not allowed to set mode")
@@ -109,7 +109,7 @@ func (s *Service) PopModes() (list []entry.PopMode) {
 	return list
 }
 
-// maySetMode is MaySubscribe for the word that a group is to pop or to pull a topic.
+// maySetMode checks the limit of subscriptions before a group's pop mode for a topic is stored.
 func (s *Service) maySetMode(group, topic string) error {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()

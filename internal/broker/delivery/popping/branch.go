@@ -11,8 +11,8 @@ import (
 
 // An XA branch stores its messages whatever becomes of the commands in its entry. So no lease may end between its check and that entry.
 
-// exclusively is the weight with which Service.returning is held to end leases. Branches share the lock, with a weight of 1.
-const exclusively = 1 << 30
+// exclusiveWeight is the weight with which Service.returning is held to end leases. Branches share the lock, with a weight of 1.
+const exclusiveWeight = 1 << 30
 
 // KeepLeases keeps all leases from ending until release is called.
 func (s *Service) KeepLeases(ctx context.Context) (release func(), err error) {
@@ -35,7 +35,7 @@ func (p *Pass) Lease(r *Receipt) (l entry.Lease, err error) {
 	if p.pops.Has(r.Group, d.Name, l.Queue, l.Offset, 1, l.Time) != 0 {
 		return l, nil
 	}
-	if _, err := p.held(r, d, l.Offset, p.store.Now()); err != nil {
+	if _, err := p.isLeased(r, d, l.Offset, p.store.Now()); err != nil {
 		return l, err
 	}
 	return l, refusal.New(refusal.BadReceipt, "message %d of queue %d of %s was acknowledged before", l.Offset, l.Queue, l.Topic)

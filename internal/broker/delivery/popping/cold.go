@@ -13,30 +13,30 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// aheadEntries is how much of a queue's index is read at once for pops.
+// aheadEntries is the number of index entries that are read from the disk at once for pops.
 const aheadEntries = 4096
 
-// Warm reads what a Pop needs that was not in memory, for one queue at least. Then the pop is to be tried again, in a pass.
-// [diskbudget.ErrLimited]: the group has got no turn at the disk.
+// Warm loads from the disk what a pop needs, for at least one queue. The caller then repeats the pop in a pass. [diskbudget.ErrLimited]
+// means that the group got no permit to read the disk.
 func (s *Service) Warm(ctx context.Context, r *Request) error {
-	turn, err := s.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
+	permit, err := s.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
 	if err != nil {
 		return err
 	}
-	defer turn.Leave()
-	if done, err := s.warmFIFO(ctx, r, turn); done {
+	defer permit.Leave()
+	if done, err := s.warmFIFO(ctx, r, permit); done {
 		return err
 	}
-	p := s.beginCold(turn)
-	look, err := p.lookColdPop(r)
+	p := s.beginCold(permit)
+	look, err := p.findColdPop(r)
 	if err != nil || look == nil {
 		return err
 	}
-	if look.unplaced {
-		return p.placeCold(ctx, string(r.Group), string(look.topic), look.scan.Queue.ID(), look.high)
+	if look.needsFirstOffset {
+		return p.commitFirstOffset(ctx, string(r.Group), string(look.topic), look.scan.Queue.ID(), look.high)
 	}
 	if look.coldIndex {
-		n, err := s.store.ReadStored(turn, look.stored, look.scan.Offset, look.found[:cap(look.found)], false)
+		n, err := s.store.ReadStored(permit, look.stored, look.scan.Offset, look.found[:cap(look.found)], false)
 		if err != nil {
 			return err
 		}
@@ -52,31 +52,32 @@ func (s *Service) Warm(ctx context.Context, r *Request) error {
 	return nil
 }
 
-// AwaitTurn waits for the turn at the disk that a group owes. Waiting before a pop spends no time of a lease. See Warm for the error.
+// AwaitTurn waits until the group may read the disk again. Waiting before the pop uses up no lease time. The errors are those of Warm.
 func (s *Service) AwaitTurn(ctx context.Context, r *Request) error {
-	turn, err := s.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
+	permit, err := s.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
 	if err == nil {
-		turn.Leave()
+		permit.Leave()
 	}
 	return err
 }
 
 // beginCold begins a pass that may read the disk.
-func (s *Service) beginCold(turn *diskbudget.Turn) *Pass {
+func (s *Service) beginCold(permit *diskbudget.Turn) *Pass {
 	tx := s.store.Begin()
 	picker := match.NewPicker(s.store, tx)
-	picker.Turn = turn
+	picker.Turn = permit
 	return s.In(tx, picker)
 }
 
-// storeCold writes the result of a cold pass. It ends the turn first: a shard that cannot commit must not keep the disk from the others.
+// storeCold writes the result of a pass that has read the disk. It releases the disk permit first, so that a shard that cannot commit does
+// not block the reads of other shards.
 func (p *Pass) storeCold(ctx context.Context, commands ...entry.Command) error {
 	p.picker.Turn.Leave()
 	return p.store.Do(ctx, commands...)
 }
 
-// placeCold commits the first offset of a group in a queue that ends at high.
-func (p *Pass) placeCold(ctx context.Context, group, topic string, id int32, high message.QueueOffset) error {
+// commitFirstOffset commits the first offset of a group in a queue that ends at high.
+func (p *Pass) commitFirstOffset(ctx context.Context, group, topic string, id int32, high message.QueueOffset) error {
 	at, err := p.store.FirstOffset(topic, id)
 	if err != nil {
 		at = high - 1
@@ -86,21 +87,21 @@ func (p *Pass) placeCold(ctx context.Context, group, topic string, id int32, hig
 
 // coldPop is a queue whose index, or whose records as far as a filter needs them, are not in memory.
 type coldPop struct {
-	scan     match.Scan
-	topic    []byte
-	split    *clients.Split
-	by       *popper
-	kind     Kind
-	high     message.QueueOffset
-	stored   queue.Stored
-	unplaced bool // the group has no offset, and its first one depends on how old the queue's first message is
+	scan             match.Scan
+	topic            []byte
+	split            *clients.Split
+	by               *popper
+	kind             Kind
+	high             message.QueueOffset
+	stored           queue.Stored
+	needsFirstOffset bool // the group has no offset, and its first one depends on how old the queue's first message is
 
 	found     []queue.Entry // from the offset on
 	coldIndex bool          // they are yet to be read; otherwise the disk may not have them
 }
 
-// lookColdPop finds the first queue that a pop cannot look at in memory, and gives the views back; nil: there is none any more.
-func (p *Pass) lookColdPop(r *Request) (*coldPop, error) {
+// findColdPop finds the first queue for which a pop needs the disk, and releases the state lock. It returns nil if there is none.
+func (p *Pass) findColdPop(r *Request) (*coldPop, error) {
 	defer p.tx.Pause()
 	q, err := p.checkPop(r)
 	if err != nil {
@@ -117,20 +118,20 @@ func (p *Pass) lookColdPop(r *Request) (*coldPop, error) {
 		n := min(d.Config.ReadQueues, int32(len(d.Queues.Queues)))
 		for id := range n {
 			if q.byPriority() {
-				id = p.urgent(id, n)
+				id = p.queueByUrgency(id, n)
 			}
 			if kind == PopTopic && r.QueueID >= 0 && r.QueueID != id {
 				continue
 			}
 			from, c := d.Queues.Queues[id], by.cursor(kind, id)
 			at := c.next
-			if c.flying == 0 {
+			if c.inFlight == 0 {
 				at = p.store.Offsets.Of(r.Group, d.Name).At(id)
 			}
 			look := &coldPop{by: by, kind: kind, high: from.End(), stored: from.Stored(), topic: d.Name, split: q.split, scan: match.Scan{Queue: from, Filter: q.filter, Rivals: q.rivals}}
 			start, err := p.popStart(&q, kind, from, at)
 			if err != nil {
-				look.unplaced = at == offset.None
+				look.needsFirstOffset = at == offset.None
 				return look, nil
 			}
 			look.scan.Offset = start
@@ -149,14 +150,14 @@ func (p *Pass) lookColdPop(r *Request) (*coldPop, error) {
 	return nil, nil
 }
 
-func (a *ahead) covers(from *queue.Queue, start message.QueueOffset, q *attempt) bool {
-	return a.queue == from && a.begin <= start && (start < a.next || a.held && start == a.next) && a.split == q.split && a.filter == string(q.ExpressionType)+string(q.Expression)
+func (a *prefetched) covers(from *queue.Queue, start message.QueueOffset, q *attempt) bool {
+	return a.queue == from && a.begin <= start && (start < a.next || a.stoppedForRival && start == a.next) && a.split == q.split && a.filter == string(q.ExpressionType)+string(q.Expression)
 }
 
-// chooseAhead picks what a pop wants of index entries, which may take the disk.
-func (p *Pass) chooseAhead(look *coldPop, r *Request) (*ahead, error) {
+// chooseAhead selects the index entries that match a pop's filter. It may read the disk.
+func (p *Pass) chooseAhead(look *coldPop, r *Request) (*prefetched, error) {
 	start, found := look.scan.Offset, look.found
-	a := &ahead{queue: look.scan.Queue, begin: start, next: start, filter: string(r.ExpressionType) + string(r.Expression), split: look.split, entries: found}
+	a := &prefetched{queue: look.scan.Queue, begin: start, next: start, filter: string(r.ExpressionType) + string(r.Expression), split: look.split, entries: found}
 	if len(found) > 0 {
 		a.next = found[len(found)-1].Offset + 1
 	} else if look.scan.Queue.Sparse() {
@@ -172,6 +173,6 @@ func (p *Pass) chooseAhead(look *coldPop, r *Request) (*ahead, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.next, a.entries, a.held = next, p.picker.Entries, look.scan.Held
+	a.next, a.entries, a.stoppedForRival = next, p.picker.Entries, look.scan.Held
 	return a, nil
 }

@@ -23,17 +23,17 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Popped messages whose time is over come again from the group's retry topic of their topic, or go to its dead letters when they were tried
-// as often as the group tries. Whoever leads does that: first it says in the log that their time is over, which nothing can acknowledge any
-// more, then it stores the copies, in one entry with the word that they have left the pop. What cannot be read or stored now waits, alone.
+// A message whose lease expires is copied to the group's retry topic for its topic, or to the dead letters after the last attempt. The
+// leader first writes the expiry to the log, after which no acknowledgement counts. It then stores the copies, in one entry with the
+// commands that end their leases. A message that cannot be read or stored now is retried later, and delays no other.
 
-// One entry returns up to so many messages, and about so many bytes.
+// Limits of the entry that redelivers messages: their number, and their approximate bytes.
 const (
 	returnBatch = 1024
 	returnBytes = 1 << 20
 )
 
-// Run returns popped messages whose time is over, until ctx ends.
+// Run redelivers messages whose leases have expired, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	wait := time.NewTimer(0)
 	defer wait.Stop()
@@ -60,7 +60,7 @@ func (s *Service) Run(ctx context.Context) error {
 		done.Done()
 		switch {
 		case err == nil:
-			wait.Reset(s.untilPop())
+			wait.Reset(s.untilNextExpiry())
 		case ctx.Err() != nil || s.store.Shard.Failure() != nil:
 			return nil
 		default:
@@ -70,8 +70,9 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// untilPop is how long no pop ends, a second at the most: the clock may be set meanwhile. A pop that ends sooner wakes Run.
-func (s *Service) untilPop() time.Duration {
+// untilNextExpiry returns the time until the next lease expires, but at most a second, because the clock may be set meanwhile. A new lease
+// that expires sooner wakes Run.
+func (s *Service) untilNextExpiry() time.Duration {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
 	now := s.store.Now()
@@ -83,7 +84,7 @@ func (s *Service) untilPop() time.Duration {
 	return time.Duration(until-now) * time.Millisecond
 }
 
-// Folded wakes Run when a pop ends before it looks again. It is for the tail's holder.
+// Folded wakes Run if a lease expires before Run's next check. The goroutine that applies log entries calls it.
 func (s *Service) Folded() {
 	s.pops.Unblocked(s.wakeUnblocked)
 	if next, ok := s.pops.Next(); ok && next < s.until.Load() {
@@ -95,7 +96,7 @@ func (s *Service) Folded() {
 	}
 }
 
-// Tend returns everything whose time is over.
+// Tend redelivers all messages whose leases have expired.
 func (s *Service) Tend(ctx context.Context) error {
 	for {
 		if more, err := s.tendOnce(ctx); err != nil || !more {
@@ -106,7 +107,7 @@ func (s *Service) Tend(ctx context.Context) error {
 
 // tendOnce takes one step of Tend, and reports whether there may be more to do.
 func (s *Service) tendOnce(ctx context.Context) (more bool, err error) {
-	if err := s.returning.Acquire(ctx, exclusively); err != nil {
+	if err := s.returning.Acquire(ctx, exclusiveWeight); err != nil {
 		return false, err
 	}
 	defer s.endReturning()
@@ -119,9 +120,9 @@ func (s *Service) tendOnce(ctx context.Context) (more bool, err error) {
 	next, ok := s.pops.Next()
 	ended := s.pops.Ended(nil, returnBatch+len(s.returns))
 	s.store.Shard.RUnlock()
-	switch ended = s.thatWait(s.abandoned(ended), now); {
+	switch ended = s.withoutBackedOff(s.abandoned(ended), now); {
 	case len(ended) > 0:
-		list := make([]returned, len(ended))
+		list := make([]redelivery, len(ended))
 		for i := range ended {
 			list[i].Ended = &ended[i]
 		}
@@ -134,8 +135,8 @@ func (s *Service) tendOnce(ctx context.Context) (more bool, err error) {
 	return more || moved, errors.Join(err, problem)
 }
 
-// thatWait leaves out of some messages those that have just failed to be returned.
-func (s *Service) thatWait(ended []pop.Ended, now int64) []pop.Ended {
+// withoutBackedOff removes the messages whose redelivery has failed recently.
+func (s *Service) withoutBackedOff(ended []pop.Ended, now int64) []pop.Ended {
 	if len(s.returns) == 0 {
 		return ended
 	}
@@ -143,28 +144,28 @@ func (s *Service) thatWait(ended []pop.Ended, now int64) []pop.Ended {
 	return slices.DeleteFunc(ended, func(e pop.Ended) bool { return s.returns.Waits(e.Place.Position, now) })
 }
 
-// returned is a message on its way back.
-type returned struct {
+// redelivery is a message whose lease has ended, and that is being given back to its group.
+type redelivery struct {
 	*pop.Ended
-	send  *sending.Request // nil: it comes to nothing
+	send  *sending.Request // nil: no copy is stored
 	dead  bool
-	stays bool // it comes again from its place in its message group
+	stays bool // the message keeps its position in its message group, and is not copied
 
 	early   bool // its lease may still run, and ends in the same entry
 	givenUp bool // its receiver has asked for a dead letter
 	failed  bool // its lease has ended without an acknowledgement, or a release
 }
 
-// A failureHandler decides what happens when one message cannot be returned: nil lets the others go on.
+// A failureHandler is called when one message cannot be redelivered. If it returns nil, the other messages continue.
 type failureHandler func(*pop.Ended, error) error
 
-// postponeFailed is notYet as a failureHandler.
+// postponeFailed returns a failureHandler that calls backOff.
 func (s *Service) postponeFailed(ctx context.Context) failureHandler {
-	return func(e *pop.Ended, err error) error { return s.notYet(ctx, e, err) }
+	return func(e *pop.Ended, err error) error { return s.backOff(ctx, e, err) }
 }
 
-// notYet has a message wait that cannot be returned to its group now. An error that is not the message's is returned.
-func (s *Service) notYet(ctx context.Context, e *pop.Ended, err error) error {
+// backOff postpones the redelivery of a message that has failed. It returns err if the error is not specific to that message.
+func (s *Service) backOff(ctx context.Context, e *pop.Ended, err error) error {
 	if ctx.Err() != nil || store.ConcernsAll(err) {
 		return err
 	}
@@ -174,18 +175,18 @@ func (s *Service) notYet(ctx context.Context, e *pop.Ended, err error) error {
 	return nil
 }
 
-// tellDamaged tells the operator of a message that its group does not get, because nobody can read it any more.
-func (s *Service) tellDamaged(e *pop.Ended, err error) {
+// logDamaged logs that a group loses a message because its record is damaged.
+func (s *Service) logDamaged(e *pop.Ended, err error) {
 	s.store.Log.Error("a message that a group had not consumed is damaged, and given up", "group", e.Group, "topic", e.Topic, "queue", e.Queue,
 		"offset", int64(e.Offset), "position", int64(e.Place.Position), "error", err, "see", store.WhereToLook)
 }
 
-// returnAll stores what becomes of some messages, which were found in a term: of as many as fit into an entry.
-func (s *Service) returnAll(ctx context.Context, term uint64, found []returned, failed failureHandler) error {
-	var list []returned
+// returnAll stores the outcome of as many redeliveries, found in the given term, as fit into an entry.
+func (s *Service) returnAll(ctx context.Context, term uint64, found []redelivery, failed failureHandler) error {
+	var list []redelivery
 	limit := min(returnBytes, s.store.Shard.MaxBatch()/2)
 	for _, r := range found {
-		r, err := s.comeBack(ctx, r)
+		r, err := s.planRedelivery(ctx, r)
 		if err != nil {
 			if err = failed(r.Ended, err); err != nil {
 				return err
@@ -200,7 +201,7 @@ func (s *Service) returnAll(ctx context.Context, term uint64, found []returned, 
 	if len(list) == 0 {
 		return nil
 	}
-	list, err := s.storeReturned(ctx, term, list, failed, func(r *returned) entry.Command {
+	list, err := s.storeReturned(ctx, term, list, failed, func(r *redelivery) entry.Command {
 		if r.stays {
 			return &entry.RequeuePop{Group: r.Group, Topic: r.Topic, Queue: r.Queue, Offset: r.Offset, Uncounted: r.Uncounted}
 		}
@@ -235,9 +236,9 @@ func (s *Service) returnAll(ctx context.Context, term uint64, found []returned, 
 	return nil
 }
 
-// storeReturned stores messages on their way back, each with a command that says that it has left where it was, all in one entry. It gives those that
-// are stored: if a topic was deleted just now, or cannot take a message, that one and what comes behind have to be stored again.
-func (s *Service) storeReturned(ctx context.Context, term uint64, list []returned, failed failureHandler, left func(*returned) entry.Command) ([]returned, error) {
+// storeReturned stores redeliveries in one entry, each with the command from left that removes the message from its source. It returns the
+// stored ones. If a topic was just deleted or refuses a message, that message and the following ones have to be stored again.
+func (s *Service) storeReturned(ctx context.Context, term uint64, list []redelivery, failed failureHandler, left func(*redelivery) entry.Command) ([]redelivery, error) {
 	tx := s.store.Begin()
 	p, batch := s.sending.In(tx), tx.Batch
 	batch.Term, tx.Durable = term, true
@@ -265,8 +266,8 @@ func (s *Service) storeReturned(ctx context.Context, term uint64, list []returne
 		}
 		batch.Command(left(r))
 	}
-	done, landed := make(chan struct{}), batch.Done
-	batch.Done = func(b *shard.Batch) { landed(b); close(done) }
+	done, previousDone := make(chan struct{}), batch.Done
+	batch.Done = func(b *shard.Batch) { previousDone(b); close(done) }
 	err := tx.Commit(ctx)
 	if err != nil {
 		s.inFlight = done
@@ -277,7 +278,7 @@ func (s *Service) storeReturned(ctx context.Context, term uint64, list []returne
 	return nil, problem
 }
 
-// popOrigin is the topic that a group popped, when the messages may be from its retry topic of that.
+// popOrigin returns the topic that a group has popped, given that topic or the group's retry topic for it.
 func popOrigin(group, topic string) string {
 	if rest, ok := strings.CutPrefix(topic, message.RetryPrefix+group); ok && len(rest) > 1 && (rest[0] == '+' || rest[0] == '_') {
 		return rest[1:]
@@ -285,8 +286,8 @@ func popOrigin(group, topic string) string {
 	return topic
 }
 
-// comeBack finds what becomes of a message, and makes the topic that it goes to.
-func (s *Service) comeBack(ctx context.Context, r returned) (returned, error) {
+// planRedelivery decides whether a message is retried, becomes a dead letter or is dropped, and creates the topic for its copy.
+func (s *Service) planRedelivery(ctx context.Context, r redelivery) (redelivery, error) {
 	e := r.Ended
 	g, ok := s.store.Group(e.Group)
 	if !ok {
@@ -298,7 +299,7 @@ func (s *Service) comeBack(ctx context.Context, r returned) (returned, error) {
 		err = fmt.Errorf("%w: there is message %d of queue %d of %s", commitlog.ErrDamaged, rec.QueueOffset, rec.QueueID, rec.Topic)
 	}
 	if store.IsGone(err) {
-		s.tellDamaged(e, err)
+		s.logDamaged(e, err)
 		return r, nil
 	}
 	if err != nil {
@@ -359,7 +360,7 @@ func (s *Service) comeBack(ctx context.Context, r returned) (returned, error) {
 	return r, s.registry.EnsureQueue(ctx, to)
 }
 
-// hastenPops makes popped messages due earlier when the clock was set back.
+// hastenPops makes leases expire earlier after the clock was set back.
 func (s *Service) hastenPops(ctx context.Context, w *clock.Watch) error {
 	now := s.store.Now()
 	by := w.Back(now)

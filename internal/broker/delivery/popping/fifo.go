@@ -130,9 +130,9 @@ func (p *Pass) repeatFIFO(q *attempt, all []fifoQueue) bool {
 	return len(queues) > 0
 }
 
-// fifoOffset is the group's offset in a queue after the pops that are on their way.
+// fifoOffset returns the group's offset in a queue after the pops in flight.
 func (p *Pass) fifoOffset(q *attempt, in *fifoQueue) message.QueueOffset {
-	if c := q.by.cursor(in.kind, in.id); c.flying > 0 {
+	if c := q.by.cursor(in.kind, in.id); c.inFlight > 0 {
 		return c.next
 	}
 	return p.store.Offsets.Of(q.Group, in.topic.Name).At(in.id)
@@ -144,12 +144,12 @@ func (p *Pass) popLists(q *attempt, in *fifoQueue) {
 	if at == end && in.lists == nil {
 		return
 	}
-	if c := q.by.cursor(in.kind, in.id); c.flying > 0 {
+	if c := q.by.cursor(in.kind, in.id); c.inFlight > 0 {
 		c.awaited = true
 		q.got.Rest++
 		return
 	}
-	if in.lists.ReadyLen() > 0 && !p.passes(q) {
+	if in.lists.ReadyLen() > 0 && !p.passesGates(q) {
 		return
 	}
 	if q.Only == Ask && in.lists.ReadyLen() > 0 {
@@ -209,7 +209,7 @@ func (p *Pass) selectRead(q *attempt, lists *pop.FIFO, read []entry.Queued, s *s
 	}
 }
 
-// fits says whether the answer can take another message besides a selection.
+// fits reports whether the answer can take another message besides a selection.
 func (p *Pass) fits(q *attempt, s *selection, size int32) bool {
 	n := q.got.count + len(s.entries)
 	return n == 0 || n < q.max && q.got.bytes+s.bytes+int(size) <= p.tx.Config.MaxPullBytes
@@ -220,7 +220,7 @@ func (s *selection) add(m entry.Queued) {
 	s.bytes += int(m.Place.Size)
 }
 
-// giveFIFO makes a selection, which may be empty, a part of the answer, and completes and writes the command.
+// giveFIFO adds a selection, which may be empty, to the answer, and completes and writes the command.
 func (p *Pass) giveFIFO(q *attempt, in *fifoQueue, s *selection, c *entry.PopFIFO) {
 	got, first := q.got, len(q.got.offsets)
 	slices.SortFunc(s.entries, func(a, b queue.Entry) int { return cmp.Compare(a.Offset, b.Offset) })
@@ -236,15 +236,15 @@ func (p *Pass) giveFIFO(q *attempt, in *fifoQueue, s *selection, c *entry.PopFIF
 		p.tx.Batch.Command(c)
 		cursor := q.by.cursor(in.kind, in.id)
 		cursor.next = c.Next
-		cursor.flying++
+		cursor.inFlight++
 	}
 }
 
-// Writes says whether the pop has put a command into the batch: then it is answered when the batch is done.
+// Writes reports whether the pop has added a command to the batch, in which case it is answered when the batch is done.
 func (g *Popped) Writes() bool { return g.Taken() > 0 || g.fifo && g.takes }
 
-// landedFIFO notes that a pop by message group is done, and wakes a repeat of it.
-func (w *popper) landedFIFO(g *Popped) {
+// completeFIFO records that a pop by message group has completed, and wakes a repeated request that waits for it.
+func (w *popper) completeFIFO(g *Popped) {
 	g.Parts = slices.DeleteFunc(g.Parts, func(p Part) bool { return p.at == p.end }) // these have only read ahead
 	w.mu.Lock()
 	awaited := w.attempts[g.attempt]
@@ -255,14 +255,14 @@ func (w *popper) landedFIFO(g *Popped) {
 	}
 }
 
-// signal has the waiting pops look again, also one that has looked and is about to wait: see [Pass.Park].
+// signal wakes the waiting pops, including one that has found nothing and is about to wait; see [Pass.Park].
 func (w *popper) signal() {
 	w.signals.Add(1)
 	w.waiters.NotifyAll()
 }
 
-// abandons says whether a connected member pulls a topic of a FIFO group. It begins at the group's offset, so the messages in message groups
-// move to its retry topic. The pop mode alone does not say that: gRPC members ignore it.
+// abandons reports whether a connected member pulls a topic of a FIFO group. It begins at the group's offset, so the messages in message
+// groups move to its retry topic. The pop mode alone does not say that: gRPC members ignore it.
 func (s *Service) abandons(group, topic string) bool {
 	topic = popOrigin(group, topic)
 	s.store.Shard.RLock()
@@ -272,7 +272,7 @@ func (s *Service) abandons(group, topic string) bool {
 	return found && m.Consumer.Model != clients.Broadcasting
 }
 
-// abandoned appends such messages that have no lease.
+// abandoned appends the unleased messages in the message groups of FIFO groups whose members now pull; see abandons.
 func (s *Service) abandoned(ended []pop.Ended) []pop.Ended {
 	s.store.Shard.RLock()
 	pairs := s.pops.FIFOTopics()
@@ -287,7 +287,7 @@ func (s *Service) abandoned(ended []pop.Ended) []pop.Ended {
 	return ended
 }
 
-// wakeUnblocked has the pops of a group look again when one of its message groups may go on.
+// wakeUnblocked retries the waiting pops of a group when one of its message groups is unblocked.
 func (s *Service) wakeUnblocked(group, topic string) {
 	if w := s.poppers.look(group, popOrigin(group, topic)); w != nil {
 		w.waiters.NotifyAll()

@@ -8,26 +8,26 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// passes says whether the gates let a pop take the messages that it has found. They are asked once for all queues. Peeks and repeated requests
-// always pass, because they take nothing new.
-func (p *Pass) passes(q *attempt) bool {
+// passesGates reports whether the read gates let a pop take the messages that it has found. The gates are asked once for all queues. Peeks
+// and repeated requests always pass, because they take nothing new.
+func (p *Pass) passesGates(q *attempt) bool {
 	if q.asked || q.Only == Peek {
 		return !q.got.Held
 	}
 	q.asked = true
 	grant := q.admitted.Allow(p.asReader(q), q.max)
 	if q.got.Held = grant.Wait > 0; q.got.Held {
-		q.until(q.got.Time + grant.Wait.Milliseconds())
+		q.blockedUntil(q.got.Time + grant.Wait.Milliseconds())
 		return false
 	}
 	if q.noRetries = grant.NoRetries; q.noRetries {
-		q.until(q.got.Time + time.Second.Milliseconds())
+		q.blockedUntil(q.got.Time + time.Second.Milliseconds())
 	}
 	q.max = q.got.count + min(grant.Max, q.max-q.got.count)
 	return true
 }
 
-// beforeBarrier reports whether a pop may read a queue from an offset on, and notes up to where.
+// beforeBarrier reports whether a pop may read a queue from an offset on, and sets q.end to the offset at which it has to stop.
 func (p *Pass) beforeBarrier(q *attempt, kind Kind, from *queue.Queue, start message.QueueOffset) bool {
 	q.end = 0
 	if kind != PopTopic || !q.Order && !q.ByMessageGroup {
@@ -36,7 +36,7 @@ func (p *Pass) beforeBarrier(q *attempt, kind Kind, from *queue.Queue, start mes
 	end, bounded := p.store.Gates.End(readgate.Reader{Group: q.group, Topic: q.dest.Config, Queue: from, Offset: int64(start)}, true)
 	q.end = end
 	if bounded && end <= start {
-		q.until(q.got.Time + readgate.BarrierPause.Milliseconds())
+		q.blockedUntil(q.got.Time + readgate.BarrierPause.Milliseconds())
 		return false
 	}
 	return true
@@ -45,13 +45,13 @@ func (p *Pass) beforeBarrier(q *attempt, kind Kind, from *queue.Queue, start mes
 func (g *Popped) asDelivery() readgate.Delivery {
 	d := readgate.Delivery{Messages: g.count, Bytes: g.bytes, Leased: true}
 	for i := range g.Parts {
-		d.First += g.Parts[i].first()
+		d.First += g.Parts[i].firstDeliveries()
 	}
 	return d
 }
 
-// first is how many of the messages are no retries.
-func (p *Part) first() int {
+// firstDeliveries returns how many of the part's messages are not retries.
+func (p *Part) firstDeliveries() int {
 	if p.Kind != PopTopic || p.Count != 0 {
 		return 0
 	}

@@ -15,19 +15,20 @@ import (
 // A receiver can end a lease before its time. One entry ends the lease and stores the message's copy, as Tend does in two. The log stores a copy
 // unconditionally, so the lock Service.returning covers everything from reading a lease to applying that entry.
 
-// commitTime bounds the wait for such an entry, which a cancelled caller must not cut short.
+// commitTime limits the wait for an entry that ends a lease. A cancelled caller must not cut that wait short.
 const commitTime = 30 * time.Second
 
 var errOrdered = refusal.New(refusal.Unsupported, "a message of an ordered pop can only be acknowledged, or get another invisible time")
 
 // DeadLetter moves a message to its group's dead letters. It does nothing if the message has been acknowledged or has come again.
 func (s *Service) DeadLetter(ctx context.Context, r Receipt) error {
-	return s.giveBack(ctx, []Receipt{r}, func(m *returned) { m.givenUp = true })
+	return s.giveBack(ctx, []Receipt{r}, func(m *redelivery) { m.givenUp = true })
 }
 
-// Release has messages come again at once, without counting an attempt. Each receipt names one message. It skips messages as DeadLetter does.
+// Release makes messages available again at once, without counting an attempt. Each receipt names one message. It skips messages as
+// DeadLetter does.
 func (s *Service) Release(ctx context.Context, receipts []Receipt) error {
-	return s.giveBack(ctx, receipts, func(m *returned) { m.Uncounted = true })
+	return s.giveBack(ctx, receipts, func(m *redelivery) { m.Uncounted = true })
 }
 
 // Failed remembers why the attempt at a leased message has failed, and reports whether it was the last one.
@@ -41,15 +42,15 @@ func (s *Service) Failed(ctx context.Context, r Receipt, report failure.Report) 
 		return false, nil //nolint:nilerr // the end of the lease deals with a message that cannot be read
 	}
 	s.retries.Remember(string(r.Group), &rec, report)
-	next, err := s.comeBack(ctx, list[0])
+	next, err := s.planRedelivery(ctx, list[0])
 	return next.dead, err
 }
 
-func (s *Service) giveBack(ctx context.Context, receipts []Receipt, mark func(*returned)) error {
+func (s *Service) giveBack(ctx context.Context, receipts []Receipt, configure func(*redelivery)) error {
 	if slices.ContainsFunc(receipts, func(r Receipt) bool { return r.Order }) {
 		return errOrdered
 	}
-	if err := s.returning.Acquire(ctx, exclusively); err != nil {
+	if err := s.returning.Acquire(ctx, exclusiveWeight); err != nil {
 		return context.Cause(ctx)
 	}
 	defer s.endReturning()
@@ -65,7 +66,7 @@ func (s *Service) giveBack(ctx context.Context, receipts []Receipt, mark func(*r
 			return nil
 		}
 		for i := range list {
-			mark(&list[i])
+			configure(&list[i])
 		}
 		if err := s.returnAll(ctx, term, list, func(_ *pop.Ended, err error) error { return err }); err != nil {
 			return err
@@ -74,34 +75,34 @@ func (s *Service) giveBack(ctx context.Context, receipts []Receipt, mark func(*r
 	return context.Cause(ctx)
 }
 
-// endReturning releases the lock Service.returning, but only once the outcome of the holder's last entry is known.
+// endReturning releases the lock Service.returning once the outcome of the last entry written under the lock is known.
 func (s *Service) endReturning() {
 	inFlight := s.inFlight
 	s.inFlight = nil
 	if inFlight == nil {
-		s.returning.Release(exclusively)
+		s.returning.Release(exclusiveWeight)
 		return
 	}
 	go func() {
 		<-inFlight
-		s.returning.Release(exclusively)
+		s.returning.Release(exclusiveWeight)
 	}()
 }
 
 // leased lists the messages of receipts that their groups still have, each once.
-func (s *Service) leased(receipts []Receipt) (list []returned) {
+func (s *Service) leased(receipts []Receipt) (list []redelivery) {
 	seen := map[pop.Ended]bool{}
 	s.eachLease(receipts, func(i int, _, topic string) {
 		r := &receipts[i]
 		if e, ok := s.pops.Leased(r.Group, []byte(topic), r.Queue, r.offset(), r.Time); ok && !seen[e] {
 			seen[e] = true
-			list = append(list, returned{Ended: &e, early: true})
+			list = append(list, redelivery{Ended: &e, early: true})
 		}
 	})
 	return list
 }
 
-// endLease is the commands that end the lease of one message and no other: it becomes due at time 0.
+// endLease returns the commands that end the lease of exactly one message, by making it due at time 0.
 func endLease(e *pop.Ended) []entry.Command {
 	return []entry.Command{
 		&entry.HidePop{Group: e.Group, Topic: e.Topic, Queue: e.Queue, Offset: e.Offset, Was: e.Popped, Time: e.Popped, Invisible: -e.Popped},

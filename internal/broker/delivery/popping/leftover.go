@@ -13,10 +13,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// A group may pop a topic first, and be told to pull it later (SetPopMode). Then nobody reads the retry topic of its pops any more: those who pull
-// read %RETRY%group. What it has popped and not acknowledged comes there, and so does what waits in the other one.
+// A group may pop a topic and later be switched to pulling it (SetPopMode). Pulling members read only %RETRY%group, so nobody reads the pop
+// retry topic any more. The leader therefore moves that topic's unread messages, and the unacknowledged popped ones, to %RETRY%group.
 
-// pulls says whether a group was told to pull a topic, and gRPC members have not taken over since.
+// pulls reports whether a group was told to pull a topic, and gRPC members have not taken over since.
 func (s *Service) pulls(group, topic string) bool {
 	return s.toldToPull(group, topic) && !s.popsRetries(group, topic)
 }
@@ -28,14 +28,14 @@ func (s *Service) toldToPull(group, topic string) bool {
 	return ok && !mode.Pop
 }
 
-// leftOver is what a group has not read of the retry topic of its pops.
+// leftOver is the unread part of a queue in a group's pop retry topic.
 type leftOver struct {
 	group, topic, retry string
 	queue               *queue.Queue
 	at                  message.QueueOffset
 }
 
-// leftOvers finds those of the groups that pull now.
+// leftOvers finds the unread pop retries of the groups that now pull.
 func (s *Service) leftOvers() (list []leftOver) {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
@@ -58,8 +58,8 @@ func (s *Service) leftOvers() (list []leftOver) {
 	return list
 }
 
-// moveLeftOvers moves some of what such groups have not read to where they read, and tells whether there was anything. A member that pops at the
-// same time may get a message as well.
+// moveLeftOvers moves some unread pop retries of groups that now pull to %RETRY%group, and reports whether there were any. A member that
+// pops at the same time may get a message as well.
 func (s *Service) moveLeftOvers(ctx context.Context, term uint64) (moved bool, problems error) {
 	for _, l := range s.leftOvers() {
 		if !s.pulls(l.group, l.topic) {
@@ -85,8 +85,9 @@ func (s *Service) moveLeftOvers(ctx context.Context, term uint64) (moved bool, p
 	return moved, problems
 }
 
-// readLeftOver reads up to n messages of one, and makes the copies to be stored. They move in order: one that cannot be read now has those behind it wait.
-func (s *Service) readLeftOver(ctx context.Context, l *leftOver, n int, copyOf func(*message.Record) (*sending.Request, error)) (list []returned, err error) {
+// readLeftOver reads up to n messages of l, and prepares their copies. The messages move in order, so an unreadable one delays the
+// following ones.
+func (s *Service) readLeftOver(ctx context.Context, l *leftOver, n int, copyOf func(*message.Record) (*sending.Request, error)) (list []redelivery, err error) {
 	entries, err := s.store.Entries(l.queue, l.at, make([]queue.Entry, min(n, returnBatch)))
 	if err != nil {
 		return nil, fmt.Errorf("read what group %s has left in topic %s, queue %d: %w", l.group, l.retry, l.queue.ID(), err)
@@ -96,10 +97,10 @@ func (s *Service) readLeftOver(ctx context.Context, l *leftOver, n int, copyOf f
 		if limit -= int(e.Size) + sending.CopyRoom; limit < 0 && i > 0 || s.returns.Waits(e.Position, s.store.Now()) {
 			break
 		}
-		r := returned{Ended: l.of(e)}
+		r := redelivery{Ended: l.asEnded(e)}
 		rec, err := s.store.Whole(e)
 		if store.IsGone(err) {
-			s.tellDamaged(r.Ended, err)
+			s.logDamaged(r.Ended, err)
 			list = append(list, r)
 			continue
 		}
@@ -107,14 +108,14 @@ func (s *Service) readLeftOver(ctx context.Context, l *leftOver, n int, copyOf f
 			r.send, err = copyOf(&rec)
 		}
 		if err != nil {
-			return list, s.notYet(ctx, r.Ended, err)
+			return list, s.backOff(ctx, r.Ended, err)
 		}
 		list = append(list, r)
 	}
 	return list, nil
 }
 
-// of is a message of the queue as one on its way back.
-func (l *leftOver) of(e queue.Entry) *pop.Ended {
+// asEnded describes a message of the queue as an ended lease, so that it can be redelivered.
+func (l *leftOver) asEnded(e queue.Entry) *pop.Ended {
 	return &pop.Ended{Group: l.group, Topic: l.retry, Queue: l.queue.ID(), Offset: e.Offset, Place: entry.Place{Position: e.Position, Size: e.Size}}
 }

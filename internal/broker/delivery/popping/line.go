@@ -55,7 +55,7 @@ func (w *popper) leaveLine(pop *Waiting) (wakeNext func()) {
 
 // arrived is called when a message arrives in one of the pop's queues.
 func (w *Waiting) arrived() {
-	if !w.behind.Load() && !w.held.Load() {
+	if !w.behind.Load() && !w.blocked.Load() {
 		w.Notify()
 	}
 }

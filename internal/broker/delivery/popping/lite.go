@@ -14,7 +14,7 @@ func (p *Pass) Check(r *Request) error {
 	return err
 }
 
-// SpendsAttempt reports whether the pop of a light queue, whose time is over, counts as an attempt. It does not while a breaker holds the group.
+// SpendsAttempt reports whether an expired pop of a light queue counts as an attempt. It does not while a circuit breaker blocks the group.
 func (p *Pass) SpendsAttempt(r *Request, g *entry.Group, o *pop.InOrder) bool {
 	w := p.poppers.find(r.Group, r.Topic)
 	w.mu.Lock()
@@ -22,7 +22,7 @@ func (p *Pass) SpendsAttempt(r *Request, g *entry.Group, o *pop.InOrder) bool {
 	return p.spendsAttempt(w.cursor(PopTopic, 0), g, o)
 }
 
-// BreakerHolds reports whether a breaker holds the delivery to a group.
+// BreakerHolds reports whether a circuit breaker blocks the delivery to a group.
 func (p *Pass) BreakerHolds(g *entry.Group) bool { return p.breakers.Holds(g) }
 
 // OnOrderedChange sets a function that is called when an acknowledgement, or a new invisible time, of an ordered pop is stored. It must not

@@ -5,7 +5,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Oldest is the first message of a queue that a group has popped and not acknowledged, and how many there are. REQUIRES: the state lock, shared.
+// Oldest returns the first offset in a queue that a group has popped and not acknowledged, and the number of such messages.
+// REQUIRES: the state lock, shared.
 func (s *Service) Oldest(group, topic string, queue int32) (first message.QueueOffset, out int) {
 	return s.pops.Oldest(group, topic, queue)
 }
@@ -15,12 +16,12 @@ func (s *Service) Unacknowledged(group, topic string) (leased, inOrder int, olde
 	return s.pops.Unacknowledged(group, topic)
 }
 
-// Lent says whether a group has popped a message and not acknowledged it. REQUIRES: the state lock, shared.
+// Lent reports whether a group has popped a message and not acknowledged it. REQUIRES: the state lock, shared.
 func (s *Service) Lent(group string, r *message.Record) bool {
 	return !s.Waits(group, r) && s.pops.Held([]byte(group), r.Topic, r.QueueID, r.QueueOffset, 0) != pop.NotHeld
 }
 
-// Waits says whether a message waits for its turn in its message group. REQUIRES: the state lock, shared.
+// Waits reports whether a message is queued, without a lease, in its message group. REQUIRES: the state lock, shared.
 func (s *Service) Waits(group string, r *message.Record) bool {
 	return s.pops.FIFO([]byte(group), r.Topic, r.QueueID).Waits(r.QueueOffset)
 }

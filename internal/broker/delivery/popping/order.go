@@ -14,12 +14,12 @@ import (
 // resetPauseMillis is when a pop looks again at a queue that is being reset.
 const resetPauseMillis = 50
 
-// popAgain serves a pop in order of a queue from which the group has messages that it has not acknowledged: nothing, until their time is
-// over; then those that are left of them. Whoever repeats a request gets them again at once.
+// popAgain serves an ordered pop of a queue in which the group has unacknowledged messages. It returns nothing until their lease expires,
+// and then those messages. A repeated request gets them again at once.
 func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at message.QueueOffset, o *pop.InOrder) {
 	again := len(q.Attempt) > 0 && o.Attempt == string(q.Attempt)
 	if !again && o.Until > q.got.Time {
-		q.until(o.Until)
+		q.blockedUntil(o.Until)
 		q.got.Rest++
 		return
 	}
@@ -28,7 +28,7 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 		return
 	}
 	spent := !again && p.spendsAttempt(q.by.cursor(kind, id), &q.group.Group, o)
-	if !again && (!p.passes(q) || q.noRetries) {
+	if !again && (!p.passesGates(q) || q.noRetries) {
 		return
 	}
 	if q.Only == Ask {
@@ -38,28 +38,28 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 	// Behind a reset to the same offset, the command would count and skip the acknowledged messages.
 	release := p.tx.HoldResets(q.group.Name, d.Config.Name)
 	if release == nil {
-		q.until(q.got.Time + resetPauseMillis)
+		q.blockedUntil(q.got.Time + resetPauseMillis)
 		q.got.Rest++
 		return
 	}
 	before := len(q.got.offsets)
-	places := p.pops.Places(nil, q.Group, d.Name, id)
+	locations := p.pops.Places(nil, q.Group, d.Name, id)
 	for i, rest := 0, o.Left; rest != 0; i, rest = i+1, rest&(rest-1) {
-		q.got.take(queue.Entry{Offset: o.Base + message.QueueOffset(bits.TrailingZeros64(rest)), Position: places[i].Position, Size: places[i].Size})
+		q.got.take(queue.Entry{Offset: o.Base + message.QueueOffset(bits.TrailingZeros64(rest)), Position: locations[i].Position, Size: locations[i].Size})
 	}
 	count := o.Count
 	if spent {
 		count++
 	}
-	start := len(p.places)
+	start := len(p.locations)
 	last := entry.Place{}
-	for _, at := range places {
-		p.places = entry.AppendPlace(p.places, last, at)
+	for _, at := range locations {
+		p.locations = entry.AppendPlace(p.locations, last, at)
 		last = at
 	}
-	p.command.Items = append(p.command.Items, entry.Popped{Queue: id, From: at, Next: o.Next, Base: o.Base, Bits: o.Left, Places: p.places[start:]})
+	p.command.Items = append(p.command.Items, entry.Popped{Queue: id, From: at, Next: o.Next, Base: o.Base, Bits: o.Left, Places: p.locations[start:]})
 	q.got.Parts = append(q.got.Parts, Part{Kind: kind, Queue: id, Count: count, from: at, at: before, end: len(q.got.offsets), release: release})
-	q.by.cursor(kind, id).flying++
+	q.by.cursor(kind, id).inFlight++
 }
 
 // commandInOrder adds the pending command to the batch. A command has one count of attempts, so queues that differ in that get separate commands.
@@ -96,8 +96,8 @@ func (s *Service) spendsAttempt(c *cursor, g *entry.Group, o *pop.InOrder) bool 
 	return !s.breakers.Holds(g)
 }
 
-// until notes when a queue that is blocked may give something again.
-func (q *attempt) until(ms int64) {
+// blockedUntil records the time, in ms, at which a blocked queue may have messages again.
+func (q *attempt) blockedUntil(ms int64) {
 	if q.got.Blocked == 0 || ms < q.got.Blocked {
 		q.got.Blocked = ms
 	}

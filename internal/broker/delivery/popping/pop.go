@@ -19,12 +19,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Request asks for messages that nobody else of the group gets for a while. The slices are kept only while Pop runs.
+// Request asks to lease messages, which no other member of the group then gets for a while. The slices are kept only while Pop runs.
 type Request struct {
 	Group, Topic []byte
 	QueueID      int32 // negative: any
 	Max          int32
-	Invisible    int64         // ms until the messages that were not acknowledged come again
+	Invisible    int64         // ms until unacknowledged messages are redelivered
 	Wait         time.Duration // how long to wait when there is nothing; 0 = not at all
 	FromEnd      bool          // where a new group begins, unless the topic is young
 	// Expression filters; empty: everything matches.
@@ -34,8 +34,8 @@ type Request struct {
 	Only                       Only
 	// Renew has the gateway's session extend the lease, by Invisible at a time, until the client settles the message.
 	Renew bool
-	// ByMessageGroup delivers each message group in order, and the others while one is held up. A repeated Attempt gets the same messages;
-	// with RepeatOnly, no others.
+	// ByMessageGroup delivers each message group in order; a blocked message group does not block the others. A repeated Attempt gets the
+	// same messages, and with RepeatOnly no others.
 	ByMessageGroup, RepeatOnly bool
 	// Subscriber, if set, is the ID of a client that receives its lite topics below Topic. Only a blocking receive serves that.
 	Subscriber string
@@ -46,12 +46,12 @@ type Request struct {
 	Exclusive bool            // set by the broker for gRPC: the request is refused while members pull the topic, and follows a FIFO group
 }
 
-// Only says that a pop takes nothing.
+// Only selects whether a pop leases messages, or only looks at them.
 type Only byte
 
-// What such a pop does.
+// The modes of a pop.
 const (
-	Take Only = iota // it is a real one
+	Take Only = iota // leases messages
 	Peek             // shows messages that a pop would give
 	Ask              // tells in Popped.More whether there are any, in order or not; a filter is not looked at
 )
@@ -59,24 +59,24 @@ const (
 // MaxPop is how many messages a pop may ask for.
 const MaxPop = 32
 
-// attempt is a request whose names are looked up and checked.
+// attempt is the working state of one pop, whose names are resolved and checked.
 type attempt struct {
 	*Request
-	admitted admission.AdmittedRead // zero while the request is only prepared
-	split    *clients.Split
-	rivals   []*filter.Filter
-	held     bool // it has stopped in the queue at hand for one of them
-	group    *group.Group
-	dest     *store.Topic
-	filter   filter.Filter
-	by       *popper
-	got      *Popped
-	cold     error // why a queue could not be looked at
+	admitted        admission.AdmittedRead // zero while the request is only prepared
+	split           *clients.Split
+	rivals          []*filter.Filter
+	stoppedForRival bool // the scan of the current queue has stopped at a message for a rival
+	group           *group.Group
+	dest            *store.Topic
+	filter          filter.Filter
+	by              *popper
+	got             *Popped
+	cold            error // why a queue could not be looked at
 
 	end       message.QueueOffset // of what it may take of the queue at hand, if positive
 	max       int                 // messages that the answer may have
-	asked     bool                // the gates have been
-	noRetries bool                // they allow none
+	asked     bool                // the read gates have been asked
+	noRetries bool                // the read gates allow no retries
 	headsOnly bool                // one message of each message group, because the client processes an answer in parallel
 
 	ranked     bool // see priority.go
@@ -141,12 +141,12 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 	return q, err
 }
 
-// maxInvisible bounds the time for which popped messages, and the log that has them, are held.
+// maxInvisible limits the invisible time, in ms, and thus how long leased messages pin the log.
 const maxInvisible = 30 * 24 * 60 * 60 * 1000
 
-// Pop looks for messages, in the queues of the topic and of the group's retry topics of it, and puts into the pass's batch that the group has
-// them: the answer may leave once the batch is done. What it gives is to be given back with Spare. ErrNewGroup: make the group and pop again;
-// another ErrCold: call [Service.Warm], and pop again. An empty result may be waited for, see Park.
+// Pop finds messages in the topic's queues and in the group's retry topics for it, and adds their leases to the pass's batch. The answer
+// may be sent once the batch is done, and the result has to be recycled with Recycle. After ErrNewGroup, create the group and pop again;
+// after another ErrCold, call [Service.Warm] and pop again. After an empty result the pop may wait; see Park.
 func (p *Pass) Pop(admitted admission.AdmittedRead, r *Request) (*Popped, error) {
 	q, err := p.checkPop(r)
 	if err != nil {
@@ -172,7 +172,7 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 		Parts: q.got.Parts[:0], offsets: q.got.offsets[:0], entries: q.got.entries[:0],
 	}
 	w := q.by
-	w.noteUse(q.Request, q.got.Time)
+	w.recordUse(q.Request, q.got.Time)
 	q.got.signals = w.signals.Load()
 	if served, err := p.popFIFO(q); err != nil {
 		p.Spare(q.got)
@@ -181,10 +181,10 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 		return p.counted(q), nil
 	}
 	w.mu.Lock()
-	w.turn++
+	w.popCount++
 	q.ranked = q.byPriority() && q.drawRanked()
 	if q.ranked && q.FromEnd && q.Only == Take && q.QueueID < 0 {
-		p.place(q)
+		p.commitStartOffsets(q)
 	}
 	retryFirst := p.retriesFirst(q)
 	if retryFirst && !q.Order {
@@ -204,7 +204,7 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 	return p.counted(q), nil
 }
 
-// counted adds an answer to the metrics, and reports it to the gates.
+// counted adds an answer to the metrics, and reports it to the read gates.
 func (p *Pass) counted(q *attempt) *Popped {
 	if q.got.count > 0 && q.Only == Take {
 		q.got.probe = p.gets.Count(q.dest.Config.Name, q.group.Name, q.got.count, q.got.bytes)
@@ -213,7 +213,7 @@ func (p *Pass) counted(q *attempt) *Popped {
 	return q.got
 }
 
-// full says whether the answer takes no more.
+// full reports whether the answer takes no more.
 func (q *attempt) full(p *Pass) bool {
 	return q.got.count >= q.max || q.got.bytes >= p.tx.Config.MaxPullBytes || q.ranked && q.unfinished
 }
@@ -227,7 +227,7 @@ func (p *Pass) findTopic(by *popper, kind Kind) *store.Topic {
 	return d
 }
 
-// popTopic takes messages of a topic until the answer is full. The queues take turns in being the first, unless it is ranked.
+// popTopic takes messages of a topic until the answer is full. The first queue rotates from pop to pop, unless the pop is by priority.
 func (p *Pass) popTopic(q *attempt, kind Kind) {
 	if q.full(p) {
 		return
@@ -239,7 +239,7 @@ func (p *Pass) popTopic(q *attempt, kind Kind) {
 		}
 	}
 	c := &p.command
-	c.Items, p.places = c.Items[:0], p.places[:0]
+	c.Items, p.locations = c.Items[:0], p.locations[:0]
 	before := len(q.got.Parts)
 	switch n := min(d.Config.ReadQueues, int32(len(d.Queues.Queues))); {
 	case n <= 0:
@@ -247,7 +247,7 @@ func (p *Pass) popTopic(q *attempt, kind Kind) {
 		p.popQueue(q, kind, d, q.QueueID)
 	case q.ranked:
 		for i := int32(0); i < n && !q.full(p); i++ {
-			p.popQueue(q, kind, d, p.urgent(i, n))
+			p.popQueue(q, kind, d, p.queueByUrgency(i, n))
 		}
 	default:
 		for i, first := int32(0), rand.Int32N(n); i < n && !q.full(p); i++ {
@@ -271,13 +271,13 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 	from := d.Queues.Queues[id]
 	c := q.by.cursor(kind, id)
 	at := c.next
-	if c.flying == 0 {
+	if c.inFlight == 0 {
 		at = p.store.Offsets.Of(q.Group, d.Name).At(id)
 	}
 	if at == from.End() && !q.Order {
 		return
 	}
-	if c.broken || q.Order && (c.flying > 0 || p.pops.FIFO(q.Group, d.Name, id) != nil) {
+	if c.broken || q.Order && (c.inFlight > 0 || p.pops.FIFO(q.Group, d.Name, id) != nil) {
 		q.got.Rest++ // there is something, and it is not known yet who has it
 		return
 	}
@@ -292,7 +292,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		q.cold, q.unfinished = err, true
 		return
 	}
-	if start >= from.End() || !p.beforeBarrier(q, kind, from, start) || !p.passes(q) || q.noRetries && kind != PopTopic {
+	if start >= from.End() || !p.beforeBarrier(q, kind, from, start) || !p.passesGates(q) || q.noRetries && kind != PopTopic {
 		p.beginEmpty(q, kind, id, at, start)
 		return
 	}
@@ -311,7 +311,7 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 		return
 	}
 	q.got.Rest += int64(from.End() - next)
-	q.unfinished = next < from.End() && !q.held
+	q.unfinished = next < from.End() && !q.stoppedForRival
 	n := len(q.got.offsets)
 	last := 0
 	if k := len(q.got.Parts); k > 0 {
@@ -319,25 +319,26 @@ func (p *Pass) popQueue(q *attempt, kind Kind, d *store.Topic, id int32) {
 	}
 	if n == last {
 		q.got.More = q.got.More || q.unfinished
-		if c.flying == 0 && next > at && q.Only == Take {
+		if c.inFlight == 0 && next > at && q.Only == Take {
 			p.passOver(q.group.Name, d.Config.Name, id, next)
 		}
 		return
 	}
-	p.give(q, kind, id, at, next, last)
+	p.addToAnswer(q, kind, id, at, next, last)
 	if q.Only != Take {
 		return
 	}
 	if !q.Order {
 		c.next = next
 	}
-	c.flying++
+	c.inFlight++
 	if q.split != nil { // others may have stopped in front of these
 		q.by.waiters.NotifyAll()
 	}
 }
 
-// passOver commits an offset before which nothing was for the group. It ends a reset first, because the log ignores commits while one binds.
+// passOver commits an offset to skip messages that the group's filter has rejected. It ends a pending reset first, because the log ignores
+// commits until then.
 func (p *Pass) passOver(group, topic string, id int32, next message.QueueOffset) {
 	if t := p.store.Offsets.Named(group, topic); t.Pending(id) {
 		p.tx.Batch.Command(&entry.ResetOffsets{Group: group, Topic: topic, Items: []entry.QueueAt{{Queue: id, Offset: t.At(id)}}, Actor: entry.ActorTold})
@@ -348,12 +349,12 @@ func (p *Pass) passOver(group, topic string, id int32, next message.QueueOffset)
 
 // beginEmpty commits where a group without an offset starts in a queue that gives nothing now, so that it is not new there when messages arrive.
 func (p *Pass) beginEmpty(q *attempt, kind Kind, id int32, at, start message.QueueOffset) {
-	if at == offset.None && kind == PopTopic && q.Only == Take && q.by.cursor(kind, id).flying == 0 {
+	if at == offset.None && kind == PopTopic && q.Only == Take && q.by.cursor(kind, id).inFlight == 0 {
 		p.tx.Forward(q.group.Name, q.dest.Config.Name, id, start)
 	}
 }
 
-// popStart is the first offset to look at where a group's offset is at.
+// popStart returns the first offset to examine, for a group whose committed offset is at.
 func (p *Pass) popStart(q *attempt, kind Kind, from *queue.Queue, at message.QueueOffset) (message.QueueOffset, error) {
 	low, high := from.Min(), from.End()
 	switch {
@@ -384,13 +385,13 @@ func (p *Pass) scanFrom(q *attempt, from *queue.Queue, start message.QueueOffset
 	return scan
 }
 
-// pick appends the messages from an offset on that are for the group, as many as there is room for, and returns where to go on.
+// pick appends the group's messages from an offset on, as many as fit into the answer, and returns the offset at which to continue.
 func (p *Pass) pick(q *attempt, from *queue.Queue, c *cursor, start message.QueueOffset) (next message.QueueOffset, err error) {
 	got := q.got
 	p.scan = p.scanFrom(q, from, start, q.max-got.count)
 	if a := c.ahead; a != nil {
 		if a.covers(from, start, q) {
-			q.held = start == a.next
+			q.stoppedForRival = start == a.next
 			return got.takeAhead(a, &p.scan, p.tx.Config.MaxPullBytes, q.Order), nil
 		}
 		if start >= a.next {
@@ -400,7 +401,7 @@ func (p *Pass) pick(q *attempt, from *queue.Queue, c *cursor, start message.Queu
 	if next, err = p.picker.Pick(&p.scan); err != nil {
 		return start, err
 	}
-	q.held = p.scan.Held
+	q.stoppedForRival = p.scan.Held
 	first := message.QueueOffset(-1)
 	for _, e := range p.picker.Entries {
 		if first < 0 {
@@ -414,24 +415,24 @@ func (p *Pass) pick(q *attempt, from *queue.Queue, c *cursor, start message.Queu
 	return next, nil
 }
 
-// give makes what was taken of a queue since number at a part of the answer and of the command: runs of 64 offsets at the most.
-func (p *Pass) give(q *attempt, kind Kind, id int32, from, next message.QueueOffset, at int) {
+// addToAnswer adds the messages taken from a queue, from index at on, to the answer and to the command, in runs of at most 64 offsets.
+func (p *Pass) addToAnswer(q *attempt, kind Kind, id int32, from, next message.QueueOffset, at int) {
 	got, c := q.got, &p.command
 	got.Parts = append(got.Parts, Part{Kind: kind, Queue: id, from: from, at: at, end: len(got.offsets)})
 	for at < len(got.offsets) {
 		item := entry.Popped{Queue: id, From: from, Next: next, Base: got.offsets[at]}
-		places := len(p.places)
+		locations := len(p.locations)
 		before := entry.Place{}
 		for ; at < len(got.offsets) && got.offsets[at] < item.Base+64; at++ {
 			item.Bits |= 1 << (got.offsets[at] - item.Base)
-			place := entry.Place{Position: got.entries[at].Position, Size: got.entries[at].Size}
-			p.places = entry.AppendPlace(p.places, before, place)
-			before = place
+			location := entry.Place{Position: got.entries[at].Position, Size: got.entries[at].Size}
+			p.locations = entry.AppendPlace(p.locations, before, location)
+			before = location
 		}
 		if at < len(got.offsets) {
 			item.Next = got.offsets[at]
 		}
-		item.Places = p.places[places:]
+		item.Places = p.locations[locations:]
 		c.Items = append(c.Items, item)
 		from = item.Next
 	}

@@ -15,17 +15,17 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Popped is what a pop gives. It belongs to the pass that made it, until [Pass.Spare].
+// Popped is the result of a pop. It belongs to the pass that made it, until [Pass.Spare].
 type Popped struct {
 	Time, Invisible int64 // ms
 	Order           bool
 	Parts           []Part
 	Rest            int64 // messages that are left for the group in the queues that were looked at
 	More            bool  // some of them were not looked at, so it makes no sense to wait
-	Full            bool  // there are some that the group does not get, because it has as many of a queue as it may (max-popped)
-	Crowded         bool  // it could not wait, because too many requests do (max-waiters)
-	Held            bool  // a gate holds the group; it is asked again at Blocked
-	Blocked         int64 // ms, when the first queue may give something that gives nothing now; 0: none is blocked
+	Full            bool  // messages are left, but the group has reached its limit of leases in a queue (max-popped)
+	Crowded         bool  // the pop could not wait, because max-waiters is reached
+	Held            bool  // a read gate blocks the group; it is asked again at Blocked
+	Blocked         int64 // ms, when the first blocked queue may have messages again; 0: none is blocked
 
 	takes   bool
 	fifo    bool   // it is from message groups
@@ -41,25 +41,25 @@ type Popped struct {
 	entries []queue.Entry
 }
 
-// Part is the messages of one queue.
+// Part is the messages that a pop has taken from one queue.
 type Part struct {
 	Kind  Kind
 	Queue int32
-	Count int32 // so often they were popped before; in order only
-	Void  bool  // it does not count: the messages are still there
+	Count int32 // number of earlier deliveries; only for ordered pops
+	Void  bool  // the lease was not stored, so the messages are still available
 
 	from    message.QueueOffset // the group's offset before
 	at, end int                 // in offsets and entries
 	release func()              // of [store.Tx.HoldResets]; may be nil
 }
 
-// Count is how many messages there are.
+// Count returns the number of messages.
 func (g *Popped) Count() int { return g.count }
 
-// Topic is the one that was asked for.
+// Topic returns the requested topic.
 func (g *Popped) Topic() []byte { return g.by.names[PopTopic] }
 
-// Offsets are those of a part's messages.
+// Offsets returns the offsets of the messages in part i.
 func (g *Popped) Offsets(i int) []message.QueueOffset { return g.offsets[g.Parts[i].at:g.Parts[i].end] }
 
 func (g *Popped) take(e queue.Entry) {
@@ -68,9 +68,9 @@ func (g *Popped) take(e queue.Entry) {
 	g.bytes += int(e.Size)
 }
 
-// takeAhead takes from what was read of the index before.
-func (g *Popped) takeAhead(a *ahead, scan *match.Scan, limit int, order bool) (next message.QueueOffset) {
-	first, room := message.QueueOffset(-1), scan.Max
+// takeAhead takes messages from prefetched index entries.
+func (g *Popped) takeAhead(a *prefetched, scan *match.Scan, limit int, order bool) (next message.QueueOffset) {
+	first, capacity := message.QueueOffset(-1), scan.Max
 	for _, e := range a.entries {
 		off := e.Offset
 		if off < scan.Offset || e.Position < scan.Start {
@@ -82,16 +82,16 @@ func (g *Popped) takeAhead(a *ahead, scan *match.Scan, limit int, order bool) (n
 		if first < 0 {
 			first = off
 		}
-		if room == 0 || g.count > 0 && g.bytes+int(e.Size) > limit || order && off >= first+64 {
+		if capacity == 0 || g.count > 0 && g.bytes+int(e.Size) > limit || order && off >= first+64 {
 			return off
 		}
 		g.take(e)
-		room--
+		capacity--
 	}
 	return min(a.next, cmp.Or(scan.End, a.next))
 }
 
-// popped is an empty answer.
+// popped returns an empty result, reusing a spare one if possible.
 func (p *Pass) popped() *Popped {
 	n := len(p.spare)
 	if n == 0 {
@@ -102,16 +102,16 @@ func (p *Pass) popped() *Popped {
 	return g
 }
 
-// Spare gives back what Pop gave.
+// Spare recycles the result of a Pop.
 func (p *Pass) Spare(g *Popped) {
 	g.by = nil
 	p.spare = append(p.spare, g)
 }
 
-// Bytes is how many the messages have.
+// Bytes returns the total size of the messages.
 func (g *Popped) Bytes() int { return g.bytes }
 
-// Taken is how many messages the group gets: none of a peek, nor of parts that are void.
+// Taken returns the number of leased messages, which excludes peeks and void parts.
 func (g *Popped) Taken() (n int) {
 	for i := range g.Parts {
 		if p := &g.Parts[i]; g.takes && !p.Void {
@@ -121,7 +121,7 @@ func (g *Popped) Taken() (n int) {
 	return n
 }
 
-// Receipt is the one for a message of a part.
+// Receipt returns the receipt for one message of a part.
 func (g *Popped) Receipt(part int, offset message.QueueOffset) Receipt {
 	p := &g.Parts[part]
 	r := Receipt{
@@ -148,14 +148,14 @@ func (g *Popped) AppendRecords(dst []byte, part int) (out []byte, err error) {
 	return out, err
 }
 
-// Load reads the records of a pop from the disk, and charges their group. A record that is gone is left out, so that it does not
-// hold up the others; an ordered part then becomes void. Load needs no Tx; what was loaded is not given back with Spare.
+// Load reads the records of a pop from the disk, and charges their group. A missing record is left out, so that it does not block the
+// others; an ordered part then becomes void. Load needs no Tx. A loaded result must not be passed to Recycle.
 func (s *Service) Load(ctx context.Context, g *Popped) error {
-	turn, err := s.store.GroupTurn(ctx, g.by.group, diskbudget.Leased)
+	permit, err := s.store.GroupTurn(ctx, g.by.group, diskbudget.Leased)
 	if err != nil {
 		return err
 	}
-	defer turn.Leave()
+	defer permit.Leave()
 	var gone []entry.Command
 	g.records = make([][]byte, len(g.Parts))
 	for i := range g.Parts {
@@ -163,32 +163,32 @@ func (s *Service) Load(ctx context.Context, g *Popped) error {
 		if p.Void {
 			continue
 		}
-		g.records[i], err = s.store.AppendRecordsIn(turn, nil, g.entries[p.at:p.end], false)
+		g.records[i], err = s.store.AppendRecordsIn(permit, nil, g.entries[p.at:p.end], false)
 		if p.Void = store.IsGone(err); err != nil && !p.Void {
 			return err
 		}
 		switch {
 		case p.Void && !g.Order:
-			if err := s.loadIntact(turn, g, i); err != nil {
+			if err := s.loadIntact(permit, g, i); err != nil {
 				return err
 			}
 		case p.Void && g.takes:
-			gone = append(gone, s.giveUpGone(turn, g, p)...)
+			gone = append(gone, s.giveUpGone(permit, g, p)...)
 		}
 	}
 	if gone == nil {
 		return nil
 	}
-	turn.Leave()
+	permit.Leave()
 	return s.store.Do(ctx, gone...)
 }
 
 // loadIntact reduces a part to the records that can be read. The others are reported when their leases end.
-func (s *Service) loadIntact(turn *diskbudget.Turn, g *Popped, part int) error {
+func (s *Service) loadIntact(permit *diskbudget.Turn, g *Popped, part int) error {
 	p, end := &g.Parts[part], g.Parts[part].at
 	g.records[part] = nil
 	for i := p.at; i < p.end; i++ {
-		switch with, err := s.store.AppendRecordsIn(turn, g.records[part], g.entries[i:i+1], false); {
+		switch with, err := s.store.AppendRecordsIn(permit, g.records[part], g.entries[i:i+1], false); {
 		case err == nil:
 			g.records[part], g.entries[end], g.offsets[end], end = with, g.entries[i], g.offsets[i], end+1
 		case !store.IsGone(err):
@@ -200,11 +200,11 @@ func (s *Service) loadIntact(turn *diskbudget.Turn, g *Popped, part int) error {
 }
 
 // giveUpGone acknowledges the messages of a part whose records are gone. An ordered lease never ends, so they would block their queue.
-func (s *Service) giveUpGone(turn *diskbudget.Turn, g *Popped, p *Part) (acks []entry.Command) {
+func (s *Service) giveUpGone(permit *diskbudget.Turn, g *Popped, p *Part) (acks []entry.Command) {
 	topic := string(g.by.names[p.Kind])
 	for i, e := range g.entries[p.at:p.end] {
-		if _, err := s.store.AppendRecordsIn(turn, nil, g.entries[p.at+i:][:1], false); store.IsGone(err) {
-			s.tellDamaged(&pop.Ended{Group: g.by.group, Topic: topic, Queue: p.Queue, Offset: e.Offset, Place: entry.Place{Position: e.Position}}, err)
+		if _, err := s.store.AppendRecordsIn(permit, nil, g.entries[p.at+i:][:1], false); store.IsGone(err) {
+			s.logDamaged(&pop.Ended{Group: g.by.group, Topic: topic, Queue: p.Queue, Offset: e.Offset, Place: entry.Place{Position: e.Position}}, err)
 			acks = append(acks, &entry.AckPops{Group: g.by.group, Topic: topic, Items: []entry.Acked{{Queue: p.Queue, Time: g.Time, Base: e.Offset, Bits: 1}}})
 		}
 	}

@@ -13,12 +13,11 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// How a message is popped once, although a pop counts only when it is folded: the leader remembers where the pops that
-// are on their way will take the group's offset, and the next one begins there. The fold lets a pop count only if the
-// offset is where it began. So when one is not stored, because the disk is full or another node leads, those behind it
-// do not count either, and what they would have given is popped again.
+// A pop takes effect only when its entry is applied. To lease each message once, the leader remembers the offset that the pops in flight
+// will reach, and the next pop begins there. The view accepts a pop only if the group's offset is where the pop began. So if one pop is not
+// stored, because the disk is full or another node leads, the following pops fail too, and their messages are popped again.
 
-// Kind says of which topic a popped message is.
+// Kind says whether a popped message is from the topic itself or from a retry topic.
 type Kind byte
 
 // The kinds, as receipts have them.
@@ -29,7 +28,7 @@ const (
 	popKinds
 )
 
-// popper is what this process knows of a group that pops a topic.
+// popper is the in-memory state of one group that pops one topic.
 type popper struct {
 	group   string
 	names   [popKinds][]byte // of the topics, by kind
@@ -39,33 +38,33 @@ type popper struct {
 
 	poppedAt, exclusiveAt atomic.Int64 // ms, of the last pop, and of the last one with Exclusive
 
-	mu      sync.Mutex           // guards the following
-	waiting map[int32]int32      // so many wait for a queue (-1: for any); nil: nobody does
-	lines   map[lineKey]*Waiting // the first pop of each
-	turn    uint32               // pops so far
-	cursors [popKinds][]cursor
+	mu       sync.Mutex           // guards the following
+	waiting  map[int32]int32      // so many wait for a queue (-1: for any); nil: nobody does
+	lines    map[lineKey]*Waiting // the first pop of each
+	popCount uint32               // number of pops so far
+	cursors  [popKinds][]cursor
 	// attempts has the IDs of the pops by message group that are on their way; true: a repeat waits.
 	attempts map[string]bool
 }
 
 // cursor is where the next pop of a queue begins.
 type cursor struct {
-	next    message.QueueOffset // where the pops on their way end
-	flying  int32               // so many are on their way
-	broken  bool                // one of them did not count, so none behind it does
-	awaited bool                // a pop by message group waits until none is on its way
-	failed  int64               // ms; the time of the last ordered pop whose failure the breaker has counted
-	ahead   *ahead
+	next     message.QueueOffset // where the pops in flight end
+	inFlight int32               // number of pops in flight
+	broken   bool                // one of them did not count, so none behind it does
+	awaited  bool                // a pop by message group waits until none is on its way
+	failed   int64               // ms; the time of the last ordered pop whose failure the breaker has counted
+	ahead    *prefetched
 }
 
-// ahead is what was read of a queue's index beside the passes, because it was not in memory.
-type ahead struct {
-	queue       *queue.Queue        // a topic may be deleted and created again
-	begin, next message.QueueOffset // it is about these
-	filter      string              // type and expression by which it was chosen
-	split       *clients.Split      // of the group then
-	held        bool                // the message at next is left to another member
-	entries     []queue.Entry
+// prefetched is a part of a queue's index that was read from the disk, outside a pass, for later pops.
+type prefetched struct {
+	queue           *queue.Queue        // a topic may be deleted and created again
+	begin, next     message.QueueOffset // the range of offsets that was read
+	filter          string              // type and expression by which it was chosen
+	split           *clients.Split      // of the group then
+	stoppedForRival bool                // the message at next is left to another member
+	entries         []queue.Entry
 }
 
 func (w *popper) cursor(kind Kind, id int32) *cursor {
@@ -75,8 +74,8 @@ func (w *popper) cursor(kind Kind, id int32) *cursor {
 	return &w.cursors[kind][id]
 }
 
-// waits notes that more, or fewer, pops wait for a queue.
-func (w *popper) waits(queue, more int32) {
+// addWaiting changes the number of pops that wait for a queue.
+func (w *popper) addWaiting(queue, more int32) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.waiting == nil {
@@ -90,13 +89,13 @@ func (w *popper) waits(queue, more int32) {
 	}
 }
 
-// idle says that nobody waits, and nothing is on its way.
+// idle reports whether no pop is waiting or in flight.
 func (w *popper) idle() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, kind := range w.cursors {
 		for i := range kind {
-			if kind[i].flying > 0 {
+			if kind[i].inFlight > 0 {
 				return false
 			}
 		}
@@ -104,7 +103,7 @@ func (w *popper) idle() bool {
 	return w.waiting == nil
 }
 
-// PopsWaiting is how many pops of a group wait for messages of a queue of a topic (-1: of any).
+// PopsWaiting returns how many pops of a group wait for messages in a queue of a topic; queue -1 stands for any queue.
 func (s *Service) PopsWaiting(group, topic string, queue int32) int32 {
 	w := s.poppers.look(group, topic)
 	if w == nil {
@@ -115,14 +114,14 @@ func (s *Service) PopsWaiting(group, topic string, queue int32) int32 {
 	return w.waiting[max(queue, -1)]
 }
 
-// landed notes that a pop counts, or does not. Who was told that somebody else may have the messages looks again when that is known.
-func (w *popper) landed(kind Kind, id int32, counts, order bool) {
+// complete records whether a pop in flight has taken effect. It wakes the pops that have waited for this outcome.
+func (w *popper) complete(kind Kind, id int32, counts, order bool) {
 	w.mu.Lock()
 	c := w.cursor(kind, id)
-	c.flying--
+	c.inFlight--
 	broken := c.broken || !counts
-	c.broken = broken && c.flying > 0
-	tell := (broken || order || c.awaited) && c.flying == 0
+	c.broken = broken && c.inFlight > 0
+	tell := (broken || order || c.awaited) && c.inFlight == 0
 	c.awaited = c.awaited && !tell
 	w.mu.Unlock()
 	if tell {
@@ -130,7 +129,7 @@ func (w *popper) landed(kind Kind, id int32, counts, order bool) {
 	}
 }
 
-// poppers finds them by group and topic.
+// poppers is the table of poppers by group and topic.
 type poppers struct {
 	count atomic.Int64
 
@@ -138,7 +137,7 @@ type poppers struct {
 	by map[string]map[string]*popper
 }
 
-// find gives the popper of a group and a topic, which is made if there is none.
+// find returns the popper of a group and a topic, and creates it if it is missing.
 func (t *poppers) find(group, topic []byte) *popper {
 	t.mu.RLock()
 	w := t.by[string(group)][string(topic)]
@@ -170,14 +169,14 @@ func (t *poppers) find(group, topic []byte) *popper {
 	return w
 }
 
-// look gives the popper of a group and a topic, or nil.
+// look returns the popper of a group and a topic, or nil.
 func (t *poppers) look(group, topic string) *popper {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.by[group][topic]
 }
 
-// tidy forgets those that nobody has used since the last time. Whoever has got one just now does no harm: the fold decides.
+// tidy drops the poppers that were not used since the last call. A pop that still has one does no harm, because the view checks every pop.
 func (t *poppers) tidy() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -194,8 +193,8 @@ func (t *poppers) tidy() {
 	}
 }
 
-// Landed finds out what became of the pops and acknowledgements of a batch. It is to be called by the batch's Done, and
-// nowhere else: the fold is asked, which forgets it with the next entry.
+// Landed determines the outcome of the pops and acknowledgements of a completed batch. Only the batch's Done may call it, because the view
+// keeps these outcomes only until the next entry is applied.
 func (s *Service) Landed(batch *shard.Batch, pops []*Popped, acks []Acked) {
 	var refused []pop.Refusal
 	if batch.Err == nil { // else it is not known who is folding
@@ -211,16 +210,16 @@ func (s *Service) Landed(batch *shard.Batch, pops []*Popped, acks []Acked) {
 					counts = false
 				}
 			}
-			if part.Void = !counts; part.Void && p.takes && part.first() > 0 {
-				s.breakers.NotDelivered(p.by.group, part.first(), p.Time)
+			if part.Void = !counts; part.Void && p.takes && part.firstDeliveries() > 0 {
+				s.breakers.NotDelivered(p.by.group, part.firstDeliveries(), p.Time)
 			}
-			p.by.landed(part.Kind, part.Queue, counts, p.Order)
+			p.by.complete(part.Kind, part.Queue, counts, p.Order)
 			if part.release != nil {
 				part.release()
 			}
 		}
 		if p.fifo {
-			p.by.landedFIFO(p)
+			p.by.completeFIFO(p)
 		}
 	}
 	if batch.Err != nil {
@@ -237,7 +236,7 @@ func (s *Service) Landed(batch *shard.Batch, pops []*Popped, acks []Acked) {
 		late := uint64(0)
 		for j := range refused {
 			if r := &refused[j]; r.Hide == a.Hidden && r.Time == a.Time && r.Queue == a.Queue && r.Group == a.Group && r.Topic == a.Topic {
-				late |= a.among(r.Offset, r.Bits)
+				late |= a.overlap(r.Offset, r.Bits)
 			}
 		}
 		a.Void = late != 0

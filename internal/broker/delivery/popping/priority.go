@@ -13,12 +13,12 @@ import (
 // AttributePriorityFactor is the attribute of a group that says how many of 100 pops are ranked; by default all.
 const AttributePriorityFactor = "priority.factor"
 
-// byPriority says whether the pop may be ranked.
+// byPriority reports whether the pop may be ranked.
 func (q *attempt) byPriority() bool {
 	return q.dest.Config.Attributes[sending.AttributeMessageType] == sending.TypePriority && !q.Order
 }
 
-// drawRanked decides whether this one is.
+// drawRanked decides at random, by the group's priority factor, whether this pop goes by priority.
 func (q *attempt) drawRanked() bool {
 	text, set := q.group.Attributes[AttributePriorityFactor]
 	if !set {
@@ -28,32 +28,32 @@ func (q *attempt) drawRanked() bool {
 	return err != nil || rand.IntN(100) < percent // earlier versions stored any text
 }
 
-// urgent is the queue of n that is the i-th in urgency.
-func (p *Pass) urgent(i, n int32) int32 {
+// queueByUrgency returns the i-th most urgent of n queues.
+func (p *Pass) queueByUrgency(i, n int32) int32 {
 	if p.tx.Config.PriorityAscending {
 		return n - 1 - i
 	}
 	return i
 }
 
-// retriesFirst says whether the pop looks at the retry topics before the topic itself. Those that do are evenly spread.
+// retriesFirst reports whether the pop looks at the retry topics before the topic itself. Those that do are evenly spread.
 func (p *Pass) retriesFirst(q *attempt) bool {
 	percent := uint32(p.tx.Config.PopRetryPercent)
 	if q.ranked {
 		percent = uint32(p.tx.Config.PriorityRetryPercent)
 	}
-	return q.by.turn%100*percent%100 < percent
+	return q.by.popCount%100*percent%100 < percent
 }
 
-// maxPlaced bounds the offsets that one pop commits in place.
-const maxPlaced = 256
+// maxStartOffsets limits the offsets that one pop commits in commitStartOffsets.
+const maxStartOffsets = 256
 
-// place commits where a group that begins at the end starts in each queue. Ranked pops may not reach a queue for long, and would then skip
-// what has arrived there meanwhile.
-func (p *Pass) place(q *attempt) {
-	offsets, placed := p.store.Offsets.Of(q.Group, q.dest.Name), 0
+// commitStartOffsets commits the first offset in each queue for a group that begins at the end. Pops by priority may not reach a queue for
+// a long time, and would then skip the messages that have arrived there meanwhile.
+func (p *Pass) commitStartOffsets(q *attempt) {
+	offsets, committed := p.store.Offsets.Of(q.Group, q.dest.Name), 0
 	for id := range min(q.dest.Config.ReadQueues, int32(len(q.dest.Queues.Queues))) {
-		if offsets.At(id) != offset.None || q.by.cursor(PopTopic, id).flying > 0 {
+		if offsets.At(id) != offset.None || q.by.cursor(PopTopic, id).inFlight > 0 {
 			continue
 		}
 		start, err := p.popStart(q, PopTopic, q.dest.Queues.Queues[id], offset.None)
@@ -62,7 +62,7 @@ func (p *Pass) place(q *attempt) {
 			return
 		}
 		p.tx.Forward(q.group.Name, q.dest.Config.Name, id, start)
-		if placed++; placed == maxPlaced {
+		if committed++; committed == maxStartOffsets {
 			return
 		}
 	}

@@ -43,8 +43,8 @@ func (w *popper) inUse(now int64, toldToPull bool) bool {
 	return now-last < popMemory.Milliseconds()
 }
 
-// noteUse records a request for inUse, unless it takes no retries. It rarely writes, because the pops of all loops share the cache line.
-func (w *popper) noteUse(r *Request, now int64) {
+// recordUse records a request for inUse, unless it takes no retries. It rarely writes, because the pops of all loops share the cache line.
+func (w *popper) recordUse(r *Request, now int64) {
 	now -= now % 1000
 	if r.Only == Peek || r.Order {
 		return
@@ -69,7 +69,7 @@ type unreadRetries struct {
 	end      message.QueueOffset
 }
 
-// unreadPullRetries finds them for the groups that have popped lately.
+// unreadPullRetries finds the unread queues of %RETRY%group for the groups that have popped recently.
 func (s *Service) unreadPullRetries() (list []unreadRetries) {
 	groups := s.poppers.groups()
 	s.store.Shard.RLock()
@@ -90,7 +90,7 @@ func (s *Service) unreadPullRetries() (list []unreadRetries) {
 	return list
 }
 
-// movePullRetries takes one step in each such queue, and reports whether there may be more to do.
+// movePullRetries takes one step in each unread queue of %RETRY%group, and reports whether there may be more to do.
 func (s *Service) movePullRetries(ctx context.Context, term uint64) (more bool, problems error) {
 	before := s.scans
 	s.scans = nil
@@ -130,7 +130,7 @@ func (r *retryScan) wanted(rec *message.Record) (topic string, ok bool) {
 	return string(name), slices.Contains(r.topics, string(name))
 }
 
-// searchRetries reads the next messages of a queue, and notes the last one that is wanted.
+// searchRetries reads the next messages of a queue, and records the last one that has to be moved.
 func (s *Service) searchRetries(u *unreadRetries, scan *retryScan) (stepped bool, err error) {
 	from := max(u.at, scan.searched)
 	if from >= u.end || s.store.Now() < scan.notBefore {
@@ -180,7 +180,7 @@ func (s *Service) moveRetries(ctx context.Context, term uint64, u *unreadRetries
 }
 
 // commitPast is the command that moves a group's offset behind a message.
-func commitPast(r *returned) entry.Command {
+func commitPast(r *redelivery) entry.Command {
 	return &entry.CommitOffsets{Group: r.Group, Topic: r.Topic, Items: []entry.QueueAt{{Queue: r.Queue, Offset: r.Offset + 1}}}
 }
 

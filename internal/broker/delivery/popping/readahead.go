@@ -19,7 +19,7 @@ import (
 // maxReadAhead is how many messages one command appends to the message groups of a queue, or filters again.
 const maxReadAhead = 256
 
-// keyScan is a scan that notes the message group of each message that it selects.
+// keyScan is a scan that records the message group of each message that it selects.
 type keyScan struct {
 	match.Scan
 	keys []uint64
@@ -46,7 +46,7 @@ func (s *keyScan) queued(chosen []queue.Entry) []entry.Queued {
 // nextScan says what is to be read of a queue in which the group's offset is at; nil: nothing. ErrCold: see popStart.
 func (p *Pass) nextScan(q *attempt, in *fifoQueue, at message.QueueOffset) (*keyScan, error) {
 	if o, ok := p.pops.InOrder(q.Group, in.topic.Name, in.id); ok && o.Until > q.got.Time { // a classic consumer has the queue
-		q.until(o.Until)
+		q.blockedUntil(o.Until)
 		return nil, nil
 	}
 	from := in.topic.Queues.Queues[in.id]
@@ -54,16 +54,16 @@ func (p *Pass) nextScan(q *attempt, in *fifoQueue, at message.QueueOffset) (*key
 	if err != nil {
 		return nil, err
 	}
-	if start >= from.End() || !p.beforeBarrier(q, in.kind, from, start) || !p.passes(q) {
+	if start >= from.End() || !p.beforeBarrier(q, in.kind, from, start) || !p.passesGates(q) {
 		p.beginEmpty(q, in.kind, in.id, at, start)
 		return nil, nil
 	}
 	q.got.Rest += int64(from.End() - start)
-	room := p.tx.Config.MaxPopped - in.lists.Len()
-	if room <= 0 { // an acknowledgement wakes the request
+	capacity := p.tx.Config.MaxPopped - in.lists.Len()
+	if capacity <= 0 { // an acknowledgement wakes the request
 		return nil, nil
 	}
-	s := &keyScan{Scan: p.scanFrom(q, from, start, min(room, maxReadAhead))}
+	s := &keyScan{Scan: p.scanFrom(q, from, start, min(capacity, maxReadAhead))}
 	s.Claim = s.claim
 	return s, nil
 }
@@ -89,19 +89,20 @@ func (p *Pass) readAhead(q *attempt, in *fifoQueue, c *entry.PopFIFO) {
 }
 
 // warmFIFO does what popFIFO cannot do in a pass, for one queue. done is false if the request is not concerned.
-func (s *Service) warmFIFO(ctx context.Context, r *Request, turn *diskbudget.Turn) (done bool, err error) {
+func (s *Service) warmFIFO(ctx context.Context, r *Request, permit *diskbudget.Turn) (done bool, err error) {
 	if r.ByMessageGroup && !s.store.Allowed(entry.KindPopFIFO) {
 		return true, s.store.Allow(entry.KindPopFIFO)
 	}
-	work, err := s.beginCold(turn).lookColdFIFO(r)
+	work, err := s.beginCold(permit).findColdFIFO(r)
 	if err != nil || work == nil {
 		return r.ByMessageGroup || err != nil, err
 	}
 	return true, work(ctx)
 }
 
-// lookColdFIFO finds a queue that needs the disk, and gives the views back. work reads the disk and stores the result; nil: there is no such queue.
-func (p *Pass) lookColdFIFO(r *Request) (work func(context.Context) error, err error) {
+// findColdFIFO finds a queue that needs the disk, and releases the state lock. work reads the disk and stores the result; it is nil if
+// there is no such queue.
+func (p *Pass) findColdFIFO(r *Request) (work func(context.Context) error, err error) {
 	defer p.tx.Pause()
 	q, err := p.checkPop(r)
 	if err != nil {
@@ -115,14 +116,14 @@ func (p *Pass) lookColdFIFO(r *Request) (work func(context.Context) error, err e
 		if work := p.refilter(&q, &in); work != nil {
 			return work, nil
 		}
-		if !q.ByMessageGroup || q.by.cursor(in.kind, in.id).flying > 0 {
+		if !q.ByMessageGroup || q.by.cursor(in.kind, in.id).inFlight > 0 {
 			continue
 		}
 		c := entry.PopFIFO{Group: q.group.Name, Topic: in.topic.Config.Name, Queue: in.id, From: p.fifoOffset(&q, &in), Filter: q.filterID()}
 		s, err := p.nextScan(&q, &in, c.From)
 		end := in.topic.Queues.Queues[in.id].End()
 		if err != nil && c.From == offset.None {
-			return func(ctx context.Context) error { return p.placeCold(ctx, c.Group, c.Topic, c.Queue, end) }, nil
+			return func(ctx context.Context) error { return p.commitFirstOffset(ctx, c.Group, c.Topic, c.Queue, end) }, nil
 		}
 		if s == nil {
 			continue

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Receipt names messages that one pop gave of one queue. It does not depend on the process that made it.
+// Receipt identifies the messages that one pop has leased from one queue. It does not depend on the process that made it.
 type Receipt struct {
 	Group, Topic    []byte
 	Kind            Kind   // of which topic they are, unless Topic names a retry topic itself
@@ -32,7 +32,7 @@ func (r *Receipt) Clone() Receipt {
 	return own
 }
 
-// Flags mark the receipts of special kinds of receives, one bit each.
+// Flags are bits in a receipt that identify special kinds of receives.
 type Flags uint16
 
 // The text of a receipt is URL-safe base64 of these fields, separated by single spaces:

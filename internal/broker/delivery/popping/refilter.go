@@ -29,7 +29,7 @@ func subscriptionID(s *clients.Subscription) uint32 { return filterID(&s.Filter,
 
 func (q *attempt) filterID() uint32 { return filterID(&q.filter, q.Expression) }
 
-// selects says whether the request is known to want the messages that a filter has selected.
+// selects reports whether the request is known to want the messages that a filter has selected.
 func (q *attempt) selects(id uint32) bool { return q.filter.All() || id == q.filterID() }
 
 // rivalSubscriptions are those of the other members that pop the topic.

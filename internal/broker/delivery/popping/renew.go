@@ -15,7 +15,7 @@ const Renewed Flags = 4
 // AttributePrefetch is the attribute of a group that says how many messages of a topic and shard may wait at a push consumer.
 const AttributePrefetch = "push.prefetch"
 
-// offset is that of the first message of a receipt.
+// offset returns the offset of the receipt's first message.
 func (r *Receipt) offset() message.QueueOffset {
 	return r.Base + message.QueueOffset(bits.TrailingZeros64(r.Bits))
 }
@@ -64,15 +64,15 @@ func (s *Service) LastSettled(receipts []Receipt) int {
 
 // Reread returns the record of each receipt's message, or nil where [Service.Renew] would not extend its lease.
 func (s *Service) Reread(receipts []Receipt) ([]*message.Record, error) {
-	places := map[int]entry.Place{}
+	locations := map[int]entry.Place{}
 	s.eachLease(receipts, func(i int, _, topic string) {
 		r := &receipts[i]
 		if e, ok := s.pops.Leased(r.Group, []byte(topic), r.Queue, r.offset(), r.Time); ok && s.pops.Renewable(r.Group, []byte(topic), r.Queue, r.offset(), r.Time) {
-			places[i] = e.Place
+			locations[i] = e.Place
 		}
 	})
 	records := make([]*message.Record, len(receipts))
-	for i, at := range places {
+	for i, at := range locations {
 		rec, err := s.store.Whole(queue.Entry{Position: at.Position, Size: at.Size})
 		if err != nil {
 			return nil, err

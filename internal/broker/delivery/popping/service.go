@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
-// Service lends messages to the members of a group, and takes back those that they do not acknowledge.
+// Service leases messages to the members of a group, and redelivers the unacknowledged ones.
 type Service struct {
 	Due clock.Trigger
 
@@ -50,7 +50,7 @@ func New(st *store.Store, reg *registry.Registry, t *clients.Table, send *sendin
 ) *Service {
 	return &Service{
 		store: st, registry: reg, clients: t, sending: send, retries: retry, breakers: b, meters: m, pops: pops, opened: st.Now(),
-		Due: make(clock.Trigger), returning: semaphore.NewWeighted(exclusively), returns: store.Backoff{}, wake: make(chan struct{}, 1),
+		Due: make(clock.Trigger), returning: semaphore.NewWeighted(exclusiveWeight), returns: store.Backoff{}, wake: make(chan struct{}, 1),
 		orderedChange: func(string, string) {},
 	}
 }
@@ -65,16 +65,16 @@ type Pass struct {
 	picker *match.Picker
 	gets   metrics.Gets
 
-	scan       match.Scan  // of the queue at hand
-	command    entry.Pop   // of the pop at hand
-	places     []byte      // of its messages
+	scan       match.Scan  // of the current queue
+	command    entry.Pop   // of the current pop
+	locations  []byte      // the encoded log locations of the current pop's messages
 	queues     []fifoQueue // see fifoQueues
 	spare      []*Popped
 	acks       []pendingAck
 	ackCommand entry.AckPops
 }
 
-// In makes the pass that goes with a Tx.
+// In returns a Pass that works in a Tx.
 func (s *Service) In(tx *store.Tx, picker *match.Picker) *Pass {
 	return &Pass{Service: s, tx: tx, picker: picker, gets: s.meters.Gets(tx)}
 }

@@ -18,17 +18,17 @@ type Waiting struct {
 	until  time.Time
 
 	atGates waiters.Waiter
-	held    atomic.Bool // by a gate, so arrivals do not wake it
+	blocked atomic.Bool // a read gate blocks the pop, so arrivals do not wake it
 
 	line       lineKey
 	prev, next *Waiting    // in the line, which is a ring; nil: it is in none; guarded by the popper's lock
 	behind     atomic.Bool // it is in a line, and not the first
 }
 
-// Idle says that there is nothing for the group, so that it makes sense to wait.
+// Idle reports whether there are no messages for the group, so that the pop should wait.
 func (g *Popped) Idle() bool { return g.count == 0 && !g.More && !g.Full }
 
-// Patience is after what time a pop that may wait so long has to look again though nothing arrives: a queue may be blocked until then.
+// Patience returns how long a pop may wait before it has to look again: the given time, or less if a blocked queue opens sooner.
 func (g *Popped) Patience(wait time.Duration) time.Duration {
 	if g.Blocked == 0 {
 		return wait
@@ -36,14 +36,14 @@ func (g *Popped) Patience(wait time.Duration) time.Duration {
 	return min(wait, time.Duration(max(g.Blocked-g.Time, 0)+1)*time.Millisecond)
 }
 
-// Park lets a pop wait whose answer was idle. REQUIRES: w was added to a list.
+// Park makes a pop wait after an idle answer. REQUIRES: w was added to a list.
 func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 	w.Request, w.by, w.until = *r.Clone(), got.by, time.Now().Add(r.Wait)
 	p.Hold(w, got)
 	w.by.enterLine(w)
-	w.by.waits(max(r.QueueID, -1), 1)
+	w.by.addWaiting(max(r.QueueID, -1), 1)
 	w.by.waiters.Park(&w.Waiter)
-	if w.by.signals.Load() != got.signals { // a pop has landed since this one looked
+	if w.by.signals.Load() != got.signals { // a pop has completed since this one looked
 		w.Notify()
 	}
 	d := p.tx.Find(r.Topic)
@@ -59,12 +59,12 @@ func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 	}
 }
 
-// Hold notes whether a gate holds a pop that goes on waiting after an idle answer.
+// Hold records whether a read gate blocks a pop that continues to wait after an idle answer.
 func (p *Pass) Hold(w *Waiting, got *Popped) {
-	if got.Held == w.held.Load() {
+	if got.Held == w.blocked.Load() {
 		return
 	}
-	w.held.Store(got.Held)
+	w.blocked.Store(got.Held)
 	w.atGates.Leave()
 	if got.Held {
 		w.atGates.Notify = w.Notify
@@ -72,12 +72,13 @@ func (p *Pass) Hold(w *Waiting, got *Popped) {
 	}
 }
 
-// Left is how long it may still wait.
+// Left returns the remaining time of the wait.
 func (w *Waiting) Left() time.Duration { return time.Until(w.until) }
 
-// Unpark takes it out of the lists of its queues. The caller has to call wakeNext, unless that is nil: it wakes the next pop of the line.
+// Unpark removes the pop from the wait lists of its queues. The caller has to call wakeNext, unless it is nil, to wake the next pop of the
+// line.
 func (w *Waiting) Unpark() (wakeNext func()) {
-	w.by.waits(max(w.Request.QueueID, -1), -1)
+	w.by.addWaiting(max(w.Request.QueueID, -1), -1)
 	w.atGates.Leave()
 	for i := range w.queues {
 		w.queues[i].Leave()
@@ -85,7 +86,7 @@ func (w *Waiting) Unpark() (wakeNext func()) {
 	return w.by.leaveLine(w)
 }
 
-// Nothing is an answer without messages. With more it says that there may be some, so that the client asks again at once.
+// Nothing returns an answer without messages. With more set, the answer tells the client to ask again at once.
 func (p *Pass) Nothing(r *Request, more bool) *Popped {
 	got := p.popped()
 	*got = Popped{Time: p.store.Now(), Invisible: r.Invisible, Order: r.Order, More: more}

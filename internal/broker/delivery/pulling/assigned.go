@@ -32,7 +32,7 @@ type QueueOffset struct {
 type SetRequest struct {
 	Group   string
 	Offsets []QueueOffset
-	// ByMember refuses an offset whose queue was reset since [Service.EndResets]. Otherwise the offset takes the place of that reset.
+	// ByMember refuses an offset whose queue was reset since [Service.EndResets]. Otherwise the offset replaces that reset.
 	ByMember bool
 }
 
@@ -94,7 +94,7 @@ func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, to QueueOffset, befor
 	if err := p.store.CheckSubscription(r.Group, to.Topic); err != nil {
 		return err
 	}
-	o, t := committed{r.Group, to.Topic, to.Queue}, p.tx.Offsets(r.Group, to.Topic)
+	o, t := groupQueue{r.Group, to.Topic, to.Queue}, p.tx.Offsets(r.Group, to.Topic)
 	switch at, pending := t.At(o.queue), t.Pending(o.queue); {
 	case r.ByMember && (pending || p.store.Resetting(o.group, o.topic)):
 		return errWasReset
@@ -113,14 +113,14 @@ func (p *Pass) setOffset(c *clients.Caller, r *SetRequest, to QueueOffset, befor
 	return nil
 }
 
-// EndResets notes that no member of a group has a position from before its pending resets.
+// EndResets ends the pending resets of a group, once no member has a position from before them.
 func (s *Service) EndResets(ctx context.Context, group string) error {
 	p := s.begin()
 	for _, topic := range s.store.Offsets.TopicsOf(group) {
 		t := s.store.Offsets.Named(group, topic)
 		for queue := range t.Queues() {
 			if t.Pending(queue) {
-				p.settle(group, committed{group, topic, queue}, t, nil)
+				p.endReset(group, groupQueue{group, topic, queue}, t, nil)
 			}
 		}
 	}

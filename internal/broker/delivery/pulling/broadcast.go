@@ -22,7 +22,7 @@ import (
 // Members of a group that consume in broadcast mode keep their progress themselves, in a file, and drop what they cannot
 // consume. The group's attributes can say otherwise:
 //
-//   - broadcast.progress=server: the server notes how far each member is: where it commits, or, as long as it commits
+//   - broadcast.progress=server: the server records how far each member is: where it commits, or, as long as it commits
 //     nothing, from where it pulls (every few seconds, as clients write their file). It is kept like the offsets of a
 //     group, under the name GROUP@CLIENT, and can be asked for and reset by that name, also while the member is away. A reset is
 //     told to each pull from elsewhere until the member pulls from there: an answer may be lost, and the member has its own file.
@@ -31,14 +31,14 @@ import (
 
 // A group without broadcast.progress=server has offsets under GROUP@CLIENT only to carry a reset to a member.
 
-// Bounds of what is noted.
+// Limits of the progress that is stored for broadcast members.
 const (
-	maxMembers = 1024            // of a group, with their progress; beyond that, those that are not connected are given up
-	maxNotes   = 1 << 16         // queues of members that wait to be noted
-	notePeriod = 5 * time.Second // as clients write their file
+	maxMembers          = 1024            // per group with stored progress; beyond that, disconnected members are dropped
+	maxBufferedProgress = 1 << 16         // queues of members whose progress waits to be stored
+	progressFlushPeriod = 5 * time.Second // as clients write their file
 )
 
-// forMember has a pull of a group's retry topic find what is for the member that asks.
+// forMember restricts a pull of a group's retry topic to the retries of the requesting member.
 func (p *Pass) forMember(q *pull, c *clients.Client) (err error) {
 	if name, ok := message.GroupOfRetryTopic(q.dest.Config.Name); !ok || name != q.group.Name {
 		return nil
@@ -51,15 +51,15 @@ func (p *Pass) forMember(q *pull, c *clients.Client) (err error) {
 
 // followMemberReset redirects a broadcast member's pull while a reset of that member is pending. The reset ends with a pull from its offset.
 func (p *Pass) followMemberReset(q *pull, r *Request) (res Result, moved bool) {
-	var room [128]byte // avoids an allocation for the name
+	var buf [128]byte // avoids an allocation for the name
 	o := q.key()
-	t := p.store.Offsets.Of(append(append(append(room[:0], o.group...), '@'), q.client.ID...), q.dest.Name)
+	t := p.store.Offsets.Of(append(append(append(buf[:0], o.group...), '@'), q.client.ID...), q.dest.Name)
 	if !t.Pending(o.queue) {
 		return res, false
 	}
 	member, at := store.MemberName(o.group, q.client.ID), t.At(o.queue)
 	if q.Offset == at {
-		p.settle(member, o, t, r)
+		p.endReset(member, o, t, r)
 		p.beginReplay(q, member)
 		q.client.Pulls.Set(o.group, o.topic, o.queue, at)
 		return res, false
@@ -71,14 +71,14 @@ func (p *Pass) followMemberReset(q *pull, r *Request) (res Result, moved bool) {
 	return res, true
 }
 
-// replay is a broadcast member's way from a reset to where the queue ended then.
+// replay is a broadcast member's rereading of a queue, from a reset to where the queue ended at that time.
 type replay struct {
 	over  *clients.Client // the connection that has followed the reset; nil: there was none
 	until message.QueueOffset
 }
 
 func (p *Pass) beginReplay(q *pull, member string) {
-	g := p.readings.reach(committed{member, q.dest.Config.Name, q.Queue.ID()})
+	g := p.readings.findOrAdd(groupQueue{member, q.dest.Config.Name, q.Queue.ID()})
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.replay = replay{q.client, q.Queue.End()}
@@ -86,8 +86,8 @@ func (p *Pass) beginReplay(q *pull, member string) {
 
 // predatesReset reports whether a member's position may be from before its last reset, because it comes over another connection than the replay.
 // A frozen node or a broken link can deliver the requests of a former process late. A pull from the stored progress takes the replay over.
-func (p *Pass) predatesReset(member string, o committed, client *clients.Client, off message.QueueOffset, pulls bool) bool {
-	g := p.readings.find(committed{member, o.topic, o.queue})
+func (p *Pass) predatesReset(member string, o groupQueue, client *clients.Client, off message.QueueOffset, pulls bool) bool {
+	g := p.readings.find(groupQueue{member, o.topic, o.queue})
 	if g == nil {
 		return false
 	}
@@ -106,9 +106,9 @@ func (p *Pass) predatesReset(member string, o committed, client *clients.Client,
 	return false
 }
 
-// toldBefore says whether a member that broadcasts is told of the pending reset for the second time or more.
+// toldBefore reports whether a member that broadcasts is told of the pending reset for the second time or more.
 func (p *Pass) toldBefore(q *pull, member string, t *offset.Table) bool {
-	g := p.readings.reach(committed{member, q.dest.Config.Name, q.Queue.ID()})
+	g := p.readings.findOrAdd(groupQueue{member, q.dest.Config.Name, q.Queue.ID()})
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	c := g.join(q.client, member)
@@ -126,48 +126,48 @@ func (p *Pass) resetIsForOthers(q *pull) bool {
 	return others > 0
 }
 
-// notes is how far members are, until that is put into the log.
-type notes struct {
+// progressBuffer collects the progress of broadcast members until it is written to the log.
+type progressBuffer struct {
 	mu sync.Mutex // guards at
-	at map[note]notedOffset
+	at map[memberQueue]bufferedOffset
 }
 
-// note is a queue as a member consumes it.
-type note struct {
+// memberQueue identifies a queue as one broadcast member consumes it.
+type memberQueue struct {
 	member, topic string
 	queue         int32
 }
 
-func (n *notes) set(at note, off notedOffset) {
+func (n *progressBuffer) set(at memberQueue, off bufferedOffset) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.at == nil {
-		n.at = map[note]notedOffset{}
+		n.at = map[memberQueue]bufferedOffset{}
 	}
-	if _, ok := n.at[at]; ok || len(n.at) < maxNotes { // else with a later pull
+	if _, ok := n.at[at]; ok || len(n.at) < maxBufferedProgress { // else with a later pull
 		n.at[at] = off
 	}
 }
 
-// drop forgets what was noted of a member's queues in a topic.
-func (n *notes) drop(member, topic string) {
+// drop discards the buffered progress of a member in a topic.
+func (n *progressBuffer) drop(member, topic string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	maps.DeleteFunc(n.at, func(at note, _ notedOffset) bool { return at.member == member && at.topic == topic })
+	maps.DeleteFunc(n.at, func(at memberQueue, _ bufferedOffset) bool { return at.member == member && at.topic == topic })
 }
 
-// dropReset forgets what was noted of the queues that are reset.
-func (n *notes) dropReset(resets []*entry.ResetOffsets) {
+// dropReset discards the buffered progress in the queues that are reset.
+func (n *progressBuffer) dropReset(resets []*entry.ResetOffsets) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, r := range resets {
 		for _, it := range r.Items {
-			delete(n.at, note{r.Group, r.Topic, it.Queue})
+			delete(n.at, memberQueue{r.Group, r.Topic, it.Queue})
 		}
 	}
 }
 
-func (n *notes) take() map[note]notedOffset {
+func (n *progressBuffer) take() map[memberQueue]bufferedOffset {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	at := n.at
@@ -175,8 +175,8 @@ func (n *notes) take() map[note]notedOffset {
 	return at
 }
 
-// advance notes what a pull says of the progress of a member.
-func (p *Pass) advance(r *Request, q *pull, member string) {
+// bufferProgress buffers the progress of a broadcast member that its pull shows.
+func (p *Pass) bufferProgress(r *Request, q *pull, member string) {
 	if p.predatesReset(member, q.key(), r.Client, r.Offset, true) {
 		return
 	}
@@ -186,7 +186,7 @@ func (p *Pass) advance(r *Request, q *pull, member string) {
 		return
 	}
 	if !r.Client.Pulls.Commits(q.group.Name) && p.store.Offsets.Of([]byte(member), r.Topic).At(r.QueueID) < r.Offset {
-		p.notes.set(note{member, q.dest.Config.Name, r.QueueID}, notedOffset{r.Offset, q.group.ID, q.dest.Config.ID})
+		p.progress.set(memberQueue{member, q.dest.Config.Name, r.QueueID}, bufferedOffset{r.Offset, q.group.ID, q.dest.Config.ID})
 	}
 }
 
@@ -206,7 +206,7 @@ func (p *Pass) commitMember(member string, topic []byte, queue int32, off messag
 	return true
 }
 
-// admitMember makes room for a member that is not known yet.
+// admitMember keeps a group within maxMembers when a new member is added.
 func (p *Pass) admitMember(member string) {
 	s := p.Service
 	if len(s.store.Offsets.TopicsOf(member)) > 0 {
@@ -249,24 +249,24 @@ func (s *Service) membersIn(name, topic string) (members []string) {
 	return members
 }
 
-// runNotes puts what was noted into the log, every few seconds and at the end.
-func (s *Service) runNotes(ctx context.Context) error {
+// runProgressFlush writes the buffered progress to the log, every few seconds and when ctx ends.
+func (s *Service) runProgressFlush(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			if !s.store.Replicated() { // else there may be no majority to wait for
-				s.flushNotes(context.WithoutCancel(ctx))
+				s.flushProgress(context.WithoutCancel(ctx))
 			}
 			return nil
-		case <-period.After(notePeriod):
-			s.flushNotes(ctx)
+		case <-period.After(progressFlushPeriod):
+			s.flushProgress(ctx)
 		}
 	}
 }
 
-// flushNotes puts what was noted into the log. What cannot be stored comes again with the next pulls.
-func (s *Service) flushNotes(ctx context.Context) {
-	at := s.notes.take()
+// flushProgress writes the buffered progress to the log. If that fails, the next pulls report the progress again.
+func (s *Service) flushProgress(ctx context.Context) {
+	at := s.progress.take()
 	if len(at) == 0 {
 		return
 	}
@@ -282,8 +282,8 @@ func (s *Service) flushNotes(ctx context.Context) {
 	}
 }
 
-// commitOwn is Pass.Commit of a member whose progress the server keeps. It goes forth only: a reset takes it back.
-func (p *Pass) commitOwn(r *CommitRequest, member string, o committed) Committed {
+// commitOwn commits for a broadcast member whose progress the server stores. The offset only moves forward; only a reset lowers it.
+func (p *Pass) commitOwn(r *CommitRequest, member string, o groupQueue) Committed {
 	r.Client.Pulls.SetCommits(o.group)
 	if p.predatesReset(member, o, r.Client, r.Offset, false) {
 		p.meters.Stats.IgnoredCommits.Add(1)

@@ -43,15 +43,15 @@ func TestMembersHaveALimit(t *testing.T) {
 }
 
 func TestNotesHaveALimit(t *testing.T) {
-	var n notes
-	for i := range maxNotes + 10 {
-		n.set(note{"G@c", "T", int32(i)}, notedOffset{offset: 1})
+	var n progressBuffer
+	for i := range maxBufferedProgress + 10 {
+		n.set(memberQueue{"G@c", "T", int32(i)}, bufferedOffset{offset: 1})
 	}
-	n.set(note{"G@c", "T", 3}, notedOffset{offset: 2})
-	require.Len(t, n.at, maxNotes)
+	n.set(memberQueue{"G@c", "T", 3}, bufferedOffset{offset: 2})
+	require.Len(t, n.at, maxBufferedProgress)
 	n.drop("G@c", "U")
 	n.drop("G@d", "T")
-	require.Equal(t, message.QueueOffset(2), n.at[note{"G@c", "T", 3}].offset)
+	require.Equal(t, message.QueueOffset(2), n.at[memberQueue{"G@c", "T", 3}].offset)
 	n.drop("G@c", "T")
 	require.Empty(t, n.take())
 }

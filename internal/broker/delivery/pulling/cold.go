@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
-// Prepare makes the group of a pull, and its light queue, as far as they are missing and may be made.
+// Prepare creates the group and the light queue of a pull, if they are missing and their creation is allowed.
 func (s *Service) Prepare(ctx context.Context, r *Request) error {
 	if err := s.registry.EnsureLights(ctx, r.Topic); err != nil || r.Groupless {
 		return err
@@ -21,15 +21,15 @@ func (s *Service) Prepare(ctx context.Context, r *Request) error {
 	return s.registry.EnsureGroups(ctx, []string{string(r.Group)})
 }
 
-// Pull is [Pass.Pull] for messages that are not in memory: it reads the disk, and charges the turn. It commits nothing.
-func (s *Service) Pull(ctx context.Context, admitted admission.AdmittedRead, r *Request, turn *diskbudget.Turn) (*Pulled, error) {
+// Pull is the form of [Pass.Pull] for messages that are not in memory: it reads the disk, and charges the permit. It commits nothing.
+func (s *Service) Pull(ctx context.Context, admitted admission.AdmittedRead, r *Request, permit *diskbudget.Turn) (*Pulled, error) {
 	s.meters.Stats.ColdPulls.Add(1)
 	if err := s.Prepare(ctx, r); err != nil && !errors.Is(err, shard.ErrFull) { // reads go on
 		return nil, err
 	}
 	p := s.begin()
-	p.cold, p.picker.Turn = true, turn
-	index, err := p.lookCold(admitted, r)
+	p.cold, p.picker.Turn = true, permit
+	index, err := p.beginCold(admitted, r)
 	if err != nil || index == nil {
 		return &p.answer, err
 	}
@@ -42,11 +42,11 @@ func (s *Service) Pull(ctx context.Context, admitted admission.AdmittedRead, r *
 	return p.confirm()
 }
 
-// Postpone answers a pull that has got no turn at the disk: its client is to come again at once.
+// Postpone answers a pull that got no permit to read the disk. The answer tells the client to pull again at once.
 func (s *Service) Postpone(admitted admission.AdmittedRead, r *Request) (*Pulled, error) {
 	p := s.begin()
 	p.cold = true
-	index, err := p.lookCold(admitted, r)
+	index, err := p.beginCold(admitted, r)
 	if index != nil {
 		p.answer.Status = NoMatchedMessage
 	}
@@ -60,18 +60,18 @@ type coldIndex struct {
 	stored queue.Stored
 }
 
-// lookCold checks a pull, begins its answer and gives the views back. Nil: there are no messages for it.
-func (p *Pass) lookCold(admitted admission.AdmittedRead, r *Request) (*coldIndex, error) {
+// beginCold checks a pull, begins its answer and releases the state lock. It returns nil if there are no messages for the pull.
+func (p *Pass) beginCold(admitted admission.AdmittedRead, r *Request) (*coldIndex, error) {
 	defer p.tx.Pause()
 	q := &p.looked
 	if err := p.checkPull(admitted, q, r); err != nil {
 		return nil, err
 	}
-	if res, moved := p.place(q, nil); moved {
+	if res, moved := p.position(q, nil); moved {
 		p.answerOf(q, res)
 		return nil, nil
 	}
-	if a := p.answerOf(q, q.bounds()); !q.within(&a.Result) {
+	if a := p.answerOf(q, q.bounds()); !q.hasMessages(&a.Result) {
 		return nil, nil
 	}
 	found := make([]queue.Entry, q.Want(p.tx.Config))
@@ -100,7 +100,7 @@ func (p *Pass) chooseCold(index *coldIndex) error {
 	next, err := p.picker.Choose(&q.Scan, found, a.Max, q.Bytes(p.tx.Config), false)
 	switch {
 	case len(found) == 0 || errors.Is(err, commitlog.ErrDropped): // retention is taking them away
-		q.removing(&a.Result)
+		q.setRemoved(&a.Result)
 		return nil
 	case err != nil:
 		return fmt.Errorf("filter messages: %w", err)
@@ -113,12 +113,12 @@ func (p *Pass) chooseCold(index *coldIndex) error {
 func (p *Pass) readCold() (err error) {
 	q, a, entries := &p.looked, &p.answer, p.picker.Entries
 	if entries[0].Position < p.store.Shard.Log().Start() && !q.Queue.OutlivesLog() {
-		q.removing(&a.Result)
+		q.setRemoved(&a.Result)
 		return nil
 	}
 	a.records, err = p.store.AppendRecordsIn(p.picker.Turn, make([]byte, 0, a.Bytes()), entries, false)
 	if errors.Is(err, commitlog.ErrDropped) && q.Queue.OutlivesLog() {
-		q.removing(&a.Result)
+		q.setRemoved(&a.Result)
 		return nil
 	}
 	if err != nil {
@@ -137,13 +137,13 @@ func (p *Pass) confirm() (*Pulled, error) {
 	}
 	if o := q.key(); p.locks.Denies(o.group, o.topic, o.queue, q.client) {
 		a.Status, a.Next, a.Count = OffsetOverflowOne, q.Offset, 0
-		q.cursor.lead(a.Next)
+		q.cursor.setNext(a.Next)
 	}
 	return a, nil
 }
 
-// removing is the result when messages are gone that were there a moment ago.
-func (q *pull) removing(res *Result) {
+// setRemoved sets the result for a pull whose messages retention has just removed.
+func (q *pull) setRemoved(res *Result) {
 	res.Status, res.Next, res.Count = MessageWasRemoving, q.Offset+1, 0 // one after the other until there is one: those between may be left
 	if q.Queue.Topic().Compactable() {
 		res.Status, res.Next = NoMatchedMessage, q.Offset // the index knows it by now

@@ -26,17 +26,17 @@ type CommitRequest struct {
 	From   netip.AddrPort  // the other end of the connection
 }
 
-// Committed says what became of a commit.
+// Committed is the outcome of an offset commit.
 type Committed byte
 
 const (
-	// CommitKnown: there is nothing new in it.
+	// CommitKnown means that the commit changes nothing.
 	CommitKnown Committed = iota
-	// CommitPending: it counts, and is answered when it is stored.
+	// CommitPending means that the commit is accepted, and is answered when it is stored.
 	CommitPending
-	// CommitLate: it does not count, or only in part, because its client has lost the queue or has not heard of a reset or a loss.
+	// CommitLate means that the commit is ignored, at least in part, because its client has lost the queue or has missed a reset or a loss.
 	CommitLate
-	// CommitUnknown: it does not count, for the connection has to say first whose it is.
+	// CommitUnknown means that the commit is ignored until the connection has identified its client by a heartbeat.
 	CommitUnknown
 )
 
@@ -61,7 +61,7 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 	if r.Offset < 0 { // so Go clients say that they have consumed nothing yet
 		return CommitKnown, nil
 	}
-	o, q := committed{g.Name, d.Config.Name, r.QueueID}, d.Queues.Queues[r.QueueID]
+	o, q := groupQueue{g.Name, d.Config.Name, r.QueueID}, d.Queues.Queues[r.QueueID]
 	if ofFormerTopic(r.Client, o, d.Config.ID) {
 		p.meters.Stats.IgnoredCommits.Add(1)
 		return CommitLate, nil
@@ -72,7 +72,7 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 	}
 	if m != "" {
 		asked := r.Offset
-		r.Offset = p.before.Load().credible(o, q, r.Client, asked, p.store.Offsets.Of([]byte(m), r.Topic).At(o.queue))
+		r.Offset = p.guard.Load().credible(o, q, r.Client, asked, p.store.Offsets.Of([]byte(m), r.Topic).At(o.queue))
 		outcome := p.commitOwn(r, m, o)
 		if r.Offset == asked {
 			return outcome, nil
@@ -87,8 +87,8 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 	return outcome, nil
 }
 
-// judge finds out whose a commit is, and stores it as far as it counts.
-func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
+// judge determines which member a commit comes from, and stores the commit as far as it is valid.
+func (p *Pass) judge(r *CommitRequest, o groupQueue, q *queue.Queue) Committed {
 	g := p.open(o)
 	defer g.mu.Unlock()
 	client, sure := r.Client, true
@@ -117,7 +117,7 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 	}
 	f := factsOf(p.table(m.name, o), q)
 	at := f.at
-	off := p.before.Load().credible(o, q, r.Client, r.Offset, at)
+	off := p.guard.Load().credible(o, q, r.Client, r.Offset, at)
 	shortened := off < r.Offset
 	back := !shortened && !early
 	off = min(off, q.End())
@@ -148,9 +148,9 @@ func (p *Pass) judge(r *CommitRequest, o committed, q *queue.Queue) Committed {
 	return CommitKnown
 }
 
-// awaitAnnounced says whether a commit repeats an offset that the replicas have not stored yet. It then puts the offset into the batch, so that
-// the answer waits for a majority.
-func (p *Pass) awaitAnnounced(name string, o committed, off message.QueueOffset) bool {
+// awaitAnnounced reports whether a commit repeats an offset that the replicas have not stored yet. It then puts the offset into the batch,
+// so that the answer waits for a majority.
+func (p *Pass) awaitAnnounced(name string, o groupQueue, off message.QueueOffset) bool {
 	if t := p.tx.Offsets(name, o.topic); !p.store.Replicated() || !t.Announced(o.queue) || t.At(o.queue) != off {
 		return false
 	}
@@ -159,7 +159,7 @@ func (p *Pass) awaitAnnounced(name string, o committed, off message.QueueOffset)
 }
 
 // commitInside is the commit of a client that is a member, or was one.
-func (p *Pass) commitInside(g *reading, m *member, o committed, f *facts, off message.QueueOffset, back bool) (stored, late bool) {
+func (p *Pass) commitInside(g *reading, m *member, o groupQueue, f *facts, off message.QueueOffset, back bool) (stored, late bool) {
 	if p.locks.Denies(o.group, o.topic, o.queue, m.client) {
 		return false, true
 	}
@@ -170,8 +170,9 @@ func (p *Pass) commitInside(g *reading, m *member, o committed, f *facts, off me
 	return p.apply(g, m, o, f, off, to), to == ignored
 }
 
-// commitOutside is the commit of an administrator or a tool. It counts for all subgroups, and takes the place of a reset that nobody has heard of.
-func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, q *queue.Queue, off message.QueueOffset, back bool) (stored, late bool) {
+// commitOutside stores the commit of an administrator or a tool. It applies to all subgroups, and replaces a reset that no member has seen
+// yet.
+func (p *Pass) commitOutside(g *reading, r *CommitRequest, o groupQueue, q *queue.Queue, off message.QueueOffset, back bool) (stored, late bool) {
 	for i := -1; i < len(g.split.All()); i++ {
 		name := o.group
 		if i >= 0 {
@@ -182,7 +183,7 @@ func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, q *queue
 		switch {
 		case back && (off < at || !pending && off < g.outside || pending && off > at && r.Client != nil):
 			if reader := g.reader(name); reader != nil {
-				g.set(name, q.End(), reader)
+				g.invalidatePositions(name, q.End(), reader)
 			}
 			g.rewind(name)
 			p.rewind(name, o, off, pending, clients.Actor(r.Client, r.From))
@@ -204,14 +205,14 @@ func (p *Pass) commitOutside(g *reading, r *CommitRequest, o committed, q *queue
 }
 
 // apply puts the move of a member's offset into the batch, and says whether there is one. REQUIRES: the lock of g.
-func (p *Pass) apply(g *reading, m *member, o committed, f *facts, off message.QueueOffset, to move) bool {
+func (p *Pass) apply(g *reading, m *member, o groupQueue, f *facts, off message.QueueOffset, to move) bool {
 	switch to {
 	case backward:
 		if p.store.Resetting(o.group, o.topic) { // behind the reset in the log, the seek would mean that the member has heard of the reset
 			return false
 		}
 		g.rewind(m.name)
-		p.seeked(o, f.at-off, metrics.JumpBack)
+		p.recordSeek(o, f.at-off, metrics.JumpBack)
 		who := clients.Actor(m.client, m.client.Peer.Addr())
 		p.rewind(m.name, o, off, false, who)
 		if whole := p.table(o.group, o); m.name != o.group && off < whole.At(o.queue) && !whole.Pending(o.queue) {
@@ -231,8 +232,8 @@ func (p *Pass) apply(g *reading, m *member, o committed, f *facts, off message.Q
 	return true
 }
 
-// poppedBeyond says whether a commit is behind the offset because pops have taken the queue over from its member. c may be nil.
-func (s *Service) poppedBeyond(o committed, c *pullCursor, f *facts, off message.QueueOffset) bool {
+// poppedBeyond reports whether a commit is below the committed offset because pops have taken the queue over from its member. c may be nil.
+func (s *Service) poppedBeyond(o groupQueue, c *pullCursor, f *facts, off message.QueueOffset) bool {
 	if off >= f.at || c != nil && f.at <= c.committed {
 		return false
 	}
@@ -240,14 +241,14 @@ func (s *Service) poppedBeyond(o committed, c *pullCursor, f *facts, off message
 	return mode.Pop || s.pops.Out([]byte(o.group), []byte(o.topic), o.queue) > 0
 }
 
-// forward moves an offset on with the pass's batch.
-func (p *Pass) forward(name string, o committed, off message.QueueOffset) {
+// forward adds a commit that advances an offset to the pass's batch.
+func (p *Pass) forward(name string, o groupQueue, off message.QueueOffset) {
 	p.commitOffset(name, o.topic, o.queue, off)
 	p.gets.Committed(o.topic, o.group, o.queue, off)
 }
 
-// seeked notes a jump if a member has moved its offset further than commits do that overtake each other.
-func (p *Pass) seeked(o committed, by message.QueueOffset, cause string) {
+// recordSeek records a jump if a member has moved its offset further than reordered commits could explain.
+func (p *Pass) recordSeek(o groupQueue, by message.QueueOffset, cause string) {
 	const usual = 2000 // Java consumers pull so far ahead of their offset: consumeConcurrentlyMaxSpan
 	if by > usual {
 		p.meters.Jumped(o.group, o.topic, int64(by), cause)
@@ -255,11 +256,11 @@ func (p *Pass) seeked(o committed, by message.QueueOffset, cause string) {
 }
 
 // rewind sets an offset with the pass's batch.
-func (p *Pass) rewind(name string, o committed, off message.QueueOffset, pending bool, actor string) {
+func (p *Pass) rewind(name string, o groupQueue, off message.QueueOffset, pending bool, actor string) {
 	p.tx.Rewind(name, o.topic, entry.QueueAt{Queue: o.queue, Offset: off}, pending, actor)
 }
 
-// Commit is [Pass.Commit] for a group that has to be made first. It returns when the offset is stored.
+// Commit is the form of [Pass.Commit] that creates the group first. It returns when the offset is stored.
 func (s *Service) Commit(ctx context.Context, r *CommitRequest) (Committed, error) {
 	if err := s.registry.EnsureGroups(ctx, []string{string(r.Group)}); err != nil {
 		return CommitKnown, err

@@ -15,12 +15,12 @@ import (
 
 func TestReadingsAreKeptUntilTheyAreForgotten(t *testing.T) {
 	p := new(readings)
-	g, h := committed{"G", "T", 1}, committed{"H", "T", 0}
+	g, h := groupQueue{"G", "T", 1}, groupQueue{"H", "T", 0}
 	require.Zero(t, p.pulled(g))
-	p.reach(g).pulled.Store(6)
-	p.reach(h).pulled.Store(7)
+	p.findOrAdd(g).pulled.Store(6)
+	p.findOrAdd(h).pulled.Store(7)
 	require.EqualValues(t, 6, p.pulled(g))
-	require.Zero(t, testing.AllocsPerRun(100, func() { p.reach(g) }))
+	require.Zero(t, testing.AllocsPerRun(100, func() { p.findOrAdd(g) }))
 	p.forget("G", "")
 	require.Zero(t, p.pulled(g))
 	require.EqualValues(t, 7, p.pulled(h))
@@ -31,7 +31,7 @@ func TestReadingsAreKeptUntilTheyAreForgotten(t *testing.T) {
 	for range 8 {
 		running.Go(func() {
 			for i := range int32(100) {
-				p.reach(committed{"G", "T", i})
+				p.findOrAdd(groupQueue{"G", "T", i})
 			}
 		})
 	}
@@ -52,7 +52,7 @@ func BenchmarkPulled(b *testing.B) {
 	p := new(readings)
 	b.ReportAllocs()
 	for b.Loop() {
-		p.reach(committed{"consumers-of-orders", "orders-of-today", 3}).pulled.Store(7)
+		p.findOrAdd(groupQueue{"consumers-of-orders", "orders-of-today", 3}).pulled.Store(7)
 	}
 }
 

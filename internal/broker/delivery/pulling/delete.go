@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// DeleteOffsets forgets by order of actor how far a group has consumed a topic: with its subgroups and broadcast members, or only one of these if
-// name is theirs. It is refused while members are connected that would commit them again.
+// DeleteOffsets deletes a group's offsets in a topic, with those of its subgroups and broadcast members. If name is a subgroup or a member,
+// it deletes only those offsets. It is refused while members are connected that would commit the offsets again.
 func (s *Service) DeleteOffsets(ctx context.Context, name, topic, actor string) error {
 	group, client, one := store.SplitMember(name)
 	for _, m := range s.clients.Members(group) {
@@ -26,7 +26,7 @@ func (s *Service) DeleteOffsets(ctx context.Context, name, topic, actor string) 
 	var commands []entry.Command
 	for _, name := range names {
 		commands = append(commands, &entry.DeleteOffsets{Group: name, Topic: topic, Actor: actor})
-		s.notes.drop(name, topic)
+		s.progress.drop(name, topic)
 	}
 	if commands == nil {
 		return refusal.New(refusal.NoOffset, "group %s has no offsets in topic %s", name, topic)

@@ -1,4 +1,4 @@
-// Package pulling serves consumers that read a queue from an offset of their choice, and decides whose commits count.
+// Package pulling serves consumers that read a queue from an offset of their choice, and decides which offset commits are accepted.
 //
 // A member's position does not depend on the leader's memory. The log has each queue's offset, whether a reset is pending, and which members have
 // followed the last reset, seek or change of subscriptions. Any other member that is ahead is sent to the offset: it repeats messages and skips none.
@@ -17,19 +17,19 @@
 // or a change of leaders, and that of a connection ends with it.
 //
 // B marks the checks of broadcast members, each of which reads all queues. Their pulls skip the unmarked checks from 7 on. Their commits
-// take the B checks instead of the others from 4 on. That, and 7 B, holds only if the server stores their progress.
+// take the B checks instead of the others from 4 on. That, and 7 B, applies only if the server stores their progress.
 //
 //	pull  commit  hazard (file)                                        state that guards against it                      stored in
 //	1     2       a newer connection has replaced that of a            the role that heartbeats gave the connection      memory
-//	              broadcast or subgroup member (place, commit)
+//	              broadcast or subgroup member (position, commit)
 //	2     -       a newer leader may have more messages (pull)         none: Raft confirms the lead before the answer    -
 //	3     1       the topic was deleted and made again (remade)        the topic's ID at the client's earlier pulls      connection
-//	4     4       another client has locked the queue (place, commit)  the lock's holder; its lease                      log; memory
+//	4     4       another client has the lock (position, commit)       the lock's owner; its lease                       log; memory
 //	5     6       the position predates a reset, a seek or a change    the pending reset, and the fence: the list of     log
 //	              of subscriptions (rules)                             members whose positions are valid
 //	5 B   5 B     a broadcast member has missed a reset (broadcast)    a pending reset under the name GROUP@CLIENT       log
 //	6     3       a power cut lost the newest messages, and their      the queues' ends at the restart; how far answers  file "ends";
-//	              offsets are used again (before)                      have taken each client since                      memory
+//	              offsets are used again (lossguard)                   have taken each client since                      memory
 //	6     3       the same loss on a replicated shard (takeover)       the log position of the loss, for 10 minutes      log
 //	6     -       a first commit is not replicated yet, so the group   those commits; a query for the offset reads       memory
 //	              seems to have no offset (firstcommits)               them too

@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// firstCommits holds the first commit of a group in a queue from its proposal until the replicas have stored it. The view has no place to announce
-// such a commit, and a member that was told "no offset" meanwhile could begin at the end of the queue.
+// firstCommits keeps the first commit of a group in a queue from its proposal until the replicas have stored it. The view cannot show such
+// a commit early, and a member that was told "no offset" meanwhile could begin at the end of the queue.
 type firstCommits struct {
 	batches atomic.Int32 // in of
 
@@ -18,9 +18,9 @@ type firstCommits struct {
 	of map[*shard.Batch][]firstCommit
 }
 
-// firstCommit is one of them.
+// firstCommit is a group's first commit in a queue, which is not replicated yet.
 type firstCommit struct {
-	committed
+	groupQueue
 	offset message.QueueOffset
 }
 
@@ -35,13 +35,13 @@ func (f *firstCommits) add(batch *shard.Batch, c firstCommit) {
 }
 
 // find is the highest of the commits for a queue, or offset.None.
-func (f *firstCommits) find(o committed) message.QueueOffset {
+func (f *firstCommits) find(o groupQueue) message.QueueOffset {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	at := offset.None
 	for _, commits := range f.of {
 		for _, c := range commits {
-			if c.committed == o {
+			if c.groupQueue == o {
 				at = max(at, c.offset)
 			}
 		}
@@ -49,7 +49,7 @@ func (f *firstCommits) find(o committed) message.QueueOffset {
 	return at
 }
 
-// Landed is to be called by the Done of each batch that a pass of a loop has filled.
+// Landed forgets the first commits of a completed batch. The Done callback of each batch that a loop's pass has filled must call it.
 func (s *Service) Landed(batch *shard.Batch) {
 	f := &s.firsts
 	if f.batches.Load() == 0 {
@@ -64,7 +64,7 @@ func (s *Service) Landed(batch *shard.Batch) {
 // commitOffset puts an offset that is kept under a name into the pass's batch.
 func (p *Pass) commitOffset(name, topic string, queue int32, off message.QueueOffset) {
 	if !p.blocking && p.store.Replicated() && p.tx.Offsets(name, topic).At(queue) == offset.None {
-		p.firsts.add(p.tx.Batch, firstCommit{committed{name, topic, queue}, off})
+		p.firsts.add(p.tx.Batch, firstCommit{groupQueue{name, topic, queue}, off})
 	}
 	p.tx.Forward(name, topic, queue, off)
 }

@@ -18,7 +18,7 @@ type Broadcaster struct {
 	topicID      uint64
 	client       *clients.Client // nil if the member is not connected
 	offsets      *offset.Table   // may be nil
-	stored       bool            // the server stores its progress; otherwise offsets only holds resets
+	stored       bool            // the server stores the member's progress; otherwise offsets contains only resets
 }
 
 // Position is how far a broadcast member is in a queue.
@@ -38,7 +38,7 @@ func (b *Broadcaster) In(q *queue.Queue) Position {
 	if b.stored || p.Pending {
 		p.Consumed = b.offsets.At(q.ID())
 	}
-	if b.client != nil && !p.Pending && !ofFormerTopic(b.client, committed{b.group, b.topic, q.ID()}, b.topicID) {
+	if b.client != nil && !p.Pending && !ofFormerTopic(b.client, groupQueue{b.group, b.topic, q.ID()}, b.topicID) {
 		p.Delivered = b.client.Pulls.At(b.group, b.topic, q.ID())
 		if p.Delivered != offset.None && (p.Consumed == offset.None || !b.client.Pulls.Commits(b.group)) {
 			p.Consumed = p.Delivered

@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// table has the offset that counts for a group or a subgroup: one that has none of its own is where its group is.
-func (p *Pass) table(name string, o committed) *offset.Table {
+// table returns the offset table that applies to a group or a subgroup. A subgroup without its own offset uses that of its group.
+func (p *Pass) table(name string, o groupQueue) *offset.Table {
 	t := p.tx.Offsets(name, o.topic)
 	if name != o.group && t.At(o.queue) == offset.None {
 		return p.store.Offsets.Named(o.group, o.topic)
@@ -18,7 +18,7 @@ func (p *Pass) table(name string, o committed) *offset.Table {
 	return t
 }
 
-// factsOf reads what the rules need of the offsets in t and of a queue.
+// factsOf collects the facts for rules.go from an offset table and a queue.
 func factsOf(t *offset.Table, q *queue.Queue) facts {
 	f := facts{at: t.At(q.ID()), min: q.Min(), end: q.End()}
 	if t.Pending(q.ID()) {
@@ -27,7 +27,7 @@ func factsOf(t *offset.Table, q *queue.Queue) facts {
 	return f
 }
 
-// memberOf is what the rules need of a client.
+// memberOf describes a client as a member, for rules.go.
 func memberOf(client *clients.Client, role *clients.Role) member {
 	m := member{client: client, name: role.Name}
 	if c := role.Consumer; c != nil {
@@ -36,9 +36,9 @@ func memberOf(client *clients.Client, role *clients.Role) member {
 	return m
 }
 
-// open finds how a group reads a queue, with the fence of the log, and takes its lock.
-func (p *Pass) open(o committed) *reading {
-	g := p.readings.reach(o)
+// open returns the locked read state of a group in a queue, with the fence loaded from the log.
+func (p *Pass) open(o groupQueue) *reading {
+	g := p.readings.findOrAdd(o)
 	g.mu.Lock()
 	if !g.loaded {
 		g.load(p.store.Offsets.Named(o.group, o.topic).Fence(o.queue))
@@ -48,17 +48,17 @@ func (p *Pass) open(o committed) *reading {
 
 // save puts the fence into the batch if the log needs it. It waits for the group's first offset in the topic, which max-subscriptions may refuse.
 // REQUIRES: the lock of g.
-func (p *Pass) save(g *reading, o committed) {
+func (p *Pass) save(g *reading, o groupQueue) {
 	if g.needsSaving() && p.store.Offsets.Named(o.group, o.topic) != nil {
 		p.tx.Batch.Command(&entry.CommitOffsets{Group: o.group, Topic: o.topic, Fence: g.saved(o.queue)})
 	}
 }
 
-// Offset is how far a group has consumed a queue, or the client that asks, where the server keeps that for each member. A group without an offset begins
-// with the queue's first message if that is young, or still to come; else the error's reason is NoOffset
-// and the client decides where to begin. ErrCold: call [store.Store.FirstOffset].
+// Offset returns the committed offset of a group in a queue, or that of the client if the server stores each member's progress. A group
+// without an offset begins at the queue's first message if that is young or still to come. Otherwise the error's reason is NoOffset, and
+// the client decides where to begin. After ErrCold, call [store.Store.FirstOffset].
 func (p *Pass) Offset(group, topic []byte, queueID int32, zeroIfNone bool, client *clients.Client) (message.QueueOffset, error) {
-	o := committed{string(group), string(topic), queueID}
+	o := groupQueue{string(group), string(topic), queueID}
 	role := p.clients.Role(client, o.group)
 	name, t := role.Name, p.table(role.Name, o)
 	if m := clients.ProgressName(p.store.GroupOf(group), client); m != "" && (role.ReplacedBroadcast || role.Consumer != nil && !role.Divides()) {
@@ -68,7 +68,7 @@ func (p *Pass) Offset(group, topic []byte, queueID int32, zeroIfNone bool, clien
 	if at := t.At(queueID); at != offset.None {
 		return at, nil
 	}
-	if at := p.firsts.find(committed{name, o.topic, queueID}); at != offset.None {
+	if at := p.firsts.find(groupQueue{name, o.topic, queueID}); at != offset.None {
 		return at, nil
 	}
 	q := p.tx.Find(topic).Queue(queueID)

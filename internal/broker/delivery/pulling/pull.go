@@ -56,10 +56,10 @@ type pull struct {
 	group   *group.Group
 	version int64 // of the Tx, when these were looked up
 	asked   message.QueueOffset
-	// stale says that the client has changed its subscription, and that it is not known, or
-	// not looked up yet, how: there is nothing for it until then.
+	// stale means that the client has changed its subscription, and the new one is not known or not looked up yet. Until then the pull gets
+	// nothing.
 	stale  bool
-	reader *reader // who asks, when consumers may know offsets from before; may be nil
+	reader *reader // the consumer's state in the loss guard; may be nil
 	client *clients.Client
 	role   clients.Role
 	member string // under which the server keeps the progress of a member that broadcasts; "": it does not
@@ -67,9 +67,9 @@ type pull struct {
 	admitted admission.AdmittedRead
 	barriers readgate.Barriers
 	wanted   int           // messages; Max is what the gates allow of them
-	wait     time.Duration // if positive, a gate holds the pull for so long
+	wait     time.Duration // if positive, a read gate delays the pull for this long
 
-	// What place has found.
+	// The following fields are set by position.
 	reading *reading
 	cursor  *pullCursor // may be nil
 	share   *share      // nil: no other subgroup has to be minded
@@ -160,7 +160,7 @@ func (p *Pass) checkPull(admitted admission.AdmittedRead, q *pull, r *Request) e
 	if r.Groupless {
 		return nil
 	}
-	q.reader = p.before.Load().find(q.key(), r.Client)
+	q.reader = p.guard.Load().find(q.key(), r.Client)
 	var err error
 	if q.Filter, q.stale, err = p.subscription(r, q.group); err != nil {
 		return err
@@ -182,8 +182,8 @@ func (p *Pass) subscription(r *Request, g *group.Group) (f filter.Filter, stale 
 	return f, false, err
 }
 
-// Pull looks for messages, and commits what the request says. The answer is valid until the next one; an idle one may be waited for, see Park.
-// ErrNewGroup: call [Service.Prepare] and pull again; another ErrCold: call [Service.Pull].
+// Pull finds messages, and commits the offset in the request. The answer is valid until the next one; after an idle answer the pull may
+// wait, see Park. After ErrNewGroup, call [Service.Prepare] and pull again; after another ErrCold, call [Service.Pull].
 func (p *Pass) Pull(admitted admission.AdmittedRead, r *Request) (*Pulled, error) {
 	q := &p.looked
 	if err := p.checkPull(admitted, q, r); err != nil {
@@ -200,13 +200,13 @@ func (p *Pass) Pull(admitted admission.AdmittedRead, r *Request) (*Pulled, error
 	if res, moved := p.leaveFormerTopic(q, r); moved {
 		return p.answerOf(q, res), nil
 	}
-	if res, moved := p.place(q, r); moved {
+	if res, moved := p.position(q, r); moved {
 		return p.answerOf(q, res), nil
 	}
-	return p.look(q)
+	return p.findMessages(q)
 }
 
-// bounds is a result without messages.
+// bounds returns a result with the bounds of the queue and no messages.
 func (q *pull) bounds() Result {
 	return Result{
 		Asked: q.asked, Next: q.Offset, Min: q.Queue.Min(), Max: q.Queue.End(),
@@ -214,10 +214,10 @@ func (q *pull) bounds() Result {
 	}
 }
 
-// look decides by the bounds of the queue and picks entries.
-func (p *Pass) look(q *pull) (*Pulled, error) {
+// findMessages checks the pull's offset against the bounds of the queue, and selects index entries.
+func (p *Pass) findMessages(q *pull) (*Pulled, error) {
 	a := p.answerOf(q, q.bounds())
-	if !q.within(&a.Result) {
+	if !q.hasMessages(&a.Result) {
 		return a, nil
 	}
 	next, err := p.picker.Pick(&q.Scan)
@@ -228,8 +228,8 @@ func (p *Pass) look(q *pull) (*Pulled, error) {
 	return a, nil
 }
 
-// within says whether there are messages for the pull from its offset on; if not, the result says what there is.
-func (q *pull) within(res *Result) bool {
+// hasMessages reports whether there are messages for the pull from its offset on. If not, it sets the status in res.
+func (q *pull) hasMessages(res *Result) bool {
 	if q.denied || q.stale || q.Held {
 		res.Status = OffsetOverflowOne
 		return false
@@ -247,17 +247,17 @@ func (q *pull) within(res *Result) bool {
 	case q.Offset > res.Max:
 		res.Status, res.Next = OffsetOverflowBadly, res.Max
 	default:
-		return q.passes(res)
+		return q.passesGates(res)
 	}
 	if q.Offset > res.Max {
 		q.soften(res)
 	}
-	q.lead(res.Next)
+	q.setNext(res.Next)
 	return false
 }
 
-// passes asks the gates. A pull that they hold is answered like one at the end of its queue.
-func (q *pull) passes(res *Result) bool {
+// passesGates reports whether the read gates allow the pull. A blocked pull is answered like one at the end of its queue.
+func (q *pull) passesGates(res *Result) bool {
 	reader, grant := q.asReader(), readgate.Grant{Wait: readgate.BarrierPause}
 	if end, bounded := q.barriers.End(reader, false); !bounded || end > q.Offset {
 		q.End, grant = end, q.admitted.Allow(reader, q.wanted)
@@ -273,10 +273,10 @@ func (q *pull) asReader() readgate.Reader {
 	return readgate.Reader{Group: q.group, Topic: q.dest.Config, Broadcast: broadcast, Queue: q.Queue, Offset: int64(q.Offset)}
 }
 
-// lead notes that the answer says where to go on.
-func (q *pull) lead(to message.QueueOffset) {
-	q.reader.lead(to)
-	q.cursor.lead(to)
+// setNext records the offset at which the answer tells the consumer to continue.
+func (q *pull) setNext(to message.QueueOffset) {
+	q.reader.setNext(to)
+	q.cursor.setNext(to)
 }
 
 // Clone copies a request with everything that it refers to.

@@ -31,8 +31,9 @@ func (p *Pass) leaveFormerTopic(q *pull, r *Request) (res Result, moved bool) {
 	return res, false
 }
 
-// ofFormerTopic says whether the offset that a client, which may be nil, has in a queue is that of an earlier topic than the one with an ID.
-func ofFormerTopic(client *clients.Client, o committed, topicID uint64) bool {
+// ofFormerTopic reports whether the offset that a client, which may be nil, has in a queue is that of an earlier topic than the one with an
+// ID.
+func ofFormerTopic(client *clients.Client, o groupQueue, topicID uint64) bool {
 	if client == nil {
 		return false
 	}
@@ -40,14 +41,14 @@ func ofFormerTopic(client *clients.Client, o committed, topicID uint64) bool {
 	return former
 }
 
-// notedOffset is a member's progress, with the IDs of its group and its topic at that time.
-type notedOffset struct {
+// bufferedOffset is a member's progress, with the IDs that its group and its topic had at that time.
+type bufferedOffset struct {
 	offset           message.QueueOffset
 	groupID, topicID uint64
 }
 
-// outdated says whether the group or the topic of a note was deleted since it was taken.
-func (p *Pass) outdated(n note, at notedOffset) bool {
+// outdated reports whether the group or the topic was deleted since the progress was buffered.
+func (p *Pass) outdated(n memberQueue, at bufferedOffset) bool {
 	name, _, _ := store.SplitMember(n.member)
 	g, t := p.store.GroupOf([]byte(name)), p.store.TopicOf([]byte(n.topic))
 	return g == nil || t == nil || entry.Remade(at.groupID, g.ID) || entry.Remade(at.topicID, t.ID)

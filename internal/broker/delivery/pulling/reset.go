@@ -30,7 +30,7 @@ func (s *Service) ResetTargets(group, topic string, also []string) (names []stri
 	return slices.Compact(names)
 }
 
-// wakeWaiting has the pulls that wait in queues look again: for those of the group, a reset is pending.
+// wakeWaiting retries the pulls that wait in the given queues, because a reset is pending for some of them.
 func (s *Service) wakeWaiting(topic string, items []entry.QueueAt) {
 	s.store.Shard.RLock()
 	defer s.store.Shard.RUnlock()
@@ -45,8 +45,7 @@ func (s *Service) wakeWaiting(topic string, items []entry.QueueAt) {
 	}
 }
 
-// ResetOffset sets offsets by order of actor, back or forth. Pending makes it bind
-// the group's next pulls.
+// ResetOffset sets a group's offsets, forward or back, on behalf of actor. With pending set, the group's next pulls are redirected to them.
 func (s *Service) ResetOffset(ctx context.Context, group, topic string, items []entry.QueueAt, pending bool, actor string) error {
 	reset := entry.ResetOffsets{Group: group, Topic: topic, Items: items, Pending: pending, Actor: actor}
 	commands := append(s.resetSubgroups(reset), &reset)
@@ -58,7 +57,7 @@ func (s *Service) ResetOffset(ctx context.Context, group, topic string, items []
 	return s.store.Do(ctx, commands...)
 }
 
-// resetSubgroups is the commands by which a reset of a group counts for its subgroups too.
+// resetSubgroups returns the commands that apply a group's reset to its subgroups.
 func (s *Service) resetSubgroups(reset entry.ResetOffsets) (commands []entry.Command) {
 	for _, g := range s.clients.Role(nil, reset.Group).Split.All() {
 		own := reset
@@ -70,7 +69,7 @@ func (s *Service) resetSubgroups(reset entry.ResetOffsets) (commands []entry.Com
 
 // Reset sets offsets in one entry, with those of the groups' subgroups. Pulls that wait follow at once.
 func (s *Service) Reset(ctx context.Context, resets ...*entry.ResetOffsets) error {
-	s.notes.dropReset(resets)
+	s.progress.dropReset(resets)
 	var commands []entry.Command
 	for _, r := range resets {
 		binding := *r
@@ -85,7 +84,7 @@ func (s *Service) Reset(ctx context.Context, resets ...*entry.ResetOffsets) erro
 	if err := s.store.Do(ctx, commands...); err != nil {
 		return err
 	}
-	s.notes.dropReset(resets) // those of pulls that came while the reset was being stored
+	s.progress.dropReset(resets) // those of pulls that came while the reset was being stored
 	for i, r := range resets {
 		s.readings.reset(r.Group, r.Topic, r.Items)
 		if i == 0 || r.Topic != resets[i-1].Topic || !slices.Equal(r.Items, resets[i-1].Items) {

@@ -34,12 +34,12 @@ type Result struct {
 	Count        int // of records
 }
 
-// Idle says that the pull is at the end of its queue, so that it makes sense to wait.
+// Idle reports whether the pull is at the end of its queue, so that it should wait.
 func (r *Result) Idle() bool {
 	return r.Status == OffsetOverflowOne || r.Status == NoMessageInQueue && r.Asked == 0
 }
 
-// Pulled is a result with the way to its records, which are copied once: from the log to where they are wanted.
+// Pulled is the result of a pull with access to its records, which are copied only once: from the log to the caller's buffer.
 type Pulled struct {
 	Result
 	pass    *Pass
@@ -57,10 +57,10 @@ func (p *Pass) answerOf(q *pull, res Result) *Pulled {
 // picked completes an answer with what the picker has chosen.
 func (a *Pulled) picked(next message.QueueOffset) {
 	if q := a.pull; q.share == nil {
-		q.lead(next)
+		q.setNext(next)
 	} else {
 		// After a rebalance a member may have two pulls in a queue. The slower one must not offer other subgroups what the faster one has got.
-		q.reader.lead(next)
+		q.reader.setNext(next)
 		q.cursor.advance(next)
 	}
 	switch a.Next, a.Count = next, len(a.pass.picker.Entries); {
@@ -104,7 +104,7 @@ func (a *Pulled) AppendAs(dst []byte, forms *store.Answer) (_ []byte, err error)
 	}
 	size := a.Bytes()
 	if a.pull.dest.Queues.Light() {
-		number(dst[start:], p.picker.Entries)
+		setLightOffsets(dst[start:], p.picker.Entries)
 	}
 	p.gets.Count(a.pull.dest.Config.Name, a.pull.group.Name, a.Count, size).Pulled(dst[start:])
 	delivery := readgate.Delivery{Messages: a.Count, Bytes: size}
@@ -117,8 +117,8 @@ func (a *Pulled) AppendAs(dst []byte, forms *store.Answer) (_ []byte, err error)
 	return dst, nil
 }
 
-// number gives records of a light queue their offsets there: clients commit what they find in a message.
-func number(records []byte, entries []queue.Entry) {
+// setLightOffsets writes the offsets in a light queue into its records, because clients commit the offset that they find in a message.
+func setLightOffsets(records []byte, entries []queue.Entry) {
 	for _, e := range entries {
 		binary.BigEndian.PutUint64(records[message.RecordQueueOffsetAt:], uint64(e.Offset))
 		binary.BigEndian.PutUint32(records[message.RecordQueueIDAt:], 0)

@@ -25,14 +25,14 @@ import (
 // The end of a reset empties the list, and a seek leaves only the member that has sought. No answer changes a state, so answers may be lost.
 // The cursors, which are only in memory, say who may move the offset back, and save repeats.
 
-// facts is what the log says of a queue to a group or subgroup.
+// facts is what the log says about a queue for one group or subgroup: the input of the rules.
 type facts struct {
 	at       message.QueueOffset // committed, or offset.None
 	min, end message.QueueOffset // of the queue
-	reset    uint64              // that is pending, see [offset.Table.Reset]; 0: none is
+	reset    uint64              // the pending reset, see [offset.Table.Reset]; 0: none
 }
 
-// member is who asks.
+// member describes the consumer that pulls or commits.
 type member struct {
 	client   *clients.Client
 	name     string // see [clients.Role]
@@ -42,7 +42,7 @@ type member struct {
 
 func (m *member) entry() entry.Member { return entry.Member{Client: m.client.ID, Name: m.name} }
 
-// verdict is what becomes of a pull.
+// verdict is the decision of the rules on a pull.
 type verdict byte
 
 const (
@@ -51,7 +51,7 @@ const (
 	redirected         // to the committed offset
 )
 
-// move is what a commit does to the offset.
+// move is the effect of a commit on the committed offset.
 type move byte
 
 const (
@@ -61,12 +61,12 @@ const (
 	backward
 )
 
-// fenced says whether positions from before a reset or seek may still be ahead of the offset.
+// fenced reports whether positions from before a reset or seek may still be ahead of the offset.
 func (r *reading) fenced(f *facts) bool {
 	return f.at != offset.None && max(f.at, f.min) < r.fence.Until
 }
 
-// trusts says whether a member may go on from its own position, which is off.
+// trusts reports whether a member may go on from its own position, which is off.
 func (r *reading) trusts(m *member, f *facts, off message.QueueOffset) bool {
 	if f.at == offset.None || m.subgroup == "" {
 		return true
@@ -89,7 +89,7 @@ func (r *reading) trusts(m *member, f *facts, off message.QueueOffset) bool {
 	return !r.fenced(f) && r.split == nil
 }
 
-// admit decides on a pull of a member. anew is false for one that is looked at again.
+// admit decides whether a member's pull is served or redirected. anew is false for a pull that has waited.
 func (r *reading) admit(c *pullCursor, f *facts, off message.QueueOffset, anew bool) verdict {
 	trusted := f.reset == 0 && r.trusts(&c.member, f, off)
 	switch {
@@ -100,46 +100,46 @@ func (r *reading) admit(c *pullCursor, f *facts, off message.QueueOffset, anew b
 		if !anew {
 			return served
 		}
-		r.set(c.name, f.end, nil)
-	case !trusted && off > max(f.at, f.min), c.void && off == c.at() && off != f.at && f.at != offset.None:
+		r.invalidatePositions(c.name, f.end, nil)
+	case !trusted && off > max(f.at, f.min), c.mustRewind && off == c.at() && off != f.at && f.at != offset.None:
 		return c.redirect()
 	case !trusted && !anew && c.at() > f.at: // the member has another pull, which is further
 		return served
 	}
-	r.list(c)
-	if trusted && !c.void {
+	r.trust(c)
+	if trusted && !c.mustRewind {
 		return served
 	}
-	c.void, c.committed, c.claimed = false, offset.None, offset.None
+	c.mustRewind, c.committed, c.claimed = false, offset.None, offset.None
 	return followed
 }
 
-// redirect notes that a member is sent to the committed offset.
+// redirect records that a member is sent to the committed offset.
 func (c *pullCursor) redirect() verdict {
-	c.void = true
-	c.lead(offset.None)
+	c.mustRewind = true
+	c.setNext(offset.None)
 	return redirected
 }
 
-// announced says whether a member under a name was told of the pending reset.
+// announced reports whether a member under a name was told of the pending reset.
 func (r *reading) announced(name string, f *facts) bool {
 	return slices.ContainsFunc(r.cursors, func(c *pullCursor) bool { return c.name == name && c.told == f.reset })
 }
 
-// heard says whether a pull shows that its member knows of the pending reset. Else it is to be told, also at the right offset: it has to drop what
-// it has fetched.
+// heard reports whether a pull shows that its member knows of the pending reset. Else it is to be told, also at the right offset: it has to
+// drop what it has fetched.
 func (r *reading) heard(c *pullCursor, f *facts, off message.QueueOffset) bool {
 	announced, told := r.announced(c.name, f), c.told == f.reset
 	c.told = f.reset
 	if !announced {
 		for _, other := range r.cursors {
-			other.void = other.void || other.name == c.name
+			other.mustRewind = other.mustRewind || other.name == c.name
 		}
 	}
 	return announced && off == f.at || told && (c.subgroup == "" || c.active && off < f.at)
 }
 
-// mayBeMember says whether a connection without a heartbeat may be a member's new one. returning: see [clients.Table.Returning].
+// mayBeMember reports whether a connection without a heartbeat may be a member's new one. returning: see [clients.Table.Returning].
 func (r *reading) mayBeMember(returning bool) bool { return returning || len(r.cursors) > 0 }
 
 // admitUnknown decides on a pull that is no member's as far as is known, in a group that is not split, and says whether it ends a pending reset.
@@ -153,14 +153,14 @@ func (r *reading) admitUnknown(f *facts, off message.QueueOffset, doubted bool) 
 	case doubted && off != f.at:
 		return redirected, false
 	}
-	r.set("", f.end, nil)
+	r.invalidatePositions("", f.end, nil)
 	if doubted {
 		return followed, true
 	}
 	return redirected, true
 }
 
-// commitWithPull notes a pull that is served, and decides on the offset that it commits, which may be offset.None. back: see move.
+// commitWithPull records a served pull, and decides on the offset that it commits, which may be offset.None. For back, see move.
 func (r *reading) commitWithPull(c *pullCursor, f *facts, off, commit message.QueueOffset, back bool) move {
 	was := c.at()
 	rereads := r.reader(c.name) == c && was != offset.None && off < f.at  // else a lower commit is just older than one that came another way
@@ -183,13 +183,14 @@ func (r *reading) commitWithPull(c *pullCursor, f *facts, off, commit message.Qu
 	return stays
 }
 
-// commit decides on a commit that comes by itself. takes says that the queue is the member's, whoever has pulled it. back: see move.
+// commit decides on a commit that comes without a pull. takes means that the queue is the member's, whoever has pulled it. For back, see
+// move.
 func (r *reading) commit(m *member, f *facts, off message.QueueOffset, back, takes bool) move {
 	c, trusted := r.cursor(m.client), r.trusts(m, f, off)
 	if c != nil {
 		r.rename(c, m.name)
 	}
-	if f.reset != 0 || c != nil && c.void || !trusted && off > f.at {
+	if f.reset != 0 || c != nil && c.mustRewind || !trusted && off > f.at {
 		return ignored
 	}
 	if reader := r.reader(m.name); c == nil || c != reader {
@@ -201,16 +202,17 @@ func (r *reading) commit(m *member, f *facts, off message.QueueOffset, back, tak
 		}
 	}
 	if c != nil && trusted {
-		r.list(c)
+		r.trust(c)
 	}
 	return r.move(c, f, off, back)
 }
 
-// move decides on an offset that counts if it is further than the one that is known, or else if it may go back. c may be nil if it may not.
+// move decides how a commit changes the offset: forward if it is higher than the known one, and backward only if back is set. c may be nil
+// if back is not set.
 func (r *reading) move(c *pullCursor, f *facts, off message.QueueOffset, back bool) move {
 	if back && off < max(f.at, c.committed) { // its last commit may be on its way still
 		if off < c.claimed || c.claimed == offset.None { // else it is only slower than the member that had the queue before
-			r.set(c.name, f.end, c)
+			r.invalidatePositions(c.name, f.end, c)
 			c.sought = c.at()
 		}
 		c.committed, c.claimed = off, off
@@ -228,16 +230,16 @@ func (r *reading) move(c *pullCursor, f *facts, off message.QueueOffset, back bo
 	return forward
 }
 
-// set notes that the offset under a name was set: the position of none of its members is valid any more, except for that of by, which may be nil.
-func (r *reading) set(name string, end message.QueueOffset, by *pullCursor) {
+// invalidatePositions records that the offset under a name was set. Only the position of by, which may be nil, stays valid.
+func (r *reading) invalidatePositions(name string, end message.QueueOffset, by *pullCursor) {
 	r.fence.Members = slices.DeleteFunc(r.fence.Members, func(e entry.Member) bool {
 		return (e.Name == name || !r.split.Has(e.Name)) && (by == nil || e != by.entry())
 	})
 	r.fence.Until, r.unsaved = end, true
 }
 
-// list notes that a member's position is valid under its present name, and under no other.
-func (r *reading) list(c *pullCursor) {
+// trust records in the fence that a member's position is valid under its present name, and under no other.
+func (r *reading) trust(c *pullCursor) {
 	own := c.entry()
 	if slices.Contains(r.fence.Members, own) {
 		return
@@ -258,16 +260,17 @@ func (r *reading) regroup(c *pullCursor, name string, wasSplit, resetting bool) 
 	valid := !wasSplit && !resetting && slices.Contains(r.fence.Members, c.entry())
 	r.rename(c, name)
 	if valid {
-		r.list(c)
+		r.trust(c)
 	}
 }
 
-// needsSaving says whether the log has to get the fence. A queue whose offset was never set, in a group that was never split, needs none.
+// needsSaving reports whether the log has to get the fence. A queue whose offset was never set, in a group that was never split, needs
+// none.
 func (r *reading) needsSaving() bool {
 	return r.unsaved && (r.split != nil || r.fence.Until > 0 || r.fence.Version > 0)
 }
 
-// saved is the next version of the fence, for the log.
+// saved returns the next version of the fence, to be written to the log.
 func (r *reading) saved(queue int32) *entry.Fence {
 	r.unsaved = false
 	r.fence.Version++

@@ -430,7 +430,7 @@ func (x *explorer) pull(i, from, commit int8) (next int8, moved bool) {
 	if r.commitWithPull(c, &f, off, message.QueueOffset(commit), true) >= forward {
 		w.log.at[s] = commit
 	}
-	c.lead(message.QueueOffset(next))
+	c.setNext(message.QueueOffset(next))
 	return next, false
 }
 
@@ -462,8 +462,8 @@ func (x *explorer) begin(i int8) (m member, f facts, subscription int8) {
 		c := &x.cursors[k]
 		c.client, c.name, c.told = x.clients[s.member][bit(s.gone)], offsetNames[s.name], uint64(bit(s.told))
 		c.committed, c.claimed, c.left = message.QueueOffset(s.committed), message.QueueOffset(s.claimed), message.QueueOffset(s.left)
-		c.sought, c.strayed, c.void = message.QueueOffset(s.sought), s.strayed, s.void
-		c.lead(message.QueueOffset(s.next))
+		c.sought, c.strayed, c.mustRewind = message.QueueOffset(s.sought), s.strayed, s.void
+		c.setNext(message.QueueOffset(s.next))
 		r.cursors = append(r.cursors, c)
 	}
 	if !l.loaded {
@@ -493,7 +493,7 @@ func (x *explorer) finish() {
 	for k, c := range r.cursors {
 		l.cursors[k] = cursorState{
 			index(c.client.ID), int8(slices.Index(offsetNames, c.name)), int8(c.at()), int8(c.committed), int8(c.claimed), int8(c.left), int8(c.sought),
-			c.strayed, c.void, c.told != 0 && x.w.log.pending != [2]bool{}, c.client.Gone.Load(),
+			c.strayed, c.mustRewind, c.told != 0 && x.w.log.pending != [2]bool{}, c.client.Gone.Load(),
 		}
 	}
 	x.w.leader = l
@@ -531,10 +531,10 @@ func bit(b bool) int {
 func TestAFenceListsFewMembersThatHaveGone(t *testing.T) {
 	var r reading
 	for i := range 100 {
-		r.list(r.join(&clients.Client{ID: strconv.Itoa(i)}, "G"))
+		r.trust(r.join(&clients.Client{ID: strconv.Itoa(i)}, "G"))
 	}
 	require.Len(t, r.fence.Members, maxCursors)
-	r.list(r.join(&clients.Client{ID: strings.Repeat("long", 100)}, "G"))
+	r.trust(r.join(&clients.Client{ID: strings.Repeat("long", 100)}, "G"))
 	require.Len(t, r.saved(0).Members, maxCursors-1)
 }
 

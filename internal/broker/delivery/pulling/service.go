@@ -17,7 +17,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Service serves consumers that say where they read, and keeps their offsets.
+// Service serves pull consumers, which choose the offset that they read from, and stores their offsets.
 type Service struct {
 	store    *store.Store
 	registry *registry.Registry
@@ -25,22 +25,22 @@ type Service struct {
 	locks    *clients.Locks
 	meters   *metrics.Meters
 	pops     *pop.View     // a group may change between pulling and popping
-	folder   shard.Options // where the ends of queues are noted
+	folder   shard.Options // the data folder, where the ends of queues are recorded
 
-	before   atomic.Pointer[before] // nil: nobody knows more than the log has
-	unclean  *uncleanStop           // nil: there is none to record; belongs to TakeOver
-	counting sync.Mutex             // held while the records of losses are changed
+	guard    atomic.Pointer[lossGuard] // nil: no messages can have been lost
+	unclean  *uncleanStop              // nil: there is none to record; belongs to TakeOver
+	counting sync.Mutex                // held while the records of losses are changed
 	readings readings
-	notes    notes
+	progress progressBuffer
 	firsts   firstCommits
 }
 
 // Open makes the service for a store that was just opened, and corrects the offsets of messages that it has lost.
 func Open(st *store.Store, reg *registry.Registry, t *clients.Table, m *metrics.Meters, pops *pop.View, folder shard.Options) *Service {
 	s := &Service{store: st, registry: reg, clients: t, locks: t.Locks, meters: m, pops: pops, folder: folder}
-	s.lookBefore()
+	s.detectLoss()
 	if !st.Replicated() { // else TakeOver does
-		s.followEnds(context.Background())
+		s.clampOffsetsToEnds(context.Background())
 	}
 	return s
 }
@@ -48,8 +48,8 @@ func Open(st *store.Store, reg *registry.Registry, t *clients.Table, m *metrics.
 // Run stores the progress of members that broadcast, and forgets old ends of queues, until ctx ends.
 func (s *Service) Run(ctx context.Context) error {
 	var g errgroup.Group
-	g.Go(func() error { return s.runNotes(ctx) })
-	g.Go(func() error { return s.runBefore(ctx) })
+	g.Go(func() error { return s.runProgressFlush(ctx) })
+	g.Go(func() error { return s.expireLossGuard(ctx) })
 	return g.Wait()
 }
 
@@ -65,12 +65,12 @@ type Pass struct {
 	cold     bool   // the batch is never submitted
 }
 
-// In makes the pass that goes with a Tx.
+// In returns a Pass that works in a Tx.
 func (s *Service) In(tx *store.Tx, picker *match.Picker) *Pass {
 	return &Pass{Service: s, tx: tx, picker: picker, gets: s.meters.Gets(tx)}
 }
 
-// begin begins a pass of the calling goroutine's own.
+// begin starts a pass that belongs to the calling goroutine.
 func (s *Service) begin() *Pass {
 	tx := s.store.Begin()
 	p := s.In(tx, match.NewPicker(s.store, tx))
@@ -78,10 +78,10 @@ func (s *Service) begin() *Pass {
 	return p
 }
 
-// Pulled is how far a group has been given a queue; 0 when that is not known.
+// Pulled returns how far a group has pulled a queue, or 0 if that is not known.
 func (s *Service) Pulled(group, topic string, queue int32) message.QueueOffset {
-	return s.readings.pulled(committed{group, topic, queue})
+	return s.readings.pulled(groupQueue{group, topic, queue})
 }
 
-// Forget drops who reads for a group ("": for all) in a topic ("": in all).
+// Forget drops the read state of a group in a topic. An empty group or topic stands for all.
 func (s *Service) Forget(group, topic string) { s.readings.forget(group, topic) }

@@ -13,24 +13,25 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Each subgroup of a split group (see package clients) reads every queue. A message that several of them want goes to the one whose turn that queue is, by their
-// numbers of members, or to the one that has it already. The others wait in front of it: they pass over it when it is committed, and get it if that
-// subgroup leaves first. This is kept in memory, so a restart may give such messages twice.
+// Each subgroup of a split group (see package clients) reads every queue. A message that matches several subgroups goes to the subgroup
+// that already has it, or else to the one with priority in that queue; priorities are spread by the numbers of members. The other subgroups
+// wait before the message: they skip it once it is committed, and get it if that subgroup leaves first. This state is in memory, so a
+// restart may deliver such messages twice.
 
-// share is how far a subgroup is in a queue. It is guarded by the lock of its reading.
+// share is a subgroup's progress in a queue. It is guarded by the lock of its reading.
 type share struct {
 	clients.Subgroup
 	filter func(props []byte) bool // whether it wants a message
-	first  bool                    // the queue is its turn
+	first  bool                    // the subgroup has priority in this queue
 	// What it wants between from and done has been consumed. What it reads before most, it reads again on purpose.
 	from, done, most message.QueueOffset
-	heldAt           message.QueueOffset // the message in front of which it waits, or offset.None
-	heldSince        time.Time
+	blockedAt        message.QueueOffset // the message in front of which it waits, or offset.None
+	blockedSince     time.Time
 	awaited          time.Time // since when others wait for its commit; zero: they do not
 }
 
 // arrange brings shares and cursors up to date with the subgroups. REQUIRES: the lock of r.
-func (p *Pass) arrange(r *reading, o committed, s *clients.Split) {
+func (p *Pass) arrange(r *reading, o groupQueue, s *clients.Split) {
 	if r.split == s {
 		return
 	}
@@ -54,38 +55,38 @@ func (p *Pass) arrange(r *reading, o committed, s *clients.Split) {
 				h.from = c.began
 			}
 		}
-		h.Subgroup, h.heldAt, h.filter = g, offset.None, g.Consumer.Of([]byte(o.topic)).Filter.MatchProperties
+		h.Subgroup, h.blockedAt, h.filter = g, offset.None, g.Consumer.Of([]byte(o.topic)).Filter.MatchProperties
 		if o.topic == message.RetryTopic(o.group) {
 			h.filter = func(props []byte) bool { return s.Retries(&g, props) }
 		}
 		shares, members = append(shares, h), members+g.Members
 	}
-	turn := int(o.queue) % max(members, 1)
+	slot := int(o.queue) % max(members, 1)
 	for _, h := range shares {
-		h.first = turn >= 0 && turn < h.Members
-		turn -= h.Members
+		h.first = slot >= 0 && slot < h.Members
+		slot -= h.Members
 	}
 	r.split, r.shares = s, shares
 }
 
 // restart forgets what a subgroup has consumed: it goes on at an offset.
 func (h *share) restart(at message.QueueOffset) {
-	h.from, h.done, h.most, h.heldAt, h.awaited = at, at, at, offset.None, time.Time{}
+	h.from, h.done, h.most, h.blockedAt, h.awaited = at, at, at, offset.None, time.Time{}
 }
 
-// commit notes how far a subgroup has consumed.
+// commit records how far a subgroup has consumed.
 func (h *share) commit(off message.QueueOffset) {
 	if off != h.done {
 		h.done, h.most, h.awaited = off, max(h.most, off), time.Time{}
 	}
 }
 
-// waits says whether a subgroup has just been held at an offset, so that the message need not be read again.
+// waits reports whether a subgroup was just blocked at an offset, so that the message need not be read again.
 func (h *share) waits(off message.QueueOffset) bool {
-	return h.heldAt == off && time.Since(h.heldSince) < time.Second
+	return h.blockedAt == off && time.Since(h.blockedSince) < time.Second
 }
 
-// share is that of a subgroup; nil when it has none.
+// share returns the progress of a subgroup, or nil.
 func (r *reading) share(name string) *share {
 	for _, h := range r.shares {
 		if h.Name == name {
@@ -101,24 +102,24 @@ func (r *reading) rename(c *pullCursor, name string) {
 		return
 	}
 	if store.IsMember(c.name) && r.split.Has(name) {
-		c.void = true
+		c.mustRewind = true
 		r.cursors = append(slices.DeleteFunc(r.cursors, func(o *pullCursor) bool { return o == c }), c)
 	}
 	c.name = name
 }
 
-// release has the subgroups look again that wait for another one.
+// release wakes the subgroups that wait for another subgroup.
 func (r *reading) release(q *queue.Queue) {
-	held := false
+	blocked := false
 	for _, h := range r.shares {
-		held, h.heldAt = held || h.heldAt != offset.None, offset.None
+		blocked, h.blockedAt = blocked || h.blockedAt != offset.None, offset.None
 	}
-	if held {
+	if blocked {
 		q.Waiters.NotifyAll()
 	}
 }
 
-// contested says whether other subgroups may have, or have had, messages that one reads from an offset on.
+// contested reports whether other subgroups may have, or have had, messages that one reads from an offset on.
 func (r *reading) contested(own *share, off message.QueueOffset) bool {
 	return slices.ContainsFunc(r.shares, func(h *share) bool { return h != own && (h.Members > 0 || h.done > off) })
 }
@@ -150,12 +151,12 @@ func (q *pull) claim(off message.QueueOffset, props []byte) match.Verdict {
 	if awaited.awaited.IsZero() {
 		awaited.awaited = time.Now()
 	}
-	own.heldAt, own.heldSince = off, time.Now()
+	own.blockedAt, own.blockedSince = off, time.Now()
 	return match.Hold
 }
 
 // follow has the offset of a split group follow its slowest subgroup, and gives those an offset of their own that have none. REQUIRES: the lock of r.
-func (p *Pass) follow(r *reading, o committed, q *queue.Queue) {
+func (p *Pass) follow(r *reading, o groupQueue, q *queue.Queue) {
 	p.carry(r, o, q)
 	whole := p.table(o.group, o)
 	const unknown message.QueueOffset = math.MaxInt64
@@ -176,8 +177,8 @@ func (p *Pass) follow(r *reading, o committed, q *queue.Queue) {
 		return
 	}
 	if whole.Pending(o.queue) {
-		r.set(o.group, q.End(), nil)
-		p.settle(o.group, o, whole, nil)
+		r.invalidatePositions(o.group, q.End(), nil)
+		p.endReset(o.group, o, whole, nil)
 	} else if slowest > whole.At(o.queue) {
 		p.tx.Forward(o.group, o.topic, o.queue, slowest)
 	}
@@ -196,26 +197,27 @@ func (r *reading) begun(own *share) message.QueueOffset {
 	return offset.None
 }
 
-// carry takes subgroups along with the one that has the lock of a queue, where that consumes all they want: they cannot pull to pass over it themselves.
-func (p *Pass) carry(r *reading, o committed, q *queue.Queue) {
+// carry advances other subgroups with the subgroup that has the queue's lock, if that subgroup consumes all messages that they want. They
+// cannot pull to skip those messages themselves.
+func (p *Pass) carry(r *reading, o groupQueue, q *queue.Queue) {
 	if len(r.cursors) == 0 || !p.locks.Holds(o.group, o.topic, o.queue, r.cursors[0].client) || message.IsRetryTopic(o.topic) {
 		return
 	}
-	holder := r.share(r.cursors[0].name)
-	if holder == nil || p.table(holder.Name, o).Pending(o.queue) {
+	owner := r.share(r.cursors[0].name)
+	if owner == nil || p.table(owner.Name, o).Pending(o.queue) {
 		return
 	}
-	all := holder.Consumer.Of([]byte(o.topic))
+	all := owner.Consumer.Of([]byte(o.topic))
 	for _, h := range r.shares {
 		covered := all.Filter.All() || all.Same(h.Consumer.Of([]byte(o.topic)))
-		if !covered || h.done < holder.from || h.done >= holder.done {
+		if !covered || h.done < owner.from || h.done >= owner.done {
 			continue
 		}
 		if t := p.table(h.Name, o); t.Pending(o.queue) {
-			r.set(h.Name, q.End(), nil)
-			p.settle(h.Name, o, t, nil)
+			r.invalidatePositions(h.Name, q.End(), nil)
+			p.endReset(h.Name, o, t, nil)
 		}
-		h.commit(holder.done)
-		p.tx.Forward(h.Name, o.topic, o.queue, holder.done)
+		h.commit(owner.done)
+		p.tx.Forward(h.Name, o.topic, o.queue, owner.done)
 	}
 }

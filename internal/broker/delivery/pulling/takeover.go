@@ -21,19 +21,19 @@ type uncleanStop struct {
 	ends shard.Ends       // of the queues after an earlier stop; may be nil
 }
 
-// TakeOver forgets who reads what, for a replica that begins to lead.
+// TakeOver discards the in-memory read state when this replica becomes the leader.
 func (s *Service) TakeOver(ctx context.Context) {
 	s.readings.forget("", "")
-	s.notes.take()
-	var k *before
+	s.progress.take()
+	var k *lossGuard
 	if losses := s.store.Losses(); len(losses) > 0 {
 		k = s.guardFrom(losses[0].Position)
 	}
 	if s.unclean != nil {
 		k = s.guardFrom(s.recordUncleanStop(ctx))
 	}
-	s.before.Store(k)
-	s.followEnds(ctx)
+	s.guard.Store(k)
+	s.clampOffsetsToEnds(ctx)
 }
 
 // windows lists the queues that have had messages, by topic.
@@ -57,9 +57,9 @@ func (s *Service) windows(yield func(topic string, w *store.Window) bool) {
 	}
 }
 
-// guardFrom makes the guard for a loss at a position.
-func (s *Service) guardFrom(lost message.Position) *before {
-	k := newBefore()
+// guardFrom returns the loss guard for a loss at a log position.
+func (s *Service) guardFrom(lost message.Position) *lossGuard {
+	k := newLossGuard()
 	k.ends, k.earlier = nil, map[*queue.Queue]message.QueueOffset{}
 	for _, w := range s.windows {
 		k.earlier[w.Queue] = w.EndAt(lost)
@@ -67,7 +67,7 @@ func (s *Service) guardFrom(lost message.Position) *before {
 	return k
 }
 
-// recordUncleanStop moves the note of a single server's unclean stop into the log, and returns the position of the loss.
+// recordUncleanStop moves the record of a single server's unclean stop into the log, and returns the position of the loss.
 func (s *Service) recordUncleanStop(ctx context.Context) message.Position {
 	lost := s.unclean.tail
 	if ends := s.unclean.ends; ends != nil {
@@ -94,8 +94,8 @@ func (s *Service) RenewGuard(ctx context.Context, lost message.Position) error {
 	if err := s.store.Do(ctx, entry.PutLoss(lost, entry.LossMinutes)); err != nil {
 		return err
 	}
-	if s.before.Load() == nil {
-		s.before.Store(s.guardFrom(lost))
+	if s.guard.Load() == nil {
+		s.guard.Store(s.guardFrom(lost))
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func (s *Service) RenewGuard(ctx context.Context, lost message.Position) error {
 // expireLosses counts down the minutes of the recorded losses, and ends the guard with the last of them.
 func (s *Service) expireLosses(ctx context.Context) {
 	for period.Sleep(ctx, time.Minute) {
-		if s.before.Load() != nil {
+		if s.guard.Load() != nil {
 			s.countMinute(ctx)
 		}
 	}
@@ -117,6 +117,6 @@ func (s *Service) countMinute(ctx context.Context) {
 		commands = append(commands, entry.PutLoss(l.Position, l.Minutes-1))
 	}
 	if s.store.Do(ctx, commands...) == nil && len(s.store.Losses()) == 0 { // after an error, the guard lasts a minute longer
-		s.before.Store(nil)
+		s.guard.Store(nil)
 	}
 }

@@ -20,18 +20,18 @@ type Waiting struct {
 	version    int64 // and of its version
 }
 
-// Park lets the last Pull wait, whose answer was idle. REQUIRES: w was added to a list.
+// Park makes the last Pull wait after an idle answer. REQUIRES: w was added to a list.
 func (p *Pass) Park(w *Waiting, r *Request) {
 	w.pull = p.looked
 	w.pull.Offset = p.answer.Next
 	w.subscribed, w.byTag, w.version = !r.HasExpression, filter.IsTag(r.ExpressionType), r.SubVersion
 	p.park(w)
-	if w.pull.Held { // commits are not held off as arrivals are
+	if w.pull.Held { // unlike a new message, the awaited commit may have come before the pull was parked
 		w.Notify()
 	}
 }
 
-// park puts the pull among those that arrivals wake, unless a gate holds it.
+// park adds the pull to the waiters that new messages wake, unless a read gate blocks it.
 func (p *Pass) park(w *Waiting) {
 	w.Leave()
 	if q := &w.pull; q.wait > 0 {
@@ -41,20 +41,20 @@ func (p *Pass) park(w *Waiting) {
 	}
 }
 
-// HeldFor is the time after which a pull that a gate holds has to look again; 0: it is not held.
+// HeldFor returns the time after which a pull that a read gate delays has to be retried, or 0 if it is not delayed.
 func (w *Waiting) HeldFor() time.Duration { return w.pull.wait }
 
 // Names returns the group and the topic of the pull.
 func (w *Waiting) Names() (group string, topic []byte) { return w.pull.group.Name, w.pull.dest.Name }
 
-// Heard has the pull looked at again after a heartbeat of its connection, if it waits for one or its group is among those that have changed.
+// Heard retries the pull after a heartbeat of its connection, if the pull waits for one or its group is among the changed ones.
 func (w *Waiting) Heard(changed []string) {
 	if w.pull.stale || w.subscribed && slices.Contains(changed, w.pull.group.Name) {
 		w.Notify()
 	}
 }
 
-// Again looks again for a pull that waits. Nil without an error: it goes on waiting, which one never does whose time is over (due).
+// Again retries a waiting pull. A nil result without an error means that the pull continues to wait, which never happens if due is set.
 func (p *Pass) Again(admitted admission.AdmittedRead, w *Waiting, due bool) (*Pulled, error) {
 	q := &w.pull
 	q.admitted = admitted
@@ -69,7 +69,7 @@ func (p *Pass) Again(admitted admission.AdmittedRead, w *Waiting, due bool) (*Pu
 	if err := p.admitBroadcast(q, nil); err != nil {
 		return nil, err
 	}
-	if res, moved := p.place(q, nil); moved {
+	if res, moved := p.position(q, nil); moved {
 		return p.answerOf(q, res), nil
 	}
 	if q.stale || w.subscribed && q.role.Consumer != nil && q.role.Consumer != was { // else new messages would be passed over by an old filter
@@ -77,10 +77,10 @@ func (p *Pass) Again(admitted admission.AdmittedRead, w *Waiting, due bool) (*Pu
 			return nil, err
 		}
 	}
-	held := q.wait > 0
+	blocked := q.wait > 0
 	q.wait = 0
-	a, err := p.look(q)
-	if held != (q.wait > 0) {
+	a, err := p.findMessages(q)
+	if blocked != (q.wait > 0) {
 		p.park(w)
 	}
 	switch {
@@ -104,7 +104,8 @@ func (p *Pass) refresh(w *Waiting) (err error) {
 	return p.forMember(q, q.client)
 }
 
-// AskAgain is the answer for a pull that has waited and cannot be served from memory, or over its connection: its client is to come again at once.
+// AskAgain returns the answer for a waiting pull that cannot be served from memory or over its connection. It tells the client to pull
+// again at once.
 func (p *Pass) AskAgain(w *Waiting) *Pulled {
 	a := p.answerOf(&w.pull, w.pull.bounds())
 	a.Status = NoMatchedMessage

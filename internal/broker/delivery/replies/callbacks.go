@@ -7,11 +7,11 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// replyLargest is how many of the largest messages there may be among the replies that are on their way at a time.
+// replyLargest limits the bytes of the replies in flight, as a multiple of the largest message size.
 const replyLargest = 16
 
-// Callbacks are the replies and questions on their way to clients. A client may take its time to answer, so they have goroutines of their own:
-// many, and no queue behind a few.
+// Callbacks tracks the replies and queries in flight to clients. A client may be slow to answer, so each has its own goroutine instead of
+// waiting in a pool's queue.
 type Callbacks struct {
 	mu     sync.Mutex // guards the following
 	n      int
@@ -56,7 +56,7 @@ func (t *Callbacks) Close() {
 	t.done.Wait()
 }
 
-// Len is how many are on their way.
+// Len returns the number of callbacks in flight.
 func (t *Callbacks) Len() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()

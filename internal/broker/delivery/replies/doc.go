@@ -1,3 +1,3 @@
-// Package replies gives the reply to a request to the client that asked.
-// That may take seconds, so each has a goroutine: see [Callbacks].
+// Package replies implements request-reply messaging: it delivers a consumer's reply to the client that sent the request. A delivery may
+// take seconds, so each has its own goroutine: see [Callbacks].
 package replies

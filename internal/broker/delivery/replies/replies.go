@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Service passes replies on.
+// Service delivers replies to the clients that sent the requests.
 type Service struct {
 	store   *store.Store
 	clients *clients.Table
@@ -28,16 +28,16 @@ func New(st *store.Store, t *clients.Table, send *sending.Service, m *metrics.Me
 	return &Service{store: st, clients: t, sending: send, meters: m}
 }
 
-// Request is what a consumer answers to who sent it a request: a message that says by its properties whose answer it is.
+// Request is a consumer's reply to a request message. Its properties name the client that the reply is for.
 type Request struct {
 	sending.Request
 	UnitMode bool
 	Unstored bool // set by the broker: the reply goes only to its client, and the rate limits were not charged
 }
 
-// Reply gives a reply to the client that asked for it, and stores it in its topic unless it is Unstored, whether or not the client is
-// there. It returns when both are done. The error is that of giving it: a reply that the broker could not store is no failure, since it is
-// where it should be; the result has no position then.
+// Reply delivers a reply to the requesting client, and stores it in its topic unless it is Unstored, whether or not the client is
+// connected. It returns when both are done. The error is that of the delivery. A failure to store the reply is not an error; the result
+// then has no position.
 func (s *Service) Reply(ctx context.Context, admitted admission.AdmittedSend, r *Request) (sending.Sent, error) {
 	r.Reply, r.Batch = true, false
 	staged, err := s.stage(ctx, admitted, r)

@@ -1,2 +1,3 @@
-// Package retries gives a group again what it could not consume, or puts it among its dead letters.
+// Package retries redelivers the messages that a consumer group has failed to process, through the group's retry topic. After the last
+// attempt it moves a message to the group's dead letters. It also resends dead letters, and keeps consumers' failure reports.
 package retries

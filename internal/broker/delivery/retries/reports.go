@@ -99,7 +99,7 @@ func (t *reports) use(group, id string, f func(*report)) {
 	}
 }
 
-// IsReport says whether a send is the report of a failure, and of which group.
+// IsReport reports whether a send is the report of a failure, and of which group.
 func IsReport(topic, props []byte) (group string, ok bool) {
 	if group, ok = message.GroupOfRetryTopic(string(topic)); ok {
 		_, ok = message.Property(props, failure.PropertyID)
@@ -107,7 +107,8 @@ func IsReport(topic, props []byte) (group string, ok bool) {
 	return group, ok
 }
 
-// Report keeps what a consumer says about a message that it is going to give back. The properties are those of a send for which [IsReport] holds.
+// Report keeps a consumer's failure report for a message that the consumer is about to give back. The properties are those of a send for
+// which [IsReport] is true.
 func (s *Service) Report(group string, props []byte) error {
 	id, _ := message.Property(props, failure.PropertyID)
 	if len(id) > maxReportID {

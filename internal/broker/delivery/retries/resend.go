@@ -16,15 +16,15 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ofAttempts are the properties that tell of earlier attempts. A dead letter that is sent again begins without them.
-var ofAttempts = []string{
+// attemptProperties are the properties that describe earlier attempts. A resent dead letter begins without them.
+var attemptProperties = []string{
 	message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient, message.PropertyDLQAttempts, message.PropertyLastAttempt,
 	message.PropertyReconsumeTime, message.PropertyMaxReconsumeTimes, message.PropertyFirstPopTime, message.PropertyDelayLevel, message.PropertyError,
 	message.PropertyErrorKind,
 }
 
-// Resend gives a group its dead letter at a position again, with all its attempts anew, whatever the letter's state is. It returns the retry topic that
-// has the copy, which no other group reads. The dead letter stays, in the state resent.
+// Resend redelivers the dead letter at a position to its group, with a new set of attempts, whatever the letter's state is. It returns the
+// retry topic that has the copy, which no other group reads. The dead letter stays, in the state resent.
 func (s *Service) Resend(ctx context.Context, group string, pos message.Position) (topic string, err error) {
 	u, err := s.beginResend(ctx, group)
 	if err != nil {
@@ -121,7 +121,7 @@ func (s *Service) copyForRetry(ctx context.Context, group, topic string, letter 
 		return nil, err
 	}
 	r := sending.NextAttempt(letter, retry)
-	r.Arrived, r.Reconsumed, r.Properties = true, 0, message.AppendWithout(nil, sending.Confine(letter.Properties, retry), ofAttempts...)
+	r.Arrived, r.Reconsumed, r.Properties = true, 0, message.AppendWithout(nil, sending.Confine(letter.Properties, retry), attemptProperties...)
 	return r, nil
 }
 
@@ -150,13 +150,13 @@ func (s *Service) ensureResendTopic(ctx context.Context, group, topic string, le
 	return name, s.registry.EnsureQueue(ctx, name)
 }
 
-// popsRetries says whether a group is to pop a dead letter. Consumers that send messages back read %RETRY%group, even if they pop.
+// popsRetries reports whether a group is to pop a dead letter. Consumers that send messages back read %RETRY%group, even if they pop.
 func (s *Service) popsRetries(group string, letter *message.Record) bool {
 	retry := message.RetryTopic(group)
 	if s.clients.SubscriptionOf(group, retry) != nil {
 		return false
 	}
-	if _, told := message.Property(letter.Properties, message.PropertyDLQTime); !told { // it had no room for that
+	if _, told := message.Property(letter.Properties, message.PropertyDLQTime); !told { // the property did not fit
 		return !slices.Contains(s.store.TopicsOf(group), retry)
 	}
 	_, sentBack := message.Property(letter.Properties, message.PropertyDLQClient)

@@ -22,7 +22,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Service gives a group again what it could not consume.
+// Service redelivers the messages that a group has failed to process, and stores dead letters.
 type Service struct {
 	store    *store.Store
 	registry *registry.Registry
@@ -60,7 +60,7 @@ type Request struct {
 	Joined *clients.Consumer `cbor:"-"`
 }
 
-// member is the client that the retry is for; "" if it is for any.
+// member returns the client that the retry is for, or "" if it is for any member.
 func (r *Request) member(g *entry.Group) string {
 	if !clients.RetriesByMember(g) || r.Joined == nil || r.Joined.Model != clients.Broadcasting {
 		return ""
@@ -118,7 +118,8 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	return s.retry(ctx, r, &g, &retry, &rec)
 }
 
-// retry stores the next attempt of a message that has failed, or a dead letter after the last one. A group that is held spends no attempt.
+// retry stores the next attempt of a failed message, or a dead letter after the last one. No attempt is counted while a circuit breaker
+// blocks the group.
 func (s *Service) retry(ctx context.Context, r *Request, g *entry.Group, retry *entry.Topic, rec *message.Record) error {
 	s.breakers.Failed(r.Group, breaker.Failure{First: !message.IsRetryTopic(string(rec.Topic))})
 	limit := g.RetryMaxTimes
@@ -151,8 +152,8 @@ func (s *Service) retry(ctx context.Context, r *Request, g *entry.Group, retry *
 	return s.sendToDLQ(ctx, r, rec, sending.NoRoom)
 }
 
-// names says whether the request's ID fits a record. After a loss, another message may lie at the position. Clients give the unique key, or the
-// offset ID if the message has no key. The host in an offset ID depends on the leader, so only its position is compared.
+// names reports whether the request's message ID matches a record. After a loss, another message may be at the position. Clients give the
+// unique key, or the offset ID if the message has no key. The host in an offset ID depends on the leader, so only its position is compared.
 func (r *Request) names(rec *message.Record) bool {
 	if key, _ := message.Property(rec.Properties, message.PropertyUniqueKey); r.MessageID == "" || r.MessageID == string(key) {
 		return true
@@ -176,7 +177,7 @@ func (s *Service) sendToDLQ(ctx context.Context, r *Request, rec *message.Record
 	return err
 }
 
-// DeadCopy is a message for the dead letters of a group.
+// DeadCopy returns the send that stores a message among the dead letters of a group.
 func (s *Service) DeadCopy(group string, rec *message.Record, reason, client string) *sending.Request {
 	send := sending.NextAttempt(rec, message.DLQTopic(group))
 	send.Arrived = true // whatever delay the message had once
@@ -213,7 +214,7 @@ func retryProperties(rec *message.Record, level int32) []byte {
 	return props
 }
 
-// ForPullers is a message for the next attempt of a group that pulls, with one attempt more. The topic is where the group had it from first.
+// ForPullers returns the send that stores the next attempt of a message for a group that pulls. topic is the message's original topic.
 func (s *Service) ForPullers(ctx context.Context, group, topic string, rec *message.Record) (*sending.Request, error) {
 	name := message.RetryTopic(group)
 	g, err := s.registry.EnsureRetry(ctx, group, name)

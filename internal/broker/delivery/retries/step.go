@@ -15,9 +15,9 @@ import (
 
 // Limits of what the progress of a resend reports.
 const (
-	MaxRoutes    = 16
-	maxProblem   = 500
-	progressRoom = 16 << 10 // bytes in an entry
+	MaxRoutes        = 16
+	maxProblem       = 500
+	progressOverhead = 16 << 10 // bytes in an entry
 )
 
 // Step is the next part of a resend in a shard.
@@ -90,7 +90,7 @@ func (s *Service) prepareAll(ctx context.Context, u *letters.Update, group strin
 func (s *Service) addCopies(tx *store.Tx, u *letters.Update, copies []letterCopy, p *letters.Progress) (taken int, _ error) {
 	pass := s.sending.In(tx)
 	for i, c := range copies {
-		if used := len(tx.Batch.Records); used > 0 && used+c.size()+u.Bytes()+progressRoom > s.store.Shard.MaxBatch() {
+		if used := len(tx.Batch.Records); used > 0 && used+c.size()+u.Bytes()+progressOverhead > s.store.Shard.MaxBatch() {
 			return i, nil
 		}
 		if c.send != nil {

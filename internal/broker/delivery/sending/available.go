@@ -18,8 +18,8 @@ const AttributeConsistency = "consistency"
 
 // The values of AttributeConsistency.
 const (
-	Strict    = "strict"    // they are refused; the default
-	Available = "available" // they wait in the node's spool
+	Strict    = "strict"    // such sends are refused; the default
+	Available = "available" // such sends wait in the node's spool
 )
 
 // AvailableFormat is the data format that an available topic needs: an older release would leave a spool undelivered.
@@ -77,16 +77,16 @@ func (s *Service) Try(r *Request, shard string) (queueID int32, err error) {
 	}
 	d := &destination{name: r.Topic, topic: &topic.Topic{Topic: t}, queues: &queue.Topic{Queues: make([]*queue.Queue, max(t.ReadQueues, t.WriteQueues))}, trial: true}
 	d.rules = rulesOf(d.topic)
-	d.ruled = d.rules != rules{}
+	d.hasRules = d.rules != rules{}
 	p, own := s.In(tx), *r
-	own.LargeProperties = false // a spool holds plain records
+	own.LargeProperties = false // a spool contains only plain records
 	p.refresh()
 	p.known[t.Name] = d
 	ticket, err := p.Send(admitted, &own)
 	return ticket.queue, err
 }
 
-// needsLeader says whether a request has a message that is ordered, part of a transaction, or too large for a record.
+// needsLeader reports whether a request has a message that is ordered, part of a transaction, or too large for a record.
 func needsLeader(r *Request) bool {
 	return r.anyProperties(func(props []byte) bool {
 		info := scan(props)

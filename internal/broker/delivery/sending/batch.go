@@ -50,7 +50,7 @@ func (p *Pass) sendBatch(r *Request, d *destination, queueID int32) (Ticket, err
 		return Ticket{}, err
 	}
 	if p.ambiguous {
-		p.noteAmbiguousMembers(r, d)
+		p.countAmbiguousMembers(r, d)
 	}
 	return Ticket{extent: extent{first: int32(msgs), count: uint16(len(b.Msgs) - msgs)}, queue: queueID, to: d}, nil
 }
@@ -77,8 +77,8 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error
 		if info.half {
 			return refusal.New(refusal.MessageIllegal, "message %d of the batch is a half message (TRAN_MSG): those cannot be in a batch", members.Len())
 		}
-		if d.ruled {
-			if err := p.obey(r, d, body, props, &info); err != nil {
+		if d.hasRules {
+			if err := p.checkRules(r, d, body, props, &info); err != nil {
 				return err
 			}
 		}
@@ -106,7 +106,7 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error
 			if excess := len(dst) - at - message.MaxProperties; excess > 0 {
 				return badMember(members.Len(), additionsTooLarge(excess))
 			}
-			p.also(lights, lightsAt)
+			p.addToLightQueues(lights, lightsAt)
 		}
 		if dst, err = message.EndRecord(dst, start, at); err != nil {
 			return badMember(members.Len(), err)
@@ -118,13 +118,13 @@ func (p *Pass) addMembers(r *Request, rec *message.Record, d *destination) error
 		b.Keys = index(b.Keys, len(b.Msgs)-1, d.keys, unique, props[info.keysAt:info.keysAt+info.keysLen])
 		if d.window != nil {
 			traits := dedup.Traits{Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
-			p.once(d, dst, unique, uniqueHash(d.keys, b.Keys[keys:]), at, traits, false)
+			p.deduplicate(d, dst, unique, uniqueHash(d.keys, b.Keys[keys:]), at, traits, false)
 		}
 	}
 	return badMember(members.Len()+1, members.Err())
 }
 
-// keyFits says whether a generated unique key fits beside the properties of a batch member and its offsets in light queues.
+// keyFits reports whether a generated unique key fits beside the properties of a batch member and its offsets in light queues.
 func keyFits(props []byte, lights int) bool {
 	size := len(props) + len("\x02"+message.PropertyUniqueKey+"\x01\x02") + generatedKeyLen
 	if lights > 0 {
@@ -154,7 +154,7 @@ func (r *Request) CanMerge() bool {
 		return false
 	}
 	info := scan(r.Properties)
-	return !info.half && !info.timed() && !info.oddDelay && !info.priority && !info.receipt && !info.lite && info.lightsLen == 0
+	return !info.half && !info.timed() && !info.invalidDelay && !info.priority && !info.receipt && !info.lite && info.lightsLen == 0
 }
 
 // MemberBytes is the size of the message as a member of a batch.

@@ -8,11 +8,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Confine returns the properties for the copy of a message in a topic, as a replay, resend, salvage or import makes it, without those that lead to
-// another topic. Of its light queues only lite topics of that topic stay. RETRY_TOPIC, which its retries would claim to come from, stays only if it
-// names that topic, or if the copy is itself a retry or dead letter; the copy then belongs to the topic that RETRY_TOPIC names.
+// Confine returns the properties for the copy of a message in a topic, as a replay, resend, salvage or import makes it. It removes the
+// properties that lead to another topic. Of the light queues, only lite topics of that topic stay. RETRY_TOPIC, which names the origin of
+// retries, stays only if it names that topic, or if the copy is itself a retry or dead letter; the copy then belongs to the topic that
+// RETRY_TOPIC names.
 //
-// Delays and transactions only put off the arrival in the same topic. Whether they still hold is the caller's decision.
+// Delays and transactions only postpone the arrival in the same topic. The caller decides whether they still apply.
 func Confine(props []byte, topic string) []byte {
 	drop := []string{message.PropertyMultiDispatch, message.PropertyMultiQueueOffset}
 	if origin, ok := message.Property(props, message.PropertyRetryTopic); ok && !message.HasLights(topic) {
@@ -34,7 +35,7 @@ func Confine(props []byte, topic string) []byte {
 
 // ConfinePairs is Confine for a list of names and values.
 func ConfinePairs(pairs [][2]string, topic string) [][2]string {
-	leads := func(p [2]string) bool { return slices.Contains(leading, p[0]) }
+	leads := func(p [2]string) bool { return slices.Contains(routingProperties, p[0]) }
 	var props []byte
 	for _, p := range pairs {
 		if leads(p) && message.ValidProperty(p[0], p[1]) {
@@ -48,5 +49,5 @@ func ConfinePairs(pairs [][2]string, topic string) [][2]string {
 	return pairs
 }
 
-// leading are the properties that Confine looks at.
-var leading = []string{message.PropertyMultiDispatch, message.PropertyMultiQueueOffset, message.PropertyLiteTopic, message.PropertyRetryTopic}
+// routingProperties are the properties that can lead a message to another topic, which Confine examines.
+var routingProperties = []string{message.PropertyMultiDispatch, message.PropertyMultiQueueOffset, message.PropertyLiteTopic, message.PropertyRetryTopic}

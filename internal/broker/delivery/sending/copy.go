@@ -8,12 +8,12 @@ import (
 
 // Why a message is a dead letter (property DLQ_REASON).
 const (
-	MaxAttempts = "MAX_ATTEMPTS" // it was consumed in vain as often as the group tries
+	MaxAttempts = "MAX_ATTEMPTS" // all attempts have failed
 	GivenUp     = "GIVEN_UP"     // its consumer asked for it
 	NoRoom      = "NO_ROOM"      // its properties, or the name of its topic, are too long for a retry
 )
 
-// DeadLetter is what a dead letter tells of itself beside what it always was.
+// DeadLetter contains the properties that a message gets when it becomes a dead letter.
 type DeadLetter struct {
 	Reason   string
 	Attempts int32
@@ -32,14 +32,14 @@ func (d *DeadLetter) Append(dst []byte, start int) []byte {
 	return dst
 }
 
-// NextAttempt is a message like rec for another topic, tried once more often. It has no properties yet.
+// NextAttempt returns a send that copies rec to another topic, with one more attempt counted and no properties yet.
 func NextAttempt(rec *message.Record, topic string) *Request {
 	r := Copy(rec, []byte(topic), 0)
 	r.Reconsumed++
 	return r
 }
 
-// Copy is a message like a stored one.
+// Copy returns a send that copies a stored message to a queue.
 func Copy(rec *message.Record, topic []byte, queueID int32) *Request {
 	return &Request{
 		Topic: topic, QueueID: queueID, SysFlag: rec.SysFlag, Flag: rec.Flag, BornTime: rec.BornTime, BornHost: rec.BornHost,

@@ -5,16 +5,16 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// How a message is stored once, in a topic that wants that:
+// Deduplication has three steps:
 //
 //   - The pass finds the key and its hash.
-//   - The tail decides, when it numbers the message: by what is in the window, and on its way there. So two copies that
-//     come at the same time, in whatever connections and batches, are one message.
+//   - The log's writer decides when it assigns the offset, by the keys in the window and those in flight. Two copies that arrive
+//     at the same time, in any connections and batches, are therefore stored once.
 //   - A duplicate is left out of the entry, and answered when everything before it is committed.
 
-// once has the tail store the newest message of the batch once, if its topic has a window and it counts there. The record is
-// complete: record[props:] are its properties. unique is the unique key in it, with its hash.
-func (p *Pass) once(d *destination, record, unique []byte, hash uint64, props int, traits dedup.Traits, unchecked bool) {
+// deduplicate marks the newest message of the batch for deduplication, if its topic has a window that applies to it. The record is
+// complete: record[props:] are its properties. unique is the record's unique key, and hash is that key's hash.
+func (p *Pass) deduplicate(d *destination, record, unique []byte, hash uint64, props int, traits dedup.Traits, unchecked bool) {
 	if !traits.Counts() {
 		return
 	}

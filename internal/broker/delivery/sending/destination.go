@@ -21,21 +21,21 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// destination is a topic as a send needs it.
+// destination caches what a send needs to know about a topic.
 type destination struct {
-	name      []byte
-	owner     string // the parent of a lite topic; otherwise the name
-	topic     *topic.Topic
-	queues    *queue.Topic
-	odd       bool // sends to it are checked further: see checkOdd
-	ruled     bool // it has rules
-	warned    bool // the log has told of an unnameable tag in it
-	mergeable bool // see Sent.Mergeable
-	trial     bool // nothing is stored or counted: see Service.Try
-	rules     rules
-	keys      key.Hash      // of its messages' keys
-	lights    bool          // its messages stand in the light queues that they name
-	window    *dedup.Window // nil: messages are stored as often as they are sent
+	name             []byte
+	owner            string // the parent of a lite topic; otherwise the name
+	topic            *topic.Topic
+	queues           *queue.Topic
+	needsExtraChecks bool // special, restricted to another shard, or blocked: see checkRestrictions
+	hasRules         bool // it has rules
+	warned           bool // the log has told of an unnameable tag in it
+	mergeable        bool // see Sent.Mergeable
+	trial            bool // nothing is stored or counted: see Service.Try
+	rules            rules
+	keys             key.Hash      // of its messages' keys
+	lights           bool          // its messages stand in the light queues that they name
+	window           *dedup.Window // nil: messages are stored as often as they are sent
 
 	admitted bool // a controlled environment lets producer send to it
 	producer []byte
@@ -52,27 +52,27 @@ func (d *destination) takesRetainedSpace() bool {
 func (p *Pass) find(name []byte) *destination {
 	if p.last == nil || !bytes.Equal(p.last.name, name) {
 		if p.last = p.known[string(name)]; p.last == nil {
-			p.last = p.learn(name)
+			p.last = p.load(name)
 		}
 	}
 	return p.last
 }
 
-// learn is find for a topic that is not known yet.
-func (p *Pass) learn(name []byte) *destination {
+// load looks up a topic that is not cached yet, and caches it.
+func (p *Pass) load(name []byte) *destination {
 	t := p.store.TopicOf(name)
 	if t == nil {
 		return nil
 	}
 	d := &destination{
 		name: []byte(t.Name), owner: string(admission.OwnerTopic(name)), topic: t, queues: p.store.Queues.Topic(name), keys: key.Topic(name), window: p.windows.Of(name),
-		odd: t.Name[0] == '%' || sendForbidden(t.Name) || p.elsewhere(t) || p.tx.Config.Hold.Covers(t.Name), lights: message.HasLights(t.Name), rules: rulesOf(t),
+		needsExtraChecks: t.Name[0] == '%' || sendForbidden(t.Name) || p.elsewhere(t) || p.tx.Config.Hold.Covers(t.Name), lights: message.HasLights(t.Name), rules: rulesOf(t),
 	}
-	d.ruled = d.rules != rules{}
+	d.hasRules = d.rules != rules{}
 	refusesSome := d.rules != rules{kind: d.rules.kind} || d.rules.kind != "" && p.tx.Config.CheckTypes
 	limited := t.Attributes[limitconfig.Messages] != "" || t.Attributes[limitconfig.Bytes] != ""
-	d.mergeable = d.window == nil && !d.odd && !refusesSome && !limited && len(name) <= message.MaxTopic
-	d.odd = d.odd || t.Perm&config.PermWrite == 0
+	d.mergeable = d.window == nil && !d.needsExtraChecks && !refusesSome && !limited && len(name) <= message.MaxTopic
+	d.needsExtraChecks = d.needsExtraChecks || t.Perm&config.PermWrite == 0
 	if len(p.known) >= store.MaxKnown {
 		clear(p.known)
 	}
@@ -80,7 +80,7 @@ func (p *Pass) learn(name []byte) *destination {
 	return d
 }
 
-// destination finds the topic that a message is for, after what has to be checked first.
+// destination looks up the topic of a send, and checks that the topic accepts it.
 func (p *Pass) destination(r *Request) (*destination, error) {
 	d := p.find(r.Topic)
 	if p.tx.Admission.Policy.Controlled && !r.internal {
@@ -94,8 +94,8 @@ func (p *Pass) destination(r *Request) (*destination, error) {
 	if r.Parked != 0 && d.queues != nil && r.Parked < d.queues.Created() {
 		return nil, refusal.New(refusal.TopicNotFound, "topic[%s] not exist any more: the message was sent to a deleted topic of that name", d.topic.Name)
 	}
-	if d.odd {
-		if err := p.checkOdd(r, d); err != nil {
+	if d.needsExtraChecks {
+		if err := p.checkRestrictions(r, d); err != nil {
 			return nil, err
 		}
 		if group, ok := message.GroupOfRetryTopic(d.topic.Name); ok && !r.internal {
@@ -147,7 +147,7 @@ func (p *Pass) admitRetry(r *Request, group string, refused error) error {
 	return refused
 }
 
-// unknownTopic says what to do about a topic that is not there.
+// unknownTopic returns the error for a send to a missing topic: ErrCold if the topic may be created, and otherwise a refusal.
 func (p *Pass) unknownTopic(r *Request) error {
 	name := string(r.Topic)
 	if err := message.ValidTopic(name); err != nil && message.ValidLight(name) != nil {
@@ -159,7 +159,7 @@ func (p *Pass) unknownTopic(r *Request) error {
 	return store.ErrCold // it may be made
 }
 
-// sendForbidden says whether clients may not send to a topic. Delayed messages lie
+// sendForbidden reports whether clients may not send to a topic. Delayed messages lie
 // in the timer topic, and what says when they are due is the broker's to write.
 func sendForbidden(topic string) bool {
 	return message.SendForbidden(topic) || topic == message.TopicTimer
@@ -173,15 +173,15 @@ func (p *Pass) elsewhere(t *topic.Topic) bool {
 	return home != "" && home != p.store.Config().Name
 }
 
-// checkOdd refuses a request for a topic that takes only some.
-func (p *Pass) checkOdd(r *Request, d *destination) error {
+// checkRestrictions makes the checks for a topic that accepts only some sends, such as a system topic or one whose writes are blocked.
+func (p *Pass) checkRestrictions(r *Request, d *destination) error {
 	if sendForbidden(d.topic.Name) && !r.internal {
 		return refusal.New(refusal.TopicForbidden, "Sending message to topic[%s] is forbidden.", d.topic.Name)
 	}
 	if p.elsewhere(d.topic) && !r.internal {
 		return refusal.New(refusal.TopicNotFound, "topic[%s] not exist on %s: its attribute shard keeps it on %s", d.topic.Name, p.tx.Config.Name, d.topic.Attributes[AttributeShard])
 	}
-	if err := p.checkHold(r, d.owner); err != nil {
+	if err := p.checkWriteBlock(r, d.owner); err != nil {
 		return err
 	}
 	// As in RocketMQ, the route keeps ordinary sends from a read-only topic, so a client with an old route is still served.
@@ -191,8 +191,8 @@ func (p *Pass) checkOdd(r *Request, d *destination) error {
 	return nil
 }
 
-// checkHold refuses a request for a topic while the shard is being removed or imported.
-func (p *Pass) checkHold(r *Request, topic string) error {
+// checkWriteBlock refuses a request for a topic while the shard is being removed or imported.
+func (p *Pass) checkWriteBlock(r *Request, topic string) error {
 	switch h := p.tx.Config.Hold; {
 	case !h.Covers(topic), r.internal && !h.All, r.Drains && h.Removes():
 		return nil
@@ -222,7 +222,7 @@ func (p *Pass) retryDestination(r *Request, d *destination, name string) (*desti
 		}
 		return nil, refusal.Missing(refusal.GroupNotFound, "subscription group not exist, %s", name)
 	}
-	if why := p.isDead(r, &g.Group); why != "" {
+	if why := p.deadLetterReason(r, &g.Group); why != "" {
 		dead := p.find([]byte(message.DLQTopic(name)))
 		if dead == nil {
 			return nil, store.ErrCold
@@ -238,10 +238,9 @@ func (p *Pass) retryDestination(r *Request, d *destination, name string) (*desti
 	return d, nil
 }
 
-// isDead says why a message for the retry topic of g goes to the dead letters
-// instead: it was tried too often, or the group consumes in order (it holds queue
-// locks), and then sends only what it gives up. "" when it does not.
-func (s *Service) isDead(r *Request, g *entry.Group) string {
+// deadLetterReason returns why a message for the retry topic of g goes to the dead letters instead, or "". Either its attempts are used up,
+// or the group consumes in order (it holds queue locks) and sends back only what it gives up.
+func (s *Service) deadLetterReason(r *Request, g *entry.Group) string {
 	if r.internal {
 		return ""
 	}
@@ -286,7 +285,7 @@ func (s *Service) ensureDestination(ctx context.Context, r *Request) error {
 	}
 	if group, ok := message.GroupOfRetryTopic(name); ok {
 		g, err := s.registry.EnsureRetry(ctx, group, name)
-		if err != nil || s.isDead(r, &g) == "" {
+		if err != nil || s.deadLetterReason(r, &g) == "" {
 			return err
 		}
 		return s.registry.EnsureQueue(ctx, message.DLQTopic(group))

@@ -17,7 +17,7 @@ import (
 // A leader that serves has all that earlier leaders have committed, and nothing else of theirs can be committed any more. So its log settles the fate of
 // the sends that they have left unanswered: it looks for the records of the connection, which name it as their born host.
 
-// Doubt says where the records of a connection's unanswered sends are, if they were stored.
+// Doubt describes the range of the log that contains the records of a connection's unanswered sends, if they were stored.
 type Doubt struct {
 	Term  uint64             `json:"term"`  // none is of an earlier one
 	From  message.Position   `json:"from"`  // where an entry begins; none lies before
@@ -28,7 +28,7 @@ type Doubt struct {
 // maxSearch bounds the bytes of a search, for which other connections wait.
 const maxSearch = 1 << 30
 
-// inquiry is a doubt that waits for a search.
+// inquiry is a Doubt that waits for a search of the log.
 type inquiry struct {
 	Doubt
 	host   netip.AddrPort
@@ -39,7 +39,7 @@ type inquiry struct {
 
 // inquiries share searches: all that come during one are served by the next.
 type inquiries struct {
-	turn chan struct{} // full while somebody searches
+	searching chan struct{} // a lock, full during a search
 
 	mu      sync.Mutex // guards waiting
 	waiting []*inquiry
@@ -64,7 +64,8 @@ func (q *inquiries) withdraw(in *inquiry) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(o *inquiry) bool { return o == in })
 }
 
-// Earlier finds what the terms before one have stored of a client's connection and not told it. It reads the log. REQUIRES: this node has served in term.
+// Earlier finds the sends of a client's connection that were stored before a term but not answered. It reads the log.
+// REQUIRES: this node has served in term.
 func (s *Service) Earlier(ctx context.Context, term uint64, client netip.AddrPort, d Doubt) (*Earlier, error) {
 	sh := s.store.Shard
 	if start, end := sh.Log().Start(), sh.Applied(); d.From < max(start, end-maxSearch) || d.From > end {
@@ -78,7 +79,7 @@ func newInquiry(term uint64, client netip.AddrPort, d Doubt) *inquiry {
 	return &inquiry{Doubt: d, host: asStored(client), before: term, done: make(chan error, 1)}
 }
 
-// ask waits until somebody has searched for an inquiry, or does that.
+// ask waits until another goroutine has searched the log for an inquiry, or does the search itself.
 func (q *inquiries) ask(ctx context.Context, log *commitlog.Log, in *inquiry) (*Earlier, error) {
 	q.add(in)
 	defer q.withdraw(in)
@@ -88,12 +89,12 @@ func (q *inquiries) ask(ctx context.Context, log *commitlog.Log, in *inquiry) (*
 			return in.found, err
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
-		case q.turn <- struct{}{}:
+		case q.searching <- struct{}{}:
 		}
 		if len(in.done) == 0 {
 			q.serve(ctx, log)
 		}
-		<-q.turn
+		<-q.searching
 	}
 }
 
@@ -102,7 +103,7 @@ func asStored(a netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(cmp.Or(a.Addr().Unmap().WithZone(""), netip.IPv4Unspecified()), a.Port())
 }
 
-// serve answers all who wait. If ctx ends first, it leaves them to the next in turn.
+// serve answers all waiting inquiries with one search. If ctx ends first, it leaves them to the next searcher.
 func (q *inquiries) serve(ctx context.Context, log *commitlog.Log) {
 	all := q.take()
 	if len(all) == 0 {

@@ -53,8 +53,8 @@ func offsets(e *Earlier) (all []int) {
 func TestOneSearchServesAllWhoWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, at := logOf(t, 1, 2, 2, 2, 3, 4)
-		q := &inquiries{turn: make(chan struct{}, 1)}
-		q.turn <- struct{}{}
+		q := &inquiries{searching: make(chan struct{}, 1)}
+		q.searching <- struct{}{}
 		for in, want := range map[*inquiry][]int{
 			newInquiry(4, clientA, Doubt{Term: 2}):                                                {2, 3, 4, 5},
 			newInquiry(3, clientB, Doubt{From: at[2]}):                                            {3, 4},

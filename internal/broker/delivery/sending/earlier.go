@@ -12,21 +12,21 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Earlier is what earlier leaders have stored of a connection without answering. Each record is taken for one send, the oldest first: so of several
-// equal sends as many are stored again as are missing. It belongs to one goroutine.
+// Earlier contains the records that earlier leaders have stored for a connection without answering. Each record matches one send, the
+// oldest first, so of several equal sends only the missing number is stored again. It belongs to one goroutine.
 type Earlier struct {
 	seed    maphash.Seed
-	records map[likeness][]*earlier // each with its unique key, and without
+	records map[fingerprint][]*earlierRecord // each with its unique key, and without
 }
 
-// likeness is what a record has in common with the request that it was made of.
-type likeness struct {
+// fingerprint is what a record has in common with the request that produced it.
+type fingerprint struct {
 	digest uint64
 	key    string // the unique one; "": the broker has made it up
 }
 
-// earlier is a record without what the digest stands for.
-type earlier struct {
+// earlierRecord contains the fields of a stored record that its digest does not cover.
+type earlierRecord struct {
 	at, end      message.Position
 	offset       message.QueueOffset
 	queue        int32 // that the client is told
@@ -40,16 +40,16 @@ type earlier struct {
 }
 
 func newEarlier() *Earlier {
-	return &Earlier{seed: maphash.MakeSeed(), records: map[likeness][]*earlier{}}
+	return &Earlier{seed: maphash.MakeSeed(), records: map[fingerprint][]*earlierRecord{}}
 }
 
-// add takes down a record. Copies that the broker has made keep their born host, but are like no request: they have one attempt more, another topic,
-// the property REAL_TOPIC or a half message's position.
+// add indexes a record. Copies that the broker has made keep their born host, but match no request: they have one attempt more, another
+// topic, the property REAL_TOPIC or a half message's position.
 func (e *Earlier) add(rec *message.Record, size int) {
 	if rec.PreparedOffset != 0 {
 		return
 	}
-	r := &earlier{
+	r := &earlierRecord{
 		at: rec.Position, end: rec.Position + message.Position(size), offset: rec.QueueOffset, queue: rec.QueueID,
 		born: rec.BornTime, stored: rec.StoreTime, host: rec.StoreHost,
 	}
@@ -69,7 +69,7 @@ func (e *Earlier) add(rec *message.Record, size int) {
 	r.anyQueue = r.priority != "" || bytes.HasPrefix(topic, []byte(message.DLQPrefix))
 	body, props := overflow.Join(rec.Body, props)
 	digest := e.digest(topic, rec.Flag, rec.ReconsumeTimes, body, props)
-	for _, like := range []likeness{{digest, r.key}, {digest, ""}} {
+	for _, like := range []fingerprint{{digest, r.key}, {digest, ""}} {
 		e.records[like] = append(e.records[like], r)
 	}
 }
@@ -80,12 +80,13 @@ func numberIn(props []byte, name string) int64 {
 	return n
 }
 
-// retouched are the properties that a send may add or take away, besides those of delays. One that is missing here has messages stored twice.
-var retouched = slices.Concat(informative, []string{
+// brokerEditedProperties are the properties that a send may add or remove, besides those of delays. If one is missing here, messages are
+// stored twice.
+var brokerEditedProperties = slices.Concat(informative, []string{
 	message.PropertyUniqueKey, message.PropertyPopReceipt, message.PropertyMultiQueueOffset, message.PropertyPriority,
 })
 
-// digest sums up what a send leaves as it is.
+// digest hashes the parts of a message that a send leaves unchanged.
 func (e *Earlier) digest(topic []byte, flag, reconsumed int32, body, props []byte) uint64 {
 	var h maphash.Hash
 	h.SetSeed(e.seed)
@@ -108,7 +109,7 @@ func (e *Earlier) digest(topic []byte, flag, reconsumed int32, body, props []byt
 	write(group)
 	write(body)
 	for name, value := range message.Properties(props) {
-		if !slices.Contains(retouched, string(name)) && !(retry && string(name) == message.PropertyDelayLevel) {
+		if !slices.Contains(brokerEditedProperties, string(name)) && !(retry && string(name) == message.PropertyDelayLevel) {
 			write(name)
 			write(value)
 		}
@@ -120,7 +121,7 @@ func (e *Earlier) digest(topic []byte, flag, reconsumed int32, body, props []byt
 type member struct {
 	flag, queue int32
 	body, props []byte
-	like        likeness
+	like        fingerprint
 }
 
 // members are the messages of a request; none if it is malformed.
@@ -131,7 +132,7 @@ func (e *Earlier) members(r *Request) (all []member) {
 		if len(all) < len(r.Queues) {
 			queue = r.Queues[len(all)]
 		}
-		all = append(all, member{flag, queue, body, props, likeness{e.digest(r.Topic, flag, r.Reconsumed, body, props), string(key)}})
+		all = append(all, member{flag, queue, body, props, fingerprint{e.digest(r.Topic, flag, r.Reconsumed, body, props), string(key)}})
 	}
 	if !r.Batch {
 		add(r.Flag, r.Body, r.Properties)
@@ -147,8 +148,8 @@ func (e *Earlier) members(r *Request) (all []member) {
 	return all
 }
 
-// fits says whether a record that is like a member of a request is free, and agrees with the rest.
-func (c *earlier) fits(r *Request, m *member) bool {
+// fits reports whether a record that is like a member of a request is free, and agrees with the rest.
+func (c *earlierRecord) fits(r *Request, m *member) bool {
 	if c.priority != "" {
 		if priority, _ := message.Property(m.props, message.PropertyPriority); string(priority) != c.priority {
 			return false
@@ -157,8 +158,8 @@ func (c *earlier) fits(r *Request, m *member) bool {
 	return !c.taken && (r.BornTime == 0 || r.BornTime == c.born) && (m.queue < 0 || m.queue == c.queue || c.anyQueue)
 }
 
-// free are the records like a member, from the first that is not taken.
-func (e *Earlier) free(m *member) []*earlier {
+// free returns the records that match a member, from the first that is not taken.
+func (e *Earlier) free(m *member) []*earlierRecord {
 	list := e.records[m.like]
 	for len(list) > 0 && list[0].taken {
 		list = list[1:]
@@ -168,12 +169,12 @@ func (e *Earlier) free(m *member) []*earlier {
 }
 
 // run gives each member its record, or nil: first to members[at], and to the others those that follow it without a gap. It says how many have none.
-func (e *Earlier) run(r *Request, members []member, at int, first *earlier) (records []*earlier, missing int) {
-	records, missing = make([]*earlier, len(members)), at
+func (e *Earlier) run(r *Request, members []member, at int, first *earlierRecord) (records []*earlierRecord, missing int) {
+	records, missing = make([]*earlierRecord, len(members)), at
 	records[at] = first
 	for i, end := at+1, first.end; i < len(members); i++ {
 		list := e.free(&members[i])
-		k, ok := slices.BinarySearchFunc(list, end, func(c *earlier, at message.Position) int { return int(c.at - at) })
+		k, ok := slices.BinarySearchFunc(list, end, func(c *earlierRecord, at message.Position) int { return int(c.at - at) })
 		if ok && list[k].fits(r, &members[i]) {
 			records[i], end = list[k], list[k].end
 		} else {
@@ -184,7 +185,7 @@ func (e *Earlier) run(r *Request, members []member, at int, first *earlier) (rec
 }
 
 // take takes the records of a request; nil if it was not stored. With gaps, members may lack theirs.
-func (e *Earlier) take(r *Request, members []member, gaps bool) []*earlier {
+func (e *Earlier) take(r *Request, members []member, gaps bool) []*earlierRecord {
 	for at := range members {
 		for _, first := range e.free(&members[at]) {
 			if !first.fits(r, &members[at]) {

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// add encodes one message into the batch; it may be ErrNoRoom.
+// add encodes one message into the batch. For a copy it may return ErrPropertiesTooLarge.
 func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, park *parking) (Ticket, error) {
 	var rec message.Record // a literal would be built elsewhere and copied
 	rec.Topic, rec.Body, rec.QueueID, rec.Flag, rec.SysFlag = d.name, r.Body, queueID, r.Flag, p.sysFlag(r, d)
@@ -31,7 +31,7 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 	var lights []*queue.Queue
 	var err error
 	if r.internal || info.lightsLen > 0 || len(r.Properties) > message.MaxProperties { // most have nothing to check
-		if lights, err = p.checkRoom(r, d, info); err != nil {
+		if lights, err = p.checkStoredSize(r, d, info); err != nil {
 			return Ticket{}, err
 		}
 	}
@@ -62,9 +62,9 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 	if park.on() { // it has offsets when it is delivered
 		lights = nil
 	}
-	p.also(lights, lightsAt)
+	p.addToLightQueues(lights, lightsAt)
 	if tag := info.tag(dst[props:]); filter.Ambiguous(tag) {
-		p.noteAmbiguous(r, d, tag)
+		p.countAmbiguous(r, d, tag)
 	}
 	b.Records = dst
 	addMsg(b, target.queues.Queues[rec.QueueID], start, tag, park.on() || len(lights) > 0)
@@ -72,7 +72,7 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 	b.Keys = index(b.Keys, len(b.Msgs)-1, target.keys, unique, dst[props+info.keysAt:props+info.keysAt+info.keysLen])
 	if d.window != nil && !park.half {
 		traits := dedup.Traits{Parked: park.on(), Timed: info.parked, Delay: info.delay > 0, Attempts: r.Reconsumed}
-		p.once(d, dst, unique, uniqueHash(target.keys, b.Keys[keys:]), props, traits, r.Arrived)
+		p.deduplicate(d, dst, unique, uniqueHash(target.keys, b.Keys[keys:]), props, traits, r.Arrived)
 	}
 	sent := Ticket{extent: extent{first: int32(len(b.Msgs) - 1), count: 1, keyAt: int32(keyAt), keyLen: uint16(keyLen)}, queue: queueID, to: d}
 	if info.delay == 0 { // levels are not recalled, and half messages are due at no time
@@ -81,8 +81,8 @@ func (p *Pass) add(r *Request, d *destination, queueID int32, info *scanned, par
 	return sent, nil
 }
 
-// checkRoom refuses a message that would become too large, and finds the light queues that it names.
-func (p *Pass) checkRoom(r *Request, d *destination, info *scanned) ([]*queue.Queue, error) {
+// checkStoredSize refuses a message that would become too large, and finds the light queues that it names.
+func (p *Pass) checkStoredSize(r *Request, d *destination, info *scanned) ([]*queue.Queue, error) {
 	lights, err := p.lightsOf(r, r.Body, &r.Properties, info, d)
 	if err == nil && r.internal {
 		err = p.checkCopy(r)
@@ -123,7 +123,7 @@ func uniqueHash(topic key.Hash, indexed []shard.Key) uint64 {
 	return topic.Bare(indexed[0].Hash)
 }
 
-// sysFlag keeps what the producer may say and adds what the broker knows.
+// sysFlag returns the system flags of a record: those that the producer may set, and the broker's own.
 func (p *Pass) sysFlag(r *Request, d *destination) int32 {
 	f := r.SysFlag &^ (message.FlagTransactionMask | message.FlagNeedUnwrap | message.FlagInnerBatch | message.FlagMultiTags)
 	if d.topic.MultiTag {

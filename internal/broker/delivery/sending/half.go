@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// isHalf says whether a message is to wait for its producer's decision. Like in RocketMQ, one that a consumer sends to
+// isHalf reports whether a message is to wait for its producer's decision. Like in RocketMQ, one that a consumer sends to
 // be consumed again, with the properties that it had, is not.
 func (p *Pass) isHalf(r *Request, info *scanned) bool {
 	if r.internal {
@@ -16,8 +16,8 @@ func (p *Pass) isHalf(r *Request, info *scanned) bool {
 	return info.half && r.dead == "" && (r.Reconsumed == 0 || info.delay == 0)
 }
 
-// sendHalf stores a half message: out of sight until its producer decides. A delay that it asks for begins then; what is
-// wrong with it is told now.
+// sendHalf stores a half message, which is invisible until its producer commits it. A requested delay begins at the commit, but is
+// validated now.
 func (p *Pass) sendHalf(r *Request, d *destination, queueID int32, info *scanned) (Ticket, error) {
 	if p.tx.Config.RejectTransactions && !r.internal {
 		return Ticket{}, refusal.New(refusal.NoPermission, "the broker[%s] sending transaction message is forbidden (rejectTransactionMessage, reject-transactions)", p.tx.Config.Name)

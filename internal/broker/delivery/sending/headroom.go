@@ -13,7 +13,7 @@ import (
 const (
 	// commitReserve is the most by which the commit of a delayed half message is larger: TIMER_OUT_MS replaces the transaction ID.
 	commitReserve = 8
-	// CopyRoom is more than a copy takes besides body and properties, with the command that goes with it.
+	// CopyRoom is an upper bound of the bytes that a copy and its command take besides body and properties.
 	CopyRoom = 1 << 10
 )
 
@@ -25,12 +25,15 @@ var informative = []string{
 	message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient, message.PropertyDLQAttempts, message.PropertyError, message.PropertyErrorKind,
 }
 
-// lean are properties without the informative ones.
-func lean(props []byte) []byte { return message.AppendWithout(nil, props, informative...) }
+// withoutInformative returns the properties without the informative ones.
+func withoutInformative(props []byte) []byte {
+	return message.AppendWithout(nil, props, informative...)
+}
 
-// Fitting are the properties for a copy of a record that does not wait: those that it is to have, or else the record's own.
+// Fitting returns props if they fit into a record, at least without the informative ones, and otherwise the properties of rec. It is for a
+// copy that is not delayed.
 func Fitting(props []byte, rec *message.Record) []byte {
-	if len(props) > message.MaxProperties && len(lean(props)) > message.MaxProperties {
+	if len(props) > message.MaxProperties && len(withoutInformative(props)) > message.MaxProperties {
 		return rec.Properties
 	}
 	return props
@@ -39,7 +42,7 @@ func Fitting(props []byte, rec *message.Record) []byte {
 // ErrNoRoom says that the properties of a copy do not fit into a record.
 var ErrNoRoom = refusal.New(refusal.MessageIllegal, "the properties have more than %d bytes with those that the broker has to add", message.MaxProperties)
 
-// checkProperties refuses properties that no record holds.
+// checkProperties refuses properties that do not fit into a record.
 func checkProperties(props []byte) error {
 	if len(props) <= message.MaxProperties {
 		return nil
@@ -57,7 +60,7 @@ func additionsTooLarge(excess int) error {
 		"the limit is %d bytes in all; shorten them by %d bytes", message.MaxProperties, excess)
 }
 
-// isCopy says whether a message was accepted before: the broker passes it on, or a consumer gives it back.
+// isCopy reports whether a message was accepted before: the broker forwards it, or a consumer sends it back.
 func (r *Request) isCopy(d *destination) bool {
 	return r.internal || r.dead != "" || message.IsRetryTopic(d.topic.Name)
 }
@@ -71,7 +74,8 @@ func (p *Pass) checkCopy(r *Request) error {
 	return nil
 }
 
-// addLean repeats add with fewer broker properties, after they exceeded the limit by excess bytes. For a copy it may return ErrNoRoom.
+// addLean repeats add with fewer broker properties, after they exceeded the limit by excess bytes.
+// For a copy it may return ErrPropertiesTooLarge.
 func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned, park *parking, excess int) (Ticket, error) {
 	switch {
 	case !r.lean:
@@ -79,7 +83,7 @@ func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned,
 	case !r.keyless && info.keyLen == 0 && !park.on(): // recalls and transaction decisions need the key
 		r.keyless = true
 	case r.isCopy(d):
-		fewer := lean(r.Properties)
+		fewer := withoutInformative(r.Properties)
 		if len(fewer) >= len(r.Properties) {
 			return Ticket{}, ErrNoRoom
 		}
@@ -96,5 +100,5 @@ func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned,
 	return p.add(r, d, queueID, info, park)
 }
 
-// size is more than a copy takes of a batch, in bytes.
+// size returns an upper bound of the bytes that a copy takes in a batch.
 func (r *Request) size() int { return len(r.Body) + len(r.Properties) + CopyRoom }

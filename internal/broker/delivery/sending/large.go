@@ -19,17 +19,17 @@ func (p *Pass) sendLarge(r *Request, d *destination, queueID int32) (t Ticket, e
 		return t, err
 	}
 	if !r.Batch {
-		p.noteBody(d, len(r.Body))
+		p.countLargeBody(d, len(r.Body))
 		return t, nil
 	}
 	members := message.NewBatchReader(r.Body)
 	for _, body, _, ok := members.Next(); ok; _, body, _, ok = members.Next() {
-		p.noteBody(d, len(body))
+		p.countLargeBody(d, len(body))
 	}
 	return t, nil
 }
 
-func (p *Pass) noteBody(d *destination, size int) {
+func (p *Pass) countLargeBody(d *destination, size int) {
 	if size > LargeBody {
 		p.meters.Warn(d.queues, sample.SendWarnings{LargeBodies: 1, LargestBody: int64(size)})
 	}

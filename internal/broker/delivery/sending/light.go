@@ -68,8 +68,8 @@ func (p *Pass) lights(names []byte, internal bool) ([]*queue.Queue, error) {
 // noOffset stands in a message for its offset in a light queue that is gone.
 const noOffset = "-000000000000000001"
 
-// appendOffsets appends the property that has the offsets of a message in light queues, with room for them, to the properties that begin
-// at dst[props], and says where the first one is.
+// appendOffsets appends the property for a message's offsets in light queues, with space for the offsets, to the properties that begin at
+// dst[props]. It returns where the first offset goes.
 func appendOffsets(dst []byte, props int, lights []*queue.Queue) (out []byte, at int) {
 	if len(dst) > props && dst[len(dst)-1] != 2 {
 		dst = append(dst, 2)
@@ -83,8 +83,8 @@ func appendOffsets(dst []byte, props int, lights []*queue.Queue) (out []byte, at
 	return dst, at
 }
 
-// also has the next message of the batch numbered in light queues. at is what appendOffsets said.
-func (p *Pass) also(lights []*queue.Queue, at int) {
+// addToLightQueues makes the next message of the batch get offsets in light queues too. at is the index that appendOffsets has returned.
+func (p *Pass) addToLightQueues(lights []*queue.Queue, at int) {
 	for i, q := range lights {
 		if q != nil {
 			p.tx.Batch.Claims = append(p.tx.Batch.Claims, q.Claim(len(p.tx.Batch.Msgs), at+i*(message.LightOffset+1)))

@@ -79,8 +79,8 @@ func checkSize(topic string, limit int64, body []byte) error {
 		len(body), topic, limit, limitconfig.Size)}
 }
 
-// obey refuses a message that is not what its topic is for.
-func (p *Pass) obey(r *Request, d *destination, body, props []byte, info *scanned) error {
+// checkRules refuses a message that violates the rules of its topic.
+func (p *Pass) checkRules(r *Request, d *destination, body, props []byte, info *scanned) error {
 	if err := checkSize(d.owner, d.rules.size, body); err != nil {
 		return err
 	}
@@ -107,7 +107,8 @@ func (p *Pass) obey(r *Request, d *destination, body, props []byte, info *scanne
 	}
 }
 
-// rank puts a message with a priority into the queue for it: of two queues, the one with the higher number. In a message of another type the priority means nothing, and is taken away.
+// rank returns the queue for a message's priority; a higher priority gets a higher queue number. For a message of another type it removes
+// the priority, which means nothing there.
 func (p *Pass) rank(r *Request, d *destination, queueID int32, info *scanned) int32 {
 	if info.messageType() == TypePriority {
 		value, _ := message.Property(r.Properties, message.PropertyPriority)

@@ -14,7 +14,7 @@ import (
 // OverflowFormat is the data format of a record with properties in front of its body. An older release would deliver those as part of the body.
 const OverflowFormat = 19
 
-// EncodedPrefix begins the name of a property that holds what is not plain text, such as a binary header. Part of the on-disk format.
+// EncodedPrefix begins the name of a property whose content is not plain text, such as a binary header. Part of the on-disk format.
 const EncodedPrefix = "METAQ_HEADER_"
 
 // nearLimit is the size in bytes from which properties may not fit beside those that the broker adds.

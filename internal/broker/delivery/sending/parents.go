@@ -31,7 +31,8 @@ func (p *Pass) admitLite(r *Request, d *destination, names, body []byte) error {
 	return nil
 }
 
-// admitParent applies the guards of one parent, and notes the part that its rate limits are to be charged. The request cannot wait any more.
+// admitParent applies the checks of one parent topic, and records the part to charge to its rate limits. The request cannot be delayed any
+// more.
 func (p *Pass) admitParent(r *Request, part admission.Part) error {
 	load := admission.Load{Part: part, NoWait: true}
 	if err := admission.CheckSender(&p.tx.Admission, p.sender, &load); err != nil {
@@ -41,7 +42,7 @@ func (p *Pass) admitParent(r *Request, part admission.Part) error {
 		return err
 	}
 	if t := p.store.TopicOf(part.Topic); t != nil {
-		if err := cmp.Or(checkWritable(&t.Topic), p.checkHold(r, t.Name), checkSize(t.Name, limitconfig.SizeOf(t.Attributes), part.Body)); err != nil {
+		if err := cmp.Or(checkWritable(&t.Topic), p.checkWriteBlock(r, t.Name), checkSize(t.Name, limitconfig.SizeOf(t.Attributes), part.Body)); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// parking says where a message waits, and for what: a time, or the decision of its producer.
+// parking describes where a message waits before its delivery, and for what: a time, or the decision of its producer.
 type parking struct {
 	in     *destination // nil: not at all
 	queue  int32
@@ -38,8 +38,8 @@ func (p *parking) appendProperty(dst []byte, props int, key []byte) []byte {
 
 // AppendNumber appends a property to properties that begin at dst[props].
 func AppendNumber(dst []byte, props int, name string, n int64) []byte {
-	var room [20]byte
-	return message.AppendPropertyAt(dst, props, name, strconv.AppendInt(room[:0], n, 10))
+	var buf [20]byte
+	return message.AppendPropertyAt(dst, props, name, strconv.AppendInt(buf[:0], n, 10))
 }
 
 // sendTimed parks a message that is to be delivered later, or sends it at once when its time has come.

@@ -16,11 +16,11 @@ type Found struct {
 	Duplicates *Request
 }
 
-// unplaced stands in Found.Sent for the position of a duplicate.
-const unplaced = -1
+// unknownPosition stands in Found.Sent for the position of a duplicate.
+const unknownPosition = -1
 
-// Find takes a request's messages from what earlier leaders have stored; nil if it is still to be sent. So is one that was left out as a duplicate:
-// it is left out again.
+// Find takes a request's messages from the records that earlier leaders have stored. It returns nil if the request still has to be sent,
+// which includes one that was dropped as a duplicate.
 func (p *Pass) Find(r *Request, e *Earlier) *Found {
 	if len(e.records) == 0 {
 		return nil
@@ -31,12 +31,12 @@ func (p *Pass) Find(r *Request, e *Earlier) *Found {
 		return nil
 	}
 	f := new(Found)
-	var first *earlier
+	var first *earlierRecord
 	var duplicates []byte
 	for i, c := range records {
 		if c == nil {
 			duplicates = message.AppendBatchMember(duplicates, members[i].flag, members[i].body, members[i].props)
-			f.Sent.Positions = append(f.Sent.Positions, unplaced)
+			f.Sent.Positions = append(f.Sent.Positions, unknownPosition)
 			continue
 		}
 		f.Sent.Offsets = append(f.Sent.Offsets, c.offset)
@@ -67,11 +67,11 @@ func (s *Service) Complete(ctx context.Context, f *Found) error {
 	if err != nil {
 		return fmt.Errorf("find the originals of a stored batch's duplicates: %w", err)
 	}
-	if f.Sent.Positions[0] == unplaced {
+	if f.Sent.Positions[0] == unknownPosition {
 		f.Sent.Queue, f.Sent.Offset = originals.Queue, originals.Offset
 	}
 	for i, at := range f.Sent.Positions {
-		if at == unplaced {
+		if at == unknownPosition {
 			f.Sent.Positions[i], originals.Positions = originals.Positions[0], originals.Positions[1:]
 		}
 	}

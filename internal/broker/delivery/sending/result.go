@@ -18,7 +18,7 @@ type Ticket struct {
 	to    *destination
 }
 
-// Queue is the one that was chosen.
+// Queue returns the chosen queue.
 func (t *Ticket) Queue() int32 { return t.queue }
 
 // Count is the number of the request's messages.
@@ -34,7 +34,7 @@ type extent struct {
 // Key is the unique key of a single message, in the memory of its batch.
 func (e extent) Key(batch *shard.Batch) []byte { return batch.Records[e.keyAt:][:e.keyLen] }
 
-// Sent says where the messages of a request are stored. Of a duplicate it tells where the original is.
+// Sent is the result of a send: where its messages are stored. For a duplicate it describes the original.
 type Sent struct {
 	Queue     int32
 	Offset    message.QueueOffset   // of the first message; of a half message, among the half messages
@@ -56,7 +56,7 @@ func (s *Sent) Clone() Sent {
 	return own
 }
 
-// Result says what has become of a request whose batch is done, in the memory of sent and of the batch.
+// Result fills sent with the outcome of a request whose batch is done. The result refers to the memory of sent and of the batch.
 func (s *Service) Result(sent *Sent, batch *shard.Batch, t *Ticket) error {
 	if batch.Err != nil {
 		return batch.Err

@@ -7,14 +7,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// scanned is what one look at a message's properties says.
+// scanned is the result of one scan of a message's properties.
 type scanned struct {
 	keyAt, keyLen int // of the unique key's value
 	tagAt, tagLen int
 	keysAt        int // of the value of KEYS
 	keysLen       int
 	delay         int32 // delay level
-	oddDelay      bool  // which is not a number
+	invalidDelay  bool  // which is not a number
 	timer         byte  // which timer property: 0 none, 1 seconds, 2 ms, 3 absolute, 4 PropertyStartDeliverTime; the first in this order counts
 	timerAt       int
 	timerLen      int
@@ -34,7 +34,7 @@ type scanned struct {
 // PropertyStartDeliverTime is how applications written for hosted RocketMQ name a time of delivery, in ms. It is theirs, and never taken away.
 const PropertyStartDeliverTime = "__STARTDELIVERTIME"
 
-// timed says whether the message is to be delivered later. One that was timed before has had its delay.
+// timed reports whether the message is to be delivered later. One that was timed before has had its delay.
 func (s *scanned) timed() bool { return s.delay > 0 || s.timer != 0 && !s.parked }
 
 func (s *scanned) tag(props []byte) []byte { return props[s.tagAt : s.tagAt+s.tagLen] }
@@ -43,7 +43,7 @@ func (s *scanned) tagHash(props []byte) int32 {
 	return message.TagHash(s.tag(props))
 }
 
-// scan is scanned.read where a copy does not matter.
+// scan returns the scanned properties by value, for callers to which the copy does not matter.
 func scan(props []byte) (s scanned) {
 	s.read(props)
 	return s
@@ -79,7 +79,7 @@ func (s *scanned) property(name, value []byte, at int) {
 		s.keysAt, s.keysLen = at, len(value)
 	case message.PropertyDelayLevel:
 		n, err := strconv.ParseInt(string(value), 10, 32)
-		s.delay, s.oddDelay = int32(n), err != nil
+		s.delay, s.invalidDelay = int32(n), err != nil
 	case message.PropertyTimerDelaySec:
 		s.setTimer(1, at, len(value))
 	case message.PropertyTimerDelayMs:

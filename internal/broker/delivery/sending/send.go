@@ -25,10 +25,10 @@ type Request struct {
 	Reconsumed    int32
 	// MaxReconsume overrides the group's limit when the message goes to a retry topic; negative: it does not.
 	MaxReconsume int32
-	Batch        bool    // Body holds several messages, see message.BatchReader
+	Batch        bool    // Body contains several messages, see message.BatchReader
 	Merged       bool    `cbor:"-"` // the members of the batch were sent as single messages, see Sent.Mergeable
 	Queues       []int32 `cbor:"-"` // of each member of a merged batch, if they differ; QueueID is the largest then
-	BornTimes    []int64 `cbor:"-"` // of each member of a batch, in place of BornTime
+	BornTimes    []int64 `cbor:"-"` // of each member of a batch; replaces BornTime
 	Properties   []byte  // "name\1value\2…"
 	Body         []byte
 	// LargeProperties is set by [Request.AllowLargeProperties].
@@ -45,7 +45,7 @@ type Request struct {
 	Sender   txn.Sender       // of one that is resumed
 	Prepared message.Position // of the half message that is committed; 0: none is
 	Parked   message.Position `cbor:"-"` // of the delayed or half message that this is the copy of; 0: it is none
-	lean     bool             // there is no room for informative properties
+	lean     bool             // the informative properties do not fit
 	keyless  bool             // there is no space for a generated unique key
 	repeated bool             // its messages are stored, and are sent again to find the originals of their duplicates
 	accepted int64            // ms, when a spool has taken it; 0: none has
@@ -54,8 +54,7 @@ type Request struct {
 	Reply    bool             // it is for a client first, so it goes on when nothing can be stored
 }
 
-// Full says whether a request has no room beside what is in the pass's batch
-// already: then the pass is to be ended, and a new one begun.
+// Full reports whether a request does not fit into the pass's batch any more. The caller then has to end the pass and begin a new one.
 func (p *Pass) Full(r *Request) bool {
 	size := len(p.tx.Batch.Records) + len(p.tx.Batch.Commands)
 	if size == 0 {
@@ -66,16 +65,16 @@ func (p *Pass) Full(r *Request) bool {
 		size += len(r.Properties) + overflow.MinBytes
 	}
 	if r.Batch {
-		size += len(r.Body) / memberMin * (memberRoom + len(r.Topic))
+		size += len(r.Body) / memberMin * (memberOverhead + len(r.Topic))
 	}
 	return size > p.store.Shard.MaxBatch()
 }
 
 // Sizes in bytes for Full.
 const (
-	RecordRoom = 48 << 10 // more than a record has besides its body
-	memberMin  = 22       // what a member of a batch has at least
-	memberRoom = 160      // more than becomes of it, besides body, properties and topic
+	RecordRoom     = 48 << 10 // upper bound of a record's size without its body
+	memberMin      = 22       // smallest size of a batch member
+	memberOverhead = 160      // upper bound of a member's record without body, properties and topic
 )
 
 // Send puts messages into the pass's batch. They are stored once the batch is done. ErrCold: see [Service.Send].
@@ -134,12 +133,12 @@ func (p *Pass) Send(admitted admission.AdmittedSend, r *Request) (Ticket, error)
 
 var errNotAdmitted = refusal.New(refusal.Internal, "a client's message was to be stored without admission")
 
-// Part is the messages of the request as admission sees them.
+// Part describes the request's messages for admission.
 func (r *Request) Part() admission.Part {
 	return admission.Part{Topic: r.Topic, Body: r.Body, Batch: r.Batch, PropertyBytes: len(r.Properties)}
 }
 
-// Load is the request as admission sees it.
+// Load describes the request for admission.
 func (r *Request) Load() admission.Load {
 	return admission.Load{Part: r.Part(), Reply: r.Reply}
 }
@@ -152,11 +151,11 @@ func (p *Pass) sendOne(r *Request, d *destination, queueID int32) (Ticket, error
 			return Ticket{}, err
 		}
 	}
-	if info.oddDelay && !r.internal {
+	if info.invalidDelay && !r.internal {
 		return Ticket{}, refusal.New(refusal.MessageIllegal, "the delay level (DELAY) is not a number")
 	}
-	if d.ruled && !r.internal {
-		if err := p.obey(r, d, r.Body, r.Properties, &info); err != nil {
+	if d.hasRules && !r.internal {
+		if err := p.checkRules(r, d, r.Body, r.Properties, &info); err != nil {
 			return Ticket{}, err
 		}
 	}

@@ -25,7 +25,7 @@ import (
 
 // Service stores messages.
 type Service struct {
-	// Held reports whether a breaker holds a group, whose failures then make no dead letter. It may be nil.
+	// Held reports whether a circuit breaker blocks a group, whose failures then make no dead letter. It may be nil.
 	Held func(*entry.Group) bool
 
 	store    *store.Store
@@ -45,7 +45,7 @@ type Service struct {
 func New(st *store.Store, reg *registry.Registry, l *clients.Locks, from *clients.Senders, m *metrics.Meters, timers *timer.View, txns *txn.View, windows *dedup.View) *Service {
 	return &Service{
 		store: st, registry: reg, locks: l, senders: from, meters: m, timers: timers, txns: txns, windows: windows,
-		tagWarnings: rate.NewLimiter(rate.Every(tagWarningInterval), tagWarnings), inquiries: inquiries{turn: make(chan struct{}, 1)},
+		tagWarnings: rate.NewLimiter(rate.Every(tagWarningInterval), tagWarnings), inquiries: inquiries{searching: make(chan struct{}, 1)},
 	}
 }
 
@@ -60,13 +60,13 @@ type Pass struct {
 	last    *destination
 	own     []byte // properties that the broker adds to each message
 
-	sender      *admission.Identity // of the request at hand; nil for a copy
+	sender      *admission.Identity // of the current request; nil for a copy
 	parents     []admission.Part    // see admitParent
-	lightQueues []*queue.Queue      // that the message at hand names
+	lightQueues []*queue.Queue      // that the current message names
 	ambiguous   bool                // a member of the current batch has an ambiguous tag
 }
 
-// In makes the pass that goes with a Tx.
+// In returns a Pass that works in a Tx.
 func (s *Service) In(tx *store.Tx) *Pass {
 	return &Pass{Service: s, tx: tx, known: map[string]*destination{}}
 }
@@ -87,7 +87,7 @@ func appendOwnProperties(dst []byte, c *config.Config) []byte {
 	return message.AppendPropertyAt(dst, start, message.PropertyCluster, c.Cluster)
 }
 
-// Send is Stage and Submit: it returns when the messages are stored.
+// Send calls Stage and Submit, and returns when the messages are stored.
 func (s *Service) Send(ctx context.Context, admitted admission.AdmittedSend, r *Request) (Sent, error) {
 	staged, err := s.Stage(ctx, admitted, r)
 	if err != nil {
@@ -103,7 +103,7 @@ type Staged struct {
 	ticket  Ticket
 }
 
-// Queue is the one that was chosen.
+// Queue returns the chosen queue.
 func (st *Staged) Queue() int32 { return st.ticket.queue }
 
 // Stage makes the topic and the light queues that a request needs, checks it and encodes it.

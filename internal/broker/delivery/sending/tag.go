@@ -20,7 +20,7 @@ const (
 	TagsStrict  = "strict"  // they are refused
 )
 
-// The log tells of so many unnameable tags at once, and then of one in each interval.
+// The log warns of up to tagWarnings unselectable tags at once, and then of one in each interval.
 const (
 	tagWarnings        = 20
 	tagWarningInterval = time.Minute
@@ -39,8 +39,8 @@ func checkTag(r *Request, d *destination, tag []byte) error {
 	}
 }
 
-// noteAmbiguous counts an accepted message with an ambiguous tag for its topic.
-func (p *Pass) noteAmbiguous(r *Request, d *destination, tag []byte) {
+// countAmbiguous counts an accepted message with an ambiguous tag for its topic.
+func (p *Pass) countAmbiguous(r *Request, d *destination, tag []byte) {
 	if r.internal || r.Reconsumed > 0 || d.trial { // a copy was counted when its original was sent
 		return
 	}
@@ -49,22 +49,22 @@ func (p *Pass) noteAmbiguous(r *Request, d *destination, tag []byte) {
 	}
 	p.meters.Warn(d.queues, sample.SendWarnings{AmbiguousTags: 1, ExampleTag: d.exampleTag})
 	if !filter.Nameable(tag) {
-		p.noteUnnameable(r, d, tag)
+		p.warnUnselectable(r, d, tag)
 	}
 }
 
-// noteAmbiguousMembers is noteAmbiguous for the members of an accepted batch.
-func (p *Pass) noteAmbiguousMembers(r *Request, d *destination) {
+// countAmbiguousMembers calls countAmbiguous for each member of an accepted batch.
+func (p *Pass) countAmbiguousMembers(r *Request, d *destination) {
 	members := message.NewBatchReader(r.Body)
 	for _, _, props, ok := members.Next(); ok; _, _, props, ok = members.Next() {
 		if info := scan(props); filter.Ambiguous(info.tag(props)) {
-			p.noteAmbiguous(r, d, info.tag(props))
+			p.countAmbiguous(r, d, info.tag(props))
 		}
 	}
 }
 
-// noteUnnameable reports a message whose tag no tag expression can select. Its producer most likely took "A||B" for two tags.
-func (p *Pass) noteUnnameable(r *Request, d *destination, tag []byte) {
+// warnUnselectable reports a message whose tag no tag expression can select. Its producer most likely took "A||B" for two tags.
+func (p *Pass) warnUnselectable(r *Request, d *destination, tag []byte) {
 	p.meters.Stats.UnnameableTags.Add(1)
 	if d.warned || !p.tagWarnings.Allow() {
 		return

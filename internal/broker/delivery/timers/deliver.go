@@ -18,18 +18,18 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Delayed messages are delivered by one entry up to this number, and about this many bytes. The views are given back after
-// each few of them, so that folding, and with it everybody's sends, does not wait.
+// One entry delivers up to deliverBatch delayed messages, of about deliverBytes. The state lock is released after every deliverFew
+// messages, so that log entries can be applied and other sends do not wait.
 const (
 	deliverBatch = 1024
 	deliverBytes = 1 << 20
 	deliverFew   = 64
 )
 
-// Pauses of who delivers. The clock may be set while it sleeps, so that is never long.
+// Pauses of the delivering goroutine. They are short, because the clock may be set meanwhile.
 const (
-	timerSleep    = time.Second
-	timerTroubled = time.Second // after an entry that failed
+	timerSleep      = time.Second
+	timerErrorPause = time.Second // after an entry that failed
 )
 
 // deliverer is the leader's duty for delayed messages: each has one outcome, because one goroutine decides all of them, within
@@ -51,7 +51,7 @@ type delivery struct {
 	records []byte
 	parsed  []message.Record // of due; those without a topic could not be read
 	props   []byte
-	odd     []failedTimer
+	failed  []failedTimer
 	batch   *shard.Batch // nil: there is none that can be used again
 	stored  chan error   // has the outcome
 }
@@ -90,13 +90,13 @@ func (s *Service) Run(ctx context.Context) error {
 			return nil
 		default:
 			s.store.Log.Warn("delayed messages wait", "error", err)
-			pause = timerTroubled
+			pause = timerErrorPause
 		}
 		wait.Reset(pause)
 	}
 }
 
-// tend does what there is to do, and says how long there is nothing then.
+// tend delivers and recalls what is due, and returns the time until there is more to do.
 func (t *deliverer) tend(ctx context.Context, asked []*recall) (time.Duration, error) {
 	s := t.s
 	if term := s.store.Shard.LeadingTerm(); term != t.term { // read before the views
@@ -133,8 +133,8 @@ func (t *deliverer) tend(ctx context.Context, asked []*recall) (time.Duration, e
 	return time.Duration(t.agenda.Sleep(now+timerSleep.Milliseconds())-now) * time.Millisecond, nil
 }
 
-// deliver delivers what is due, and says whether there was anything. It leaves off when somebody wants to recall. While one entry is stored,
-// the next one is prepared; it is let go when that failed. What is not delivered is on the agenda again.
+// deliver delivers the due messages, and reports whether there were any. It stops when a recall arrives. The next entry is prepared while
+// one is stored, and is discarded if that one fails. Undelivered messages return to the agenda.
 func (t *deliverer) deliver(ctx context.Context) (any bool, err error) {
 	var before *delivery
 	i := 0
@@ -159,9 +159,9 @@ func (t *deliverer) deliver(ctx context.Context) (any bool, err error) {
 	return any, err
 }
 
-// prepare makes copies of the messages in d, together with the word that they are delivered.
+// prepare builds the entry with the copies of the messages in d and the commands that end their timers.
 func (t *deliverer) prepare(d *delivery) {
-	d.odd = nil
+	d.failed = nil
 	t.read(d)
 	if d.batch == nil {
 		d.batch = &shard.Batch{}
@@ -185,7 +185,7 @@ func (t *deliverer) prepare(d *delivery) {
 				if errors.Is(err, store.ErrCold) { // a client's send would create the topic
 					err = errTopicGone
 				}
-				d.odd = append(d.odd, failedTimer{*one, rec, err})
+				d.failed = append(d.failed, failedTimer{*one, rec, err})
 				continue
 			}
 			t.done = entry.TimerDone{Parked: one.Position, Due: one.Due}
@@ -218,18 +218,18 @@ func (t *deliverer) settle(ctx context.Context, d *delivery) error {
 			t.s.meters.Stats.Late.Observe(time.Duration(max(d.batch.Time-d.due[i].Due, 0)) * time.Millisecond)
 		}
 	}
-	return t.giveUp(ctx, d.odd)
+	return t.giveUp(ctx, d.failed)
 }
 
 func (t *deliverer) putBack(d *delivery) {
 	for i := range d.due {
 		if len(d.parsed[i].Topic) != 0 { // else it is there already
-			t.agenda.Put(d.due[i:i+1], t.s.store.Now()+timerTroubled.Milliseconds())
+			t.agenda.Put(d.due[i:i+1], t.s.store.Now()+timerErrorPause.Milliseconds())
 		}
 	}
-	for _, f := range d.odd {
+	for _, f := range d.failed {
 		if f.rec == nil {
-			t.agenda.Put([]timer.Parked{f.Parked}, t.s.store.Now()+timerTroubled.Milliseconds())
+			t.agenda.Put([]timer.Parked{f.Parked}, t.s.store.Now()+timerErrorPause.Milliseconds())
 		}
 	}
 }
@@ -263,7 +263,7 @@ func (t *deliverer) read(d *delivery) {
 		*rec = message.Record{}
 		t.s.meters.Stats.TimersUnread.Add(1)
 		if store.IsGone(bad) {
-			d.odd = append(d.odd, failedTimer{d.due[i], nil, bad})
+			d.failed = append(d.failed, failedTimer{d.due[i], nil, bad})
 			continue
 		}
 		now := t.s.store.Now()
@@ -273,9 +273,8 @@ func (t *deliverer) read(d *delivery) {
 	}
 }
 
-// delivered is the message as it is to be stored for its consumers. Like RocketMQ it
-// keeps the technical properties of its parking; those of a delay level do not tell
-// the time when it was due, those of a timer say when it came and went.
+// delivered returns the send that stores a due message for its consumers. As in RocketMQ, the copy keeps the technical properties of its
+// delay: those of a delay level omit the due time, and those of a timer say when it was set and when it fired.
 func (t *deliverer) delivered(d *delivery, rec *message.Record) *sending.Request {
 	start := len(d.props)
 	if string(rec.Topic) == message.TopicSchedule {
@@ -304,8 +303,8 @@ type failedTimer struct {
 	err error
 }
 
-// giveUp puts messages that cannot be delivered, because their topics are gone as a rule, where an operator finds them. One that cannot be put there
-// now stays pending, and the others do not wait for it.
+// giveUp moves undeliverable messages, usually those whose topics were deleted, to where an operator finds them. A message that cannot be
+// moved now stays pending, and does not delay the others.
 func (t *deliverer) giveUp(ctx context.Context, list []failedTimer) error {
 	t.unread.Tidy()
 	for i := range list {
@@ -313,7 +312,7 @@ func (t *deliverer) giveUp(ctx context.Context, list []failedTimer) error {
 		err := t.giveUpOne(ctx, f)
 		if err != nil && (ctx.Err() != nil || store.ConcernsAll(err)) {
 			for _, rest := range list[i:] {
-				t.agenda.Put([]timer.Parked{rest.Parked}, t.s.store.Now()+timerTroubled.Milliseconds())
+				t.agenda.Put([]timer.Parked{rest.Parked}, t.s.store.Now()+timerErrorPause.Milliseconds())
 			}
 			return err
 		}

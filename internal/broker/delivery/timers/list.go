@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Timer is a message that waits for its time, as an operator sees it.
+// Timer describes a pending delayed message for an operator.
 type Timer struct {
 	timer.Parked
 	Stored  int64  // ms
@@ -23,14 +23,14 @@ type Timer struct {
 	Problem string // why the record cannot be read
 }
 
-// Query chooses messages that wait for their time.
+// Query selects pending delayed messages.
 type Query struct {
 	From  timer.Place
 	Topic string // they are for; empty: any
 	Limit int    // up to MaxListed
 }
 
-// List is some of them.
+// List is one page of pending delayed messages.
 type List struct {
 	Pending int     // so many are there, for all topics
 	Timers  []Timer // in the order of delivery
@@ -38,7 +38,7 @@ type List struct {
 	Next    timer.Place
 }
 
-// maxTimersRead is how many are looked at for a list of those for one topic.
+// maxTimersRead is the number of timers that are examined when listing those of one topic.
 const maxTimersRead = 10_000
 
 // List lists messages that wait for their time. It reads the disk.
@@ -105,9 +105,9 @@ func (s *Service) Timer(at message.Position) (l List, err error) {
 	if !ok {
 		return l, nil
 	}
-	place := timer.Place{Due: due, Position: at}
-	pending, err := s.pendingAt([]timer.Place{place})
-	if p, ok := pending[place]; ok {
+	key := timer.Place{Due: due, Position: at}
+	pending, err := s.pendingAt([]timer.Place{key})
+	if p, ok := pending[key]; ok {
 		t := Timer{Parked: p}
 		s.describe(&t, &rec)
 		l.Timers = []Timer{t}

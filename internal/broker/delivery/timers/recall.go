@@ -14,17 +14,17 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// recall asks the goroutine that delivers for a message not to be delivered.
+// recall is a request to the delivering goroutine to cancel a delayed message.
 type recall struct {
-	place timer.Place
+	key   timer.Place
 	actor string
 	done  chan error
 }
 
-// maxRecalls is how many are answered by one entry.
+// maxRecalls is the largest number of recalls in one entry.
 const maxRecalls = 1024
 
-// moreRecalls adds to some recalls those that wait.
+// moreRecalls appends the queued recalls to list.
 func (s *Service) moreRecalls(list []*recall) []*recall {
 	for len(list) < maxRecalls {
 		select {
@@ -45,16 +45,16 @@ func answer(list []*recall, err error) {
 
 var errNoRecalls = &refusal.Error{Reason: refusal.NotLeading, Detail: refusal.NoLeader, Text: "recall failed, " + refusal.Follower}
 
-// errNotPending is what a recall finds that comes too late.
+// errNotPending is the error of a recall that comes too late.
 var errNotPending = &refusal.Error{Reason: refusal.IllegalOperation, Text: "recall failed, the message is not pending any more"}
 
-// recall ends the wait of messages, those of them that are pending.
+// recall cancels those of the requested messages that are still pending.
 func (t *deliverer) recall(ctx context.Context, asked []*recall) {
-	places := make([]timer.Place, len(asked))
+	keys := make([]timer.Place, len(asked))
 	for i, r := range asked {
-		places[i] = r.place
+		keys[i] = r.key
 	}
-	pending, err := t.s.pendingAt(places)
+	pending, err := t.s.pendingAt(keys)
 	if err != nil {
 		answer(asked, err)
 		return
@@ -62,13 +62,13 @@ func (t *deliverer) recall(ctx context.Context, asked []*recall) {
 	batch := &shard.Batch{Term: t.term}
 	var ends []*recall
 	for _, r := range asked {
-		if _, ok := pending[r.place]; !ok {
+		if _, ok := pending[r.key]; !ok {
 			r.done <- errNotPending
 			continue
 		}
-		delete(pending, r.place) // one may be asked for twice
+		delete(pending, r.key) // one may be asked for twice
 		ends = append(ends, r)
-		batch.Command(&entry.TimerDone{Parked: r.place.Position, Due: r.place.Due, Outcome: entry.Recalled, Actor: r.actor})
+		batch.Command(&entry.TimerDone{Parked: r.key.Position, Due: r.key.Due, Outcome: entry.Recalled, Actor: r.actor})
 	}
 	if len(ends) == 0 {
 		return
@@ -76,18 +76,18 @@ func (t *deliverer) recall(ctx context.Context, asked []*recall) {
 	if err = t.s.store.Submit(ctx, batch); err == nil {
 		t.s.meters.Stats.Recalled.Add(int64(len(ends)))
 		for _, r := range ends {
-			t.agenda.Recalled(r.place)
+			t.agenda.Recalled(r.key)
 		}
 	}
 	answer(ends, err)
 }
 
-// pendingAt finds those of some places at which a message is pending.
-func (s *Service) pendingAt(places []timer.Place) (map[timer.Place]timer.Parked, error) {
+// pendingAt returns the pending messages among those with the given timer keys.
+func (s *Service) pendingAt(keys []timer.Place) (map[timer.Place]timer.Parked, error) {
 	s.store.Shard.RLock()
 	m := s.timers.Now()
 	s.store.Shard.RUnlock()
-	found, err := m.Pending(places)
+	found, err := m.Pending(keys)
 	e := m.Close()
 	if err == nil {
 		err = e
@@ -95,9 +95,9 @@ func (s *Service) pendingAt(places []timer.Place) (map[timer.Place]timer.Parked,
 	return found, err
 }
 
-// recallAt has a message recalled, and says what became of it if that is too late.
+// recallAt recalls a message, and reports what became of it if it is too late.
 func (s *Service) recallAt(ctx context.Context, at timer.Place, actor string) error {
-	r := &recall{place: at, actor: actor, done: make(chan error, 1)}
+	r := &recall{key: at, actor: actor, done: make(chan error, 1)}
 	select {
 	case s.recalls <- r:
 	case <-ctx.Done():
@@ -157,15 +157,15 @@ func (s *Service) Recall(ctx context.Context, r *RecallRequest, actor string) (s
 	case h.Broker != conf.Name:
 		return "", refusal.New(refusal.IllegalOperation, "recall failed, the handle is of broker %.300q, this is %s", h.Broker, conf.Name)
 	}
-	at, err := s.placeOf(ctx, &h)
+	at, err := s.keyOf(ctx, &h)
 	if err != nil {
 		return "", err
 	}
 	return h.Key, s.recallAt(ctx, at, actor)
 }
 
-// placeOf finds where the message of a handle is, or was, parked.
-func (s *Service) placeOf(ctx context.Context, h *message.RecallHandle) (at timer.Place, err error) {
+// keyOf returns the timer key of the message that a recall handle names, which may no longer be pending.
+func (s *Service) keyOf(ctx context.Context, h *message.RecallHandle) (at timer.Place, err error) {
 	if h.Position < 0 {
 		return s.findParked(ctx, h)
 	}
@@ -186,7 +186,7 @@ func (s *Service) placeOf(ctx context.Context, h *message.RecallHandle) (at time
 
 var errNeverParked = &refusal.Error{Reason: refusal.IllegalOperation, Text: "recall failed, there never was such a message, or it was delivered long ago"}
 
-// isOf says whether a parked record is what a handle names.
+// isOf reports whether the record of a delayed message is the one that a handle names.
 func isOf(rec *message.Record, h *message.RecallHandle) bool {
 	topic, _ := message.Property(rec.Properties, message.PropertyRealTopic)
 	key, _ := message.Property(rec.Properties, message.PropertyUniqueKey)
@@ -214,7 +214,7 @@ func (s *Service) findParked(ctx context.Context, h *message.RecallHandle) (at t
 	return at, err
 }
 
-// maxSameKey is how many messages with one unique key are looked at.
+// maxSameKey is the number of messages with one unique key that a search examines.
 const maxSameKey = 16
 
 // dueOf is when the message in a parked record is due, in ms; ok is false for any other record.

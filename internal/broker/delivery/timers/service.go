@@ -40,10 +40,10 @@ func New(st *store.Store, reg *registry.Registry, send *sending.Service, find *s
 	return s
 }
 
-// Next is when the next message is to be delivered, in ms; 0: none is, or another node does that.
+// Next returns when the next message is due, in ms. It is 0 if there is none, or if another node delivers.
 func (s *Service) Next() int64 { return s.next.Load() }
 
-// Folded wakes Run when a message has come that is due before it looks again. It is for the tail's holder.
+// Folded wakes Run if a new message is due before Run's next check. The goroutine that applies log entries calls it.
 func (s *Service) Folded() {
 	if s.timers.Woken() {
 		select {
@@ -53,7 +53,7 @@ func (s *Service) Folded() {
 	}
 }
 
-// Tend is one round of Run, for who does not call that: it delivers what is due.
+// Tend delivers the messages that are due. It is one round of Run, for callers that do not start Run.
 func (s *Service) Tend(ctx context.Context) error {
 	_, err := s.deliverer.tend(ctx, nil)
 	return err

@@ -22,8 +22,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Producers of a group are asked about so many transactions at a time, with about this many bytes of messages, and ten
-// times a second at the most: they answer one after the other, and there is a limit to what waits to be sent to one.
+// The producers of a group get at most checkBatch checks at a time, with about checkBytes of messages, and at most ten times a second. They
+// answer one check after the other, and the send buffer of a connection is limited.
 const (
 	checkBatch = 256
 	checkBytes = 1 << 20
@@ -31,7 +31,7 @@ const (
 	checkFew   = 16 // are looked at under one lock when the oldest are given up
 )
 
-// unreadIntervals is after how many check intervals a half message that cannot be read is tried again.
+// unreadIntervals is the number of check intervals after which an unreadable half message is tried again.
 const unreadIntervals = 16
 
 // Run asks producers about transactions that they have not decided, and gives up those that nobody decides,
@@ -73,7 +73,7 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 }
 
-// untilCheck is how long nobody is to be asked, a second at the most: producers may come, and the clock may be set.
+// untilCheck returns the time until the next check is due, but at most a second, because producers may connect and the clock may be set.
 func (s *Service) untilCheck() time.Duration {
 	now := s.store.Now()
 	next := now + time.Second.Milliseconds()
@@ -104,7 +104,7 @@ func (s *Service) groupsToAsk(at int64) (list []groupToAsk) {
 	return list
 }
 
-// Tend looks after all transactions once. What goes wrong with one of them is no reason to leave the others.
+// Tend checks or gives up all transactions that are due. An error with one transaction does not stop the others.
 func (s *Service) Tend(ctx context.Context) error {
 	problems := errors.Join(s.nameSenders(ctx), s.giveUpOld(ctx))
 	for _, g := range s.groupsToAsk(s.store.Now()) {
@@ -117,7 +117,7 @@ func (s *Service) Tend(ctx context.Context) error {
 	return problems
 }
 
-// whyOld is why a transaction is given up that nobody has decided for longer than messages are kept.
+// whyOld is the reason for giving up a transaction that has been open for longer than the retention time.
 const whyOld = "older than retention-time"
 
 // giveUpOld gives up what has been open for longer than messages are kept. What cannot be read now stays open, and is tried again.
@@ -213,8 +213,8 @@ func (s *Service) askable(producers []*clients.Client) func(topic []byte) client
 	}
 }
 
-// askGroup asks the producers of a group about transactions that are due, and gives up those whose senders were asked
-// often enough. That others do not know is no reason to.
+// askGroup checks a group's due transactions with its producers, and gives up those whose senders were asked often enough. Checks that
+// other producers cannot answer do not count towards that.
 func (s *Service) askGroup(ctx context.Context, group string, producers func(topic []byte) clients.Askable) error {
 	conf, now := s.store.Config(), s.store.Now()
 	immunity, interval := conf.TransactionTimeout.Milliseconds(), conf.TransactionInterval.Milliseconds()
@@ -257,7 +257,7 @@ func (s *Service) askGroup(ctx context.Context, group string, producers func(top
 	return problems
 }
 
-// ask is a transaction to be asked about, its half message, and who is asked.
+// ask is one check of a transaction: the transaction, its half message, and the producer to ask.
 type ask struct {
 	txn.Open
 	rec  message.Record
@@ -284,7 +284,8 @@ func (s *Service) ask(a ask) {
 	s.meters.Stats.Checks.Add(1)
 }
 
-// hastenTransactions is hastenPops for transactions that producers are to be asked about. Those that began since then are left alone.
+// hastenTransactions makes the checks of transactions due earlier after the clock was set back. It leaves transactions alone that began
+// since then.
 func (s *Service) hastenTransactions(ctx context.Context, w *clock.Watch) error {
 	now := s.store.Now()
 	by := w.Back(now)

@@ -21,14 +21,14 @@ import (
 //     refused when another node may have decided meanwhile, and nobody leads before all that was decided earlier is folded.
 //   - Across a restart: the decision stands in the entry of the message. Both are there, or neither is.
 
-// ending is how a transaction is to end, and what becomes of its message.
+// ending is the decision on a transaction, with the message to store for it.
 type ending struct {
 	command entry.EndTransaction
 	message *sending.Request // nil: nothing
 	since   int64            // ms, when its half message was stored; 0: it was not open
 }
 
-// put puts an ending into the pass's batch. The half message is free when the batch is done. REQUIRES: it is taken.
+// put adds an ending to the pass's batch. The half message is unlocked when the batch is done. REQUIRES: the half message is locked.
 func (p *Pass) put(e ending) error {
 	if e.message != nil {
 		if _, err := p.send.Send(admission.Copied(), e.message); err != nil {
@@ -42,7 +42,7 @@ func (p *Pass) put(e ending) error {
 	return nil
 }
 
-// Flush has the half messages of the pass freed, and the endings counted, when its batch is done.
+// Flush arranges that the pass's half messages are unlocked, and its endings counted, when its batch is done.
 func (p *Pass) Flush() {
 	if len(p.endings) == 0 {
 		return
@@ -85,7 +85,7 @@ func (s *Service) decide(ctx context.Context, half message.Position, how func() 
 	if err := p.put(e); err != nil {
 		tx.Pause()
 		s.deciding.Unlock(half)
-		return notMade(err, e.message.Topic)
+		return missingTopicError(err, e.message.Topic)
 	}
 	p.Flush()
 	if err := tx.Commit(ctx); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// EndRequest is what a producer says became of its transaction.
+// EndRequest is a producer's decision on its transaction.
 type EndRequest struct {
 	Half      message.Position    // of the half message
 	Offset    message.QueueOffset // of it, in the queue of half messages
@@ -106,7 +106,7 @@ func (s *Service) End(ctx context.Context, r *EndRequest) error {
 	})
 }
 
-// admit judges by the half message, because clients name no topic or that of all half messages.
+// admit checks the caller's right to the half message's real topic, because clients name no topic or the system topic of all half messages.
 func (r *EndRequest) admit(check func(*admission.Identity, admission.Action, admission.Resource) error, half *message.Record) error {
 	if r.Publisher == nil {
 		return nil
@@ -114,7 +114,7 @@ func (r *EndRequest) admit(check func(*admission.Identity, admission.Action, adm
 	return check(r.Publisher, admission.Send, admission.Resource{Kind: admission.Topic, Name: realTopic(half)})
 }
 
-// realTopic is the one that a half message was sent to.
+// realTopic returns the topic that a half message was sent to.
 func realTopic(half *message.Record) []byte {
 	topic, _ := message.Property(half.Properties, message.PropertyRealTopic)
 	return topic
@@ -144,8 +144,8 @@ func (s *Service) undecided(r *EndRequest) (o txn.Open, open bool, err error) {
 
 var errFollower = &refusal.Error{Reason: refusal.NotLeading, Detail: refusal.NoLeader, Text: refusal.Follower + ", so it cannot end transactions"}
 
-// decided says what a decision is worth that comes when the transaction is not open any more: nil when it is the one that
-// was taken. REQUIRES: the state lock.
+// decided checks a decision on a transaction that is no longer open. It returns nil if the decision equals the stored one.
+// REQUIRES: the state lock.
 func (s *Service) decided(r *EndRequest) error {
 	e, ok := s.txns.Ended(r.Half)
 	switch {
@@ -170,13 +170,13 @@ func offsetWrong(r *EndRequest, offset message.QueueOffset) error {
 // committedCopy is a half message as its consumers are to get it: as its producer sent it, with the half message's position. buf is memory for
 // its properties.
 func committedCopy(buf []byte, rec *message.Record, o *txn.Open) *sending.Request {
-	r := released(buf, rec, withChecks(rec.Properties, o.Checks))
+	r := unwrapHalf(buf, rec, withChecks(rec.Properties, o.Checks))
 	r.Prepared, r.Parked = o.Position, o.Position
 	return r
 }
 
-// released is the message in a half message, for the place that it was sent to, with props in buf.
-func released(buf []byte, rec *message.Record, props []byte) *sending.Request {
+// unwrapHalf returns the send that stores a half message in its real topic and queue, with props in buf.
+func unwrapHalf(buf []byte, rec *message.Record, props []byte) *sending.Request {
 	id, _ := message.Property(rec.Properties, message.PropertyRealQueueID)
 	queueID, _ := strconv.ParseInt(string(id), 10, 32)
 	r := sending.Copy(rec, realTopic(rec), int32(queueID))
@@ -193,16 +193,16 @@ func withChecks(props []byte, checks int32) []byte {
 	return message.AppendProperty(out, message.PropertyTransactionChecks, strconv.Itoa(int(checks)))
 }
 
-// notMade turns the ErrCold of a message whose topic would have to be made into what a client is told.
-func notMade(err error, topic []byte) error {
+// missingTopicError turns the ErrCold of a message whose topic does not exist into the refusal for the client.
+func missingTopicError(err error, topic []byte) error {
 	if errors.Is(err, store.ErrCold) {
 		return refusal.Missing(refusal.TopicNotFound, "topic[%s] not exist, it was deleted since the half message was sent", topic)
 	}
 	return err
 }
 
-// Resume makes a half message again of a message that was given up, which lies at a position in the topic of
-// stale transactions: its producer is asked from the beginning. actor is who wants that.
+// Resume reopens a transaction that was given up, whose message is at a position in the topic of stale transactions. The checks with its
+// producer start again. actor is the requester.
 func (s *Service) Resume(ctx context.Context, stale message.Position, actor string) error {
 	return s.decide(ctx, stale, func() (e ending, do bool, err error) {
 		s.store.Shard.RLock()
@@ -219,7 +219,7 @@ func (s *Service) Resume(ctx context.Context, stale message.Position, actor stri
 			return e, false, refusal.New(refusal.NoTransaction, "the message at %d lies in topic %s, and only those in %s can be resumed", stale, rec.Topic, message.TopicTransactionStale)
 		}
 		e.command = entry.EndTransaction{Half: stale, Decision: entry.Resume, Actor: actor}
-		e.message = released(nil, &rec, message.AppendWithout(nil, rec.Properties, message.PropertyTransactionChecks, message.PropertyTransactionID))
+		e.message = unwrapHalf(nil, &rec, message.AppendWithout(nil, rec.Properties, message.PropertyTransactionChecks, message.PropertyTransactionID))
 		e.message.Resumed, e.message.Sender = true, txn.SenderIn(rec.Properties)
 		return e, true, nil
 	})

@@ -22,7 +22,7 @@ type Transaction struct {
 	Problem   string // why the half message cannot be read
 }
 
-// List is some of the open transactions.
+// List is one page of open transactions.
 type List struct {
 	Open         int              // so many are there, of all groups
 	Transactions []Transaction    // the oldest first

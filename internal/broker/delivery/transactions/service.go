@@ -38,11 +38,11 @@ type Pass struct {
 	send *sending.Pass
 
 	endings []ending // in the batch
-	scratch []byte   // the half message at hand
+	scratch []byte   // the current half message
 	props   []byte   // of its copy
 }
 
-// In makes the pass that goes with a Tx and the pass that sends in it.
+// In returns a Pass that works in a Tx, and sends through send.
 func (s *Service) In(tx *store.Tx, send *sending.Pass) *Pass {
 	return &Pass{Service: s, tx: tx, send: send}
 }

@@ -9,28 +9,29 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// How old a message is, although the clock that stamped it may have been wrong, or be wrong now:
+// The age of a message has to be right although the clock may have been wrong at its write, or may be wrong now:
 //
-//   - What was written in this run is as old as the monotonic clock says. The stamp tells when in the run that was, by what the clock was ahead then.
-//   - What is from an earlier run is at least as old as this run. It is as old as its stamp says when the clock has been right for an hour (AgeHold).
+//   - A message of this run of the broker is as old as the monotonic clock says. Its timestamp, minus the clock's offset at that time,
+//     says when in the run it was written.
+//   - A message of an earlier run is at least as old as this run. Its timestamp counts once the clock has been stable for AgeTrustDelay.
 //
-// So nothing is given up because a clock jumps, and what has a wrong stamp is kept for as long as it would be if it had been written when this run began.
+// So a jump of the clock deletes nothing, and a message with a wrong timestamp is kept as if it had been written when this run began.
 
-// Ages knows how old messages are.
+// Ages computes the ages of messages, allowing for jumps of the clock.
 type Ages struct {
 	clock *Clock
 	tail  func() message.Position
 
-	mu     sync.Mutex // guards the following
-	begin  int64      // ms, when the run began, by the clock as it was then
-	lived  int64      // ms that the run had lasted, at the last look
-	jumped int64      // by how much the clock had jumped in all
-	seen   message.Position
-	spans  []span // the oldest first; what is written is not changed any more
-	marks  timeMarks
+	mu      sync.Mutex // guards the following
+	begin   int64      // ms, when the run began, by the clock as it was then
+	lived   int64      // ms that the run had lasted, at the last look
+	jumped  int64      // by how much the clock had jumped in all
+	seen    message.Position
+	spans   []span // the oldest first; what is written is not changed any more
+	samples tailSamples
 }
 
-// span is a part of the log in which the stamps are of one clock.
+// span is a part of the log whose timestamps have the same clock offset.
 type span struct {
 	from  message.Position
 	began int64 // ms of the run
@@ -40,20 +41,21 @@ type span struct {
 // maxSpans bounds the memory for a clock that jumps again and again.
 const maxSpans = 1024
 
-// NewAges begins a run in which the log is written from a position on.
+// NewAges returns the Ages for a run of the broker that writes the log from a position on.
 func NewAges(c *Clock, from message.Position, tail func() message.Position) *Ages {
 	now, jumped := c.time.at(c.read())
 	return &Ages{clock: c, tail: tail, begin: now - jumped, jumped: jumped, seen: from, spans: []span{{from: from, ahead: now}}}
 }
 
-// Moment says how old messages are at one time.
+// Moment is a snapshot from which the ages of messages at one time are computed.
 type Moment struct {
 	lived   int64 // ms that the run has lasted
-	settled int64 // see clock.old
+	settled int64 // see Clock.Old
 	spans   []span
 }
 
-// Look says how old messages are now. Those who give something up by age call it often, so that it is known where the clock jumped.
+// Look returns a snapshot for computing ages now. Code that expires data by age calls it often, so that a jump of the clock is located in
+// the log.
 func (a *Ages) Look() Moment {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -68,14 +70,15 @@ func (a *Ages) Look() Moment {
 		a.spans = append(a.spans, span{a.seen, a.lived, ahead}, span{tail, lived, ahead})
 	}
 	a.lived, a.jumped, a.seen = lived, jumped, tail
-	a.marks = a.marks.add(tail, real)
+	a.samples = a.samples.add(tail, real)
 	return Moment{lived, a.clock.Old(), a.spans}
 }
 
 // firstStamp is a time before which there was no MetaQ: earlier stamps are of clocks that nobody had set.
 var firstStamp = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 
-// Of is how old the message at a position is, in ms, that has a stamp. It is older, if anything.
+// Of returns the age in ms of the message with a log position and a timestamp. If the age is uncertain, the result is too low rather than
+// too high.
 func (m *Moment) Of(at message.Position, stamp int64) int64 {
 	k := m.span(at)
 	if k < 0 {
@@ -97,8 +100,8 @@ func (m *Moment) span(at message.Position) int {
 	return sort.Search(len(m.spans), func(i int) bool { return m.spans[i].from > at }) - 1
 }
 
-// OfSegments is how old the newest message of each segment is, in ms. One without a time that can be right is as old as the next one: the log is written
-// in order.
+// OfSegments returns the age of each segment's newest message, in ms. A segment without a plausible time is as old as the next one, because
+// the log is written in order.
 func (m *Moment) OfSegments(list []commitlog.SegmentInfo) []int64 {
 	ages, known := make([]int64, len(list)), make([]bool, len(list))
 	latest := firstStamp

@@ -24,7 +24,7 @@ func newAging(wall int64, from message.Position) *aging {
 	a := &aging{twoClocks: &twoClocks{wall: wall}, clock: New(nil, nil), tail: from, stamp: map[message.Position]int64{}}
 	a.clock.read = a.read
 	a.clock.time.set(a.read())
-	a.clock.settled.course.Store(&course{ahead: unsettled, other: wall, doubt: true})
+	a.clock.settled.offset.Store(&clockOffset{ahead: unsettled, other: wall, doubt: true})
 	a.ages = NewAges(a.clock, from, func() message.Position { return a.tail })
 	return a
 }

@@ -35,8 +35,8 @@ func TestTheClockGoesOnWhileTheWallClockIsAheadForAMoment(t *testing.T) {
 			begin := two.wall
 			two.wall += ahead
 			require.Equal(t, begin, c.Now())
-			two.pass(clockHold - time.Millisecond)
-			require.Equal(t, begin+clockHold.Milliseconds()-1, c.Now())
+			two.pass(clockTrustDelay - time.Millisecond)
+			require.Equal(t, begin+clockTrustDelay.Milliseconds()-1, c.Now())
 			two.wall -= ahead
 			require.Equal(t, two.wall, c.Now())
 			two.pass(time.Second)
@@ -50,11 +50,11 @@ func TestTheClockIsBelievedWhenItHasHeld(t *testing.T) {
 	begin := two.wall
 	two.wall += 100 * hour
 	require.Equal(t, begin, c.Now())
-	two.pass(clockHold / 2)
+	two.pass(clockTrustDelay / 2)
 	two.wall += hour // it jumps again, and has to hold anew
 	c.Now()
-	two.pass(clockHold - time.Millisecond)
-	require.Equal(t, begin+clockHold.Milliseconds()*3/2-1, c.Now())
+	two.pass(clockTrustDelay - time.Millisecond)
+	require.Equal(t, begin+clockTrustDelay.Milliseconds()*3/2-1, c.Now())
 	two.pass(time.Millisecond)
 	require.Equal(t, two.wall, c.Now())
 
@@ -67,7 +67,7 @@ func TestTheClockMayBeSetBackAndStandStill(t *testing.T) {
 	two, c := newTwoClocks()
 	two.wall -= hour
 	require.Equal(t, two.wall, c.Now(), "what waits for a moment is not early")
-	two.pass(clockHold - time.Millisecond)
+	two.pass(clockTrustDelay - time.Millisecond)
 	two.wall += hour
 	require.Equal(t, two.wall, c.Now(), "that was a moment only")
 
@@ -81,7 +81,7 @@ func TestTheClockMayBeSetBackAndStandStill(t *testing.T) {
 
 func TestNothingIsOldByAClockThatWasNotRightForAnHour(t *testing.T) {
 	two, c := newTwoClocks()
-	c.settled.course.Store(&course{ahead: unsettled, doubt: true}) // as at the start
+	c.settled.offset.Store(&clockOffset{ahead: unsettled, doubt: true}) // as at the start
 	require.Negative(t, c.Old())
 	two.pass(AgeHold - time.Millisecond)
 	require.Negative(t, c.Old())

@@ -7,10 +7,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Retention may take a message for younger than it is. A dedup window may not: it would leave out a new message with a key that is
-// used again. So here the stamps of earlier runs are believed at once, and a clock that stands still holds nothing back.
+// Retention may underestimate the age of a message. A dedup window must not, because it would drop a new message that reuses a key. So here
+// the timestamps of earlier runs are trusted at once, and messages age even if the wall clock stands still.
 
-// InWindow is how old the message at a position is that has a stamp, both in ms, for a dedup window.
+// InWindow returns the age in ms, for a dedup window, of the message with a log position and a timestamp in ms.
 func (a *Ages) InWindow(at message.Position, stamp int64) int64 {
 	m := a.Look()
 	age := m.Of(at, stamp)
@@ -20,37 +20,37 @@ func (a *Ages) InWindow(at message.Position, stamp int64) int64 {
 	_, real := a.clock.read()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return max(age, a.marks.since(at, real))
+	return max(age, a.samples.since(at, real))
 }
 
-// timeMarks say how far the log was written at some moments of the monotonic clock, the oldest first.
-type timeMarks []timeMark
+// tailSamples records the end of the log at some moments of the monotonic clock, the oldest first.
+type tailSamples []tailSample
 
-type timeMark struct {
+type tailSample struct {
 	tail message.Position
 	real int64 // ms
 }
 
-// markPrecision is the part of their age by which marks may be apart: a year takes a few hundred.
-const markPrecision = 16
+// samplePrecision bounds the gap between samples to this fraction (1/16) of their age, so a year takes a few hundred samples.
+const samplePrecision = 16
 
-// add notes a moment, one each second at the most.
-func (ms timeMarks) add(tail message.Position, real int64) timeMarks {
+// add records a sample, at most one per second.
+func (ms tailSamples) add(tail message.Position, real int64) tailSamples {
 	if n := len(ms); n > 0 && (ms[n-1].tail >= tail || real-ms[n-1].real < time.Second.Milliseconds()) {
 		return ms
 	}
-	ms = append(ms, timeMark{tail, real})
+	ms = append(ms, tailSample{tail, real})
 	kept := ms[:1]
 	for i := 1; i < len(ms); i++ {
-		if i+1 == len(ms) || (ms[i+1].real-kept[len(kept)-1].real)*markPrecision > real-ms[i+1].real {
+		if i+1 == len(ms) || (ms[i+1].real-kept[len(kept)-1].real)*samplePrecision > real-ms[i+1].real {
 			kept = append(kept, ms[i])
 		}
 	}
 	return kept
 }
 
-// since is how long ago a position was written at least, in ms.
-func (ms timeMarks) since(at message.Position, real int64) int64 {
+// since returns a lower bound of the time since a position was written, in ms.
+func (ms tailSamples) since(at message.Position, real int64) int64 {
 	i := sort.Search(len(ms), func(i int) bool { return ms[i].tail > at })
 	if i == len(ms) {
 		return 0

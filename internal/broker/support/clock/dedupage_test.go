@@ -20,7 +20,7 @@ func TestAgesOfAnEarlierRunInADedupWindow(t *testing.T) {
 
 func TestMarksStayFewAndPrecise(t *testing.T) {
 	const seconds = 20_000
-	var ms timeMarks
+	var ms tailSamples
 	for s := range int64(seconds) {
 		ms = ms.add(message.Position(s+1), s*1000)
 	}
@@ -28,6 +28,6 @@ func TestMarksStayFewAndPrecise(t *testing.T) {
 	for s := range int64(seconds) {
 		got, age := ms.since(message.Position(s), seconds*1000), (seconds-s)*1000
 		require.LessOrEqual(t, got, age)
-		require.GreaterOrEqual(t, got, age-age/markPrecision)
+		require.GreaterOrEqual(t, got, age-age/samplePrecision)
 	}
 }

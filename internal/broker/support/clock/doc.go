@@ -1,2 +1,2 @@
-// Package clock tells the time and the age of messages, although the machine's clock may jump or be wrong.
+// Package clock provides the broker's time and the ages of messages, and protects both against a machine clock that jumps or is wrong.
 package clock

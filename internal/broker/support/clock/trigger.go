@@ -2,13 +2,13 @@ package clock
 
 import "context"
 
-// Trigger has a goroutine that works by the clock do what is due now, for somebody who has set the clock.
+// Trigger asks a goroutine with scheduled work to do what is due now. It is used after the clock was set.
 type Trigger chan Round
 
-// Round is one such request. The zero value is one that nobody waits for.
+// Round is one request of a Trigger. Nobody waits for the zero value.
 type Round chan struct{}
 
-// Pull returns when nothing is due any more, or with the cause for which ctx has ended.
+// Pull triggers the work, and returns when nothing is due any more, or with the cause for which ctx has ended.
 func (t Trigger) Pull(ctx context.Context) error {
 	r := make(Round)
 	select {
@@ -24,7 +24,7 @@ func (t Trigger) Pull(ctx context.Context) error {
 	}
 }
 
-// Done says that the work is done.
+// Done reports to the requester that the work is done.
 func (r Round) Done() {
 	if r != nil {
 		close(r)

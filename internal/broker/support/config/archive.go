@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// Bucket is where the archive is: the part of place.Place that brokers use.
+// Bucket is the object store that contains the archive, reduced to the methods that brokers use.
 type Bucket interface {
 	Put(ctx context.Context, name string, content []byte) error
 	Get(ctx context.Context, name string, limit int64) ([]byte, error)
@@ -22,7 +22,7 @@ type Bucket interface {
 // ErrNoArchive says that a shard needs its archive, and this node has none.
 var ErrNoArchive = errors.New("the setting archive is empty on this node")
 
-// Outlasts says whether a topic's retention is longer than the log's.
+// Outlasts reports whether a topic's retention is longer than the log's.
 func (c *Config) Outlasts(keep time.Duration) bool {
 	return keep == entry.Forever || c.RetentionTime > 0 && keep > c.RetentionTime
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Config is what an operator can set, also while the broker runs.
+// Config is the broker's settings, which an operator can change while the broker runs.
 type Config struct {
 	Cluster string
 	Name    string // of the broker: the shard's name
@@ -55,8 +55,8 @@ type Config struct {
 	MaxTopics        int           // with those that are made by use
 	MaxGroups        int           // of consumers
 	MaxSubscriptions int           // pairs of group and topic
-	MaxReplies       int           // of consumers on their way to who asked
-	StoreReplies     bool          // in their topic, besides giving them to who asked
+	MaxReplies       int           // replies in flight from consumers to requesters
+	StoreReplies     bool          // replies are also stored in their topic
 	LockLease        time.Duration // of a queue lock
 	ClientExpiry     time.Duration // of a client without heartbeat
 	ServerReset      bool          // offsets are reset here, and pulls follow; else the members are told to do it
@@ -73,9 +73,9 @@ type Config struct {
 	StoreHost       func(local netip.AddrPort) netip.AddrPort // address that clients are told, for one by which a client came
 
 	Logs          func() []*commitlog.Log // of all shards on the disk; nil: there is only this one
-	RetainedBytes func() int64            // of all shards on the disk; nil: the same
-	Shards        func() []string         // the names of all shards of the cluster; nil: the same
-	Others        OtherShards             // nil: the same
+	RetainedBytes func() int64            // of all shards on the disk; nil: there is only this one
+	Shards        func() []string         // the names of all shards of the cluster; nil: there is only this one
+	Others        OtherShards             // nil: there are no other shards
 
 	Hold *Hold
 
@@ -103,7 +103,7 @@ const (
 // String is the setting's value.
 func (a Authentication) String() string { return [...]string{"false", "observe", "true"}[a] }
 
-// Defaults of a broker as RocketMQ's clients expect them.
+// Defaults returns the settings that RocketMQ's clients expect of a broker.
 func Defaults() Config {
 	return Config{
 		Cluster: "DefaultCluster", Name: "broker-a", Region: "DefaultRegion", TraceOn: true,
@@ -129,7 +129,7 @@ func DefaultDelayLevels() []time.Duration {
 	return append(d, 20*time.Minute, 30*time.Minute, time.Hour, 2*time.Hour)
 }
 
-// MayCreateGroup says whether a group is made when somebody first uses it.
+// MayCreateGroup reports whether a group is made when somebody first uses it.
 func (c *Config) MayCreateGroup(name string) bool {
 	return (c.AutoCreateGroups || message.IsSystemGroup(name)) && message.ValidGroup(name) == nil
 }

@@ -1,3 +1,2 @@
-// Package config has the settings of a broker.
-// They are replaced as a whole, so one that was read never changes.
+// Package config defines the settings of a broker. A [Config] is replaced as a whole, so a value that was read never changes.
 package config

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// ShardSettings are the settings that may differ between the shards of a cluster. All that delete messages are among them.
+// ShardSettings are the settings that may differ between the shards of a cluster. They include all settings that delete messages.
 type ShardSettings struct {
 	Permission     int32
 	RetentionTime  time.Duration
@@ -15,7 +15,7 @@ type ShardSettings struct {
 	Hold           *Hold
 }
 
-// Hold says which sends a shard refuses because of an import, or of its removal. Nil refuses none.
+// Hold describes which sends a shard blocks during an import or its own removal. A nil value blocks none.
 type Hold struct {
 	All      bool // also the broker's own: the queues must stay equal to the source's
 	Topics   []string
@@ -30,10 +30,10 @@ func (h *Hold) RemovalAge(now int64) time.Duration {
 	return time.Duration(max(now-h.Removing, 1)) * time.Millisecond
 }
 
-// Removes says whether the shard is being removed.
+// Removes reports whether the shard is being removed.
 func (h *Hold) Removes() bool { return h != nil && h.Removing != 0 }
 
-// Covers says whether clients' sends to a topic are refused. "*" among the topics stands for all.
+// Covers reports whether clients' sends to a topic are refused. "*" among the topics stands for all.
 func (h *Hold) Covers(topic string) bool {
 	return h != nil && (h.All || slices.Contains(h.Topics, topic) || slices.Contains(h.Topics, "*"))
 }

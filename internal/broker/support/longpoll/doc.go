@@ -1,3 +1,3 @@
-// Package longpoll keeps requests that wait for messages, with their deadlines. A request that waits is a struct in a [List], not a
+// Package longpoll keeps the requests that wait for messages, with their deadlines. A waiting request is a struct in a [List], not a
 // goroutine.
 package longpoll

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/waiters"
 )
 
-// never is when nothing is due.
+// never is the deadline of a list without requests.
 const never = math.MaxInt64
 
 // Polls counts the requests that wait in a broker, and watches their deadlines.
@@ -24,12 +24,12 @@ type Polls struct {
 	lists map[*List]struct{} // that are not empty
 }
 
-// New makes them.
+// New returns an empty Polls.
 func New() *Polls {
 	return &Polls{began: time.Now(), parked: make(chan struct{}, 1), lists: map[*List]struct{}{}}
 }
 
-// Len is how many requests wait.
+// Len returns the number of waiting requests.
 func (all *Polls) Len() int64 { return all.count.Load() }
 
 // Run wakes the lists in which a deadline has passed, until ctx ends.
@@ -74,14 +74,14 @@ func (all *Polls) Wake() {
 
 // Request is a pull or a pop that waits.
 type Request interface {
-	// Retry looks again. When the deadline has passed (due), it has to remove or reschedule its Poll.
+	// Retry looks for messages again. When the deadline has passed (due), it has to remove or reschedule its Poll.
 	Retry(due bool)
 }
 
-// Poll is the place of a request in a list.
+// Poll is the entry of a waiting request in a List.
 type Poll struct {
 	waiters.Waiter
-	// Paused says that arrivals do not concern it: it has no room for its answer.
+	// Paused means that the request ignores new messages, because its connection cannot take an answer.
 	Paused bool
 
 	request  Request
@@ -125,17 +125,17 @@ func (l *List) Add(p *Poll, r Request, wait time.Duration, limit int) bool {
 	p.request, p.deadline, p.Notify = r, time.Since(l.all.began)+wait, func() { l.notify(p) }
 	p.end = p.deadline
 	l.deadlines.Push(p)
-	l.reordered()
+	l.publishDeadline()
 	return true
 }
 
-// Reschedule gives a request another deadline, so long from now.
+// Reschedule sets the deadline of a request to wait from now.
 func (l *List) Reschedule(p *Poll, wait time.Duration) {
 	p.end = time.Since(l.all.began) + wait
 	l.retryAt(p, p.end)
 }
 
-// RetryAfter has a request retried after a while although nothing arrives. Its deadline stays.
+// RetryAfter schedules a retry of a request even if no message arrives. The request's deadline stays.
 func (l *List) RetryAfter(p *Poll, wait time.Duration) {
 	l.retryAt(p, min(p.end, time.Since(l.all.began)+wait))
 }
@@ -143,19 +143,19 @@ func (l *List) RetryAfter(p *Poll, wait time.Duration) {
 func (l *List) retryAt(p *Poll, at time.Duration) {
 	p.deadline = at
 	l.deadlines.Fix(p.index)
-	l.reordered()
+	l.publishDeadline()
 }
 
 // Remove ends the wait of a request.
 func (l *List) Remove(p *Poll) {
 	p.Leave()
 	l.deadlines.Remove(p.index)
-	l.reordered()
+	l.publishDeadline()
 	l.all.count.Add(-1)
 }
 
-// reordered tells Run of the first deadline. It watches a list only while that has any, so nobody has to close one.
-func (l *List) reordered() {
+// publishDeadline tells Run the list's first deadline. Run watches a list only while it has deadlines, so a list need not be closed.
+func (l *List) publishDeadline() {
 	next := int64(never)
 	if len(l.deadlines) > 0 {
 		next = int64(l.deadlines[0].deadline)

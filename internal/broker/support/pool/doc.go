@@ -1,3 +1,2 @@
-// Package pool runs work that may block on a bounded number of goroutines.
-// What finds them busy waits in a bounded queue.
+// Package pool runs blocking tasks on a bounded number of goroutines. While all goroutines are busy, tasks wait in a bounded queue.
 package pool

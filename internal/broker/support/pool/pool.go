@@ -10,12 +10,12 @@ import (
 type Pool struct {
 	size, Limit int
 
-	mu      sync.Mutex // guards the following
-	waiting []func()
-	running int
-	relief  bool // helpOut is to come
-	closed  bool
-	done    sync.WaitGroup
+	mu              sync.Mutex // guards the following
+	waiting         []func()
+	running         int
+	growthScheduled bool // a call of addWorkers is scheduled
+	closed          bool
+	done            sync.WaitGroup
 }
 
 func New(size, limit int) *Pool {
@@ -28,14 +28,14 @@ func New(size, limit int) *Pool {
 	return &Pool{size: size, Limit: limit}
 }
 
-// Work that waits behind other work for so long gets further goroutines: what is served may itself have to wait for a disk that hangs, and who only asks
-// something is not to wait with it.
+// If tasks are still queued after growthDelay, the pool adds goroutines. The running tasks may be stuck on a hanging disk, and mere queries
+// should not wait for them.
 const (
-	reliefTime = 50 * time.Millisecond
-	maxRelief  = 16 // times the size of the pool
+	growthDelay = 50 * time.Millisecond
+	maxGrowth   = 16 // times the size of the pool
 )
 
-// Go has f run; when it may grow, the pool gets larger for f if nobody else is done soon.
+// Go runs or queues f, and reports whether the pool has accepted it. With grow set, the pool adds goroutines if f is not started soon.
 func (p *Pool) Go(f func(), grow bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -44,7 +44,7 @@ func (p *Pool) Go(f func(), grow bool) bool {
 	}
 	if p.running >= p.size {
 		p.waiting = append(p.waiting, f)
-		p.callRelief(grow)
+		p.scheduleGrowth(grow)
 		return true
 	}
 	p.running++
@@ -52,19 +52,19 @@ func (p *Pool) Go(f func(), grow bool) bool {
 	return true
 }
 
-// callRelief has helpOut called when something waits. REQUIRES: mu held.
-func (p *Pool) callRelief(grow bool) {
-	if grow && !p.relief && len(p.waiting) > 0 && p.running < maxRelief*p.size {
-		p.relief = true
-		time.AfterFunc(reliefTime, p.helpOut)
+// scheduleGrowth schedules addWorkers if tasks are queued. REQUIRES: mu held.
+func (p *Pool) scheduleGrowth(grow bool) {
+	if grow && !p.growthScheduled && len(p.waiting) > 0 && p.running < maxGrowth*p.size {
+		p.growthScheduled = true
+		time.AfterFunc(growthDelay, p.addWorkers)
 	}
 }
 
-// helpOut adds as many goroutines as the pool has by rule, if there is still something that waits.
-func (p *Pool) helpOut() {
+// addWorkers adds up to size goroutines if tasks are still queued.
+func (p *Pool) addWorkers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.relief = false
+	p.growthScheduled = false
 	for range min(p.size, len(p.waiting)) {
 		if p.closed {
 			return
@@ -73,10 +73,10 @@ func (p *Pool) helpOut() {
 		p.running++
 		p.done.Go(func() { p.work(f) })
 	}
-	p.callRelief(true)
+	p.scheduleGrowth(true)
 }
 
-// next takes what has waited longest. REQUIRES: mu held, and that something waits.
+// next removes and returns the oldest queued task. REQUIRES: mu held, and the queue is not empty.
 func (p *Pool) next() func() {
 	f := p.waiting[0]
 	p.waiting[0] = nil
@@ -98,7 +98,7 @@ func (p *Pool) work(f func()) {
 	}
 }
 
-// Load is how many are served, and how many wait.
+// Load returns the numbers of running and of queued tasks.
 func (p *Pool) Load() (running, waiting int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,2 +1,3 @@
-// Package refusal says why a request was refused, in words of no protocol. A door turns a [Reason] into its own code.
+// Package refusal describes why a request was refused, independently of any protocol. Each protocol handler maps a [Reason] to its own
+// error code.
 package refusal

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// Reason says why a use case was refused; a door turns it into a code.
+// Reason says why a request was refused. Protocol handlers map it to their error codes.
 type Reason byte
 
 // The reasons.
@@ -31,16 +31,16 @@ const (
 	NoFilter         // the expression of the client's heartbeat is wrong
 	NoOffset         // a group has not committed an offset yet
 	NotOnline        // nobody of the group is connected
-	NoMessage        // nothing at that place
+	NoMessage        // no message at that position
 	Busy             // a limit of the process is reached: try again
 	Unavailable      // disk full, stopping, not the leader: try another node
 	NoTransaction    // no open transaction is what the request says
 	IllegalOperation // too late, or against what was decided
 	NotLeading       // another replica decides
 	Unsupported
-	ReplyFailed  // who asked did not get the reply
+	ReplyFailed  // the requester did not get the reply
 	ClientSilent // a client did not answer what an administrator asked it
-	BadReceipt   // of a popped message: over, forged or another group's
+	BadReceipt   // the receipt of a popped message is expired, forged or another group's
 
 	Unauthenticated // no credentials, or wrong ones
 	NotFound        // a user, an application or another record
@@ -48,7 +48,7 @@ const (
 	Throttled       // too many attempts: try again later
 )
 
-// Reasons is the number of reasons.
+// Reasons is the number of values of Reason.
 const Reasons = int(Throttled) + 1
 
 var reasonNames = [Reasons]string{
@@ -61,7 +61,7 @@ var reasonNames = [Reasons]string{
 	Unauthenticated: "unauthenticated", NotFound: "not-found", Conflict: "conflict", Throttled: "throttled",
 }
 
-// String is a short name, as metrics have it.
+// String returns the reason's label in metrics.
 func (r Reason) String() string {
 	if int(r) < Reasons {
 		return reasonNames[r]
@@ -73,7 +73,8 @@ func (r Reason) String() string {
 type Error struct {
 	Reason Reason
 	Text   string
-	// For doors that can show more than a text, and all optional: the limit that was reached, the setting that changes it, what to do next.
+	// Optional fields for protocols that can show more than a text: the limit that was reached, the setting that changes it, and what to do
+	// next.
 	Limit, Setting, Next string
 	Detail               Detail
 	RetryAfter           time.Duration // when a limit will let the request pass; 0: not known
@@ -100,17 +101,17 @@ const (
 	Absent                          // the text says no more than that Name does not exist, often in RocketMQ's words
 )
 
-// Is says whether an error is a refusal for one of some reasons.
+// Is reports whether an error is a refusal for one of some reasons.
 func Is(err error, reasons ...Reason) bool {
 	return err != nil && slices.Contains(reasons, Of(err).Reason)
 }
 
-// NotExecuted says whether an error is a refusal after which the request may be repeated, because no leader has carried it out.
+// NotExecuted reports whether an error is a refusal after which the request may be repeated, because no leader has carried it out.
 func NotExecuted(err error) bool {
 	return err != nil && (Of(err).Detail == NoLeader || Of(err).Detail == Unreachable)
 }
 
-// OutcomeUnknown says whether an error is a refusal of a request that may have been carried out.
+// OutcomeUnknown reports whether an error is a refusal of a request that may have been carried out.
 func OutcomeUnknown(err error) bool {
 	return err != nil && (Of(err).Detail == Stopping || Of(err).Detail == Unanswered)
 }
@@ -121,12 +122,14 @@ func New(r Reason, format string, args ...any) error {
 	return &Error{Reason: r, Text: fmt.Sprintf(format, args...)}
 }
 
-// Missing is New for TopicNotFound and GroupNotFound, with a format whose only argument is the name. Doors for people use words of their own.
+// Missing is like New, for TopicNotFound and GroupNotFound, with a format whose only argument is the name. Front ends for people use their
+// own wording.
 func Missing[S string | []byte](r Reason, format string, name S) error {
 	return &Error{Reason: r, Detail: Absent, Name: string(name), Text: fmt.Sprintf(format, string(name))}
 }
 
-// AtLimit refuses to make something because the limit of a setting is reached. The classic protocol has no better reason for it than Internal.
+// AtLimit refuses to create something because the limit of a setting is reached. The classic protocol has no better reason for that than
+// Internal.
 func AtLimit(setting, format string, args ...any) error {
 	return &Error{Reason: Internal, Setting: setting, Text: fmt.Sprintf(format, args...)}
 }
@@ -141,7 +144,7 @@ var (
 		"Try another node, and see metaq cluster status"}
 )
 
-// Of gives the reason of any error that a use case or a batch returned.
+// Of converts any error of a use case or a batch to a refusal.
 func Of(err error) *Error {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e

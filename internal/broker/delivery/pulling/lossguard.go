@@ -15,31 +15,33 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// before is what keeps consumers from passing over messages when the shard has lost its newest ones (a power cut with durability async): their
-// offsets are given to new messages, and a consumer that stayed up goes on behind those it had.
+// lossGuard keeps consumers from skipping messages after the shard has lost its newest ones (a power cut with durability async). The lost
+// offsets are given to new messages, and a consumer that stayed up would continue after them. The guard is nil if nothing can have been
+// lost.
 //
-// An offset behind the end that a queue had at the start is credible if an answer since then has led the consumer there, or if it has been led anywhere
-// in the queue and now seeks. Else the consumer knows it from before: it is sent back once, to that end or to what it has committed before
-// that, and what it commits counts up to the end. It is nil when nothing can have been lost.
+// An offset beyond the end that a queue had at the restart is credible if an answer since then has led the consumer there, or if the
+// consumer has been led anywhere in the queue and now seeks. Otherwise the offset predates the loss: the consumer is sent back once, to
+// that end or to an earlier offset that it has committed, and its commits count only up to the end.
 //
-// The broker may start again before a consumer is back. So the ends are kept on the disk for a while, and count after the next start too, as far as
-// the consumer's group has not committed more. A replicated shard keeps the loss in its log: see takeover.go.
-type before struct {
-	ends    map[*queue.Queue]message.QueueOffset // at the start, those that are not 0; does not change; nil on a replicated shard
-	earlier map[*queue.Queue]message.QueueOffset // the same of a start before; nil: that had lost nothing, or long ago
+// The broker may restart again before a consumer is back. The ends are therefore kept on the disk for a while, and still apply after the
+// next start unless the consumer's group has committed more. A replicated shard records the loss in its log: see takeover.go.
+type lossGuard struct {
+	ends    map[*queue.Queue]message.QueueOffset // the queues' ends at the start, unless 0; never changes; nil on a replicated shard
+	earlier map[*queue.Queue]message.QueueOffset // the ends at an earlier start; nil if that lost nothing, or long ago
 
-	mu      sync.RWMutex // guards the following, not what they hold
+	mu      sync.RWMutex // guards the following maps, but not their values
 	readers map[readerID]*reader
 	told    map[toldOffset]struct{}
 }
 
-// readerID is a client that consumes a queue for a group. The one without a client is the group, and clients that have not said who they are.
+// readerID identifies a client that consumes a queue for a group. An empty client stands for the group, and for clients without a
+// heartbeat.
 type readerID struct {
-	committed
+	groupQueue
 	client string
 }
 
-// reader is how far a consumer of a queue was led.
+// reader records how far answers have led a consumer in a queue since a loss.
 type reader struct {
 	to    atomic.Int64
 	group *reader                  // nil: it is the group's own
@@ -48,13 +50,13 @@ type reader struct {
 	unnamed atomic.Int64 // of the group's own: where a client was led last that had not said who it is
 }
 
-// sentBack is that a consumer was sent back: from where, and over which connection.
+// sentBack records that a consumer was sent back: from which offset, and over which connection.
 type sentBack struct {
 	from message.QueueOffset
 	over *clients.Client
 }
 
-// toldOffset is an answer to a question for an offset.
+// toldOffset is an offset that a client has been told in answer to a query.
 type toldOffset struct {
 	client, topic string
 	queue         int32
@@ -67,12 +69,12 @@ const (
 	maxTold    = 1 << 16
 )
 
-func newBefore() *before {
-	return &before{ends: map[*queue.Queue]message.QueueOffset{}, readers: map[readerID]*reader{}, told: map[toldOffset]struct{}{}}
+func newLossGuard() *lossGuard {
+	return &lossGuard{ends: map[*queue.Queue]message.QueueOffset{}, readers: map[readerID]*reader{}, told: map[toldOffset]struct{}{}}
 }
 
-// lookBefore finds out whether clients may know more than the log has, and where queues end in that case.
-func (s *Service) lookBefore() {
+// detectLoss finds out whether clients may know offsets that the log has lost, and in that case records the ends of the queues.
+func (s *Service) detectLoss() {
 	lost, err := shard.Ahead(s.folder)
 	if err != nil {
 		s.store.Log.Warn("it cannot be noted that the broker runs with durability async: after a power cut, consumers that stay up may pass over new messages", "error", err)
@@ -87,7 +89,7 @@ func (s *Service) lookBefore() {
 		}
 		return
 	}
-	k := newBefore()
+	k := newLossGuard()
 	if kept != nil {
 		k.earlier = map[*queue.Queue]message.QueueOffset{}
 	}
@@ -104,7 +106,7 @@ func (s *Service) lookBefore() {
 			k.earlier[q] = kept[topic][q.ID()]
 		}
 	})
-	s.before.Store(k)
+	s.guard.Store(k)
 	if kept == nil {
 		if err := shard.WriteEnds(s.folder, ends); err != nil {
 			s.store.Log.Warn("where the queues end cannot be noted: if the broker starts again before its consumers are back, they may pass over new messages", "error", err)
@@ -118,16 +120,16 @@ func (s *Service) lookBefore() {
 		"sync_interval", s.folder.SyncInterval)
 }
 
-// comeBackTime is how long a broker has to run until the next start need not expect consumers that know of lost messages.
+// comeBackTime is how long after a loss the broker expects consumers that know offsets of the lost messages.
 const comeBackTime = entry.LossMinutes * time.Minute
 
-// runBefore removes the ends from the disk when that time is over.
-func (s *Service) runBefore(ctx context.Context) error {
+// expireLossGuard removes the recorded ends from the disk after comeBackTime.
+func (s *Service) expireLossGuard(ctx context.Context) error {
 	if s.store.Replicated() {
 		s.expireLosses(ctx)
 		return nil
 	}
-	for s.before.Load() != nil {
+	for s.guard.Load() != nil {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -140,9 +142,9 @@ func (s *Service) runBefore(ctx context.Context) error {
 	return nil
 }
 
-// followEnds takes back offsets of groups that are behind the end of their queue, because the log has lost messages and kept what was committed after
-// them: else the groups would pass over the messages that come next.
-func (s *Service) followEnds(ctx context.Context) {
+// clampOffsetsToEnds lowers the committed offsets that lie beyond the end of their queue, because the log has lost messages but kept later
+// commits. Otherwise the groups would skip the next messages.
+func (s *Service) clampOffsetsToEnds(ctx context.Context) {
 	var commands []entry.Command
 	s.store.Shard.RLock()
 	for _, group := range s.store.Offsets.Groups() {
@@ -170,15 +172,15 @@ func (s *Service) followEnds(ctx context.Context) {
 	}
 }
 
-// Settle notes that the broker has stopped in order, so that the next start has nothing to look for. Else it does so in vain.
+// Settle records a clean shutdown, so that the next start need not guard against lost messages.
 func (s *Service) Settle() {
 	if err := shard.Settle(s.folder); err != nil {
 		s.store.Log.Warn("it cannot be noted that the broker has stopped in order; the next start takes it for a crash, which does no harm", "error", err)
 	}
 }
 
-// end is the offset up to which everybody knows the same of a queue, in a group that has committed at.
-func (k *before) end(q *queue.Queue, at message.QueueOffset) message.QueueOffset {
+// end returns the offset up to which a queue is unaffected by the loss, for a group whose committed offset is at.
+func (k *lossGuard) end(q *queue.Queue, at message.QueueOffset) message.QueueOffset {
 	if k.ends == nil {
 		return max(k.earlier[q], at, q.Min())
 	}
@@ -189,8 +191,8 @@ func (k *before) end(q *queue.Queue, at message.QueueOffset) message.QueueOffset
 	return max(end, q.Min())
 }
 
-// find is what is known of a consumer; nil when it has not been led anywhere.
-func (k *before) find(o committed, client *clients.Client) *reader {
+// find returns the state of a consumer, or nil if no answer has led it anywhere yet.
+func (k *lossGuard) find(o groupQueue, client *clients.Client) *reader {
 	if k == nil {
 		return nil
 	}
@@ -199,8 +201,8 @@ func (k *before) find(o committed, client *clients.Client) *reader {
 	return k.readers[readerID{o, client.Name()}]
 }
 
-// meet notes that a consumer is led from now on.
-func (k *before) meet(q *pull, client *clients.Client) *reader {
+// track begins to track a consumer's position.
+func (k *lossGuard) track(q *pull, client *clients.Client) *reader {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.readers) >= maxReaders {
@@ -221,8 +223,8 @@ func (k *before) meet(q *pull, client *clients.Client) *reader {
 	return r
 }
 
-// lead notes that an answer says where to go on.
-func (r *reader) lead(to message.QueueOffset) {
+// setNext records the offset at which an answer tells the consumer to continue.
+func (r *reader) setNext(to message.QueueOffset) {
 	if r != nil && r.group == nil {
 		r.unnamed.Store(int64(to))
 	}
@@ -232,25 +234,25 @@ func (r *reader) lead(to message.QueueOffset) {
 	}
 }
 
-// continues says whether a consumer asks for the offset to which it was led before its first heartbeat.
+// continues reports whether a consumer asks for the offset to which it was led before its first heartbeat.
 func (r *reader) continues(off message.QueueOffset) bool {
 	return r.group != nil && r.group.unnamed.Load() == int64(off)
 }
 
-// sendBack answers a pull for an offset that its consumer knows from before.
+// sendBack redirects a pull whose offset predates the loss.
 func (p *Pass) sendBack(r *Request, q *pull, at message.QueueOffset) (res Result, back bool) {
-	k := p.before.Load()
+	k := p.guard.Load()
 	if k == nil {
 		return res, false
 	}
 	if c := q.role.Consumer; c != nil && c.Model == clients.Broadcasting && q.member == "" {
 		at = offset.None // the group's offset is another member's progress
 	} else if at == offset.None {
-		at = p.firsts.find(committed{cmp.Or(q.member, q.role.Name), q.dest.Config.Name, r.QueueID})
+		at = p.firsts.find(groupQueue{cmp.Or(q.member, q.role.Name), q.dest.Config.Name, r.QueueID})
 	}
 	end := k.end(q.Queue, at)
 	if q.reader == nil {
-		q.reader = k.meet(q, r.Client)
+		q.reader = k.track(q, r.Client)
 		back = q.reader != nil && r.Offset > end && !q.reader.continues(r.Offset) && !k.answered(r.Topic, r.QueueID, r.Offset, r.Client)
 	} else if last := q.reader.back.Load(); last != nil { // asked over a new connection, the answer was lost with the old one
 		back = r.Offset == last.from && r.Client != last.over
@@ -273,8 +275,8 @@ func (p *Pass) sendBack(r *Request, q *pull, at message.QueueOffset) (res Result
 	return res, true
 }
 
-// credible is how far a client can have consumed a queue that says to have consumed it up to off, in a group that has committed at.
-func (k *before) credible(o committed, q *queue.Queue, client *clients.Client, off, at message.QueueOffset) message.QueueOffset {
+// credible returns how far a client can really have consumed a queue if it commits off, in a group whose committed offset is at.
+func (k *lossGuard) credible(o groupQueue, q *queue.Queue, client *clients.Client, off, at message.QueueOffset) message.QueueOffset {
 	if k == nil || off <= k.end(q, at) || k.answered([]byte(o.topic), q.ID(), off, client) {
 		return off
 	}
@@ -285,8 +287,8 @@ func (k *before) credible(o committed, q *queue.Queue, client *clients.Client, o
 	return min(off, led)
 }
 
-// answer notes that a client was told an offset of a queue that it had asked for.
-func (k *before) answer(topic []byte, queue int32, off message.QueueOffset, client *clients.Client) {
+// recordAnswer records that a client was told an offset of a queue in answer to a query.
+func (k *lossGuard) recordAnswer(topic []byte, queue int32, off message.QueueOffset, client *clients.Client) {
 	if k == nil {
 		return
 	}
@@ -298,14 +300,14 @@ func (k *before) answer(topic []byte, queue int32, off message.QueueOffset, clie
 	k.told[toldOffset{client.Name(), string(topic), queue, off}] = struct{}{}
 }
 
-func (k *before) answered(topic []byte, queue int32, off message.QueueOffset, client *clients.Client) bool {
+func (k *lossGuard) answered(topic []byte, queue int32, off message.QueueOffset, client *clients.Client) bool {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
 	_, ok := k.told[toldOffset{client.Name(), string(topic), queue, off}]
 	return ok
 }
 
-// Answered notes that a client was told an offset of a queue that it had asked for, where that is not done by a pass: it may go there.
+// Answered records that a client was told an offset of a queue outside a pass, so that the client may pull from that offset.
 func (s *Service) Answered(topic []byte, queue int32, off message.QueueOffset, client *clients.Client) {
-	s.before.Load().answer(topic, queue, off, client)
+	s.guard.Load().recordAnswer(topic, queue, off, client)
 }

@@ -1,8 +1,8 @@
 package pulling
 
-// Holder is the id of the connected member of a group that pulls a queue, or "".
+// Holder returns the client ID of the connected member of a group that pulls a queue, or "".
 func (s *Service) Holder(group, topic string, queue int32) string {
-	r := s.readings.find(committed{group, topic, queue})
+	r := s.readings.find(groupQueue{group, topic, queue})
 	if r == nil {
 		return ""
 	}
