@@ -7,14 +7,15 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 )
 
-// Ack says that a group is done with messages that it has received, and answers when that is stored. A repeat succeeds; a receipt that is over,
-// forged or another group's is refused as BadReceipt.
+// Ack acknowledges messages that a group has received, and answers when the acknowledgement is stored. A repeated Ack succeeds. A receipt
+// that is expired, forged or another group's is refused as BadReceipt.
 func (l *Loop) Ack(c *Caller, r *popping.Receipt, to Reply) {
 	first := len(l.cur.receipts)
 	l.awaitAcks(to, first, l.ack(c, r))
 }
 
-// AckAll is Ack for many receipts, with one answer: the first refusal, if there is any. The good ones count all the same.
+// AckAll acknowledges many receipts with one answer, which is the first refusal if there is any. The valid receipts are acknowledged in any
+// case.
 func (l *Loop) AckAll(c *Caller, all iter.Seq[popping.Receipt], to Reply) {
 	first := len(l.cur.receipts)
 	var problem error
@@ -35,7 +36,8 @@ func (l *Loop) ack(c *Caller, r *popping.Receipt) error {
 	return err
 }
 
-// ChangeInvisible has a message that was received come again so many ms from now. The old receipt stays good beside the new one.
+// ChangeInvisible schedules the redelivery of a received message for ms milliseconds from now. The old receipt stays valid beside the new
+// one.
 func (l *Loop) ChangeInvisible(c *Caller, r *popping.Receipt, ms int64, to Reply) {
 	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
 		l.b.finish(to, err)
@@ -45,7 +47,7 @@ func (l *Loop) ChangeInvisible(c *Caller, r *popping.Receipt, ms int64, to Reply
 	l.awaitChange(to, a, err)
 }
 
-// awaitChange answers a change of an invisible time when it is stored.
+// awaitChange answers ChangeInvisible when the change is stored.
 func (l *Loop) awaitChange(to Reply, a popping.Acked, err error) {
 	first := len(l.cur.receipts)
 	if err == nil {
@@ -54,7 +56,7 @@ func (l *Loop) awaitChange(to Reply, a popping.Acked, err error) {
 	l.awaitAcks(to, first, err)
 }
 
-// awaitAcks answers a request when the flight's receipts from one on are stored.
+// awaitAcks answers a request when the receipts of the pending batch, from index first on, are stored.
 func (l *Loop) awaitAcks(to Reply, first int, err error) {
 	if f := l.cur; err == nil && !to.OneWay && first < len(f.receipts) {
 		f.acks = append(f.acks, pendingAcks{to, first, len(f.receipts)})

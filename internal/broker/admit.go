@@ -12,18 +12,19 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Admit is [admission.Check] for a request without messages. It works on any replica, and must not be called in a pass.
+// Admit checks with [admission.Check] that the caller may make a request that stores no messages. It works on any replica, and must not be
+// called during a pass of a Loop.
 func (b *Broker) Admit(c *Caller, action admission.Action, on admission.Resource) error {
 	return b.store.Admit(&c.Identity, action, on)
 }
 
-// Permits is Admit for a question that is no request, such as whether to show a button.
+// Permits reports whether Admit would succeed, without recording a denial. It serves questions such as whether to show a button.
 func (b *Broker) Permits(c *Caller, action admission.Action, on admission.Resource) (yes bool) {
 	b.store.WithAdmission(func(s *admission.State) { yes = admission.Permits(s, &c.Identity, action, on) })
 	return yes
 }
 
-// Admit is [Broker.Admit] in a pass.
+// Admit is the form of [Broker.Admit] that may be called during a pass.
 func (l *Loop) Admit(c *Caller, action admission.Action, on admission.Resource) error {
 	return l.pass.tx.Admit(&c.Identity, action, on)
 }
@@ -33,25 +34,27 @@ func (l *Loop) admitConsume(c *Caller, group, topic []byte) error {
 	return l.Admit(c, admission.Consume, admission.Consumption(group, topic))
 }
 
-// Secured says whether there are users. It may be called in a pass.
+// Secured reports whether there are users. It may be called in a pass.
 func (b *Broker) Secured() bool { return b.store.Secured() }
 
-// RequiresAuthentication says whether anonymous callers are refused. It may be called in a pass.
+// RequiresAuthentication reports whether anonymous callers are refused. It may be called in a pass.
 func (b *Broker) RequiresAuthentication() bool {
 	return b.Config().Authentication == config.AuthenticationRequired
 }
 
-// Admission is what admission reads in this pass.
+// Admission returns the state that access checks read during this pass.
 func (l *Loop) Admission() *admission.State { return &l.pass.tx.Admission }
 
-// Unlocked calls f between two passes, so that f may take the state lock of any shard. f must not wait for anything else.
+// Unlocked ends the current pass, calls f and begins a new pass, so that f may take the state lock of any shard. f must not wait for
+// anything else.
 func (l *Loop) Unlocked(f func()) {
 	l.end()
 	defer l.Begin()
 	f()
 }
 
-// KeyWith returns the user whom an access key names, if there is one, and the ID of that user's valid key with a secret, if there is one.
+// KeyWith returns the user that an access key names, and the ID of that user's valid key with the given secret. Each is empty if there is
+// none.
 func (b *Broker) KeyWith(accessKey, secret string) (user, key string) {
 	var keys []admission.Key
 	b.store.WithAdmission(func(s *admission.State) { user, keys = s.KeysOf([]byte(accessKey)) })
@@ -64,7 +67,7 @@ func (b *Broker) KeyWith(accessKey, secret string) (user, key string) {
 	return user, key
 }
 
-// KeyThatSigned is KeyWith for the HMAC-SHA1 of a text.
+// KeyThatSigned is like KeyWith, but finds the key that produced the HMAC-SHA1 signature of a text.
 func (b *Broker) KeyThatSigned(accessKey string, text, signature []byte) (user, key string) {
 	var keys []admission.Key
 	b.store.WithAdmission(func(s *admission.State) { user, keys = s.KeysOf([]byte(accessKey)) })
@@ -79,7 +82,7 @@ func (b *Broker) KeyThatSigned(accessKey string, text, signature []byte) (user, 
 	return user, ""
 }
 
-// KeyThatProved is KeyWith for a proof of SCRAM. It also returns the server's signature.
+// KeyThatProved is like KeyWith, but finds the key that produced a SCRAM proof. It also returns the server's signature.
 func (b *Broker) KeyThatProved(accessKey, mechanism, authMessage string, proof []byte) (user, key string, signature []byte) {
 	var keys []admission.Key
 	b.store.WithAdmission(func(s *admission.State) { user, keys = s.KeysOf([]byte(accessKey)) })
@@ -97,7 +100,7 @@ func (b *Broker) Authenticated(id *Identity) (yes bool) {
 	return yes
 }
 
-// AuthenticateSecret makes a new caller the user who has a key with a secret.
+// AuthenticateSecret authenticates a new caller by an access key and its secret.
 func (b *Broker) AuthenticateSecret(c *Caller, accessKey, secret string) error {
 	user, key := b.KeyWith(accessKey, secret)
 	if key == "" {
@@ -122,7 +125,7 @@ func (b *Broker) AuthenticateCertificate(c *Caller, name string) {
 	})
 }
 
-// Explain says whether a user may do something, and why.
+// Explain reports whether a user may do something, and why.
 func (b *Broker) Explain(q admission.Question) (v admission.Verdict, err error) {
 	b.store.WithAdmission(func(s *admission.State) { v, err = admission.Explain(s, q) })
 	return v, err
@@ -136,14 +139,14 @@ func (b *Broker) DenialCounts(c admission.Cause) (refused, observed int64) {
 // Denials lists the clients that this node has refused for this shard, or would have.
 func (b *Broker) Denials() []admission.Denial { return b.store.Denials.List() }
 
-// AdmitBodies is [admission.CheckBodies].
+// AdmitBodies checks that the caller may see the message bodies of a topic; see [admission.CheckBodies].
 func (b *Broker) AdmitBodies(c *Caller, topic string) (err error) {
 	b.store.WithAdmission(func(s *admission.State) { err = admission.CheckBodies(s, &c.Identity, []byte(topic)) })
 	return err
 }
 
-// noteLook is the work of auditing that a tool reads the messages of a topic.
-func (b *Broker) noteLook(c *Caller, topic []byte) Rest {
+// auditRead returns the blocking work that records in the audit trail that a tool reads the messages of a topic.
+func (b *Broker) auditRead(c *Caller, topic []byte) Rest {
 	return func(ctx context.Context) error {
 		b.Audit.Note(ctx, c, audit.Look(string(topic), nil))
 		return nil

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// QueueRef names a queue of the shard. The ID tells its topic from earlier and later ones of the name.
+// QueueRef names a queue of the shard. TopicID distinguishes the topic from earlier and later topics with the same name.
 type QueueRef struct {
 	Topic   string
 	TopicID uint64
@@ -37,7 +37,7 @@ type AppendRequest struct {
 	Members   []byte    // see [message.BatchReader]
 	BornTimes []int64   // of each member, in ms
 	Sequence  *Sequence // nil: a repeated request is stored again
-	// LargeProperties says that those of a member exceed a record.
+	// LargeProperties is set if the properties of a batch member may not fit into a record.
 	LargeProperties bool `cbor:",omitempty"`
 	// Merged says that the members were sent as single messages. A topic that would treat them otherwise in a batch refuses the request.
 	Merged bool `cbor:",omitempty"`
@@ -59,11 +59,11 @@ func NewProducerID() int64 {
 	return int64(binary.BigEndian.Uint64(random[:]) >> 1)
 }
 
-// Appended says where a batch is.
+// Appended is the result of an append: the offsets of the stored batch.
 type Appended struct {
 	Offset   message.QueueOffset // of the first message
 	Min      message.QueueOffset // of the queue
-	Throttle time.Duration       // for which the client has to pause
+	Throttle time.Duration       // how long the client has to pause
 }
 
 var (
@@ -84,7 +84,7 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 			return Appended{}, err
 		}
 	}
-	if err := b.awaitRoom(ctx, true); err != nil {
+	if err := b.awaitCapacity(ctx, true); err != nil {
 		return Appended{}, err
 	}
 	var out Appended
@@ -126,7 +126,7 @@ func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) erro
 		Topic: t.Config.Name, TopicID: r.TopicID, Queue: r.Queue,
 		Producer: r.Sequence.Producer, Epoch: r.Sequence.Epoch, First: r.Sequence.First, Count: int32(len(r.BornTimes)),
 	}
-	original, err := l.claim(numbered, r.Sequence.AfterFailure)
+	original, err := l.reserveSequence(numbered, r.Sequence.AfterFailure)
 	if err != nil || original != nil {
 		l.refund(admitted, send)
 		if err == nil {
@@ -146,12 +146,12 @@ func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) erro
 	return nil
 }
 
-// writableTopic makes the checks that other clients make with a route. Kafka's producers cannot avoid a partition, so each queue that is read takes
-// their sends for as long as the topic is written at all.
+// writableTopic returns the topic of a queue if the queue accepts sends. Other clients learn this from the route. Kafka's producers cannot
+// avoid a partition, so every readable queue accepts their sends for as long as the topic is writable at all.
 func (l *Loop) writableTopic(q *QueueRef) (*store.Topic, error) {
 	tx := l.pass.tx
 	t, err := q.find(tx)
-	if err != nil || tx.Config.Hold.Covers(q.Topic) { // the send names the cause of the hold
+	if err != nil || tx.Config.Hold.Covers(q.Topic) { // the send reports why writes are blocked
 		return t, err
 	}
 	permission := tx.Config.Permission
@@ -180,9 +180,9 @@ func hasWriteQueues(t *entry.Topic) bool {
 	return false
 }
 
-// claim returns the answer to a batch that is stored. Otherwise it reserves the producer's place in the queue until the batch has landed, because
-// the view shows only committed batches.
-func (l *Loop) claim(batch *entry.ProducerBatch, afterFailure bool) (original *sending.Sent, _ error) {
+// reserveSequence returns the original result if the producer's batch is already stored. Otherwise it reserves the queue for this producer
+// until the batch has completed, because the view shows only committed batches.
+func (l *Loop) reserveSequence(batch *entry.ProducerBatch, afterFailure bool) (original *sending.Sent, _ error) {
 	key := producer.KeyOf(batch)
 	if _, taken := l.b.appending.LoadOrStore(key, nil); taken {
 		return nil, errInFlight

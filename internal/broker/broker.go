@@ -67,7 +67,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Caller is who makes a request: every operation takes one.
+// Caller is the client that makes a request. Every operation takes one.
 type Caller = clients.Caller
 
 // Identity is the part of a Caller that nodes forward.
@@ -84,22 +84,22 @@ const (
 	Administrator = admission.Administrator
 )
 
-// Config is what an operator can set, also while the broker runs.
+// Config is the broker's settings, which an operator can change while the broker runs.
 type Config = config.Config
 
-// Defaults is the configuration that RocketMQ's clients expect.
+// Defaults returns the configuration that RocketMQ's clients expect.
 func Defaults() Config { return config.Defaults() }
 
 // Options say how a broker is opened.
 type Options struct {
-	// Shard says where the data are and how safe they are. Views and callbacks are set here.
+	// Shard configures the location and the durability of the data. Open sets its views and callbacks.
 	Shard  shard.Options
 	Config Config
-	// Budget is that of the node's disk reads, which its shards share. Nil: the broker has one of its own.
+	// Budget limits the disk reads of all shards of the node. If it is nil, the broker makes its own.
 	Budget *diskbudget.Budget
-	// ArchiveCache is that of the node. Nil: the broker has one of its own.
+	// ArchiveCache is the node's cache of archive reads. If it is nil, the broker makes its own.
 	ArchiveCache *archiveread.Cache
-	// Node is the degradation and the held sends of the node. Nil: the broker has its own.
+	// Node tracks the node's degradation level and the memory of its delayed sends. If it is nil, the broker makes its own.
 	Node *ratelimiter.Node
 	// IndexMemory is how many bytes of queue index stay in memory; 64 MiB when zero.
 	IndexMemory int
@@ -108,23 +108,24 @@ type Options struct {
 	YoungBytes int64
 	// PoolSize is the number of goroutines for work that may block; PoolQueue how much may wait for them.
 	PoolSize, PoolQueue int
-	// Now is the clock of all that the broker does later; time.Now when nil. What concerns connections has the real time. Who sets it calls ClockSet.
+	// Now is the clock for all scheduled work; the default is time.Now. Connections always use the real time. Call ClockSet after changing
+	// its time.
 	Now func() time.Time
-	// Raise notes in the data folder that programs which do not know a format cannot open it any more. It is called, and may block, before the first
-	// entry is written that needs the format. Nil: the folder has no such note.
+	// Raise records a new data format in the data folder, so that older releases refuse to open the folder. It is called before the first
+	// entry that needs the format is written, and may block. It is nil if the folder records no format.
 	Raise func(format int) error
 	// CheckFormat fails while a node of the cluster does not read a format, and changes nothing. It may be nil.
 	CheckFormat func(format int) error
 	// ClusterFormat is the format that the cluster's data need already. Nil: there is no cluster.
 	ClusterFormat func() int
-	// MayPass asks other shards whether a group has finished its queues. Nil: there are none.
+	// MayPass asks the other shards whether a group has finished its queues there. It is nil if there are no other shards.
 	MayPass barrier.Check
 	Log     *slog.Logger
 }
 
 // Broker is one shard with its features.
 type Broker struct {
-	// Tables and counters, for doors to show.
+	// Tables, counters and services that protocol handlers use directly.
 	Registry *registry.Registry
 	Clients  *clients.Table
 	Meters   *metrics.Meters
@@ -157,22 +158,22 @@ type Broker struct {
 	retention    *retention.Service
 	admin        admin.Features
 	views
-	replica *replica // nil: the shard has no others
+	replica *replica // nil if the shard is not replicated
 
 	polls     *longpoll.Polls
-	pool      *pool.Pool // for what may block
+	pool      *pool.Pool // for tasks that may block
 	readers   *pool.Pool // for queries, which wait for the budget of reads
 	consumers *pool.Pool // for pulls and pops that need the disk: all wait in the budget, which decides their order
 	syncing   *pool.Pool // for the steps of XA branches: it is large, so that many share a sync
 	callbacks replies.Callbacks
-	appending sync.Map      // by producer.Key: see Loop.claim
+	appending sync.Map      // by producer.Key: see Loop.reserveSequence
 	calls     sync.Pool     // of *call
 	closed    chan struct{} // by Close
 	closing   sync.Once
 	onTopics  atomic.Pointer[func([]string)]
 }
 
-// views are those that belong to features, not to the store.
+// views contains the views that belong to features, not to the store.
 type views struct {
 	timers  *timer.View
 	keys    *key.View
@@ -190,7 +191,8 @@ type views struct {
 // maxSyncing is how many steps of XA branches run at a time.
 const maxSyncing = 256
 
-// Open opens a broker on its data. One with other replicas (Options.Shard.Send) writes nothing, and serves when Run has seen it elected.
+// Open opens a broker on its data. A replicated broker (Options.Shard.Send is set) writes nothing here, and serves only after Run has seen
+// it elected.
 func Open(o Options) (*Broker, commitlog.Recovery, error) {
 	b := &Broker{polls: longpoll.New(), pool: pool.New(o.PoolSize, o.PoolQueue), readers: pool.New(o.PoolSize, o.PoolQueue), closed: make(chan struct{})}
 	b.consumers, b.syncing = pool.New(b.readers.Limit, 1), pool.New(maxSyncing, o.PoolQueue)
@@ -237,7 +239,7 @@ func (b *Broker) openStore(o *Options) (rec commitlog.Recovery, err error) {
 	return rec, err
 }
 
-// assemble gives each feature what it needs.
+// assemble creates the services of the features and connects them.
 func (b *Broker) assemble(o *Options) {
 	st, now := b.store, o.Now
 	if now == nil {
@@ -281,7 +283,7 @@ func (b *Broker) assemble(o *Options) {
 	b.pulling = pulling.Open(st, reg, b.Clients, m, b.pops, o.Shard) // last, since it may write
 	b.Sampler = collector.New(collector.Sources{
 		Store: st, Clients: b.Clients, Senders: b.senders, Meters: m, Pulling: b.pulling, Pops: b.pops, Lite: b.lite,
-		Letters: b.letters, Scheduled: b.scheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
+		Letters: b.letters, Scheduled: b.sampleScheduled, Archive: b.Archive.Health, Retained: b.retention.RetainedUse, Breakers: b.Breakers, Throttle: b.throttle, Node: b.node,
 	})
 	b.admin = admin.Features{
 		Store: st, Registry: reg, Clients: b.Clients, Meters: m, Search: find, Pulling: b.pulling, Popping: b.popping, Lite: b.lite,
@@ -290,7 +292,7 @@ func (b *Broker) assemble(o *Options) {
 	}
 }
 
-// folded runs after entries were folded, on the goroutine that holds the tail.
+// folded runs after log entries were applied to the views, on the goroutine that is appending to the log.
 func (b *Broker) folded() {
 	if b.store != nil { // else the log is still being recovered
 		b.popping.Folded()
@@ -298,7 +300,7 @@ func (b *Broker) folded() {
 	}
 }
 
-// applied tells those of changed topics and groups who keep something about them outside the log.
+// applied reports changed topics and groups to the components that keep state about them outside the log.
 func (b *Broker) applied(commands []entry.Command) {
 	b.Clients.Locks.Gone(commands)
 	var topics []string
@@ -318,20 +320,20 @@ func (b *Broker) applied(commands []entry.Command) {
 	}
 }
 
-// OnTopics sets what is called with the names of topics that were made, changed or deleted: in the order of the log, before who asked for it
-// gets an answer, and also when that one has stopped waiting. f may read the broker's tables; it must not change them, nor wait for anything.
+// OnTopics registers f to be called with the names of created, changed or deleted topics. The calls come in log order, before the request
+// is answered, and also if the requester has stopped waiting. f may read the broker's tables, but must not change them or block.
 func (b *Broker) OnTopics(f func(names []string)) { b.onTopics.Store(&f) }
 
 // Configure puts a configuration into force.
 func (b *Broker) Configure(c Config) { b.store.Configure(c) }
 
-// Config is the configuration in force. It must not be changed.
+// Config returns the configuration in force, which must not be modified.
 func (b *Broker) Config() *Config { return b.store.Config() }
 
-// Budget is that of the node's disk reads.
+// Budget returns the node's budget of disk reads.
 func (b *Broker) Budget() *diskbudget.Budget { return b.store.Budget }
 
-// Shard is the broker's shard, for its statistics and tools.
+// Shard returns the broker's shard, for statistics and tools.
 func (b *Broker) Shard() *shard.Shard { return b.store.Shard }
 
 // Topic finds a topic's configuration.
@@ -340,10 +342,11 @@ func (b *Broker) Topic(name string) (entry.Topic, bool) { return b.store.Topic(n
 // Group finds a group's configuration.
 func (b *Broker) Group(name string) (entry.Group, bool) { return b.store.Group(name) }
 
-// Admin gives the administration to a caller.
+// Admin returns the administrative API, acting for a caller.
 func (b *Broker) Admin(c *Caller) *admin.Admin { return b.admin.For(c) }
 
-// ClockSet has everything done that is due, and waits for it. It is for those who set the clock; without it, that takes a second at most.
+// ClockSet runs all scheduled work that is due, and waits for it. Call it after changing the clock; otherwise the work begins within a
+// second.
 func (b *Broker) ClockSet(ctx context.Context) error {
 	b.store.Clock.Set()
 	for _, due := range []clock.Trigger{b.transactions.Due, b.delays.Due, b.popping.Due} {
@@ -356,7 +359,7 @@ func (b *Broker) ClockSet(ctx context.Context) error {
 	return b.lite.Expire(ctx)
 }
 
-// Run does what happens by itself until ctx ends.
+// Run does the broker's background work until ctx ends.
 func (b *Broker) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	duties := b.leaderDuties()
@@ -370,12 +373,12 @@ func (b *Broker) Run(ctx context.Context) error {
 	return g.Wait()
 }
 
-// leaderDuties begin and end with a leadership. Timers, pops and transactions look at the term themselves.
+// leaderDuties returns the background tasks that run while this node leads. Timers, pops and transactions check the term themselves.
 func (b *Broker) leaderDuties() []func(context.Context) error {
 	return []func(context.Context) error{b.Clients.Run, b.pulling.Run, b.retention.Lead, b.Archive.Lead, b.lite.Run, b.letters.Run, b.Breakers.Run, b.Barriers.Run}
 }
 
-// tidy reads the meters, and drops silent clients and what else is over, until ctx ends.
+// tidy periodically samples the meters, and drops silent clients and other expired state, until ctx ends.
 func (b *Broker) tidy(ctx context.Context) error {
 	tick := time.NewTimer(period.Round(metrics.SamplePeriod))
 	defer tick.Stop()
@@ -397,7 +400,7 @@ func (b *Broker) tidy(ctx context.Context) error {
 	}
 }
 
-// Close ends the broker in order, and with it the blocking calls that still wait; Run must have ended.
+// Close shuts the broker down cleanly, and ends the blocking calls that still wait. Run must have returned.
 func (b *Broker) Close() error {
 	b.closing.Do(func() { close(b.closed) })
 	if b.ownNode {

@@ -13,21 +13,21 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// call is a blocking request: the calling goroutine drives a Loop of its own, whose only connection keeps the answer.
+// call is a blocking request. The calling goroutine runs its own Loop, and the call acts as that Loop's connection to receive the answer.
 type call struct {
 	loop   *Loop
 	woken  chan struct{}
-	resume chan func() // a request goes on in one way at a time
+	resume chan func() // a request has at most one continuation at a time
 	done   chan error  // the result is complete
 	result result
 
-	memory       *memory.Hold // of the request; may be nil
+	memory       *memory.Hold // the request's memory reservation; may be nil
 	paid, wanted int64        // bytes of memory for the answer
-	later        func()       // goes on when the wanted bytes are there
+	later        func()       // continues the request when the wanted bytes are reserved
 
 	outlasts  bool // see outlastContext
 	unparsed  bool // the records of a pull are wanted as they are stored
-	cancelled bool // its context has ended, and it goes on
+	cancelled bool // the context has ended, but the call continues
 }
 
 // result is the answer of any request.
@@ -35,7 +35,7 @@ type result struct {
 	sent              sending.Sent
 	pulled            pulling.Result
 	records           []message.Record
-	stored            []byte      // in place of records, if the call is unparsed
+	stored            []byte      // replaces records if the call is unparsed
 	buffers           buffers.Set // of stored
 	received          Received
 	outcome           pulling.Committed
@@ -48,24 +48,24 @@ var errClosed = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal.Stop
 
 // call serves a request and waits for its answer.
 func (b *Broker) call(ctx context.Context, serve func(*Loop, Reply)) (result, error) {
-	if err := b.awaitRoom(ctx, false); err != nil {
+	if err := b.awaitCapacity(ctx, false); err != nil {
 		return result{}, err
 	}
 	return b.drive(ctx, nil, serve)
 }
 
-// waitingCall is how a caller's other requests reach a call that may wait for messages.
+// waitingCall lets a caller's other requests reach a blocking call that may be waiting for messages.
 type waitingCall struct {
 	visits chan func(waiter) // run in the call's own pass
 	over   chan struct{}
 }
 
-// poll is call for a request that may wait so long for messages.
+// poll is like call, for a request that may wait for messages for the given time.
 func (b *Broker) poll(ctx context.Context, c *Caller, wait time.Duration, serve func(*Loop, Reply)) (result, error) {
 	if wait <= 0 {
 		return b.call(ctx, serve)
 	}
-	if err := b.awaitRoom(ctx, false); err != nil {
+	if err := b.awaitCapacity(ctx, false); err != nil {
 		return result{}, err
 	}
 	w := waitingCall{make(chan func(waiter)), make(chan struct{})}
@@ -75,7 +75,7 @@ func (b *Broker) poll(ctx context.Context, c *Caller, wait time.Duration, serve 
 	return b.drive(ctx, w.visits, serve)
 }
 
-// visitCalls has each waiting call of a caller run visit before it looks for messages again. The views must not be held.
+// visitCalls makes each waiting call of a caller run visit before it looks for messages again. The state lock must not be held.
 func visitCalls(c *Caller, visit func(waiter)) {
 	for key := range c.Calls.Range {
 		w := key.(waitingCall)
@@ -96,7 +96,7 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 	c.loop.ctx, c.outlasts, c.unparsed, c.cancelled, c.memory, c.paid = ctx, false, false, false, memory.From(ctx), 0
 	c.pass(func() {
 		switch to := (Reply{Conn: c}); {
-		case c.loop.follows(to):
+		case c.loop.refuseIfFollower(to):
 		case b.store.StillLeads(ctx) != nil:
 			to.refuse(refusal.ErrFollower)
 		default:
@@ -106,14 +106,14 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 	for stop := ctx.Done(); ; {
 		c.awaitMemory(ctx)
 		done := c.done
-		if c.loop.flying > 0 && b.replica == nil { // the caller's next request has to see what a pull has committed; a leader keeps that in memory
+		if c.loop.inFlight > 0 && b.replica == nil { // the caller's next request has to see what a pull has committed; a leader keeps that in memory
 			done = nil
 		}
 		select {
 		case err := <-done:
 			a := c.result
 			c.result, c.loop.ctx, c.memory = (result{}), nil, nil
-			if c.loop.flying == 0 {
+			if c.loop.inFlight == 0 {
 				b.calls.Put(c)
 			}
 			if err != nil && ctx.Err() != nil { // a task has ended with it
@@ -146,7 +146,8 @@ func (b *Broker) drive(ctx context.Context, visits <-chan func(waiter), serve fu
 // cancelTime is how long a cancelled receive waits to learn what it has taken.
 const cancelTime = 5 * time.Second
 
-// outlastContext has a receive run to its answer when its context ends, because only the answer tells which messages it has taken.
+// outlastContext makes a receive continue until its answer after its context ends, because only the answer says which messages it has
+// leased.
 func (c *call) outlastContext() { c.outlasts, c.loop.ctx = true, context.WithoutCancel(c.loop.ctx) }
 
 // stopWaiting ends a receive's wait for messages. The channel is closed when the call is to be given up.
@@ -164,8 +165,8 @@ func (c *call) stopWaiting() <-chan struct{} {
 	return late
 }
 
-// awaitRoom waits while the disk is far behind: see [Loop.Crowded].
-func (b *Broker) awaitRoom(ctx context.Context, messages bool) error {
+// awaitCapacity waits while the disk is far behind; see [Loop.Crowded].
+func (b *Broker) awaitCapacity(ctx context.Context, messages bool) error {
 	if b.store.Shard.Crowded(messages) {
 		relieved := make(chan struct{})
 		b.store.Shard.Relieved(func() { close(relieved) })
@@ -183,7 +184,7 @@ func (b *Broker) awaitRoom(ctx context.Context, messages bool) error {
 	}
 }
 
-// pass runs one pass. The views are given back also if serve panics.
+// pass runs serve in one pass. It releases the state lock even if serve panics.
 func (c *call) pass(serve func()) {
 	c.loop.Begin()
 	defer func() {
@@ -204,10 +205,10 @@ func (c *call) wake() {
 // Full implements Flow.
 func (*call) Full() bool { return false }
 
-// answerCopies is how often the records of an answer are in memory: as they are read, and encoded for the client or another node.
+// answerCopies is the number of copies of an answer's records in memory: as they are read, and encoded for the client or another node.
 const answerCopies = 2
 
-// Room implements Flow. A call waits only once, also if it finds more afterwards.
+// Room implements Flow. A call waits for memory only once, even if it finds more messages afterwards.
 func (c *call) Room(bytes int) bool {
 	switch need := answerCopies * int64(bytes); {
 	case c.paid > 0:
@@ -220,7 +221,8 @@ func (c *call) Room(bytes int) bool {
 	return true
 }
 
-// awaitMemory waits outside of a pass for the memory that Room has lacked. It never refuses, because a receive has taken its messages.
+// awaitMemory waits, outside a pass, for the memory that the answer lacked. It never refuses, because a receive has already leased its
+// messages.
 func (c *call) awaitMemory(ctx context.Context) {
 	for c.later != nil {
 		f := c.later
@@ -274,7 +276,7 @@ func (c *call) Pulled(_ Reply, got *pulling.Pulled) (err error) {
 		a.records, err = parseRecords(got.AppendRecords(make([]byte, 0, size)))
 	}
 	if err == nil {
-		if unpaid := answerCopies*int64(size) - c.paid; unpaid > 0 { // a read from the disk does not ask for room
+		if unpaid := answerCopies*int64(size) - c.paid; unpaid > 0 { // a read from the disk has not reserved memory
 			c.memory.Add(unpaid)
 		}
 		c.answer(a)
@@ -317,7 +319,7 @@ func (c *call) answer(a result) {
 	c.done <- nil
 }
 
-// parseRecords takes apart what AppendRecords has returned.
+// parseRecords parses the output of AppendRecords.
 func parseRecords(raw []byte, err error) (records []message.Record, _ error) {
 	for err == nil && len(raw) > 0 {
 		var rec message.Record

@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// CatalogTopic is Topic, but on the control shard it also finds a topic that only other shards have.
+// CatalogTopic is like Topic, but on the control shard it also finds a topic that only other shards have.
 func (b *Broker) CatalogTopic(name string) (entry.Topic, bool) { return b.store.CatalogTopic(name) }
 
 // CatalogChanged returns a channel that is closed at the next change of a topic, group, pop mode, record or override.
@@ -98,7 +98,7 @@ func (b *Broker) catalog(rows []store.Change, shard string) *catalog {
 	return c
 }
 
-// missingIn are the commands that give another shard these topics, groups and modes.
+// missingIn returns the commands that add the topics, groups and pop modes of c to another shard.
 func (c *catalog) missingIn(other *catalog) (commands []entry.Command) {
 	for name, t := range c.topics {
 		if has, ok := other.topics[name]; !t.Absent() && (!ok || has.ID != t.ID || !has.Equal(&t)) {

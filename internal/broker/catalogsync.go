@@ -12,20 +12,20 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// CatalogSyncActor is how the log names who copies.
+// CatalogSyncActor is the actor that the log records for the changes of a CatalogSync.
 const CatalogSyncActor = "control shard"
 
-// After an error a CatalogSync tries again after syncRetry. While it waits for a position, it looks at least each reachPeriod.
+// A CatalogSync retries after syncRetry if it fails. While it waits for a log position, it polls at least every reachPeriod.
 const syncRetry, reachPeriod = 100 * time.Millisecond, 25 * time.Millisecond
 
-// CatalogSync has a shard's leader copy topics, groups, pop modes and [records.Shared] from the control shard's replica on the same node. It writes the
-// difference between the two, so whoever leads next completes what was begun. It deletes only what a tombstone names. It compares everything once
-// in a term and after a deletion, and otherwise only the rows that the control shard's journal lists.
+// CatalogSync copies topics, groups, pop modes and [records.Shared] to a shard's leader, from the control shard's replica on the same node.
+// It writes the difference between the two, so the next leader completes an interrupted copy. It deletes only what a tombstone names. It
+// compares everything once per term and after a deletion, and otherwise only the rows that the control shard's journal lists.
 type CatalogSync struct {
 	control, b *Broker
 	fence      func(context.Context) (message.Position, error)
 
-	busy     chan struct{} // taken by who copies; guards the following
+	busy     chan struct{} // a lock, held during a copy; guards the following
 	fenced   uint64        // the last term in which control was known to have all that earlier leaders may have copied
 	compared uint64        // the last term in which a copy succeeded
 	next     int64         // the first change in control's journal that this copy did not cover
@@ -36,13 +36,13 @@ func NewCatalogSync(control, b *Broker, fence func(context.Context) (message.Pos
 	return &CatalogSync{control: control, b: b, fence: fence, busy: make(chan struct{}, 1)}
 }
 
-// Fence gives a position behind all that is committed. It writes an entry that changes nothing, which a deposed leader cannot.
+// Fence returns a log position after all committed entries. It writes an entry that changes nothing, which fails on a deposed leader.
 func (b *Broker) Fence(ctx context.Context) (message.Position, error) {
 	err := b.Records.Write(ctx, records.Table[bool](registry.Tombstones).Delete("fence"))
 	return b.Shard().Applied(), err
 }
 
-// Sync returns when the shard has what the control shard had at a position, or later.
+// Sync returns when the shard has copied the control shard's catalog as of a log position, or later.
 func (m *CatalogSync) Sync(ctx context.Context, at message.Position) error {
 	if err := m.control.AwaitApplied(ctx, at); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (b *Broker) AwaitApplied(ctx context.Context, at message.Position) error {
 	return nil
 }
 
-// copy deletes, notes that by taking over the tombstones, and only then creates: so nothing new is deleted when it is repeated.
+// copy applies deletions, then stores the tombstones, and only then creates. In this order a repeated copy deletes nothing new.
 func (m *CatalogSync) copy(ctx context.Context, from, to *catalog) error {
 	own, deleted := m.b.Config().Name, false
 	for key := range from.tables[registry.Tombstones] {
@@ -141,7 +141,7 @@ func (m *CatalogSync) delete(ctx context.Context, t registry.Tombstone) error {
 	return m.b.store.Do(ctx, &entry.DeleteTopic{Name: t.Name, Actor: CatalogSyncActor}) // a shard has the pop modes of all topics
 }
 
-// Run copies what changes, until ctx ends.
+// Run copies each change of the control shard's catalog, until ctx ends.
 func (m *CatalogSync) Run(ctx context.Context) error {
 	var warned time.Time
 	for {

@@ -11,15 +11,15 @@ import (
 // Reply says where the answer to a request goes. The broker hands it back with the answer.
 type Reply struct {
 	Conn   Conn
-	ID     int32  // the door's: which request it is
-	Tag    uint16 // the door's: what else it needs for the answer
+	ID     int32  // chosen by the protocol handler to identify the request
+	Tag    uint16 // further data that the protocol handler needs for the answer
 	OneWay bool   // nobody wants an answer
 	// Detached is set by the broker when it answers on another goroutine than that of the Loop.
 	Detached bool
 }
 
-// Conn is a connection as a Loop answers it. Each request that is not one-way gets one answer, unless it still waits when the connection is closed.
-// Results are valid only during the call, and no method may block.
+// Conn is the connection through which a Loop answers requests. Each request that is not one-way gets one answer, unless it is still
+// waiting when the connection closes. Results are valid only during the call, and no method may block.
 type Conn interface {
 	Flow
 	// Refused answers any request that has failed.
@@ -42,28 +42,29 @@ type Conn interface {
 	Offset(to Reply, at message.QueueOffset)
 }
 
-// Flow is a connection's back-pressure, and the way back to its Loop.
+// Flow is a connection's back-pressure, and lets other goroutines schedule work on the connection's Loop.
 type Flow interface {
 	// Full says that no large answers should be prepared now. Any goroutine may call it.
 	Full() bool
-	// Room says whether an answer of so many bytes may be given now.
+	// Room reports whether the connection can take an answer of this many bytes now.
 	Room(bytes int) bool
-	// Later calls f in a pass when there is room.
+	// Later calls f in a pass once the connection has capacity again.
 	Later(f func())
-	// Run calls f in the next pass; false: there is none. Any goroutine may call it.
+	// Run calls f in the next pass, and returns false if there will be none. Any goroutine may call it.
 	Run(f func()) bool
-	// HalfClosed says that the client is leaving, so that nothing is to wait for it.
+	// HalfClosed reports whether the client is disconnecting, in which case its requests must not wait.
 	HalfClosed() bool
 }
 
-// Refusal counts an error that a client is told, and gives its reason. Doors call it for their own errors and those of administration.
+// Refusal converts an error to the refusal for a client, and counts it. Protocol handlers call it for their own and for administrative
+// errors.
 func (b *Broker) Refusal(err error) *refusal.Error {
 	why := refusal.Of(err)
 	b.Stats.RefusedFor[why.Reason].Add(1)
 	return why
 }
 
-// SendRefusal is Refusal for a send.
+// SendRefusal is like Refusal, for the error of a send.
 func (b *Broker) SendRefusal(err error) *refusal.Error {
 	why := b.Refusal(err)
 	b.Stats.LastRefused.Store(why)
@@ -78,7 +79,7 @@ func (to Reply) refuse(why *refusal.Error) {
 	}
 }
 
-// finish answers a request that has no result, or has failed.
+// finish answers a request that has no result, or that has failed.
 func (b *Broker) finish(to Reply, err error) {
 	if err != nil {
 		to.refuse(b.Refusal(err))

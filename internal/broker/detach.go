@@ -13,7 +13,8 @@ import (
 // Task is the part of a request that may block. It answers by itself, unless it returns an error.
 type Task func(ctx context.Context, to Reply) error
 
-// taskTime bounds a task, as RocketMQ's fast failure does for administration (×2: clients wait 5 s).
+// taskTime is the time limit of a task. It is twice the 5 s that clients wait, and corresponds to RocketMQ's fast failure for
+// administration.
 const taskTime = 10 * time.Second
 
 var (
@@ -28,11 +29,11 @@ func (l *Loop) Go(to Reply, t Task) {
 	}
 }
 
-// GoBranch is Go for a step of an XA branch.
+// GoBranch is like Go, for a step of an XA branch.
 func (l *Loop) GoBranch(to Reply, t Task) { l.read(l.b.syncing, to, t) }
 
-// GoRead is Go for a task that reads much from the disk. It waits for room for its answer, and may wait long for the budget of such reads, so nobody
-// else waits behind it.
+// GoRead is like Go, for a task that reads much from the disk. The task waits until the connection can take its answer, and may wait long
+// for the budget of disk reads. It therefore runs on a separate pool.
 func (l *Loop) GoRead(to Reply, t Task) {
 	l.read(l.b.readers, to, func(ctx context.Context, detached Reply) error {
 		if !to.Conn.Full() {
@@ -50,14 +51,14 @@ func (l *Loop) read(on *pool.Pool, to Reply, t Task) {
 	}
 }
 
-// GoAsk is Go for a task that holds so many bytes and waits for another client: it gets a goroutine of its own.
+// GoAsk is like Go, for a task that occupies this many bytes while it waits for another client. The task gets its own goroutine.
 func (l *Loop) GoAsk(to Reply, bytes int, t Task) {
 	if err := l.b.callbacks.Go(l.b.Config(), bytes, l.detach(to, t)); err != nil {
 		l.b.finish(to, err)
 	}
 }
 
-// detach makes a task ready for another goroutine. A panic in it is answered, and ends nothing else.
+// detach wraps a task to run on another goroutine. A panic in the task fails only its request.
 func (l *Loop) detach(to Reply, t Task) func() {
 	b, parent := l.b, l.b.store.InTerm(l.ctx, l.Term())
 	to.Detached = true
@@ -76,7 +77,7 @@ func (l *Loop) detach(to Reply, t Task) func() {
 	}
 }
 
-// prepare is a task that gets something ready, and then has a request served again in a pass.
+// prepare returns a task that runs first, and then schedules then in a pass to serve the request again.
 func prepare(first func(context.Context) error, then func()) Task {
 	return func(ctx context.Context, to Reply) error {
 		err := first(ctx)
@@ -87,10 +88,10 @@ func prepare(first func(context.Context) error, then func()) Task {
 	}
 }
 
-// Rest is what a request has left to do, on a goroutine that may block, before it is answered. Nil: nothing.
+// Rest is the remaining work of a request, which may block and must finish before the answer. It is nil if there is none.
 type Rest func(context.Context) error
 
-// complete answers a request without a result when its rest is done.
+// complete runs the remaining work of a request that has no result, and then answers the request.
 func (l *Loop) complete(to Reply, rest Rest) {
 	if rest == nil {
 		l.b.finish(to, nil)

@@ -1,23 +1,23 @@
-// Package broker assembles the features of a broker, which are the packages below it, and gives them to the doors as one API that knows no
-// protocol: Send, Pull, Receive, Ack, ChangeInvisible, End, Commit, Recall and [Broker.Admin]. Each takes a [Caller].
+// Package broker assembles the broker's features, which are the packages below it, and offers them to the protocol handlers as one
+// protocol-independent API: Send, Pull, Receive, Ack, ChangeInvisible, End, Commit, Recall and [Broker.Admin]. Each takes a [Caller].
 //
-// There are two ways to call the same code. An event loop has a [Loop], whose methods never block and answer through [Conn]. A goroutine calls the
-// methods of [Broker] with the same names, which take a context and return the answer.
+// There are two ways to call the same code. An event loop has a [Loop], whose methods never block and answer through [Conn]. A goroutine
+// calls the methods of [Broker] with the same names, which take a context and return the answer.
 //
-// Batches, long polling, reads from the disk, topics and groups that have to be made first, and counting all happen behind this API.
-// Of several replicas only the one that leads serves: see [Broker.Leader].
+// Batching, long polling, disk reads, the automatic creation of topics and groups, and metrics all happen behind this API. In a replicated
+// shard only the leader serves requests: see [Broker.Leader].
 //
-// All requests of one iteration of an event loop share a log entry. A goroutine drives a Loop of its own until its result is there. A
-// feature gets the log, the views and lower features, never the whole broker. Its Pass type is the part that never blocks, and its Service
-// may block. All scheduled work reads one clock, Options.Now, so tests can advance the time.
+// One iteration of an event loop is called a pass, and all its requests share a log entry. A blocking call runs its own Loop until the
+// result is ready. A feature gets the log, the views and lower features, never the whole broker. A feature's Pass type never blocks, and
+// its Service type may block. All scheduled work reads one clock, Options.Now, so tests can advance the time.
 //
 // # A change of leader
 //
-// A new leader begins as after a start: it rebuilds locks and subgroups from the views, forgets its clients, and creates missing system
+// A new leader begins as after a restart: it rebuilds locks and subgroups from the views, forgets its clients, and creates missing system
 // topics. Every batch is bound to the term in which its work began. Followers apply the log, free what retention has dropped, and follow
 // changed settings.
 //
-// Requests arrive between a proposal and its commit. Offset commits and the end of a reset therefore count in the leader's memory at once,
-// and are acknowledged only when they are committed. A leader that may lack acknowledged entries records that in its first entry
-// (docs/formats/raft.md). Only then are the offsets of consumers checked.
+// Requests can arrive between a proposal and its commit. Offset commits and the end of a reset therefore take effect in the leader's memory
+// at once, but are acknowledged only when they are committed. A leader that may lack acknowledged entries records that fact in its first
+// entry (docs/formats/raft.md). Only then does the leader check consumers' offsets for lost messages.
 package broker

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 )
 
-// report serves a send that is the report of a failure. It stores no message.
+// report serves a send that carries a consumer's failure report. It stores no message.
 func (l *Loop) report(c *Caller, group string, r *sending.Request, to Reply) {
 	err := l.Admit(c, admission.Consume, admission.Group.Named(group))
 	if err == nil {
@@ -25,7 +25,7 @@ func (l *Loop) report(c *Caller, group string, r *sending.Request, to Reply) {
 	}
 }
 
-// Fail is [Broker.Fail] for a driver, with an answer like that of ChangeInvisible.
+// Fail is the non-blocking form of [Broker.Fail]. It answers as ChangeInvisible does.
 func (l *Loop) Fail(c *Caller, r popping.Receipt, ms int64, report failure.Report, to Reply) {
 	if err := l.admitConsume(c, r.Group, r.Topic); err != nil {
 		l.b.finish(to, err)
@@ -43,8 +43,8 @@ func (l *Loop) Fail(c *Caller, r popping.Receipt, ms int64, report failure.Repor
 	})
 }
 
-// Fail is ChangeInvisible for a message whose attempt may have failed: the caller has a report, or one is pending for the message's ID. The
-// report's time replaces d. After a reported last attempt the message is a dead letter without a further pause.
+// Fail is like ChangeInvisible, for a message whose processing may have failed: the caller has a failure report, or one is pending for the
+// message's ID. The report's delay replaces d. After a reported last attempt, the message becomes a dead letter at once.
 func (b *Broker) Fail(ctx context.Context, c *Caller, r popping.Receipt, d time.Duration, id string, report failure.Report) (popping.Receipt, error) {
 	if report == (failure.Report{}) && id == "" {
 		return b.ChangeInvisible(ctx, c, r, d)

@@ -28,14 +28,14 @@ type QueueRead struct {
 	MaxBytes int
 }
 
-// Fetched is what a queue has given.
+// Fetched is the result of a fetch for one queue.
 type Fetched struct {
 	Refusal  *refusal.Error
 	Min, End message.QueueOffset
 	Next     message.QueueOffset // where to go on; outside Min and End if the read began there
 	Records  [][]byte            // runs of stored records
 	Buffers  buffers.Set         `cbor:"-"` // of Records; the receiver may release them
-	Held     bool                // by a rate limit
+	Held     bool                // a rate limit has delayed the read
 }
 
 // Fetch reads each queue from an offset on, without waiting for messages.
@@ -71,7 +71,7 @@ func (b *Broker) beginFetch(c *Caller, r *FetchRequest) []Fetched {
 	return out
 }
 
-// begin admits a read, and notes the bounds of its queue.
+// begin checks the caller's right to read, and records the bounds of the queue.
 func (f *Fetched) begin(tx *store.Tx, c *Caller, read *QueueRead) error {
 	name := []byte(read.Topic)
 	if _, err := tx.AdmitRead(&c.Identity, pulling.NoGroup, name); err != nil {
@@ -91,7 +91,7 @@ func (f *Fetched) begin(tx *store.Tx, c *Caller, read *QueueRead) error {
 	return nil
 }
 
-// fetchQueue pulls until it has about so many bytes, and returns their number.
+// fetchQueue pulls from one queue until it has about maxBytes, and returns the number of bytes.
 func (b *Broker) fetchQueue(ctx context.Context, c *Caller, q *QueueRef, maxBytes int, f *Fetched) (size int) {
 	r := pulling.Request{
 		Group: pulling.NoGroup, Groupless: true, QueueID: q.Queue, Commit: offset.None, HasExpression: true, Expression: []byte("*"),

@@ -12,19 +12,19 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Gauges are what a broker has at one moment.
+// Gauges are the current counts and ages of a broker, for metrics.
 type Gauges struct {
 	Topics, Queues, Groups int
 
 	clients.Counts
 
-	Timers       int           // messages that wait for their time
+	Timers       int           // pending delayed messages
 	TimerNext    time.Time     // when the first of them is due; zero when there is none, or another node delivers them
 	TimerOverdue time.Duration // how long the first of them is late; 0 when none is
 
-	Transactions     int           // that nobody has decided
+	Transactions     int           // open transactions
 	TransactionAge   time.Duration // of the oldest of them; 0 when there is none
-	TransactionGroup string        // that it belongs to
+	TransactionGroup string        // the producer group of the oldest transaction
 
 	Branches  int           // of XA: prepared, or decided by an operator and not forgotten
 	BranchAge time.Duration // of the oldest of them; 0 when there is none
@@ -32,16 +32,16 @@ type Gauges struct {
 	Dedup, DedupBytes, DedupLimit int // messages in the windows of topics that store once, their memory, and how many there may be
 
 	Popped int // messages that groups have popped and not acknowledged, but for those in order
-	Queued int // messages that wait for their turn in the message groups of FIFO groups
+	Queued int // messages that wait behind others in the message groups of FIFO groups
 
 	LiteTopics, LiteSubscriptions int
 
 	Waiting, WaitingLimit                  int64 // pulls and pops that wait for messages
-	Replies, ReplyLimit                    int   // on their way to who asked
-	PoolRunning, PoolWaiting, PoolCapacity int   // requests that may block: on goroutines, behind them, and the limit of those behind
+	Replies, ReplyLimit                    int   // replies being delivered to their requesters, and the limit
+	PoolRunning, PoolWaiting, PoolCapacity int   // blocking tasks: running, queued, and the limit of the queue
 }
 
-// Gauges collects what there is.
+// Gauges returns the current gauges.
 func (b *Broker) Gauges() Gauges {
 	g := Gauges{Waiting: b.polls.Len(), WaitingLimit: int64(b.store.Config().MaxWaiters), PoolCapacity: b.pool.Limit + b.readers.Limit}
 	now := b.store.Now()
@@ -72,8 +72,8 @@ func (b *Broker) Gauges() Gauges {
 	return g
 }
 
-// scheduled tells the sampler of timers and transactions.
-func (b *Broker) scheduled(r *sample.Replica) {
+// sampleScheduled adds the state of timers, transactions and topic resizes to a sample.
+func (b *Broker) sampleScheduled(r *sample.Replica) {
 	r.ResizedTopic, r.Resizing = resizing.Oldest(b.Records)
 	g := b.Gauges()
 	r.Timers, r.TimerOverdue = int64(g.Timers), g.TimerOverdue
@@ -87,13 +87,13 @@ var (
 	errFailed     = errors.New("the shard has failed or is stopping")
 )
 
-// Refusing says whether the disk is fuller than disk-stop-use allows.
+// Refusing reports whether the disk is fuller than disk-stop-use allows.
 func (b *Broker) Refusing() bool { return b.retention.DiskFull() }
 
-// RetainedBytes is this replica's part in retained-max-use.
+// RetainedBytes returns the bytes of this replica that count towards retained-max-use.
 func (b *Broker) RetainedBytes() int64 { return b.retention.RetainedBytes() }
 
-// RetainedUse is that of all replicas on the node.
+// RetainedUse returns the space that all replicas on the node use for topics that outlive the log.
 func (b *Broker) RetainedUse() sample.Retained { return b.retention.RetainedUse() }
 
 // RetainedSpace is what a topic that outlives the log takes on this node's disk; ok is false for other topics.
@@ -101,7 +101,7 @@ func (b *Broker) RetainedSpace(topic string) (space sample.RetainedSpace, ok boo
 	return b.retention.RetainedSpace(topic)
 }
 
-// Ready is nil while sends are accepted, or can be passed on to a leader; else why they are not.
+// Ready returns nil while sends are accepted or can be forwarded to a leader, and otherwise the reason.
 func (b *Broker) Ready() error {
 	if err := b.store.Shard.Failure(); err != nil {
 		return fmt.Errorf("%w: %w", errFailed, err)

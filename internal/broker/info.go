@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/observe/metrics"
 )
 
-// Info is what an operator asks a broker for.
+// Info contains a broker's runtime statistics, for operators.
 type Info struct {
 	metrics.Traffic
 	Puts, PutBytes, PutFailed, Gets int64 // since the start
@@ -25,13 +25,13 @@ type Info struct {
 	PoolWaiting, PoolLimit          int
 }
 
-// PutTimeLimits are how RocketMQ groups the times of appends.
+// PutTimeLimits are the bounds of RocketMQ's histogram of append times.
 var PutTimeLimits = [...]time.Duration{
 	2 * time.Millisecond, 10 * time.Millisecond, 50 * time.Millisecond, 100 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond,
 	time.Second, 2 * time.Second, 3 * time.Second, 4 * time.Second, 5 * time.Second, 10 * time.Second,
 }
 
-// Info collects what the broker knows of its work.
+// Info returns the broker's runtime statistics.
 func (b *Broker) Info() Info {
 	log := b.store.Shard.Log()
 	append := b.store.Shard.Stats.Append.Snapshot()

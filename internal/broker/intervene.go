@@ -13,14 +13,14 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// EndAsOperator is End in place of the producer. It is audited.
+// EndAsOperator commits or rolls back a transaction on behalf of its producer. It is audited.
 func (b *Broker) EndAsOperator(ctx context.Context, c *Caller, r *transactions.EndRequest) error {
 	own := *r
 	_, err := b.call(ctx, func(l *Loop, to Reply) { l.endTransaction(c, admission.Intervene, &own, to) })
 	return err
 }
 
-// RecallAsOperator is Recall in place of the producer. It is audited.
+// RecallAsOperator cancels a delayed message on behalf of its producer. It is audited.
 func (b *Broker) RecallAsOperator(ctx context.Context, c *Caller, r *timers.RecallRequest) (string, error) {
 	a, err := b.call(ctx, func(l *Loop, to Reply) { l.recall(c, admission.Intervene, *r, to) })
 	return a.key, err
@@ -32,7 +32,7 @@ func (l *Loop) isAdminTool(c *Caller) bool {
 		admission.Permits(l.Admission(), &c.Identity, admission.Intervene, admission.Topic.Any())
 }
 
-// endAudited ends a transaction in the place of its producer.
+// endAudited ends a transaction on behalf of its producer, and audits that.
 func (l *Loop) endAudited(c *Caller, r transactions.EndRequest, to Reply) {
 	l.complete(to, func(ctx context.Context) error {
 		change := audit.Change{Action: "commit", Kind: "transaction", Name: strconv.FormatInt(int64(r.Half), 10), Before: map[string]string{"group": r.Group}}

@@ -41,8 +41,8 @@ func (b *Broker) leadCheck() func(context.Context) error {
 	}
 }
 
-// ConfirmLead is for changes that a deposed leader might refuse or find unnecessary because of its old state.
-// The error is [refusal.ErrFollower]. A leader that cannot write passes, so that an administrator can free a full disk.
+// ConfirmLead returns [refusal.ErrFollower] unless this node still leads. Call it before a change that a deposed leader might refuse or
+// find unnecessary because of its stale state. A leader that cannot write passes, so that an administrator can free a full disk.
 func (b *Broker) ConfirmLead(ctx context.Context) error {
 	if !b.store.Replicated() {
 		return nil

@@ -12,7 +12,7 @@ import (
 
 // The methods in this file block. Each of their receipts names one message.
 
-// DeadLetter is [popping.Service.DeadLetter].
+// DeadLetter moves a leased message to its group's dead letters; see [popping.Service.DeadLetter].
 func (b *Broker) DeadLetter(ctx context.Context, c *Caller, r popping.Receipt) error {
 	if err := b.admitReceipts(c, r); err != nil {
 		return err
@@ -23,7 +23,7 @@ func (b *Broker) DeadLetter(ctx context.Context, c *Caller, r popping.Receipt) e
 	return b.popping.DeadLetter(ctx, r)
 }
 
-// Release is [popping.Service.Release].
+// Release makes leased messages available again at once; see [popping.Service.Release].
 func (b *Broker) Release(ctx context.Context, c *Caller, receipts ...popping.Receipt) error {
 	if err := b.admitReceipts(c, receipts...); err != nil {
 		return err
@@ -31,7 +31,7 @@ func (b *Broker) Release(ctx context.Context, c *Caller, receipts ...popping.Rec
 	return b.release(ctx, receipts)
 }
 
-// Renew is [popping.Service.Renew].
+// Renew extends the leases of messages; see [popping.Service.Renew].
 func (b *Broker) Renew(ctx context.Context, c *Caller, receipts []popping.Receipt, d time.Duration) ([]bool, error) {
 	if err := b.admitReceipts(c, receipts...); err != nil {
 		return nil, err
@@ -39,7 +39,7 @@ func (b *Broker) Renew(ctx context.Context, c *Caller, receipts []popping.Receip
 	return b.popping.Renew(ctx, receipts, d.Milliseconds())
 }
 
-// Reread is [popping.Service.Reread].
+// Reread reads the records of leased messages again; see [popping.Service.Reread].
 func (b *Broker) Reread(c *Caller, receipts []popping.Receipt) ([]*message.Record, error) {
 	if err := b.admitReceipts(c, receipts...); err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (b *Broker) Reread(c *Caller, receipts []popping.Receipt) ([]*message.Recor
 	return b.popping.Reread(receipts)
 }
 
-// Postpone is ChangeInvisible after which the next delivery counts no attempt.
+// Postpone is like ChangeInvisible, but the next delivery does not count as an attempt.
 func (b *Broker) Postpone(ctx context.Context, c *Caller, r popping.Receipt, d time.Duration) (popping.Receipt, error) {
 	if err := b.admitReceipts(c, r); err != nil {
 		return popping.Receipt{}, err
@@ -91,7 +91,7 @@ func (b *Broker) releaseCancelled(ctx context.Context, got *Received) {
 	_ = b.release(ctx, got.Receipts())
 }
 
-// LastSettled is [popping.Service.LastSettled].
+// LastSettled returns the index of the last receipt whose lease cannot be renewed, or -1; see [popping.Service.LastSettled].
 func (b *Broker) LastSettled(receipts []popping.Receipt) int { return b.popping.LastSettled(receipts) }
 
 // TopicsOf lists the topics that a member of the caller's group subscribes.

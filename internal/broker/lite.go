@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// SyncLite is [lite.Service.Sync].
+// SyncLite changes a client's subscriptions to lite topics; see [lite.Service.Sync].
 func (b *Broker) SyncLite(ctx context.Context, c *Caller, r *lite.Request) error {
 	if !b.Leader().Here {
 		return refusal.ErrFollower
@@ -22,7 +22,7 @@ func (b *Broker) SyncLite(ctx context.Context, c *Caller, r *lite.Request) error
 	return asRefusal(ctx, b.lite.Sync(ctx, c, r))
 }
 
-// ConsumesLite is [lite.Service.Consumes].
+// ConsumesLite reports whether a group appears to receive the lite topics of a topic; see [lite.Service.Consumes].
 func (b *Broker) ConsumesLite(c *Caller, group, topic string) (bool, error) {
 	if err := b.Admit(c, admission.Consume, admission.Consumption(group, topic)); err != nil {
 		return false, err
@@ -38,7 +38,7 @@ func (b *Broker) LiteQueues(group string) []string {
 
 // receiveLite is Receive for a subscriber of lite topics.
 func (b *Broker) receiveLite(ctx context.Context, c *Caller, r *popping.Request) (Received, error) {
-	if err := b.awaitRoom(ctx, false); err != nil {
+	if err := b.awaitCapacity(ctx, false); err != nil {
 		return Received{}, err
 	}
 	if r.Only == popping.Take {

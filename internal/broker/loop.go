@@ -10,59 +10,60 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// Loop is how an event loop uses the broker. In each of its passes it calls
+// Loop is the non-blocking API of the broker, for an event loop. In each iteration, called a pass, the event loop calls
 //
 //	Begin, then Send, Pull, Ack … for all requests that have come, Submit, Flush
 //
-// Requests never block and keep nothing that they are given. What they change goes into one batch, and the answers come through [Conn]: in the same
-// pass as a rule, else in a later one, or from a goroutine that has read the disk. Between Begin and Submit the views are held, so the blocking
-// methods of Broker must not be called. A Loop belongs to one goroutine at a time.
+// Requests never block and keep none of their arguments. Their changes go into one batch, and the answers come through [Conn]: usually in
+// the same pass, otherwise in a later one, or from a goroutine that has read the disk. Between Begin and Submit the Loop holds the state
+// lock, so the blocking methods of Broker must not be called. A Loop belongs to one goroutine at a time.
 type Loop struct {
 	b      *Broker
 	ctx    context.Context
 	driver Driver
 	pass   pass
 	begun  bool
-	term   uint64 // of a replica, in which those who wait have come
+	term   uint64 // the Raft term in which the waiting requests arrived
 
-	cur    *flight        // of this pass
-	ready  []*shard.Batch // to be submitted
-	flying int            // batches that have not landed, but for those that may come late
-	spare  spares
-	after  []func() // to be done when the views are given back
-	polls  *longpoll.List
-	parked map[Conn]*parked
-	held   map[Conn]map[string]*heldQueue // by topic
+	cur      *pendingBatch  // of this pass
+	ready    []*shard.Batch // to be submitted
+	inFlight int            // submitted batches that have not completed, except those marked Late
+	spare    spares
+	after    []func() // run after the state lock is released
+	polls    *longpoll.List
+	parked   map[Conn]*parked
+	delayed  map[Conn]map[string]*delayedQueue // by topic
 
-	sent    sending.Sent // the answer at hand
+	sent    sending.Sent // the current answer to a send
 	pulled  int64        // pulls that this pass has answered at once
 	pulling time.Time    // when the first pull of this pass came; zero before
 
-	mu       sync.Mutex   // guards the following
-	landed   []*flight    // whose batches are done
-	due      []*heldQueue // whose timers have fired
-	woken    bool         // a request that waits is to be looked at
-	flushing bool         // the loop will see both by itself
+	mu        sync.Mutex      // guards the following
+	completed []*pendingBatch // whose batches are done
+	due       []*delayedQueue // whose timers have fired
+	woken     bool            // a waiting request has to be retried
+	flushing  bool            // the loop will notice completed and woken without a wake-up
 
-	took []*flight // were landed
+	answering []*pendingBatch // the completed batches that Flush is answering
 }
 
-// Driver is who runs the passes of a Loop. Its functions are called from any goroutine, and must not block.
+// Driver connects a Loop to the event loop that runs its passes. Its functions are called from any goroutine, and must not block.
 type Driver struct {
-	// Wake has a pass run soon.
+	// Wake schedules a pass.
 	Wake func()
-	// Stuck has another goroutine go on with Flush if Submit has not returned, because the disk hangs. Nil: Submit leaves the disk to another goroutine.
+	// Stuck makes another goroutine continue with Flush if Submit has not returned because the disk hangs. If Stuck is nil, Submit leaves
+	// the write to another goroutine.
 	Stuck func()
 }
 
-// NewLoop makes a Loop. What it does on other goroutines ends with ctx.
+// NewLoop returns a Loop. Its background work ends with ctx.
 func (b *Broker) NewLoop(ctx context.Context, d Driver) *Loop {
-	l := &Loop{b: b, ctx: ctx, driver: d, pass: b.newPass(), parked: map[Conn]*parked{}, held: map[Conn]map[string]*heldQueue{}}
-	l.polls, l.cur = b.polls.NewList(l.wake), l.newFlight()
+	l := &Loop{b: b, ctx: ctx, driver: d, pass: b.newPass(), parked: map[Conn]*parked{}, delayed: map[Conn]map[string]*delayedQueue{}}
+	l.polls, l.cur = b.polls.NewList(l.wake), l.newPendingBatch()
 	return l
 }
 
-// wake is called, from anywhere, when a request that waits is to be looked at.
+// wake schedules a pass to retry a waiting request. Any goroutine may call it.
 func (l *Loop) wake() {
 	l.mu.Lock()
 	wake := !l.flushing && !l.woken
@@ -73,28 +74,28 @@ func (l *Loop) wake() {
 	}
 }
 
-// Begin begins a pass.
+// Begin starts a pass, and takes the state lock.
 func (l *Loop) Begin() {
 	l.pass.begin(&l.cur.batch)
 	l.begun = true
 	if l.b.replica != nil {
-		l.enter(l.Term())
+		l.enterTerm(l.Term())
 	}
 }
 
-// end gives the views back.
+// end ends the pass and releases the state lock.
 func (l *Loop) end() {
 	l.begun = false
 	if batch := l.pass.finish(); !batch.Empty() {
 		l.ready = append(l.ready, batch)
-		l.cur = l.newFlight()
+		l.cur = l.newPendingBatch()
 		if !batch.Late {
-			l.flying++
+			l.inFlight++
 		}
 	}
 }
 
-// Submit stores what the pass has changed. It alone may wait for the disk: see Driver.Stuck.
+// Submit ends the pass and stores its changes. It is the only method that may wait for the disk: see Driver.Stuck.
 func (l *Loop) Submit() {
 	l.mu.Lock()
 	l.flushing = true
@@ -116,15 +117,15 @@ func (l *Loop) Submit() {
 		sh.Leave(last)
 		return
 	}
-	sh.Submit(last) // from here on the loop may be somebody else's
+	sh.Submit(last) // from here on another goroutine may own the loop
 }
 
-// Flush answers those whose batches are done and those whose wait is over. If they have changed something (again), Submit and Flush are to be
-// called once more before the answers leave.
+// Flush answers the requests whose batches are stored or whose wait is over. It returns true if those requests made new changes; the caller
+// then has to call Submit and Flush once more before it writes the answers.
 func (l *Loop) Flush() (again bool) {
 	l.timePulls()
 	if l.b.replica != nil {
-		l.enter(l.b.store.Term())
+		l.enterTerm(l.b.store.Term())
 	}
 	for i, f := range l.after {
 		f()
@@ -133,22 +134,22 @@ func (l *Loop) Flush() (again bool) {
 	l.after = l.after[:0]
 	for {
 		l.mu.Lock()
-		l.took, l.landed = l.landed, l.took[:0]
+		l.answering, l.completed = l.completed, l.answering[:0]
 		woken := l.woken
 		l.woken = false
-		if len(l.took) == 0 && !woken {
+		if len(l.answering) == 0 && !woken {
 			l.flushing = false
 			l.mu.Unlock()
 			return len(l.ready) > 0
 		}
 		l.mu.Unlock()
-		for i, f := range l.took {
+		for i, f := range l.answering {
 			if !f.batch.Late {
-				l.flying--
+				l.inFlight--
 			}
 			f.answer()
 			l.spare.put(f)
-			l.took[i] = nil
+			l.answering[i] = nil
 		}
 		if woken {
 			l.Begin()
@@ -159,9 +160,9 @@ func (l *Loop) Flush() (again bool) {
 	}
 }
 
-// Crowded says whether the disk is so far behind that requests should wait with those who send them: requests with messages, or also those that
-// store something small.
+// Crowded reports whether the disk is so far behind that requests should be left unread. The argument selects the threshold for requests
+// with messages, or the one for requests that store little.
 func (l *Loop) Crowded(messages bool) bool { return l.b.store.Shard.Crowded(messages) }
 
-// Relieved calls f once, from any goroutine, when they may go on. f must not block.
+// Relieved calls f once, from any goroutine, when the disk has caught up. f must not block.
 func (l *Loop) Relieved(f func()) { l.b.store.Shard.Relieved(f) }

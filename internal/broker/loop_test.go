@@ -62,7 +62,7 @@ func TestALoopAnswersInTheSamePassAndAllocatesNothingForARequest(t *testing.T) {
 	const requests, runs = 256, 4
 	sends := func(l *Loop, to Reply) { own := send; l.Send(tester, &own, to) }
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for s.pass(1, sends); s.loop.flying > 0; s.pass(1, sends) { // the goroutine that has stored the group may still hold the tail
+	for s.pass(1, sends); s.loop.inFlight > 0; s.pass(1, sends) { // the goroutine that has stored the group may still hold the tail
 		runtime.Gosched()
 	}
 	for _, serve := range []func(*Loop, Reply){

@@ -11,7 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Heartbeat says who a caller is and what it subscribes, at once. The rest makes its groups and their retry topics. h is kept.
+// Heartbeat registers a client and its subscriptions at once. The returned Rest creates its groups and their retry topics. Heartbeat keeps
+// h.
 func (l *Loop) Heartbeat(c *Caller, h *clients.Heartbeat, conn Conn) Rest {
 	b := l.b
 	if err := l.Admit(c, admission.Connect, admission.Client.Named(h.ClientID)); err != nil {
@@ -38,7 +39,7 @@ func (l *Loop) Heartbeat(c *Caller, h *clients.Heartbeat, conn Conn) Rest {
 		return nil
 	}
 	return func(ctx context.Context) error {
-		if err := b.Registry.EnsureGroupsWith(ctx, missing, clients.NewGroupAttributes(c)); err != nil && !mayNotBe(err) { // of those that may not be, pulls are told
+		if err := b.Registry.EnsureGroupsWith(ctx, missing, clients.NewGroupAttributes(c)); err != nil && !isPermanentRefusal(err) { // pulls report a group that cannot be created
 			return err
 		}
 		return refused
@@ -76,8 +77,8 @@ func (l *Loop) omitOtherProtocol(c *Caller, h *clients.Heartbeat) (first error) 
 	return first
 }
 
-// mayNotBe says whether a group was refused for what it is, so that trying again would be of no use.
-func mayNotBe(err error) bool {
+// isPermanentRefusal reports whether the creation of a group was refused for a reason that a retry would not change.
+func isPermanentRefusal(err error) bool {
 	reason := refusal.Of(err).Reason
 	return reason == refusal.GroupNotFound || reason == refusal.InvalidParameter || reason == refusal.NoPermission
 }
@@ -109,7 +110,8 @@ func (l *Loop) Unregister(c *Caller, clientID, producer, consumer string, conn C
 	return nil
 }
 
-// Lock locks queues of a group for a client, or renews its locks, and returns those that it holds. The rest stores those that have changed hands.
+// Lock locks queues of a group for a client, or renews its locks, and returns the queues that the client has locked. The returned Rest
+// stores changes of the owners.
 func (l *Loop) Lock(c *Caller, group, clientID string, queues []clients.QueueID) ([]clients.QueueID, Rest) {
 	if err := l.Admit(c, admission.Consume, admission.Group.Named(group)); err != nil {
 		return nil, func(context.Context) error { return err }
@@ -119,14 +121,14 @@ func (l *Loop) Lock(c *Caller, group, clientID string, queues []clients.QueueID)
 			return nil, func(context.Context) error { return err }
 		}
 	}
-	held, stored := l.b.Clients.Locks.LockQueues(l.pass.tx, group, clientID, queues)
+	locked, stored := l.b.Clients.Locks.LockQueues(l.pass.tx, group, clientID, queues)
 	if stored {
-		return held, nil
+		return locked, nil
 	}
-	return held, l.b.Clients.Locks.StoreOwners
+	return locked, l.b.Clients.Locks.StoreOwners
 }
 
-// Unlock gives back locks that a client holds.
+// Unlock releases queue locks of a client.
 func (l *Loop) Unlock(c *Caller, group, clientID string, queues []clients.QueueID) error {
 	if err := l.Admit(c, admission.Consume, admission.Group.Named(group)); err != nil {
 		return err
@@ -135,7 +137,7 @@ func (l *Loop) Unlock(c *Caller, group, clientID string, queues []clients.QueueI
 	return nil
 }
 
-// Partners lists the client ids of those with whom a caller divides the queues of a group.
+// Partners lists the IDs of the clients with which the caller divides the queues of a group.
 func (l *Loop) Partners(c *Caller, group string) ([]string, error) {
 	if err := l.Admit(c, admission.ReadProgress, admission.Group.Named(group)); err != nil {
 		return nil, err
@@ -144,7 +146,7 @@ func (l *Loop) Partners(c *Caller, group string) ([]string, error) {
 	return l.b.Clients.Partners(group, l.b.Clients.Asker(group, nil, c)), nil
 }
 
-// Assign is [popping.Service.Assign]. It must not be called in a pass.
+// Assign returns the queues that a member is to consume; see [popping.Service.Assign]. It must not be called in a pass.
 func (b *Broker) Assign(c *Caller, r *popping.AssignRequest) (queues []popping.QueueOf, pops, known bool, err error) {
 	if err = b.Admit(c, admission.Consume, admission.Resource{Kind: admission.Group, Name: []byte(r.Group), Topic: []byte(r.Topic)}); err == nil {
 		queues, pops, known = b.popping.Assign(r)
@@ -155,7 +157,7 @@ func (b *Broker) Assign(c *Caller, r *popping.AssignRequest) (queues []popping.Q
 // ProducerGroups lists the producer groups that connected clients have named in a heartbeat or a send, by name.
 func (b *Broker) ProducerGroups() []clients.ProducerGroup { return b.senders.ProducerGroups() }
 
-// Disconnect says that a caller's connection has ended: it is in no group any more. Its queue locks stay until their leases are over.
+// Disconnect removes a caller whose connection has closed from all groups. Its queue locks stay until their leases expire.
 func (b *Broker) Disconnect(c *Caller) {
 	b.senders.Disconnected(c)
 	if client := c.Client(); client != nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Commit stores how far a group has consumed a queue, as far as the caller may say so: see [pulling.Pass.Commit].
+// Commit stores a group's offset in a queue, as far as the caller may set it; see [pulling.Pass.Commit].
 func (l *Loop) Commit(c *Caller, r *pulling.CommitRequest, to Reply) {
 	if err := l.Admit(c, admission.Commit, admission.Consumption(r.Group, r.Topic)); err != nil {
 		l.b.finish(to, err)
@@ -43,7 +43,7 @@ func (b *Broker) answerCommit(to Reply, outcome pulling.Committed, err error) {
 	to.Conn.Committed(to, outcome)
 }
 
-// OffsetRequest asks where a group is to go on in a queue.
+// OffsetRequest asks for the offset from which a group continues in a queue.
 type OffsetRequest struct {
 	Group, Topic []byte
 	QueueID      int32
@@ -51,7 +51,7 @@ type OffsetRequest struct {
 	FromYoung bool
 }
 
-// Offset tells how far a group has consumed a queue. The reason NoOffset leaves it to the client where it begins.
+// Offset answers with a group's committed offset in a queue. After the refusal NoOffset, the client decides where to begin.
 func (l *Loop) Offset(c *Caller, r *OffsetRequest, to Reply) {
 	if err := l.Admit(c, admission.ReadProgress, admission.Consumption(r.Group, r.Topic)); err != nil {
 		l.b.finish(to, err)
@@ -71,7 +71,7 @@ func (l *Loop) Offset(c *Caller, r *OffsetRequest, to Reply) {
 	})
 }
 
-// Bound tells the smallest offset of a queue, or (end) the one that its next message gets; 0 for an unknown queue.
+// Bound answers with the first offset of a queue or, if end is set, with the offset of its next message. It is 0 for an unknown queue.
 func (l *Loop) Bound(c *Caller, topic []byte, queue int32, end bool, to Reply) {
 	if err := l.Admit(c, admission.Lookup, admission.Resource{Kind: admission.Topic, Name: topic}); err != nil {
 		l.b.finish(to, err)

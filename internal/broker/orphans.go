@@ -20,7 +20,7 @@ type Orphans struct {
 	Groups []entry.Group
 }
 
-// Orphans lists those of this shard, by a replica of the control shard.
+// Orphans lists the topics and groups of this shard that a replica of the control shard lacks.
 func (b *Broker) Orphans(control *Broker) (o Orphans) {
 	b.store.Shard.RLock()
 	own := b.catalog(b.allRows(), b.Config().Name)
@@ -31,11 +31,11 @@ func (b *Broker) Orphans(control *Broker) (o Orphans) {
 	for _, name := range slices.Sorted(maps.Keys(own.groups)) {
 		o.Groups = append(o.Groups, *own.groups[name])
 	}
-	return control.lacks(o)
+	return control.withoutKnown(o)
 }
 
-// lacks leaves out what the control shard has, or is deleting.
-func (b *Broker) lacks(o Orphans) Orphans {
+// withoutKnown removes from o what the control shard has, or is deleting.
+func (b *Broker) withoutKnown(o Orphans) Orphans {
 	deletedTopics, deletedGroups := map[string]bool{}, map[string]bool{}
 	for row := range records.Table[bool](registry.Tombstones).Ascend(b.Records, "") {
 		if t := registry.ParseTombstone(row.Key); t.Kind == registry.DeletedTopic {
@@ -60,7 +60,7 @@ func (b *Broker) Adopt(ctx context.Context, o Orphans) error {
 	const actor = "takeover"
 	b.Registry.Changing.Lock()
 	defer b.Registry.Changing.Unlock()
-	o = b.lacks(o)
+	o = b.withoutKnown(o)
 	var commands []entry.Command
 	for _, t := range o.Topics {
 		commands = append(commands, &entry.PutTopic{Topic: t.RowOn(b.Config().Name), Actor: actor})
@@ -71,7 +71,8 @@ func (b *Broker) Adopt(ctx context.Context, o Orphans) error {
 	return b.store.CopyAll(ctx, commands...)
 }
 
-// ExpectConsumersFrom checks consumers' offsets anew against a loss at a position: see [pulling.Service.RenewGuard].
+// ExpectConsumersFrom restarts the check of consumers' offsets against a loss of messages at a log position; see
+// [pulling.Service.RenewGuard].
 func (b *Broker) ExpectConsumersFrom(ctx context.Context, lost message.Position) error {
 	return b.pulling.RenewGuard(ctx, lost)
 }

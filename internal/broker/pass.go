@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/storage/shard"
 )
 
-// pass is the features that never block, in one Tx.
+// pass combines the non-blocking parts of the features, which share one Tx.
 type pass struct {
 	tx     *store.Tx
 	picker *match.Picker
@@ -30,14 +30,14 @@ func (b *Broker) newPass() pass {
 	return pass{tx, picker, limit, send, b.pulling.In(tx, picker), b.popping.In(tx, picker), b.transactions.In(tx, send)}
 }
 
-// begin takes the views; changes go into batch.
+// begin takes the state lock. Changes go into batch.
 func (p *pass) begin(batch *shard.Batch) {
 	p.tx.Begin(batch)
 	p.limit.Begin()
 	p.picker.Scanned = 0
 }
 
-// finish gives the views back and returns the batch, which is to be submitted unless it is empty.
+// finish releases the state lock and returns the batch, which has to be submitted unless it is empty.
 func (p *pass) finish() *shard.Batch {
 	p.pop.Flush()
 	p.txn.Flush()

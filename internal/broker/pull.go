@@ -55,7 +55,7 @@ func (l *Loop) beginPull(c *Caller, r *pulling.Request, to Reply) (_ admission.A
 		l.b.finish(to, err)
 		return admitted, false
 	}
-	if l.follows(to) {
+	if l.refuseIfFollower(to) {
 		return admitted, false
 	}
 	if l.pulling.IsZero() {
@@ -65,7 +65,7 @@ func (l *Loop) beginPull(c *Caller, r *pulling.Request, to Reply) (_ admission.A
 	return admitted, true
 }
 
-// pull serves a request, also each time that it has waited for something else than messages.
+// pull serves a pull request. It is called again whenever the request has waited for something other than messages.
 func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 	admitted, ok := l.beginPull(c, r, to)
 	if !ok {
@@ -73,7 +73,7 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 	}
 	if l.Admission().RestrictsLook(r.Group) && l.b.Audit.LookIsDue(c, string(r.Topic)) {
 		own := r.Clone()
-		l.Go(to, prepare(l.b.noteLook(c, own.Topic), func() { l.pull(c, own, to) }))
+		l.Go(to, prepare(l.b.auditRead(c, own.Topic), func() { l.pull(c, own, to) }))
 		return
 	}
 	got, err := l.pass.pull.Pull(admitted, r)
@@ -106,13 +106,13 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 func (l *Loop) pullFromDisk(c *Caller, r *pulling.Request, to Reply) {
 	began := time.Now()
 	l.read(l.b.consumers, to, func(ctx context.Context, detached Reply) error {
-		turn, err := l.b.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
+		permit, err := l.b.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
 		limited := errors.Is(err, diskbudget.ErrLimited)
 		if err != nil && !limited {
 			return err
 		}
 		if !limited {
-			defer turn.Leave() // after the answer, so that the next turn sees whether the connection is full
+			defer permit.Leave() // after the answer, so that the next read sees whether the connection is full
 			if to.Conn.Full() {
 				to.Conn.Run(func() { to.Conn.Later(func() { l.pullFromDisk(c, r, to) }) })
 				return nil
@@ -123,7 +123,7 @@ func (l *Loop) pullFromDisk(c *Caller, r *pulling.Request, to Reply) {
 		if err == nil && limited {
 			got, err = l.b.pulling.Postpone(admitted, r)
 		} else if err == nil {
-			got, err = l.b.pulling.Pull(ctx, admitted, r, turn)
+			got, err = l.b.pulling.Pull(ctx, admitted, r, permit)
 		}
 		if err != nil {
 			return err
@@ -133,7 +133,7 @@ func (l *Loop) pullFromDisk(c *Caller, r *pulling.Request, to Reply) {
 	})
 }
 
-// timePulls notes how long the pulls of this pass took that were answered at once: all of them the same, since it is the pass that takes the time.
+// timePulls records the latency of the pulls that this pass answered at once. All get the same value, the duration of the pass.
 func (l *Loop) timePulls() {
 	if l.pulled > 0 {
 		l.b.Stats.TimePulls(time.Since(l.pulling), l.pulled)
@@ -141,9 +141,9 @@ func (l *Loop) timePulls() {
 	l.pulled, l.pulling = 0, time.Time{}
 }
 
-// waitingPull is a long poll.
+// waitingPull is a pull that waits for messages (a long poll).
 type waitingPull struct {
-	place
+	waiterSlot
 	pull pulling.Waiting
 }
 
@@ -158,7 +158,7 @@ func (l *Loop) parkPull(c *Caller, r *pulling.Request, to Reply) {
 	w.awaitGates()
 }
 
-// awaitGates has a pull that is held look again in time.
+// awaitGates schedules the retry of a pull that a read gate delays.
 func (w *waitingPull) awaitGates() {
 	if wait := w.pull.HeldFor(); wait > 0 {
 		w.loop.polls.RetryAfter(&w.pull.Poll, wait)
@@ -204,5 +204,5 @@ func (w *waitingPull) Retry(due bool) {
 
 func (w *waitingPull) end() {
 	w.loop.polls.Remove(&w.pull.Poll)
-	w.vacate()
+	w.unpark()
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/store"
 )
 
-// Receive pops messages: nobody else of the group gets them for a while. It answers when that is stored, or waits for messages as long as the request
-// allows. The group is made first if it may be.
+// Receive leases messages to the caller, so that no other member of the group gets them for a while. It answers when the lease is stored,
+// or waits for messages as long as the request allows. It creates the group first if that is allowed.
 func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
 	if to.OneWay { // nobody would get them
 		return
@@ -46,10 +46,10 @@ func (l *Loop) receiveAgain(c *Caller, r *popping.Request, to Reply) {
 	l.receive(admitted, c, r, to)
 }
 
-// receiveAfter serves a pop when its group has had a turn at the disk. If a limit gives it none, the client is told to ask again.
-func (l *Loop) receiveAfter(turn func(context.Context, *popping.Request) error, c *Caller, r *popping.Request, to Reply) {
+// receiveAfter serves a pop once its group has a permit to read the disk. If a limit denies the permit, the client is told to ask again.
+func (l *Loop) receiveAfter(awaitPermit func(context.Context, *popping.Request) error, c *Caller, r *popping.Request, to Reply) {
 	l.read(l.b.consumers, to, func(ctx context.Context, _ Reply) error {
-		switch err := turn(ctx, r); {
+		switch err := awaitPermit(ctx, r); {
 		case errors.Is(err, diskbudget.ErrLimited):
 			to.Conn.Run(func() { l.deliver(to, l.pass.pop.Nothing(r, true)) })
 		case err != nil:
@@ -62,7 +62,7 @@ func (l *Loop) receiveAfter(turn func(context.Context, *popping.Request) error, 
 }
 
 func (l *Loop) receive(admitted admission.AdmittedRead, c *Caller, r *popping.Request, to Reply) {
-	if l.follows(to) {
+	if l.refuseIfFollower(to) {
 		return
 	}
 	if r.Only != popping.Ask && to.Conn.Full() { // before the messages are the client's
@@ -72,7 +72,7 @@ func (l *Loop) receive(admitted admission.AdmittedRead, c *Caller, r *popping.Re
 	}
 	if l.Admission().RestrictsLook(r.Group) && l.b.Audit.LookIsDue(c, string(r.Topic)) {
 		own := r.Clone()
-		l.Go(to, prepare(l.b.noteLook(c, own.Topic), func() { l.receiveAgain(c, own, to) }))
+		l.Go(to, prepare(l.b.auditRead(c, own.Topic), func() { l.receiveAgain(c, own, to) }))
 		return
 	}
 	r.Client, r.Exclusive = c.Client(), c.Traits().PopsOnly
@@ -113,7 +113,7 @@ func (l *Loop) answerPop(to Reply, got *popping.Popped) {
 	l.cur.pops, l.cur.popped = append(l.cur.pops, to), append(l.cur.popped, got)
 }
 
-// deliver gives the answer of a pop, as soon as there is room for it.
+// deliver answers a pop as soon as the connection can take the answer.
 func (l *Loop) deliver(to Reply, got *popping.Popped) {
 	if got.Count() > 0 && !to.Conn.Room(got.Bytes()) {
 		to.Conn.Later(func() { l.deliver(to, got) })
@@ -135,9 +135,9 @@ func (l *Loop) deliver(to Reply, got *popping.Popped) {
 	})
 }
 
-// waitingPop is a long poll.
+// waitingPop is a pop that waits for messages (a long poll).
 type waitingPop struct {
-	place
+	waiterSlot
 	pop popping.Waiting
 }
 
@@ -207,6 +207,6 @@ func (w *waitingPop) end() {
 // leave ends the wait. See [popping.Waiting.Unpark] for wakeNext.
 func (w *waitingPop) leave() (wakeNext func()) {
 	w.loop.polls.Remove(&w.pop.Poll)
-	w.vacate()
+	w.unpark()
 	return w.pop.Unpark()
 }

@@ -13,19 +13,19 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Of the replicas of a shard only the leader serves. For its features, taking over is what a start is for a single node: they forget what they had in
-// memory and read the views anew, and clients say again who they are.
+// Only the leader of a shard serves requests. Its features treat a takeover like a restart of a single node: they discard their in-memory
+// state and read the views again, and clients register again.
 
-// Leader is who leads the shard, as far as a replica knows.
+// Leader describes the shard's leader, as far as a replica knows.
 type Leader struct {
-	ID   uint64 // 0: nobody is known to, or this node has not taken over yet
+	ID   uint64 // 0: no leader is known, or this node has not taken over yet
 	Term uint64
-	Here bool // it is this node
+	Here bool // this node is the leader
 	// Changed is closed when this is out of date.
 	Changed <-chan struct{}
 }
 
-// Duty is what somebody outside the broker does for each leadership of a replica.
+// Duty is a task from outside the broker that runs whenever this replica leads.
 type Duty struct {
 	// Begin is called before the first request is served. After an error it is called again.
 	Begin func(context.Context) error
@@ -33,7 +33,7 @@ type Duty struct {
 	Run func(context.Context) error
 }
 
-// replica is what a broker with other replicas has besides.
+// replica is the additional state of a broker whose shard is replicated.
 type replica struct {
 	id     uint64
 	leader atomic.Pointer[Leader]
@@ -50,7 +50,7 @@ func newReplica(id uint64) *replica {
 	return r
 }
 
-// Leader tells who leads. A broker without replicas always does.
+// Leader returns the current leader. A broker without replicas is always the leader.
 func (b *Broker) Leader() Leader {
 	if b.replica == nil {
 		return Leader{ID: 1, Term: b.store.Term(), Here: true}
@@ -58,7 +58,7 @@ func (b *Broker) Leader() Leader {
 	return *b.replica.leader.Load()
 }
 
-// InTerm has all that is written with the context refused unless this node leads in a term.
+// InTerm returns a context whose writes are refused unless this node leads in the given term.
 func (b *Broker) InTerm(ctx context.Context, term uint64) context.Context {
 	return b.store.InTerm(ctx, term)
 }
@@ -66,7 +66,7 @@ func (b *Broker) InTerm(ctx context.Context, term uint64) context.Context {
 // AddDuty adds a duty to a replica, before Run.
 func (b *Broker) AddDuty(d Duty) { b.replica.duties = append(b.replica.duties, d) }
 
-// announce tells who leads, if that is news.
+// announce publishes the leader if it has changed.
 func (r *replica) announce(id, term uint64) {
 	if was := r.leader.Load(); was.ID == id && (was.Term == term || id == 0) {
 		return
@@ -117,7 +117,7 @@ func (b *Broker) follow(ctx context.Context) error {
 	}
 }
 
-// lastCommitTime is how long the duties of a leader that stops may wait for their last entries.
+// lastCommitTime is how long the duties of a stopping leader may wait for their last entries to commit.
 const lastCommitTime = time.Second
 
 // abandonAfter ends all waits for commits lastCommitTime after ctx, or when done is called.
@@ -180,8 +180,8 @@ func (b *Broker) lead(ctx context.Context, term uint64, last *leadership) *leade
 	return l
 }
 
-// takeOver makes what the features have in memory agree with the log, of which all is folded that earlier leaders have left. Timers, pops and
-// transactions need nothing: what they remember belongs to a term or a batch.
+// takeOver brings the features' in-memory state in line with the log, after all entries of earlier leaders are applied. Timers, pops and
+// transactions need nothing, because their state belongs to a term or a batch.
 func (b *Broker) takeOver(ctx context.Context) error {
 	if err := b.Clients.Locks.TakeOver(ctx, b.owners); err != nil {
 		return err
@@ -203,11 +203,12 @@ func (b *Broker) takeOver(ctx context.Context) error {
 	return nil
 }
 
-// Term is the term in which a replica serves the requests of this pass. When it is 0, a door makes none: they are for the leader.
+// Term returns the Raft term in which this replica serves the current pass. If it is 0, protocol handlers have to forward requests to the
+// leader.
 func (l *Loop) Term() uint64 { return l.pass.tx.Term }
 
-// follows refuses a request if this is a replica that does not serve.
-func (l *Loop) follows(to Reply) bool {
+// refuseIfFollower refuses a request if this replica does not lead, and reports whether it did so.
+func (l *Loop) refuseIfFollower(to Reply) bool {
 	if l.b.replica == nil || l.Term() != 0 {
 		return false
 	}
@@ -215,17 +216,17 @@ func (l *Loop) follows(to Reply) bool {
 	return true
 }
 
-// enter sends the requests away that have waited since another term.
-func (l *Loop) enter(term uint64) {
+// enterTerm refuses the requests that have been waiting since another term.
+func (l *Loop) enterTerm(term uint64) {
 	if term == l.term {
 		return
 	}
 	l.term = term
-	l.bounceHeld()
+	l.refuseDelayed()
 	for conn := range l.parked {
 		for _, w := range l.waiters(conn) {
 			w.end()
-			w.seat().to.refuse(refusal.ErrFollower)
+			w.slot().to.refuse(refusal.ErrFollower)
 		}
 	}
 }

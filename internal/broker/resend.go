@@ -8,13 +8,13 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Earlier finds what the leaders before a term have stored of a client's connection without answering. It reads the log.
+// Earlier finds the sends of a client's connection that leaders before a term have stored but not answered. It reads the log.
 // REQUIRES: this node has served in that term.
 func (b *Broker) Earlier(ctx context.Context, term uint64, client netip.AddrPort, d sending.Doubt) (*sending.Earlier, error) {
 	return b.sending.Earlier(ctx, term, client, d)
 }
 
-// SendAgain is [Loop.SendAgain].
+// SendAgain repeats an unanswered send without storing it twice. It is the blocking form of [Loop.SendAgain].
 func (b *Broker) SendAgain(ctx context.Context, c *Caller, r *sending.Request, e *sending.Earlier) (sending.Sent, error) {
 	own := *r
 	a, err := b.call(ctx, func(l *Loop, to Reply) { l.SendAgain(c, &own, e, to) })

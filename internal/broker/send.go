@@ -17,8 +17,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Send stores a message, or several, and answers when they are safe. The topic is made first if it is missing and may be made. Over a rate
-// limit, the send waits.
+// Send stores a message or a batch, and answers when it is durable. It creates a missing topic if that is allowed. A send that exceeds a
+// rate limit is delayed.
 func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 	if len(r.Topic) > 0 && r.Topic[0] == '%' && !r.Batch {
 		if group, ok := retries.IsReport(r.Topic, r.Properties); ok {
@@ -26,24 +26,24 @@ func (l *Loop) Send(c *Caller, r *sending.Request, to Reply) {
 			return
 		}
 	}
-	load := admission.Load{Part: r.Part(), Memory: heldSize(r), OneWay: to.OneWay}
+	load := admission.Load{Part: r.Part(), Memory: delayedSize(r), OneWay: to.OneWay}
 	switch admitted, err := l.pass.tx.AdmitSend(&c.Identity, &load); {
 	case err != nil:
 		l.refuseSend(to, err)
-	case admitted.Delay > 0 || len(l.held) > 0 && l.held[to.Conn][string(r.Topic)] != nil:
-		l.holdSend(admitted, c, r, to)
+	case admitted.Delay > 0 || len(l.delayed) > 0 && l.delayed[to.Conn][string(r.Topic)] != nil:
+		l.delaySend(admitted, c, r, to)
 	default:
 		l.store(admitted, c, r, to)
 	}
 }
 
-// Available says whether a topic may take sends for a shard that has no leader. It works on any replica.
+// Available reports whether a topic may accept sends into the spool while a shard has no leader. It works on any replica.
 func (l *Loop) Available(topic []byte, shard string) bool {
 	_, yes := l.b.sending.AvailableOn(topic, shard)
 	return yes
 }
 
-// store is Send for a request that has passed admission, and waited for its delay.
+// store adds a send to the pass's batch, after the send has passed admission and waited for its delay.
 func (l *Loop) store(admitted admission.AdmittedSend, c *Caller, r *sending.Request, to Reply) {
 	r.Caller, r.BornHost, r.StoreHost = c, c.Addr, c.Host
 	producer := l.b.senders.Sends(c, r.Producer)
@@ -84,7 +84,7 @@ func (l *Loop) store(admitted admission.AdmittedSend, c *Caller, r *sending.Requ
 func (l *Loop) sendFailed(admitted admission.AdmittedSend, r *sending.Request, to Reply, err error) {
 	if errors.Is(err, store.ErrCold) {
 		if r.LargeProperties && !l.b.store.HasFormat(sending.OverflowFormat) {
-			l.holdForFormat(admitted, r, to)
+			l.delayForFormat(admitted, r, to)
 			return
 		}
 		own := r.Clone()
@@ -110,7 +110,7 @@ func (b *Broker) sendCold(ctx context.Context, admitted admission.AdmittedSend, 
 	return nil
 }
 
-// refund gives the rate limits back what a send that is refused after its admission has spent.
+// refund returns to the rate limits what a send was charged, if the send is refused after its admission.
 func (l *Loop) refund(admitted admission.AdmittedSend, r *sending.Request) {
 	l.pass.limit.Refund(admitted.Sender().User, r.Load())
 }
@@ -123,7 +123,7 @@ func (b *Broker) answerSend(to Reply, sent *sending.Sent, err error) {
 	}
 }
 
-// SendReply gives a reply to the client that has asked for it: see [replies.Service.Reply].
+// SendReply delivers a reply to the client that sent the request; see [replies.Service.Reply].
 func (l *Loop) SendReply(c *Caller, r *replies.Request, to Reply) {
 	b, own := l.b, &replies.Request{Request: *r.Clone(), UnitMode: r.UnitMode}
 	own.Reply, own.Batch = true, false
@@ -207,7 +207,8 @@ func (l *Loop) endTransaction(c *Caller, action admission.Action, r *transaction
 	}
 }
 
-// Recall ends the wait of a timed message, so that nobody gets it. The reason IllegalOperation says that it is too late, or that the handle is wrong.
+// Recall cancels a delayed message before its delivery. The refusal IllegalOperation means that it is too late, or that the handle is
+// wrong.
 func (l *Loop) Recall(c *Caller, r timers.RecallRequest, to Reply) {
 	l.recall(c, admission.Send, r, to)
 }
@@ -228,7 +229,7 @@ func (l *Loop) recall(c *Caller, action admission.Action, r timers.RecallRequest
 	})
 }
 
-// SendBack has a group get a message again later, or puts it among its dead letters when it has been tried often enough.
+// SendBack schedules a failed message for redelivery to its group, or moves it to the dead letters after the last attempt.
 func (l *Loop) SendBack(c *Caller, r retries.Request, to Reply) {
 	if err := l.Admit(c, admission.Consume, admission.Group.Named(r.Group)); err != nil {
 		l.b.finish(to, err)

@@ -7,14 +7,14 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/setting"
 )
 
-// Settings are what the name servers of a cluster keep in place of their files, as far as this node has folded the log.
+// Settings returns the name server settings that a cluster stores in the log instead of in files, as far as this node has applied the log.
 func (b *Broker) Settings() map[setting.Key]string {
 	b.store.Shard.RLock()
 	defer b.store.Shard.RUnlock()
 	return b.settings.All()
 }
 
-// SettingsChanged gets a signal when they have changed, for one reader.
+// SettingsChanged returns a channel, for a single receiver, that signals each change of the settings.
 func (b *Broker) SettingsChanged() <-chan struct{} { return b.settings.Changed }
 
 // ChangeSettings stores how after differs from before, in one entry. If ctx ends first, that may happen all the same.

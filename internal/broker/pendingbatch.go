@@ -12,49 +12,49 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/producer"
 )
 
-// flight is the batch of a pass with those who wait for it.
-type flight struct {
+// pendingBatch is the batch of one pass, together with the requests that wait for it to be stored.
+type pendingBatch struct {
 	loop  *Loop
 	batch shard.Batch
 
 	began         time.Time              // when the first of the sends came
-	stored        int                    // sends, with the one-way ones
+	stored        int                    // number of sends, including one-way ones
 	importance    ratelimiter.Importance // the highest of their topics
 	sends         []pendingSend
-	keys          []byte // unique ones of the sends, side by side: their records have left the processor's cache when they are answered
-	copies, bytes int    // what transactions have committed: it was counted when it was sent
+	keys          []byte // the sends' unique keys, concatenated, because the records have left the CPU cache by the time of the answer
+	copies, bytes int    // of committed transactions, whose messages were counted when they were sent
 	commits, ends []Reply
 	pops          []Reply
-	popped        []*popping.Popped // for them
+	popped        []*popping.Popped // the results of pops
 	acks          []pendingAcks
-	receipts      []popping.Acked // theirs
-	producers     []producer.Key  // see Loop.claim
+	receipts      []popping.Acked // the receipts of acks
+	producers     []producer.Key  // see Loop.reserveSequence
 }
 
-// pendingSend is somebody to be told where messages were stored.
+// pendingSend is a send that waits to be told where its messages were stored.
 type pendingSend struct {
 	to         Reply
 	ticket     sending.Ticket
 	key, keyTo int32 // in keys
 }
 
-// pendingAcks is somebody to be told that receipts are stored.
+// pendingAcks is an acknowledgement request that waits for its receipts to be stored.
 type pendingAcks struct {
 	to         Reply
 	first, end int // in receipts
 }
 
-func (l *Loop) newFlight() *flight {
+func (l *Loop) newPendingBatch() *pendingBatch {
 	if f := l.spare.get(); f != nil {
 		return f
 	}
-	f := &flight{loop: l}
+	f := &pendingBatch{loop: l}
 	f.batch.Done, f.batch.Stuck = f.done, l.driver.Stuck
 	return f
 }
 
-// done is the batch's Done: it runs where the tail is held.
-func (f *flight) done(batch *shard.Batch) {
+// done is the batch's Done callback. It runs on the goroutine that is appending to the log.
+func (f *pendingBatch) done(batch *shard.Batch) {
 	l := f.loop
 	l.b.store.Landed(batch)
 	l.b.pulling.Landed(batch)
@@ -69,7 +69,7 @@ func (f *flight) done(batch *shard.Batch) {
 		l.b.Stats.SendBytes.Add(int64(len(batch.Records) - f.bytes))
 	}
 	l.mu.Lock()
-	l.landed = append(l.landed, f)
+	l.completed = append(l.completed, f)
 	wake := !l.flushing && !batch.Late // else nobody is to be told
 	l.mu.Unlock()
 	if wake {
@@ -77,8 +77,8 @@ func (f *flight) done(batch *shard.Batch) {
 	}
 }
 
-// answer answers everybody who waits for the batch, which is done.
-func (f *flight) answer() {
+// answer answers all requests that wait for the completed batch.
+func (f *pendingBatch) answer() {
 	l, failed := f.loop, f.batch.Err
 	if f.stored > 0 && failed == nil {
 		wait := time.Since(f.began)
@@ -115,52 +115,52 @@ func (f *flight) answer() {
 	}
 }
 
-func (f *flight) reset() {
+func (f *pendingBatch) reset() {
 	f.batch.Reset()
 	f.sends, f.commits, f.ends, f.pops, f.popped, f.acks = emptied(f.sends), emptied(f.commits), emptied(f.ends), emptied(f.pops), emptied(f.popped), emptied(f.acks)
 	f.receipts, f.keys, f.copies, f.bytes = f.receipts[:0], f.keys[:0], 0, 0
 	f.stored, f.importance, f.producers = 0, ratelimiter.Low, emptied(f.producers)
 }
 
-// emptied is a slice for its next use, which keeps nothing alive.
+// emptied clears a slice and returns it with length 0, so that it can be reused and keeps nothing alive.
 func emptied[T any](s []T) []T {
 	clear(s)
 	return s[:0]
 }
 
-// memory is about how many bytes it keeps for its next use.
-func (f *flight) memory() int {
+// memory returns about how many bytes the batch retains for its next use.
+func (f *pendingBatch) memory() int {
 	const aMsg, aKey = 64, 16
 	b := &f.batch
 	return cap(b.Records) + cap(b.Commands) + cap(b.Msgs)*aMsg + cap(b.Keys)*aKey + cap(f.keys)
 }
 
-// maxSpare is how much memory a Loop keeps for flights to come.
+// maxSpare is the number of bytes that a Loop retains in pending batches for reuse.
 const maxSpare = 8 << 20
 
-// spares are flights that have ended, for the next passes: as many as maxSpare allows.
+// spares keeps completed pending batches for reuse by later passes, up to maxSpare bytes.
 type spares struct {
-	flights []*flight
+	batches []*pendingBatch
 	bytes   int
 }
 
-func (s *spares) put(f *flight) {
+func (s *spares) put(f *pendingBatch) {
 	f.reset()
 	if size := f.memory(); s.bytes+size <= maxSpare {
-		s.flights = append(s.flights, f)
+		s.batches = append(s.batches, f)
 		s.bytes += size
 	}
 }
 
-// get is nil when there is none.
-func (s *spares) get() *flight {
-	n := len(s.flights) - 1
+// get returns a spare batch, or nil.
+func (s *spares) get() *pendingBatch {
+	n := len(s.batches) - 1
 	if n < 0 {
 		return nil
 	}
-	f := s.flights[n]
-	s.flights[n] = nil
-	s.flights = s.flights[:n]
+	f := s.batches[n]
+	s.batches[n] = nil
+	s.batches = s.batches[:n]
 	s.bytes -= f.memory()
 	return f
 }

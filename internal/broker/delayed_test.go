@@ -128,7 +128,7 @@ func TestTheEndOfAConnectionDropsItsHeldSendsButNotOneWaySends(t *testing.T) {
 		require.EqualValues(t, 4, b.Stats.Sends.Load())
 		require.EqualValues(t, 2, b.throttle.Slowed()[0].Dropped)
 		require.Zero(t, b.node.HeldBytes())
-		require.Empty(t, r.loop.held)
+		require.Empty(t, r.loop.delayed)
 	})
 }
 
@@ -139,7 +139,7 @@ func TestHeldSendsAreBoundedAndBounceWithTheLead(t *testing.T) {
 		r.send("T", 0, 5, false)
 		require.Len(t, r.refused, 1)
 		require.Equal(t, "max-held-bytes", r.refused[0].Setting)
-		r.loop.enter(2)
+		r.loop.enterTerm(2)
 		r.after(time.Second)
 		require.Equal(t, refusal.ErrFollower, r.refused[1])
 		require.Len(t, r.stored, 3)
