@@ -56,8 +56,8 @@ func (c *Clock) Now() int64 {
 	return now
 }
 
-// Old returns the time, in ms since 1970, by which data may be deleted for good: that of a clock that has been stable for AgeTrustDelay. Until
-// there is such a time, the result is earlier than any timestamp.
+// Old returns the time, in ms since 1970, by which data may be deleted for good: that of a clock that has been stable for AgeTrustDelay.
+// Until there is such a time, the result is earlier than any timestamp.
 func (c *Clock) Old() int64 {
 	old, _ := c.settled.at(c.read())
 	return old
