@@ -1,4 +1,5 @@
-// Package metaq runs a MetaQ message broker inside an application: name server and broker in one, on one port, with its data in a folder.
+// Package metaq embeds a MetaQ message broker in an application. The name server and the broker share one port, and the data is stored in
+// one folder.
 //
 //	b, err := metaq.Start(ctx, metaq.Options{Dir: "/var/lib/shop/queue", Addr: "127.0.0.1:9876"})
 //	if err != nil {
@@ -6,9 +7,9 @@
 //	}
 //	defer b.Close()
 //
-// It is the server of the program `metaq`, with the same data: either can open what the other has left. Clients in the same process and in others
-// connect to [Embedded.Addr], with any client of RocketMQ's classic protocol.
+// The embedded broker is the same server as the `metaq` program, and each can open the other's data folder. Any client of RocketMQ's
+// classic protocol, in this process or in another, can connect to [Embedded.Addr].
 //
-// Nothing is global: any number of brokers can run in one process, each with a folder and a port. No signal is handled, nothing is printed.
-// For tests there is package metaqtest, which needs no folder.
+// There is no global state: one process can run any number of brokers, each with its own folder and port. The package handles no signals
+// and prints nothing. For tests, use package metaqtest, which needs no folder.
 package metaq

@@ -13,27 +13,27 @@ import (
 	"github.com/metaqio/metaq/internal/server"
 )
 
-// ErrFolderInUse says that another broker, in this process or in another one, has the data folder.
+// ErrFolderInUse means that another broker, in this process or another, has locked the data folder.
 var ErrFolderInUse = errors.New("data folder is in use")
 
-// Options say how a broker is started.
+// Options configures an embedded broker.
 type Options struct {
-	// Dir is the data folder. It is made when it is not there, and belongs to one broker at a time.
+	// Dir is the data folder. It is created if it does not exist, and only one broker can use it at a time.
 	Dir string
-	// Addr is where clients connect, as host:port. Default 127.0.0.1 and any free port. An address that can be reached from outside needs the
-	// setting require-authentication or allow-anonymous.
+	// Addr is the host:port on which the broker listens. Default: 127.0.0.1 and a free port. An address that other machines can reach needs
+	// the setting require-authentication or allow-anonymous.
 	Addr string
-	// Join makes the broker a node of a cluster: it has the addresses of all nodes, this one too, as --join of `metaq server` does. Each further
-	// shard opens a port of its own. See docs/reference/cluster.md.
+	// Join makes the broker a node of a cluster. It lists the addresses of all nodes, including this one, like --join of `metaq server`.
+	// Each additional shard opens its own port. See docs/reference/cluster.md.
 	Join []string
-	// Settings are further settings by their names, with values as on the command line of `metaq server`: "retention-time": "24h". All of
-	// them are in docs/reference/settings.md. Those of the data folder and of ports are refused: Dir and Addr say that.
+	// Settings contains further settings by name, with values as on the command line of `metaq server`: "retention-time": "24h".
+	// docs/reference/settings.md lists them. Settings for the data folder and ports are refused; use Dir and Addr.
 	Settings map[string]string
-	// Log gets what an operator should know. Default: nothing is logged.
+	// Log receives the broker's log. Default: nothing is logged.
 	Log *slog.Logger
 }
 
-// An Embedded is a running broker. Its methods may be called by any goroutine.
+// An Embedded is a running broker. It is safe for concurrent use.
 type Embedded struct {
 	addr string
 	stop context.CancelFunc
@@ -41,13 +41,14 @@ type Embedded struct {
 	err  error // why it ended; set before done is closed
 }
 
-// Start starts a broker. When it returns, the data is recovered and clients are served, until ctx ends or Close is called.
-// In a new cluster it returns only when all nodes have answered, or with the error of ctx: start them concurrently. A new node then
-// waits until its vote counts, for a minute at most and only while all of Options.Join run. So when Start has returned for each, any may be stopped.
-// Later starts wait for no other node, and need no order.
+// Start starts a broker. When it returns, the data is recovered, and the broker serves clients until ctx ends or Close is called.
 //
-// The error is [ErrFolderInUse], syscall.EADDRINUSE for a port that somebody else has, or says what is wrong with the options or the data. Then
-// nothing is left open.
+// In a new cluster, Start returns only when all nodes have responded, or with the error of ctx, so start the nodes concurrently. A new node
+// then waits until its vote counts, for at most a minute and only while all nodes of Options.Join run. Once Start has returned for every
+// node, any node may be stopped. Later starts do not wait for other nodes, and may happen in any order.
+//
+// The error is [ErrFolderInUse], syscall.EADDRINUSE if the port is taken, or a description of what is wrong with the options or the data.
+// After an error, nothing is left open.
 func Start(ctx context.Context, o Options) (*Embedded, error) {
 	node, err := open(ctx, o)
 	if locked, ok := errors.AsType[*server.LockedError](err); ok {
@@ -123,14 +124,15 @@ func open(ctx context.Context, o Options) (*server.Server, error) {
 	return server.OpenContext(ctx, server.Options{Settings: settings, Listener: ln, Version: "embedded", Log: o.Log})
 }
 
-// Addr is where clients connect, as host:port: the address of the name server as well as of the broker.
+// Addr returns the host:port to which clients connect. It is the address of both the name server and the broker.
 func (b *Embedded) Addr() string { return b.addr }
 
-// Done is closed when the broker has ended: after Close, after the end of its context, or because it could not go on. Close says why.
+// Done returns a channel that is closed when the broker has stopped: after Close, after its context has ended, or after a fatal error,
+// which Close returns.
 func (b *Embedded) Done() <-chan struct{} { return b.done }
 
-// Close stops the broker in order: requests under way are answered, everything is on the disk, and the folder is free when it returns. Its
-// error is why the broker had ended by itself, if it had, or what could not be closed. It may be called more than once.
+// Close stops the broker gracefully. When it returns, pending requests are answered, all data is on disk, and the folder is unlocked. It
+// returns the fatal error that stopped the broker, if any, or an error from closing. It may be called more than once.
 func (b *Embedded) Close() error {
 	b.stop()
 	<-b.done

@@ -8,11 +8,12 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// AckAndSend acknowledges messages and sends others with the settings of p: all of that, or nothing. So however often a message is received,
-// what is sent for it is stored once. Only MetaQ's servers can do that; others answer with errors.ErrUnsupported.
+// AckAndSend atomically acknowledges ds and sends ms with the settings of p. However often a message is received, the messages sent for it
+// are stored once. Servers other than MetaQ fail with errors.ErrUnsupported.
 //
-// The received messages have to be of one broker, which stores the new ones too: an OrderKey chooses among the queues of that broker. After
-// [ErrExpired] nothing was sent. After [ErrUncertain] either everything is done or the messages come again, so there is nothing to repair.
+// The received messages must come from one broker, which also stores the new messages; an OrderKey chooses among that broker's queues.
+// After [ErrExpired], nothing was sent. After [ErrUncertain], either everything succeeded or ds will be redelivered, so no repair is
+// needed.
 func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, ms ...*Message) (err error) {
 	if err := r.checkAtomic(p, ds); err != nil {
 		return err
@@ -22,14 +23,14 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 	}
 	defer p.gate.Depart()
 	var messages []protocol.XAMessage
-	var parcels []*parcel
-	defer func() { abandon(parcels, err) }() // which tells the observers of a success too
+	var sends []*pendingSend
+	defer func() { abandon(sends, err) }() // which tells the observers of a success too
 	for i, m := range ms {
-		pc, err := p.prepare(ctx, m, manner{})
+		pc, err := p.prepare(ctx, m, prepareMode{})
 		if err != nil {
 			return fmt.Errorf("message %d: %w", i, err)
 		}
-		pc.sent.ID, parcels = pc.id, append(parcels, pc)
+		pc.sent.ID, sends = pc.id, append(sends, pc)
 		messages = append(messages, protocol.XAMessage{
 			Topic: []byte(pc.topic), Queue: -1, SysFlag: pc.sysFlag, Flag: m.Flag, Born: pc.born, Properties: pc.props, Body: pc.body,
 		})

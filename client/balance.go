@@ -9,11 +9,12 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Balance shares the queues of a topic among the members of a group. Every member computes the same from the same sorted lists; it gives the
-// queues of self, which is one of members. Their topics are named as the servers know them, with the namespace.
+// Balance divides the queues of a topic among the members of a group. It returns the queues of self, which is one of members. Every member
+// must compute the same assignment from the same sorted lists. The topic names in queues include the namespace.
 type Balance func(self string, members []string, queues []Queue) []Queue
 
-// Average gives each member queues that lie side by side, as many as the others have, or one more. It is AVG of RocketMQ's clients.
+// Average is a [Balance] that gives each member a contiguous range of queues. The ranges differ in size by at most one. RocketMQ's clients
+// call it AVG.
 func Average(self string, members []string, queues []Queue) []Queue {
 	at, m, n := slices.Index(members, self), len(members), len(queues)
 	if at < 0 {
@@ -27,7 +28,7 @@ func Average(self string, members []string, queues []Queue) []Queue {
 	return queues[from : from+each]
 }
 
-// Circle deals the queues out like cards. It is AVG_BY_CIRCLE.
+// Circle is a [Balance] that assigns queues round-robin. RocketMQ's clients call it AVG_BY_CIRCLE.
 func Circle(self string, members []string, queues []Queue) (mine []Queue) {
 	at := slices.Index(members, self)
 	for i, q := range queues {
@@ -38,15 +39,16 @@ func Circle(self string, members []string, queues []Queue) (mine []Queue) {
 	return mine
 }
 
-// ConsistentHash moves few queues when members come and go. It is CONSISTENT_HASH, with ten places on the ring for each member.
+// ConsistentHash is a [Balance] that moves few queues when members join or leave. Each member has ten virtual nodes on the hash ring.
+// RocketMQ's clients call it CONSISTENT_HASH.
 func ConsistentHash(self string, members []string, queues []Queue) (mine []Queue) {
 	return balance.ConsistentHash(self, members, queues, func(q Queue) string {
 		return fmt.Sprintf("MessageQueue [topic=%s, brokerName=%s, queueId=%d]", q.Topic, q.Broker, q.ID)
 	})
 }
 
-// Fixed gives this member certain queues, whoever else there is. It is CONFIG. Unless some of them are the group's retry queues, these are
-// shared by [Average]: else nobody would get the messages that have failed.
+// Fixed returns a [Balance] that assigns the given queues to this member, regardless of other members. RocketMQ's clients call it CONFIG.
+// If none of them is a retry queue, the group's retry queues are divided by [Average], so that failed messages are still consumed.
 func Fixed(mine ...Queue) Balance {
 	return func(self string, members []string, queues []Queue) []Queue {
 		retries := func(q Queue) bool { return message.IsRetryTopic(q.Topic) }
@@ -60,15 +62,17 @@ func Fixed(mine ...Queue) Balance {
 	}
 }
 
-// MachineRoom uses only brokers in certain rooms, whose names are room@broker. It is MACHINE_ROOM.
+// MachineRoom returns a [Balance] that uses only the brokers in the given data centers ("machine rooms"). Broker names must have the form
+// room@broker. RocketMQ's clients call it MACHINE_ROOM.
 func MachineRoom(rooms ...string) Balance {
 	return func(self string, members []string, queues []Queue) []Queue {
 		return balance.MachineRoom(self, members, queues, brokerOf, rooms)
 	}
 }
 
-// Nearby has queues consumed in their own room, by rule there; rooms without members are shared by all. roomOf tells the rooms of a member's id and of a
-// broker's name. It is MACHINE_ROOM_NEARBY.
+// Nearby returns a [Balance] that divides each data center's queues, by rule, among the members in that data center. Queues in a data
+// center without members are shared by all. roomOf returns the data center of a member ID or a broker name. RocketMQ's clients call it
+// MACHINE_ROOM_NEARBY.
 func Nearby(rule Balance, roomOf func(name string) string) Balance {
 	return func(self string, members []string, queues []Queue) (mine []Queue) {
 		return balance.Nearby(self, members, queues, brokerOf, rule, roomOf)

@@ -18,16 +18,16 @@ type (
 	item  = fetch.Item[Delivery]
 )
 
-// pulled is a batch with the lane that it is of.
+// pulled is a fetched batch together with its queue.
 type pulled struct {
 	*batch
-	lane *lane
+	assigned *assignedQueue
 }
 
 // Parse implements fetch.Reader. It leaves out the messages that only had the hash of a wanted tag, and the retries of other broadcast members.
-func (l *lane) Parse(msgs []Delivery, records *packed.Stream) ([]Delivery, error) {
+func (l *assignedQueue) Parse(msgs []Delivery, records *packed.Stream) ([]Delivery, error) {
 	kept := 0
-	retries, dead := l.place.Retries(), message.IsDLQTopic(l.place.Key.Topic)
+	retries, dead := l.location.Retries(), message.IsDLQTopic(l.location.Key.Topic)
 	for i := range msgs {
 		r, err := records.Next()
 		if err != nil {
@@ -42,7 +42,7 @@ func (l *lane) Parse(msgs []Delivery, records *packed.Stream) ([]Delivery, error
 		d.Queue = l.queue
 		switch {
 		case retries:
-			d.Topic = l.m.c.o.ns.Unwrap(cmp.Or(d.Property(retry.PropertyReadFrom), d.Property(message.PropertyRetryTopic), l.place.Key.Topic))
+			d.Topic = l.m.c.o.ns.Unwrap(cmp.Or(d.Property(retry.PropertyReadFrom), d.Property(message.PropertyRetryTopic), l.location.Key.Topic))
 		case dead:
 			d.Attempt = 1 // the others were those of the group that gave it up
 		}
@@ -52,16 +52,16 @@ func (l *lane) Parse(msgs []Delivery, records *packed.Stream) ([]Delivery, error
 }
 
 // Deliver implements fetch.Reader.
-func (l *lane) Deliver(b *batch) {
+func (l *assignedQueue) Deliver(b *batch) {
 	l.m.stats.received.Add(int64(len(b.Messages)))
 	l.m.sink.add(l, b)
 }
 
-// Owns implements fetch.Reader: it tells whether an ordered queue is locked for us.
-func (l *lane) Owns() bool { return !l.m.o.ordered || l.lock.Held(time.Now()) }
+// Owns implements fetch.Reader: it reports whether this member has the lock of an ordered queue.
+func (l *assignedQueue) Owns() bool { return !l.m.o.ordered || l.lock.Held(time.Now()) }
 
 // Committed implements fetch.Reader.
-func (l *lane) Committed() int64 { return max(l.committed.Load(), l.began) }
+func (l *assignedQueue) Committed() int64 { return max(l.committed.Load(), l.began) }
 
 // Moved implements fetch.Reader: the new offset has to be committed.
-func (l *lane) Moved() { signal(l.m.jumped) }
+func (l *assignedQueue) Moved() { signal(l.m.jumped) }

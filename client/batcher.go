@@ -8,11 +8,11 @@ import (
 
 // batcher feeds a BatchHandler. Each queue that has had messages has a goroutine which collects them, across pulls.
 type batcher struct {
-	c    *Consumer
-	room chan struct{} // taken by handlers that run
+	c     *Consumer
+	slots chan struct{} // semaphore that limits running handlers
 }
 
-func (w *batcher) add(l *lane, _ *batch) {
+func (w *batcher) add(l *assignedQueue, _ *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.grown == nil {
@@ -22,8 +22,8 @@ func (w *batcher) add(l *lane, _ *batch) {
 	signal(l.grown)
 }
 
-// run has the messages of a queue handled until it is not ours any more.
-func (w *batcher) run(l *lane) {
+// run handles the messages of a queue until the queue is no longer assigned.
+func (w *batcher) run(l *assignedQueue) {
 	for l.awaitBatch() && w.enter(l) {
 		items := l.fetched.Take(l.m.o.batch) // only now: more may have come while all workers were busy
 		if !l.m.o.ordered {
@@ -38,27 +38,27 @@ func (w *batcher) run(l *lane) {
 	}
 }
 
-// enter waits until a handler may begin. It is false when the queue is over.
-func (w *batcher) enter(l *lane) bool {
+// enter waits until a handler may start. It returns false if the queue has been stopped.
+func (w *batcher) enter(l *assignedQueue) bool {
 	select {
-	case w.room <- struct{}{}:
+	case w.slots <- struct{}{}:
 	case <-l.ctx.Done():
 		return false
 	}
-	if l.still() && l.enter() {
+	if l.confirmOwnership() && l.enter() {
 		return true
 	}
-	<-w.room
+	<-w.slots
 	return false
 }
 
-func (w *batcher) exit(l *lane) {
+func (w *batcher) exit(l *assignedQueue) {
 	l.exit()
-	<-w.room
+	<-w.slots
 }
 
-// anyOrder has messages handled, and exits.
-func (w *batcher) anyOrder(l *lane, items []item) {
+// anyOrder handles a batch of an unordered queue, and undoes enter.
+func (w *batcher) anyOrder(l *assignedQueue, items []item) {
 	defer w.exit(l)
 	for len(items) > 0 {
 		for _, err := range w.consume(l, items) {
@@ -68,8 +68,8 @@ func (w *batcher) anyOrder(l *lane, items []item) {
 	}
 }
 
-// inOrder has messages handled, and exits. It gives those that are not done, when it is time for their next attempt.
-func (w *batcher) inOrder(l *lane, items []item) []item {
+// inOrder handles a batch of an ordered queue, and undoes enter. It returns the unfinished messages when their next attempt is due.
+func (w *batcher) inOrder(l *assignedQueue, items []item) []item {
 	var wait time.Duration
 	defer func() {
 		w.exit(l)
@@ -95,8 +95,8 @@ func (w *batcher) inOrder(l *lane, items []item) []item {
 	return items[done:]
 }
 
-// consume tells what became of the first messages, at least one: those before a body that cannot be read are handled without it.
-func (w *batcher) consume(l *lane, items []item) []error {
+// consume returns the results for a non-empty prefix of items. The messages before an unreadable body are handled without that message.
+func (w *batcher) consume(l *assignedQueue, items []item) []error {
 	ds, observers := make([]*Delivery, 0, len(items)), make([]func(error), 0, len(items))
 	for _, it := range items {
 		d := it.Message()
@@ -116,8 +116,8 @@ func (w *batcher) consume(l *lane, items []item) []error {
 	return results
 }
 
-// awaitBatch waits until there are enough messages, or some have waited long enough. It is false when the queue is over.
-func (l *lane) awaitBatch() bool {
+// awaitBatch waits until a batch is full or has waited long enough. It returns false if the queue has been stopped.
+func (l *assignedQueue) awaitBatch() bool {
 	var due <-chan time.Time
 	for {
 		n, full := l.fetched.Untaken()

@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// shareRetries takes the retry queues of those brokers of the routes that have retries for each member, and gives the others away.
-func (m *member) shareRetries(ctx context.Context, routes map[*cluster.Route][]Queue) error {
+// rebalanceRetries starts consuming the retry queues of the brokers that support per-member broadcast retries, and gives up the others.
+func (m *member) rebalanceRetries(ctx context.Context, routes map[*cluster.Route][]Queue) error {
 	asked, problems := map[string]bool{}, []error{}
 	for r := range routes {
 		for _, p := range r.Read {
@@ -22,7 +22,7 @@ func (m *member) shareRetries(ctx context.Context, routes map[*cluster.Route][]Q
 	var mine []Queue
 	topic := message.RetryTopic(m.group)
 	if m.retries.AnyRetries() {
-		r, queues, err := m.shareTopic(ctx, topic)
+		r, queues, err := m.rebalanceTopic(ctx, topic)
 		if err != nil {
 			return err
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// Client is one application at one cluster. Producers and consumers are made from it and share its connections.
+// Client connects an application to one cluster. The producers and consumers created from it share its connections.
 type Client struct {
 	o      options
 	id     string
@@ -35,7 +35,7 @@ type Client struct {
 	mu        sync.Mutex
 	producers map[string]*Producer
 	members   map[string]*member
-	held      map[heldQueue]*lane // ordered queues that are not ours any more, whose handlers are at work
+	retained  map[retainedQueue]*assignedQueue // ordered queues that were given up but still have running handlers
 	replies   replies
 	tracer    *tracer       // nil without WithTrace
 	admin     *admin.Client // nil until somebody wants it
@@ -52,14 +52,14 @@ func (c *Client) answerMemory(size int) []byte {
 	return make([]byte, size)
 }
 
-// DefaultPort is that of name servers, for addresses without one.
+// DefaultPort is the name server port that is used when an address has no port.
 const DefaultPort = "9876"
 
-// New makes a client of the cluster that servers name: the addresses of name servers, or of any of our servers, separated by commas or
-// semicolons; "" stands for the environment variable NAMESRV_ADDR, as with RocketMQ's clients.
-// It does not connect, so it fails only for what can never work ([ErrInvalid]).
+// New creates a client. servers lists the addresses of name servers, or of any MetaQ servers, separated by commas or semicolons. If it is
+// empty, the environment variable NAMESRV_ADDR is used, as in RocketMQ's clients. New does not connect, so it fails only for invalid
+// arguments ([ErrInvalid]).
 func New(servers string, opts ...Option) (*Client, error) {
-	c := &Client{o: newOptions(opts), producers: map[string]*Producer{}, members: map[string]*member{}, held: map[heldQueue]*lane{}}
+	c := &Client{o: newOptions(opts), producers: map[string]*Producer{}, members: map[string]*member{}, retained: map[retainedQueue]*assignedQueue{}}
 	names, err := cluster.ParseServers(cmp.Or(servers, os.Getenv("NAMESRV_ADDR")), DefaultPort)
 	if err != nil {
 		return nil, invalid("%w", err)
@@ -72,7 +72,7 @@ func New(servers string, opts ...Option) (*Client, error) {
 	}
 	c.id = cluster.LocalAddress(names[0]) + "@" + c.o.name
 	c.links = cluster.NewLinks(cluster.Options{
-		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.asked, AnswerMemory: c.answerMemory},
+		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.handleServerRequest, AnswerMemory: c.answerMemory},
 		Access:        c.o.access, Log: c.o.log, Refusal: serverError, Groups: c.groups,
 	})
 	c.ctx = c.links.Context()
@@ -81,15 +81,15 @@ func New(servers string, opts ...Option) (*Client, error) {
 	if err := c.beginTrace(); err != nil {
 		return nil, err
 	}
-	c.running.Go(c.tend)
+	c.running.Go(c.runMaintenance)
 	return c, nil
 }
 
-// ID is the id by which servers and administrators know this client.
+// ID returns the ID by which servers and administrators know this client.
 func (c *Client) ID() string { return c.id }
 
-// SetCredentials replaces those of [WithCredentials] for all later requests, also of [Client.Admin]. Connections stay open. To rotate a key,
-// add the new one on the server, call SetCredentials, and then remove the old one.
+// SetCredentials replaces the keys from [WithCredentials] for all later requests, including those of [Client.Admin]. Connections stay open.
+// To rotate a key, add the new one on the server, call SetCredentials, and then remove the old one.
 func (c *Client) SetCredentials(accessKey, secretKey string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,12 +102,11 @@ func (c *Client) SetCredentials(accessKey, secretKey string) {
 	}
 }
 
-// Ping tells whether the cluster can be reached now: a name server answers, and so does one of its brokers. It does not try again. Errors:
-// [ErrNoServer], [ErrUnavailable], [ErrClosed].
+// Ping checks, without retrying, that a name server and one of its brokers respond. Errors: [ErrNoServer], [ErrUnavailable], [ErrClosed].
 func (c *Client) Ping(ctx context.Context) error { return c.links.ClosedOr(c.routes.Ping(ctx)) }
 
-// Admin administrates the cluster: topics, groups, offsets, messages, and what else mqadmin does. It has connections of its own, and ends
-// with c. It works in the namespace of c. Errors: [ErrNoServer].
+// Admin returns a client for administering topics, groups, offsets and messages, like RocketMQ's mqadmin. The admin client has its own
+// connections, uses the namespace of c, and is closed with c. Errors: [ErrNoServer].
 func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 	if known, err := c.keepAdmin(nil); known != nil || err != nil {
 		return known, err
@@ -128,7 +127,7 @@ func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 	return kept, err
 }
 
-// keepAdmin gives the client's administrator, which is made if it had none.
+// keepAdmin returns the client's admin client, and stores made as that client if there is none.
 func (c *Client) keepAdmin(made *admin.Client) (*admin.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,8 +141,9 @@ func (c *Client) keepAdmin(made *admin.Client) (*admin.Client, error) {
 	return c.admin, nil
 }
 
-// Close closes everything that was made from c, and c. Consumers go first, and finish what they have in hand (see [Consumer.Close]): their handlers may
-// send until they end. Called by a handler, it returns nil at once and goes on in the background; another call from elsewhere waits for the end.
+// Close closes c and everything created from it. Consumers are closed first and finish their running handlers (see [Consumer.Close]), which
+// may still send. When called from a handler, Close returns nil at once and continues in the background; a call from elsewhere waits until
+// closing is complete.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.closing = true
@@ -181,8 +181,8 @@ func (c *Client) allMembers() []*member {
 	return slices.Collect(maps.Values(c.members))
 }
 
-// tend does what has to be done from time to time: heartbeats, and routes that may have changed.
-func (c *Client) tend() {
+// runMaintenance periodically sends heartbeats and refreshes routes.
+func (c *Client) runMaintenance() {
 	beat, refresh := time.NewTicker(c.o.heartbeat), time.NewTicker(c.o.refresh)
 	defer beat.Stop()
 	defer refresh.Stop()

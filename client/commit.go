@@ -7,10 +7,10 @@ import (
 	"github.com/metaqio/metaq/client/internal/cluster"
 )
 
-// Servers take a lower offset for a seek back. So the commits of a queue go one after the other, each with the offset of that moment, and who gives a
-// queue up looks first whether somebody else has committed it since.
+// Servers treat a lower offset as a seek backwards. So the commits of a queue are serialized, each uses the current offset, and a member
+// that gives up a queue first checks whether another member has committed since.
 
-// commit tells the servers how far we are with all queues.
+// commit commits the offsets of all assigned queues.
 func (m *member) commit(ctx context.Context) {
 	for _, l := range m.all() {
 		if ctx.Err() != nil {
@@ -28,8 +28,8 @@ func (m *member) commit(ctx context.Context) {
 	}
 }
 
-// commit stores how far we are. Errors: [ErrLost].
-func (l *lane) commit(ctx context.Context) error {
+// commit commits the queue's offset. Errors: [ErrLost].
+func (l *assignedQueue) commit(ctx context.Context) error {
 	select {
 	case l.committing <- struct{}{}:
 		defer func() { <-l.committing }()
@@ -39,8 +39,9 @@ func (l *lane) commit(ctx context.Context) error {
 	return l.save(ctx, false)
 }
 
-// commitLast commits a queue that we give up. Only an ordered one, which stays locked for a late handler, may be committed again.
-func (l *lane) commitLast() error {
+// commitLast makes the final commit of a queue that is given up. Only an ordered queue, which stays locked for a late handler, may be
+// committed again.
+func (l *assignedQueue) commitLast() error {
 	l.committing <- struct{}{}
 	defer func() { <-l.committing }()
 	if l.sealed || l.m.o.manual {
@@ -52,8 +53,8 @@ func (l *lane) commitLast() error {
 	return l.save(ctx, true)
 }
 
-// save stores how far we are, unless that is stored. committing is held.
-func (l *lane) save(ctx context.Context, last bool) error {
+// save commits the current offset, unless it is already stored. The caller holds committing.
+func (l *assignedQueue) save(ctx context.Context, last bool) error {
 	s := l.fetched.State()
 	at, known, due := s.Position, l.committed.Load(), l.saved != s.Epoch
 	switch ceded := l.ceded.Load(); {
@@ -62,7 +63,7 @@ func (l *lane) save(ctx context.Context, last bool) error {
 	case l.fetched.Stopped() && !last, !l.Owns():
 		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
 	case last && !l.m.o.ordered && (ceded || !due): // a seek before Close counts in any case
-		theirs, err := l.m.progress.Get(ctx, l.place, false)
+		theirs, err := l.m.progress.Get(ctx, l.location, false)
 		if err != nil {
 			return fmt.Errorf("commit %v: %w", l.queue, err)
 		}
@@ -70,26 +71,27 @@ func (l *lane) save(ctx context.Context, last bool) error {
 			return nil
 		}
 	}
-	over := l.place.Broker.Conn() // afterwards it may be the next one already
-	stored, err := l.m.progress.Commit(ctx, l.place, at)
+	over := l.location.Broker.Conn() // afterwards it may be the next one already
+	stored, err := l.m.progress.Commit(ctx, l.location, at)
 	if err != nil {
 		l.saved = -1
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
 	if stored { // otherwise the next commit repeats the offset, also if no further message comes
-		l.noteCommitted(at, over)
+		l.recordCommitted(at, over)
 		l.saved = s.Epoch
 	}
 	return nil
 }
 
-func (l *lane) noteCommitted(at int64, over *cluster.Link) {
+func (l *assignedQueue) recordCommitted(at int64, over *cluster.Link) {
 	l.committed.Store(at)
 	l.heardOver.Store(over)
 }
 
-// reconnected reports whether the broker may have lost the committed offset, by a power cut or a takeover. No later message may come to repeat it.
-func (l *lane) reconnected() bool {
-	now := l.place.Broker.Conn()
+// reconnected reports whether the broker may have lost the committed offset in a power cut or failover. An idle queue would otherwise never
+// commit it again.
+func (l *assignedQueue) reconnected() bool {
+	now := l.location.Broker.Conn()
 	return l.committed.Load() >= 0 && now != nil && now != l.heardOver.Load()
 }

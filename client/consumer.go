@@ -8,15 +8,15 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Consumer is a member of a consumer group whose handler gets the messages of the queues that are its own.
+// Consumer is a member of a consumer group. It passes the messages of its assigned queues to a handler.
 type Consumer struct {
 	m         *member
 	handle    Handler
 	handleAll BatchHandler // or nil
 }
 
-// Consumer joins a group and begins to consume, in the background: see [Consumer.Ready]. It needs no server, and waits for one only to
-// learn where the queues end ([FromLast], [Broadcast]) and to check [ProgressOnServer].
+// Consumer joins a group and starts consuming in the background; see [Consumer.Ready]. It succeeds even if no server is reachable. It waits
+// for a server only to read the end offsets of the queues ([FromLast], [Broadcast]) and to check [ProgressOnServer].
 func (c *Client) Consumer(group string, handle Handler, opts ...ConsumerOption) (*Consumer, error) {
 	return c.consumer(group, &Consumer{handle: handle}, opts)
 }
@@ -44,11 +44,11 @@ func (c *Client) consumer(group string, k *Consumer, opts []ConsumerOption) (*Co
 	}
 	switch {
 	case m.o.batched:
-		m.sink = &batcher{c: k, room: make(chan struct{}, m.o.workers)}
+		m.sink = &batcher{c: k, slots: make(chan struct{}, m.o.workers)}
 	case m.o.ordered:
-		m.sink = &orderly{c: k, room: make(chan struct{}, m.o.workers)}
+		m.sink = &orderly{c: k, slots: make(chan struct{}, m.o.workers)}
 	default:
-		m.sink = &crowd{c: k}
+		m.sink = &workerPool{c: k}
 	}
 	if err := m.join(); err != nil {
 		return nil, err
@@ -56,35 +56,34 @@ func (c *Client) consumer(group string, k *Consumer, opts []ConsumerOption) (*Co
 	return k, nil
 }
 
-// Ready waits until the consumer's queues were assigned for the first time. The error says what is in the way.
+// Ready waits until the consumer's first queue assignment. If that does not happen, the error gives the cause.
 func (k *Consumer) Ready(ctx context.Context) error { return k.m.ready(ctx) }
 
-// Close leaves the group. Handlers that run may finish, for as long as [Grace] says, and what they did is committed. An error says that something could
-// not be committed, so that it comes again.
+// Close leaves the group. Running handlers get the [Grace] period to finish, and their results are committed. An error means that some
+// offsets could not be committed, so those messages will be redelivered.
 //
-// Called by the consumer's own handler, Close returns nil at once. No handler begins after it, and the group is left when the running ones have
-// returned; their results count. A goroutine that the handler starts and waits for must not call Close.
+// When called from the consumer's own handler, Close returns nil at once. No new handler starts, and the consumer leaves the group after
+// the running handlers have returned; their results still count. A goroutine that a handler starts and waits for must not call Close.
 func (k *Consumer) Close() error { return k.m.close() }
 
-// Queues lists the queues that are the consumer's own now.
+// Queues returns the queues that are currently assigned to the consumer.
 func (k *Consumer) Queues() []Queue { return k.m.queues() }
 
-// Pause stops fetching, also of queues that become ours later: whatever arrives from now on waits for Resume. What was fetched before is still
-// handled.
+// Pause stops fetching until Resume, also for queues that are assigned later. Messages that were already fetched are still handled.
 func (k *Consumer) Pause() { k.m.pause(true) }
 
-// Resume goes on after Pause.
+// Resume restarts fetching after Pause.
 func (k *Consumer) Resume() { k.m.pause(false) }
 
-// Seek goes on from another offset of a queue, and has that committed. Errors: [ErrLost] when the queue is not ours, [ErrInvalid] for an offset
-// below 0 or beyond its end.
+// Seek continues a queue from the given offset, which is then committed. Errors: [ErrLost] if the queue is not assigned to this consumer,
+// [ErrInvalid] if the offset is negative or beyond the end of the queue.
 func (k *Consumer) Seek(q Queue, offset int64) error { return k.m.seek(q, offset) }
 
-// Lag tells for each own queue how many messages are still to be consumed.
+// Lag returns the number of unconsumed messages in each assigned queue.
 func (k *Consumer) Lag(ctx context.Context) (map[Queue]int64, error) { return k.m.lag(ctx) }
 
-// consume has one message handled, and tells what became of it.
-func (k *Consumer) consume(l *lane, d *Delivery) error {
+// consume calls the handler with one message and returns its result.
+func (k *Consumer) consume(l *assignedQueue, d *Delivery) error {
 	if err := k.open(l, d); err != nil {
 		return err
 	}
@@ -92,7 +91,7 @@ func (k *Consumer) consume(l *lane, d *Delivery) error {
 }
 
 // open makes a message ready for its handler. An error counts as the handler's.
-func (k *Consumer) open(l *lane, d *Delivery) error {
+func (k *Consumer) open(l *assignedQueue, d *Delivery) error {
 	err := d.open(l.ctx, k.m.c)
 	if errors.Is(err, ErrNoBody) {
 		return DeadLetter(err)
@@ -100,10 +99,10 @@ func (k *Consumer) open(l *lane, d *Delivery) error {
 	return err
 }
 
-// complain logs why a message failed.
-func (k *Consumer) complain(d *Delivery, err error) {
+// logFailure logs why a message failed.
+func (k *Consumer) logFailure(d *Delivery, err error) {
 	k.m.stats.failed.Add(1)
-	if p, ok := errors.AsType[*postponed](err); ok && p.cause == nil {
+	if p, ok := errors.AsType[*retryLaterError](err); ok && p.cause == nil {
 		return
 	}
 	k.m.c.o.log.Warn("a message was not consumed", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "attempt", d.Attempt, "error", err)

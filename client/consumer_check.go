@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// named makes an option that the tables below can speak of.
+// named gives an option a name, by which the tables below refer to it.
 func named(name string, set ConsumerOption) ConsumerOption {
 	return func(o *consumerOptions) {
 		o.given = append(o.given, name)
@@ -18,7 +18,7 @@ func named(name string, set ConsumerOption) ConsumerOption {
 	}
 }
 
-// readers are the kinds of members, with the options that they would not obey.
+// readers lists the kinds of consumers, each with the options that it does not support.
 var readers = map[protocol.ConsumeType]struct {
 	name    string
 	foreign []string
@@ -45,7 +45,7 @@ var conflicts = []struct{ a, b, why string }{
 	{"FromLast", "FromTime", "a group begins in one place"},
 }
 
-// check tells all that is wrong with the options of a kind of member.
+// check returns all errors in the options for a kind of consumer.
 func (o *consumerOptions) check(kind protocol.ConsumeType) error {
 	errs, reader := o.errs, readers[kind]
 	has := func(name string) bool { return slices.Contains(o.given, name) }
@@ -76,7 +76,7 @@ func (o *consumerOptions) check(kind protocol.ConsumeType) error {
 	return errors.Join(errs...)
 }
 
-// checkTags refuses slips in a list of tags: the group would pass over the messages that were meant.
+// checkTags rejects likely typos in a tag expression, which would make the group skip the intended messages.
 func checkTags(sub *protocol.SubscriptionData) error {
 	slip := func(tag string) bool { return tag == protocol.SubscribeAll || strings.Contains(tag, "|") }
 	if sub.IsTag() && sub.SubString != protocol.SubscribeAll && (len(sub.TagsSet) == 0 || slices.ContainsFunc(sub.TagsSet, slip)) {
@@ -85,8 +85,8 @@ func checkTags(sub *protocol.SubscriptionData) error {
 	return nil
 }
 
-// vet refuses ProgressOnServer for a group that does not allow it, as far as the servers can be asked now.
-func (m *member) vet() error {
+// checkServerProgress rejects ProgressOnServer for a group that does not allow it, if the servers can be reached now.
+func (m *member) checkServerProgress() error {
 	if !m.o.progressServer {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (m *member) vet() error {
 			continue // each queue asks before it begins
 		}
 		for _, p := range slices.Concat(r.Read, r.Write) {
-			if err := m.vetBroker(ctx, p.Broker); errors.Is(err, ErrInvalid) {
+			if err := m.checkBrokerProgress(ctx, p.Broker); errors.Is(err, ErrInvalid) {
 				return err
 			}
 		}
@@ -106,8 +106,9 @@ func (m *member) vet() error {
 	return nil
 }
 
-// vetBroker makes sure that a broker keeps the progress of each broadcast member: else they would overwrite each other's, and skip messages.
-func (m *member) vetBroker(ctx context.Context, b *cluster.Broker) error {
+// checkBrokerProgress checks that a broker stores separate progress for each broadcast member. Otherwise members would overwrite each
+// other's offsets and skip messages.
+func (m *member) checkBrokerProgress(ctx context.Context, b *cluster.Broker) error {
 	if !m.o.progressServer || !m.o.broadcast {
 		return nil
 	}

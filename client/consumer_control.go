@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// close leaves the group once; all who call it wait for that, except the member's own handlers.
+// close leaves the group once. Every caller waits for that, except the member's own handlers.
 func (m *member) close() error {
 	if m.c.detach(m.close, m) {
 		return nil
@@ -20,9 +20,9 @@ func (m *member) close() error {
 }
 
 func (m *member) queues() []Queue {
-	lanes := m.all()
-	queues := make([]Queue, len(lanes))
-	for i, l := range lanes {
+	assignedQueues := m.all()
+	queues := make([]Queue, len(assignedQueues))
+	for i, l := range assignedQueues {
 		queues[i] = l.queue
 	}
 	slices.SortFunc(queues, func(a, b Queue) int {
@@ -38,8 +38,8 @@ func (m *member) pause(paused bool) {
 	}
 }
 
-// lane finds an own queue.
-func (m *member) lane(q Queue) (*lane, error) {
+// findAssigned looks up q among the queues assigned to the member.
+func (m *member) findAssigned(q Queue) (*assignedQueue, error) {
 	for _, l := range m.all() {
 		if l.queue == q {
 			return l, nil
@@ -52,12 +52,12 @@ func (m *member) seek(q Queue, offset int64) error {
 	if offset < 0 {
 		return invalid("Seek: offset %d is less than 0", offset)
 	}
-	l, err := m.lane(q)
+	l, err := m.findAssigned(q)
 	if err != nil {
 		return err
 	}
 	if offset > l.fetched.State().Next { // a broker that does not answer now corrects the next pull
-		if end, err := l.place.End(m.ctx); err == nil && offset > end {
+		if end, err := l.location.End(m.ctx); err == nil && offset > end {
 			return invalid("Seek: offset %d is beyond the end of %v, which is %d", offset, q, end)
 		}
 	}
@@ -72,7 +72,7 @@ func (m *member) lag(ctx context.Context) (map[Queue]int64, error) {
 	var problems []error
 	for _, l := range m.all() {
 		asking.Go(func() {
-			end, err := l.place.End(ctx)
+			end, err := l.location.End(ctx)
 			mu.Lock()
 			defer mu.Unlock()
 			problems = append(problems, err)

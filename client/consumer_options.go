@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// ConsumerOption is a setting of a [Consumer], a [Puller] or a [Receiver]. One that means nothing to it, or contradicts another one, is
-// [ErrInvalid].
+// ConsumerOption configures a [Consumer], a [Puller] or a [Receiver]. An option that does not apply, or that conflicts with another option,
+// causes [ErrInvalid].
 type ConsumerOption func(*consumerOptions)
 
 type consumerOptions struct {
@@ -44,31 +44,31 @@ type consumerOptions struct {
 
 type subscription struct{ topic, expression, kind string }
 
-// Subscribe subscribes a topic: all of it with "" or "*", or certain tags, such as "paid || cancelled".
+// Subscribe subscribes to a topic. tags is "" or "*" for all messages, or a list of tags such as "paid || cancelled".
 func Subscribe(topic, tags string) ConsumerOption {
 	return func(o *consumerOptions) { o.subs = append(o.subs, subscription{topic, tags, protocol.ExpressionTag}) }
 }
 
-// SubscribeSQL subscribes the messages of a topic whose properties meet a SQL92 condition, such as "region = 'eu' AND price > 10". Apache
-// RocketMQ has to be told to allow it (enablePropertyFilter).
+// SubscribeSQL subscribes to the messages of a topic whose properties satisfy a SQL92 condition, such as "region = 'eu' AND price > 10".
+// Apache RocketMQ needs the setting enablePropertyFilter.
 func SubscribeSQL(topic, condition string) ConsumerOption {
 	return func(o *consumerOptions) { o.subs = append(o.subs, subscription{topic, condition, "SQL92"}) }
 }
 
-// Ordered has each queue consumed by one handler at a time, in order, in the whole group. A [Receiver] gets more of a queue when it has acknowledged
-// what it got before.
+// Ordered consumes each queue in order, with one handler at a time in the whole group. A [Receiver] gets more messages from a queue only
+// after it has acknowledged the earlier ones.
 func Ordered() ConsumerOption {
 	return named("Ordered", func(o *consumerOptions) { o.ordered = true })
 }
 
-// Broadcast has every member of the group get every message. A message that fails is tried again, by this member only, if the group has the
-// attribute broadcast.retry=member; otherwise it is dropped. Without progress in a [ProgressFile] or
-// [ProgressOnServer] a member begins as with [FromLast], unless it is told otherwise.
+// Broadcast delivers every message to every member of the group. If the group has the attribute broadcast.retry=member, a failed message is
+// retried by this member only; otherwise it is dropped. A member without stored progress ([ProgressFile], [ProgressOnServer]) starts as
+// with [FromLast] by default.
 func Broadcast() ConsumerOption {
 	return named("Broadcast", func(o *consumerOptions) { o.broadcast = true })
 }
 
-// ProgressFile keeps the progress of a broadcast member in a file of its own, which is replaced as a whole.
+// ProgressFile stores the offsets of a broadcast member in a file, which is replaced atomically. Each member needs its own file.
 func ProgressFile(path string) ConsumerOption {
 	return named("ProgressFile", func(o *consumerOptions) {
 		if path == "" {
@@ -78,38 +78,39 @@ func ProgressFile(path string) ConsumerOption {
 	})
 }
 
-// ProgressOnServer keeps the progress of a broadcast member on the server, under the client's id, which [WithName] makes lasting. The group
-// needs the attribute broadcast.progress=server, which only our servers know. Without it the consumer is refused ([ErrInvalid]); if that is
-// found out only later, it reads nothing of that broker, and Ready tells why.
+// ProgressOnServer stores the offsets of a broadcast member on the server, under the client's ID; use [WithName] to keep that ID stable.
+// The group needs the attribute broadcast.progress=server, which only MetaQ supports. Without it, creating the consumer fails with
+// [ErrInvalid]. If the missing attribute is detected only later, the consumer reads nothing from that broker, and Ready returns the reason.
 func ProgressOnServer() ConsumerOption {
 	return named("ProgressOnServer", func(o *consumerOptions) { o.progressServer = true })
 }
 
-// start is where a group begins that has not consumed yet.
+// start says where a group without committed offsets begins.
 type start struct {
 	at   origin.From
 	time time.Time
 	own  func(ctx context.Context, q Queue) (offset int64, known bool, err error)
 }
 
-// FromFirst has a new group begin with the oldest message that there is.
+// FromFirst makes a new group start at the oldest stored message.
 func FromFirst() ConsumerOption {
 	return named("FromFirst", func(o *consumerOptions) { o.start.at = origin.First })
 }
 
-// FromLast has a new group begin with what is sent after the consumer was made, also to topics and queues that appear later. The call that makes it asks
-// where the queues end, for as long as [WithTimeout] says at most. Where that fails, the time of the call is compared with the broker's clock.
+// FromLast makes a new group start with the messages sent after the consumer was created, also in topics and queues that appear later. The
+// constructor asks the brokers for the end offsets, and waits at most as long as [WithTimeout] allows. If that fails, the time of the call
+// is compared with the broker's clock instead.
 func FromLast() ConsumerOption {
 	return named("FromLast", func(o *consumerOptions) { o.start.at = origin.Last })
 }
 
-// FromTime has a new group begin with what was stored at a time or later.
+// FromTime makes a new group start with the messages stored at or after t.
 func FromTime(t time.Time) ConsumerOption {
 	return named("FromTime", func(o *consumerOptions) { o.start.at, o.start.time = origin.Time, t })
 }
 
-// FromOwn has each queue begin where a function says, whenever it becomes ours: for those who keep the group's progress themselves, say in their
-// database with what they made of the messages. If it does not know the queue, the queue begins as without it.
+// FromOwn calls progress for the start offset whenever a queue is assigned to this member. Use it if the application stores the group's
+// offsets itself, for example in its database. If progress returns known = false, the queue starts as it would without this option.
 func FromOwn(progress func(ctx context.Context, q Queue) (offset int64, known bool, err error)) ConsumerOption {
 	return named("FromOwn", func(o *consumerOptions) {
 		if progress == nil {
@@ -119,20 +120,20 @@ func FromOwn(progress func(ctx context.Context, q Queue) (offset int64, known bo
 	})
 }
 
-// Workers is how many handlers run at the same time at most: default 20.
+// Workers sets the maximum number of concurrent handler calls. Default: 20.
 func Workers(n int) ConsumerOption {
 	return named("Workers", func(o *consumerOptions) { o.workers = positive(&o.errs, "Workers", n) })
 }
 
-// MaxAttempts is how often a message is handled before it is a dead letter, the first time included. Default: what the server says for the
-// group (17 times), and without end if Ordered.
+// MaxAttempts sets how many times a message is handled, including the first time, before it becomes a dead letter. Default: the server's
+// setting for the group (17), or unlimited with [Ordered].
 func MaxAttempts(n int) ConsumerOption {
 	return named("MaxAttempts", func(o *consumerOptions) { o.attempts = positive(&o.errs, "MaxAttempts", min(n, math.MaxInt32)) })
 }
 
-// Buffer bounds what is fetched ahead for each queue: default 4,096 messages, 16 MiB, and 8,192 offsets from the oldest message that is not done
-// to the newest, which is how many may come again after a crash. A [Receiver] fetches nothing ahead: the first number is how many messages the
-// application may have that are neither acknowledged nor put off.
+// Buffer limits prefetching for each queue. Defaults: 4,096 messages, 16 MiB, and a span of 8,192 offsets from the oldest unfinished
+// message to the newest. The span is also the most that can be redelivered after a crash. A [Receiver] does not prefetch; there, messages
+// limits how many received messages may be neither acknowledged nor postponed.
 func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 	return func(o *consumerOptions) {
 		o.buffer = positive(&o.errs, "Buffer", messages)
@@ -141,13 +142,15 @@ func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 	}
 }
 
-// BufferTotal bounds what a [Consumer] or [Puller] fetches ahead for all its queues together, in bytes as they are stored: default 256 MiB. Each queue has
-// an equal part, and gets a message that is larger all the same. When more queues become ours, the others shrink to their new parts as they are consumed.
+// BufferTotal limits the stored size, in bytes, of what a [Consumer] or [Puller] prefetches for all its queues together. Default: 256 MiB.
+// Each queue gets an equal share, but can still fetch one message that exceeds it. When more queues are assigned, the existing buffers
+// shrink to their new shares as they are consumed.
 func BufferTotal(bytes int64) ConsumerOption {
 	return named("BufferTotal", func(o *consumerOptions) { o.total = positive(&o.errs, "BufferTotal", bytes) })
 }
 
-// BatchSize is how many messages a [BatchHandler] gets at most, and how long fewer wait for more: default 32, and not at all.
+// BatchSize sets the maximum number of messages that a [BatchHandler] gets, and how long a smaller batch waits to fill up. Default: 32
+// messages, no wait.
 func BatchSize(messages int, wait time.Duration) ConsumerOption {
 	return named("BatchSize", func(o *consumerOptions) {
 		if wait < 0 {
@@ -157,7 +160,7 @@ func BatchSize(messages int, wait time.Duration) ConsumerOption {
 	})
 }
 
-// BalanceBy sets how the queues are shared among the members of the group: all must have the same. Default: [Average].
+// BalanceBy sets how queues are divided among the members of the group. All members must use the same strategy. Default: [Average].
 func BalanceBy(b Balance) ConsumerOption {
 	return named("BalanceBy", func(o *consumerOptions) {
 		if b == nil {
@@ -167,35 +170,36 @@ func BalanceBy(b Balance) ConsumerOption {
 	})
 }
 
-// BalanceByServer has the servers say who gets which queues.
+// BalanceByServer lets the servers assign the queues to the members.
 func BalanceByServer() ConsumerOption {
 	return named("BalanceByServer", func(o *consumerOptions) { o.byServer = true })
 }
 
-// CommitEvery is how often the server hears what was consumed: default 5 s. It is also told on Close.
+// CommitEvery sets how often offsets are committed. Default: 5 s. Close also commits.
 func CommitEvery(d time.Duration) ConsumerOption {
 	return named("CommitEvery", func(o *consumerOptions) { o.commit = positive(&o.errs, "CommitEvery", d) })
 }
 
-// ManualCommit has a [Puller] commit only when [Puller.Commit] is called.
+// ManualCommit makes a [Puller] commit only when [Puller.Commit] is called.
 func ManualCommit() ConsumerOption {
 	return named("ManualCommit", func(o *consumerOptions) { o.manual = true })
 }
 
-// ReuseMemory lets a [Puller] reuse the memory of what [Puller.Poll] has given, bodies included, as soon as that counts as done: with the next Poll,
-// Commit or Close, and with [ManualCommit] only with Commit. The caller copies what it keeps for longer, and calls these from one goroutine.
-// That saves most of the work of the garbage collector.
+// ReuseMemory lets a [Puller] reuse the memory of the messages from [Puller.Poll], including their bodies, once they count as consumed.
+// That happens at the next Poll, Commit or Close, or with [ManualCommit] only at Commit. The caller must copy anything that it needs for
+// longer, and call these methods from one goroutine. This saves most of the garbage collection work.
 func ReuseMemory() ConsumerOption {
 	return named("ReuseMemory", func(o *consumerOptions) { o.reuses = true })
 }
 
-// StuckAfter is how long a handler may run before that is logged, once, with the message's id: default 15 min. It is not interrupted.
+// StuckAfter sets how long a handler may run before one warning with the message ID is logged. The handler is not interrupted. Default: 15
+// min.
 func StuckAfter(d time.Duration) ConsumerOption {
 	return named("StuckAfter", func(o *consumerOptions) { o.stuck = positive(&o.errs, "StuckAfter", d) })
 }
 
-// Grace is how long Close, and the loss of a queue, wait for handlers that run: default 30 s. After that their contexts end, and what they had in
-// hand comes again.
+// Grace sets how long running handlers may continue after Close or after their queue is reassigned. Then their contexts are canceled, and
+// their messages are redelivered. Default: 30 s.
 func Grace(d time.Duration) ConsumerOption {
 	return named("Grace", func(o *consumerOptions) {
 		if d < 0 {
@@ -205,8 +209,8 @@ func Grace(d time.Duration) ConsumerOption {
 	})
 }
 
-// Invisible is how long nobody else of the group gets a message that a [Receiver] has: default 30 s. It has to be enough for all messages that are
-// received together.
+// Invisible sets how long a message that a [Receiver] has received is hidden from the rest of the group. The time must be enough to process
+// all messages that are received together. Default: 30 s.
 func Invisible(d time.Duration) ConsumerOption {
 	return named("Invisible", func(o *consumerOptions) {
 		if d < time.Millisecond {
@@ -216,8 +220,8 @@ func Invisible(d time.Duration) ConsumerOption {
 	})
 }
 
-// Renew has a [Receiver] prolong that time in the background while the application works on a message, until limit after it was received: then it
-// comes again, for whoever works on it may hang.
+// Renew makes a [Receiver] extend a message's [Invisible] time in the background while the application works on the message. Renewal stops
+// limit after the message was received, so that the message is redelivered if the application hangs.
 func Renew(limit time.Duration) ConsumerOption {
 	return named("Renew", func(o *consumerOptions) { o.renew = positive(&o.errs, "Renew", limit) })
 }
@@ -233,7 +237,7 @@ func newConsumerOptions(opts []ConsumerOption) consumerOptions {
 	return o
 }
 
-// model is how RocketMQ calls it.
+// model returns RocketMQ's message model for the options: broadcasting or clustering.
 func (o *consumerOptions) model() protocol.MessageModel {
 	if o.broadcast {
 		return protocol.Broadcasting

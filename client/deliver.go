@@ -14,19 +14,20 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// elsewhere are the answers after which a message is sent again, to another broker if there is one.
-var elsewhere = []int32{
+// retryableCodes lists the response codes after which a send is retried, on another broker if possible.
+var retryableCodes = []int32{
 	protocol.RespTopicNotExist, protocol.RespServiceNotAvailable, protocol.RespSystemError, protocol.RespSystemBusy, protocol.RespNoPermission,
 	protocol.RespNoBuyerId, protocol.RespNotInCurrentUnit, protocol.RespGoAway, protocol.RespFlowControl, protocol.RespNotLeaderForQueue,
 }
 
-// noQueue is the answer when a topic has fewer queues than we think.
+// noQueue is the response code for a queue ID that the topic does not have.
 const noQueue = protocol.RespInvalidParameter
 
-// deliver sends a parcel until it has arrived, may not be sent again, or the time is over. tried is how often it was sent before.
+// deliver sends pc until it is stored, may not be retried, or times out. tried is the number of earlier attempts.
 //
-// All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait: see start.
-func (p *Producer) deliver(ctx context.Context, pc *parcel, tried int) (Sent, error) {
+// All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait: see
+// start.
+func (p *Producer) deliver(ctx context.Context, pc *pendingSend, tried int) (Sent, error) {
 	var cause error // of the last attempt that ctx did not cut short
 	for away := false; ; p.stats.retried.Add(1) {
 		sent, err := p.attempt(ctx, pc)
@@ -38,13 +39,13 @@ func (p *Producer) deliver(ctx context.Context, pc *parcel, tried int) (Sent, er
 		if cause == nil || ctx.Err() == nil {
 			cause = err
 		}
-		wait, before := patience(err, tried), away
-		if away = p.awaits(ctx, pc, err); !away {
+		wait, before := retryDelay(err, tried), away
+		if away = p.shouldAwaitServer(ctx, pc, err); !away {
 			tried++
 		} else if before { // not the first time: another broker may be there
 			wait = cluster.Redial / 2
 		}
-		if !p.again(err) || tried > p.o.retries || !p.pause(ctx, wait) {
+		if !p.isRetryable(err) || tried > p.o.retries || !p.pause(ctx, wait) {
 			break
 		}
 	}
@@ -55,21 +56,21 @@ func (p *Producer) deliver(ctx context.Context, pc *parcel, tried int) (Sent, er
 	return Sent{}, pc.err
 }
 
-// fail gives a parcel up, and makes the error for its sender.
-func (p *Producer) fail(pc *parcel, cause error) error {
+// fail abandons a send and builds the error for its caller.
+func (p *Producer) fail(pc *pendingSend, cause error) error {
 	if !pc.splits(cause) {
 		p.stats.failed.Add(pc.count)
 	}
 	if p.grace.Err() != nil && !errors.Is(cause, ErrClosed) {
 		cause = fmt.Errorf("%w: %w", ErrClosed, cause)
 	}
-	if pc.doubt && !pc.piece {
+	if pc.maybeStored && !pc.piece {
 		cause = fmt.Errorf("%w: %w", ErrUncertain, cause)
 	}
 	return fmt.Errorf("send to %s: %w", pc.m.Topic, cause)
 }
 
-// pause waits between two attempts, and tells whether the next one is still wanted.
+// pause waits between two attempts, and reports whether the next one is still wanted.
 func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -79,14 +80,15 @@ func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil && p.grace.Err() == nil
 }
 
-// deliverAndStay is deliver for a call that goes on afterwards, until depart, and waits for what may need the parcel's room.
-func (p *Producer) deliverAndStay(ctx context.Context, pc *parcel) (Sent, error) {
-	defer p.gate.Stay(&pc.flight)
+// deliverAndStay is deliver for a call that continues until depart. It frees the send's in-flight capacity early, because the call may wait
+// for other sends.
+func (p *Producer) deliverAndStay(ctx context.Context, pc *pendingSend) (Sent, error) {
+	defer p.gate.Stay(&pc.reservation)
 	return p.deliver(ctx, pc, 0)
 }
 
-// awaits tells whether an attempt has failed for want of a server that is worth waiting for.
-func (p *Producer) awaits(ctx context.Context, pc *parcel, err error) bool {
+// shouldAwaitServer reports whether an attempt failed because a server is unavailable, and the send should wait for that server.
+func (p *Producer) shouldAwaitServer(ctx context.Context, pc *pendingSend, err error) bool {
 	unsent := pc.link == nil && !errors.Is(err, ErrRefused) && !errors.Is(err, ErrNoQueue)
 	switch {
 	case !unsent && !errors.Is(err, cluster.ErrStopping) && !errors.Is(err, cluster.ErrLeaderless), p.o.retries == 0, remoting.FailsFast(ctx):
@@ -97,15 +99,15 @@ func (p *Producer) awaits(ctx context.Context, pc *parcel, err error) bool {
 	return len(p.c.routes.All()) > 0 // else the address may be wrong, which is better said at once
 }
 
-// overdue tells whether Close has waited long enough for a parcel: it does not wait for a far deadline.
-func (p *Producer) overdue(pc *parcel) bool {
+// overdue reports whether Close has waited long enough for a send. Close does not wait for a distant deadline.
+func (p *Producer) overdue(pc *pendingSend) bool {
 	return p.gate.IsClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit
 }
 
-// again tells whether a message may be sent again after an error.
-func (p *Producer) again(err error) bool {
+// isRetryable reports whether a message may be sent again after an error.
+func (p *Producer) isRetryable(err error) bool {
 	if e, ok := errors.AsType[*ServerError](err); ok {
-		return slices.Contains(elsewhere, int32(e.Code)) || int32(e.Code) == noQueue
+		return slices.Contains(retryableCodes, int32(e.Code)) || int32(e.Code) == noQueue
 	}
 	return !errors.Is(err, ErrClosed) && !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrNoTopic) && p.c.ctx.Err() == nil
 }
@@ -113,9 +115,9 @@ func (p *Producer) again(err error) bool {
 // maxRetryAfter bounds the wait that a server asks for: the next attempt may go to another shard, with a limit of its own.
 const maxRetryAfter = time.Second
 
-// patience is how long to wait before the next attempt: longer each time when servers are busy, with a bit of chance, so that not all come
-// back at once.
-func patience(err error, try int) time.Duration {
+// retryDelay returns the delay before the next attempt. For busy servers it grows with each attempt, with jitter so that clients do not all
+// retry at once.
+func retryDelay(err error, try int) time.Duration {
 	if !errors.Is(err, ErrBusy) {
 		return time.Duration(rand.Int64N(int64(10 * time.Millisecond)))
 	}
@@ -126,8 +128,8 @@ func patience(err error, try int) time.Duration {
 	return wait
 }
 
-// attempt sends a parcel once and waits for the answer. Afterwards pc.link is nil if it has not left.
-func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
+// attempt sends pc once and waits for the response. Afterwards pc.link is nil if the request was never written.
+func (p *Producer) attempt(ctx context.Context, pc *pendingSend) (Sent, error) {
 	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)
 	defer cancel()
 	pc.link = nil
@@ -136,7 +138,7 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 	}
 	k, err := pc.to.SendLink(ctx)
 	if err != nil {
-		p.trouble(pc)
+		p.recordBrokerFailure(pc)
 		return Sent{}, err
 	}
 	if pc.greet || pc.probe {
@@ -155,31 +157,31 @@ func (p *Producer) attempt(ctx context.Context, pc *parcel) (Sent, error) {
 	return pc.sent, pc.err
 }
 
-// unanswered notes that a parcel has left, and that no answer came.
-func (p *Producer) unanswered(pc *parcel, err error) error {
-	pc.probe, pc.doubt = true, true
+// unanswered records that a request was sent and got no response.
+func (p *Producer) unanswered(pc *pendingSend, err error) error {
+	pc.probe, pc.maybeStored = true, true
 	pc.to.FailsOver(err)
-	p.trouble(pc)
+	p.recordBrokerFailure(pc)
 	return cluster.Unanswered(err)
 }
 
-// trouble notes that a broker did not answer. Where the topic is may have changed as well.
-func (p *Producer) trouble(pc *parcel) {
+// recordBrokerFailure records that a broker did not respond. The topic's route may have changed as well.
+func (p *Producer) recordBrokerFailure(pc *pendingSend) {
 	pc.to.Failed(time.Now())
 	p.c.routes.Soon(pc.topic)
 }
 
-// judge reads the answer to an attempt.
-func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
+// parseResponse converts the response to an attempt into a result.
+func (p *Producer) parseResponse(pc *pendingSend, answer *protocol.Command) (Sent, error) {
 	k := pc.link
 	switch answer.Code {
 	case protocol.RespSuccess, protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable:
 	default:
 		err := serverError(protocol.ReqSendMessageV2, k.Addr, answer)
-		pc.doubt = pc.doubt || cluster.MayBeStored(err)
+		pc.maybeStored = pc.maybeStored || cluster.MayBeStored(err)
 		pc.to.FailsOver(err)
-		if cluster.Answered(err, elsewhere...) {
-			p.trouble(pc)
+		if cluster.Answered(err, retryableCodes...) {
+			p.recordBrokerFailure(pc)
 		}
 		if cluster.Answered(err, noQueue) {
 			p.c.routes.Doubt(pc.topic)
@@ -195,7 +197,7 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
 	pc.to.NoteSpool(k, spooled)
-	if pc.makes || spooled { // after a spooled send, another node may know a leader
+	if pc.createsTopic || spooled { // after a spooled send, another node may know a leader
 		p.c.routes.Soon(pc.topic)
 	}
 	var h protocol.SendMessageResponse
@@ -204,7 +206,7 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 		err = pc.merged.ReadOffsets(&answer.Ext)
 	}
 	if err != nil {
-		pc.doubt = true
+		pc.maybeStored = true
 		return Sent{}, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
 	return Sent{
@@ -213,18 +215,18 @@ func (p *Producer) judge(pc *parcel, answer *protocol.Command) (Sent, error) {
 	}, nil
 }
 
-// start sends a parcel for the first time and returns: the answer comes later. What does not go at once is left to a goroutine, or to its sequence
-// if it has a fixed queue.
-func (p *Producer) start(ctx context.Context, pc *parcel) {
+// start begins the first attempt of a send, without waiting for the response. A send that cannot leave at once is passed to a goroutine, or
+// to its sequence if it has a fixed queue.
+func (p *Producer) start(ctx context.Context, pc *pendingSend) {
 	pc.ctx = ctx
 	anywhere := p.o.pick == nil && pc.m.OrderKey == ""
-	if anywhere && p.merge(pc, "") { // first, because only a message that begins a batch takes a queue's turn
+	if anywhere && p.merge(pc, "") { // first, because only a message that begins a batch advances the round-robin index
 		return
 	}
 	err := p.choose(ctx, pc, pc.began)
-	if err != nil && ctx.Err() == nil && p.again(err) && p.awaits(ctx, pc, err) {
+	if err != nil && ctx.Err() == nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, pc, err) {
 		if anywhere {
-			go p.rest(ctx, pc, 0)
+			go p.deliverRemaining(ctx, pc, 0)
 			return
 		}
 		err = p.awaitRoute(ctx, pc, err)
@@ -235,18 +237,18 @@ func (p *Producer) start(ctx context.Context, pc *parcel) {
 	}
 	switch pc.link = pc.to.SendConn(); {
 	case pc.link == nil && anywhere:
-		go p.rest(ctx, pc, 0)
+		go p.deliverRemaining(ctx, pc, 0)
 	case pc.link == nil || !p.merge(pc, pc.to.Name):
 		p.merger.Flush()
 		p.transmit(pc, pc.answer)
 	}
 }
 
-// awaitRoute repeats choose while no name server answers. The caller waits, because a parcel without a queue has no sequence that could hold it.
-func (p *Producer) awaitRoute(ctx context.Context, pc *parcel, err error) error {
+// awaitRoute repeats choose while no name server responds. The caller waits, because a send without a queue has no sequence to wait in.
+func (p *Producer) awaitRoute(ctx context.Context, pc *pendingSend, err error) error {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
-	for err != nil && p.again(err) && p.awaits(ctx, pc, err) && p.pause(ctx, cluster.Redial/2) {
+	for err != nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, pc, err) && p.pause(ctx, cluster.Redial/2) {
 		err = p.choose(ctx, pc, time.Now())
 	}
 	if over := ctx.Err(); err != nil && over != nil && !errors.Is(err, over) {
@@ -255,16 +257,16 @@ func (p *Producer) awaitRoute(ctx context.Context, pc *parcel, err error) error 
 	return err
 }
 
-// outcome reads the answer to the first attempt, or the error in its place.
-func (pc *parcel) outcome(answer *protocol.Command, err error) (Sent, error) {
+// outcome converts the response or error of the first attempt into a result.
+func (pc *pendingSend) outcome(answer *protocol.Command, err error) (Sent, error) {
 	if err != nil {
 		return Sent{}, pc.p.unanswered(pc, err)
 	}
-	return pc.p.judge(pc, answer)
+	return pc.p.parseResponse(pc, answer)
 }
 
-// answered takes the answer to an attempt for which nobody waits.
-func (pc *parcel) answered(answer *protocol.Command, err error) {
+// answered handles the response to an asynchronous attempt.
+func (pc *pendingSend) answered(answer *protocol.Command, err error) {
 	defer pc.sequence.answered()
 	sent, err := pc.outcome(answer, err)
 	if err != nil {
@@ -275,11 +277,11 @@ func (pc *parcel) answered(answer *protocol.Command, err error) {
 	pc.p.finish(pc, sent, nil)
 }
 
-// retry goes on with a parcel after such an attempt has failed, or gives it up.
-func (p *Producer) retry(pc *parcel, err error) {
-	if p.o.retries > 0 && p.again(err) && p.grace.Err() == nil {
+// retry continues or abandons an asynchronous send whose first attempt has failed.
+func (p *Producer) retry(pc *pendingSend, err error) {
+	if p.o.retries > 0 && p.isRetryable(err) && p.grace.Err() == nil {
 		if pc.sequence == nil {
-			go p.rest(pc.ctx, pc, 1)
+			go p.deliverRemaining(pc.ctx, pc, 1)
 			return
 		}
 		if pc.sequence.repeat(pc, err) {
@@ -289,27 +291,27 @@ func (p *Producer) retry(pc *parcel, err error) {
 	p.finish(pc, Sent{}, p.fail(pc, err))
 }
 
-// rest sends a parcel for which nobody waits.
-func (p *Producer) rest(ctx context.Context, pc *parcel, tried int) {
+// deliverRemaining makes the remaining attempts of an asynchronous send.
+func (p *Producer) deliverRemaining(ctx context.Context, pc *pendingSend, tried int) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
 	sent, err := p.deliver(ctx, pc, tried)
 	p.finish(pc, sent, err)
 }
 
-// finish tells what became of a parcel.
-func (p *Producer) finish(pc *parcel, sent Sent, err error) {
+// finish reports the result of an asynchronous send.
+func (p *Producer) finish(pc *pendingSend, sent Sent, err error) {
 	pc.conclude(sent, err)
 	if pc.parts != nil {
 		p.finishParts(pc)
 		return
 	}
 	pc.dropBody()
-	p.gate.CallBack(&pc.flight)
+	p.gate.CallBack(&pc.reservation)
 }
 
-// conclude notes what became of a parcel.
-func (pc *parcel) conclude(sent Sent, err error) {
+// conclude records the result of a send.
+func (pc *pendingSend) conclude(sent Sent, err error) {
 	pc.sent, pc.err = sent, err
 	if pc.notify != nil {
 		pc.notify(sent, err)

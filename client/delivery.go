@@ -22,7 +22,7 @@ func parseDelivery(b []byte) (*Delivery, error) {
 	return d, nil
 }
 
-// fill takes what a record says, except for its topic: whoever reads a queue knows that.
+// fill copies a record's fields into d, except the topic, which the caller knows.
 func (d *Delivery) fill(r *message.Record) {
 	if len(r.Body) >= overflow.MinBytes {
 		r = overflow.Whole(r)
@@ -33,7 +33,7 @@ func (d *Delivery) fill(r *message.Record) {
 	d.born, d.stored, d.retried = r.BornTime, r.StoreTime, r.ReconsumeTimes
 }
 
-// open makes Body what the producer sent.
+// open restores the original Body by fetching and decompressing it as needed.
 func (d *Delivery) open(ctx context.Context, c *Client) error {
 	if d.raw != nil || largebody.Plain(d.sysFlag, d.props) {
 		return nil
@@ -45,7 +45,7 @@ func (d *Delivery) open(ctx context.Context, c *Client) error {
 	return err
 }
 
-// panicked is a panic of a handler.
+// panicked is the error for a handler's panic.
 type panicked struct {
 	value any
 	stack []byte

@@ -1,44 +1,54 @@
-// Package client is MetaQ's client: producers and consumers for our servers and for Apache RocketMQ 4.9 and 5.x.
+// Package client is MetaQ's Go client. It provides producers and consumers for MetaQ and for Apache RocketMQ 4.9 and 5.x.
 //
 // # A tour
 //
-// Everything begins with a [Client], which has the connections to one cluster:
+// Start with a [Client], which manages the connections to one cluster:
 //
 //	c, err := client.New("localhost:9876")
 //	defer c.Close()
 //
-// A [Producer] sends a [Message]: [Producer.Send] waits for the server, [Producer.SendAsync] calls back, [Producer.SendBatch] sends many at once,
-// [Producer.SendInTransaction] sends if a transaction of your own succeeds, [Producer.Request] waits for the answer of a consumer. Messages may be
-// delayed, and taken back ([Producer.Recall]).
+// A [Producer] sends a [Message] in one of these ways:
 //
-// A [Consumer] has a [Handler] called with each [Delivery] of the queues that are its own in the group. What the handler returns decides: nil is
-// done, an error is tried again, see [Later], [Suspend] and [DeadLetter]. With [Ordered] a queue is handled in order. [Typed] decodes bodies,
-// [Chain] adds middleware, and [Client.BatchConsumer] hands over several messages at a time.
+//   - [Producer.Send] waits until the server has stored the message.
+//   - [Producer.SendAsync] reports the result to a callback.
+//   - [Producer.SendBatch] sends several messages in one request.
+//   - [Producer.SendInTransaction] publishes the message only if your local transaction succeeds.
+//   - [Producer.Request] waits for a consumer's reply.
 //
-// Programs that ask for messages in their own loop have two ways. A [Puller] reads the queues that are its own, or any that it names, and moves on. A [Receiver]
-// has each message for a while and acknowledges it, whatever became of those before: so does who is used to SQS. [Client.Admin] administrates the cluster.
+// A message can be delayed, and [Producer.Recall] cancels a delayed message.
 //
-// Packages beside this one see to it that nothing is lost and nothing done twice, whatever dies when: outbox keeps messages that cannot be sent yet, dedup has a
-// handler work once on each, and txoffset keeps offsets in the transactions of your database.
+// A [Consumer] is a member of a consumer group. It calls a [Handler] with each [Delivery] from its assigned queues. If the handler returns
+// nil, the message is consumed; if it returns an error, the message is retried (see [Later], [Suspend] and [DeadLetter]). With [Ordered],
+// each queue is handled in order. [Typed] decodes bodies, [Chain] adds middleware, and [Client.BatchConsumer] passes several messages to
+// each handler call.
 //
-// # What it promises
+// Programs that poll in their own loop have two choices. A [Puller] reads queues sequentially and commits offsets; either the group or the
+// application assigns its queues. A [Receiver] works like an Amazon SQS consumer: it leases each message for a limited time and
+// acknowledges messages individually, in any order.
 //
-//   - A context on everything that waits, and nothing goes on after Close: no goroutine, no timer, no connection.
-//   - No global state and no files: two clusters in one process are two clients.
-//   - A message that was sent has an answer from the server, or an error that says whether it can have arrived ([ErrUncertain]).
-//   - A message is committed only when its handler has returned, and what came after it in the queue only when it is done as well: after a crash
-//     some come again, none is lost.
-//   - A panic of a handler is a failure of its message, and nothing else.
-//   - Memory is bounded: [MaxInFlight], [Buffer], [BufferTotal].
+// [Client.Admin] returns a client for administering the cluster.
 //
-// # What it does not
+// Three subpackages prevent lost messages and repeated work after a crash: outbox stores messages that cannot be sent yet, dedup skips
+// messages that were already handled, and txoffset stores offsets in your database's transactions.
 //
-// It has no metrics system of its own: [Client.Stats] and [Observer] feed yours, and the packages prom and oteltrace do it for Prometheus and
-// OpenTelemetry. It speaks the classic protocol only.
+// # Guarantees
+//
+//   - Calls that wait take a context. After Close, no goroutine, timer or connection remains.
+//   - There is no global state, and no file is written by default. To use two clusters in one process, create two clients.
+//   - A send ends with the server's response, or with an error that says whether the message may have been stored ([ErrUncertain]).
+//   - An offset is committed only after the handlers of all earlier messages in the queue have returned. After a crash, some messages are
+//     redelivered, but none is lost.
+//   - A panic in a handler fails only that handler's message.
+//   - Memory use is bounded: see [MaxInFlight], [Buffer] and [BufferTotal].
+//
+// # Limitations
+//
+// The package has no metrics system. Use [Client.Stats] and [Observer] to feed your own, or the packages prom and oteltrace for Prometheus
+// and OpenTelemetry. The client speaks only RocketMQ's classic (remoting) protocol.
 //
 // # Goroutines
 //
-// A client has one, each connection one, each consumer one (two if ordered, or if it is a Receiver) and as many as handlers run. A producer has
-// one while callbacks are due, more while these wait, and one for each topic and broker whose ordered messages are held.
-// A batch consumer has one more for each queue.
+// Each client and each connection runs one goroutine. A consumer runs one (two if it is ordered or a Receiver), plus one for each running
+// handler. A batch consumer runs one more for each queue. A producer runs one while callbacks are due, more while callbacks block, and one
+// for each topic and broker whose ordered messages are waiting to be sent.
 package client

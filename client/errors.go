@@ -12,61 +12,63 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// What can go wrong. Errors of this package match one or more of these, or the context's error, by errors.Is. What a server cannot do
-// matches errors.ErrUnsupported.
+// Errors returned by this package match one or more of these, or the context's error, with errors.Is. An operation that a server does not
+// support matches errors.ErrUnsupported.
 var (
-	// ErrClosed says that the client, producer or consumer is closed.
+	// ErrClosed means that the client, producer or consumer is closed.
 	ErrClosed = cluster.ErrClosed
-	// ErrInvalid says that a message or an option is not valid. Trying again does not help.
+	// ErrInvalid means that a message or an option is not valid. Trying again does not help.
 	ErrInvalid = errors.New("invalid")
-	// ErrTooLarge says that a body, the properties or a batch are beyond a limit. It comes with [ErrInvalid].
+	// ErrTooLarge means that a body, the properties or a batch exceed a limit. The error also matches [ErrInvalid].
 	ErrTooLarge = errors.New("too large")
-	// ErrUncertain says that a message may be stored although its send has failed; after any other error it is not. It comes with the cause.
-	// See [Message.ID] for sending it again.
+	// ErrUncertain means that a message may have been stored although its send failed. After any other error, the message was not stored.
+	// The error also wraps the cause. See [Message.ID] for resending safely.
 	ErrUncertain = errors.New("the message may have arrived")
-	// ErrUnavailable says that a server cannot be reached, does not answer in time, or cannot serve now: it stops, or its disk is full.
+	// ErrUnavailable means that a server is unreachable, does not respond in time, or cannot serve now because it is stopping or its disk
+	// is full.
 	ErrUnavailable = cluster.ErrUnavailable
-	// ErrRefused says that a server has answered with an error, which is a [ServerError].
+	// ErrRefused means that a server has answered with an error, which is a [ServerError].
 	ErrRefused = cluster.ErrRefused
-	// ErrBusy says that a server is overloaded, or that a rate limit has refused a send.
+	// ErrBusy means that a server is overloaded, or that a rate limit has refused a send.
 	ErrBusy = errors.New("server is busy")
-	// ErrDenied says that the credentials, or the permissions of a topic, group or broker, do not allow it.
+	// ErrDenied means that the credentials, or the permissions of a topic, group or broker, do not allow it.
 	ErrDenied = errors.New("permission denied")
-	// ErrNoGroup says that the consumer group does not exist, and that the servers do not make it by themselves.
+	// ErrNoGroup means that the consumer group does not exist, and that the servers do not create it automatically.
 	ErrNoGroup = errors.New("group does not exist")
-	// ErrTooLate says that a delayed message cannot be recalled any more.
+	// ErrTooLate means that a delayed message cannot be recalled any more.
 	ErrTooLate = errors.New("too late to recall")
-	// ErrNoServer says that no name server answered.
+	// ErrNoServer means that no name server answered.
 	ErrNoServer = cluster.ErrNoServer
-	// ErrNoTopic says that the topic does not exist, and that the servers do not make it by themselves.
+	// ErrNoTopic means that the topic does not exist, and that the servers do not create it automatically.
 	ErrNoTopic = cluster.ErrNoTopic
-	// ErrNoQueue says that the topic has no queue that may be used so: no permission, or no broker with it is registered.
+	// ErrNoQueue means that the topic has no queue for this operation: the topic's permissions forbid it, or none of its brokers is
+	// registered.
 	ErrNoQueue = cluster.ErrNoQueue
-	// ErrFull says that too much is under way (option [MaxInFlight]), and that the producer was told not to wait.
+	// ErrFull means that the [MaxInFlight] limit is reached and [FailWhenFull] is set.
 	ErrFull = inflight.ErrFull
-	// ErrLost says that a queue is no longer ours, so that nothing can be committed for it.
+	// ErrLost means that a queue is no longer assigned to this member, so its offset cannot be committed.
 	ErrLost = errors.New("queue belongs to somebody else now")
-	// ErrExpired says that the time is over for which a [Receiver] had a message: it comes again, or somebody else has it. Apache's brokers do not
-	// tell, and answer as if it was in time.
+	// ErrExpired means that the [Invisible] time of a received message has passed. The message will be redelivered, or already was. Apache
+	// RocketMQ does not report this, and responds with success.
 	ErrExpired = errors.New("the time for the message is over")
-	// ErrNoReply says that nobody has answered a request in time.
+	// ErrNoReply means that nobody has answered a request in time.
 	ErrNoReply = errors.New("no reply came in time")
 )
 
-// ServerError is an answer of a server that says no.
+// ServerError is an error response from a server.
 type ServerError struct {
-	Request string // what was asked, by RocketMQ's name, such as SEND_MESSAGE_V2
-	Server  string // address of who answered
+	Request string // RocketMQ's name of the request, such as SEND_MESSAGE_V2
+	Server  string // address of the server that responded
 	Code    int    // RocketMQ's response code
-	Name    string // its name, such as TOPIC_NOT_EXIST
-	Remark  string // the server's words
-	// RetryAfter is the time after which a rate limit of MetaQ would let the request pass; 0: the server does not say.
+	Name    string // name of the response code, such as TOPIC_NOT_EXIST
+	Remark  string // the server's error text
+	// RetryAfter is how long to wait until a MetaQ rate limit would admit the request, or 0 if the server did not say.
 	RetryAfter time.Duration
 
 	detail error // see cluster.Detail
 }
 
-// Error names the code, the remark, and who said it.
+// Error returns a message with the response code, the remark and the server's address.
 func (e *ServerError) Error() string {
 	return fmt.Sprintf("%s answers %s with %s (%d): %s", e.Server, e.Request, e.Name, e.Code, e.Remark)
 }

@@ -6,10 +6,11 @@ import (
 	"fmt"
 )
 
-// Flush sends what lingers, and waits until the messages given to [Producer.SendAsync] before have their outcome and their callbacks have returned: so
-// these must not call it. Brokers that are still connected have read the one-way messages then. Later sends are neither held up nor waited for.
+// Flush sends the messages that are waiting because of [Linger]. It then waits until all earlier [Producer.SendAsync] calls have completed
+// and their callbacks have returned, so a callback must not call Flush. By then, brokers that are still connected have also read the
+// earlier one-way messages. Later sends are neither blocked nor waited for.
 //
-// Errors: the context's, and the first failure of a message without a callback since the last Flush.
+// Errors: the context's error, and the first failure since the last Flush of a message without a callback.
 func (p *Producer) Flush(ctx context.Context) error {
 	cohorts := p.gate.Seal()
 	if p.linger != nil {

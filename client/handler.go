@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// Handler consumes a message. Nil says that it is done. After an error, or a panic, it comes again later: see [Later], [Suspend], [DeadLetter] and
-// [MaxAttempts]. ctx ends when the queue is lost, or Close does not wait any longer.
+// Handler consumes a message, and returns nil on success. After an error or a panic, the message is redelivered later: see [Later],
+// [Suspend], [DeadLetter] and [MaxAttempts]. ctx is canceled when the queue is lost, or when Close stops waiting.
 type Handler func(ctx context.Context, d *Delivery) error
 
-// Middleware puts something around a handler, such as logging, a time limit, or the Handler method of package dedup.
+// Middleware wraps a handler, for example to add logging, a time limit or deduplication (the Handler method of package dedup).
 type Middleware func(next Handler) Handler
 
-// Chain puts middleware around a handler. The first is the outermost: it sees a message first, and the result last.
+// Chain wraps a handler in middleware. The first middleware is the outermost: it sees a message first, and the result last.
 func Chain(handle Handler, middleware ...Middleware) Handler {
 	for _, around := range slices.Backward(middleware) {
 		if handle == nil || around == nil {
@@ -24,8 +24,8 @@ func Chain(handle Handler, middleware ...Middleware) Handler {
 	return handle
 }
 
-// Typed makes a handler of one that takes the decoded body. decode gets a *T, as json.Unmarshal and xml.Unmarshal do. A message that it refuses
-// is a dead letter at once: it would not be better next time.
+// Typed returns a Handler that decodes the body and passes the value to handle. decode gets a *T, as json.Unmarshal and xml.Unmarshal do. A
+// message that cannot be decoded becomes a dead letter at once, because a retry would fail too.
 func Typed[T any](decode func(body []byte, into any) error, handle func(ctx context.Context, d *Delivery, body T) error) Handler {
 	if decode == nil || handle == nil {
 		return nil // which Consumer refuses
@@ -39,18 +39,18 @@ func Typed[T any](decode func(body []byte, into any) error, handle func(ctx cont
 	}
 }
 
-// BatchHandler consumes messages of one queue together; they come in the order of their offsets. What it returns counts for each of them, as with a
-// [Handler], unless it is a [BatchError].
+// BatchHandler consumes several messages of one queue, in offset order. Its result applies to every message, as with a [Handler], unless
+// the result is a [BatchError].
 type BatchHandler func(ctx context.Context, ds []*Delivery) error
 
-// BatchError is what a [BatchHandler] returns, not wrapped, when only some messages have failed: the others are done. In an [Ordered] queue all messages
-// behind one that is tried again come again with it.
+// BatchError lists the failed messages of a batch; all others count as consumed. A [BatchHandler] must return it unwrapped. In an [Ordered]
+// queue, all messages after a retried message are redelivered with it.
 type BatchError map[*Delivery]error
 
-// Error tells how many have failed.
+// Error returns a message with the number of failures.
 func (e BatchError) Error() string { return fmt.Sprintf("%d messages of a batch have failed", len(e)) }
 
-// results calls h, and tells what became of each message.
+// results calls h and returns the result for each message.
 func (h BatchHandler) results(ctx context.Context, ds []*Delivery) []error {
 	err := guarded(func() error { return h(ctx, slices.Clone(ds)) })
 	if some, ok := err.(BatchError); ok { //nolint:errorlint // what is wrapped around it may be about all of them

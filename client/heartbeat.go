@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// groups is what a heartbeat says.
+// groups returns the client's producer and consumer groups, as the content of a heartbeat.
 func (c *Client) groups() *protocol.HeartbeatData {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -23,8 +23,8 @@ func (c *Client) groups() *protocol.HeartbeatData {
 	return data
 }
 
-// asked serves a request of a server. It runs on the goroutine that reads the connection, and waits for nothing.
-func (c *Client) asked(conn *remoting.Client, cmd *protocol.Command) *protocol.Command {
+// handleServerRequest handles a request from a server. It runs on the goroutine that reads the connection, and must not block.
+func (c *Client) handleServerRequest(conn *remoting.Client, cmd *protocol.Command) *protocol.Command {
 	switch cmd.Code {
 	case protocol.ReqNotifyConsumerIdsChanged:
 		c.membersChanged(cmd)
@@ -35,7 +35,7 @@ func (c *Client) asked(conn *remoting.Client, cmd *protocol.Command) *protocol.C
 	case protocol.ReqResetConsumerClientOffset:
 		c.offsetsReset(cmd)
 	case protocol.ReqGetConsumerStatusFromClient, protocol.ReqGetConsumerRunningInfo, protocol.ReqConsumeMessageDirectly:
-		return c.inspected(conn, cmd)
+		return c.handleInspection(conn, cmd)
 	default:
 		return cmd.Reply(protocol.RespRequestCodeNotSupported, "the client does not serve "+protocol.ReqName(cmd.Code))
 	}

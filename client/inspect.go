@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// inspected answers administrators who ask, through the server, how a member does, or have it consume a message now.
-func (c *Client) inspected(conn *remoting.Client, cmd *protocol.Command) *protocol.Command {
+// handleInspection handles an administrator's request, relayed by the server, to report a member's state or to consume one message now.
+func (c *Client) handleInspection(conn *remoting.Client, cmd *protocol.Command) *protocol.Command {
 	group, _ := cmd.Ext.Get("consumerGroup")
 	if len(group) == 0 {
 		group, _ = cmd.Ext.Get("group")
@@ -26,7 +26,7 @@ func (c *Client) inspected(conn *remoting.Client, cmd *protocol.Command) *protoc
 	case protocol.ReqGetConsumerStatusFromClient:
 		status := protocol.GetConsumerStatusBody{MessageQueueTable: map[protocol.MessageQueue]int64{}}
 		for _, l := range m.all() {
-			status.MessageQueueTable[l.place.Key] = l.fetched.State().Position
+			status.MessageQueueTable[l.location.Key] = l.fetched.State().Position
 		}
 		reply.Body = protocol.AppendJSON(nil, &status)
 	case protocol.ReqGetConsumerRunningInfo:
@@ -54,7 +54,7 @@ func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 		if s.Messages > 0 {
 			q.CachedMsgMinOffset, q.CachedMsgMaxOffset = s.First, s.Next-1
 		}
-		table[l.place.Key] = q
+		table[l.location.Key] = q
 	}
 	info.MqTable = protocol.AppendJSON(nil, table)
 	subs := m.describe().SubscriptionDataSet
@@ -74,7 +74,7 @@ type queueInfo struct {
 	CachedMsgMinOffset int64 `json:"cachedMsgMinOffset"`
 	CachedMsgSizeInMiB int64 `json:"cachedMsgSizeInMiB"`
 	CommitOffset       int64 `json:"commitOffset"`
-	Dropped            bool  `json:"droped"` // spelt like this
+	Dropped            bool  `json:"droped"` // RocketMQ's spelling
 	Locked             bool  `json:"locked"`
 }
 
@@ -95,7 +95,7 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 	}
 	if err != nil {
 		reply.Code, reply.Remark = protocol.RespSystemError, fmt.Sprintf("it cannot be consumed here: %v", err)
-		_ = conn.Answer(opaque, reply) // who asked sees a closed connection
+		_ = conn.Answer(opaque, reply) // on failure the requester sees a closed connection
 		return
 	}
 	if name, ok := cmd.Ext.Get("brokerName"); ok {
@@ -117,6 +117,6 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 		}
 		result.SpentTimeMills = time.Since(start).Milliseconds()
 		reply.Body = protocol.AppendStandardJSON(nil, &result)
-		_ = conn.Answer(opaque, reply) // who asked sees a closed connection
+		_ = conn.Answer(opaque, reply) // on failure the requester sees a closed connection
 	})
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// collect has a parcel wait for others to travel with.
-func (p *Producer) collect(ctx context.Context, pc *parcel) {
+// collect makes a send wait to be batched with others; see Linger.
+func (p *Producer) collect(ctx context.Context, pc *pendingSend) {
 	if byID := cluster.IsByID(ctx); byID || p.o.pick != nil || pc.m.OrderKey != "" {
 		r, err := p.c.routes.Get(ctx, pc.topic)
 		if err != nil || len(r.Write) == 0 {
@@ -20,26 +20,27 @@ func (p *Producer) collect(ctx context.Context, pc *parcel) {
 		}
 		pc.at = p.fixed(pc.m, r, byID)
 	}
-	p.linger.Add(linger.Key{Topic: pc.topic, Queue: pc.at}, pc, int(pc.size()), pc.flight.Cohort)
+	p.linger.Add(linger.Key{Topic: pc.topic, Queue: pc.at}, pc, int(pc.size()), pc.reservation.Cohort)
 }
 
-// sendCollected sends the parcels that have waited together.
-func (p *Producer) sendCollected(parts []*parcel) {
+// sendCollected sends the messages that were collected for one batch.
+func (p *Producer) sendCollected(parts []*pendingSend) {
 	pc := parts[0]
 	pc.began = time.Now()
 	if len(parts) > 1 {
-		pc = p.together(parts)
+		pc = p.newBatch(parts)
 	}
 	p.start(context.Background(), pc) // messages of several callers: none of their contexts counts
 }
 
-// splits tells whether the messages of a bag are sent one by one after an error: one of them, or their sum, is not allowed, which must not cost the others.
-func (pc *parcel) splits(err error) bool {
-	return err != nil && pc.batch && pc.parts[0].detached() && !pc.doubt && cluster.Answered(err, protocol.RespMessageIllegal)
+// splits reports whether a failed batch should be resent message by message, because the error concerns one message or the total size and
+// must not fail the others.
+func (pc *pendingSend) splits(err error) bool {
+	return err != nil && pc.batch && pc.parts[0].detached() && !pc.maybeStored && cluster.Answered(err, protocol.RespMessageIllegal)
 }
 
-// finishParts tells the senders of a batch what became of it.
-func (p *Producer) finishParts(batch *parcel) {
+// finishParts reports the result of a batch to the senders of its messages.
+func (p *Producer) finishParts(batch *pendingSend) {
 	if batch.splits(batch.err) {
 		for i, pc := range batch.parts {
 			pc.ctx, pc.sequence, pc.number = batch.ctx, batch.sequence, batch.number+int64(i)
@@ -54,7 +55,7 @@ func (p *Producer) finishParts(batch *parcel) {
 	for i, pc := range batch.parts {
 		pc.conclude(pc.sent, batch.err)
 		pc.dropBody()
-		sends[i] = &pc.flight
+		sends[i] = &pc.reservation
 	}
 	p.gate.CallBack(sends...)
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/metaqio/metaq/client/internal/group"
 )
 
-// keepLocks renews the locks of all queues until the member has left, and nobody works on them. A queue whose lock is lost is given up: its handler is
-// told by its context, and the next sharing begins with it anew.
+// keepLocks renews the locks of all queues until the member has left and no handler runs. A queue whose lock is lost is given up: its
+// handler's context is canceled, and the next rebalance starts it again.
 func (m *member) keepLocks() {
 	tick := time.NewTicker(group.LockRenew)
 	defer tick.Stop()
@@ -21,21 +21,21 @@ func (m *member) keepLocks() {
 		case <-tick.C:
 		}
 		m.c.mu.Lock()
-		lanes := m.held()
+		assignedQueues := m.retainedQueues()
 		m.c.mu.Unlock()
-		byBroker := map[*cluster.Broker][]*lane{}
-		for _, l := range append(lanes, m.all()...) {
-			byBroker[l.place.Broker] = append(byBroker[l.place.Broker], l)
+		byBroker := map[*cluster.Broker][]*assignedQueue{}
+		for _, l := range append(assignedQueues, m.all()...) {
+			byBroker[l.location.Broker] = append(byBroker[l.location.Broker], l)
 		}
-		for b, lanes := range byBroker {
-			locks := make([]*group.Lock, len(lanes))
-			for i, l := range lanes {
+		for b, assignedQueues := range byBroker {
+			locks := make([]*group.Lock, len(assignedQueues))
+			for i, l := range assignedQueues {
 				locks[i] = &l.lock
 			}
 			if err := m.remote.Lock(m.c.ctx, locks...); err != nil && m.c.ctx.Err() == nil {
 				m.c.o.log.Warn("cannot renew the locks of ordered queues", "broker", b.Name, "error", err)
 			}
-			for _, l := range lanes {
+			for _, l := range assignedQueues {
 				if !l.Owns() {
 					m.lose(l)
 				}
@@ -46,17 +46,17 @@ func (m *member) keepLocks() {
 }
 
 // lose gives up a queue whose lock is gone.
-func (m *member) lose(l *lane) {
+func (m *member) lose(l *assignedQueue) {
 	m.mu.Lock()
-	mine := m.lanes[l.place.Key] == l
+	mine := m.assignedQueues[l.location.Key] == l
 	if mine {
-		m.hold(l)
-		delete(m.lanes, l.place.Key)
+		m.retain(l)
+		delete(m.assignedQueues, l.location.Key)
 	}
 	m.mu.Unlock()
 	l.end()
 	if mine {
 		m.c.o.log.Warn("the lock of an ordered queue is lost; what is in hand may come again", "queue", l.queue)
-		m.letGo(l)
+		m.releaseRetained(l)
 	}
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// member is our part in a consumer group: what we subscribe, and the queues that are ours.
+// member is this client's membership in a consumer group: its subscriptions and its assigned queues.
 type member struct {
 	c     *Client
 	o     consumerOptions
@@ -52,23 +52,23 @@ type member struct {
 	joined  time.Time
 	leaving sync.Once
 	left    error // of leaving
-	alone   bool  // in the group, the last time that we asked; this and waited belong to who shares
+	alone   bool  // the group had no other member at the last check; only the rebalancing goroutine uses this and waited
 	waited  bool  // for others to finish
 
-	over     chan struct{} // closed when no queue is held any more
-	farewell bool          // guarded by the client's mu: the group is to be left when no queue is held any more
+	over         chan struct{} // closed when no queue is retained any more
+	leavePending bool          // guarded by the client's mu: leave the group when no queue is retained any more
 
-	mu       sync.Mutex
-	lanes    map[protocol.MessageQueue]*lane // nil when the member has left
-	parting  map[protocol.MessageQueue]*lane // given away, and not committed for the last time yet
-	assigned chan struct{}                   // closed when the queues were shared for the first time
-	problem  error                           // why they could not be, the last time
+	mu             sync.Mutex
+	assignedQueues map[protocol.MessageQueue]*assignedQueue // nil when the member has left
+	parting        map[protocol.MessageQueue]*assignedQueue // given away, and not committed for the last time yet
+	assigned       chan struct{}                            // closed after the first rebalance
+	problem        error                                    // why they could not be, the last time
 }
 
-// sink is who gets what was pulled.
+// sink receives the pulled batches of a member.
 type sink interface {
-	// add gives messages of a lane. It is called by goroutines that read connections, and waits for nothing.
-	add(l *lane, b *batch)
+	// add passes on the messages of a queue. It is called by goroutines that read connections, and must not block.
+	add(l *assignedQueue, b *batch)
 }
 
 func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []ConsumerOption) (*member, error) {
@@ -81,8 +81,8 @@ func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []Consum
 	}
 	m := &member{
 		c: c, o: o, kind: kind, group: c.o.ns.Wrap(name), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
-		lanes: map[protocol.MessageQueue]*lane{}, assigned: make(chan struct{}), over: make(chan struct{}), joined: time.Now(),
-		parting: map[protocol.MessageQueue]*lane{}, jumped: make(chan struct{}, 1), tag: stacktag.New(),
+		assignedQueues: map[protocol.MessageQueue]*assignedQueue{}, assigned: make(chan struct{}), over: make(chan struct{}), joined: time.Now(),
+		parting: map[protocol.MessageQueue]*assignedQueue{}, jumped: make(chan struct{}, 1), tag: stacktag.New(),
 	}
 	now := time.Now().UnixMilli()
 	for _, s := range o.subs {
@@ -105,10 +105,10 @@ func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []Consum
 	if err := m.assemble(); err != nil {
 		return nil, err
 	}
-	if err := m.vet(); err != nil {
+	if err := m.checkServerProgress(); err != nil {
 		return nil, err
 	}
-	m.find = m.share
+	m.find = m.rebalance
 	m.ctx, m.cancel = context.WithCancel(context.WithoutCancel(c.ctx))
 	return m, nil
 }
@@ -117,7 +117,7 @@ func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []Consum
 func (m *member) assemble() (err error) {
 	c, o := m.c, &m.o
 	m.remote = &group.Member{Links: c.links, Routes: c.routes, ClientID: c.id, Group: m.group, Namespace: c.o.ns, Timeout: c.o.timeout, Log: c.o.log}
-	m.progress = &progress.Store{Member: m.remote, OnServer: o.progressFile == "" && (!o.broadcast || o.progressServer), Check: m.vetBroker}
+	m.progress = &progress.Store{Member: m.remote, OnServer: o.progressFile == "" && (!o.broadcast || o.progressServer), Check: m.checkBrokerProgress}
 	if o.progressFile != "" {
 		if m.progress.File, err = progress.Open(o.progressFile); err != nil {
 			return invalid("ProgressFile: %w", err)
@@ -135,7 +135,7 @@ func (m *member) assemble() (err error) {
 	return nil
 }
 
-// subscribeRetries has m get what the group failed to consume before.
+// subscribeRetries subscribes m to the group's retry topic.
 func (m *member) subscribeRetries() {
 	topic := message.RetryTopic(m.group)
 	m.subs[topic] = &protocol.SubscriptionData{
@@ -143,7 +143,7 @@ func (m *member) subscribeRetries() {
 	}
 }
 
-// join makes m known and begins to share the queues. Whatever is sent after it has returned is behind m's origin.
+// join registers m and starts rebalancing. Everything sent after it returns comes after m's origin.
 func (m *member) join() error {
 	marked := make(chan struct{})
 	err := m.register(func() {
@@ -178,7 +178,7 @@ func (m *member) register(life func()) error {
 	return nil
 }
 
-// describe is what heartbeats say of m.
+// describe returns m's entry in a heartbeat.
 func (m *member) describe() protocol.ConsumerData {
 	d := protocol.ConsumerData{
 		GroupName: m.group, ConsumeType: m.kind, MessageModel: m.o.model(), ConsumeFromWhere: protocol.FromLastOffset,
@@ -191,14 +191,14 @@ func (m *member) describe() protocol.ConsumerData {
 	return d
 }
 
-// How often the queues are shared anew when nothing seems to have changed, and how soon after something was missing: at first, and in the long run.
+// The regular rebalance interval, and the first and longest delays before an incomplete rebalance is retried.
 const (
 	shareEvery = 20 * time.Second
 	shareSoon  = 100 * time.Millisecond
 	shareLater = 2 * time.Second
 )
 
-// run shares the queues, renews locks and commits until the member leaves.
+// run rebalances, renews locks and commits until the member leaves.
 func (m *member) run() {
 	commit := time.NewTicker(m.o.commit)
 	defer commit.Stop()
@@ -210,10 +210,10 @@ func (m *member) run() {
 		case <-m.ctx.Done():
 			return
 		case <-commit.C:
-			m.look()
+			m.checkQueues()
 			continue
 		case <-m.jumped:
-			m.look()
+			m.checkQueues()
 			continue
 		case <-m.wake:
 		case <-share.C:
@@ -240,7 +240,7 @@ func (m *member) run() {
 	}
 }
 
-// found has those go on who wait until there is something to consume from.
+// found wakes the callers that wait until there is something to consume from.
 func (m *member) found() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -249,8 +249,8 @@ func (m *member) found() {
 	}
 }
 
-// look does what has to be done now and then for each queue.
-func (m *member) look() {
+// checkQueues does the periodic checks of each queue.
+func (m *member) checkQueues() {
 	if m.kind == protocol.ConsumePassively {
 		for _, l := range m.all() {
 			l.watch(time.Now())
@@ -270,10 +270,10 @@ func isClosed(ch chan struct{}) bool {
 	}
 }
 
-// soon has the queues shared anew.
-func (m *member) soon() { signal(m.wake) }
+// requestRebalance requests a rebalance.
+func (m *member) requestRebalance() { signal(m.wake) }
 
-// signal wakes who waits for a channel with room for one, now or later.
+// signal wakes the current or next receiver of a channel of capacity one, without blocking.
 func signal(ch chan<- struct{}) {
 	select {
 	case ch <- struct{}{}:
@@ -281,7 +281,7 @@ func signal(ch chan<- struct{}) {
 	}
 }
 
-// ready waits until the queues were shared for the first time.
+// ready waits for the first rebalance.
 func (m *member) ready(ctx context.Context) error {
 	if m.ctx.Err() != nil { // the select would choose by chance, and a closed receiver could take a message
 		return fmt.Errorf("consumer: %w", ErrClosed)
@@ -301,46 +301,46 @@ func (m *member) ready(ctx context.Context) error {
 	}
 }
 
-// member gives our member of a group, or nil.
+// member returns the client's member of a group, or nil.
 func (c *Client) member(group string) *member {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.members[group]
 }
 
-// membersChanged has the queues of a group shared anew.
+// membersChanged requests a rebalance of a group whose members have changed.
 func (c *Client) membersChanged(cmd *protocol.Command) {
 	group, _ := cmd.Ext.Get("consumerGroup")
 	m := c.member(string(group))
 	if m != nil {
-		m.soon()
+		m.requestRebalance()
 	}
 }
 
-// queuesChanged has the queues of a topic shared anew.
+// queuesChanged requests a rebalance for a topic whose queues have changed.
 func (c *Client) queuesChanged(topic string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.members {
 		if m.subs[topic] != nil {
-			m.soon()
+			m.requestRebalance()
 		}
 	}
 }
 
-// leave gives all queues away, after what is in hand is done, and leaves the group.
+// leave gives up all queues after their running handlers finish, and leaves the group.
 func (m *member) leave() error {
 	defer m.abort()
 	m.cancel()
 	m.running.Wait()
 	m.mu.Lock()
-	lanes := slices.Collect(maps.Values(m.lanes))
-	m.lanes = nil
+	assignedQueues := slices.Collect(maps.Values(m.assignedQueues))
+	m.assignedQueues = nil
 	m.mu.Unlock()
 	var leaving sync.WaitGroup
-	errs := make([]error, len(lanes))
-	for i, l := range lanes {
-		m.hold(l)
+	errs := make([]error, len(assignedQueues))
+	for i, l := range assignedQueues {
+		m.retain(l)
 		leaving.Go(func() { errs[i] = l.leave() })
 	}
 	leaving.Wait()
@@ -350,8 +350,8 @@ func (m *member) leave() error {
 		delete(m.c.members, m.group)
 	}
 	m.c.past.addMember(m)
-	m.farewell = len(m.held()) > 0 // else others would begin with what a handler is still at work on
-	late := m.farewell
+	m.leavePending = len(m.retainedQueues()) > 0 // else others would begin with what a handler is still at work on
+	late := m.leavePending
 	m.c.mu.Unlock()
 	if !late {
 		close(m.over)
@@ -361,7 +361,7 @@ func (m *member) leave() error {
 	return errors.Join(errs...)
 }
 
-// unregister tells the servers that we have left the group, so that others get our queues at once.
+// unregister tells the servers that the member has left the group, so that other members get its queues at once.
 func (m *member) unregister() {
 	m.c.routes.Unregister(&protocol.UnregisterClientRequest{ClientID: m.c.id, ConsumerGroup: m.group})
 }

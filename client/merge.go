@@ -10,17 +10,21 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// mergedSend is a message in a merged batch. The first one has a parcel, which has chosen queue and connection; most others have none.
+// mergedSend is a message in a merged batch. The first message has a pendingSend, which chose the queue and connection; most others have
+// none.
 type mergedSend struct {
-	pc   *parcel
+	pc   *pendingSend
 	ctx  context.Context //nolint:containedctx // for its retries
 	done func(Sent, error)
 	at   int // index+1 of the queue that a retry has to go to, or 0
 }
 
-func (pc *parcel) target() merge.Target { return merge.Target{Topic: pc.topic, Broker: pc.to.Name} }
+func (pc *pendingSend) target() merge.Target {
+	return merge.Target{Topic: pc.topic, Broker: pc.to.Name}
+}
 
-// join adds a message to a waiting batch without making a parcel. It does nothing unless that works at once, and nobody else has to see the message.
+// join adds a message to a waiting batch without allocating a pendingSend. It does so only if that needs no waiting and no other code has
+// to see the message.
 func (p *Producer) join(ctx context.Context, m *Message, done func(Sent, error)) bool {
 	if !p.merger.Busy() || m == nil || len(m.Body) >= p.joinBelow || m.checkContent() != nil { // a batch has a valid topic
 		return false
@@ -41,7 +45,7 @@ func (p *Producer) join(ctx context.Context, m *Message, done func(Sent, error))
 	})
 }
 
-// joinLimit is the size from which a body needs a parcel.
+// joinLimit returns the body size from which a message needs its own pendingSend.
 func (p *Producer) joinLimit() int {
 	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 {
 		return 0
@@ -52,8 +56,8 @@ func (p *Producer) joinLimit() int {
 	return min(merge.MaxMessageBytes, p.o.compressAt)
 }
 
-// merge offers a parcel to the merger. With the name of its broker, and a connection, the parcel may begin a batch.
-func (p *Producer) merge(pc *parcel, broker string) bool {
+// merge offers a send to the merger. If the broker's name and a connection are known, the send may begin a new batch.
+func (p *Producer) merge(pc *pendingSend, broker string) bool {
 	if !pc.crowded || p.linger != nil || pc.sysFlag&message.FlagTransactionMask != 0 {
 		return false
 	}
@@ -63,10 +67,10 @@ func (p *Producer) merge(pc *parcel, broker string) bool {
 	if pc.at > 0 {
 		key.Broker, msg.Queue = broker, pc.to.ID
 	}
-	return p.merger.Add(key, pc.flight.Cohort, broker, &msg, mergedSend{pc: pc})
+	return p.merger.Add(key, pc.reservation.Cohort, broker, &msg, mergedSend{pc: pc})
 }
 
-// sendMerged makes one request, which is never repeated: after a failure each message goes on alone, with its own context.
+// sendMerged sends a merged batch once. After a failure, each message is retried alone, with its own context.
 func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
 	first, count := b.Members[0].pc, int64(len(b.Members))
 	if count == 1 {
@@ -81,19 +85,19 @@ func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
 	if len(b.Queues) > 0 {
 		batch.to.ID = protocol.NoQueue
 	}
-	batch.flight.Bytes, batch.flight.Messages, batch.flight.Cohort = b.Bytes+count*int64(len(first.topic)), count, first.flight.Cohort
+	batch.reservation.Bytes, batch.reservation.Messages, batch.reservation.Cohort = b.Bytes+count*int64(len(first.topic)), count, first.reservation.Cohort
 	if !p.transmit(batch, func(answer *protocol.Command, err error) { p.merger.Answered(); p.finishMerged(batch, answer, err) }) {
 		p.merger.Answered()
 	}
 }
 
 // finishMerged takes the answer to a merged batch.
-func (p *Producer) finishMerged(batch *parcel, answer *protocol.Command, err error) {
+func (p *Producer) finishMerged(batch *pendingSend, answer *protocol.Command, err error) {
 	defer batch.sequence.answered()
 	if batch.sent, err = batch.outcome(answer, err); err == nil {
 		p.stats.sent.Add(batch.count)
 		batch.merged.Stored(batch.sent.OffsetID)
-		p.gate.CallBack(&batch.flight)
+		p.gate.CallBack(&batch.reservation)
 		return
 	}
 	parts := p.separate(batch)
@@ -102,7 +106,7 @@ func (p *Producer) finishMerged(batch *parcel, answer *protocol.Command, err err
 		p.startSingly(batch, parts)
 	} else {
 		for _, pc := range parts {
-			pc.to, pc.link, pc.doubt, pc.probe = batch.to, batch.link, batch.doubt, batch.probe
+			pc.to, pc.link, pc.maybeStored, pc.probe = batch.to, batch.link, batch.maybeStored, batch.probe
 			p.retry(pc, err)
 		}
 	}
@@ -110,13 +114,13 @@ func (p *Producer) finishMerged(batch *parcel, answer *protocol.Command, err err
 }
 
 // startSingly sends the messages of a refused batch one by one, as if for the first time.
-func (p *Producer) startSingly(batch *parcel, parts []*parcel) {
+func (p *Producer) startSingly(batch *pendingSend, parts []*pendingSend) {
 	for _, pc := range parts {
 		pc.crowded = false
 	}
 	if s := batch.sequence; s != nil {
 		for _, pc := range parts {
-			s.hold(pc)
+			s.block(pc)
 		}
 		return
 	}
@@ -127,8 +131,8 @@ func (p *Producer) startSingly(batch *parcel, parts []*parcel) {
 	}()
 }
 
-// separate gives each message of a merged batch a parcel.
-func (p *Producer) separate(batch *parcel) (parts []*parcel) {
+// separate splits a merged batch into one pendingSend for each message.
+func (p *Producer) separate(batch *pendingSend) (parts []*pendingSend) {
 	members := message.NewBatchReader(batch.body)
 	for i, s := range batch.merged.Members {
 		flag, body, properties, _ := members.Next()
@@ -139,7 +143,7 @@ func (p *Producer) separate(batch *parcel) (parts []*parcel) {
 			pc.own, pc.buffer, pc.props = Message{Topic: batch.m.Topic, Flag: flag}, append(pc.buffer, body...), append(pc.props, properties...)
 			pc.m, pc.topic, pc.id, pc.body, pc.count, pc.ctx, pc.done = &pc.own, batch.topic, string(id), pc.buffer, 1, s.ctx, s.done
 			pc.at, pc.born, pc.began = s.at, batch.born, batch.began
-			pc.flight.Bytes, pc.flight.Messages, pc.flight.Cohort = pc.size(), 1, batch.flight.Cohort
+			pc.reservation.Bytes, pc.reservation.Messages, pc.reservation.Cohort = pc.size(), 1, batch.reservation.Cohort
 		}
 		pc.sequence, pc.number = batch.sequence, batch.number+int64(i)
 		parts = append(parts, pc)
@@ -148,7 +152,7 @@ func (p *Producer) separate(batch *parcel) (parts []*parcel) {
 }
 
 // callNextMerged is CallNext for a merged batch that is stored.
-func (pc *parcel) callNextMerged() bool {
+func (pc *pendingSend) callNextMerged() bool {
 	i, id, offsetID := pc.merged.Next()
 	if i < 0 {
 		return false

@@ -13,39 +13,40 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Message is a message to be sent. It is the caller's again, with its body, keys and properties, when the call that sends it has returned.
+// Message is a message to be sent. The caller may reuse it, including its body, keys and properties, as soon as the sending call returns.
 type Message struct {
 	Topic string
 	Body  []byte
-	// Tag is a name by which subscribers choose: "paid || cancelled".
+	// Tag is a label that subscribers can filter by, with expressions such as "paid || cancelled".
 	Tag string
-	// Keys are what the message is found by later, such as order numbers. A key has no blank.
+	// Keys are business identifiers, such as order numbers, by which the message can be looked up later. A key must not contain spaces.
 	Keys []string
-	// OrderKey keeps messages in order: those with the same one go to the same queue.
+	// OrderKey keeps messages in order: messages with the same OrderKey go to the same queue.
 	OrderKey string
-	// Properties are the application's own; SQL filters see them.
+	// Properties are application-defined attributes, which SQL filters can test.
 	Properties map[string]string
-	// Delay, if more than 0, is how long the message is invisible, to the millisecond. Servers before RocketMQ 5 know levels only.
+	// Delay, postpones delivery, with millisecond precision, if it is positive. Servers before RocketMQ 5 support only DelayLevel.
 	Delay time.Duration
 	// DeliverAt, if set, is when the message becomes visible.
 	DeliverAt time.Time
-	// DelayLevel, if more than 0, is a delay of the server's list: 1 is a second, 3 ten seconds, 5 a minute, 18 two hours by default.
+	// DelayLevel, selects a delay from the server's list, if it is positive. By default, 1 is a second, 3 ten seconds, 5 a minute and 18
+	// two hours.
 	DelayLevel int
-	// Flag is a number that is carried along, for those who need it.
+	// Flag is an application-defined number that is passed to consumers unchanged.
 	Flag int32
-	// ID, if set, is the message's unique id; otherwise the client makes one for each send. Who sends a message again with the same ID has it
-	// stored once by topics that are told to (attribute dedup of our servers). It has no blank; message.NewUniqueKey makes one.
+	// ID, is the message's unique ID. If it is empty, the client generates one for each send. A MetaQ topic with the attribute dedup stores
+	// a message only once if it is resent with the same ID. An ID must not contain spaces; message.NewUniqueKey generates one.
 	ID string
 }
 
-// own are the properties that have a field of Message, or that only we may set.
-var own = map[string]string{
+// reservedProperties lists the properties that correspond to a field of Message, or that only the client may set.
+var reservedProperties = map[string]string{
 	message.PropertyTags: "Tag", message.PropertyKeys: "Keys", message.PropertyShardingKey: "OrderKey", message.PropertyDelayLevel: "DelayLevel",
 	message.PropertyTimerDelayMs: "Delay", message.PropertyTimerDelaySec: "Delay", message.PropertyTimerDeliverMs: "DeliverAt",
 	message.PropertyUniqueKey: "ID", message.PropertyHalf: "", message.PropertyProducerGroup: "", message.PropertyWait: "",
 }
 
-// Check tells what is wrong with m, as a send would. What servers allow, such as the size of a body, only they know.
+// Check validates m as a send would. It does not check the servers' limits, such as the maximum body size.
 func (m *Message) Check() error {
 	if m == nil {
 		return invalid("the message is nil")
@@ -88,7 +89,7 @@ func (m *Message) checkContent() error {
 
 func (m *Message) checkProperties() error {
 	for name, value := range m.Properties {
-		if field, reserved := own[name]; reserved {
+		if field, reserved := reservedProperties[name]; reserved {
 			if field == "" {
 				return invalid("Message.Properties: %s is set by the client", name)
 			}
@@ -155,31 +156,32 @@ type Queue struct {
 	ID     int
 }
 
-// String is topic/broker/id.
+// String returns the queue as "topic/broker/id".
 func (q Queue) String() string { return group.Name(q).String() }
 
-// Sent tells where a message is.
+// Sent is the result of a successful send. It says where the message is stored.
 type Sent struct {
-	ID       string // the message's unique id, the same at its consumers
-	OffsetID string // where it is stored, for tools
+	ID       string // the message's unique ID, which consumers see too
+	OffsetID string // encodes the broker's address and the log position, for lookups by tools
 	Queue    Queue
-	Offset   int64 // in the queue; of a delayed message, where it waits
-	// Handle takes a delayed message back, see [Producer.Recall]. Servers before RocketMQ 5.4 give none.
+	Offset   int64 // offset in the queue; for a delayed message, in the queue where it waits
+	// Handle identifies a delayed message for [Producer.Recall]. It is empty with servers before RocketMQ 5.4.
 	Handle string
-	// Unsafe says that the message is stored, but that the server did not get it to its disk or its replicas in time.
+	// Unsafe means that the message is stored, but was not flushed to disk or replicated in time.
 	Unsafe bool
-	// Spooled says that the topic is available and the node reaches no leader: the message waits on that node's disk, with the Offset -1.
+	// Spooled means that the node could not reach a leader and, because the topic is configured as available, buffered the message on its
+	// own disk. Offset is then -1.
 	Spooled bool
 }
 
-// Delivery is a message that was received. Its bytes may be kept, except with [ReuseMemory], and must not be changed.
+// Delivery is a received message. Its byte slices must not be modified. They stay valid indefinitely, except with [ReuseMemory].
 type Delivery struct {
 	Queue
 	Body   []byte
-	Offset int64 // in its queue
-	// Attempt is 1 for the first delivery, and one more for each retry. Who reads dead letters counts from 1 again.
+	Offset int64 // offset of the message in its queue
+	// Attempt is 1 for the first delivery, and increases with each retry. For a consumer of dead letters it starts at 1 again.
 	Attempt int
-	// Flag is the producer's number.
+	// Flag is the [Message.Flag] that the producer set.
 	Flag int32
 
 	props    []byte
@@ -188,11 +190,11 @@ type Delivery struct {
 	position int64 // in the broker's log
 	born     int64 // ms
 	stored   int64
-	raw      []byte     // what is stored in place of Body, if that was compressed or kept apart, once it is open
+	raw      []byte     // the stored form of a compressed or separately stored Body; set once the body is decoded
 	lease    *pop.Lease // of a Receiver
 }
 
-// String names the message and its place, for logs. Of the body it gives only the size.
+// String describes the message and its location, for logs. It includes the size of the body, but not the content.
 func (d Delivery) String() string {
 	text := fmt.Sprintf("message %s at %v, offset %d, attempt %d", d.ID(), d.Queue, d.Offset, d.Attempt)
 	if tag := d.Tag(); tag != "" {
@@ -204,13 +206,13 @@ func (d Delivery) String() string {
 	return fmt.Sprintf("%s, %d bytes", text, len(d.Body))
 }
 
-// Property gives a property, or "".
+// Property returns the value of a property, or "" if it is not set.
 func (d *Delivery) Property(name string) string {
 	v, _ := message.Property(d.props, name)
 	return string(v)
 }
 
-// Properties walks all properties, those of the servers too.
+// Properties iterates over all properties, including those set by the servers.
 func (d *Delivery) Properties() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for k, v := range message.Properties(d.props) {
@@ -221,23 +223,23 @@ func (d *Delivery) Properties() iter.Seq2[string, string] {
 	}
 }
 
-// ID is the message's unique id, the same for all attempts.
+// ID returns the message's unique ID, which is the same for all attempts.
 func (d *Delivery) ID() string { return d.Property(message.PropertyUniqueKey) }
 
-// Tag is the message's tag.
+// Tag returns the message's tag.
 func (d *Delivery) Tag() string { return d.Property(message.PropertyTags) }
 
-// Keys are what the message is found by.
+// Keys returns the [Message.Keys] that the producer set.
 func (d *Delivery) Keys() []string { return strings.Fields(d.Property(message.PropertyKeys)) }
 
-// OrderKey is the key of [Message.OrderKey].
+// OrderKey returns the [Message.OrderKey] that the producer set.
 func (d *Delivery) OrderKey() string { return d.Property(message.PropertyShardingKey) }
 
-// LastAttempt says that a failure now makes the message a dead letter. Only our servers tell.
+// LastAttempt reports whether a failure of this attempt makes the message a dead letter. Only MetaQ provides this information.
 func (d *Delivery) LastAttempt() bool { return d.Property(message.PropertyLastAttempt) == "true" }
 
-// Born is when the producer sent the message, by its clock.
+// Born returns the time of the send, by the producer's clock.
 func (d *Delivery) Born() time.Time { return time.UnixMilli(d.born) }
 
-// Stored is when the server stored it.
+// Stored returns the time at which the server stored the message.
 func (d *Delivery) Stored() time.Time { return time.UnixMilli(d.stored) }

@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// Observer is told of every message that a client sends or handles: for traces, and for measurements of your own. Its methods are called by
-// many goroutines at once, and hold up what they are told of. See packages client/oteltrace and client/prom, and the option [WithTrace].
+// Observer is notified of every message that a client sends or handles, for tracing and metrics. Its methods are called concurrently, and
+// block the send or handler until they return. See packages client/oteltrace and client/prom, and the option [WithTrace].
 type Observer interface {
-	// Sending is called before a message of a group of producers leaves. What it sets travels along as a property. done, unless it is nil, is called once, when it is
-	// known what became of the message.
+	// Sending is called before a producer of the given group sends m. set adds a property to the message. If done is not nil, it is called
+	// once with the result of the send.
 	Sending(ctx context.Context, group string, m *Message, set func(name, value string)) (done func(Sent, error))
-	// Handling is called before a handler of a group gets a message. The handler has the context that it gives; done, unless it is nil, is
-	// called with what the handler returns.
+	// Handling is called before a handler of the given group gets d. The handler runs with the context inner. If done is not nil, it is
+	// called with the handler's result.
 	//
-	// For a message of a [Receiver] it is called when the application gets it, and done when that has acknowledged it or put it off, or when its time
-	// is over; inner is not used. Nor is it for a [BatchHandler], of whose messages each is told.
+	// For a [Receiver], Handling is called when the application gets the message, and done when the message is acknowledged, postponed or
+	// expired. For a [BatchHandler], Handling is called for each message. In both cases inner is not used.
 	Handling(ctx context.Context, group string, d *Delivery) (inner context.Context, done func(error))
 }
 
-// WithObserver has somebody told of every message. There may be several.
+// WithObserver adds an [Observer]. The option may be given several times.
 func WithObserver(o Observer) Option {
 	return func(opts *options) {
 		if o == nil {
@@ -31,8 +31,8 @@ func WithObserver(o Observer) Option {
 	}
 }
 
-// watch tells the observers that a parcel is about to leave.
-func (pc *parcel) watch(ctx context.Context, p *Producer) {
+// watch notifies the observers that a message is about to be sent.
+func (pc *pendingSend) watch(ctx context.Context, p *Producer) {
 	for _, o := range p.c.o.observers {
 		if done := o.Sending(ctx, p.o.group, pc.m, pc.set); done != nil {
 			pc.watching = append(pc.watching, done)
@@ -44,8 +44,8 @@ func (pc *parcel) watch(ctx context.Context, p *Producer) {
 	}
 }
 
-// tell tells the observers what became of it.
-func (pc *parcel) tell() {
+// tell reports the result of the send to the observers.
+func (pc *pendingSend) tell() {
 	for _, done := range pc.watching {
 		done(pc.sent, pc.err)
 	}
@@ -59,7 +59,7 @@ func (k *Consumer) observed(ctx context.Context, d *Delivery) error {
 	return err
 }
 
-// watched tells the observers that somebody gets a message. done is to be called with what becomes of it.
+// watched notifies the observers that the application gets a message. The caller must call done with the result.
 func (m *member) watched(ctx context.Context, d *Delivery) (inner context.Context, done func(error)) {
 	if len(m.c.o.observers) == 0 && m.c.tracer == nil {
 		return ctx, func(error) {}

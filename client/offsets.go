@@ -9,14 +9,14 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// all gives the lanes that are ours.
-func (m *member) all() []*lane {
+// all returns the queues assigned to the member.
+func (m *member) all() []*assignedQueue {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Collect(maps.Values(m.lanes))
+	return slices.Collect(maps.Values(m.assignedQueues))
 }
 
-// offsetsReset follows an administrator who has reset the offsets of a group.
+// offsetsReset handles the server's notification that an administrator has reset a group's offsets.
 func (c *Client) offsetsReset(cmd *protocol.Command) {
 	var h protocol.ResetOffsetRequest
 	var body protocol.ResetOffsetBody
@@ -30,7 +30,7 @@ func (c *Client) offsetsReset(cmd *protocol.Command) {
 		return
 	}
 	for _, l := range m.all() {
-		if to, ok := body.OffsetTable[l.place.Key]; ok && to != math.MaxInt64 {
+		if to, ok := body.OffsetTable[l.location.Key]; ok && to != math.MaxInt64 {
 			c.o.log.Info("an administrator has reset the offset of a queue", "queue", l.queue, "to", to)
 			l.fetched.Move(to)
 		}

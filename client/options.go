@@ -16,7 +16,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Option is a setting of a [Client].
+// Option configures a [Client].
 type Option func(*options)
 
 type options struct {
@@ -35,24 +35,25 @@ type options struct {
 	errs      []error
 }
 
-// WithLogger has the client log there: what it had to mend by itself, as warnings, and the rest as debug. Default: slog.Default().
+// WithLogger sets the logger. Problems from which the client recovers are logged as warnings, and everything else at debug level. Default:
+// slog.Default().
 func WithLogger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
 
 // WithTLS encrypts all connections.
 func WithTLS(config *tls.Config) Option { return func(o *options) { o.tls = config } }
 
-// WithDialer makes the connections, for proxies and tests. Default: a net.Dialer's.
+// WithDialer sets the function that opens connections, for proxies and tests. Default: a net.Dialer.
 func WithDialer(dial func(ctx context.Context, network, addr string) (net.Conn, error)) Option {
 	return func(o *options) { o.dial = dial }
 }
 
-// WithTimeout bounds connecting and each single request to a server: default 3 s. What a call does in all is bounded by its context.
+// WithTimeout limits the time for connecting and for each single request. Default: 3 s. The total time of a call is limited by its context.
 func WithTimeout(d time.Duration) Option {
 	return func(o *options) { o.timeout = positive(&o.errs, "WithTimeout", d) }
 }
 
-// WithIntervals sets how often servers hear from us (default 30 s; they forget clients after 120 s) and how often the places of topics
-// are asked for (default 30 s; also at once when a send fails).
+// WithIntervals sets how often heartbeats are sent and how often topic routes are refreshed. Both default to 30 s. Servers forget a client
+// after 120 s without a heartbeat. Routes are also refreshed at once when a send fails.
 func WithIntervals(heartbeat, routes time.Duration) Option {
 	return func(o *options) {
 		o.heartbeat = positive(&o.errs, "WithIntervals", heartbeat)
@@ -60,12 +61,12 @@ func WithIntervals(heartbeat, routes time.Duration) Option {
 	}
 }
 
-// WithName is the last part of the client's id, which administrators see; it must be unique among the members of a group. Default:
-// process id and a number.
+// WithName sets the last part of the client ID, which administrators see. It must be unique among the members of a group. Default: the
+// process ID and a number.
 func WithName(name string) Option { return func(o *options) { o.name = name } }
 
-// WithNamespace puts the names of topics and groups into a namespace, as RocketMQ's clients do: orders is NAMESPACE%orders to the
-// servers. Messages come with the names that the application knows.
+// WithNamespace prefixes topic and group names with a namespace, as RocketMQ's clients do: the servers see orders as NAMESPACE%orders.
+// Received messages have the names without the prefix.
 func WithNamespace(ns string) Option { return func(o *options) { o.ns = namespace.Name(ns) } }
 
 // WithCredentials signs all requests for servers with access control. The access key is the user's name. See also [Client.SetCredentials].
@@ -73,17 +74,16 @@ func WithCredentials(accessKey, secretKey string) Option {
 	return func(o *options) { o.access.Set(accessKey, secretKey) }
 }
 
-// WithBodyStore keeps bodies that are too large for a message in a store outside of the servers: see [LargeBodies]. Producers and consumers need
-// the same one.
+// WithBodyStore stores oversized bodies outside the servers; see [LargeBodies]. Producers and consumers must use the same store.
 func WithBodyStore(s BodyStore) Option { return func(o *options) { o.bodies = s } }
 
-// WithTrace writes what becomes of messages to a trace topic, in the form of RocketMQ's clients, for mqadmin, the dashboard and metaq message trace:
-// "" is the servers' own, RMQ_SYS_TRACE_TOPIC. What cannot be written is left out.
+// WithTrace writes message trace events to a topic, in the format of RocketMQ's clients, for mqadmin, the dashboard and `metaq message
+// trace`. An empty topic means RMQ_SYS_TRACE_TOPIC. Events that cannot be written are dropped.
 func WithTrace(topic string) Option {
 	return func(o *options) { o.trace = cmp.Or(topic, message.TopicTrace) }
 }
 
-// positive gives v, and notes an error of the option unless that is more than 0.
+// positive returns v, and appends an error about the option to errs unless v is positive.
 func positive[T ~int | ~int64](errs *[]error, option string, v T) T {
 	if v <= 0 {
 		*errs = append(*errs, invalid("%s: %v is not more than 0", option, v))

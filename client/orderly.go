@@ -9,14 +9,14 @@ import (
 
 // orderly has each queue handled by one worker at a time, in order.
 type orderly struct {
-	c    *Consumer
-	room chan struct{} // taken by handlers that run
+	c     *Consumer
+	slots chan struct{} // semaphore that limits running handlers
 }
 
-func (o *orderly) add(l *lane, _ *batch) { o.schedule(l) }
+func (o *orderly) add(l *assignedQueue, _ *batch) { o.schedule(l) }
 
-// schedule has a queue worked on, unless somebody does.
-func (o *orderly) schedule(l *lane) {
+// schedule starts a worker for a queue, unless one is running.
+func (o *orderly) schedule(l *assignedQueue) {
 	l.mu.Lock()
 	begin := !l.busy && l.fetched.Oldest().Batch != nil && !l.fetched.Stopped()
 	if begin {
@@ -28,8 +28,8 @@ func (o *orderly) schedule(l *lane) {
 	}
 }
 
-// first is the oldest message that is not done.
-func (l *lane) first() item {
+// first returns the oldest unfinished message.
+func (l *assignedQueue) first() item {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	it := l.fetched.Oldest()
@@ -39,8 +39,8 @@ func (l *lane) first() item {
 	return it
 }
 
-// work handles what is there of a queue, until it has to wait.
-func (o *orderly) work(l *lane) {
+// work handles the buffered messages of a queue until it has to wait.
+func (o *orderly) work(l *assignedQueue) {
 	for it := l.first(); it.Batch != nil; it = l.first() {
 		wait, goOn := o.one(l, it)
 		if !goOn {
@@ -58,8 +58,8 @@ func (o *orderly) work(l *lane) {
 	}
 }
 
-// still waits until it is certain whether the queue is ours, and tells.
-func (l *lane) still() bool {
+// confirmOwnership waits until the ownership of the queue's lock is certain, and reports whether the member has it.
+func (l *assignedQueue) confirmOwnership() bool {
 	for !l.Owns() {
 		if !period.Sleep(l.ctx, minSuspend) {
 			return false
@@ -68,18 +68,18 @@ func (l *lane) still() bool {
 	return true
 }
 
-// How long an ordered queue waits after a failure: as RocketMQ's clients have it.
+// How long an ordered queue waits after a failure. The values are those of RocketMQ's clients.
 const (
 	suspend    = time.Second
 	minSuspend = 10 * time.Millisecond
 	maxSuspend = 30 * time.Second
 )
 
-// one has a message handled. It tells how long the queue has to wait then, or that it is over.
-func (o *orderly) one(l *lane, it item) (wait time.Duration, goOn bool) {
+// one handles one message. It returns how long the queue must then wait, or that the queue has been stopped.
+func (o *orderly) one(l *assignedQueue, it item) (wait time.Duration, goOn bool) {
 	select {
-	case o.room <- struct{}{}:
-		defer func() { <-o.room }()
+	case o.slots <- struct{}{}:
+		defer func() { <-o.slots }()
 	case <-l.ctx.Done():
 		return 0, false
 	}
@@ -96,29 +96,29 @@ func (o *orderly) one(l *lane, it item) (wait time.Duration, goOn bool) {
 	return o.c.settleInOrder(l, it, o.c.consume(l, it.Message()))
 }
 
-// settleInOrder does what the result of a handler asks for. It tells how long the queue has to wait for the next attempt, 0 if the message is done,
-// or that the queue is over.
-func (k *Consumer) settleInOrder(l *lane, it item, err error) (wait time.Duration, goOn bool) {
+// settleInOrder acts on a handler's result. It returns the wait before the next attempt, 0 if the message is finished, or that the queue
+// has been stopped.
+func (k *Consumer) settleInOrder(l *assignedQueue, it item, err error) (wait time.Duration, goOn bool) {
 	d := it.Message()
-	if !l.still() {
+	if !l.confirmOwnership() {
 		return 0, false // somebody else may have the queue: it is for them to say what becomes of the message
 	}
 	if err == nil {
 		k.m.stats.consumed.Add(1)
-		l.did(it)
+		l.markFinished(it)
 		return 0, true
 	}
-	k.complain(d, err)
+	k.logFailure(d, err)
 	if most := k.m.o.attempts; levelOf(err) < 0 || most > 0 && d.Attempt >= most {
 		if l.sendBack(d, -1, err) != nil {
 			return 0, false
 		}
-		l.did(it)
+		l.markFinished(it)
 		return 0, true
 	}
 	d.Attempt++
 	wait = suspend
-	if p, ok := errors.AsType[*postponed](err); ok {
+	if p, ok := errors.AsType[*retryLaterError](err); ok {
 		wait = min(max(p.after, minSuspend), maxSuspend)
 	}
 	return wait, true

@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/orderkey"
 )
 
-// choose gives pc the queue for the next attempt, which begins now.
-func (p *Producer) choose(ctx context.Context, pc *parcel, now time.Time) error {
+// choose selects the queue for the attempt that begins now.
+func (p *Producer) choose(ctx context.Context, pc *pendingSend, now time.Time) error {
 	r, err := p.c.routes.Get(ctx, pc.topic)
 	if err != nil {
 		return err
@@ -18,7 +18,7 @@ func (p *Producer) choose(ctx context.Context, pc *parcel, now time.Time) error 
 	if len(r.Write) == 0 {
 		return fmt.Errorf("%w: %s cannot be written to, or its brokers are away", ErrNoQueue, pc.m.Topic)
 	}
-	pc.makes = r.Template
+	pc.createsTopic = r.Template
 	if pc.at == 0 {
 		pc.at = p.fixed(pc.m, r, cluster.IsByID(ctx))
 	}
@@ -30,7 +30,7 @@ func (p *Producer) choose(ctx context.Context, pc *parcel, now time.Time) error 
 	return nil
 }
 
-// fixed is index+1 of the queue to which m has to go, or 0 if it may go anywhere.
+// fixed returns index+1 of the queue to which m must go, or 0 if any queue will do.
 func (p *Producer) fixed(m *Message, r *cluster.Route, byID bool) int {
 	switch {
 	case p.o.pick != nil:

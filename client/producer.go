@@ -17,17 +17,17 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Producer sends messages. All its methods may be called by any goroutine. One producer is enough for all topics.
+// Producer sends messages. It is safe for concurrent use, and one producer is enough for all topics.
 type Producer struct {
 	c      *Client
 	o      producerOptions
 	group  string // as the servers know it
 	gate   *inflight.Gate
 	picker *cluster.Picker
-	linger *linger.Collector[*parcel] // nil without option Linger
+	linger *linger.Collector[*pendingSend] // nil without option Linger
 	merger *merge.Merger[mergedSend]
 	large  sync.Map  // topics with large messages that were warned of
-	unused sync.Pool // parcels: with their room for properties half of what an asynchronous send would allocate
+	unused sync.Pool // of pendingSend; reuse saves half of what an asynchronous send would allocate
 	stats  producerStats
 
 	joinBelow int // see joinLimit
@@ -41,7 +41,7 @@ type Producer struct {
 	abort   context.CancelFunc
 }
 
-// Producer makes a producer. A client has one for each group name.
+// Producer creates a producer. A client can have one producer for each group name.
 func (c *Client) Producer(opts ...ProducerOption) (*Producer, error) {
 	p, err := c.newProducer(opts...)
 	if err != nil {
@@ -82,8 +82,8 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	return p, nil
 }
 
-// Close waits for what is under way, with callbacks and local transactions, and closes the producer: so these must not call it. Sends that begin later
-// fail with [ErrClosed].
+// Close waits for pending sends, callbacks and local transactions, and closes the producer. Callbacks and local transactions must therefore
+// not call it. Later sends fail with [ErrClosed].
 func (p *Producer) Close() { p.closing.Do(p.close) }
 
 func (p *Producer) close() {
@@ -98,7 +98,8 @@ func (p *Producer) close() {
 		p.c.past.addProducer(p)
 	}
 	p.c.mu.Unlock()
-	// Brokers have to ask others about our transactions now. And who has answered has read the one-way messages before.
+	// Brokers must now check this producer's transactions with other producers. A response also proves that the broker has read the earlier
+	// one-way messages.
 	if p.o.check != nil || p.oneWay.Load() {
 		p.c.routes.Unregister(&protocol.UnregisterClientRequest{ClientID: p.c.id, ProducerGroup: p.group})
 	}
@@ -113,14 +114,15 @@ func (p *Producer) limited(ctx context.Context) (context.Context, context.Cancel
 	return remoting.Within(ctx, p.o.limit)
 }
 
-// Send sends a message and waits until the server has it. After an error that matches [ErrUncertain], it may have it nevertheless.
+// Send sends a message and waits until the server has stored it. If the error matches [ErrUncertain], the message may have been stored
+// anyway.
 func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
 	if p.lingers(m) {
 		return p.sendTogether(ctx, m)
 	}
-	pc, err := p.admit(ctx, m, manner{})
+	pc, err := p.admit(ctx, m, prepareMode{})
 	if err != nil {
 		return Sent{}, err
 	}
@@ -128,16 +130,16 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
 	return p.deliver(ctx, pc, 0)
 }
 
-// lingers tells whether m waits for others to travel with.
+// lingers reports whether m waits to be batched with others.
 func (p *Producer) lingers(m *Message) bool { return p.linger != nil && m != nil && !m.delayed() }
 
-// sendTogether sends a message with others and waits for what becomes of it.
+// sendTogether sends a message as part of a linger batch and waits for its result.
 func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
 	type outcome struct {
 		sent Sent
 		err  error
 	}
-	pc, err := p.admit(ctx, m, manner{batched: true, detached: true})
+	pc, err := p.admit(ctx, m, prepareMode{batched: true, detached: true})
 	if err != nil {
 		return Sent{}, err
 	}
@@ -152,14 +154,14 @@ func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
 	}
 }
 
-// SendAsync sends a message and has done called, exactly once, with what became of it. It waits, as far as ctx allows, when too much is
-// under way, or when the topic is new to the client. m and its body may be used again as soon as it returns.
+// SendAsync sends a message and calls done exactly once with the result. It blocks, as long as ctx allows, only while the [MaxInFlight]
+// limit is reached or the route of a new topic is fetched. m and its body may be reused as soon as SendAsync returns.
 //
-// MetaQ stores the messages of one [Message.OrderKey] in the order of the calls, also while there is no connection and across a change of leader.
-// A message is overtaken only if the server refuses it and takes a later one that was already under way. Later messages do not fail with it.
+// MetaQ stores the messages of one [Message.OrderKey] in the order of the calls, even across reconnects and leader changes. A message is
+// overtaken only if the server refuses it and accepts a later one that was already in flight. Later messages do not fail with it.
 //
-// done may send, and wait. Callbacks are called in turn while they are quick, and beside one that is not: what they share needs a lock. If done is nil,
-// a failure is logged, and returned by the next [Producer.Flush].
+// done may send and may block. Callbacks run one at a time while they are quick, but concurrently with a slow one, so shared state needs a
+// lock. If done is nil, a failure is logged, and returned by the next [Producer.Flush].
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, error)) {
 	if done == nil {
 		done = p.logFailure
@@ -167,7 +169,7 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, er
 	if p.join(ctx, m, done) {
 		return
 	}
-	pc, err := p.admit(ctx, m, manner{batched: p.lingers(m), detached: true})
+	pc, err := p.admit(ctx, m, prepareMode{batched: p.lingers(m), detached: true})
 	if err != nil {
 		done(Sent{}, err)
 		return
@@ -187,11 +189,11 @@ func (p *Producer) logFailure(_ Sent, err error) {
 	}
 }
 
-// SendOneWay sends a message and does not ask what became of it. An error says that it cannot have arrived.
+// SendOneWay sends a message without waiting for a response. An error means that the message cannot have arrived.
 func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
-	pc, err := p.admit(ctx, m, manner{})
+	pc, err := p.admit(ctx, m, prepareMode{})
 	if err != nil {
 		return err
 	}
@@ -212,7 +214,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 	return cluster.Unanswered(k.Oneway(p.request(pc)))
 }
 
-// SendBatch sends messages of one topic in one request: the server stores all or none. Delayed ones are not allowed.
+// SendBatch sends messages of one topic in one request. The server stores all or none. Delayed messages are not allowed.
 func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
@@ -227,20 +229,20 @@ func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error)
 			return nil, invalid("message %d of the batch: it is nil, delayed, or has another topic or OrderKey than the first", i)
 		}
 	}
-	parcels := make([]*parcel, 0, len(ms))
+	sends := make([]*pendingSend, 0, len(ms))
 	for i, m := range ms {
-		pc, err := p.prepare(ctx, m, manner{batched: true})
+		pc, err := p.prepare(ctx, m, prepareMode{batched: true})
 		if err != nil {
-			abandon(parcels, err)
+			abandon(sends, err)
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
-		parcels = append(parcels, pc)
+		sends = append(sends, pc)
 	}
-	return p.sendAll(ctx, p.together(parcels))
+	return p.sendAll(ctx, p.newBatch(sends))
 }
 
 // sendAll sends a batch and waits for the answer.
-func (p *Producer) sendAll(ctx context.Context, batch *parcel) ([]Sent, error) {
+func (p *Producer) sendAll(ctx context.Context, batch *pendingSend) ([]Sent, error) {
 	err := p.enter(ctx, batch)
 	if err == nil {
 		defer p.release(batch)
@@ -261,7 +263,7 @@ func (p *Producer) sendAll(ctx context.Context, batch *parcel) ([]Sent, error) {
 }
 
 // abandon tells the observers that the messages of a batch have failed.
-func abandon(parts []*parcel, err error) {
+func abandon(parts []*pendingSend, err error) {
 	for _, pc := range parts {
 		pc.err = err
 		pc.tell()

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// ProducerOption is a setting of a [Producer].
+// ProducerOption configures a [Producer].
 type ProducerOption func(*producerOptions)
 
 type producerOptions struct {
@@ -29,14 +29,14 @@ type producerOptions struct {
 	errs        []error
 }
 
-// ProducerGroup names the producer's group: default "metaq-producer". Servers ask all members of a group what became of a transaction, so
-// those who send transactions need a name of their own.
+// ProducerGroup sets the producer's group. Default: "metaq-producer". Servers may ask any member of a group for the outcome of a
+// transaction, so an application that sends transactions needs its own group name.
 func ProducerGroup(name string) ProducerOption { return func(o *producerOptions) { o.group = name } }
 
-// Retries is how often a message is sent again, elsewhere if possible: default 2. It never takes longer than the context allows.
+// Retries sets how many times a failed send is retried, on another broker if possible, within the context's deadline. Default: 2.
 //
-// Attempts that reach no server do not count: a send waits for servers that have gone away, as long as its context or [SendLimit] allows. It does not
-// with Retries(0), nor when the client has never reached any.
+// Attempts that reach no server do not count: a send waits for unreachable servers as long as its context or [SendLimit] allows. It does
+// not wait with Retries(0), or if the client has never reached a server.
 func Retries(n int) ProducerOption {
 	return func(o *producerOptions) {
 		if n < 0 {
@@ -46,22 +46,24 @@ func Retries(n int) ProducerOption {
 	}
 }
 
-// SendLimit bounds sends whose context has no deadline, with all retries: default 30 s, which outlasts the restart of a broker.
+// SendLimit limits the total time of a send whose context has no deadline, including retries. Default: 30 s, which outlasts a broker
+// restart.
 func SendLimit(d time.Duration) ProducerOption {
 	return func(o *producerOptions) { o.limit = positive(&o.errs, "SendLimit", d) }
 }
 
-// Picker chooses one of the queues of a topic for a message: it gives an index of queues, which are sorted and not empty.
+// Picker chooses the queue for a message. It returns an index into queues, which is sorted and not empty.
 type Picker func(m *Message, queues []Queue) int
 
-// Pick has a function choose the queue. A message stays at its queue when it is sent again. Default: messages with an [Message.OrderKey] go by
-// its hash, as Java's clients have it, the others in turn: one by one, or a merged batch at a time.
+// Pick sets the function that chooses queues. A retry uses the same queue. By default, a message with a [Message.OrderKey] is routed by the
+// key's hash, as in the Java client. Other messages are distributed round-robin, singly or as merged batches.
 func Pick(pick Picker) ProducerOption { return func(o *producerOptions) { o.pick = pick } }
 
-// PickFastest sends to the broker that answered fastest of late, and only now and then to the others, to see how they do.
+// PickFastest prefers the broker with the lowest recent latency, and occasionally sends to the others to measure theirs.
 func PickFastest() ProducerOption { return func(o *producerOptions) { o.fastest = true } }
 
-// Compress sets how bodies are compressed, from how many bytes on: default [ZLIB] from 4 KiB. Clients before RocketMQ 5 know ZLIB only.
+// Compress sets the compression algorithm and the minimum body size, in bytes, to compress. Default: [ZLIB] from 4 KiB. Clients before
+// RocketMQ 5 can read only ZLIB.
 func Compress(with Compression, from int) ProducerOption {
 	return func(o *producerOptions) {
 		if with < NoCompression || with > ZSTD {
@@ -74,10 +76,11 @@ func Compress(with Compression, from int) ProducerOption {
 	}
 }
 
-// LargeBodies has messages sent whose bodies are larger than the servers take, or than from bytes, if that is more than 0: the body is kept apart,
-// in pieces in the topic [TopicBodies], or where [WithBodyStore] says, and consumers of this package get the message as a whole. Others see
-// where the body is. Sends of such messages wait until the body is stored. Servers must keep bodies as long as anybody wants the message: mind
-// long delays.
+// LargeBodies allows bodies that exceed the servers' size limit. Such a body is stored separately, in pieces in the topic [TopicBodies] or
+// in the store from [WithBodyStore]. If from is positive, so is any body of at least from bytes. The send waits until the body is stored.
+//
+// Consumers of this package get the whole message; other clients get only a reference to the body. Bodies must be retained as long as their
+// messages may be consumed, so take long delays into account.
 func LargeBodies(from int) ProducerOption {
 	return func(o *producerOptions) {
 		if from < 0 {
@@ -87,7 +90,7 @@ func LargeBodies(from int) ProducerOption {
 	}
 }
 
-// MaxInFlight bounds what is under way: default 64 MiB and 16,384 messages. Sends wait for room.
+// MaxInFlight limits the bytes and messages of unfinished sends. At the limit, further sends wait. Default: 64 MiB and 16,384 messages.
 func MaxInFlight(bytes int64, messages int) ProducerOption {
 	return func(o *producerOptions) {
 		if bytes <= 0 || messages <= 0 {
@@ -97,11 +100,12 @@ func MaxInFlight(bytes int64, messages int) ProducerOption {
 	}
 }
 
-// FailWhenFull has sends fail with [ErrFull] when there is no room, instead of waiting.
+// FailWhenFull makes sends fail with [ErrFull] at the [MaxInFlight] limit, instead of waiting.
 func FailWhenFull() ProducerOption { return func(o *producerOptions) { o.fail = true } }
 
-// Linger has messages to the same topic travel together: they wait for each other so long at most, and until there are so many bytes. It
-// makes sends faster, each a little later; with MetaQ, a busy producer merges asynchronous sends without it. Delayed messages and transactions are not concerned.
+// Linger batches messages to the same topic. A batch is sent after d, or as soon as it reaches the given size in bytes. This raises
+// throughput and adds latency. With MetaQ, a busy producer merges asynchronous sends even without this option. Delayed and transactional
+// messages are not batched.
 func Linger(d time.Duration, bytes int) ProducerOption {
 	return func(o *producerOptions) {
 		if d <= 0 || bytes <= 0 {
@@ -111,8 +115,8 @@ func Linger(d time.Duration, bytes int) ProducerOption {
 	}
 }
 
-// CheckTransactions answers servers that ask what became of a transaction: its producer has died, or did not decide. half is the message. It is not
-// called for transactions whose local part this producer still runs.
+// CheckTransactions sets the function that answers when a server asks for the outcome of a transaction whose producer died or did not
+// decide. half is the transaction's message. check is not called while this producer still runs the local transaction.
 func CheckTransactions(check func(ctx context.Context, half *Delivery) Decision) ProducerOption {
 	return func(o *producerOptions) { o.check = check }
 }
@@ -130,18 +134,18 @@ func newProducerOptions(opts []ProducerOption) producerOptions {
 	return o
 }
 
-// Compression is a way to compress bodies.
+// Compression is a compression algorithm for message bodies.
 type Compression int
 
-// The ways there are. Consumers unpack all of them by themselves.
+// The compression algorithms. Consumers decompress all of them automatically.
 const (
 	NoCompression Compression = iota
-	ZLIB                      // what every client knows
+	ZLIB                      // supported by every client
 	LZ4                       // fastest
 	ZSTD                      // smallest
 )
 
-// compressions are the flags by which a record names them.
+// compressions maps each algorithm to its sysFlag bits.
 var compressions = map[Compression]int32{
 	ZLIB: message.FlagCompressed | message.FlagCompressionZLIB, LZ4: message.FlagCompressed | message.FlagCompressionLZ4,
 	ZSTD: message.FlagCompressed | message.FlagCompressionZSTD,

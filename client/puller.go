@@ -12,8 +12,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Puller is a member of a consumer group that asks for messages when it wants them: Poll in a loop. It either shares the queues of its
-// subscriptions with the group, or reads certain queues that it was assigned.
+// Puller is a consumer that the application drives by calling Poll in a loop. It either shares the queues of its subscriptions with the
+// group, or reads the queues given to [Puller.Assign].
 type Puller struct {
 	m *member
 
@@ -23,13 +23,14 @@ type Puller struct {
 	out     []span // what was handed out and is not done yet
 }
 
-// span is some messages of a batch. It names them, and not their offsets: after a seek or a reset these are fetched, and have to be done, anew.
+// span is a range of messages in a batch. It refers to the batch and not to offsets, because after a seek or reset the same offsets are
+// fetched and consumed again.
 type span struct {
 	pulled
 	from, to int
 }
 
-// Puller joins a group, if it subscribes something.
+// Puller creates a puller, which joins the group if it has a subscription.
 func (c *Client) Puller(group string, opts ...ConsumerOption) (*Puller, error) {
 	m, err := c.newMember(group, protocol.ConsumeActively, opts)
 	if err != nil {
@@ -52,8 +53,9 @@ func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	return queuesOf(topic, r.Read), nil
 }
 
-// Assign reads certain queues, whoever else does, in place of those that were assigned before. It begins at the group's committed offsets; see [Puller.Seek].
-// Errors: [ErrNoQueue] or [ErrNoTopic] if one of them is not there; then nothing has changed.
+// Assign makes the puller read the given queues instead of those assigned before, regardless of other members. Reading starts at the
+// group's committed offsets; see [Puller.Seek]. Errors: [ErrNoQueue] or [ErrNoTopic] if a queue does not exist; the assignment is then
+// unchanged.
 func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 	m := p.m
 	if len(m.subs) > 0 {
@@ -69,8 +71,8 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 		byTopic[q.Topic] = append(byTopic[q.Topic], q)
 	}
 	for _, l := range m.all() {
-		if byTopic[l.place.Key.Topic] == nil {
-			m.giveAway(l.place.Key.Topic, nil)
+		if byTopic[l.location.Key.Topic] == nil {
+			m.giveAway(l.location.Key.Topic, nil)
 		}
 	}
 	m.fetcher.SetOwned(len(queues))
@@ -83,7 +85,7 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 	return nil
 }
 
-// routeOf gives a route that has a queue.
+// routeOf returns a route that has a queue.
 func (p *Puller) routeOf(ctx context.Context, q Queue) (*cluster.Route, error) {
 	c := p.m.c
 	r, err := c.routes.Get(ctx, c.o.ns.Wrap(q.Topic))
@@ -96,14 +98,15 @@ func (p *Puller) routeOf(ctx context.Context, q Queue) (*cluster.Route, error) {
 	return r, err
 }
 
-func (p *Puller) add(l *lane, b *batch) {
+func (p *Puller) add(l *assignedQueue, b *batch) {
 	p.mu.Lock()
 	p.ready = append(p.ready, pulled{b, l})
 	p.mu.Unlock()
 	signal(p.arrived)
 }
 
-// Poll gives the next messages, at most n, and waits for at least one. What it gave before counts as done, unless [ManualCommit] is set.
+// Poll waits for at least one message and returns at most n. The messages from earlier calls then count as consumed, unless [ManualCommit]
+// is set.
 func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 	if n <= 0 {
 		return nil, invalid("Poll: %d messages are not more than 0", n)
@@ -128,13 +131,13 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 	}
 }
 
-// take appends what is there, n messages at most, and counts them.
+// take appends at most n buffered messages to spans, and returns their number.
 func (p *Puller) take(spans []span, n int) (_ []span, count int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.ready) > 0 && count < n {
 		b := p.ready[0]
-		if !b.lane.fetched.Stopped() && !b.lane.fetched.Void(b.batch) {
+		if !b.assigned.fetched.Stopped() && !b.assigned.fetched.Void(b.batch) {
 			from, to := b.TakeUpTo(n - count)
 			spans, count = append(spans, span{b, from, to}), count+to-from
 			if to < len(b.Messages) {
@@ -147,7 +150,8 @@ func (p *Puller) take(spans []span, n int) (_ []span, count int) {
 	return spans, count
 }
 
-// hand gives messages with the bodies that the producers sent. Those whose body is lost are left out; when one cannot be read now, all come again.
+// hand returns the messages with their original bodies. Messages whose body is lost are omitted. If a body is temporarily unreadable, all
+// are fetched again.
 func (p *Puller) hand(ctx context.Context, spans []span, count int) ([]*Delivery, error) {
 	whole := make([]*Delivery, 0, count)
 	for _, s := range spans {
@@ -171,30 +175,30 @@ func (p *Puller) hand(ctx context.Context, spans []span, count int) ([]*Delivery
 	return whole, nil
 }
 
-// giveBack has messages come again that were taken and not handed out.
+// giveBack rewinds messages that were taken from the buffer but not returned to the application.
 func giveBack(spans []span) {
-	for _, s := range spans { // the first of a queue makes its others void
-		s.lane.fetched.Rewind(s.batch, s.from)
+	for _, s := range spans { // the first of a queue makes its others stale
+		s.assigned.fetched.Rewind(s.batch, s.from)
 	}
 }
 
-// settle marks what was handed out as done, and gives the lanes that it was of.
-func (p *Puller) settle() (lanes []*lane) {
+// settle marks the messages that Poll has returned as consumed, and returns their queues.
+func (p *Puller) settle() (assignedQueues []*assignedQueue) {
 	p.mu.Lock()
 	out := p.out
 	p.out = nil
 	p.mu.Unlock()
 	for _, s := range out {
-		s.lane.fetched.Done(s.batch, s.from, s.to)
-		if !slices.Contains(lanes, s.lane) {
-			lanes = append(lanes, s.lane)
+		s.assigned.fetched.Done(s.batch, s.from, s.to)
+		if !slices.Contains(assignedQueues, s.assigned) {
+			assignedQueues = append(assignedQueues, s.assigned)
 		}
 	}
-	return lanes
+	return assignedQueues
 }
 
-// Commit tells the servers that everything is done that Poll has given, and where Seek has gone. Errors: [ErrLost] for queues that are not ours any
-// more, whose messages come again; the others count all the same.
+// Commit commits all messages that Poll has returned, and the offsets set by Seek. Errors: [ErrLost] if some queues were reassigned; their
+// messages will be redelivered, and the other queues are still committed.
 func (p *Puller) Commit(ctx context.Context) error {
 	var errs []error
 	polled := p.settle()
@@ -209,39 +213,39 @@ func (p *Puller) Commit(ctx context.Context) error {
 	return errors.Join(append(errs, p.m.progress.Flush())...)
 }
 
-// Seek goes on from another offset of an own queue. Errors: as of [Consumer.Seek].
+// Seek continues an assigned queue from the given offset. The errors are those of [Consumer.Seek].
 func (p *Puller) Seek(q Queue, offset int64) error {
 	err := p.m.seek(q, offset)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.out = slices.DeleteFunc(p.out, func(s span) bool {
 		// A lost queue may still make its last commit, which must not pass messages that the caller wants again.
-		wanted := errors.Is(err, ErrLost) && s.lane.queue == q && s.Messages[s.to-1].Offset >= offset
-		return wanted || s.lane.fetched.Void(s.batch) // who never commits would keep them for ever
+		wanted := errors.Is(err, ErrLost) && s.assigned.queue == q && s.Messages[s.to-1].Offset >= offset
+		return wanted || s.assigned.fetched.Void(s.batch) // otherwise a puller that never commits would keep them for ever
 	})
 	return err
 }
 
-// SeekTime goes on from what was stored at a time or later, in an own queue.
+// SeekTime continues an assigned queue from the first message stored at or after t.
 func (p *Puller) SeekTime(ctx context.Context, q Queue, t time.Time) error {
-	l, err := p.m.lane(q)
+	l, err := p.m.findAssigned(q)
 	if err != nil {
 		return err
 	}
-	at, err := l.place.At(ctx, t)
+	at, err := l.location.At(ctx, t)
 	if err != nil {
 		return err
 	}
 	return p.Seek(q, at)
 }
 
-// Ready waits until the queues were assigned for the first time.
+// Ready waits until the puller's first queue assignment.
 func (p *Puller) Ready(ctx context.Context) error { return p.m.ready(ctx) }
 
-// Lag tells for each own queue how many messages are still to be consumed.
+// Lag returns the number of unconsumed messages in each assigned queue.
 func (p *Puller) Lag(ctx context.Context) (map[Queue]int64, error) { return p.m.lag(ctx) }
 
-// Close leaves the group. What Poll gave last counts as done, unless [ManualCommit] is set.
+// Close leaves the group. The messages from the last Poll count as consumed, unless [ManualCommit] is set.
 func (p *Puller) Close() error {
 	if !p.m.o.manual {
 		p.settle()

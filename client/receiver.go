@@ -13,9 +13,9 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Receiver is a member of a consumer group that asks for messages when it wants them, and has each of them for a while ([Invisible]): nobody else
-// of the group gets it meanwhile. What is acknowledged in that time is done, everything else comes again, also after a crash. Nobody owns a queue,
-// so there may be more receivers than queues, and a slow message holds up no other.
+// Receiver is a member of a consumer group that leases individual messages on request. A received message is hidden from the rest of the
+// group for a limited time ([Invisible]). Unless it is acknowledged in that time, it is redelivered, also after a crash. Queues have no
+// owner, so there may be more receivers than queues, and a slow message does not block others.
 //
 //	for {
 //		ds, err := r.Receive(ctx, 10)
@@ -23,15 +23,15 @@ import (
 //		err = r.Ack(ctx, ds...)
 //	}
 //
-// Servers call this popping: ours know it, and Apache RocketMQ's since version 5. A group should either receive or have a [Consumer] or [Puller], not
-// both. All methods may be called by any goroutine.
+// RocketMQ calls this pop consumption. MetaQ and Apache RocketMQ 5 support it. A group should not mix receivers with a [Consumer] or
+// [Puller]. A Receiver is safe for concurrent use.
 type Receiver struct {
 	m   *member
 	pop *pop.Receiver
 }
 
-// Receiver joins a group. It needs [Subscribe] or [SubscribeSQL]. A group that has not received yet begins with the oldest message of a young
-// topic, else with the newest, or where [FromFirst] says.
+// Receiver creates a receiver and joins the group. It needs [Subscribe] or [SubscribeSQL]. A group that has not received yet starts at the
+// oldest message if the topic is young or [FromFirst] is set, and otherwise at the newest.
 func (c *Client) Receiver(group string, opts ...ConsumerOption) (*Receiver, error) {
 	m, err := c.newMember(group, protocol.ConsumePop, opts)
 	if err != nil {
@@ -49,9 +49,9 @@ func (c *Client) Receiver(group string, opts ...ConsumerOption) (*Receiver, erro
 	return r, nil
 }
 
-// Receive gives messages, at most n and at most 32, and waits for at least one. What goes wrong meanwhile is tried again until ctx ends; the error tells it then.
-// What cannot go well, such as a condition that the server does not understand, ends it at once. It waits as well while the application has as
-// many messages as [Buffer] allows, which are neither acknowledged nor put off.
+// Receive waits for at least one message and returns at most n, and never more than 32. Temporary failures are retried until ctx ends, and
+// are then included in the error. A permanent failure, such as an invalid filter condition, is returned at once. Receive also waits while
+// the number of messages that are neither acknowledged nor postponed is at the [Buffer] limit.
 func (r *Receiver) Receive(ctx context.Context, n int) ([]*Delivery, error) {
 	if n <= 0 {
 		return nil, invalid("Receive: %d messages are not more than 0", n)
@@ -73,8 +73,8 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Delivery, error) {
 	}
 }
 
-// open makes the bodies what the producers sent. A message whose body cannot be read now comes again later, as after the failure of a handler; the
-// error tells it when there is no other. One whose body is lost comes again until the server gives it up.
+// open restores the original bodies. A message whose body is temporarily unreadable is redelivered later, as after a handler's failure; its
+// error is returned if no other message is left. A message whose body is lost is redelivered until the server gives up.
 func (r *Receiver) open(ctx context.Context, leases []*pop.Lease) ([]*Delivery, error) {
 	ds, whole := make([]Delivery, len(leases)), make([]*Delivery, 0, len(leases))
 	var problem error
@@ -100,7 +100,7 @@ func (r *Receiver) open(ctx context.Context, leases []*pop.Lease) ([]*Delivery, 
 	return nil, problem
 }
 
-// hand notes that the application has messages.
+// hand records that messages were handed to the application.
 func (r *Receiver) hand(ctx context.Context, got []*Delivery) []*Delivery {
 	r.m.stats.received.Add(int64(len(got)))
 	for _, d := range got {
@@ -119,8 +119,8 @@ func leasesOf(ds []*Delivery) []*pop.Lease {
 	return leases
 }
 
-// Ack says that messages are done, and waits until the server has that: they do not come again. It may be repeated. Errors: [ErrExpired] for
-// messages whose time was over before; the others count all the same.
+// Ack acknowledges messages, so that they are not redelivered, and waits for the server's confirmation. It is safe to repeat. Errors:
+// [ErrExpired] if the invisibility time of some messages had passed; the others are still acknowledged.
 func (r *Receiver) Ack(ctx context.Context, ds ...*Delivery) error {
 	if err := r.check(ds); err != nil {
 		return err
@@ -128,7 +128,8 @@ func (r *Receiver) Ack(ctx context.Context, ds ...*Delivery) error {
 	return r.pop.Ack(ctx, leasesOf(ds))
 }
 
-// Later puts a message off: it comes again after d, 0 is at once, as a further attempt. Until then it can still be acknowledged. Errors: [ErrExpired].
+// Later postpones a message: it is redelivered as a new attempt after d, or at once if d is 0. Until then it can still be acknowledged.
+// Errors: [ErrExpired].
 func (r *Receiver) Later(ctx context.Context, m *Delivery, d time.Duration) error {
 	err := r.change(ctx, m, d, failure.Report{})
 	if err == nil {
@@ -137,8 +138,9 @@ func (r *Receiver) Later(ctx context.Context, m *Delivery, d time.Duration) erro
 	return err
 }
 
-// Fail gives a message back as a [Handler] does by returning cause: it comes again after the usual pause, or as [RetryAfter], [Later] or [DeadLetter]
-// say. The text of cause goes with the retry and the dead letter. Errors: [ErrExpired].
+// Fail rejects a message, as a [Handler] does by returning cause. The message is redelivered after the usual retry delay, unless cause
+// comes from [RetryAfter], [Later] or [DeadLetter]. The text of cause is attached to the retry and to the dead letter. Errors:
+// [ErrExpired].
 func (r *Receiver) Fail(ctx context.Context, m *Delivery, cause error) error {
 	if m == nil || cause == nil {
 		return invalid("Fail needs a message and an error")
@@ -161,7 +163,7 @@ func (r *Receiver) Fail(ctx context.Context, m *Delivery, cause error) error {
 	return err
 }
 
-// Extend gives the application more time with a message: d from now on, in place of what is left. See [Renew] for having that done. Errors: [ErrExpired].
+// Extend sets the remaining invisibility time of a message to d. [Renew] does this automatically. Errors: [ErrExpired].
 func (r *Receiver) Extend(ctx context.Context, m *Delivery, d time.Duration) error {
 	return r.change(ctx, m, d, failure.Report{})
 }
@@ -179,7 +181,7 @@ func (r *Receiver) change(ctx context.Context, m *Delivery, d time.Duration, rep
 	return nil
 }
 
-// check makes sure that messages are ours.
+// check verifies that the messages came from this receiver.
 func (r *Receiver) check(ds []*Delivery) error {
 	if r.m.ctx.Err() != nil {
 		return fmt.Errorf("receiver: %w", ErrClosed)
@@ -192,7 +194,7 @@ func (r *Receiver) check(ds []*Delivery) error {
 	return nil
 }
 
-// Close leaves the group and ends calls of Receive. What is not acknowledged by then comes again when its time is over.
+// Close leaves the group and interrupts calls of Receive. Unacknowledged messages are redelivered when their invisibility time ends.
 func (r *Receiver) Close() error {
 	err := r.m.close()
 	r.pop.Abandon(fmt.Errorf("receiver: %w", ErrClosed))

@@ -37,12 +37,12 @@ func (r *replies) take(id string) chan *Delivery {
 	return ch
 }
 
-// Request sends a message and waits for the reply of whoever consumes it. Errors: [ErrNoReply] when the message has arrived and no
-// reply came in time; those of [Producer.Send].
+// Request sends a message and waits for its consumer's reply. Errors: [ErrNoReply] if the message was stored but no reply came in time, and
+// the errors of [Producer.Send].
 func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
-	pc, err := p.prepare(ctx, m, manner{})
+	pc, err := p.prepare(ctx, m, prepareMode{})
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	}
 }
 
-// Reply answers a message that was sent by Request, of this package or of others. m has no topic.
+// Reply answers a message that was sent with [Producer.Request], or as a request by another RocketMQ client. m must have no topic.
 func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (err error) {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
@@ -88,7 +88,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	}
 	reply := *m
 	reply.Topic = message.ReplyTopic(name)
-	pc, err := p.prepare(ctx, &reply, manner{})
+	pc, err := p.prepare(ctx, &reply, prepareMode{})
 	if err != nil {
 		return err
 	}
@@ -104,34 +104,34 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 		pc.err = err
 		p.release(pc)
 	}()
-	b := p.c.routes.Broker(request.Broker) // the one that knows who asked
+	b := p.c.routes.Broker(request.Broker) // the broker that knows the requester
 	if b == nil {
 		return fmt.Errorf("reply to %s: %w: broker %s is not there", request.ID(), ErrNoQueue, request.Broker)
 	}
 	pc.to = cluster.Place{Broker: b, ID: 0}
 	for { // a second copy does no harm: nobody waits for it
 		err = b.Repeat(ctx, pc.reply)
-		if !cluster.Answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) { // else who asked may not have found the new leader yet
+		if !cluster.Answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) { // otherwise the requester may not have found the new leader yet
 			break
 		}
 	}
-	if err != nil && pc.doubt {
+	if err != nil && pc.maybeStored {
 		return fmt.Errorf("reply to %s: %w: %w", request.ID(), ErrUncertain, err)
 	}
 	return err
 }
 
 // reply sends a reply once.
-func (pc *parcel) reply(ctx context.Context, k *cluster.Link) error {
+func (pc *pendingSend) reply(ctx context.Context, k *cluster.Link) error {
 	answer, err := k.Call(ctx, pc.p.request(pc))
 	if err == nil && answer.Code != protocol.RespSuccess {
 		return serverError(protocol.ReqSendReplyMessageV2, k.Addr, answer)
 	}
-	pc.doubt = pc.doubt || err != nil
+	pc.maybeStored = pc.maybeStored || err != nil
 	return cluster.Unanswered(err)
 }
 
-// replied takes a reply that a server passes on, and gives it to who waits for it.
+// replied passes a reply, relayed by a server, to the waiting Request call.
 func (c *Client) replied(cmd *protocol.Command) *protocol.Command {
 	var h protocol.PushReplyMessageRequest
 	if err := h.Decode(&cmd.Ext); err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// history are the properties, besides those that are own or spent, that tell of the way that a message has gone, and do not belong into a new one.
-var history = []string{
+// historyProperties lists the other properties that describe a message's past deliveries, and must not be copied into a new message.
+var historyProperties = []string{
 	message.PropertyRetryTopic, message.PropertyOriginMessageID, message.PropertyReconsumeTime, message.PropertyMaxReconsumeTimes,
 	message.PropertyMinOffset, message.PropertyMaxOffset, message.PropertyConsumeStartTime, message.PropertyRegion, message.PropertyTraceOn,
 	message.PropertyCluster, message.PropertyTransactionID, message.PropertyTransactionChecks, message.PropertyPreparedQueueOffset,
@@ -26,25 +26,27 @@ var history = []string{
 	retry.PropertyReadFrom, propertyApart, message.PropertyError, message.PropertyErrorKind,
 }
 
-// Message gives a new message with what the producer of d has sent, to be changed or passed on. It has no id, delay or light queues, and shares the body.
-// Of a dead letter the topic is that of the first attempt, as the servers know it, or "" if it does not tell. See also [Producer.Resend].
+// Message returns a new message with the content that the producer of d sent, for modifying or forwarding. The result shares the body with
+// d, and has no ID, delay or light queues. For a dead letter, the topic is the original topic including its namespace, or "" if that is
+// unknown. See also [Producer.Resend].
 func (d *Delivery) Message() *Message {
 	m := &Message{Topic: d.Topic, Body: d.Body, Tag: d.Tag(), Keys: d.Keys(), OrderKey: d.OrderKey(), Flag: d.Flag, Properties: map[string]string{}}
 	if message.IsDLQTopic(d.Topic) {
 		m.Topic = cmp.Or(d.Property(message.PropertyRetryTopic), d.Property(message.PropertyDLQOriginTopic))
 	}
 	for name, value := range d.Properties() {
-		if _, isOwn := own[name]; !isOwn && !slices.Contains(retry.Spent, name) && !slices.Contains(history, name) {
+		if _, isOwn := reservedProperties[name]; !isOwn && !slices.Contains(retry.Spent, name) && !slices.Contains(historyProperties, name) {
 			m.Properties[name] = value
 		}
 	}
 	return m
 }
 
-// Resend gives a dead letter, read from the topic %DLQ%GROUP, to its group again and to no other: with its id, and all its attempts anew. The dead
-// letter stays, so a second call sends a second copy. It is not tried again.
+// Resend redelivers a dead letter, read from the topic %DLQ%GROUP, to its own group only. The copy has the same ID, and its attempt count
+// starts over. The dead letter is not removed, so a second call sends a second copy. A failed call is not retried.
 //
-// Errors: [ErrInvalid] for other messages, [ErrUncertain], and errors.ErrUnsupported from Apache RocketMQ: send [Delivery.Message] there.
+// Errors: [ErrInvalid] if d is not a dead letter, [ErrUncertain], and errors.ErrUnsupported from Apache RocketMQ, where you can send
+// [Delivery.Message] instead.
 func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
 	if d == nil || !message.IsDLQTopic(d.Topic) {
 		return invalid("Resend: the message is no dead letter")

@@ -15,11 +15,11 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// sequence keeps the order of the asynchronous requests that go to fixed queues of one topic at one broker.
+// sequence preserves the order of the asynchronous requests to fixed queues of one topic at one broker.
 //
-// While all is well it only numbers them, and they leave at once: a connection keeps their order. It stalls when a request cannot follow the
-// earlier ones on their connection, or has to be repeated. Then it holds all requests, and one goroutine waits for the outstanding answers, delivers
-// the oldest held one alone, and lets the others leave in their order.
+// Normally it only numbers the requests, which are sent at once, because a connection preserves their order. It stalls when a request
+// cannot use the connection of the earlier ones, or must be retried. All requests are then blocked, and one goroutine waits for the
+// outstanding responses, delivers the oldest blocked request alone, and releases the others in order.
 type sequence struct {
 	p *Producer
 
@@ -31,16 +31,17 @@ type sequence struct {
 	quiet    sync.Cond     // underWay has become 0
 	link     *cluster.Link // of the requests under way
 	underWay int
-	held     []*heldParcel // by number
-	expired  int           // of held
-	stalled  bool          // drain runs
-	failed   bool          // a request has come back since drain took the oldest
-	stored   bool          // drain has delivered a message, so the topic exists
+	blocked  []*blockedSend // by number
+	expired  int            // how many of the blocked sends have expired
+	stalled  bool           // drain runs
+	failed   bool           // a request has come back since drain took the oldest
+	stored   bool           // drain has delivered a message, so the topic exists
 }
 
-// heldParcel is a parcel that waits in a sequence. It belongs to whoever gets true from keep; otherwise it has expired.
-type heldParcel struct {
-	pc      *parcel
+// blockedSend is a send that waits in a stalled sequence. The caller that gets true from keep owns it; if keep returns false, it has
+// expired.
+type blockedSend struct {
+	pc      *pendingSend
 	number  int64
 	alone   bool
 	expired bool
@@ -49,16 +50,16 @@ type heldParcel struct {
 	keep    func() bool
 }
 
-// sequences are those of a producer.
+// sequences contains a producer's sequences.
 type sequences struct {
 	mu sync.RWMutex // guards by
 	by map[merge.Target]*sequence
 }
 
-// maxSequences is from how many on the idle ones are dropped.
+// maxSequences is the number of sequences from which idle ones are dropped.
 const maxSequences = 1 << 14
 
-var errHeld = fmt.Errorf("%w: the message has waited for a connection, or for earlier ones whose order it keeps", ErrUnavailable)
+var errBlocked = fmt.Errorf("%w: the message has waited for a connection, or for earlier ones whose order it keeps", ErrUnavailable)
 
 // sequenceOf returns the sequence of a topic at a broker, with its sending lock held.
 func (p *Producer) sequenceOf(to merge.Target) *sequence {
@@ -104,9 +105,9 @@ func (s *sequence) retire() bool {
 	return s.retired
 }
 
-// transmit gives the first attempt of a parcel to pc.link, which may be nil if the parcel has a fixed queue. If it returns false, the parcel's
-// sequence holds it, and answer is not called.
-func (p *Producer) transmit(pc *parcel, answer func(*protocol.Command, error)) bool {
+// transmit writes the first attempt of a send to pc.link, which may be nil if the send has a fixed queue. If it returns false, the send is
+// blocked in its sequence, and answer is not called.
+func (p *Producer) transmit(pc *pendingSend, answer func(*protocol.Command, error)) bool {
 	if pc.at == 0 {
 		pc.link.Go(p.request(pc), answer)
 		return true
@@ -121,23 +122,23 @@ func (p *Producer) transmit(pc *parcel, answer func(*protocol.Command, error)) b
 		return true
 	case pc.merged != nil:
 		for _, part := range p.separate(pc) {
-			s.hold(part)
+			s.block(part)
 		}
 		p.reuse(pc)
 	default:
-		s.hold(pc)
+		s.block(pc)
 	}
 	return false
 }
 
-// depart counts a parcel as under way, if its connection keeps it behind all earlier ones. released says that it was held.
-func (s *sequence) depart(pc *parcel, released bool) bool {
+// depart counts a send as in flight, if its connection keeps it behind all earlier sends. released means that the send was blocked before.
+func (s *sequence) depart(pc *pendingSend, released bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.stalled && !released, s.failed, pc.link == nil, s.underWay > 0 && pc.link != s.link:
 		return false
-	case pc.makes && !s.stored: // a server stores in any order the sends that wait for their topic
+	case pc.createsTopic && !s.stored: // a server stores in any order the sends that wait for their topic
 		return false
 	}
 	s.link = pc.link
@@ -145,7 +146,7 @@ func (s *sequence) depart(pc *parcel, released bool) bool {
 	return true
 }
 
-// answered ends what depart began, after a parcel that failed is held again. s may be nil.
+// answered ends the in-flight count that depart began. A failed send must be blocked again first. s may be nil.
 func (s *sequence) answered() {
 	if s == nil {
 		return
@@ -158,9 +159,9 @@ func (s *sequence) answered() {
 	}
 }
 
-// hold keeps a parcel until it is its turn, or its time is over.
-func (s *sequence) hold(pc *parcel) {
-	h := &heldParcel{pc: pc, number: pc.number, alone: pc.alone, ctx: pc.ctx, cancel: func() {}}
+// block queues a send until the earlier ones have been sent, or until its deadline.
+func (s *sequence) block(pc *pendingSend) {
+	h := &blockedSend{pc: pc, number: pc.number, alone: pc.alone, ctx: pc.ctx, cancel: func() {}}
 	if _, ok := pc.ctx.Deadline(); !ok {
 		if pc.until.IsZero() {
 			pc.until = time.Now().Add(s.p.o.limit)
@@ -170,31 +171,31 @@ func (s *sequence) hold(pc *parcel) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h.keep = context.AfterFunc(h.ctx, func() { s.expire(h) })
-	at, _ := slices.BinarySearchFunc(s.held, h.number, func(h *heldParcel, number int64) int { return cmp.Compare(h.number, number) })
-	s.held, s.failed = slices.Insert(s.held, at, h), true
+	at, _ := slices.BinarySearchFunc(s.blocked, h.number, func(h *blockedSend, number int64) int { return cmp.Compare(h.number, number) })
+	s.blocked, s.failed = slices.Insert(s.blocked, at, h), true
 	if !s.stalled {
 		s.stalled = true
 		go s.drain()
 	}
 }
 
-func (s *sequence) expire(h *heldParcel) {
+func (s *sequence) expire(h *blockedSend) {
 	s.mu.Lock()
 	h.expired = true
-	if s.expired++; 2*s.expired > len(s.held) {
-		s.held, s.expired = slices.DeleteFunc(s.held, func(h *heldParcel) bool { return h.expired }), 0
+	if s.expired++; 2*s.expired > len(s.blocked) {
+		s.blocked, s.expired = slices.DeleteFunc(s.blocked, func(h *blockedSend) bool { return h.expired }), 0
 	}
 	s.mu.Unlock()
 	s.giveUp(h, h.ctx.Err())
 }
 
-// giveUp fails a held parcel without another attempt.
-func (s *sequence) giveUp(h *heldParcel, why error) {
+// giveUp fails a blocked send without another attempt.
+func (s *sequence) giveUp(h *blockedSend, why error) {
 	h.cancel()
-	s.p.finish(h.pc, Sent{}, s.p.fail(h.pc, fmt.Errorf("%w: %w", why, cmp.Or(h.pc.err, errHeld))))
+	s.p.finish(h.pc, Sent{}, s.p.fail(h.pc, fmt.Errorf("%w: %w", why, cmp.Or(h.pc.err, errBlocked))))
 }
 
-// drain runs until nothing is held.
+// drain runs until no send is blocked.
 func (s *sequence) drain() {
 	p := s.p
 	for failing, done := false, false; !done; done = s.release() {
@@ -214,8 +215,8 @@ func (s *sequence) drain() {
 	}
 }
 
-// oldest waits until nothing is under way, and takes the oldest parcel; nil if there is none.
-func (s *sequence) oldest() *heldParcel {
+// oldest waits until nothing is in flight, then removes and returns the oldest blocked send, or nil if there is none.
+func (s *sequence) oldest() *blockedSend {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.underWay > 0 {
@@ -224,11 +225,11 @@ func (s *sequence) oldest() *heldParcel {
 	return s.take(true)
 }
 
-// take takes the oldest parcel; one that has to go alone only if that is asked for. mu is held.
-func (s *sequence) take(alone bool) *heldParcel {
-	for len(s.held) > 0 && (alone || !s.held[0].alone) {
-		h := s.held[0]
-		s.held[0], s.held = nil, s.held[1:]
+// take removes and returns the oldest blocked send. One that must be sent alone is returned only if alone is true. The caller holds mu.
+func (s *sequence) take(alone bool) *blockedSend {
+	for len(s.blocked) > 0 && (alone || !s.blocked[0].alone) {
+		h := s.blocked[0]
+		s.blocked[0], s.blocked = nil, s.blocked[1:]
 		if h.keep() {
 			return h
 		}
@@ -236,7 +237,8 @@ func (s *sequence) take(alone bool) *heldParcel {
 	return nil
 }
 
-// release lets the held parcels leave without waiting for answers, as far as that keeps their order. It tells whether the stall has ended.
+// release sends the blocked requests without waiting for responses, as far as that preserves their order. It reports whether the stall has
+// ended.
 func (s *sequence) release() (done bool) {
 	s.sending.Lock()
 	defer s.sending.Unlock()
@@ -247,7 +249,7 @@ func (s *sequence) release() (done bool) {
 		s.mu.Lock()
 		h := s.take(false)
 		if h == nil {
-			done = len(s.held) == 0
+			done = len(s.blocked) == 0
 			s.stalled, s.failed = !done, !done
 			s.mu.Unlock()
 			return done
@@ -260,16 +262,16 @@ func (s *sequence) release() (done bool) {
 		}
 		h.cancel()
 		if !s.depart(pc, true) {
-			s.hold(pc)
+			s.block(pc)
 			return false
 		}
 		pc.link.Go(s.p.request(pc), pc.answer)
 	}
 }
 
-// repeat holds a parcel for another attempt, and tells whether it gets one.
-func (s *sequence) repeat(pc *parcel, err error) bool {
-	if !s.p.awaits(pc.ctx, pc, err) {
+// repeat queues a failed send for another attempt, and reports whether a retry is allowed.
+func (s *sequence) repeat(pc *pendingSend, err error) bool {
+	if !s.p.shouldAwaitServer(pc.ctx, pc, err) {
 		pc.tried++
 		pc.alone = errors.Is(err, ErrRefused) && cluster.Transient(err) // of several, the server might again take only some
 	}
@@ -277,6 +279,6 @@ func (s *sequence) repeat(pc *parcel, err error) bool {
 		return false
 	}
 	pc.err = err
-	s.hold(pc)
+	s.block(pc)
 	return true
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/metaqio/metaq/client/internal/stacktag"
 )
 
-// Shutdown is [Client.Close] with a deadline. When ctx ends first, consumers and producers give up as with their own Shutdown, the connections are closed,
-// and the context's error is returned within about 200 ms. Handlers and callbacks that still run are not waited for.
+// Shutdown is [Client.Close] with a deadline. If ctx ends first, consumers and producers abort as in their own Shutdown methods, the
+// connections are closed, and the context's error is returned within about 200 ms. Running handlers and callbacks are not waited for.
 func (c *Client) Shutdown(ctx context.Context) error {
 	return c.shutdownFor(ctx, c.allMembers(), c.Close, c.abort, c.routes.Close)
 }
 
-// Shutdown is [Producer.Close] with a deadline. When ctx ends first, its error is returned within about 100 ms, and no message is tried again: those
-// that fail have [ErrClosed]. Close waits for their callbacks.
+// Shutdown is [Producer.Close] with a deadline. If ctx ends first, its error is returned within about 100 ms, and no send is retried: sends
+// that fail get [ErrClosed]. Call Close to wait for their callbacks.
 func (p *Producer) Shutdown(ctx context.Context) error {
 	return shutdown(ctx, func() error { p.Close(); return nil }, p.abort)
 }
 
-// Shutdown is [Consumer.Close] with a deadline. When ctx ends before the [Grace] does, the handlers' contexts end, what is done is committed, and the
-// context's error is returned within about 100 ms. Close waits for a commit that takes longer.
+// Shutdown is [Consumer.Close] with a deadline. If ctx ends before the [Grace] period, the handlers' contexts are canceled, finished
+// messages are committed, and the context's error is returned within about 100 ms. Call Close to wait for a commit that takes longer.
 func (k *Consumer) Shutdown(ctx context.Context) error {
 	return k.m.c.shutdownFor(ctx, []*member{k.m}, k.Close, k.m.abort)
 }
@@ -71,7 +71,7 @@ func (c *Client) shutdownFor(ctx context.Context, members []*member, gently func
 // windDown is the time for last commits and callbacks after a deadline: the process may end when Shutdown returns.
 const windDown = 100 * time.Millisecond
 
-// shutdown waits for gently. When ctx ends it takes harder measures, one after the other.
+// shutdown waits for the graceful close. When ctx ends, it applies the increasingly forceful measures in order.
 func shutdown(ctx context.Context, gently func() error, measures ...func()) error {
 	done := make(chan error, 1)
 	go func() { done <- gently() }()

@@ -15,19 +15,19 @@ func (s *consumerStats) count(err error) {
 	}
 }
 
-// Stats are counters since the start, of a client's producers and consumers together. They feed any system of metrics.
+// Stats contains the totals of all producers and consumers of a client since its creation, for export to a metrics system.
 type Stats struct {
-	Sent     int64 // messages that a server has
-	Unsent   int64 // messages that were given up
-	Resent   int64 // attempts that were repeated
-	InFlight int64 // messages under way now
+	Sent     int64 // messages that a server has stored
+	Unsent   int64 // messages whose send failed for good
+	Resent   int64 // send attempts that were retries
+	InFlight int64 // messages that are being sent now
 	Received int64 // messages that were fetched
-	Consumed int64 // messages that are done
-	Failed   int64 // times that a handler failed
-	Stuck    int64 // handlers that took too long
+	Consumed int64 // messages whose handling is finished
+	Failed   int64 // handler calls that failed
+	Stuck    int64 // handlers that ran longer than StuckAfter
 }
 
-// Stats gives the counters.
+// Stats returns the current counters.
 func (c *Client) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// tracer writes what becomes of messages to a trace topic.
+// tracer writes the trace events of messages to a trace topic.
 type tracer struct {
 	trace.Batcher
 	p     *Producer
@@ -32,7 +32,7 @@ func (c *Client) beginTrace() error {
 
 func (t *tracer) send(body []byte, keys []string) {
 	m := &Message{Topic: t.topic, Body: body, Keys: keys}
-	t.p.c.running.Go(func() { // who tells of a message does not wait for the topic of traces to be found
+	t.p.c.running.Go(func() { // the traced call must not wait for the route of the trace topic
 		t.p.SendAsync(remoting.FailFast(t.p.c.ctx), m, func(_ Sent, err error) {
 			if err != nil {
 				t.p.c.o.log.Debug("traces are lost", "topic", t.topic, "error", err)
@@ -56,8 +56,8 @@ func (t *tracer) close() {
 	t.p.Close()
 }
 
-// sent tells what became of a message that was sent.
-func (t *tracer) sent(p *Producer, pc *parcel, s Sent, err error, start time.Time) {
+// sent traces the result of a send.
+func (t *tracer) sent(p *Producer, pc *pendingSend, s Sent, err error, start time.Time) {
 	if p == t.p || pc.m.Topic == TopicBodies {
 		return
 	}
@@ -77,18 +77,18 @@ func (t *tracer) sent(p *Producer, pc *parcel, s Sent, err error, start time.Tim
 	t.Sent(pc.traced(host, kind), len(pc.m.Body), start, s.OffsetID, err == nil)
 }
 
-func (pc *parcel) traced(host string, kind int) trace.Message {
+func (pc *pendingSend) traced(host string, kind int) trace.Message {
 	return trace.Message{Group: pc.p.o.group, Topic: pc.m.Topic, ID: pc.id, Tag: pc.m.Tag, Keys: pc.m.Keys, Host: host, Kind: kind}
 }
 
-// ended tells how a transaction was decided.
-func (t *tracer) ended(half *parcel, d Decision) {
+// ended traces the decision of a transaction.
+func (t *tracer) ended(half *pendingSend, d Decision) {
 	if t != nil {
 		t.Ended(half.traced(half.to.Address(), trace.Half), d != Rollback)
 	}
 }
 
-// handling tells that a handler gets a message, and, by what it returns, what the handler said.
+// handling traces the start of a handler call. The returned function traces its result.
 func (t *tracer) handling(m *member, d *Delivery) func(error) {
 	h := t.Begin(m.c.o.ns.Unwrap(m.group), d.ID(), d.Property(message.PropertyKeys), d.Attempt-1)
 	return func(err error) {

@@ -12,24 +12,24 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Decision is what becomes of a transaction's message.
+// Decision is the outcome of a transaction, which determines whether its message is delivered.
 type Decision int
 
-// The decisions there are.
+// The possible decisions.
 const (
-	Undecided Decision = iota // the server asks later
+	Undecided Decision = iota // the server asks again later
 	Commit                    // consumers get the message
-	Rollback                  // nobody does
+	Rollback                  // the message is discarded
 )
 
-// flags of END_TRANSACTION.
+// decisions maps each Decision to its flag in END_TRANSACTION.
 var decisions = map[Decision]int32{Undecided: 0, Commit: message.FlagTransactionCommit, Rollback: message.FlagTransactionRollback}
 
-// ErrUndecided, or an error that wraps it, says that a transaction is neither to be committed nor rolled back yet: the server will ask.
+// ErrUndecided, means that the outcome of a local transaction is not known yet, so the server will ask later. It may be wrapped.
 var ErrUndecided = errors.New("undecided")
 
-// ErrCommitRefused says that the local part of a transaction has succeeded, and that the server has refused to make its message visible: mostly
-// because it was rolled back or given up meanwhile. The error wraps a [ServerError] as well, which tells. The local part must not be repeated.
+// ErrCommitRefused means that the local transaction succeeded, but the server refused to commit the message, usually because the message
+// was rolled back or abandoned meanwhile. The error also wraps a [ServerError] with the reason. Do not repeat the local transaction.
 var ErrCommitRefused = errors.New("the local transaction has succeeded, but the server refuses to commit its message")
 
 // transactions counts, by the ids of their messages, the transactions whose outcome cannot be looked up yet.
@@ -55,12 +55,14 @@ func (t *transactions) has(id string) bool {
 	return t.by[id] > 0
 }
 
-// SendInTransaction sends a message that nobody sees yet, and runs local, say a transaction of a database: id is the message's. If local
-// returns nil the message becomes visible, and after an error nobody ever sees it. After [ErrUndecided] the server asks later, and so it does after a
-// panic, which goes on to the caller: the database may have committed before it. It also asks, any producer of the group, if this process dies
-// meanwhile or the decision does not reach it: see [CheckTransactions] and [ProducerGroup]. While local runs, the answer is [Undecided].
+// SendInTransaction sends a half message, which consumers cannot see yet, and then calls local with the message's ID. local typically runs
+// a database transaction. If local returns nil, the message becomes visible; if it returns an error, the message is discarded.
 //
-// The error is local's, or [ErrCommitRefused], or says that the message could not be sent, and that local did not run.
+// The server asks for the outcome later if local returns [ErrUndecided] or panics, since the database may have committed before the panic.
+// The panic is passed on to the caller. The server also asks if this process dies or the decision is lost. It may ask any producer of the
+// group: see [CheckTransactions] and [ProducerGroup]. While local runs, the answer is [Undecided].
+//
+// The error is the one from local, or [ErrCommitRefused], or a send error, in which case local did not run.
 func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func(ctx context.Context, id string) error) (Sent, error) {
 	if p.o.check == nil {
 		return Sent{}, invalid("a producer of transactions needs the option CheckTransactions, to answer when the server asks")
@@ -70,7 +72,7 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 	}
 	send, cancel := p.limited(ctx)
 	defer cancel()
-	half, err := p.prepare(ctx, m, manner{})
+	half, err := p.prepare(ctx, m, prepareMode{})
 	if err != nil {
 		return Sent{}, err
 	}
@@ -91,8 +93,8 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 	return sent, p.decide(ctx, half, sent, local(ctx, half.id))
 }
 
-// decide ends a transaction as the result of its local part says, and gives the error of the whole.
-func (p *Producer) decide(ctx context.Context, half *parcel, sent Sent, result error) error {
+// decide commits or rolls back according to the local transaction's result, and returns the error for SendInTransaction.
+func (p *Producer) decide(ctx context.Context, half *pendingSend, sent Sent, result error) error {
 	decision := Commit
 	switch {
 	case errors.Is(result, ErrUndecided):
@@ -115,7 +117,7 @@ func (p *Producer) decide(ctx context.Context, half *parcel, sent Sent, result e
 }
 
 // end tells the broker that has the half message what was decided.
-func (p *Producer) end(ctx context.Context, half *parcel, sent Sent, d Decision) error {
+func (p *Producer) end(ctx context.Context, half *pendingSend, sent Sent, d Decision) error {
 	_, position, err := message.ParseOffsetID(sent.OffsetID)
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
@@ -158,7 +160,7 @@ func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) 
 	go p.answerCheck(conn, half, h)
 }
 
-// check finds out what became of a transaction.
+// check determines the outcome of a transaction.
 func (p *Producer) check(half *Delivery) Decision {
 	if p.running.has(half.ID()) || !p.gate.Visit() {
 		return Undecided
@@ -186,8 +188,8 @@ func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol
 	}
 }
 
-// Recall takes a delayed message back, by the Handle of its [Sent]. Errors: [ErrTooLate]. Any error comes with [ErrUncertain] if a
-// request got no answer, and may have recalled the message.
+// Recall cancels a delayed message, given the Handle from its [Sent]. Errors: [ErrTooLate]. An error also matches [ErrUncertain] if a
+// request got no response and may have recalled the message.
 func (p *Producer) Recall(ctx context.Context, handle string) error {
 	h, err := message.ParseRecallHandle(handle)
 	if err != nil {
@@ -200,16 +202,16 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 	request := &protocol.RecallMessageRequest{ProducerGroup: p.group, Topic: h.Topic, RecallHandle: handle, Bname: h.Broker}
 	ctx, cancel := context.WithTimeout(ctx, b.Patience())
 	defer cancel()
-	doubt := false
+	maybeStored := false
 	err = b.Repeat(ctx, func(ctx context.Context, k *cluster.Link) error {
 		_, err := p.c.links.Ask(ctx, k, protocol.ReqRecallMessage, request, nil)
-		doubt = doubt || err != nil && cluster.MayBeStored(err)
+		maybeStored = maybeStored || err != nil && cluster.MayBeStored(err)
 		return err
 	})
 	switch {
-	case doubt && errors.Is(err, cluster.ErrRecalled): // by the attempt that got no answer
+	case maybeStored && errors.Is(err, cluster.ErrRecalled): // by the attempt that got no answer
 		return nil
-	case doubt && err != nil:
+	case maybeStored && err != nil:
 		return fmt.Errorf("%w: %w", ErrUncertain, err)
 	}
 	return err

@@ -2,8 +2,8 @@ package message
 
 import "encoding/binary"
 
-// MaxBatch is the largest number of messages in a batch. Queue offsets of a batch
-// are counted in 16 signed bits by RocketMQ, which corrupts a queue with more.
+// MaxBatch is the largest number of messages in a batch. RocketMQ counts a batch's queue offsets in a signed 16-bit integer, and a larger
+// batch corrupts its queue.
 const MaxBatch = 32767
 
 // batchFixed is a batch member without body and properties: size, magic, CRC,
@@ -13,19 +13,19 @@ const batchFixed = 4 + 4 + 4 + 4 + 4 + 2
 // longProperties stands for the length of properties above MaxProperties, which are the rest of their member.
 const longProperties = -1
 
-// A BatchReader walks the messages in the body of a batch send, in place. Magic and
-// CRC of a member are not looked at: clients write zeros.
+// A BatchReader iterates over the messages in the body of a batch send, without copying. It ignores each member's magic number and CRC,
+// because clients write zeros there.
 type BatchReader struct {
 	rest []byte
 	n    int
 	err  error
 }
 
-// NewBatchReader reads from the body of a batch send.
+// NewBatchReader returns a reader for the body of a batch send.
 func NewBatchReader(body []byte) BatchReader { return BatchReader{rest: body} }
 
-// Next gives the next message; body and props alias the batch. It is not ok at the
-// end and at the first error, which [BatchReader.Err] tells.
+// Next returns the next message; body and props alias the batch. ok is false at the end and at the first error, which [BatchReader.Err]
+// returns.
 func (r *BatchReader) Next() (flag int32, body, props []byte, ok bool) {
 	if len(r.rest) == 0 || r.err != nil {
 		return 0, nil, nil, false
@@ -65,11 +65,10 @@ func (r *BatchReader) fail(field string, actual, limit int64, kind error) (int32
 	return 0, nil, nil, false
 }
 
-// Len tells how many messages Next has given.
+// Len returns the number of messages that Next has returned.
 func (r *BatchReader) Len() int { return r.n }
 
-// Err tells what ended the walk early: a [*FormatError], a [*LimitError] for more
-// than [MaxBatch] members, or nil.
+// Err returns the error that stopped the iteration: a [*FormatError], a [*LimitError] for more than [MaxBatch] members, or nil.
 func (r *BatchReader) Err() error { return r.err }
 
 // AppendBatchMember appends a message to the body of a batch send. Only MetaQ reads

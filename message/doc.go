@@ -1,38 +1,35 @@
-// Package message is the vocabulary that everything else shares: what a message
-// is, how it is stored, what its parts are called and which names are allowed.
+// Package message defines what the server and the clients share: the stored encoding of a message, its properties and IDs, and the rules
+// for topic and group names.
 //
-// # What it does
+// # Contents
 //
-//   - [Record] is a stored message; [AppendRecord] and [Record.Parse] are its
-//     codec. The bytes are exactly those that RocketMQ stores and that classic
-//     consumers read, so a record can be sent as it lies in the log.
-//   - [Property], [Properties] and [AppendProperty] work on a properties string
-//     in place. Property… constants name the well-known properties.
-//   - [BatchReader] walks the members of a client-side batch.
-//   - [TagHash] is the hash by which queues are filtered.
-//   - [AppendOffsetID], [ParseOffsetID], [NewUniqueKey] make and read message ids.
-//   - [ValidTopic], [ValidGroup], [RetryTopic] and their neighbours are the rules
-//     of names.
+//   - [Record] is a stored message. [AppendRecord] encodes it and [Record.Parse] decodes it. The encoding is exactly the one that RocketMQ
+//     stores and classic consumers read, so a record can be sent from the log without conversion.
+//   - [Property], [Properties] and [AppendProperty] work on an encoded properties string in place. The Property… constants name the
+//     well-known properties.
+//   - [BatchReader] iterates over the messages of a client-side batch.
+//   - [TagHash] computes the hash by which messages are filtered by tag.
+//   - [AppendOffsetID], [ParseOffsetID] and [NewUniqueKey] create and parse message IDs.
+//   - [ValidTopic], [ValidGroup], [RetryTopic] and related functions validate and derive names.
 //
-// # What it does not
+// The package does no I/O, starts no goroutines, and reads the clock only for unique keys. Compression, routing and network protocols are
+// in other packages.
 //
-// No input or output, no goroutines, no clock except in the unique keys. It does
-// not compress, does not decide where a message goes, and knows no protocol.
+// # Performance
 //
-// # Speed
-//
-// AppendRecord, Record.Parse, Property, TagHash, BatchReader and AppendUniqueKey
-// run once or more for every message and do not allocate. What they return
-// aliases what they were given.
+// AppendRecord, Record.Parse, Property, TagHash, BatchReader and AppendUniqueKey run at least once for every message and do not allocate.
+// The slices that they return alias their input.
 //
 // # Files
 //
-//	record.go    Record, its encoding, the holes that the log's tail fills in
+//	record.go    Record, its encoding, and the fields that the log writer fills in
 //	property.go  the properties string and the names of properties
 //	batch.go     bodies of batch sends
-//	id.go        offset ids and unique keys
+//	id.go        offset IDs and unique keys
+//	handle.go    recall handles of delayed messages
 //	name.go      names of topics and groups
+//	light.go     names of light queues
 //	hash.go      the tag hash
 //	sysflag.go   the bits of a record's sysFlag
-//	errors.go    what can be wrong
+//	errors.go    errors
 package message

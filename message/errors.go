@@ -6,13 +6,13 @@ import (
 )
 
 var (
-	// ErrShort says that the bytes end before the thing they begin does.
+	// ErrShort means that the input ends before the encoded value is complete.
 	ErrShort = errors.New("bytes end too early")
-	// ErrMalformed says that bytes are not what they should be, however many follow.
+	// ErrMalformed means that the input is invalid, and that more bytes would not help.
 	ErrMalformed = errors.New("malformed bytes")
-	// ErrTooLarge says that something is over a limit.
+	// ErrTooLarge means that a size or count exceeds its limit.
 	ErrTooLarge = errors.New("over the limit")
-	// ErrBadName says that a name is empty, too long or has a forbidden character.
+	// ErrBadName means that a name is empty, too long or has a forbidden character.
 	ErrBadName = errors.New("invalid name")
 )
 
@@ -22,7 +22,7 @@ type FormatError struct {
 	What   string // "record", "batch member", "offset id"
 	Field  string // as named in the layout, e.g. "body length"
 	Actual int64  // the value found
-	Limit  int64  // the largest (or only) value that would have been right
+	Limit  int64  // the largest (or only) valid value
 	Kind   error  // ErrShort or ErrMalformed
 }
 
@@ -31,22 +31,22 @@ func (e *FormatError) Error() string {
 	return fmt.Sprintf("%s: %s is %d, limit %d: %v", e.What, e.Field, e.Actual, e.Limit, e.Kind)
 }
 
-// Unwrap gives the kind.
+// Unwrap returns e.Kind.
 func (e *FormatError) Unwrap() error { return e.Kind }
 
-// A LimitError tells what is too large. It matches [ErrTooLarge].
+// A LimitError reports a size or count that exceeds its limit. It matches [ErrTooLarge].
 type LimitError struct {
 	What   string // e.g. "properties"
 	Actual int    // bytes, or members for "batch members"
 	Limit  int
 }
 
-// Error names the thing, its size and the limit.
+// Error describes what is too large, its size and the limit.
 func (e *LimitError) Error() string {
 	return fmt.Sprintf("%s: %d is over the limit of %d", e.What, e.Actual, e.Limit)
 }
 
-// Unwrap gives ErrTooLarge.
+// Unwrap returns ErrTooLarge.
 func (e *LimitError) Unwrap() error { return ErrTooLarge }
 
 // A NameError tells why a topic or group name is refused. It matches [ErrBadName].
@@ -57,7 +57,7 @@ type NameError struct {
 	Limit int // the allowed length when the name is too long, else 0
 }
 
-// Error names the name, the reason and, for a long name, both lengths.
+// Error describes the name, why it is invalid and, if it is too long, its length and the limit.
 func (e *NameError) Error() string {
 	if e.Limit > 0 {
 		return fmt.Sprintf("%s name %.32q… %s: %d bytes, limit %d", e.Kind, e.Name, e.Why, len(e.Name), e.Limit)
@@ -65,5 +65,5 @@ func (e *NameError) Error() string {
 	return fmt.Sprintf("%s name %q %s", e.Kind, e.Name, e.Why)
 }
 
-// Unwrap gives ErrBadName.
+// Unwrap returns ErrBadName.
 func (e *NameError) Unwrap() error { return ErrBadName }

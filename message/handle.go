@@ -7,13 +7,13 @@ import (
 	"strings"
 )
 
-// RecallHandle is what the answer to the send of a timed message has, so that the message can be recalled. Its text is
-// RocketMQ's, "v1 TOPIC BROKER DUE KEY" in URL-safe base64, and a sixth word behind that no client looks at: the position.
+// RecallHandle identifies a delayed message so that it can be recalled. The response to the send contains it. Its text form is RocketMQ's,
+// "v1 TOPIC BROKER DUE KEY" in URL-safe base64. MetaQ adds the log position as a sixth word, which clients ignore.
 type RecallHandle struct {
 	Topic, Broker string
-	Due           int64 // ms
+	Due           int64 // delivery time, in ms since 1970
 	Key           string
-	Position      Position // of the parked record; −1: the handle does not say
+	Position      Position // log position of the waiting record, or −1 if the handle has none
 }
 
 const (
@@ -21,10 +21,10 @@ const (
 	handleWords   = 5
 )
 
-// AppendRecallHandle appends the text of a handle; at is the position, or negative.
+// AppendRecallHandle appends the text form of a handle. at is the record's log position, or negative if that is unknown.
 func AppendRecallHandle(dst []byte, topic []byte, broker string, due int64, key []byte, at Position) []byte {
-	var room [512]byte
-	b := append(append(room[:0], handleVersion+" "...), topic...)
+	var buf [512]byte
+	b := append(append(buf[:0], handleVersion+" "...), topic...)
 	b = append(append(append(b, ' '), broker...), ' ')
 	b = append(strconv.AppendInt(b, due, 10), ' ')
 	b = append(b, key...)
@@ -36,7 +36,7 @@ func AppendRecallHandle(dst []byte, topic []byte, broker string, due int64, key 
 
 var errHandle = errors.New("it is not what the answer to a send had")
 
-// ParseRecallHandle reads the text of a handle, ours or RocketMQ's.
+// ParseRecallHandle parses the text form of a MetaQ or RocketMQ handle.
 func ParseRecallHandle(text string) (h RecallHandle, err error) {
 	raw, err := base64.URLEncoding.DecodeString(text)
 	if err != nil {

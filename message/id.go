@@ -25,9 +25,8 @@ func appendHex(dst, b []byte) []byte {
 	return dst
 }
 
-// AppendOffsetID appends the id that tells where a message is stored: address, port
-// and position in upper-case hex, 32 characters for IPv4 and 56 for IPv6. Tools
-// dial the address in it, so it must be one that they can reach.
+// AppendOffsetID appends an offset ID, which says where a message is stored: address, port and log position in upper-case hex, 32
+// characters for IPv4 and 56 for IPv6. Tools connect to the address, so it must be reachable for them.
 func AppendOffsetID(dst []byte, host netip.AddrPort, p Position) []byte {
 	var buf [28]byte
 	b := appendHost(buf[:0], host.Addr().Unmap(), host.Port())
@@ -86,7 +85,7 @@ func newKeySource() *keySource {
 	return &keySource{host: [4]byte(b[:4]), pid: uint16(os.Getpid()), salt: binary.BigEndian.Uint32(b[4:])}
 }
 
-// next gives the first of n times and counters that no call before had, also when the clock stands
+// next returns the first of n times and counters that no call before had, also when the clock stands
 // still or goes back: then time runs ahead of the clock.
 func (k *keySource) next(nowMs, n uint64) uint64 {
 	for {
@@ -133,7 +132,7 @@ func (k *keySource) format(dst []byte, v uint64) []byte {
 // of one process never repeat, whatever its clock does.
 func AppendUniqueKey(dst []byte) []byte { return keys.append(dst, time.Now()) }
 
-// NewUniqueKey is AppendUniqueKey as a string.
+// NewUniqueKey returns a new unique message ID; see [AppendUniqueKey].
 func NewUniqueKey() string {
 	var buf [2 * uniqueKeySize]byte
 	return string(AppendUniqueKey(buf[:0]))

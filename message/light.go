@@ -2,17 +2,17 @@ package message
 
 import "strings"
 
-// A light queue has no messages of its own: a message of an ordinary topic names the light queues that it stands in too
-// (PropertyMultiDispatch). Clients pull one like queue 0 of a topic.
+// A light queue (RocketMQ's LMQ) stores no messages itself. A message of an ordinary topic lists, in PropertyMultiDispatch, the light
+// queues in which it also appears. Clients pull a light queue like queue 0 of a topic.
 const (
-	LightPrefix    = "%LMQ%" // of light queues, and of groups that exist without being made
-	LightSeparator = ','     // between names, and between offsets
-	MaxLight       = 255     // bytes of a name
+	LightPrefix    = "%LMQ%" // begins the names of light queues, and of groups that need not be created
+	LightSeparator = ','     // separates the entries of a list of names or offsets
+	MaxLight       = 255     // maximum length of a light queue's name, in bytes
 	// LightOffset is how many digits an offset has in PropertyMultiQueueOffset.
 	LightOffset = 19
 )
 
-// IsLight tells whether a name is that of a light queue, or of a group that exists without being made.
+// IsLight reports whether name begins with LightPrefix, as light queues and groups that need not be created do.
 func IsLight[S string | []byte](name S) bool {
 	return len(name) >= len(LightPrefix) && string(name[:len(LightPrefix)]) == LightPrefix
 }
@@ -34,8 +34,8 @@ func ValidLight(name string) error {
 	return nil
 }
 
-// HasLights tells whether messages of a topic stand in the light queues that they name. Copies that wait for something, are to be consumed again, or were
-// given up do not: the message itself does.
+// HasLights reports whether the messages of a topic appear in the light queues that they list. That is false for the topics of waiting
+// copies, retries and dead letters, because only the original message appears there.
 func HasLights[S string | []byte](topic S) bool {
 	return len(topic) > 0 && topic[0] != '%' && !IsSystemTopic(string(topic)) && string(topic) != TopicUndelivered && !strings.HasSuffix(string(topic), replyTopicSuffix)
 }

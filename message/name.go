@@ -2,14 +2,14 @@ package message
 
 import "strings"
 
-// Limits of names, in bytes.
+// Maximum lengths of names, in bytes.
 const (
 	MaxTopic     = 127 // ordinary topics
 	MaxLongTopic = 255 // topics that begin with RetryPrefix or DLQPrefix
 	MaxGroup     = 120
 )
 
-// Prefixes that give names a meaning.
+// Reserved name prefixes.
 const (
 	RetryPrefix       = "%RETRY%"      // messages that a group has to consume again
 	DLQPrefix         = "%DLQ%"        // messages that a group could not consume
@@ -18,9 +18,9 @@ const (
 	replyTopicSuffix  = "_REPLY_TOPIC" // replies of the request-reply pattern
 )
 
-// Topics with a meaning of their own.
+// Topics with a special purpose.
 const (
-	TopicAutoCreate       = "TBW102" // the template of topics made by the first send
+	TopicAutoCreate       = "TBW102" // the template for topics that are created by their first send
 	TopicSchedule         = "SCHEDULE_TOPIC_XXXX"
 	TopicTimer            = "rmq_sys_wheel_timer"
 	TopicHalf             = "RMQ_SYS_TRANS_HALF_TOPIC"
@@ -36,7 +36,7 @@ const (
 	topicRocksHalfOp      = "RMQ_SYS_ROCKSDB_TRANS_OP_HALF_TOPIC"
 )
 
-// nameByte marks the bytes that a topic or group name may have.
+// nameByte is true for each byte that is allowed in a topic or group name.
 var nameByte = func() (t [256]bool) {
 	for _, c := range []byte("%|_-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ") {
 		t[c] = true
@@ -44,8 +44,8 @@ var nameByte = func() (t [256]bool) {
 	return t
 }()
 
-// ValidTopic checks a topic name: 1 to 127 of % | _ - letters and digits; retry
-// and dead-letter topics may have 255. The error is a [*NameError].
+// ValidTopic checks a topic name: 1 to 127 letters, digits or the characters % | _ -. Retry and dead-letter topics may have up to 255. The
+// error is a [*NameError].
 func ValidTopic(name string) error {
 	limit := MaxTopic
 	if strings.HasPrefix(name, RetryPrefix) || strings.HasPrefix(name, DLQPrefix) {
@@ -73,26 +73,25 @@ func validName(kind, name string, limit int) error {
 	return nil
 }
 
-// RetryTopic is the topic from which a group consumes messages again.
+// RetryTopic returns the name of a group's retry topic.
 func RetryTopic(group string) string { return RetryPrefix + group }
 
-// DLQTopic is the topic of the messages that a group gave up.
+// DLQTopic returns the name of a group's dead-letter topic.
 func DLQTopic(group string) string { return DLQPrefix + group }
 
-// ReplyTopic is the topic to which replies of a cluster are sent.
+// ReplyTopic returns the name of a cluster's topic for replies to requests.
 func ReplyTopic(cluster string) string { return cluster + replyTopicSuffix }
 
-// PopRetryTopic is the retry topic of a group that pops a topic, in the naming
-// that is the default of RocketMQ (version 1).
+// PopRetryTopic returns the name of the retry topic of a group that pops a topic, in RocketMQ's default naming scheme (version 1).
 func PopRetryTopic(group, topic string) string { return RetryPrefix + group + "_" + topic }
 
-// PopRetryTopicV2 is the same in the unambiguous naming (version 2).
+// PopRetryTopicV2 is like [PopRetryTopic], but uses the unambiguous naming scheme (version 2).
 func PopRetryTopicV2(group, topic string) string { return RetryPrefix + group + "+" + topic }
 
-// IsRetryTopic tells whether a topic holds messages to be consumed again.
+// IsRetryTopic reports whether a topic is a retry topic.
 func IsRetryTopic(topic string) bool { return strings.HasPrefix(topic, RetryPrefix) }
 
-// IsDLQTopic tells whether a topic holds dead letters.
+// IsDLQTopic reports whether a topic is a dead-letter topic.
 func IsDLQTopic(topic string) bool { return strings.HasPrefix(topic, DLQPrefix) }
 
 // GroupOfRetryTopic gives what follows the prefix of a retry topic: the group, or
@@ -101,7 +100,7 @@ func GroupOfRetryTopic(topic string) (group string, ok bool) {
 	return strings.CutPrefix(topic, RetryPrefix)
 }
 
-// IsSystemTopic tells whether a topic belongs to the broker by its name alone. The
+// IsSystemTopic reports whether a topic belongs to the broker by its name alone. The
 // topics named after a cluster or a broker cannot be told from the name.
 func IsSystemTopic(topic string) bool {
 	switch topic {
@@ -112,7 +111,7 @@ func IsSystemTopic(topic string) bool {
 	return strings.HasPrefix(topic, SystemTopicPrefix)
 }
 
-// SendForbidden tells whether clients may not send to a topic.
+// SendForbidden reports whether clients may not send to a topic.
 func SendForbidden(topic string) bool {
 	switch topic {
 	case TopicSchedule, TopicHalf, TopicHalfOp, TopicTransactionStale, TopicSelfTest, TopicOffsetMoved:
@@ -121,11 +120,10 @@ func SendForbidden(topic string) bool {
 	return false
 }
 
-// IsSystemGroup tells whether a group belongs to the broker itself.
+// IsSystemGroup reports whether a group belongs to the broker itself.
 func IsSystemGroup(group string) bool { return strings.HasPrefix(group, SystemGroupPrefix) }
 
-// IsPredefinedGroup tells whether a group is one of those that clients and tools
-// use for themselves; they are not listed as users' groups.
+// IsPredefinedGroup reports whether a group is one that clients and tools use internally. Such groups are not listed as user groups.
 func IsPredefinedGroup(group string) bool {
 	switch group {
 	case "DEFAULT_CONSUMER", "DEFAULT_PRODUCER", "TOOLS_CONSUMER", "SCHEDULE_CONSUMER", "FILTERSRV_CONSUMER",

@@ -18,15 +18,15 @@ const (
 // is a signed 16-bit number in a record.
 const MaxProperties = 32767
 
-// Names of well-known properties. Users may not set them, except those that say so.
+// Names of well-known properties. Applications may set only those marked "by the user".
 const (
 	PropertyKeys                = "KEYS"              // by the user: index keys, separated by a space
 	PropertyTags                = "TAGS"              // by the user: the tag
 	PropertyWait                = "WAIT"              // "false" = do not wait for flush and replication
 	PropertyDelayLevel          = "DELAY"             // delay level 1…18 as text
 	PropertyRetryTopic          = "RETRY_TOPIC"       // original topic of a retried message or dead letter
-	PropertyRealTopic           = "REAL_TOPIC"        // destination while parked in another topic
-	PropertyRealQueueID         = "REAL_QID"          // the queue there
+	PropertyRealTopic           = "REAL_TOPIC"        // the destination topic, while the message waits in a system topic
+	PropertyRealQueueID         = "REAL_QID"          // the queue ID in that destination topic
 	PropertyHalf                = "TRAN_MSG"          // "true" = half message of a transaction
 	PropertyProducerGroup       = "PGROUP"            // group to ask about a transaction
 	PropertyUniqueKey           = "UNIQ_KEY"          // unique message id
@@ -38,8 +38,8 @@ const (
 	PropertyMaxReconsumeTimes   = "MAX_RECONSUME_TIMES"
 	PropertyConsumeStartTime    = "CONSUME_START_TIME"             // local to the client
 	PropertyRegion              = "MSG_REGION"                     // put into every singly sent message by the broker
-	PropertyTraceOn             = "TRACE_ON"                       // likewise
-	PropertyCluster             = "CLUSTER"                        // likewise; tells repliers where to reply
+	PropertyTraceOn             = "TRACE_ON"                       // whether tracing is on; put into every singly sent message by the broker
+	PropertyCluster             = "CLUSTER"                        // the cluster's name, which says where to send a reply; added by the broker
 	PropertyInnerNum            = "INNER_NUM"                      // messages in an inner batch
 	PropertyInnerBase           = "INNER_BASE"                     // base offset of an inner batch
 	PropertyCheckImmunityTime   = "CHECK_IMMUNITY_TIME_IN_SECONDS" // by the user: no transaction check earlier
@@ -49,26 +49,26 @@ const (
 	PropertyInstanceID          = "INSTANCE_ID"
 	PropertyCorrelationID       = "CORRELATION_ID"  // request-reply
 	PropertyReplyToClient       = "REPLY_TO_CLIENT" // request-reply: client id of the requester
-	PropertyTTL                 = "TTL"             // request-reply: ms
+	PropertyTTL                 = "TTL"             // request-reply: timeout in ms
 	PropertyMessageType         = "MSG_TYPE"        // "reply" for replies
 	PropertyArriveTime          = "ARRIVE_TIME"
 	PropertyPushReplyTime       = "PUSH_REPLY_TIME"
 	PropertyPopReceipt          = "POP_CK" // receipt of a popped message; the broker removes a producer's
 	PropertyPopReceiptOffset    = "POP_CK_OFFSET"
 	PropertyFirstPopTime        = "1ST_POP_TIME"
-	PropertyOriginGroup         = "ORIGIN_GROUP" // of a message revived into a pop retry topic
+	PropertyOriginGroup         = "ORIGIN_GROUP" // the consumer group of a message that was moved to a pop retry topic
 	PropertyShardingKey         = "__SHARDINGKEY"
-	PropertyPriority            = "_SYS_MSG_PRIORITY_" // by the user: 0 and more, the queue with that number is the message's
+	PropertyPriority            = "_SYS_MSG_PRIORITY_" // by the user: a priority from 0 up, which selects the queue with that number
 	PropertyLiteTopic           = "__LITE_TOPIC"       // by the user: the light queue of the topic
 	PropertyForwardQueueID      = "PROPERTY_FORWARD_QUEUE_ID"
 	PropertyRedirect            = "REDIRECT"
 	PropertyMultiDispatch       = "INNER_MULTI_DISPATCH" // by the user: light queues, comma separated
 	PropertyMultiQueueOffset    = "INNER_MULTI_QUEUE_OFFSET"
 	PropertyTraceContext        = "TRACE_CONTEXT"
-	PropertyTimerDelaySec       = "TIMER_DELAY_SEC"  // by the user; first of the three
-	PropertyTimerDelayMs        = "TIMER_DELAY_MS"   // by the user; second
-	PropertyTimerDeliverMs      = "TIMER_DELIVER_MS" // by the user; last
-	PropertyTimerOutMs          = "TIMER_OUT_MS"     // computed delivery time while parked
+	PropertyTimerDelaySec       = "TIMER_DELAY_SEC"  // by the user: delay in seconds; takes precedence over the next two
+	PropertyTimerDelayMs        = "TIMER_DELAY_MS"   // by the user: delay in ms; takes precedence over the next
+	PropertyTimerDeliverMs      = "TIMER_DELIVER_MS" // by the user: delivery time in ms since 1970
+	PropertyTimerOutMs          = "TIMER_OUT_MS"     // computed delivery time of a waiting message
 	PropertyTimerEnqueueMs      = "TIMER_ENQUEUE_MS"
 	PropertyTimerDequeueMs      = "TIMER_DEQUEUE_MS"
 	PropertyTimerRollTimes      = "TIMER_ROLL_TIMES"
@@ -78,13 +78,13 @@ const (
 	PropertyBornTimestamp       = "BORN_TIMESTAMP"
 	PropertyDLQOriginTopic      = "DLQ_ORIGIN_TOPIC"
 	PropertyDLQOriginMessageID  = "DLQ_ORIGIN_MESSAGE_ID"
-	PropertyDLQReason           = "DLQ_REASON"       // ours: why a dead letter is one
-	PropertyDLQTime             = "DLQ_TIME"         // ours: since when, ms
-	PropertyDLQClient           = "DLQ_CLIENT"       // ours: who had it last, id and address as far as known
-	PropertyDLQAttempts         = "DLQ_ATTEMPTS"     // ours: how often it was consumed in vain
-	PropertyLastAttempt         = "LAST_ATTEMPT"     // ours: true when a failure makes the message a dead letter
-	PropertyError               = "METAQ_ERROR"      // ours: why the last attempt failed, as the consumer has said
-	PropertyErrorKind           = "METAQ_ERROR_KIND" // ours: the part of that error by which dead letters are grouped
+	PropertyDLQReason           = "DLQ_REASON"       // MetaQ only: why the message became a dead letter
+	PropertyDLQTime             = "DLQ_TIME"         // MetaQ only: when it became a dead letter, in ms since 1970
+	PropertyDLQClient           = "DLQ_CLIENT"       // MetaQ only: ID and address of the last consumer, if known
+	PropertyDLQAttempts         = "DLQ_ATTEMPTS"     // MetaQ only: number of failed attempts
+	PropertyLastAttempt         = "LAST_ATTEMPT"     // MetaQ only: true if a failure makes the message a dead letter
+	PropertyError               = "METAQ_ERROR"      // MetaQ only: the consumer's error from the last attempt
+	PropertyErrorKind           = "METAQ_ERROR_KIND" // MetaQ only: the part of that error by which dead letters are grouped
 	PropertyCRC32               = "__CRC32#"         // checksum of a record, always the last property
 	PropertyTopicSysFlag        = "__RMQ.TRANSIENT.TOPIC_SYS_FLAG"
 	PropertyGroupSysFlag        = "__RMQ.TRANSIENT.GROUP_SYS_FLAG"
@@ -112,8 +112,7 @@ func Property(props []byte, name string) (value []byte, ok bool) {
 	return value, ok
 }
 
-// Properties walks the entries of a properties string in order. Names and values
-// alias props.
+// Properties iterates over the entries of a properties string in order. Names and values alias props.
 func Properties(props []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		for len(props) > 0 {
@@ -134,17 +133,14 @@ func Properties(props []byte) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// AppendProperty appends an entry to a properties string: dst is that string and
-// nothing else. If its last entry lacks the closing 0x02 (some clients leave it
-// out) it is added first, so that the two are not glued together. An entry without
-// a value is not written: readers would not see it. Neither name nor value may
-// contain 0x01 or 0x02, see [ValidProperty].
+// AppendProperty appends an entry to dst, which must contain only a properties string. If the last entry lacks its closing 0x02, as some
+// clients send it, that byte is added first. An entry with an empty value is not written, because readers would ignore it. Neither name nor
+// value may contain 0x01 or 0x02; see [ValidProperty].
 func AppendProperty(dst []byte, name, value string) []byte {
 	return AppendPropertyAt(dst, 0, name, value)
 }
 
-// AppendPropertyAt is AppendProperty for a properties string that begins at
-// dst[start], behind something else.
+// AppendPropertyAt is like [AppendProperty] for a properties string that begins at dst[start].
 func AppendPropertyAt[V string | []byte](dst []byte, start int, name string, value V) []byte {
 	if len(value) == 0 || name == "" {
 		return dst
@@ -158,7 +154,7 @@ func AppendPropertyAt[V string | []byte](dst []byte, start int, name string, val
 	return append(dst, valueEnd)
 }
 
-// ValidProperty tells whether a name and a value can be an entry: both not empty
+// ValidProperty reports whether a name and a value can be an entry: both not empty
 // and free of the two separators.
 func ValidProperty(name, value string) bool {
 	return name != "" && value != "" && !hasSeparator(name) && !hasSeparator(value)
@@ -173,8 +169,7 @@ func hasSeparator(s string) bool {
 	return false
 }
 
-// AppendWithout appends a properties string without the entries of some names, and
-// leaves the others as they are.
+// AppendWithout appends props to dst, omitting the entries with the given names.
 func AppendWithout(dst, props []byte, names ...string) []byte {
 	dst = slices.Grow(dst, len(props))
 	kept := 0 // where what is to be appended next begins

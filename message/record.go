@@ -22,10 +22,9 @@ const (
 	MagicV2 = 0xDAA320AB
 )
 
-// Where the log's tail writes the two numbers that only it knows, in bytes from the
-// start of a record. The third is at [StoreTimeAt].
+// Byte offsets, from the start of a record, of fields that are patched after encoding. For the store time, see [StoreTimeAt].
 const (
-	RecordQueueIDAt     = 12 // the producer's side knows it
+	RecordQueueIDAt     = 12 // the queue ID is set before the append
 	RecordQueueOffsetAt = 20
 	RecordPositionAt    = 28
 )
@@ -49,8 +48,8 @@ const (
 type Record struct {
 	Topic, Body, Properties []byte
 	QueueID                 int32
-	Flag                    int32 // the producer's, opaque
-	SysFlag                 int32 // Flag… bits; the encoder ignores and sets the two of the hosts
+	Flag                    int32 // application-defined; the broker does not interpret it
+	SysFlag                 int32 // Flag… bits; the encoder itself sets FlagBornHostV6 and FlagStoreHostV6
 	ReconsumeTimes          int32
 	BodyCRC                 uint32 // CRC-32 (IEEE) of Body without its top bit; computed by the encoder
 	QueueOffset             QueueOffset
@@ -60,8 +59,8 @@ type Record struct {
 	PreparedOffset          int64 // position of the half message in a committed record, else 0
 }
 
-// Check tells whether r can be encoded: [*LimitError] for a topic over
-// [MaxLongTopic], properties over [MaxProperties] or a body that no record holds.
+// Check verifies that r can be encoded. It returns a [*LimitError] if the topic exceeds [MaxLongTopic], the properties exceed
+// [MaxProperties], or the body is too large for a record.
 func (r *Record) Check() error {
 	switch {
 	case len(r.Topic) > MaxLongTopic:
@@ -74,14 +73,11 @@ func (r *Record) Check() error {
 	return nil
 }
 
-// AppendRecord appends r in the stored encoding. It computes the body's CRC, uses
-// version 2 when the topic is longer than 127 bytes, and sets the two address bits
-// of the sysFlag by the addresses, whatever r.SysFlag says; an IPv4-mapped address
-// is IPv4, an invalid one 0.0.0.0. Zero in QueueOffset, Position and StoreTime
-// leaves holes for [Patch].
+// AppendRecord appends r in the stored encoding. It computes the body's CRC, and uses version 2 if the topic is longer than 127 bytes. It
+// sets the two IPv6 bits of the sysFlag from the addresses, ignoring those bits of r.SysFlag; an IPv4-mapped address is written as IPv4,
+// and an invalid one as 0.0.0.0. QueueOffset, Position and StoreTime may be left zero for [Patch] to fill in.
 //
-// The caller has made sure that r passes [Record.Check]; AppendRecord panics when
-// a length does not fit its field, for the bytes would not be a record.
+// r must pass [Record.Check]. AppendRecord panics if a length does not fit its field.
 func AppendRecord(dst []byte, r *Record) []byte {
 	start := len(dst)
 	dst = BeginRecord(dst, r)
@@ -93,10 +89,8 @@ func AppendRecord(dst []byte, r *Record) []byte {
 	return dst
 }
 
-// BeginRecord appends everything of r up to its properties, which the caller
-// appends behind it before [EndRecord]: so they can be written straight into the
-// record. r.Properties is not looked at. The properties begin at the length of
-// what BeginRecord returns.
+// BeginRecord appends all of r except its properties, and ignores r.Properties. The caller then appends the properties directly to the
+// result and calls [EndRecord], which avoids a copy. The length of the result is the index at which the properties begin.
 func BeginRecord(dst []byte, r *Record) []byte {
 	if len(r.Topic) > math.MaxInt16 || len(r.Body) > math.MaxInt32 {
 		panic("message: begin record: topic or body does not fit a record")
@@ -143,9 +137,8 @@ func BeginRecord(dst []byte, r *Record) []byte {
 	return append(dst, 0, 0) // the properties' length, see EndRecord
 }
 
-// EndRecord completes the record that began at dst[start] and whose properties
-// began at dst[props]. It cuts the record off and gives a [*LimitError] when the
-// properties are larger than [MaxProperties].
+// EndRecord completes the record that begins at dst[start] and whose properties begin at dst[props]. If the properties exceed
+// [MaxProperties], it removes the record from dst and returns a [*LimitError].
 func EndRecord(dst []byte, start, props int) ([]byte, error) {
 	n := len(dst) - props
 	if n > MaxProperties {
@@ -176,8 +169,7 @@ func appendHost(dst []byte, a netip.Addr, port uint16) []byte {
 
 func bodyCRC(body []byte) uint32 { return crc32.ChecksumIEEE(body) & 0x7FFFFFFF }
 
-// StoreTimeAt tells where the store time of an encoded record is: behind the born
-// host, which has two sizes.
+// StoreTimeAt returns the byte offset of the store time in an encoded record. The offset depends on whether the born host is IPv4 or IPv6.
 func StoreTimeAt(rec []byte) int {
 	if rec[sysFlagAt+3]&FlagBornHostV6 != 0 {
 		return storeTimeV6
@@ -185,17 +177,16 @@ func StoreTimeAt(rec []byte) int {
 	return storeTimeV4
 }
 
-// Patch writes into an encoded record what is known only when its place in the
-// log is.
+// Patch writes the queue offset, log position and store time into an encoded record. They are known only when the record is appended to the
+// log.
 func Patch(rec []byte, offset QueueOffset, pos Position, storeTime int64) {
 	binary.BigEndian.PutUint64(rec[RecordQueueOffsetAt:], uint64(offset))
 	binary.BigEndian.PutUint64(rec[RecordPositionAt:], uint64(pos))
 	binary.BigEndian.PutUint64(rec[StoreTimeAt(rec):], uint64(storeTime))
 }
 
-// RecordSize gives the size of the record that b begins with, from its first eight
-// bytes: enough to walk over records that are known to be whole. The error is a
-// [*FormatError].
+// RecordSize returns the size of the record at the start of b. It reads only the first eight bytes, which is enough to step through records
+// that are known to be complete. The error is a [*FormatError].
 func RecordSize(b []byte) (int, error) {
 	if len(b) < minHeadBytes {
 		return 0, &FormatError{What: "record", Field: "available bytes", Actual: int64(len(b)), Limit: minHeadBytes, Kind: ErrShort}
@@ -214,9 +205,8 @@ func RecordSize(b []byte) (int, error) {
 	return int(size), nil
 }
 
-// Parse reads the record that b begins with and tells its size. Nothing is copied:
-// Topic, Body and Properties alias b. All sizes are checked, the body's CRC is not,
-// see [Record.CheckBody]. After an error, a [*FormatError], r is worth nothing.
+// Parse decodes the record at the start of b and returns its size. Nothing is copied: Topic, Body and Properties alias b. All lengths are
+// checked, but the body's CRC is not; see [Record.CheckBody]. The error is a [*FormatError], after which the content of r is undefined.
 func (r *Record) Parse(b []byte) (n int, err error) {
 	if n, err = r.ParseIndexed(b); err != nil {
 		return 0, err
@@ -240,8 +230,8 @@ func (r *Record) Parse(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// ParseIndexed is Parse for what a message is found by, and quicker: the queue and its offset, the sysflag, topic, properties
-// and body. It leaves the other fields as they are.
+// ParseIndexed is a faster Parse that decodes only what indexing needs: the queue ID and offset, sysFlag, topic, properties and body. It
+// leaves the other fields unchanged.
 func (r *Record) ParseIndexed(b []byte) (n int, err error) {
 	n, err = RecordSize(b)
 	if err != nil {
@@ -259,7 +249,7 @@ func (r *Record) ParseIndexed(b []byte) (n int, err error) {
 	return n, r.parseTail(b[at:], be.Uint32(b[4:]) == MagicV2)
 }
 
-// lengthsAt tells where the body's length is, the first of the three.
+// lengthsAt returns the byte offset of the body length, the first of a record's three length fields.
 func lengthsAt(rec []byte) int {
 	at := fixedSize - lengthsSize
 	if rec[sysFlagAt+3]&FlagBornHostV6 != 0 {
@@ -271,8 +261,9 @@ func lengthsAt(rec []byte) int {
 	return at
 }
 
-// TailAt tells where the tail of an encoded record begins: the topic and the properties, each behind its length. Two records with the same
-// magic and the same tail have the same topic and properties. rec is as long as [RecordSize] says; -1 means that its body does not fit.
+// TailAt returns the byte offset of an encoded record's tail: the length-prefixed topic and properties. Two records with the same magic and
+// the same tail have the same topic and properties. rec must be as long as [RecordSize] says. The result is -1 if the body does not fit in
+// rec.
 func TailAt(rec []byte) int {
 	at := lengthsAt(rec) + 4
 	if at > len(rec) {
@@ -285,8 +276,7 @@ func TailAt(rec []byte) int {
 	return at + int(size)
 }
 
-// parseTail reads the three parts with a length of their own. b holds at least the
-// four bytes of the body's length.
+// parseTail decodes the length-prefixed body, topic and properties. b contains at least the four bytes of the body's length.
 func (r *Record) parseTail(b []byte, v2 bool) error {
 	size := int64(int32(binary.BigEndian.Uint32(b)))
 	if size < 0 || size > int64(len(b)-4) {
@@ -337,8 +327,7 @@ func parseHost(b []byte, v6 bool) (netip.AddrPort, []byte, error) {
 	return netip.AddrPortFrom(a, uint16(port)), b[4:], nil
 }
 
-// CheckBody tells whether the body is the one that was stored. The error is a
-// [*FormatError].
+// CheckBody verifies the body against its stored CRC. The error is a [*FormatError].
 func (r *Record) CheckBody() error {
 	if sum := bodyCRC(r.Body); sum != r.BodyCRC {
 		return malformed("body CRC", int64(r.BodyCRC), int64(sum))

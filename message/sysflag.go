@@ -17,7 +17,6 @@ const (
 
 	// FlagTransactionMask covers the two transaction bits.
 	FlagTransactionMask = 0x00C
-	// FlagCompressionMask covers the compression type. Type 0 together with
-	// FlagCompressed is zlib too: producers did not always name it.
+	// FlagCompressionMask covers the compression type. Type 0 with FlagCompressed also means zlib, because older producers set no type.
 	FlagCompressionMask = 0x700
 )

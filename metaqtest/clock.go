@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// clock runs ahead of the real one by what it was advanced, or is stopped.
+// clock is real time plus the total of all advances, unless it is stopped.
 type clock struct {
 	mu    sync.Mutex
 	ahead time.Duration

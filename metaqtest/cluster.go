@@ -12,8 +12,8 @@ import (
 	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
 
-// A Cluster is three nodes in the test's process. It has as many shards as in production; with Setting("shards", "1") one
-// node leads everything. Elections take real time, about a second. Its methods wait for them, and may be called as those of a [Server].
+// A Cluster is three nodes in the test's process. It has the production default number of shards; with Setting("shards", "1"), one node
+// leads everything. Elections take about a second of real time, and the methods wait for them. The concurrency rules are those of [Server].
 type Cluster struct {
 	t       TB
 	config  *Server // what the options have set; it does not run
@@ -22,7 +22,7 @@ type Cluster struct {
 	cluster testcluster.Cluster // the same nodes
 }
 
-// StartCluster starts a cluster that is stopped when the test ends, and waits until it is healthy. What is wrong with it fails the test.
+// StartCluster starts a cluster that is stopped when the test ends, and waits until it is healthy. Any error fails the test.
 func StartCluster(t TB, options ...Option) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t, config: configure(t, options)}
@@ -52,7 +52,7 @@ func (c *Cluster) Close() {
 	}
 }
 
-// Addr is what clients take as their name servers: the addresses of all nodes, separated by semicolons.
+// Addr returns the name server list for clients: the addresses of all nodes, separated by semicolons.
 func (c *Cluster) Addr() string {
 	var all []string
 	for _, n := range c.nodes {
@@ -61,18 +61,18 @@ func (c *Cluster) Addr() string {
 	return strings.Join(all, ";")
 }
 
-// Nodes are all three, whether they run or not.
+// Nodes returns all three nodes, whether or not they are running.
 func (c *Cluster) Nodes() []*Node { return slices.Clone(c.nodes) }
 
-// Shards names the shards, which clients see as brokers. The first one also keeps topics and groups.
+// Shards returns the names of the shards, which clients see as brokers. The first shard also stores the topics and groups.
 func (c *Cluster) Shards() (names []string) {
 	c.t.Helper()
 	c.atLeader("", "list shards", func(_ context.Context, l testcluster.Leader) error { names = l.Server.Shards(); return nil })
 	return names
 }
 
-// Leader waits until a node leads a shard, and gives it; "" is the first shard. A node that is cut off does not count. With several shards, leads go
-// back to a node a few seconds after it has returned.
+// Leader waits until a shard has a leader and returns that node; "" means the first shard. A partitioned node does not count. With several
+// shards, leadership moves back to a node a few seconds after it rejoins.
 func (c *Cluster) Leader(shard string) (n *Node) {
 	c.t.Helper()
 	c.atLeader(shard, "find the leader", func(_ context.Context, l testcluster.Leader) error {
@@ -93,7 +93,7 @@ func (c *Cluster) WaitHealthy() {
 // Inject is [Server.Inject] for the requests that clients make of any node.
 func (c *Cluster) Inject(f Fault) (remove func()) { return c.faults.inject(f) }
 
-// CreateTopic is [Server.CreateTopic]. Each shard gets so many queues.
+// CreateTopic is [Server.CreateTopic] with the given number of queues on each shard.
 func (c *Cluster) CreateTopic(name string, queues int, attributes ...string) {
 	c.t.Helper()
 	c.atLeader("", "create topic "+name, func(ctx context.Context, l testcluster.Leader) error {

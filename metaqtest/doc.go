@@ -1,33 +1,33 @@
-// Package metaqtest runs a MetaQ server inside a test: the real one, on an in-memory disk and a free loopback port.
+// Package metaqtest runs a real MetaQ server inside a test, on an in-memory disk and a free loopback port.
 //
 //	func TestOrders(t *testing.T) {
 //		srv := metaqtest.Start(t)
-//		// Any client of the classic protocol: its name server is srv.Addr().
+//		// Use srv.Addr() as the name server address of any classic-protocol client.
 //	}
 //
-// A server starts in milliseconds, writes no file, and is gone when the test ends, with all its goroutines. Any number of them can run at a
-// time, so tests may be parallel. [New] starts one outside of a test.
+// A server starts in milliseconds, writes no files, and stops with all its goroutines when the test ends. Any number of servers can run at
+// once, so tests may be parallel. [New] starts a server outside a test.
 //
-// # Time
+// # Controlling time
 //
-// [Server.Advance] moves the clock by which the server does things later: delayed messages, retries, checks of transactions, invisible times and
-// leases of queue locks. Nobody has to wait for a retry in ten seconds. The clock runs by itself too, unless [StoppedClock] is given.
+// [Server.Advance] moves the clock that drives delayed messages, retries, transaction checks, invisibility timeouts and queue lock leases.
+// A test therefore need not wait ten seconds for a retry. The clock also runs in real time, unless [StoppedClock] is given.
 //
-// # Looking inside
+// # Preparing and inspecting data
 //
-// [Server.Messages] is what a topic holds, [Server.WaitLag] waits until a group has consumed. [Server.CreateTopic] and [Server.Send] prepare
-// what a test needs.
+// [Server.CreateTopic] and [Server.Send] prepare test data. [Server.Messages] returns the messages of a topic, and [Server.WaitLag] waits
+// until a group has consumed them.
 //
-// # Trouble
+// # Injecting faults
 //
-// [Server.Inject] has requests refused with a code, or carried out and their answers lost or late. [Server.DropConnections] and
-// [Server.RefuseConnections] are a bad network. [Server.Restart] stops the server in order and starts it again with the same data and address,
-// [Server.Kill] does so as after kill -9, [Server.CutPower] as after a power cut.
+// [Server.Inject] makes the server refuse requests with a response code, or execute them and drop or delay the responses.
+// [Server.DropConnections] and [Server.RefuseConnections] simulate network failures. Three methods restart the server with the same data
+// and address: [Server.Restart] after a graceful stop, [Server.Kill] as after kill -9, and [Server.CutPower] as after a power cut.
 //
-// # Fail-over
+// # Failover
 //
-// [StartCluster] starts three nodes. [Cluster.Leader] finds the one that leads; [Node.Kill], [Node.Vanish], [Node.Stop] and [Node.Partition] take it
-// away, [Node.Restart] and [Node.Heal] bring it back.
+// [StartCluster] starts three nodes, and [Cluster.Leader] returns the leader of a shard. [Node.Kill], [Node.Vanish], [Node.Stop] and
+// [Node.Partition] make a node unavailable. [Node.Restart] and [Node.Heal] bring it back.
 //
-// Goroutines: those of a server, one for its port, and one or two for each connection, until the test ends. Files: none.
+// Goroutines: the server's own, one for its port, and one or two for each connection, until the test ends. Files: none.
 package metaqtest

@@ -11,15 +11,15 @@ import (
 // A Request is a kind of request: one of the following, or any other code of the classic protocol.
 type Request int
 
-// Kinds of requests. The first stands for all of them.
+// Kinds of requests. The first constant matches every request.
 const (
 	AnyRequest Request = 0
-	Send       Request = protocol.ReqSendMessageV2        // messages, in each of the forms that clients use
-	Pull       Request = protocol.ReqPullMessage          // likewise
-	Commit     Request = protocol.ReqUpdateConsumerOffset // of an offset
-	SendBack   Request = protocol.ReqConsumerSendMsgBack  // of a message that could not be consumed
+	Send       Request = protocol.ReqSendMessageV2        // a send, in any of the forms that clients use
+	Pull       Request = protocol.ReqPullMessage          // a pull, in any of the forms that clients use
+	Commit     Request = protocol.ReqUpdateConsumerOffset // an offset commit
+	SendBack   Request = protocol.ReqConsumerSendMsgBack  // the return of a message that a consumer failed to handle
 	Heartbeat  Request = protocol.ReqHeartBeat
-	Route      Request = protocol.ReqGetRouteinfoByTopic // the name server tells where a topic is
+	Route      Request = protocol.ReqGetRouteinfoByTopic // a topic route query to the name server
 )
 
 // kindOf is the kind of request that a code stands for.
@@ -33,34 +33,34 @@ func kindOf(code int32) Request {
 	return Request(code)
 }
 
-// A Fault is something that goes wrong with requests of clients.
+// A Fault describes a failure to inject into the requests of clients.
 type Fault struct {
 	Request Request
-	Times   int // so many requests; 0 = until the fault is taken away
+	Times   int // number of requests to affect; 0 means until the fault is removed
 
-	// Code and Remark, if either is set, are the answer: the request is not carried out. 2, for example, is SYSTEM_BUSY.
+	// Code and Remark, if either is set, are returned as the response, and the request is not executed. For example, 2 is SYSTEM_BUSY.
 	Code   int
 	Remark string
-	// Delay holds the answer back. The request is carried out at once.
+	// Delay delays the response. The request is executed at once.
 	Delay time.Duration
-	// Lose has the request carried out, and its answer lost: so clients do things twice.
+	// Lose executes the request but drops the response, which makes clients repeat the request.
 	Lose bool
-	// Reset is Lose with an end of the connection in place of the answer.
+	// Reset is like Lose, but also resets the connection.
 	Reset bool
 }
 
 func (f Fault) answers() bool { return f.Code != 0 || f.Remark != "" }
 
-// activeFault is a Fault with what is left of it.
+// activeFault is an injected Fault with its remaining count.
 type activeFault struct {
 	Fault
 	left int // -1: no end
 }
 
-// Inject has requests go wrong from now on; remove takes the fault away. Of several faults for a request the first one injected counts.
+// Inject applies f to requests until remove is called. If several faults match a request, the one injected first applies.
 func (s *Server) Inject(f Fault) (remove func()) { return s.gate.faults.inject(f) }
 
-// faults are those of a server or a cluster.
+// faults contains the injected faults of a server or a cluster.
 type faults struct {
 	mu     sync.Mutex
 	active []*activeFault
@@ -81,7 +81,7 @@ func (all *faults) inject(f Fault) (remove func()) {
 	}
 }
 
-// of is what happens to a request; nil when nothing does.
+// of returns the fault that applies to a request, or nil.
 func (all *faults) of(code int32) *Fault {
 	all.mu.Lock()
 	defer all.mu.Unlock()

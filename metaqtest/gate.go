@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// gate has the port. It stays open while servers come and go behind it, so that nobody else gets the port meanwhile. Connections that nobody
-// serves are reset.
+// gate owns the listening port, and keeps it open across server restarts so that no other process takes it. Connections are reset while no
+// server runs.
 type gate struct {
 	ln     net.Listener
 	faults *faults
 	done   chan struct{} // nothing is accepted any more
 
-	mu      sync.Mutex // guards the following
-	door    *door      // of the server that runs; nil when none does
-	refuses bool
-	wires   map[*wire]struct{}
-	silent  bool        // its machine has vanished
-	held    []io.Closer // the connections that stay open meanwhile
+	mu             sync.Mutex      // guards the following
+	serverListener *serverListener // of the server that runs; nil when none does
+	refuses        bool
+	wires          map[*wire]struct{}
+	silent         bool        // its machine has vanished
+	keptOpen       []io.Closer // the connections that stay open meanwhile
 }
 
 // anyPort is a free one on loopback.
@@ -47,8 +47,8 @@ func (g *gate) accept() {
 		}
 		w := &wire{Conn: conn, gate: g, held: map[int32]*Fault{}}
 		g.mu.Lock()
-		g.hold(w)
-		d := g.door
+		g.keepOpen(w)
+		d := g.serverListener
 		if d == nil || g.refuses {
 			d = nil
 		} else {
@@ -71,29 +71,30 @@ func (g *gate) close() {
 func (g *gate) silence(silent bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for _, c := range g.held {
+	for _, c := range g.keptOpen {
 		c.Close()
 	}
-	g.silent, g.held = silent, nil
+	g.silent, g.keptOpen = silent, nil
 	for w := range g.wires {
-		g.hold(w)
+		g.keepOpen(w)
 	}
 }
 
-// hold takes a second descriptor of a connection while the gate is silent. REQUIRES: mu is held.
-func (g *gate) hold(w *wire) {
+// keepOpen duplicates a connection's descriptor while the gate is silent, so that closing the connection tells the client nothing.
+// REQUIRES: mu is held.
+func (g *gate) keepOpen(w *wire) {
 	if tcp, ok := w.Conn.(*net.TCPConn); ok && g.silent {
 		if f, err := tcp.File(); err == nil { // else it is closed already
-			g.held = append(g.held, f)
+			g.keptOpen = append(g.keptOpen, f)
 		}
 	}
 }
 
-// open gives the listener of a new server.
-func (g *gate) open() *door {
-	d := &door{gate: g, conns: make(chan net.Conn), closed: make(chan struct{}), deadline: time.NewTimer(math.MaxInt64)}
+// open returns the listener of a new server.
+func (g *gate) open() *serverListener {
+	d := &serverListener{gate: g, conns: make(chan net.Conn), closed: make(chan struct{}), deadline: time.NewTimer(math.MaxInt64)}
 	g.mu.Lock()
-	g.door = d
+	g.serverListener = d
 	g.mu.Unlock()
 	return d
 }
@@ -101,7 +102,7 @@ func (g *gate) open() *door {
 // cut resets all connections and lets no new ones in, until the gate is opened again. Nothing is sent any more when it returns.
 func (g *gate) cut() {
 	g.mu.Lock()
-	g.door = nil
+	g.serverListener = nil
 	g.mu.Unlock()
 	g.drop()
 }
@@ -117,8 +118,8 @@ func (g *gate) drop() {
 	}
 }
 
-// door is the listener that one server has of the gate.
-type door struct {
+// serverListener is the net.Listener through which one run of the server accepts the gate's connections.
+type serverListener struct {
 	gate     *gate
 	conns    chan net.Conn
 	once     sync.Once
@@ -126,8 +127,8 @@ type door struct {
 	deadline *time.Timer
 }
 
-// pass gives a connection to the server; false when that has closed its door.
-func (d *door) pass(c net.Conn) bool {
+// pass hands a connection to the server. It returns false if the server has closed the listener.
+func (d *serverListener) pass(c net.Conn) bool {
 	select {
 	case d.conns <- c:
 		return true
@@ -137,7 +138,7 @@ func (d *door) pass(c net.Conn) bool {
 }
 
 // Accept implements net.Listener.
-func (d *door) Accept() (net.Conn, error) {
+func (d *serverListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-d.conns:
 		return c, nil
@@ -149,7 +150,7 @@ func (d *door) Accept() (net.Conn, error) {
 }
 
 // SetDeadline ends one Accept at a time; the zero time means never.
-func (d *door) SetDeadline(t time.Time) error {
+func (d *serverListener) SetDeadline(t time.Time) error {
 	d.deadline.Stop()
 	if !t.IsZero() {
 		d.deadline.Reset(time.Until(t))
@@ -158,17 +159,17 @@ func (d *door) SetDeadline(t time.Time) error {
 }
 
 // Close implements net.Listener.
-func (d *door) Close() error {
+func (d *serverListener) Close() error {
 	d.once.Do(func() {
 		close(d.closed)
 		d.gate.mu.Lock()
 		defer d.gate.mu.Unlock()
-		if d.gate.door == d {
-			d.gate.door = nil
+		if d.gate.serverListener == d {
+			d.gate.serverListener = nil
 		}
 	})
 	return nil
 }
 
 // Addr implements net.Listener.
-func (d *door) Addr() net.Addr { return d.gate.ln.Addr() }
+func (d *serverListener) Addr() net.Addr { return d.gate.ln.Addr() }

@@ -18,10 +18,10 @@ type Node struct {
 	c    *Cluster
 	node *testcluster.Node
 
-	turn   sync.Mutex // held while it is stopped or started; guards the following
-	boots  int        // power cuts so far
-	disk   *vfs.MemFS
-	killed *atomic.Bool // of the last process, which then gets no port
+	lifecycleMu sync.Mutex // held while it is stopped or started; guards the following
+	boots       int        // power cuts so far
+	disk        *vfs.MemFS
+	killed      *atomic.Bool // of the last process, which then gets no port
 
 	mu    sync.Mutex // guards gates
 	gates []*gate    // one for each shard
@@ -30,24 +30,24 @@ type Node struct {
 // Addr is the node's address, host:port. A client that is given only this one cannot fail over.
 func (n *Node) Addr() string { return n.node.Addr() }
 
-// Stop stops the node in order, as SIGTERM does: it hands its leads over first. It stays down until [Node.Restart].
+// Stop stops the node gracefully, as SIGTERM does, after transferring leadership of its shards. The node stays down until [Node.Restart].
 func (n *Node) Stop() {
-	n.turn.Lock()
-	defer n.turn.Unlock()
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
 	n.node.Stop()
 }
 
 // Kill ends the node at once, as kill -9 does. Unlike a [Server] it stays down, until [Node.Restart].
 func (n *Node) Kill() { n.crash(100, false) }
 
-// Vanish is Kill by a power cut: the node loses what was not on its disk yet, and closes no connection, so clients only meet silence.
+// Vanish simulates a power cut. The node loses unsynced data and does not close its connections, so clients just get no responses.
 func (n *Node) Vanish() { n.crash(0, true) }
 
 // Restart starts the node again, after a Stop if it runs. It catches up in the background: see [Cluster.WaitHealthy].
 func (n *Node) Restart() {
 	n.c.t.Helper()
-	n.turn.Lock()
-	defer n.turn.Unlock()
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
 	n.node.Stop()
 	n.start()
 }
@@ -97,10 +97,10 @@ func (n *Node) eachGate(f func(*gate)) {
 	}
 }
 
-// crash goes on with a copy of the disk, which has a part of what was not synced. The process winds down on the old one.
+// crash continues with a copy of the disk that has only part of the unsynced data. The old process shuts down on the old disk.
 func (n *Node) crash(percent int, silent bool) {
-	n.turn.Lock()
-	defer n.turn.Unlock()
+	n.lifecycleMu.Lock()
+	defer n.lifecycleMu.Unlock()
 	n.node.Kill(func() {
 		n.killed.Store(true)
 		n.eachGate(func(g *gate) { g.silence(silent); g.cut() }) // first: nobody may hear of what is not on the copy

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/internal/server"
 )
 
-// TB is what a server needs of its test. *testing.T, *testing.B and *testing.F have it, and so have their likes in other frameworks.
+// TB is the part of testing.TB that a server needs. *testing.T, *testing.B, *testing.F and similar types of other frameworks implement it.
 type TB interface {
 	Helper()
 	Cleanup(f func())
@@ -22,8 +22,8 @@ type TB interface {
 	Fatalf(format string, args ...any)
 }
 
-// A Server is a MetaQ server in the test's process: name server and broker on one port. Its methods may be called by any goroutine, if those
-// of the TB may; Fatalf of a testing.T is for the test's own.
+// A Server is a MetaQ server in the test's process, with name server and broker on one port. Its methods may be called from any goroutine
+// that may call the TB's methods; Fatalf of a testing.T may be called only from the test's goroutine.
 type Server struct {
 	t        TB
 	settings map[string]string
@@ -40,16 +40,16 @@ type Server struct {
 // An Option changes how a server, or each node of a cluster, is started.
 type Option func(*Server)
 
-// Setting gives a setting a value, both as on the command line of `metaq server`: Setting("max-message-bytes", "64KiB").
+// Setting sets a server setting, with name and value as on the command line of `metaq server`: Setting("max-message-bytes", "64KiB").
 func Setting(name, value string) Option { return func(s *Server) { s.settings[name] = value } }
 
-// Logger gets the server's log. By default its warnings are in the test's output.
+// Logger sets the server's logger. By default, warnings go to the test's output.
 func Logger(log *slog.Logger) Option { return func(s *Server) { s.log = log } }
 
-// StoppedClock has time pass by [Server.Advance] only.
+// StoppedClock stops the server's clock, so that only [Server.Advance] moves it.
 func StoppedClock() Option { return func(s *Server) { s.clock.stop() } }
 
-// Start starts a server that is stopped when the test ends. What is wrong with it fails the test.
+// Start starts a server that is stopped when the test ends. Any error fails the test.
 func Start(t TB, options ...Option) *Server {
 	t.Helper()
 	s := configure(t, options)
@@ -64,7 +64,7 @@ func Start(t TB, options ...Option) *Server {
 	return s
 }
 
-// configure gives a server that has no port yet.
+// configure returns a server that has no port yet.
 func configure(t TB, options []Option) *Server {
 	s := &Server{t: t, disk: vfs.NewCrashableMem(), settings: map[string]string{
 		// A disk of memory has no past to keep, and nothing on it is worth waiting for.
@@ -85,7 +85,7 @@ func (s *Server) Close() {
 	s.gate.close()
 }
 
-// Addr is the address of the server, host:port: of its name server as well as of its broker.
+// Addr returns the host:port of the server, which is both name server and broker.
 func (s *Server) Addr() string { return s.gate.ln.Addr().String() }
 
 // start starts a server on the disk. REQUIRES: mu is held, nothing runs.
@@ -120,7 +120,7 @@ func (s *Server) stop() {
 	s.node = nil
 }
 
-// Restart stops the server in order, as SIGTERM does, and starts it again with the same address and data. Clients lose their connections.
+// Restart stops the server gracefully, as SIGTERM does, and starts it again with the same address and data. Clients lose their connections.
 func (s *Server) Restart() {
 	s.t.Helper()
 	s.mu.Lock()
@@ -136,14 +136,14 @@ func (s *Server) Kill() {
 	s.crash(100)
 }
 
-// CutPower is Kill with a machine that lost what was not on its disk yet: with the setting durability=async, which is the default here, that is
-// up to the last 200 ms of acknowledged messages.
+// CutPower is like Kill, but also loses unsynced data. With durability=async, the default here, that is up to the last 200 ms of
+// acknowledged messages.
 func (s *Server) CutPower() {
 	s.t.Helper()
 	s.crash(0)
 }
 
-// crash goes on with a part of what was written and not synced.
+// crash continues with a disk that has only part of the unsynced data.
 func (s *Server) crash(percent int) {
 	s.t.Helper()
 	s.mu.Lock()

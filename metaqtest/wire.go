@@ -29,13 +29,13 @@ type wire struct {
 	held map[int32]*Fault // what is to go wrong with answers, by the opaques of their requests
 }
 
-// frames cuts a stream into frames. From the first thing on that is none of the classic protocol everything passes as it is.
+// frames splits a stream into frames. From the first bytes that are not the classic protocol, it passes everything through unchanged.
 type frames struct {
 	buf []byte
 	raw bool
 }
 
-// maxFrame is more than any frame has, and less than what the first letters of other protocols say.
+// maxFrame is larger than any real frame, and smaller than the length that the first letters of other protocols would encode.
 const maxFrame = 64 << 20
 
 // next is the next frame, nil until all of it is there. It is valid for good.
@@ -85,7 +85,7 @@ func (w *wire) Read(b []byte) (int, error) {
 	return 0, nil
 }
 
-// admit says whether the server gets a request, and remembers what is to become of the answer.
+// admit reports whether the server gets a request, and records the fault to apply to its response.
 func (w *wire) admit(frame []byte) bool {
 	var c protocol.Command
 	if c.Decode(frame) != nil || c.IsResponse() {
@@ -107,7 +107,7 @@ func (w *wire) admit(frame []byte) bool {
 	return !f.answers()
 }
 
-// answer sends an answer, or does not. REQUIRES: mu is held.
+// answer sends, delays or drops a response, as f says. REQUIRES: mu is held.
 func (w *wire) answer(f *Fault, frame []byte) {
 	switch {
 	case f.Reset:
@@ -118,7 +118,7 @@ func (w *wire) answer(f *Fault, frame []byte) {
 		time.AfterFunc(f.Delay, func() {
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			_ = w.send(frame) // who is gone gets nothing
+			_ = w.send(frame) // the client may have disconnected
 		})
 	default:
 		_ = w.send(frame) // the server sees it when it reads
@@ -144,7 +144,7 @@ func (w *wire) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// faultOf is what goes wrong with an answer; nil when nothing does. REQUIRES: mu is held.
+// faultOf returns the fault that applies to a response, or nil. REQUIRES: mu is held.
 func (w *wire) faultOf(frame []byte) *Fault {
 	var c protocol.Command
 	if len(w.held) == 0 || w.out.raw || c.Decode(frame) != nil || !c.IsResponse() {

@@ -311,11 +311,11 @@ func TestUnpack(t *testing.T) {
 func TestHolder(t *testing.T) {
 	brokers := []Broker{{Addr: "10.0.0.1:10911"}, {Addr: "broker.example:20911"}, {Addr: "10.0.0.2:10911"}}
 	for addr, want := range map[string]string{"10.0.0.2:10911": "10.0.0.2:10911", "192.0.2.1:20911": "broker.example:20911", "192.0.2.1:1": ""} {
-		b, ok := holder(brokers, netip.MustParseAddrPort(addr))
+		b, ok := brokerAt(brokers, netip.MustParseAddrPort(addr))
 		require.Equal(t, want != "", ok)
 		require.Equal(t, want, b.Addr)
 	}
-	_, ok := holder(brokers[:1], netip.MustParseAddrPort("192.0.2.1:1"))
+	_, ok := brokerAt(brokers[:1], netip.MustParseAddrPort("192.0.2.1:1"))
 	require.True(t, ok)
 }
 

@@ -31,13 +31,13 @@ func (c *Client) change(ctx context.Context, what string, brokers []Broker, whol
 		if err != nil {
 			return fmt.Errorf("%s on %s: %w", what, b.Name, err)
 		}
-		c.note(answer)
+		c.reportNotice(answer)
 	}
 	return nil
 }
 
-// note passes the note of an answer to Options.Note.
-func (c *Client) note(answer *protocol.Command) {
+// reportNotice passes the notice in a response to Options.Note.
+func (c *Client) reportNotice(answer *protocol.Command) {
 	if note, ok := answer.Ext.Get(protocol.FieldNote); ok && c.o.Note != nil {
 		c.o.Note(string(note))
 	}

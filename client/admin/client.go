@@ -19,28 +19,28 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// Options of a Client. Zero values take the defaults that are named here.
+// Options configures a Client. Zero values select the defaults.
 type Options struct {
-	// Timeout is for connecting and for each call: 5 s.
+	// Timeout limits connecting and each call. Default: 5 s.
 	Timeout time.Duration
 	// TLS, when set, encrypts all connections.
 	TLS *tls.Config
-	// Dial makes the connections: default a net.Dialer's.
+	// Dial opens the connections. Default: a net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// AccessKey and SecretKey sign all requests, for servers with access control.
 	AccessKey, SecretKey string
-	// EnforceKey has a MetaQ server judge requests by the key even if it does not require authentication.
+	// EnforceKey makes a MetaQ server authorize requests by the access key even if it does not require authentication.
 	EnforceKey bool
-	// Token is a session or an API token of a MetaQ server, in place of a key.
+	// Token is a MetaQ session token or API token, used instead of an access key.
 	Token string
-	// Namespace, when set, is put before the names of topics and groups, and taken off those in results. Lists leave out what is not in it,
-	// except for the servers' own topics and groups. Totals are of all namespaces.
+	// Namespace, is an optional prefix that is added to topic and group names in requests, and removed in results. Lists omit names outside
+	// the namespace, except for system topics and groups. Totals cover all namespaces.
 	Namespace string
-	// Note, when set, gets what a MetaQ cluster says of a change that was asked of one shard and concerns others.
+	// Note, is an optional callback for the notice that a MetaQ cluster returns when a change requested of one shard also affects others.
 	Note func(text string)
 }
 
-// Client administrates the brokers that a server knows.
+// Client administers the brokers of a cluster. It is safe for concurrent use.
 type Client struct {
 	servers []string
 	o       Options
@@ -56,8 +56,8 @@ type Client struct {
 	leaders map[string]string           // their last addresses, by name
 }
 
-// Connect connects to a server: host:port of a name server or of a broker, or several, separated by semicolons, of which the first
-// that answers is taken until it fails. "" stands for the environment variable NAMESRV_ADDR.
+// Connect connects to a name server or a broker. servers is one host:port, or several separated by semicolons; the first that responds is
+// used until it fails. If servers is empty, the environment variable NAMESRV_ADDR is used.
 func Connect(ctx context.Context, servers string, o Options) (*Client, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = 5 * time.Second
@@ -136,7 +136,7 @@ func (c *Client) retire(addr string) {
 	}
 }
 
-// conn gives the connection to a server. Nobody else waits while it is made.
+// conn returns the connection to a server. Nobody else waits while it is made.
 func (c *Client) conn(ctx context.Context, addr string) (*remoting.Client, error) {
 	if known, err := c.keep(addr, nil); known != nil || err != nil {
 		return known, err
@@ -152,7 +152,7 @@ func (c *Client) conn(ctx context.Context, addr string) (*remoting.Client, error
 	return kept, err
 }
 
-// keep gives the living connection to a server. If there is none, made takes its place, unless it is nil.
+// keep returns the open connection to a server. If there is none, it stores made as the new one, unless made is nil.
 func (c *Client) keep(addr string, made *remoting.Client) (*remoting.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

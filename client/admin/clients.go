@@ -12,19 +12,19 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Running is what a member of a group says that it is doing.
+// Running is the runtime state that a group member reports.
 type Running struct {
 	ClientID   string            `json:"client_id"`
-	Properties map[string]string `json:"properties"` // settings, by the client's names
-	Queues     []RunningQueue    `json:"queues"`     // that it has
+	Properties map[string]string `json:"properties"` // the client's settings, under its own names
+	Queues     []RunningQueue    `json:"queues"`     // the queues assigned to the member
 	Stacks     string            `json:"stacks,omitempty"`
 }
 
-// RunningQueue is a queue that a member of a group has. Times are in ms since 1970.
+// RunningQueue is the state of a queue assigned to a group member. Times are in ms since 1970.
 type RunningQueue struct {
 	Queue
 	Committed    int64 `json:"committed"`
-	Cached       int64 `json:"cached"` // messages that it has fetched and not consumed
+	Cached       int64 `json:"cached"` // messages fetched but not yet consumed
 	LastPulled   int64 `json:"last_pulled"`
 	LastConsumed int64 `json:"last_consumed"`
 	Locked       bool  `json:"locked"`
@@ -39,8 +39,8 @@ type processQueue struct {
 	Locked               bool  `json:"locked"`
 }
 
-// Running asks a member of a group what it is doing; stacks: with what its threads do. Errors: an Error when it is not connected or
-// does not answer.
+// Running asks a group member for its runtime state, with thread stack traces if stacks is true. Errors: an Error if the member is not
+// connected or does not respond.
 func (c *Client) Running(ctx context.Context, group, clientID string, stacks bool) (Running, error) {
 	r := Running{ClientID: clientID, Queues: []RunningQueue{}}
 	info, err := c.askMember(ctx, group, clientID, stacks)
@@ -88,15 +88,15 @@ func (c *Client) askMember(ctx context.Context, group, clientID string, stacks b
 	return info, err
 }
 
-// Consumed is what became of a message that a client was given.
+// Consumed is the result of [Client.ConsumeNow].
 type Consumed struct {
 	Result string `json:"result"` // CR_SUCCESS, CR_LATER, …
 	Remark string `json:"remark,omitempty"`
 	Took   int64  `json:"took_ms"`
 }
 
-// ConsumeNow has a member of a group consume a message, now and outside of its queue; nothing is committed. id is an offset id. Errors:
-// an Error when the member is not connected or does not answer.
+// ConsumeNow makes a group member consume one message immediately, regardless of its queue assignment. Nothing is committed. id is an
+// offset ID. Errors: an Error if the member is not connected or does not respond.
 func (c *Client) ConsumeNow(ctx context.Context, group, clientID, id string) (Consumed, error) {
 	host, _, err := message.ParseOffsetID(id)
 	if err != nil {

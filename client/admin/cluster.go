@@ -23,7 +23,7 @@ type Broker struct {
 	Addr    string `json:"address"` // host:port of its master
 }
 
-// Brokers lists the brokers that the server knows, or the server itself if it is a broker and nothing else.
+// Brokers lists the brokers that the server knows. If the server is only a broker, the list contains just that broker.
 func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 	c.mu.Lock()
 	known := c.brokers
@@ -80,7 +80,7 @@ func (c *Client) self(ctx context.Context) (Broker, error) {
 	return Broker{Cluster: config["brokerClusterName"], Name: config["brokerName"], Addr: c.nameServer()}, nil
 }
 
-// Route tells where a topic is.
+// Route lists the brokers and queues of a topic.
 type Route struct {
 	Topic   string        `json:"topic"`
 	Brokers []RouteBroker `json:"brokers"`
@@ -106,7 +106,7 @@ func compareQueues(a, b Queue) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.ID, b.ID))
 }
 
-// Route asks where a topic is. Errors: ErrNotThere.
+// Route returns the route of a topic. Errors: ErrNotThere.
 func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 	var data protocol.TopicRouteData
 	err := c.callInto(ctx, anyServer, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
@@ -146,7 +146,7 @@ func (c *Client) ownRoute(ctx context.Context, topic string) (Route, error) {
 	}}}, nil
 }
 
-// ReadQueues lists the queues from which the topic is consumed.
+// ReadQueues lists the topic's readable queues.
 func (r Route) ReadQueues() (queues []Queue) {
 	for _, b := range r.Brokers {
 		if b.Perm&PermRead != 0 {
@@ -156,7 +156,7 @@ func (r Route) ReadQueues() (queues []Queue) {
 	return queues
 }
 
-// WriteQueues lists the queues to which the topic is sent.
+// WriteQueues lists the topic's writable queues.
 func (r Route) WriteQueues() (queues []Queue) {
 	for _, b := range r.Brokers {
 		if b.Perm&PermWrite != 0 {
@@ -173,8 +173,8 @@ func (r Route) appendQueues(dst []Queue, b RouteBroker, n int32) []Queue {
 	return dst
 }
 
-// SendRoute is Route, and for a topic that does not exist yet the route of the template from which brokers make topics when they
-// are first sent to. Errors: ErrNotThere, when there is no template either.
+// SendRoute is like Route, but for a topic that does not exist yet it returns the route of the auto-creation template, with fresh set.
+// Errors: ErrNotThere if there is no template either.
 func (c *Client) SendRoute(ctx context.Context, topic string) (r Route, fresh bool, err error) {
 	r, err = c.Route(ctx, topic)
 	if !answered(err, protocol.RespTopicNotExist) {

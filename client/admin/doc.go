@@ -1,31 +1,28 @@
-// Package admin administrates servers of the classic protocol, ours and Apache RocketMQ's, over the network.
+// Package admin administers MetaQ and Apache RocketMQ servers over the classic protocol.
 //
-// # What it does
+// A [Client] needs one address, of a name server or of a broker (every MetaQ port is both). It discovers the brokers from there, sends each
+// request to the relevant brokers, and merges and sorts their responses. Requests cover topics, consumer groups, offsets, messages,
+// statistics and configuration.
 //
-// A [Client] is given one address: a name server, or a broker (each of our ports is both). From there it finds the brokers and asks
-// each of them what is asked of it: topics, consumer groups, offsets, messages, statistics, configuration. What the brokers answer is
-// put together, and sorted.
+// An error response is returned as an [*Error], which has RocketMQ's response code and the server's remark.
 //
-// An answer that says no is an [*Error]: RocketMQ's name of the code, its number, and the server's remark.
+// The classic protocol cannot list open transactions, so that request uses HTTP, which MetaQ serves on the same ports.
 //
-// One thing the classic protocol has no word for: the list of open transactions is asked for by HTTP, which our servers
-// speak on the same ports.
+// A Client keeps only connections and prints nothing. It sends no heartbeats unless [Client.Heartbeat] is called, so the server sees it as
+// neither a producer nor a consumer, and no group rebalances because of it.
 //
-// # What it does not
+// # Retries
 //
-// It keeps nothing but connections, decides nothing, prints nothing, and sends no heartbeats: to the server it is neither a producer
-// nor a consumer, and no group is rebalanced because of it.
-//
-// It tries again only where another server may do better: at the next name server, and for up to four timeouts at the new leader of a MetaQ
-// cluster. A request that would store or consume a message twice waits for that leader, and is made once.
+// A request is retried only where another server may succeed: at the next name server, or at the new leader of a MetaQ cluster, for up to
+// four timeouts. A request that could store or consume a message twice waits for the new leader and is sent only once.
 //
 // # Goroutines
 //
-// Those of its connections (package remoting). All methods of a Client may be called by any goroutine.
+// Only the connections run goroutines (see package remoting). A Client is safe for concurrent use.
 //
 // # Files
 //
-//	client.go    connections and calls; failover.go, errors.go, namespace.go
-//	cluster.go   brokers and routes
-//	topics.go, groups.go, offsets.go, messages.go, pipeline.go, track.go, trace.go, transactions.go, runtime.go, clients.go    what it can do
+//	client.go, failover.go, errors.go, namespace.go   connections and calls
+//	cluster.go                                        brokers and routes
+//	topics.go, groups.go, offsets.go and the others   the operations, by subject
 package admin

@@ -11,17 +11,17 @@ import (
 // ErrNotThere is matched by errors that say that a topic, group or message does not exist.
 var ErrNotThere = errors.New("does not exist")
 
-// Error is an answer that says no.
+// Error is an error response from a server.
 type Error struct {
 	Request int32  // code of the request
 	Server  string // address of the server that was asked
-	Code    int32  // code of the answer
-	Remark  string // of the answer
+	Code    int32  // response code
+	Remark  string // the server's error text
 
 	detail string // see protocol.FieldDetail
 }
 
-// Error names the code, its number and the remark.
+// Error returns the name and number of the response code, and the remark.
 func (e *Error) Error() string {
 	text := fmt.Sprintf("%s (%d)", protocol.RespName(e.Code), e.Code)
 	if e.Remark != "" {
@@ -30,12 +30,12 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s (asked %s for %s)", text, e.Server, protocol.ReqName(e.Request))
 }
 
-// Is makes codes that mean so match ErrNotThere.
+// Is reports whether target is ErrNotThere and the response code means that something does not exist.
 func (e *Error) Is(target error) bool {
 	return target == ErrNotThere && (e.Code == protocol.RespTopicNotExist || e.Code == protocol.RespSubscriptionGroupNotExist)
 }
 
-// answered tells whether err is an answer with one of the codes.
+// answered reports whether err is an answer with one of the codes.
 func answered(err error, codes ...int32) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && slices.Contains(codes, e.Code)

@@ -21,7 +21,7 @@ const (
 	failoverPause = 100 * time.Millisecond
 )
 
-// follow calls ask with the address at which a server is now, and again while another one may take its place.
+// follow calls ask with a server's current address, and retries while another node may take over from that server.
 func (c *Client) follow(ctx context.Context, addr string, ask func(addr string) error) error {
 	var first time.Time
 	for tries := 1; ; tries++ {
@@ -39,7 +39,7 @@ func (c *Client) follow(ctx context.Context, addr string, ask func(addr string) 
 		var patience time.Duration
 		if replicated {
 			patience = failoverTimeouts * c.o.Timeout
-		} else if detailOf(err) == protocol.DetailNoLeader { // who has just connected to a minority is told so soon
+		} else if detailOf(err) == protocol.DetailNoLeader { // a minority partition says this soon after a client connects
 			patience = c.o.Timeout
 		}
 		if addr == anyServer || replicated {
@@ -102,7 +102,7 @@ func (c *Client) passOver(failed string) {
 	}
 }
 
-// learn notes where replicated brokers are, from the body of a name server's answer.
+// learn records the addresses of replicated brokers from the body of a name server's response.
 func (c *Client) learn(replicated []string, body any) {
 	var brokers []protocol.BrokerData
 	switch body := body.(type) {
@@ -120,7 +120,7 @@ func (c *Client) learn(replicated []string, body any) {
 	}
 }
 
-// away tells whether err says that a server does not serve now.
+// away reports whether err says that a server does not serve now.
 func (c *Client) away(err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,7 +137,7 @@ func detailOf(err error) string {
 	return ""
 }
 
-// repeatable tells whether a request does no harm if it is served twice.
+// repeatable reports whether a request does no harm if it is served twice.
 func repeatable(code int32) bool {
 	switch code {
 	case protocol.ReqSendMessage, protocol.ReqSendMessageV2, protocol.ReqSendBatchMessage, protocol.ReqResendDeadLetter, protocol.ReqResumeCheckHalfMessage,
@@ -147,7 +147,7 @@ func repeatable(code int32) bool {
 	return true
 }
 
-// doneBefore tells whether an outcome is that of a request that was served already.
+// doneBefore reports whether an outcome is that of a request that was served already.
 func doneBefore(code int32, answer *protocol.Command, err error) bool {
 	return detailOf(err) == protocol.DetailRecalled || err == nil && code == protocol.ReqDeleteOffsets && answer.Code == protocol.RespQueryNotFound
 }

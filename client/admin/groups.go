@@ -12,11 +12,11 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Group is a consumer group and what each broker says of it.
+// Group is a consumer group with its configuration on each broker.
 type Group struct {
 	Name    string        `json:"group"`
-	ID      string        `json:"id,omitempty"`     // as that of a [Topic]
-	System  bool          `json:"system,omitempty"` // of servers and tools
+	ID      string        `json:"id,omitempty"`     // changes when the group is recreated; see [Topic.ID]
+	System  bool          `json:"system,omitempty"` // used internally by servers or tools
 	Brokers []GroupConfig `json:"brokers"`
 }
 
@@ -28,10 +28,10 @@ type GroupConfig struct {
 	BroadcastEnable bool   `json:"broadcast_enable"`
 	Orderly         bool   `json:"orderly"`
 	RetryQueues     int32  `json:"retry_queues"`
-	RetryMaxTimes   int32  `json:"retry_max_times"` // then a message goes to the dead letters
-	NotifyChanges   bool   `json:"notify_changes"`  // members are told when others come and go
+	RetryMaxTimes   int32  `json:"retry_max_times"` // retries before a message becomes a dead letter
+	NotifyChanges   bool   `json:"notify_changes"`  // members are notified when others join or leave
 	TimeoutMinutes  int32  `json:"consume_timeout_minutes"`
-	// Attributes are those of RocketMQ and ours, for example broadcast.progress.
+	// Attributes contains RocketMQ's and MetaQ's group attributes, for example broadcast.progress.
 	Attributes map[string]string `json:"attributes,omitempty"`
 	all        protocol.SubscriptionGroupConfig
 }
@@ -44,7 +44,7 @@ func fromGroupConfig(broker string, g protocol.SubscriptionGroupConfig) GroupCon
 	}
 }
 
-// DefaultGroup is the configuration of a group that nobody has configured.
+// DefaultGroup returns the default configuration of a group.
 func DefaultGroup() GroupConfig { return fromGroupConfig("", protocol.NewSubscriptionGroupConfig("")) }
 
 // Groups lists the consumer groups.
@@ -81,7 +81,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	return groups, nil
 }
 
-// Group tells about one group. It looks through the list, since a broker may create a group that is asked for by name. Errors:
+// Group returns one group. It searches the list of groups, because a broker may create a group that is requested by name. Errors:
 // ErrNotThere.
 func (c *Client) Group(ctx context.Context, name string) (Group, error) {
 	groups, err := c.Groups(ctx)
@@ -96,9 +96,8 @@ func (c *Client) Group(ctx context.Context, name string) (Group, error) {
 	return Group{}, fmt.Errorf("group %s %w", name, ErrNotThere)
 }
 
-// PutGroup creates a group or changes its configuration, on the broker that config names, or on all if it names none. What GroupConfig
-// does not show stays as it was in the configuration that config was made from. Of the attributes only those are sent that config has; one
-// with an empty value is removed.
+// PutGroup creates or updates a group on the broker that config names, or on all brokers if it names none. Settings that GroupConfig does
+// not expose keep the values with which config was read. Only the attributes in config are sent; an empty value removes the attribute.
 func (c *Client) PutGroup(ctx context.Context, name string, config GroupConfig) error {
 	brokers, err := c.brokersNamed(ctx, config.Broker)
 	if err != nil {
@@ -120,7 +119,7 @@ func (c *Client) PutGroup(ctx context.Context, name string, config GroupConfig) 
 	return c.change(ctx, "put group "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateSubscriptiongroup, noHeader{}, protocol.AppendJSON(nil, g))
 }
 
-// DeleteGroup deletes a group from all brokers, with its offsets if they are to be cleaned. Errors: ErrNotThere.
+// DeleteGroup deletes a group from all brokers, and also its offsets if cleanOffsets is true. Errors: ErrNotThere.
 func (c *Client) DeleteGroup(ctx context.Context, name string, cleanOffsets bool) error {
 	g, err := c.Group(ctx, name)
 	if err != nil {
@@ -138,7 +137,7 @@ func (c *Client) DeleteGroup(ctx context.Context, name string, cleanOffsets bool
 	return c.change(ctx, "delete group "+name, brokers, true, protocol.ReqDeleteSubscriptiongroup, h, nil)
 }
 
-// Membership is who consumes for a group, and how.
+// Membership describes the connected members of a group, their subscriptions and their consumption mode.
 type Membership struct {
 	Group         string         `json:"group"`
 	Type          string         `json:"consume_type,omitempty"`
@@ -146,30 +145,31 @@ type Membership struct {
 	From          string         `json:"consume_from,omitempty"` // where a new group begins
 	Members       []Member       `json:"members"`
 	Subscriptions []Subscription `json:"subscriptions"`
-	// Conflicts says in sentences what the members do not agree on, and what happens to their messages. Apache RocketMQ tells none.
+	// Conflicts describes, in sentences, the settings on which members disagree and the effect on their messages. Apache RocketMQ reports
+	// none.
 	Conflicts []string `json:"conflicts,omitempty"`
 }
 
-// Member is a client that is connected.
+// Member is a connected member of a consumer group.
 type Member struct {
 	ClientID string   `json:"client_id"`
 	Addr     string   `json:"address"`
 	Language string   `json:"language"`
-	Version  int32    `json:"version"` // an ordinal
-	Brokers  []string `json:"brokers"` // to which it is connected
-	// Protocol and Release are set for MetaQ's clients of another protocol than the classic one: "grpc", and the version that the client gives.
+	Version  int32    `json:"version"` // RocketMQ's version ordinal
+	Brokers  []string `json:"brokers"` // the brokers to which the member is connected
+	// Protocol and Release are set by MetaQ for clients that do not use the classic protocol: for example "grpc", and the client's version.
 	Protocol string `json:"protocol,omitempty"`
 	Release  string `json:"release,omitempty"`
 }
 
-// Subscription is what the group wants of a topic.
+// Subscription is a group's subscription to a topic, with its filter.
 type Subscription struct {
 	Topic      string `json:"topic"`
 	Expression string `json:"expression"`
 	Type       string `json:"type"`
 }
 
-// Members tells who consumes for a group. A group without members, or that does not exist, has an empty list.
+// Members returns the members of a group. The list is empty if the group has no members or does not exist.
 func (c *Client) Members(ctx context.Context, group string) (Membership, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -215,7 +215,7 @@ func (c *Client) Members(ctx context.Context, group string) (Membership, error) 
 	return m, nil
 }
 
-// QueueProgress tells how far a group is in a queue.
+// QueueProgress is a group's consumption progress in one queue.
 type QueueProgress struct {
 	Queue
 	Committed int64 `json:"committed"` // offset of the next message to be consumed
@@ -226,7 +226,7 @@ type QueueProgress struct {
 	Last      int64 `json:"last,omitempty"` // when the last consumed message was stored, ms since 1970
 }
 
-// Progress tells how far a group is in all queues of the topics that it consumes.
+// Progress returns a group's progress in every queue of the topics that it consumes.
 func (c *Client) Progress(ctx context.Context, group string) ([]QueueProgress, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {

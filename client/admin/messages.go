@@ -24,10 +24,10 @@ type Outgoing struct {
 	Properties [][2]string
 	Body       []byte
 	ID         string // the unique key; a new one if empty
-	Flag       int32  // the producer's own number
+	Flag       int32  // application-defined number
 }
 
-// properties gives the message's properties string and its unique key.
+// properties returns the message's properties string and its unique key.
 func (m *Outgoing) properties() (props []byte, key string, err error) {
 	if key = m.ID; key == "" {
 		key = message.NewUniqueKey()
@@ -55,20 +55,20 @@ func (m *Outgoing) properties() (props []byte, key string, err error) {
 	return props, key, err
 }
 
-// Sent tells where a message went.
+// Sent is the result of sending one message.
 type Sent struct {
 	Queue
 	Offset   int64  `json:"offset"`
 	ID       string `json:"id"`                  // unique key
 	OffsetID string `json:"offset_id,omitempty"` // where it is stored
-	Status   string `json:"status"`              // SUCCESS, or the name of what went wrong after it was stored
+	Status   string `json:"status"`              // SUCCESS, or the name of a problem that occurred after the message was stored
 }
 
-// ProducerGroup is the group that sends messages of this package.
+// ProducerGroup is the producer group under which this package sends.
 const ProducerGroup = "metaq-cli"
 
-// Send sends messages to a queue, several as one batch, and tells where each went. Answers that say that a message is stored but not
-// yet safe are no errors: see Sent.Status.
+// Send sends messages to a queue, as one batch if there are several, and returns a result for each. A response that a message is stored but
+// not yet flushed or replicated is not an error; see Sent.Status.
 func (c *Client) Send(ctx context.Context, q Queue, messages ...Outgoing) ([]Sent, error) {
 	r, err := newSendRequest(q, messages)
 	if err != nil {
@@ -159,20 +159,20 @@ type Message struct {
 	OffsetID   string            `json:"offset_id"`
 	Tag        string            `json:"tag,omitempty"`
 	Keys       string            `json:"keys,omitempty"`
-	Properties map[string]string `json:"properties,omitempty"` // all of them
-	Body       []byte            `json:"-"`                    // unpacked, unless Packed says that it is not
-	Packed     string            `json:"packed,omitempty"`     // compression that Body still has
+	Properties map[string]string `json:"properties,omitempty"` // all properties, including the servers' own
+	Body       []byte            `json:"-"`                    // decompressed, unless Packed is set
+	Packed     string            `json:"packed,omitempty"`     // the compression algorithm, if Body is still compressed
 	Born       int64             `json:"born"`                 // ms since 1970
 	Stored     int64             `json:"stored"`               // ms since 1970
 	BornHost   string            `json:"born_host"`
 	StoreHost  string            `json:"store_host"`
 	Reconsumed int32             `json:"reconsumed,omitempty"`
-	Position   int64             `json:"position"` // in the log of its broker
+	Position   int64             `json:"position"` // position in the broker's log
 	SysFlag    int32             `json:"sys_flag,omitempty"`
 	Flag       int32             `json:"flag,omitempty"`
 }
 
-// ToMessage makes a message of a record, which may be changed afterwards.
+// ToMessage converts a record to a Message. The record may be modified afterwards.
 func ToMessage(broker string, r *message.Record) Message {
 	return toMessage(broker, r, new(maxUnpacked))
 }
@@ -180,7 +180,7 @@ func ToMessage(broker string, r *message.Record) Message {
 // maxUnpacked is the size of decompressed bodies after which no further one of an answer is decompressed.
 const maxUnpacked = compress.MaxSize / 2
 
-func toMessage(broker string, r *message.Record, room *int) Message {
+func toMessage(broker string, r *message.Record, budget *int) Message {
 	r = overflow.Whole(r)
 	m := Message{
 		Queue: Queue{Topic: string(r.Topic), Broker: broker, ID: r.QueueID}, Offset: int64(r.QueueOffset), Properties: map[string]string{},
@@ -192,7 +192,7 @@ func toMessage(broker string, r *message.Record, room *int) Message {
 		m.Properties[string(name)] = string(value)
 	}
 	m.ID, m.Tag, m.Keys = m.Properties[message.PropertyUniqueKey], m.Properties[message.PropertyTags], m.Properties[message.PropertyKeys]
-	m.Body, m.Packed = unpack(r, room)
+	m.Body, m.Packed = unpack(r, budget)
 	return m
 }
 
@@ -200,7 +200,7 @@ func toMessage(broker string, r *message.Record, room *int) Message {
 // leaves the other bodies packed.
 func (c *Client) parseMessages(broker string, b []byte, next *int64) (messages []Message, err error) {
 	var r message.Record
-	for room := maxUnpacked; len(b) > 0; {
+	for budget := maxUnpacked; len(b) > 0; {
 		n, err := r.Parse(b)
 		if err != nil {
 			return messages, err
@@ -208,32 +208,33 @@ func (c *Client) parseMessages(broker string, b []byte, next *int64) (messages [
 		if err := r.CheckBody(); err != nil {
 			return messages, fmt.Errorf("message %d of queue %d: %w", r.QueueOffset, r.QueueID, err)
 		}
-		if room <= 0 && next != nil {
+		if budget <= 0 && next != nil {
 			*next = int64(r.QueueOffset)
 			break
 		}
 		b = b[n:]
-		m := toMessage(broker, &r, &room)
+		m := toMessage(broker, &r, &budget)
 		m.Topic = c.ns.Unwrap(m.Topic)
 		messages = append(messages, m)
 	}
 	return messages, nil
 }
 
-// ConsumerGroup is the group that reads messages of this package. It commits nothing. Tools of RocketMQ use it too, so brokers know it.
+// ConsumerGroup is the consumer group under which this package reads; it commits no offsets. RocketMQ's tools use the same group, so
+// brokers know it.
 const ConsumerGroup = "TOOLS_CONSUMER"
 
-// Pulled is what a pull found.
+// Pulled is the result of [Client.Pull].
 type Pulled struct {
 	Messages []Message
-	Next     int64 // offset to go on with
-	Min, Max int64 // as in GroupOffset
+	Next     int64 // offset for the next pull
+	Min, Max int64 // offsets of the oldest message and of the next message to be stored
 }
 
-// Pull reads up to n messages of a queue from an offset on that have one of the tags: an expression like "a || b", or "*". If there is
-// nothing, the broker waits for as long as hold says.
-func (c *Client) Pull(ctx context.Context, q Queue, offset int64, n int, tags string, hold time.Duration) (Pulled, error) {
-	r, err := c.pull(ctx, ConsumerGroup, q, offset, n, tags, hold)
+// Pull reads up to n messages of a queue, starting at offset. tags is a filter such as "a || b", or "*". If there are no messages, the
+// broker waits for new ones for at most wait.
+func (c *Client) Pull(ctx context.Context, q Queue, offset int64, n int, tags string, wait time.Duration) (Pulled, error) {
+	r, err := c.pull(ctx, ConsumerGroup, q, offset, n, tags, wait)
 	if err != nil {
 		return Pulled{}, err
 	}
@@ -242,7 +243,7 @@ func (c *Client) Pull(ctx context.Context, q Queue, offset int64, n int, tags st
 	return p, err
 }
 
-// ByID finds a message by its offset id, or, if that is none of a broker's, by its unique key, for which the topic is needed. Errors:
+// ByID finds a message by its offset ID. If id is not the offset ID of a known broker, it is looked up as a unique key in topic. Errors:
 // ErrNotThere.
 func (c *Client) ByID(ctx context.Context, topic, id string) (Message, error) {
 	brokers, err := c.Brokers(ctx)
@@ -250,7 +251,7 @@ func (c *Client) ByID(ctx context.Context, topic, id string) (Message, error) {
 		return Message{}, err
 	}
 	host, position, err := message.ParseOffsetID(id)
-	b, ok := holder(brokers, host)
+	b, ok := brokerAt(brokers, host)
 	if err != nil || !ok {
 		return c.byUniqueKey(ctx, topic, id)
 	}
@@ -282,9 +283,9 @@ func (c *Client) byUniqueKey(ctx context.Context, topic, id string) (Message, er
 	return found[0], nil
 }
 
-// holder finds the broker whose address an offset id has. Where addresses are translated on the way, the port must do, or that there
-// is but one broker.
-func holder(brokers []Broker, host netip.AddrPort) (Broker, bool) {
+// brokerAt finds the broker with the address from an offset ID. Because addresses may be translated, a matching port or a sole broker also
+// counts.
+func brokerAt(brokers []Broker, host netip.AddrPort) (Broker, bool) {
 	if len(brokers) == 1 {
 		return brokers[0], true
 	}
@@ -317,7 +318,7 @@ func (c *Client) at(ctx context.Context, b Broker, topic string, p message.Posit
 	return found[0], nil
 }
 
-// ByKey finds the newest messages of a topic that have a key: one of their keys, or their unique key.
+// ByKey returns the newest messages of a topic with a key, which is matched against their keys or, if unique is true, their unique key.
 func (c *Client) ByKey(ctx context.Context, topic, key string, unique bool, n int) ([]Message, error) {
 	r, err := c.Route(ctx, topic)
 	if err != nil {

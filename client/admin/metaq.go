@@ -15,12 +15,12 @@ import (
 
 // Setting is a setting of a broker.
 type Setting struct {
-	Name   string `json:"name"` // RocketMQ's, if it has one
+	Name   string `json:"name"` // RocketMQ's name for the setting, if there is one
 	Value  string `json:"value"`
-	Source string `json:"source,omitempty"` // where the value comes from, in words; Apache RocketMQ does not tell
+	Source string `json:"source,omitempty"` // where the value comes from, in words; empty for Apache RocketMQ
 }
 
-// Settings is Config, sorted by name, with the sources of the values and with the settings that RocketMQ has no name for.
+// Settings is like Config, but returns a list sorted by name, with the source of each value and with the settings that only MetaQ has.
 func (c *Client) Settings(ctx context.Context, addr string) (list []Setting, err error) {
 	err = c.callInto(ctx, addr, protocol.ReqDescribeSettings, noHeader{}, &list)
 	if !answered(err, protocol.RespRequestCodeNotSupported) {
@@ -33,8 +33,8 @@ func (c *Client) Settings(ctx context.Context, addr string) (list []Setting, err
 	return list, err
 }
 
-// DeleteOffsets forgets how far a group has consumed a topic, on all brokers: it would begin there as a new group does. That is refused while
-// members subscribe the topic. It needs servers of ours. Errors: ErrNotThere, also if the group has no offsets in the topic.
+// DeleteOffsets deletes a group's offsets in a topic on all brokers, so that the group starts there like a new group. It is refused while
+// members subscribe to the topic. Only MetaQ supports it. Errors: ErrNotThere, also if the group has no offsets in the topic.
 func (c *Client) DeleteOffsets(ctx context.Context, group, topic string) error {
 	r, err := c.Route(ctx, topic)
 	if err != nil {
@@ -53,8 +53,8 @@ func (c *Client) DeleteOffsets(ctx context.Context, group, topic string) error {
 	return none
 }
 
-// Resend gives a dead letter to its group again, and to no other: with its id, body and properties, and all its attempts anew. It returns the
-// retry topic that has the copy. The dead letter stays, so a second call sends a second copy. It needs servers of ours.
+// Resend redelivers a dead letter to its own group only, with the same ID, body and properties, and a fresh attempt count. It returns the
+// retry topic that contains the copy. The dead letter is not removed, so a second call sends a second copy. Only MetaQ supports it.
 func (c *Client) Resend(ctx context.Context, letter *Message) (topic string, err error) {
 	group, ok := strings.CutPrefix(letter.Topic, message.DLQPrefix)
 	if !ok {

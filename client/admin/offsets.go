@@ -12,7 +12,7 @@ import (
 // NoOffset is the committed offset of a group that has none.
 const NoOffset = -1
 
-// GroupOffset is where a group stands in a queue, and what is in the queue.
+// GroupOffset is a group's committed offset in a queue, with the queue's offset range.
 type GroupOffset struct {
 	Queue
 	Min       int64 `json:"min"`       // offset of the oldest message
@@ -20,7 +20,7 @@ type GroupOffset struct {
 	Max       int64 `json:"max"`       // offset of the next message to be stored
 }
 
-// Offsets tells where a group stands in the queues of a topic. Errors: ErrNotThere.
+// Offsets returns a group's offsets in the queues of a topic. Errors: ErrNotThere.
 func (c *Client) Offsets(ctx context.Context, group, topic string) ([]GroupOffset, error) {
 	r, err := c.Route(ctx, topic)
 	if err != nil {
@@ -40,8 +40,8 @@ func (c *Client) Offsets(ctx context.Context, group, topic string) ([]GroupOffse
 	return offsets, nil
 }
 
-// MemberOf is the name under which a server of ours keeps the progress of a member of a group in broadcast mode, for Offsets, PlanReset and
-// ApplyReset (group attribute broadcast.progress).
+// MemberOf returns the name under which MetaQ stores the progress of one broadcast member (group attribute broadcast.progress). Pass it as
+// the group to Offsets, PlanReset and ApplyReset.
 func MemberOf(group, client string) string { return group + "@" + client }
 
 // MembersIn lists the client ids of the members of a group whose progress in a topic is kept by a server.
@@ -66,7 +66,7 @@ func (c *Client) MembersIn(ctx context.Context, group, topic string) ([]string, 
 	return slices.Compact(ids), nil
 }
 
-// Bounds gives the offsets of the oldest message of a queue and of the next to be stored.
+// Bounds returns the offsets of the oldest message of a queue and of the next to be stored.
 func (c *Client) Bounds(ctx context.Context, q Queue) (first, next int64, err error) {
 	addr, err := c.queueAddr(ctx, q)
 	if err != nil {
@@ -122,7 +122,7 @@ func (c *Client) committed(ctx context.Context, group string, q Queue) (int64, e
 	return h.Offset, err
 }
 
-// OffsetAt gives the offset of the first message of a queue that was stored at a time or later, in ms since 1970; the end of the
+// OffsetAt returns the offset of the first message of a queue that was stored at a time or later, in ms since 1970; the end of the
 // queue if there is none.
 func (c *Client) OffsetAt(ctx context.Context, q Queue, ms int64) (int64, error) {
 	addr, err := c.queueAddr(ctx, q)
@@ -140,7 +140,7 @@ func (c *Client) OffsetAt(ctx context.Context, q Queue, ms int64) (int64, error)
 	return h.Offset, err
 }
 
-// Place is a place in a queue, whichever queue it is.
+// Place specifies a position that can be resolved in any queue: the start, the end, a time or an offset.
 type Place struct {
 	kind  placeKind
 	value int64
@@ -155,19 +155,19 @@ const (
 	placeOffset
 )
 
-// Earliest is the oldest message.
+// Earliest returns the Place of the oldest message.
 func Earliest() Place { return Place{kind: placeEarliest} }
 
-// Latest is the end of the queue.
+// Latest returns the Place at the end of the queue.
 func Latest() Place { return Place{kind: placeLatest} }
 
-// AtTime is the first message that was stored at a time or later, in ms since 1970.
+// AtTime returns the Place of the first message stored at or after a time, given in ms since 1970.
 func AtTime(ms int64) Place { return Place{kind: placeTime, value: ms} }
 
-// AtOffset is a message's number.
+// AtOffset returns the Place of the message with the given offset.
 func AtOffset(offset int64) Place { return Place{kind: placeOffset, value: offset} }
 
-// Find gives the offset of a place in a queue. An offset outside of the queue is an error.
+// Find resolves p to an offset in a queue. An offset outside the queue is an error.
 func (c *Client) Find(ctx context.Context, q Queue, p Place) (int64, error) {
 	if p.kind == placeTime {
 		return c.OffsetAt(ctx, q, p.value)
@@ -192,16 +192,16 @@ func (p Place) within(q Queue, first, next int64) (int64, error) {
 	return p.value, nil
 }
 
-// Reset is an offset that is to be set.
+// Reset is a planned change of a group's committed offset in one queue.
 type Reset struct {
 	Queue
-	From   int64 `json:"from"` // what is committed now, or NoOffset
+	From   int64 `json:"from"` // the currently committed offset, or NoOffset
 	To     int64 `json:"to"`
 	Replay int64 `json:"replay"` // messages that the group gets again, or for the first time if it has no offset
-	Skip   int64 `json:"skip"`   // messages that it does not get
+	Skip   int64 `json:"skip"`   // messages that the group skips
 }
 
-// newReset tells what setting an offset to a place would do.
+// newReset computes the effect of setting the committed offset to the given one.
 func newReset(o GroupOffset, to int64) Reset {
 	r := Reset{Queue: o.Queue, From: o.Committed, To: to}
 	from, to := max(o.Committed, o.Min), max(to, o.Min) // what retention took is neither replayed nor skipped
@@ -216,7 +216,7 @@ func newReset(o GroupOffset, to int64) Reset {
 	return r
 }
 
-// PlanReset tells what a reset of a group's offsets in a topic to a place would do, and changes nothing. Errors: ErrNotThere.
+// PlanReset computes the effect of resetting a group's offsets in a topic, without changing anything. Errors: ErrNotThere.
 func (c *Client) PlanReset(ctx context.Context, group, topic string, to Place) ([]Reset, error) {
 	offsets, err := c.Offsets(ctx, group, topic)
 	if err != nil {
@@ -238,8 +238,8 @@ func (c *Client) PlanReset(ctx context.Context, group, topic string, to Place) (
 	return plan, nil
 }
 
-// PlanClone tells what it would do to give a group the offsets of another in a topic, and changes nothing. Queues in which the other
-// one has none are left out. Errors: ErrNotThere.
+// PlanClone computes the effect of copying one group's offsets in a topic to another group, without changing anything. Queues in which the
+// source group has no offset are omitted. Errors: ErrNotThere.
 func (c *Client) PlanClone(ctx context.Context, from, to, topic string) ([]Reset, error) {
 	source, err := c.Offsets(ctx, from, topic)
 	if err != nil {
@@ -259,8 +259,8 @@ func (c *Client) PlanClone(ctx context.Context, from, to, topic string) ([]Reset
 	return plan, nil
 }
 
-// ApplyReset sets the offsets of a plan. Members of the group that are connected go on from there. Brokers that know no such request
-// get a commit, which members can overwrite; so does a group that is not there yet, which that makes.
+// ApplyReset sets the offsets of a plan, and connected members continue from there. If a broker does not support resets, the offsets are
+// committed instead, and members can overwrite them. The same is done for a group that does not exist yet, which creates it.
 func (c *Client) ApplyReset(ctx context.Context, group string, plan []Reset) error {
 	for _, r := range plan {
 		_, err := c.call(ctx, r.addr, protocol.ReqInvokeBrokerToResetOffset, &protocol.ResetOffsetRequest{

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// ErrPipelineFailed says that a [Pipeline] starts no more sends, because an earlier one has failed.
+// ErrPipelineFailed means that a [Pipeline] starts no more sends, because an earlier one has failed.
 var ErrPipelineFailed = errors.New("an earlier send has failed")
 
 // pipelineIdle is the pause after which a pipeline checks that a broker still has the same leader.
@@ -61,7 +61,7 @@ func (s *PendingSend) InDoubt() bool {
 	return s.err != nil && (!answered || e.detail == protocol.DetailStopping || e.Code == protocol.RespSystemError)
 }
 
-// Pipeline begins a series of sends.
+// Pipeline returns a new [Pipeline].
 func (c *Client) Pipeline() *Pipeline { return &Pipeline{c: c, brokers: map[string]*pipelineBroker{}} }
 
 // Start begins to send messages to a queue, several as one batch. If it returns an error, none of the messages is stored.
@@ -72,7 +72,7 @@ func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*P
 	}
 	b, err := p.broker(ctx, q)
 	if err == nil {
-		err = p.awaitTurn(ctx, b, q)
+		err = p.awaitSendPermit(ctx, b, q)
 	}
 	switch {
 	case p.failed.Load():
@@ -119,8 +119,8 @@ func (p *Pipeline) broker(ctx context.Context, q Queue) (*pipelineBroker, error)
 	return b, err
 }
 
-// awaitTurn waits for the last send to a queue, unless the broker keeps the order by itself.
-func (p *Pipeline) awaitTurn(ctx context.Context, b *pipelineBroker, q Queue) error {
+// awaitSendPermit waits for the last send to a queue, unless the broker keeps the order by itself.
+func (p *Pipeline) awaitSendPermit(ctx context.Context, b *pipelineBroker, q Queue) error {
 	last := b.last[q.ID]
 	if last == nil {
 		return nil

@@ -8,39 +8,39 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Records is what a pull found, as it is stored.
+// Records is the result of [Client.PullRecords], in the stored encoding.
 type Records struct {
-	Bytes    []byte // a run of records, for [message.Record.Parse]
-	Next     int64  // offset to go on with
-	Min, Max int64  // as in GroupOffset
+	Bytes    []byte // concatenated records, for [message.Record.Parse]
+	Next     int64  // offset for the next pull
+	Min, Max int64  // offsets of the oldest message and of the next message to be stored
 	Moved    bool   // the offset is outside of the queue, or the group was reset to Next
 }
 
 // Bits of a pull's sysFlag.
 const (
-	pullHold      = 2
+	pullLongPoll  = 2
 	pullSubscribe = 4
 )
 
-// PullRecords is Pull in the name of a group, without a filter and without decoding. It commits nothing.
-func (c *Client) PullRecords(ctx context.Context, group string, q Queue, offset int64, n int, hold time.Duration) (Records, error) {
-	return c.pull(ctx, group, q, offset, n, protocol.SubscribeAll, hold)
+// PullRecords is like Pull, but pulls as the given group, without a filter and without decoding. It commits nothing.
+func (c *Client) PullRecords(ctx context.Context, group string, q Queue, offset int64, n int, wait time.Duration) (Records, error) {
+	return c.pull(ctx, group, q, offset, n, protocol.SubscribeAll, wait)
 }
 
-func (c *Client) pull(ctx context.Context, group string, q Queue, offset int64, n int, tags string, hold time.Duration) (Records, error) {
+func (c *Client) pull(ctx context.Context, group string, q Queue, offset int64, n int, tags string, wait time.Duration) (Records, error) {
 	addr, err := c.queueAddr(ctx, q)
 	if err != nil {
 		return Records{}, err
 	}
 	h := &protocol.PullMessageRequest{
 		ConsumerGroup: []byte(group), Topic: []byte(q.Topic), QueueId: q.ID, QueueOffset: offset, MaxMsgNums: int32(n),
-		SysFlag: pullSubscribe, SuspendTimeoutMillis: hold.Milliseconds(), Subscription: []byte(tags),
+		SysFlag: pullSubscribe, SuspendTimeoutMillis: wait.Milliseconds(), Subscription: []byte(tags),
 		ExpressionType: []byte(protocol.ExpressionTag), Bname: []byte(q.Broker), Lo: true,
 	}
-	if hold > 0 {
-		h.SysFlag |= pullHold
+	if wait > 0 {
+		h.SysFlag |= pullLongPoll
 	}
-	answer, err := c.callFor(ctx, hold+c.o.Timeout, addr, protocol.ReqPullMessage, h, nil,
+	answer, err := c.callFor(ctx, wait+c.o.Timeout, addr, protocol.ReqPullMessage, h, nil,
 		protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved)
 	if err != nil {
 		return Records{}, err

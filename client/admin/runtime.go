@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Runtime asks a broker how it is: rates, totals, positions, by RocketMQ's names.
+// Runtime returns a broker's runtime statistics (rates, totals and positions) under RocketMQ's names.
 func (c *Client) Runtime(ctx context.Context, addr string) (map[string]string, error) {
 	var t protocol.KVTable
 	if err := c.callInto(ctx, addr, protocol.ReqGetBrokerRuntimeInfo, noHeader{}, &t); err != nil {
@@ -26,11 +26,11 @@ func (c *Client) Config(ctx context.Context, addr string) (map[string]string, er
 	return parseProperties(string(answer.Body)), nil
 }
 
-// SetConfig changes settings of a broker, also beyond its next start. With servers of ours, the value "unset" takes such a change back.
+// SetConfig changes settings of a broker; the change survives a restart. With MetaQ, the value "unset" reverts such a change.
 func (c *Client) SetConfig(ctx context.Context, addr string, settings map[string]string) error {
 	answer, err := c.call(ctx, addr, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
 	if err == nil {
-		c.note(answer)
+		c.reportNotice(answer)
 	}
 	return err
 }

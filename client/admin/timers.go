@@ -11,13 +11,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Timer is a message that waits for its time. Times are ms since 1970.
+// Timer is a delayed message that is not yet due. Times are in ms since 1970.
 type Timer struct {
 	Broker       string `json:"broker"`
 	Position     int64  `json:"position"` // of the message, in the broker's log
 	Due          int64  `json:"due"`
 	Size         int32  `json:"size"`
-	Topic        string `json:"topic,omitempty"` // it is for
+	Topic        string `json:"topic,omitempty"` // the destination topic
 	Queue        int32  `json:"queue"`
 	Level        int32  `json:"level,omitempty"` // delay level, if it has one
 	Stored       int64  `json:"stored,omitempty"`
@@ -25,7 +25,7 @@ type Timer struct {
 	Keys         string `json:"keys,omitempty"`
 	Born         int64  `json:"born,omitempty"`
 	RecallHandle string `json:"recall_handle,omitempty"`
-	Problem      string `json:"problem,omitempty"` // why it cannot be read
+	Problem      string `json:"problem,omitempty"` // why the message cannot be read
 
 	addr string
 }
@@ -47,8 +47,8 @@ func (c *Client) timerPage(ctx context.Context, b Broker, query url.Values) (p t
 	return p, err
 }
 
-// Timers lists up to limit messages of each broker that wait for their time, the next ones first; those for one topic,
-// unless its name is empty. pending is how many there are for all topics. It needs servers of ours.
+// Timers lists up to limit delayed messages of each broker, earliest due first. A non-empty topic restricts the list to that topic. pending
+// is the total for all topics. Only MetaQ supports it.
 func (c *Client) Timers(ctx context.Context, topic string, limit int) (list []Timer, pending int, err error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -76,8 +76,7 @@ func (c *Client) Timers(ctx context.Context, topic string, limit int) (list []Ti
 	return list, pending, nil
 }
 
-// Timer finds a message that waits for its time by its position. broker may be empty where there is but one. Errors:
-// ErrNotThere.
+// Timer finds a delayed message by its log position. broker may be empty if there is only one. Errors: ErrNotThere.
 func (c *Client) Timer(ctx context.Context, broker string, position int64) (Timer, error) {
 	brokers, err := c.brokersNamed(ctx, broker)
 	if err != nil {
@@ -105,7 +104,7 @@ func (c *Client) TimedMessage(ctx context.Context, t Timer) (Message, error) {
 	return c.at(ctx, Broker{Name: t.Broker, Addr: t.addr}, topic, message.Position(t.Position))
 }
 
-// RecallTimer ends the wait of a message: nobody gets it.
+// RecallTimer cancels a delayed message, so that it is never delivered.
 func (c *Client) RecallTimer(ctx context.Context, t Timer) error {
 	h := &protocol.RecallMessageRequest{Topic: t.Topic, RecallHandle: t.RecallHandle, Bname: t.Broker}
 	_, err := c.call(ctx, t.addr, protocol.ReqRecallMessage, h, nil)

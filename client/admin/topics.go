@@ -13,14 +13,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Topic is a topic and what each broker says of it.
+// Topic is a topic with its configuration on each broker.
 type Topic struct {
 	Name string `json:"topic"`
-	// ID changes when the topic is deleted and made again. It is empty for the servers' own topics, for those that an older release has made, and
-	// in Apache RocketMQ.
+	// ID changes when the topic is deleted and recreated. It is empty for system topics, for topics created by an older release, and in
+	// Apache RocketMQ.
 	ID      string        `json:"id,omitempty"`
-	System  bool          `json:"system,omitempty"` // made by the servers, for themselves
-	Brokers []TopicConfig `json:"brokers"`          // empty when no broker that is there has it
+	System  bool          `json:"system,omitempty"` // used internally by the servers
+	Brokers []TopicConfig `json:"brokers"`          // empty if no available broker has the topic
 }
 
 // TopicConfig is the configuration of a topic on a broker.
@@ -32,8 +32,8 @@ type TopicConfig struct {
 	Order       bool              `json:"order,omitempty"`
 	MultiTag    bool              `json:"multi_tag,omitempty"`
 	Attributes  map[string]string `json:"attributes,omitempty"`
-	// StoredQueues counts all queues, also those that are neither read nor written any more. It is 0 if the broker tells neither that nor IDs.
-	// PutTopic ignores it.
+	// StoredQueues counts all queues, including those that are no longer readable or writable. It is 0 if the broker reports neither this
+	// count nor topic IDs. PutTopic ignores it.
 	StoredQueues int32 `json:"stored_queues,omitempty"`
 	sysFlag      int32
 }
@@ -75,7 +75,7 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		topic(name)
 	}
 	for _, b := range brokers {
-		// Topics of these names mark where a broker is; that of replies belongs to the cluster.
+		// System topics are named after each broker and each cluster, and each cluster has a reply topic.
 		system[b.Name], system[b.Cluster], system[message.ReplyTopic(b.Cluster)] = true, true, true
 		var w protocol.TopicConfigWrapper
 		h := question{&protocol.GetAllTopicConfigRequest{}, protocol.FieldIDs}
@@ -99,12 +99,12 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 	return topics, nil
 }
 
-// Topic tells about one topic. Errors: ErrNotThere.
+// Topic returns one topic. Errors: ErrNotThere.
 func (c *Client) Topic(ctx context.Context, name string) (Topic, error) {
 	return c.TopicOn(ctx, name, "")
 }
 
-// TopicOn is Topic that asks only the broker of a name, or all if that is empty.
+// TopicOn is like Topic, but asks only the named broker, or all brokers if broker is empty.
 func (c *Client) TopicOn(ctx context.Context, name, broker string) (Topic, error) {
 	r, err := c.Route(ctx, name)
 	if err != nil {
@@ -139,9 +139,8 @@ func (c *Client) topicConfig(ctx context.Context, addr, topic string) (*protocol
 	return &config.TopicConfig, nil
 }
 
-// PutTopic creates a topic or changes its configuration, on the broker that config names, or on all if it names none. Of the attributes
-// only those are sent that config has; one with an empty value is removed. A MetaQ cluster keeps a new ordered topic with one queue on a single
-// shard.
+// PutTopic creates or updates a topic on the broker that config names, or on all brokers if it names none. Only the attributes in config
+// are sent; an empty value removes the attribute. A MetaQ cluster keeps a new ordered topic with one queue on a single shard.
 func (c *Client) PutTopic(ctx context.Context, name string, config TopicConfig) error {
 	brokers, err := c.brokersNamed(ctx, config.Broker)
 	if err != nil {
@@ -172,7 +171,7 @@ func attributeChanges(attributes map[string]string) string {
 	return strings.Join(changes, ",")
 }
 
-// brokersNamed gives the broker of a name, or all if the name is empty.
+// brokersNamed returns the broker of a name, or all if the name is empty.
 func (c *Client) brokersNamed(ctx context.Context, name string) ([]Broker, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil || name == "" {
@@ -191,8 +190,8 @@ func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 	return c.DeleteTopicOn(ctx, name, "")
 }
 
-// DeleteTopicOn deletes a topic with its messages and offsets from the broker of a name, or from all if that is empty. The others keep theirs.
-// Errors: ErrNotThere.
+// DeleteTopicOn deletes a topic with its messages and offsets from the named broker only, or from all brokers if broker is empty. Errors:
+// ErrNotThere.
 func (c *Client) DeleteTopicOn(ctx context.Context, name, broker string) error {
 	if message.IsRetryTopic(name) { // it has a route before it exists
 		if _, err := c.Topic(ctx, name); err != nil {
@@ -228,7 +227,7 @@ func (c *Client) DeleteRoute(ctx context.Context, name string) error {
 	return err
 }
 
-// QueueStats tells what a queue holds.
+// QueueStats contains a queue's offset range and the time of its newest message.
 type QueueStats struct {
 	Queue
 	Min  int64 `json:"min"`            // offset of the oldest message
@@ -236,7 +235,7 @@ type QueueStats struct {
 	Last int64 `json:"last,omitempty"` // when the newest message was stored, ms since 1970; 0: never
 }
 
-// TopicStats tells what the queues of a topic hold. Errors: ErrNotThere.
+// TopicStats returns the statistics of each queue of a topic. Errors: ErrNotThere.
 func (c *Client) TopicStats(ctx context.Context, name string) ([]QueueStats, error) {
 	r, err := c.Route(ctx, name)
 	if err != nil {

@@ -17,39 +17,38 @@ const (
 	TraceSent        = "Pub"            // a producer has sent the message
 	TraceGiven       = "SubBefore"      // a consumer has got it
 	TraceConsumed    = "SubAfter"       // a consumer is done with it
-	TraceTransaction = "EndTransaction" // a producer has decided
-	TraceRecalled    = "Recall"         // a producer has taken a delayed message back
+	TraceTransaction = "EndTransaction" // a producer has committed or rolled back
+	TraceRecalled    = "Recall"         // a producer has recalled a delayed message
 )
 
-// TraceEvent is one thing that a client tells of a message. What it does not tell is zero.
+// TraceEvent is one event that a client has reported about a message. Fields that it did not report are zero.
 type TraceEvent struct {
 	Kind      string `json:"kind"`
 	Time      int64  `json:"time,omitempty"` // ms since 1970, by the clock of the client
 	MessageID string `json:"message_id"`     // unique key
 	Topic     string `json:"topic,omitempty"`
 	Group     string `json:"group,omitempty"`
-	Client    string `json:"client,omitempty"` // its address
+	Client    string `json:"client,omitempty"` // the client's address
 	Success   *bool  `json:"success,omitempty"`
 	Cost      int64  `json:"cost_ms,omitempty"`
-	Retries   int64  `json:"retries,omitempty"` // before this one
+	Retries   int64  `json:"retries,omitempty"` // number of earlier attempts
 	Outcome   string `json:"outcome,omitempty"` // of a consumption: success, timeout, exception, null, failed
 	Tag       string `json:"tag,omitempty"`
 	Keys      string `json:"keys,omitempty"`
-	Size      int64  `json:"size,omitempty"`         // of the body
+	Size      int64  `json:"size,omitempty"`         // body size in bytes
 	Type      string `json:"message_type,omitempty"` // normal, half, commit, delay, order
 	StoreHost string `json:"store_host,omitempty"`
 	OffsetID  string `json:"offset_id,omitempty"`
 	Region    string `json:"region,omitempty"`
 	RequestID string `json:"request_id,omitempty"` // joins SubBefore and SubAfter
-	// Of the end of a transaction:
+	// TransactionID and the following fields are set for the end of a transaction.
 	TransactionID string `json:"transaction_id,omitempty"`
 	State         string `json:"state,omitempty"` // COMMIT_MESSAGE, ROLLBACK_MESSAGE, UNKNOW
 	FromCheck     bool   `json:"from_check,omitempty"`
 }
 
-// ParseTrace reads the body of a trace message as the clients of all languages write it: records that end with the byte 2, of fields
-// that are separated by the byte 1. Older clients write fewer fields, newer ones more. bad counts the records that are none of those
-// known, or broken; the others are read all the same.
+// ParseTrace parses the body of a trace message from a client in any language. Records end with the byte 2, and their fields are separated
+// by the byte 1. Older clients write fewer fields, newer ones more. Unknown and malformed records are skipped and counted in bad.
 func ParseTrace(body []byte) (events []TraceEvent, bad int) {
 	parsed, bad := tracedata.Parse(body)
 	for _, e := range parsed {
@@ -61,7 +60,7 @@ func ParseTrace(body []byte) (events []TraceEvent, bad int) {
 // traceLimit is how many trace messages of a topic are looked at for one message.
 const traceLimit = 64
 
-// TraceTopics lists the topics to which clients write traces unless they are told otherwise.
+// TraceTopics lists the topics to which clients write traces by default.
 func (c *Client) TraceTopics(ctx context.Context) ([]string, error) {
 	topics, err := c.Topics(ctx)
 	if err != nil {
@@ -76,8 +75,8 @@ func (c *Client) TraceTopics(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// Trace collects what clients have told of a message, by its unique key, in trace topics. The events come in the order of their
-// times. A record that cannot be read is left out.
+// Trace returns the events for the message with the unique key id from the given trace topics, sorted by time. Unreadable records are
+// skipped.
 func (c *Client) Trace(ctx context.Context, topics []string, id string) ([]TraceEvent, error) {
 	var events []TraceEvent
 	for _, topic := range topics {

@@ -9,33 +9,33 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// TrackState says what became of a message in a consumer group.
+// TrackState is the consumption state of a message in a consumer group.
 type TrackState string
 
-// The states.
+// The consumption states.
 const (
 	TrackConsumed     TrackState = "consumed"     // the group's offset is beyond the message
-	TrackFiltered     TrackState = "filtered"     // so it is, but the group does not want the message
+	TrackFiltered     TrackState = "filtered"     // the group's offset is beyond the message, but its filter excludes it
 	TrackPulled       TrackState = "pulled"       // a member has got it, and the group has not committed it
-	TrackNotYet       TrackState = "not-yet"      // nobody has got it
+	TrackNotYet       TrackState = "not-yet"      // no member has pulled the message
 	TrackOffline      TrackState = "offline"      // the group's offset is not beyond it, and no member is connected
-	TrackBroadcasting TrackState = "broadcasting" // each member gets it, and only the members know
+	TrackBroadcasting TrackState = "broadcasting" // the group broadcasts, so only its members know their progress
 	TrackUncommitted  TrackState = "uncommitted"  // a Kafka group has not committed it; only MetaQ's HTTP API gives this state
 )
 
-// Track says what became of a message in one group.
+// Track is the consumption status of a message in one group.
 type Track struct {
 	Group      string     `json:"group"`
 	State      TrackState `json:"state"`
-	Members    int        `json:"members"`              // that are connected
+	Members    int        `json:"members"`              // number of connected members
 	Committed  int64      `json:"committed"`            // offset of the next message that the group consumes in the message's queue
-	Pulled     int64      `json:"pulled"`               // offset of the next message that members get there
-	Expression string     `json:"expression,omitempty"` // what the group wants of the topic
+	Pulled     int64      `json:"pulled"`               // offset of the next message that members pull from that queue
+	Expression string     `json:"expression,omitempty"` // the group's filter for the topic
 	Problem    string     `json:"problem,omitempty"`    // why the expression cannot be evaluated
 }
 
-// Track tells what became of a message in each group that consumes its topic. Where a filter decides, it is the one that the members
-// have now.
+// Track returns the consumption status of a message in each group that consumes its topic. It evaluates the filters that the members have
+// now.
 func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
 	brokers, err := c.brokersNamed(ctx, m.Broker)
 	if err != nil {

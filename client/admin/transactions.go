@@ -11,18 +11,18 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Transaction is a half message that nobody has decided yet. Times are ms since 1970.
+// Transaction is a half message that is neither committed nor rolled back yet. Times are in ms since 1970.
 type Transaction struct {
 	Broker      string `json:"broker"`
 	Position    int64  `json:"position"` // of the half message, in the broker's log
 	QueueOffset int64  `json:"queue_offset"`
 	Size        int32  `json:"size"`
-	Group       string `json:"group"`  // of producers
-	Online      int    `json:"online"` // producers of it that are connected
-	Checks      int32  `json:"checks"` // so often one of them was asked
+	Group       string `json:"group"`  // the producer group
+	Online      int    `json:"online"` // number of connected producers of the group
+	Checks      int32  `json:"checks"` // how often a producer was asked for the outcome
 	NextCheck   int64  `json:"next_check"`
 	Stored      int64  `json:"stored"`
-	Immunity    *int64 `json:"immunity_ms,omitempty"` // that the message names
+	Immunity    *int64 `json:"immunity_ms,omitempty"` // delay before the first check, if the message sets one
 	Topic       string `json:"topic,omitempty"`
 	Queue       int32  `json:"queue"`
 	ID          string `json:"id,omitempty"` // unique key
@@ -43,8 +43,8 @@ type transactionPage struct {
 // pageSize is how many transactions or delayed messages are asked for at a time.
 const pageSize = 500
 
-// Transactions lists up to limit open transactions of each broker, the oldest first; of one group of producers, unless its
-// name is empty. open is how many there are of all groups. It needs servers of ours: the classic protocol has no word for it.
+// Transactions lists up to limit open transactions of each broker, oldest first. A non-empty group restricts the list to that producer
+// group. open is the total for all groups. Only MetaQ supports it, because the classic protocol has no such request.
 func (c *Client) Transactions(ctx context.Context, group string, limit int) (list []Transaction, open int, err error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -82,8 +82,8 @@ func (c *Client) transactionPage(ctx context.Context, b Broker, group string, af
 	return p, err
 }
 
-// Transaction finds an open transaction by the position of its half message. broker may be empty where there is but one.
-// Errors: ErrNotThere.
+// Transaction finds an open transaction by the log position of its half message. broker may be empty if there is only one. Errors:
+// ErrNotThere.
 func (c *Client) Transaction(ctx context.Context, broker string, position int64) (Transaction, error) {
 	brokers, err := c.brokersNamed(ctx, broker)
 	if err != nil {
@@ -107,7 +107,7 @@ func (c *Client) HalfMessage(ctx context.Context, t Transaction) (Message, error
 	return c.at(ctx, Broker{Name: t.Broker, Addr: t.addr}, message.TopicHalf, message.Position(t.Position))
 }
 
-// EndTransaction commits a transaction, or rolls it back, in place of its producer.
+// EndTransaction commits or rolls back a transaction on behalf of its producer.
 func (c *Client) EndTransaction(ctx context.Context, t Transaction, commit bool) error {
 	h := &protocol.EndTransactionRequest{
 		Topic: []byte(t.Topic), ProducerGroup: t.Group, TranStateTableOffset: t.QueueOffset, CommitLogOffset: t.Position,
@@ -120,7 +120,7 @@ func (c *Client) EndTransaction(ctx context.Context, t Transaction, commit bool)
 	return err
 }
 
-// ResumeTransaction has the producer asked again about a message that was given up: id is its offset id in the topic of
+// ResumeTransaction restarts the checks of a transaction that the broker has abandoned. id is the offset ID of its message in the topic of
 // stale transactions.
 func (c *Client) ResumeTransaction(ctx context.Context, id string) error {
 	brokers, err := c.Brokers(ctx)
@@ -131,7 +131,7 @@ func (c *Client) ResumeTransaction(ctx context.Context, id string) error {
 	if err != nil {
 		return fmt.Errorf("offset id: %w", err)
 	}
-	b, ok := holder(brokers, host)
+	b, ok := brokerAt(brokers, host)
 	if !ok {
 		return fmt.Errorf("%s is no offset id of a broker here", id)
 	}

@@ -13,21 +13,21 @@ import (
 
 var compressions = map[int32]string{0: "ZLIB", message.FlagCompressionZLIB: "ZLIB", message.FlagCompressionLZ4: "LZ4", message.FlagCompressionZSTD: "ZSTD"}
 
-// unpack gives the body of a record as its producer knew it. One that cannot be unpacked is left as it is, and its compression named. So are all
-// once *room, the bytes that may still be unpacked, is used up.
-func unpack(r *message.Record, room *int) (body []byte, packed string) {
+// unpack decompresses a record's body. If that fails, or the byte budget in *budget is used up, it returns the body unchanged with the name
+// of its compression.
+func unpack(r *message.Record, budget *int) (body []byte, packed string) {
 	body = bytes.Clone(r.Body)
 	if r.SysFlag&message.FlagCompressed == 0 {
 		return body, ""
 	}
-	if *room > 0 {
+	if *budget > 0 {
 		plain, err := compress.Unpack(body, r.SysFlag)
 		if err == nil {
-			*room -= len(plain)
+			*budget -= len(plain)
 			return plain, ""
 		}
 		if _, large := errors.AsType[*bounded.Error](err); large {
-			*room -= compress.MaxSize
+			*budget -= compress.MaxSize
 		}
 	}
 	return body, cmp.Or(compressions[r.SysFlag&message.FlagCompressionMask], "unknown")

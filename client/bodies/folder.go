@@ -14,10 +14,10 @@ import (
 	"github.com/metaqio/metaq/internal/base/compress"
 )
 
-// Folder keeps each body in a file.
+// Folder is a client.BodyStore that stores each body in a file.
 type Folder struct{ path string }
 
-// Dir is a folder that producers and consumers see alike. It is made if it is not there.
+// Dir returns a store in the folder at path, which producers and consumers must share. The folder is created if necessary.
 func Dir(path string) (*Folder, error) {
 	if err := os.MkdirAll(path, 0o750); err != nil {
 		return nil, fmt.Errorf("make folder for bodies: %w", err)
@@ -25,7 +25,7 @@ func Dir(path string) (*Folder, error) {
 	return &Folder{path}, nil
 }
 
-// Put writes a body. It is there as a whole, or not at all, also after a crash.
+// Put writes a body atomically, so that a crash leaves no partial body.
 func (f *Folder) Put(_ context.Context, id string, body []byte) (ref string, err error) {
 	if !filepath.IsLocal(id) || filepath.Base(id) != id {
 		return "", fmt.Errorf("body %q: the id is no file name", id)
@@ -69,7 +69,7 @@ func (f *Folder) Get(_ context.Context, ref string) ([]byte, error) {
 	return body, nil
 }
 
-// Clean removes bodies that are older than age, and gives their number. Call it now and then, in one process.
+// Clean removes the bodies that are older than age, and returns their number. Call it periodically from one process.
 func (f *Folder) Clean(age time.Duration) (removed int, err error) {
 	before := time.Now().Add(-age)
 	files, err := os.ReadDir(f.path)

@@ -10,25 +10,25 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// Keys sign requests. Without any, requests are anonymous.
+// Keys contains the credentials that sign S3 requests. Without credentials, requests are anonymous.
 type Keys struct {
 	Access, Secret string
-	Token          string // of temporary keys
+	Token          string // session token of temporary credentials
 }
 
-// Option is a setting of a [Bucket].
+// Option configures a [Bucket].
 type Option func(*options)
 
 type options struct{ s3 minio.Options }
 
-// WithKeys has get called for the keys of each request, so that temporary ones can be renewed. It should cache them. Its context ends after
-// 30 s. If it fails, so does the request.
+// WithKeys calls get for the credentials of each request, so that temporary ones can be renewed. get should cache them, and its context
+// ends after 30 s. If get fails, the request fails.
 func WithKeys(get func(context.Context) (Keys, error)) Option {
 	return func(o *options) { o.s3.Creds = credentials.New(keySource(get)) }
 }
 
-// WithTransport sends the requests through t, which may know a private certificate authority or a proxy. The default has the system's authorities and
-// obeys HTTPS_PROXY.
+// WithTransport sends the requests through t, for example to use a private certificate authority or a proxy. The default transport uses the
+// system's authorities and obeys HTTPS_PROXY.
 func WithTransport(t http.RoundTripper) Option { return func(o *options) { o.s3.Transport = t } }
 
 // keySource is a credentials.Provider that keeps nothing. If it is nil, there are no keys.

@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/compress"
 )
 
-// Bucket keeps each body in an object of a bucket.
+// Bucket is a client.BodyStore that stores each body as an object in an S3 bucket.
 type Bucket struct {
 	s3   *minio.Client
 	name string
@@ -26,8 +26,8 @@ func S3(address, accessKey, secretKey string) (*Bucket, error) {
 	return NewBucket(address, WithKeys(func(context.Context) (Keys, error) { return Keys{Access: accessKey, Secret: secretKey}, nil }))
 }
 
-// NewBucket is a bucket of S3 or of a service that speaks like it. The bucket has to be there; no request is made yet. Keys come from [WithKeys]
-// alone, never from the environment or a cloud's metadata service.
+// NewBucket returns a store in an existing bucket of S3 or a compatible service. It makes no request. Credentials come only from
+// [WithKeys], never from the environment or a cloud's metadata service.
 //
 // The address is https://host/bucket or https://bucket.host, and requests have the same form, except that Alibaba OSS, Tencent COS and Huawei OBS
 // always get the second. It may have parameters:
@@ -50,7 +50,8 @@ func NewBucket(address string, opts ...Option) (*Bucket, error) {
 // plainKey is a name that every service keeps as it is, even one that makes files of objects.
 var plainKey = regexp.MustCompile(`^[\w-][\w.-]{0,254}$`)
 
-// Put stores a body. The object is named by the id, or by its hash if it has more than 255 letters, digits, dots, hyphens and underscores, or anything else.
+// Put stores a body. The object is named after id if that consists of at most 255 letters, digits, dots, hyphens and underscores, and
+// otherwise after a hash of id.
 func (b *Bucket) Put(ctx context.Context, id string, body []byte) (ref string, err error) {
 	if !plainKey.MatchString(id) {
 		id = fmt.Sprintf("%x", sha256.Sum256([]byte(id)))

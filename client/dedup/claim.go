@@ -12,10 +12,10 @@ import (
 
 // claim is one attempt to get the records of a message.
 type claim struct {
-	d      *Dedup
-	names  records.Names
-	holder string
-	held   []string // the records that the store has given to the holder
+	d       *Dedup
+	names   records.Names
+	holder  string
+	granted []string // the records that the store has granted to this owner
 }
 
 // take asks for the message, and tells until when it is ours. A lease counts from the question, so after a slow answer it asks again.
@@ -44,7 +44,7 @@ func (c *claim) decide(ctx context.Context) (State, error) {
 		}
 		scoped := state == Mine
 		if !scoped {
-			if scoped, err = c.marked(ctx); err != nil {
+			if scoped, err = c.hasMarker(ctx); err != nil {
 				return Taken, err
 			}
 		}
@@ -60,15 +60,15 @@ func (c *claim) ask(ctx context.Context, record string) (State, error) {
 	if err != nil {
 		return Taken, err
 	}
-	c.held = slices.DeleteFunc(c.held, func(held string) bool { return held == record })
+	c.granted = slices.DeleteFunc(c.granted, func(held string) bool { return held == record })
 	if state == Mine {
-		c.held = append(c.held, record)
+		c.granted = append(c.granted, record)
 	}
 	return state, nil
 }
 
-// marked tells whether the marker is done. A claim is the only way to read a Store.
-func (c *claim) marked(ctx context.Context) (bool, error) {
+// hasMarker reports whether the marker is done. A claim is the only way to read a Store.
+func (c *claim) hasMarker(ctx context.Context) (bool, error) {
 	state, err := c.d.store.Claim(ctx, c.names.Marker, c.holder, c.d.o.lease)
 	if err == nil && state == Mine {
 		err = c.d.store.Release(ctx, c.names.Marker, c.holder)
@@ -76,9 +76,9 @@ func (c *claim) marked(ctx context.Context) (bool, error) {
 	return state == Done, err
 }
 
-// renew extends the leases, and tells whether the message is still ours.
+// renew extends the leases, and reports whether the message is still ours.
 func (c *claim) renew(ctx context.Context) (ours bool, err error) {
-	for _, record := range c.held {
+	for _, record := range c.granted {
 		if state, err := c.d.store.Claim(ctx, record, c.holder, c.d.o.lease); err != nil || state != Mine {
 			return false, err
 		}
@@ -86,15 +86,15 @@ func (c *claim) renew(ctx context.Context) (ours bool, err error) {
 	return true, nil
 }
 
-// noting bounds how long it takes to note what became of some work.
-const noting = 10 * time.Second
+// recordTimeout limits the time for recording the result of some work in the store.
+const recordTimeout = 10 * time.Second
 
 // finish records the message as done, also if ctx has ended.
 func (c *claim) finish(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noting)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	order := c.held
-	if n := c.names; n.Scoped != "" && slices.Contains(c.held, n.Plain) {
+	order := c.granted
+	if n := c.names; n.Scoped != "" && slices.Contains(c.granted, n.Plain) {
 		order = []string{n.Scoped, n.Marker, n.Plain, n.Marker} // the marker has to exist before the plain record, and to expire after it
 	}
 	for _, record := range order {
@@ -107,9 +107,9 @@ func (c *claim) finish(ctx context.Context) error {
 
 // release gives the records back, also if ctx has ended.
 func (c *claim) release(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), noting)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
-	for _, record := range slices.Backward(c.held) {
+	for _, record := range slices.Backward(c.granted) {
 		err = errors.Join(err, c.d.store.Release(ctx, record, c.holder))
 	}
 	return err

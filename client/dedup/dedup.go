@@ -12,30 +12,30 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// State is what became of a claim.
+// State is the result of [Store.Claim].
 type State int
 
-// The states of some work.
+// The results of a claim.
 const (
-	Mine  State = iota // it is ours to do
-	Done               // somebody has done it
-	Taken              // somebody is doing it
+	Mine  State = iota // the caller got the lease and should do the work
+	Done               // the work is already done
+	Taken              // another holder has the lease
 )
 
-// Store knows what is done, and who is doing what. Its methods may be called by any goroutine.
+// Store records which work is done and which is leased to a handler. It must be safe for concurrent use.
 type Store interface {
-	// Claim gives some work to a holder until the lease is over, unless it is done, or another has it. Who has it already gets a new lease.
+	// Claim leases the work to holder, unless the work is done or leased to another holder. If holder already has the lease, it is renewed.
 	Claim(ctx context.Context, work, holder string, lease time.Duration) (State, error)
-	// Finish notes that it is done, whoever has it.
+	// Finish records that the work is done, regardless of who has the lease.
 	Finish(ctx context.Context, work, holder string) error
-	// Release gives it back, if the holder still has it.
+	// Release ends the lease, if holder still has it.
 	Release(ctx context.Context, work, holder string) error
 }
 
-// ErrOvertaken is the cause by which the context of a handler ends when somebody else may have begun the same work.
+// ErrOvertaken is the cause of a handler's context cancellation when another handler may have started the same work.
 var ErrOvertaken = errors.New("the lease of a message is over, and another may work on it")
 
-// Dedup makes handlers that do their work once.
+// Dedup wraps handlers so that they process each message once.
 type Dedup struct {
 	name  string
 	store Store
@@ -43,8 +43,8 @@ type Dedup struct {
 	done  *recent
 }
 
-// New makes a Dedup. All who share the work use the same name: that of the consumer group, as a rule. Work is known as NAME/KEY and
-// NAME@TOPIC/KEY, so no name in a store may begin with another one and / or @. Errors: client.ErrInvalid.
+// New creates a Dedup. All processes that share the work must use the same name, usually that of the consumer group. Records are named
+// NAME/KEY and NAME@TOPIC/KEY, so no name in a store may begin with another name followed by / or @. Errors: client.ErrInvalid.
 func New(name string, s Store, opts ...Option) (*Dedup, error) {
 	o, err := newOptions(opts)
 	switch {
@@ -56,7 +56,8 @@ func New(name string, s Store, opts ...Option) (*Dedup, error) {
 	return &Dedup{name: name, store: s, o: o, done: newRecent(o.remember)}, nil
 }
 
-// Handler has next called once for each message. One that another is working on comes again later, and so does one for which the store cannot be asked.
+// Handler returns a handler that calls next once for each message. A message is redelivered later if another handler is working on it or
+// the store is unavailable.
 func (d *Dedup) Handler(next client.Handler) client.Handler {
 	return func(ctx context.Context, m *client.Delivery) error {
 		key := d.o.key(m)
@@ -97,7 +98,7 @@ func (d *Dedup) handle(ctx context.Context, next client.Handler, m *client.Deliv
 	case state == Taken:
 		return client.Later(d.o.lease)
 	}
-	lease := d.hold(ctx, c, until)
+	lease := d.startLease(ctx, c, until)
 	defer lease.end()
 	err = next(lease.ctx, m)
 	handled = err == nil

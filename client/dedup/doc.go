@@ -1,29 +1,30 @@
-// Package dedup has a handler do its work once for each message, although the message may come several times: because a producer has sent it again, a
-// consumer has died before its offset was committed, or a queue has changed its owner.
+// Package dedup makes a handler process each message once, even if the message is delivered several times. Duplicates occur when a producer
+// resends, when a consumer dies before committing its offset, or when a queue is reassigned.
 //
 //	once, err := dedup.New("billing", store)
 //	consumer, err := c.Consumer("billing", once.Handler(bill), client.Subscribe("orders", ""))
 //
-// # What it promises
+// # Guarantees
 //
-// While a handler works on a message, nobody else of the same name does. When it has succeeded, nobody will, for as long as the store keeps that
-// (a week by default). After an error or a panic the message is free again at once, after a crash when the lease is over.
+// While a handler processes a message, no other handler with the same Dedup name does. After a success, duplicates are skipped for as long
+// as the store remembers the message (a week by default). After an error or a panic, the message can be processed again at once; after a
+// crash, when its lease expires.
 //
-// One gap is left: a process that dies after the work, and before it was noted. Who cannot bear that notes it in the transaction of the work itself, with
-// dedupsql.Store.OnceFor, or keeps the offsets there (package txoffset).
+// One gap remains: a process may die after the work is done but before the store has recorded it. To close the gap, record the message in
+// the work's own transaction with dedupsql.Store.OnceFor, or store the offsets in that transaction (package txoffset).
 //
-// Leases go by the store's clock. When it is set back they last no longer for that. When it jumps ahead, they and what is kept end so much earlier: a
-// handler whose message another has taken then learns it with the next renewal ([ErrOvertaken]).
+// Leases use the store's clock. Setting that clock back does not prolong them. If the clock jumps ahead, leases and records expire early. A
+// handler whose message was then claimed by another handler finds out at its next renewal ([ErrOvertaken]).
 //
 // # Keys and replays
 //
-// A message is known by its generated ID, or by its topic and a chosen ID or the key that [By] gives.
-// After a reset of the group's offsets, handled messages are skipped. To handle them again on purpose, give [New] another name.
+// A message is identified by its generated ID, or by its topic together with an application-chosen ID or the key from [By]. After a group's
+// offsets are reset, handled messages are still skipped. To process them again on purpose, pass another name to [New].
 //
-// # How
+// # Implementation
 //
-// There are two stages. What this process has done not long ago it knows by itself; for all else it asks the store: tables (package dedupsql), or Redis
-// (package dedupredis).
+// A lookup first checks an in-memory cache of the messages that this process handled recently. It then asks the store: SQL tables (package
+// dedupsql) or Redis (package dedupredis).
 //
-// Main types: [Dedup], [Store]. Goroutines: none of its own; a timer renews the lease of a handler that takes long. Files: none.
+// Main types: [Dedup], [Store]. Goroutines: none; a timer renews the lease of a slow handler. Files: none.
 package dedup

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// lease keeps some work ours while a handler is at it.
+// lease renews a claim while its handler runs.
 type lease struct {
 	d     *Dedup
 	claim *claim
@@ -15,17 +15,17 @@ type lease struct {
 	cancel context.CancelCauseFunc
 	expiry *time.Timer // ends ctx in time, also while the store does not answer
 
-	held    context.Context // of renewals: a handler that was told to stop may still be at work
-	release context.CancelFunc
+	renewCtx context.Context // of renewals: a handler that was told to stop may still be at work
+	release  context.CancelFunc
 
 	mu      sync.Mutex // is held while the lease is renewed, and guards the following
 	renewal *time.Timer
 }
 
-func (d *Dedup) hold(ctx context.Context, c *claim, until time.Time) *lease {
+func (d *Dedup) startLease(ctx context.Context, c *claim, until time.Time) *lease {
 	l := &lease{d: d, claim: c}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
-	l.held, l.release = context.WithCancel(context.WithoutCancel(ctx))
+	l.renewCtx, l.release = context.WithCancel(context.WithoutCancel(ctx))
 	l.expiry = time.AfterFunc(time.Until(until), func() { l.cancel(ErrOvertaken) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -33,17 +33,17 @@ func (d *Dedup) hold(ctx context.Context, c *claim, until time.Time) *lease {
 	return l
 }
 
-// due is how long it is until a third of a lease has passed that ends at a time.
+// due returns the time until a third of the lease with the given end has passed.
 func (l *lease) due(until time.Time) time.Duration { return time.Until(until) - l.d.o.lease/3*2 }
 
 func (l *lease) renew() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.held.Err() != nil {
+	if l.renewCtx.Err() != nil {
 		return
 	}
 	until := time.Now().Add(l.d.o.lease)
-	ctx, cancel := context.WithDeadline(l.held, until)
+	ctx, cancel := context.WithDeadline(l.renewCtx, until)
 	defer cancel()
 	if ours, err := l.claim.renew(ctx); err == nil {
 		if !ours {
@@ -55,7 +55,7 @@ func (l *lease) renew() {
 	l.renewal.Reset(l.due(until))
 }
 
-// end waits for a renewal that is under way: it would undo what is noted next.
+// end stops renewing and waits for a running renewal, which could overwrite the result that is recorded next.
 func (l *lease) end() {
 	l.cancel(nil)
 	l.release()

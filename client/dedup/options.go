@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/client"
 )
 
-// Option is a setting of a [Dedup].
+// Option configures a [Dedup].
 type Option func(*options)
 
 type options struct {
@@ -20,19 +20,21 @@ type options struct {
 	errs     []error
 }
 
-// WithLogger has it log there. Default: slog.Default().
+// WithLogger sets the logger. Default: slog.Default().
 func WithLogger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
 
-// By tells the messages of a topic apart by something else than their ID, say by the number of a payment. A message without it ("") is not looked after.
+// By identifies the messages of a topic by a business key, such as a payment number, instead of their ID. A message whose key is "" is not
+// deduplicated.
 //
-// The key has to name one event. If the events "created" and "paid" share the number of their order, the second one is dropped as a duplicate:
-// add the tag to such a key. A delayed copy that a handler sends to its own topic is dropped too, so return [client.Later] instead.
+// The key must identify one event. If the events "created" and "paid" share their order number, the second is dropped as a duplicate, so
+// add the tag to such a key. A delayed copy that a handler sends to its own topic is dropped too; return [client.Later] instead.
 func By(key func(m *client.Delivery) string) Option { return func(o *options) { o.key = key } }
 
-// Lease is how long a message is closed to others after the process that worked on it has died: default 30 s. It is renewed while the handler works.
+// Lease sets how long a message stays locked after the process that worked on it has died. The lease is renewed while the handler runs.
+// Default: 30 s.
 func Lease(d time.Duration) Option { return func(o *options) { o.lease = d } }
 
-// Remember is how many messages that were handled this process knows by itself, without the store: default 100,000, which take about 15 MiB.
+// Remember sets how many handled messages are cached in memory, to save queries to the store. Default: 100,000, which take about 15 MiB.
 func Remember(n int) Option { return func(o *options) { o.remember = n } }
 
 func newOptions(opts []Option) (options, error) {

@@ -17,7 +17,7 @@ import (
 // text makes s UTF-8, without which an exporter drops its whole batch of spans.
 func text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
-// describe gives the attributes that both spans of a message have. A delay counts from born.
+// describe returns the attributes that both spans of a message have. A delay counts from born.
 func (o *Observer) describe(operation attribute.KeyValue, m *client.Message, born time.Time) []attribute.KeyValue {
 	all := append(make([]attribute.KeyValue, 0, 16),
 		semconv.MessagingSystemRocketMQ, operation, semconv.MessagingOperationName(operation.Value.AsString()),
@@ -50,7 +50,7 @@ func (o *Observer) describe(operation attribute.KeyValue, m *client.Message, bor
 	return all // normal, or of a transaction: observers are not told which
 }
 
-// asSent is what a producer has sent, as far as a delivery tells.
+// asSent reconstructs, as far as possible, the message that the producer sent from a delivery.
 func asSent(d *client.Delivery) client.Message {
 	number := func(name string) (n int64) {
 		if value := d.Property(name); value != "" {
@@ -73,8 +73,8 @@ func asSent(d *client.Delivery) client.Message {
 	return m
 }
 
-// appendPlace adds which message it is and where. Each broker numbers its queues from 0.
-func appendPlace(all []attribute.KeyValue, id string, q client.Queue) []attribute.KeyValue {
+// appendLocation adds which message it is and where. Each broker numbers its queues from 0.
+func appendLocation(all []attribute.KeyValue, id string, q client.Queue) []attribute.KeyValue {
 	if id != "" {
 		all = append(all, semconv.MessagingMessageID(text(id)))
 	}

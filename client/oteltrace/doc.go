@@ -1,10 +1,10 @@
-// Package oteltrace makes OpenTelemetry spans of what clients send and handle, and has them continue across servers.
+// Package oteltrace creates OpenTelemetry spans for sent and handled messages, and propagates the trace context from producer to consumer.
 //
 //	c, err := client.New("localhost:9876", client.WithObserver(oteltrace.New()))
 //
-// A send is a span of kind producer, whose context travels as properties of the message (traceparent, tracestate); what the handler of a consumer
-// does is a span of kind consumer below it. Names, kinds and attributes are those of version 1.44.0 of the semantic conventions for RocketMQ;
+// A send is a producer span, whose context is carried in the message properties traceparent and tracestate. A handler call is a consumer
+// span, a child of the send. Names, kinds and attributes follow version 1.44.0 of the semantic conventions for RocketMQ;
 // docs/guides/tracing.md lists them.
 //
-// It exports nothing: that is up to the tracer provider, which is the application's.
+// The package does not export spans. The application's tracer provider does.
 package oteltrace

@@ -14,25 +14,25 @@ import (
 	"github.com/metaqio/metaq/client"
 )
 
-// Observer makes spans. It is a [client.Observer].
+// Observer is a [client.Observer] that creates spans.
 type Observer struct {
 	tracer    trace.Tracer
 	carry     propagation.TextMapPropagator
 	namespace string
 }
 
-// Option is a setting of an [Observer].
+// Option configures an [Observer].
 type Option func(*Observer)
 
-// WithProvider makes the spans with a tracer provider: default the global one.
+// WithProvider sets the tracer provider. Default: the global provider.
 func WithProvider(p trace.TracerProvider) Option {
 	return func(o *Observer) { o.tracer = tracer(p) }
 }
 
-// WithPropagator writes contexts into messages in another form: default that of the W3C, with baggage.
+// WithPropagator sets how trace contexts are encoded in messages. Default: W3C Trace Context and Baggage.
 func WithPropagator(p propagation.TextMapPropagator) Option { return func(o *Observer) { o.carry = p } }
 
-// WithNamespace is the value of messaging.rocketmq.namespace: give it what client.WithNamespace has. Default: empty.
+// WithNamespace sets the attribute messaging.rocketmq.namespace. Use the same value as for client.WithNamespace. Default: empty.
 func WithNamespace(ns string) Option { return func(o *Observer) { o.namespace = ns } }
 
 func tracer(p trace.TracerProvider) trace.Tracer {
@@ -84,7 +84,7 @@ func (o *Observer) creation(properties propagation.TextMapCarrier) trace.SpanCon
 	return trace.SpanContextFromContext(o.carry.Extract(context.Background(), properties))
 }
 
-// Sending makes a span of a send.
+// Sending starts the producer span of a send.
 func (o *Observer) Sending(ctx context.Context, _ string, m *client.Message, set func(name, value string)) func(client.Sent, error) {
 	kind, own := trace.SpanKindProducer, o.creation(propagation.MapCarrier(m.Properties))
 	var links []trace.Link
@@ -97,12 +97,12 @@ func (o *Observer) Sending(ctx context.Context, _ string, m *client.Message, set
 		o.carry.Inject(ctx, outgoing(set))
 	}
 	return func(sent client.Sent, err error) {
-		span.SetAttributes(appendPlace(nil, sent.ID, sent.Queue)...)
+		span.SetAttributes(appendLocation(nil, sent.ID, sent.Queue)...)
 		end(span, err)
 	}
 }
 
-// Handling makes a span of what a handler does.
+// Handling starts the consumer span of a handler call.
 func (o *Observer) Handling(ctx context.Context, group string, d *client.Delivery) (context.Context, func(error)) {
 	around := trace.LinkFromContext(ctx)
 	ctx = o.carry.Extract(ctx, incoming{d})
@@ -114,7 +114,7 @@ func (o *Observer) Handling(ctx context.Context, group string, d *client.Deliver
 		}
 	}
 	m := asSent(d)
-	about := appendPlace(o.describe(semconv.MessagingOperationTypeProcess, &m, d.Born()), d.ID(), d.Queue)
+	about := appendLocation(o.describe(semconv.MessagingOperationTypeProcess, &m, d.Born()), d.ID(), d.Queue)
 	about = append(about, semconv.MessagingConsumerGroupName(group), attribute.Int("metaq.attempt", d.Attempt))
 	ctx, span := o.tracer.Start(ctx, "process "+d.Topic, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(about...), trace.WithLinks(links...))
 	return ctx, func(err error) { end(span, err) }

@@ -1,29 +1,30 @@
-// Package outbox keeps messages that cannot be sent yet, and sends them when the service is there: in order for each key, and once where the topic
-// stores each message once. What it keeps survives the process.
+// Package outbox durably stores messages that cannot be sent yet, and sends them when the servers are available. Messages with the same
+// OrderKey are sent in order, and a topic with deduplication stores each message once.
 //
-// There are two ways to use it, also together:
+// There are two ways to use an outbox, which can be combined:
 //
-//   - A message belongs to a change in a database. It is put into a table in the same transaction (package outboxsql), so both are there or neither,
-//     and [Outbox.Run] sends it afterwards.
-//   - A message would be sent directly, and must not be lost when that fails. [Outbox.Send] puts it into the outbox then (package outboxfile keeps one
-//     in a file; tables do as well).
+//   - As a transactional outbox. The message is inserted into a table in the same transaction as a database change (package outboxsql), so
+//     both are committed or neither is. [Outbox.Run] sends the message afterwards.
+//   - As a fallback. [Outbox.Send] sends directly, and stores the message in the outbox if the send fails. The store can be a file (package
+//     outboxfile) or a table.
 //
-// # What it promises
+// # Guarantees
 //
-//   - A message leaves the outbox when a server has it, and not before. Whatever dies in between, it is sent again, with the same id: a topic with the
-//     attribute dedup=unique-key stores it once. See package dedup for consumers that get it from a topic without.
-//   - Messages with the same topic and OrderKey are sent one after the other, in the order in which they were put there. One that fails holds up those
-//     behind it, and nobody else. A topic that fails or is slow holds up only itself, however many messages wait for it (see [Scanner]).
-//   - Any number of processes may share a table. None sends what another has in hand.
-//   - What a server will never take is set aside with the reason ([Entry].Refused), and does not hold up others. It stays until it is dropped or retried.
+//   - A message leaves the outbox only after a server has stored it. After a crash it is sent again with the same ID, so a topic with the
+//     attribute dedup=unique-key stores it once. Consumers of other topics can use package dedup.
+//   - Messages with the same topic and OrderKey are sent one at a time, in the order in which they were added. A failed message blocks only
+//     the later messages of its lane (see [Lane]). A failing or slow topic does not block other topics, however large its backlog is (see
+//     [Scanner]).
+//   - Any number of processes may share a table. No process sends a message that another process has leased.
+//   - A message that a server refuses permanently is flagged with the reason ([Entry].Refused) and does not block others. It stays in the
+//     store until it is dropped or retried.
 //
-// # What it does not
-//
-// It makes no order among messages without an OrderKey, and is no queue for consumers.
+// Messages without an OrderKey are sent in no particular order. An outbox is not a queue for consumers.
 //
 // # Main types
 //
-// [Outbox] sends; [Store] keeps, and has two implementations: outboxsql.Store and outboxfile.Store. entry.go is how a message is written down.
+// [Outbox] sends the messages. [Store] persists them, and has two implementations: outboxsql.Store and outboxfile.Store. The stored
+// encoding of a message is in entry.go.
 //
-// Goroutines: those of Run while it runs. Files: those of the store.
+// Goroutines: only while Run runs. Files: only the store's.
 package outbox

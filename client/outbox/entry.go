@@ -12,17 +12,18 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Entry is a message in an outbox. If it is damaged, Message has no Topic, and Problem is why.
+// Entry is a message in an outbox. If the stored message is damaged, Message has no Topic, and Problem gives the reason.
 type Entry struct {
-	Seq      int64 // its number: greater than those of all that were put before
+	Seq      int64 // sequence number, greater than that of every earlier entry
 	Message  client.Message
 	Added    time.Time
-	Attempts int    // that have failed
-	Problem  string // why the last one did
-	Refused  bool   // no server will ever take it, so it is not tried again
+	Attempts int    // number of failed attempts
+	Problem  string // error of the last failed attempt
+	Refused  bool   // the message was refused permanently, and is not retried
 }
 
-// Prepare makes m ready to be kept, and checks it: it gets an ID if it has none, and a Delay becomes the time that it ends at. Stores call it.
+// Prepare validates m and readies it for storage: it generates a missing ID, and converts a Delay to a delivery time. Store implementations
+// call it.
 func Prepare(m *client.Message) error {
 	if m == nil {
 		return fmt.Errorf("%w: the message is nil", client.ErrInvalid)
@@ -39,7 +40,8 @@ func Prepare(m *client.Message) error {
 	return nil
 }
 
-// Lane tells which messages have to leave in order: those with the same lane. Others may share it by chance, which only costs time.
+// Lane returns the lane of m: the number of the ordering group to which its topic and OrderKey belong. Messages of one lane are sent in
+// order. Unrelated messages may share a lane by chance, which only costs time.
 func Lane(m *client.Message) int64 {
 	h := fnv.New64a()
 	if m.OrderKey == "" {
@@ -67,7 +69,7 @@ type head struct {
 	Raw        *raw              `json:"raw,omitempty"`
 }
 
-// Encode writes a message down, as stores keep it. It was prepared.
+// Encode returns the stored form of a message that has passed [Prepare].
 func Encode(m *client.Message) ([]byte, error) {
 	h := head{
 		ID: m.ID, Topic: m.Topic, Tag: m.Tag, Keys: m.Keys, OrderKey: m.OrderKey, Properties: m.Properties, DelayLevel: m.DelayLevel, Flag: m.Flag,
@@ -85,10 +87,10 @@ func Encode(m *client.Message) ([]byte, error) {
 	return append(append(b, text...), m.Body...), nil
 }
 
-// ErrDamaged says that what a store has is no message.
+// ErrDamaged means that a stored entry cannot be decoded as a message.
 var ErrDamaged = errors.New("damaged message")
 
-// Decode reads what [Encode] has written. The body lies in b.
+// Decode decodes the result of [Encode]. The body aliases b.
 func Decode(b []byte) (client.Message, error) {
 	if len(b) == 0 || b[0] != format {
 		return client.Message{}, fmt.Errorf("%w: it is empty, or was written by a newer version", ErrDamaged)

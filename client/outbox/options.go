@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Option is a setting of an [Outbox].
+// Option configures an [Outbox].
 type Option func(*options)
 
 type options struct {
@@ -20,28 +20,30 @@ type options struct {
 	errs     []error
 }
 
-// WithLogger has the outbox log there. Default: slog.Default().
+// WithLogger sets the logger. Default: slog.Default().
 func WithLogger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
 
-// Every is how often it looks for messages that others have put into the store: default 1 s. [Outbox.Wake] has it look at once.
+// Every sets how often the outbox polls the store for new messages. [Outbox.Wake] triggers a poll at once. Default: 1 s.
 func Every(d time.Duration) Option {
 	return func(o *options) { o.positive("Every", int64(d)); o.every = d }
 }
 
-// Batch is how many messages are taken out of the store at a time: default 256. After a crash so many may be sent again.
+// Batch sets how many messages are taken from the store at a time. Up to that many may be sent again after a crash. Default: 256.
 func Batch(n int) Option { return func(o *options) { o.positive("Batch", int64(n)); o.batch = n } }
 
-// Parallel is how many messages of a batch are under way at a time for each topic: default 64. Those that have to stay in order never are.
+// Parallel sets how many messages of a batch are sent concurrently to each topic. Messages that must stay in order are never sent
+// concurrently. Default: 64.
 func Parallel(n int) Option {
 	return func(o *options) { o.positive("Parallel", int64(n)); o.parallel = n }
 }
 
-// Lease is how long what a process has taken is closed to others, should it die: default 30 s, at least 10 ms. It has to be longer than a send takes.
+// Lease sets how long taken messages stay locked if their process dies. It must be at least 10 ms, and longer than a send takes. Default:
+// 30 s.
 func Lease(d time.Duration) Option {
 	return func(o *options) { o.lease = d }
 }
 
-// Rest is how long it waits, at most, before it tries again what has failed: default 10 s. It begins with a tenth of a second.
+// Rest sets the longest backoff before a failed send is retried. The backoff starts at 100 ms. Default: 10 s.
 func Rest(d time.Duration) Option {
 	return func(o *options) { o.positive("Rest", int64(d)); o.rest = d }
 }

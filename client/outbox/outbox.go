@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// Outbox sends what a [Store] keeps. Its methods may be called by any goroutine.
+// Outbox sends the messages in a [Store]. It is safe for concurrent use.
 type Outbox struct {
 	p      *client.Producer
 	s      Store
@@ -23,7 +23,7 @@ type Outbox struct {
 	tries  atomic.Int64
 }
 
-// New makes an outbox. Nothing is sent before [Outbox.Run] runs. The producer may be used by others too.
+// New creates an outbox. Stored messages are sent only while [Outbox.Run] runs. The producer may be shared with other code.
 func New(p *client.Producer, s Store, opts ...Option) (*Outbox, error) {
 	o, err := newOptions(opts)
 	if err != nil {
@@ -36,7 +36,7 @@ func New(p *client.Producer, s Store, opts ...Option) (*Outbox, error) {
 	return &Outbox{p: p, s: s, o: o, topics: t, wake: make(chan struct{}, 1)}, nil
 }
 
-// Wake has Run look into the store at once: something was put there, say by a transaction that was committed just now.
+// Wake makes Run poll the store at once. Call it after adding messages, for example after committing their transaction.
 func (b *Outbox) Wake() {
 	select {
 	case b.wake <- struct{}{}:
@@ -44,17 +44,19 @@ func (b *Outbox) Wake() {
 	}
 }
 
-// Sent counts messages that have left, and attempts that failed, since the start.
+// Sent returns the total numbers of sent messages and of failed attempts.
 func (b *Outbox) Sent() (messages, failures int64) { return b.sent.Load(), b.tries.Load() }
 
-// Stats tells how much the store has, and since when.
+// Stats returns the size and age of the store's backlog.
 func (b *Outbox) Stats(ctx context.Context) (Stats, error) { return b.s.Stats(ctx) }
 
-// keeping bounds how long Send tries to keep a message whose caller's time is over, and how long Run tries to note what became of messages when the lease is.
-const keeping = 10 * time.Second
+// storeTimeout limits how long Send tries to store a message after the caller's context has ended, and how long Run tries to record results
+// after the lease has expired.
+const storeTimeout = 10 * time.Second
 
-// Send sends a message now, or keeps it for later when that fails: kept tells. It is kept at once when messages before it with the same OrderKey wait,
-// and when its topic is known to be unreachable. An error says that it was neither sent nor kept: it is not valid, or the outbox is full, too.
+// Send sends a message now or, if that fails, stores it for later and reports kept. The message is stored without an attempt if earlier
+// messages with the same OrderKey are waiting, or if its topic is known to be unreachable. An error means that the message was neither sent
+// nor stored: it is invalid, or the outbox is full.
 func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent, kept bool, err error) {
 	if err := Prepare(m); err != nil {
 		return client.Sent{}, false, err
@@ -70,14 +72,14 @@ func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent,
 		if sent, why = b.p.Send(attempt(ctx), m); why == nil {
 			b.topics.update(m.Topic, false, (*topicState).succeed)
 		}
-		if why == nil || hopeless(why) {
+		if why == nil || isPermanent(why) {
 			return sent, false, why
 		}
 		if absent(why) {
 			b.topics.update(m.Topic, true, func(s *topicState) { s.outage = true })
 		}
 	}
-	keep, cancel := context.WithTimeout(context.WithoutCancel(ctx), keeping)
+	keep, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
 	defer cancel()
 	if err := b.s.Add(keep, m); err != nil {
 		return client.Sent{}, false, errors.Join(why, fmt.Errorf("keep message for %s: %w", m.Topic, err))
@@ -89,15 +91,15 @@ func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent,
 // attempt is the context of a send. The outbox does the waiting, and a repeat has to reach the shard that knows the first copy.
 func attempt(ctx context.Context) context.Context { return cluster.ByID(remoting.FailFast(ctx)) }
 
-// hopeless tells whether a message will never be taken, however often it is sent.
-func hopeless(err error) bool {
+// isPermanent reports whether a message will never be taken, however often it is sent.
+func isPermanent(err error) bool {
 	if e, ok := errors.AsType[*client.ServerError](err); ok {
 		return e.Name == "MESSAGE_ILLEGAL"
 	}
 	return errors.Is(err, client.ErrInvalid)
 }
 
-// absent tells whether an error says that the service is away, and not that something is wrong with one topic.
+// absent reports whether an error says that the service is away, and not that something is wrong with one topic.
 func absent(err error) bool {
 	_, answered := errors.AsType[*client.ServerError](err)
 	return !answered && !errors.Is(err, client.ErrNoTopic) && !errors.Is(err, client.ErrNoQueue)

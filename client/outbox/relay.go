@@ -14,12 +14,13 @@ import (
 // soonest is how long it waits after the first failure.
 const soonest = 100 * time.Millisecond
 
-// pause is how long it waits when nothing could be sent so many times before. It is short against the rest of a lane, so that it comes to the others.
+// pause returns how long to wait after the given number of rounds that sent nothing. It is shorter than a lane's backoff, so that other
+// lanes are reached.
 func (b *Outbox) pause(failures int) time.Duration {
 	return min(soonest<<min(failures, 16), b.o.rest/10)
 }
 
-// backoff is how long a lane rests after so many failures before.
+// backoff returns how long a lane waits after the given number of failures.
 func (b *Outbox) backoff(attempts, failures int) time.Duration {
 	return min(max(soonest<<min(attempts, 16), 4*b.pause(failures)), b.o.rest)
 }
@@ -39,8 +40,8 @@ type lateOutcome struct {
 	topic string
 }
 
-// Run sends what the store has, and what comes into it, until ctx ends. Messages under way may finish then, for a second. A panic of the store or
-// of a send is logged, and counts as a failed attempt.
+// Run sends the stored messages, including those added later, until ctx ends. Running sends then get one second to finish. A panic in the
+// store or in a send is logged, and counts as a failed attempt.
 func (b *Outbox) Run(ctx context.Context) error {
 	r := &relay{Outbox: b}
 	pass := r.oldestFirst
@@ -49,7 +50,7 @@ func (b *Outbox) Run(ctx context.Context) error {
 	}
 	for ctx.Err() == nil {
 		var idle time.Duration
-		if err := b.survive(func() (err error) { idle, err = pass(ctx); return err }); err != nil {
+		if err := b.recoverPanic(func() (err error) { idle, err = pass(ctx); return err }); err != nil {
 			if ctx.Err() == nil {
 				b.o.log.Warn("the outbox cannot use its store; it tries again", "error", err)
 			}
@@ -59,14 +60,14 @@ func (b *Outbox) Run(ctx context.Context) error {
 		}
 	}
 	r.sending.Wait()
-	if err := b.survive(func() error { return r.settleLate(ctx) }); err != nil {
+	if err := b.recoverPanic(func() error { return r.settleLate(ctx) }); err != nil {
 		b.o.log.Warn("the outbox cannot use its store", "error", err)
 	}
 	return nil
 }
 
-// survive turns a panic into an error.
-func (b *Outbox) survive(do func() error) (err error) {
+// recoverPanic turns a panic into an error.
+func (b *Outbox) recoverPanic(do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			b.o.log.Error("the outbox has recovered from a panic", "panic", p, "stack", string(debug.Stack()))
@@ -76,7 +77,7 @@ func (b *Outbox) survive(do func() error) (err error) {
 	return do()
 }
 
-// oldestFirst is the pass for a store that is no Scanner. It tells for how long there is no work.
+// oldestFirst sends one batch from a store that is not a Scanner. It returns how long there will be no work.
 func (r *relay) oldestFirst(ctx context.Context) (idle time.Duration, err error) {
 	p, err := r.sendBatch(ctx, math.MaxInt64, func(token string) ([]Entry, error) { return r.s.Take(ctx, token, r.o.batch, r.o.lease) })
 	if err == nil && p.away && p.done == 0 {
@@ -105,14 +106,14 @@ func rest(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	}
 }
 
-// passed is what came of a batch.
+// passed is the result of sending a batch.
 type passed struct {
 	taken int  // messages
 	done  int  // of them, that will not come again
 	away  bool // the service could not be reached
 }
 
-// sendBatch takes messages out of the store, sends them for a limited time, and tells the store what became of them.
+// sendBatch takes messages from the store, sends them for a limited time, and records the results in the store.
 func (r *relay) sendBatch(ctx context.Context, limit time.Duration, take func(token string) ([]Entry, error)) (p passed, err error) {
 	until := time.Now().Add(r.o.lease / 4 * 3) // behind that others may have what we took
 	token := message.NewUniqueKey()
@@ -135,7 +136,7 @@ func (r *relay) sendBatch(ctx context.Context, limit time.Duration, take func(to
 	return p, err
 }
 
-// settleLate tells the store what became of sends that were pending.
+// settleLate records the results of sends that were pending.
 func (r *relay) settleLate(ctx context.Context) error {
 	r.mu.Lock()
 	late := r.late
@@ -168,7 +169,7 @@ func (r *relay) settle(ctx context.Context, token string, outcomes []Outcome, le
 			done++
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(leaseLeft, keeping))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(leaseLeft, storeTimeout))
 	defer cancel()
 	if err := r.s.Settle(ctx, token, outcomes); err != nil {
 		return done, fmt.Errorf("note what became of %d messages, which will be sent again: %w", done, err)

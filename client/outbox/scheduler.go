@@ -22,7 +22,7 @@ type scheduler struct {
 	front     int64 // 0 if at most a few refused messages are behind the cursor
 	surveyDue time.Time
 
-	sweepDue, sweepTurn, sweepBegan time.Time
+	sweepDue, sweepAllowedAt, sweepBegan time.Time
 
 	sweepEnd  int64 // 0 between sweeps
 	cursor    int64
@@ -31,7 +31,7 @@ type scheduler struct {
 	wasted    time.Duration
 }
 
-// pass sends a batch for each cursor that has one, and tells for how long there is no work.
+// pass sends a batch for each cursor that has one, and returns how long there will be no work.
 func (s *scheduler) pass(ctx context.Context) (idle time.Duration, err error) {
 	if err := s.settleLate(ctx); err != nil {
 		return 0, err
@@ -48,9 +48,9 @@ func (s *scheduler) pass(ctx context.Context) (idle time.Duration, err error) {
 	if err != nil || s.front == 0 && s.sweepEnd == 0 && s.topics.empty() {
 		return idle, err
 	}
-	if start := time.Now(); !start.Before(s.sweepDue) && (p.taken == 0 || !start.Before(s.sweepTurn)) {
+	if start := time.Now(); !start.Before(s.sweepDue) && (p.taken == 0 || !start.Before(s.sweepAllowedAt)) {
 		err = s.sweep(ctx, start)
-		s.sweepTurn = time.Now().Add(time.Since(start))
+		s.sweepAllowedAt = time.Now().Add(time.Since(start))
 	}
 	return min(idle, time.Until(s.sweepDue)), err
 }

@@ -12,7 +12,7 @@ const grace = time.Second
 // batchTime is how long a batch waits for answers, because other topics need the relay and the lease. Sends begin only in its first half.
 const batchTime = time.Second
 
-// batch sends the messages of one lease: lanes side by side, each in order.
+// batch sends the messages of one lease. Lanes (ordering groups) are sent concurrently, each in order.
 type batch struct {
 	r        *relay
 	failures int
@@ -54,22 +54,22 @@ func newBatch(r *relay, entries []Entry) *batch {
 
 // send returns after a time limit at the latest. Sends without an answer are pending then, and may take until a deadline.
 func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duration) {
-	flight, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
+	sendCtx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	stop := context.AfterFunc(ctx, func() {
 		t := time.AfterFunc(grace, cancel)
-		context.AfterFunc(flight, func() { t.Stop() })
+		context.AfterFunc(sendCtx, func() { t.Stop() })
 	})
 	began := time.Now()
 	var running sync.WaitGroup
 	for _, t := range b.topics {
 		for range min(len(t.ready), b.r.o.parallel) {
 			running.Go(func() {
-				for ctx.Err() == nil && flight.Err() == nil && time.Since(began) < limit/2 {
+				for ctx.Err() == nil && sendCtx.Err() == nil && time.Since(began) < limit/2 {
 					lane := b.begin(t)
 					if lane == nil {
 						return
 					}
-					o, away := b.r.one(flight, &lane[0], b.failures)
+					o, away := b.r.one(sendCtx, &lane[0], b.failures)
 					b.answer(t, lane, o, away)
 				}
 			})
@@ -134,7 +134,7 @@ func (b *batch) end() {
 	}
 }
 
-// one sends a message, and tells whether the service was away.
+// one sends a message, and reports whether the service was away.
 func (b *Outbox) one(ctx context.Context, e *Entry, failures int) (o Outcome, away bool) {
 	if e.Message.Topic == "" {
 		b.o.log.Error("a message in the outbox is damaged, and was set aside", "number", e.Seq, "error", e.Problem)
@@ -143,12 +143,12 @@ func (b *Outbox) one(ctx context.Context, e *Entry, failures int) (o Outcome, aw
 	if !e.Message.DeliverAt.IsZero() && !e.Message.DeliverAt.After(time.Now()) {
 		e.Message.DeliverAt = time.Time{} // it is late already
 	}
-	err := b.survive(func() error { _, err := b.p.Send(attempt(ctx), &e.Message); return err })
+	err := b.recoverPanic(func() error { _, err := b.p.Send(attempt(ctx), &e.Message); return err })
 	if err == nil {
 		return Outcome{Seq: e.Seq, Sent: true}, false
 	}
 	b.tries.Add(1)
-	o = Outcome{Seq: e.Seq, Problem: err.Error(), Refused: hopeless(err), Wait: b.backoff(e.Attempts, failures)}
+	o = Outcome{Seq: e.Seq, Problem: err.Error(), Refused: isPermanent(err), Wait: b.backoff(e.Attempts, failures)}
 	if o.Refused {
 		b.o.log.Error("a message in the outbox will never be taken, and was set aside", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	} else if e.Attempts == 0 {

@@ -16,7 +16,7 @@ const (
 	maxTopics       = 5000 // each takes up to four arguments of a statement
 )
 
-// topics has the topics that have lately failed or been slow, and tells which of their messages the cursors of a relay therefore skip.
+// topics tracks the topics that have recently failed or been slow, and decides which of their messages the relay's cursors skip.
 type topics struct {
 	memory time.Duration // how long trouble is remembered
 
@@ -30,7 +30,7 @@ type topicState struct {
 	pending      int
 	failedFirsts int
 	slowBatches  int
-	// Set if one sweep does not reach all failed lanes. The next sweeps retry only the lanes that were due then, so that each has its turn.
+	// Set if one sweep does not reach all failed lanes. The next sweeps retry only the lanes that were due then, so that none starves.
 	cycleBegan time.Time
 
 	// Of the current sweep.
@@ -39,7 +39,7 @@ type topicState struct {
 	slowInSweep   int
 }
 
-// tally is what became of one topic's messages in a batch. Pending and postponed messages count as failed too.
+// tally counts the results of one topic's messages in a batch. Pending and postponed messages count as failed too.
 type tally struct {
 	sent, sentRetries           int
 	failedFirsts, failedRetries int
@@ -168,7 +168,7 @@ func (t *topics) forSweep() Filter {
 	return f
 }
 
-// endSweep gives each topic a new share of attempts, and tells whether a slow topic has used up its last share.
+// endSweep gives each topic a new share of attempts, and reports whether a slow topic has used up its last share.
 func (t *topics) endSweep(began time.Time) (more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

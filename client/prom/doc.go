@@ -1,18 +1,15 @@
-// Package prom measures clients for Prometheus.
+// Package prom provides Prometheus metrics for MetaQ clients.
 //
-// # What it does
-//
-// A [Metrics] is told of every message that a client sends or handles:
+// A [Metrics] observes every message that a client sends or handles:
 //
 //	m := prom.New()
 //	c, err := client.New("localhost:9876", client.WithObserver(m))
 //	m.Watch(c)
 //	prometheus.MustRegister(m)
 //
-// It counts and times them: metaq_client_send_seconds by topic and result, metaq_client_handle_seconds by group, topic and result. Watch adds what
-// the client counts itself: metaq_client_…_total, and metaq_client_in_flight_messages.
+// It counts and times sends in metaq_client_send_seconds, by topic and result, and handler calls in metaq_client_handle_seconds, by group,
+// topic and result. Watch adds the client's own statistics: metaq_client_…_total and metaq_client_in_flight_messages.
 //
-// # What it does not
-//
-// It serves nothing: the registry is the application's. It knows no lag: the server does, for all groups.
+// The package serves no HTTP endpoint; the application owns the registry. It does not report consumer lag, which the server reports for all
+// groups.
 package prom

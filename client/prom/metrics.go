@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/client"
 )
 
-// Metrics is an observer of clients, and a collector for a registry. One may serve several clients: they are added up.
+// Metrics is both a client.Observer and a prometheus.Collector. If it observes several clients, their values are summed.
 type Metrics struct {
 	send, handle *prometheus.HistogramVec
 
@@ -21,7 +21,7 @@ type Metrics struct {
 // buckets go from half a millisecond to half a minute.
 var buckets = prometheus.ExponentialBucketsRange(0.0005, 30, 12)
 
-// New makes one.
+// New creates a Metrics.
 func New() *Metrics {
 	return &Metrics{
 		send: prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -33,7 +33,7 @@ func New() *Metrics {
 	}
 }
 
-// Watch adds what a client counts itself. When the client is closed its last numbers stay.
+// Watch adds a client's own statistics to the metrics. Their last values remain after the client is closed.
 func (m *Metrics) Watch(c *client.Client) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -85,7 +85,7 @@ var counters = []counter{
 	count("stuck_handlers_total", "Handlers that took too long.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Stuck }),
 }
 
-// Describe lists the metrics for a registry.
+// Describe implements prometheus.Collector.
 func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.send.Describe(ch)
 	m.handle.Describe(ch)
@@ -94,7 +94,7 @@ func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect gives them.
+// Collect implements prometheus.Collector.
 func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 	m.send.Collect(ch)
 	m.handle.Collect(ch)

@@ -42,15 +42,15 @@ func (f failure) is(err error) bool {
 	return slices.ContainsFunc(f.mySQL, numbered) || slices.ContainsFunc(f.sqlite, has)
 }
 
-// Conflict tells whether a transaction failed only because of others that ran at the same time: a deadlock, a serialization failure, a locked
-// SQLite file. It has to be rolled back, and may succeed when it is run again.
+// Conflict reports whether a transaction failed only because of concurrent transactions: a deadlock, a serialization failure or a locked
+// SQLite file. The transaction must be rolled back, and may succeed if it is run again.
 func Conflict(err error) bool { return aborted.is(err) || busy.is(err) || errors.Is(err, errMigrating) }
 
 // patience is how long conflicts are retried, and how long a migration waits for another.
 const patience = time.Minute
 
-// Retry calls do, which runs a whole transaction, again as long as it fails with a [Conflict]: after short random pauses, for a minute at most
-// or until ctx ends. It returns the last error.
+// Retry calls do, which must run a whole transaction, and repeats it after short random pauses while it fails with a [Conflict]. It stops
+// after a minute or when ctx ends, and returns the last error.
 func Retry(ctx context.Context, do func() error) error {
 	start := time.Now()
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {

@@ -1,15 +1,15 @@
-// Package sqldb is what the packages have in common that keep something in the application's own database: which [Dialect] it speaks, how
-// statements are written for it, and how tables are made and changed ([Migrate]).
+// Package sqldb contains the SQL support shared by the packages that store data in the application's database: the [Dialect], portable
+// statements, and schema migrations ([Migrate]).
 //
-// PostgreSQL, MySQL (and MariaDB) and SQLite are known. The driver is the application's choice: the package imports database/sql and nothing else.
+// PostgreSQL, MySQL (including MariaDB) and SQLite are supported. The application chooses the driver; the package uses only database/sql.
 //
-// Statements are written once, with ? for arguments and words in braces for what differs:
+// A statement is written once, with ? for arguments and placeholders in braces for the parts that differ between dialects:
 //
 //	sqldb.Postgres.SQL("UPDATE t SET until = {now} + ? WHERE id = ?")
 //
-// A database may abort a transaction because of others, the more often the higher its isolation level is. [Retry] runs it again:
+// A database may abort a transaction that conflicts with another, especially at high isolation levels. [Retry] runs it again:
 //
 //	err := sqldb.Retry(ctx, func() error { return sqldb.Postgres.Within(ctx, db, transfer) })
 //
-// Goroutines: none. Files: none. Tables: metaq_schema, which says how far the tables of each package are.
+// Goroutines: none. Files: none. Tables: metaq_schema, which records the schema version of each package's tables.
 package sqldb

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The lock that keeps others from migrating. All versions have to use the same.
+// The lock that serializes migrations. All versions must use the same lock.
 const (
 	postgresLock = "7163517"
 	mySQLLock    = "'metaq_schema'"
@@ -20,7 +20,7 @@ var errMigrating = errors.New("it was not given: another session is migrating")
 // unlocking bounds how long it takes to give the lock back. Then the connection is closed, which does so too.
 const unlocking = 10 * time.Second
 
-// locked calls do while nobody else migrates, and commits what it did, or rolls it back.
+// locked calls do under the migration lock, and then commits or rolls back.
 func (d Dialect) locked(ctx context.Context, c *sql.Conn, do func() error) (err error) {
 	defer func() { d.unlock(ctx, c, err != nil) }()
 	if err := d.lock(ctx, c); err != nil {
@@ -51,7 +51,7 @@ func (d Dialect) lock(ctx context.Context, c *sql.Conn) error {
 	case MySQL:
 		return ask(fmt.Sprintf("SELECT GET_LOCK(%s, %d)", mySQLLock, patience/time.Second))
 	}
-	return Retry(ctx, func() error { // who waited in the server would occupy a connection of the proxy
+	return Retry(ctx, func() error { // waiting in the server would occupy a connection of the proxy
 		// At a higher level, the snapshot would be older than the lock.
 		if err := run(ctx, c, "BEGIN ISOLATION LEVEL READ COMMITTED"); err != nil {
 			return err

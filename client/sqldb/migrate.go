@@ -8,15 +8,15 @@ import (
 	"unicode/utf8"
 )
 
-// Migrate brings the tables of a package, known by a name, to their newest form: steps are all statements that ever made and changed them, in order,
-// each written as for [Dialect.SQL]. Those that the database had already are left out. Any number of processes may call it at the same time; one
-// that has waited a minute for another fails. When there is nothing to do it only reads.
+// Migrate upgrades the set of tables called name to its latest schema. steps lists, in order, all statements that have ever created or
+// changed the tables, written as for [Dialect.SQL]. Steps that were already applied are skipped. Any number of processes may call Migrate
+// at once; a process fails after waiting a minute for another. If there is nothing to do, Migrate only reads.
 //
-// After an interruption the next call goes on. A step is committed together with its number, except that MySQL commits each change of a table at
-// once. So the next step counts as done if the one table, index or column that it makes is there; other changes of MySQL's tables have to bear being
-// repeated (DROP TABLE IF EXISTS).
+// An interrupted migration continues with the next call. A step is committed together with its number, except that MySQL commits each
+// schema change at once. The next step therefore counts as done if the one table, index or column that it creates exists. Other schema
+// changes for MySQL must be idempotent (DROP TABLE IF EXISTS).
 //
-// It works through a proxy that pools PostgreSQL's connections by transaction, unless a step cannot run in one (CREATE INDEX CONCURRENTLY).
+// Migrate works through a PostgreSQL proxy with transaction pooling, unless a step cannot run in a transaction (CREATE INDEX CONCURRENTLY).
 func Migrate(ctx context.Context, db *sql.DB, d Dialect, name string, steps []string) error {
 	m := migration{d: d, versions: versions, name: name, steps: steps}
 	if err := m.run(ctx, db); err != nil {
@@ -25,9 +25,9 @@ func Migrate(ctx context.Context, db *sql.DB, d Dialect, name string, steps []st
 	return nil
 }
 
-// MigrateTable is [Migrate] for steps that make a table with what belongs to it. If its name has a schema, its version is kept in that schema too.
-// Every step whose table, index, column or rows are there counts as done, so that tables are adopted which were made by hand. With MySQL it
-// refuses what breaks transactions: a storage engine without them, and sessions without autocommit.
+// MigrateTable is [Migrate] for steps that create one table and its related objects. If the table's name has a schema, its version is
+// stored in that schema too. A step counts as done if its table, index, column or rows exist, so manually created tables are adopted. With
+// MySQL, it refuses non-transactional storage engines and sessions without autocommit.
 func MigrateTable(ctx context.Context, db *sql.DB, d Dialect, table string, steps []string) error {
 	schema, name := split(table)
 	m := migration{d: d, versions: schema + versions, name: name, steps: steps, adopt: true}
@@ -44,7 +44,7 @@ func MigrateTable(ctx context.Context, db *sql.DB, d Dialect, table string, step
 	return nil
 }
 
-// The table that has the number of the last step for each name, and how long a name can be there.
+// The table that records the last applied step for each name, and the maximum length of a name.
 const (
 	versions    = "metaq_schema"
 	longestName = 100
@@ -55,7 +55,7 @@ type migration struct {
 	versions string // that table, with its schema
 	name     string
 	steps    []string
-	adopt    bool // any step may have been done without a note
+	adopt    bool // any step may have been applied without being recorded
 	begun    bool // this call has done a step, so the next one was not interrupted
 }
 

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// ErrRolledBack says that MySQL rolled a transaction back, as a rule after a deadlock, and that the function of [Dialect.Within] ignored the error.
-// The statements after that error are rolled back too.
+// ErrRolledBack means that MySQL rolled a transaction back, as a rule after a deadlock, and that the function of [Dialect.Within] ignored
+// the error. The statements after that error are rolled back too.
 var ErrRolledBack = errors.New("the database rolled the transaction back after an error that the function did not return")
 
 // withinMySQL turns autocommit off for the transaction. After a deadlock MySQL would otherwise commit each further statement by itself.

@@ -13,8 +13,8 @@ type Runner interface {
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
 }
 
-// Exec runs a statement, written as for [Dialect.SQL], and tells how many rows it has changed. On a *sql.DB, where the statement is a whole
-// transaction, it is repeated as by [Retry].
+// Exec runs a statement, written as for [Dialect.SQL], and returns the number of changed rows. On a *sql.DB, where the statement is a whole
+// transaction, conflicts are retried as by [Retry].
 func (d Dialect) Exec(ctx context.Context, on Runner, statement string, args ...any) (n int64, err error) {
 	err = attempt(ctx, on, statement, func() error {
 		r, err := on.ExecContext(ctx, d.SQL(statement), args...)
@@ -26,8 +26,8 @@ func (d Dialect) Exec(ctx context.Context, on Runner, statement string, args ...
 	return n, err
 }
 
-// Query runs a statement, written as for [Dialect.SQL], and calls row for each row of its result. Until the first row has come it is repeated
-// like one of [Dialect.Exec].
+// Query runs a statement, written as for [Dialect.SQL], and calls row for each result row. Until the first row arrives, conflicts are
+// retried as in [Dialect.Exec].
 func (d Dialect) Query(ctx context.Context, on Runner, row func(scan func(into ...any) error) error, statement string, args ...any) error {
 	var rows *sql.Rows
 	more := false
@@ -72,7 +72,7 @@ func attempt(ctx context.Context, on Runner, statement string, do func() error) 
 	return err
 }
 
-// single tells whether a text surely is one statement.
+// single reports whether a text surely is one statement.
 func single(statement string) bool {
 	return !strings.Contains(strings.TrimRight(statement, "; \t\r\n"), ";")
 }

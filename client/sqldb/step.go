@@ -17,7 +17,7 @@ var (
 	nested      = regexp.MustCompile(`'[^']*'|\([^()']*\)`)
 )
 
-// step runs a step of a migration, or finds that it was done and not noted.
+// step runs one migration step, unless it turns out to have been applied without being recorded.
 func (m *migration) step(ctx context.Context, c *sql.Conn, statement string) error {
 	err := m.try(ctx, c, statement)
 	switch {
@@ -66,7 +66,7 @@ func columns(definition string) string {
 	return strings.Join(names, ", ")
 }
 
-// outermost is SQL without what stands in parentheses or quotes.
+// outermost returns a statement without its parenthesized and quoted parts.
 func outermost(text string) string {
 	for nested.MatchString(text) {
 		text = nested.ReplaceAllString(text, " ")

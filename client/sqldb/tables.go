@@ -9,10 +9,10 @@ import (
 	"strings"
 )
 
-// tableName leaves room for the suffixes of indexes: PostgreSQL cuts names off after 63 bytes.
+// tableName matches valid table names. It leaves space for index suffixes, because PostgreSQL truncates names to 63 bytes.
 var tableName = regexp.MustCompile(`^([A-Za-z_]\w{0,50}|([A-Za-z_]\w{0,62}\.){1,2}\w{1,51})$`)
 
-// Check tells what is wrong with a database, its dialect, or the name of a table that is to be used.
+// Check validates a database handle, its dialect and a table name.
 func Check(db *sql.DB, d Dialect, table string) error {
 	if db == nil || !d.Known() {
 		return fmt.Errorf("it needs a database and its dialect, not %v", d)
@@ -23,7 +23,7 @@ func Check(db *sql.DB, d Dialect, table string) error {
 	return nil
 }
 
-// All writes statements for the dialect, as [Dialect.SQL] does with one.
+// All applies [Dialect.SQL] to each statement.
 func (d Dialect) All(statements []string) []string {
 	all := make([]string, len(statements))
 	for i, s := range statements {
@@ -32,7 +32,8 @@ func (d Dialect) All(statements []string) []string {
 	return all
 }
 
-// CreateIndex is the statement that makes an index of columns, named like its table with a suffix. The table's name may have a schema.
+// CreateIndex returns the statement that creates an index on columns. The index is named after the table, plus suffix. The table's name may
+// have a schema.
 func (d Dialect) CreateIndex(table, suffix, columns string) string {
 	_, index := split(table)
 	if d == SQLite { // it wants the schema with the index, the others with the table
@@ -41,8 +42,9 @@ func (d Dialect) CreateIndex(table, suffix, columns string) string {
 	return "CREATE INDEX " + index + "_" + suffix + " ON " + table + " (" + columns + ")"
 }
 
-// DeleteByKey is the statement that deletes rows by their primary key, a column, with n arguments, at least one. "AND" and a condition may follow.
-// Given a list, MySQL scans a small table, and waits for every transaction that has a row in it; in a join it looks each row up.
+// DeleteByKey returns the statement that deletes n rows (at least one) by their primary key column. The caller may append "AND" and a
+// condition. For MySQL it uses a join, because with a list of keys MySQL scans a small table and waits for every transaction that has a row
+// in it.
 func (d Dialect) DeleteByKey(table, column string, n int) string {
 	if d != MySQL {
 		return "DELETE FROM " + table + " WHERE " + column + " IN (" + List(n) + ")"
@@ -51,7 +53,7 @@ func (d Dialect) DeleteByKey(table, column string, n int) string {
 	return "DELETE " + table + " FROM " + keys + " STRAIGHT_JOIN " + table + " FORCE INDEX (PRIMARY) WHERE " + column + " = metaq_key"
 }
 
-// split parts the name of a table behind the dot of its schema, if it has one.
+// split splits a table name after the dot of its schema, if it has one.
 func split(table string) (schema, name string) {
 	at := strings.LastIndexByte(table, '.') + 1
 	return table[:at], table[at:]

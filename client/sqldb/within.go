@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Within is [Dialect.Within] for those who have no dialect at hand. It knows SQLite and MySQL by the name of the driver's package, and so not behind a driver
-// that wraps another.
+// Within is [Dialect.Within] for callers that do not know the dialect. It recognizes SQLite and MySQL by the name of the driver's package,
+// which does not work for wrapped drivers.
 func Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
 	driver := reflect.TypeOf(db.Driver())
 	if driver != nil && driver.Kind() == reflect.Pointer {
@@ -26,10 +26,12 @@ func Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
 	return d.Within(ctx, db, do)
 }
 
-// Within calls do once, in a transaction, which it commits, or rolls back after an error or a panic. See [Retry] for deadlocks and serialization failures.
-// If do ignores an error with which the database has aborted the transaction, Within fails: on MySQL with [ErrRolledBack], elsewhere with the driver's error.
+// Within calls do once in a transaction and commits it, or rolls it back after an error or a panic. See [Retry] for deadlocks and
+// serialization failures. If do ignores an error with which the database has aborted the transaction, Within fails: on MySQL with
+// [ErrRolledBack], elsewhere with the driver's error.
 //
-// With SQLite it first waits for the write lock, a minute at most: a transaction that asks for it after it has read fails at once when another writes.
+// With SQLite it first waits up to a minute for the write lock, because a transaction that requests the lock after reading fails at once if
+// another is writing.
 func (d Dialect) Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
 	return d.WithinAt(ctx, db, sql.LevelDefault, do)
 }
@@ -61,8 +63,8 @@ func within(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sq
 	return nil
 }
 
-// withinSQLite puts a transaction of its own in the place of the driver's: database/sql can neither ask for the write lock, nor repeat a commit that
-// found readers in its way.
+// withinSQLite replaces the driver's transaction with its own, because database/sql can neither request the write lock nor retry a commit
+// that readers blocked.
 func withinSQLite(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
 	var tx *sql.Tx
 	err := Retry(ctx, func() (err error) {

@@ -13,11 +13,12 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// Advance notes messages as handled in a transaction, which is to contain what is made of them, and gives those that were not handled before. Those of a queue
-// have to be in order. It waits for other transactions that have advanced the same queues.
+// Advance records ms as handled in tx, and returns the messages that were not handled before. The caller applies their effects in the same
+// transaction. Messages of one queue must be in order. Advance waits for other transactions that have advanced the same queues.
 //
-// Errors: [ErrOvertaken], client.ErrInvalid; on any, the transaction has to be rolled back. After a rollback the same messages have to be given again,
-// before later ones: these count all before them as handled. Run the transaction with [sqldb.Dialect.Within], which notices an ignored deadlock of MySQL.
+// Errors: [ErrOvertaken], client.ErrInvalid. After any error, roll the transaction back. After a rollback, pass the same messages again
+// before later ones, because a later message marks all earlier ones as handled. Run the transaction with [sqldb.Dialect.Within], which
+// detects an ignored MySQL deadlock.
 func (p *Progress) Advance(ctx context.Context, tx *sql.Tx, ms []*client.Delivery) ([]*client.Delivery, error) {
 	at, last := map[client.Queue]int64{}, map[client.Queue]int64{}
 	for _, m := range ms {
@@ -26,7 +27,7 @@ func (p *Progress) Advance(ctx context.Context, tx *sql.Tx, ms []*client.Deliver
 		}
 		last[m.Queue] = m.Offset
 	}
-	order := slices.SortedFunc(maps.Keys(last), func(a, b client.Queue) int { // two who have the same ones do not wait for each other in a circle
+	order := slices.SortedFunc(maps.Keys(last), func(a, b client.Queue) int { // a fixed lock order prevents deadlocks
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.ID, b.ID))
 	})
 	for _, q := range order {
@@ -51,12 +52,12 @@ func (p *Progress) Advance(ctx context.Context, tx *sql.Tx, ms []*client.Deliver
 // locking is how each dialect ends an INSERT and a SELECT so that the row is locked afterwards, whether it was there or not.
 var locking = [...]struct{ insert, read string }{
 	sqldb.Postgres: {"ON CONFLICT DO NOTHING", " FOR UPDATE"},
-	sqldb.MySQL:    {"ON DUPLICATE KEY UPDATE queue = queue", " FOR UPDATE"}, // INSERT IGNORE shares the lock, and two who go on to write deadlock
+	sqldb.MySQL:    {"ON DUPLICATE KEY UPDATE queue = queue", " FOR UPDATE"}, // INSERT IGNORE takes a shared lock, so two writers would deadlock
 	sqldb.SQLite:   {"ON CONFLICT DO NOTHING", ""},
 }
 
-// move raises the offset of a queue, and tells what it was. It locks the row before it reads it: so it sees what is committed at any isolation level,
-// and SQLite waits for other writers.
+// move raises the offset of a queue and returns the previous one. It locks the row before reading it, so that it sees committed data at any
+// isolation level, and SQLite waits for other writers.
 func (p *Progress) move(ctx context.Context, tx *sql.Tx, q client.Queue, to int64) (from int64, err error) {
 	row, lock := p.row(q), locking[p.d]
 	if _, err := p.d.Exec(ctx, tx, "INSERT INTO "+p.table+" (consumers, topic, broker, queue, following) VALUES (?, ?, ?, ?, 0) "+lock.insert, row...); err != nil {

@@ -1,5 +1,6 @@
-// Package txoffset keeps the progress of a consumer group in the application's own database, in the same transaction as what it makes of the messages. So each
-// message has its effect there once, whatever dies when: a copy of an ordered log into tables, balances, counters.
+// Package txoffset stores a consumer group's offsets in the application's database, in the same transaction as the changes that the
+// messages cause. Each message therefore affects the database exactly once, even after a crash. Typical uses are balances, counters, and
+// copying an ordered log into tables.
 //
 //	progress, err := txoffset.New(db, sqldb.Postgres, "ledger")
 //	err = progress.Migrate(ctx)
@@ -10,16 +11,17 @@
 //		})
 //	}
 //
-// # What it promises
+// # Guarantees
 //
-// A message is given to the function in transactions that fail until one is committed, and never again. It holds while members of the group come and go, too: two
-// that have the same queue for a moment cannot both commit. The messages of a queue come in order.
+// A message is passed to the function until one transaction commits, and never afterwards. This is also true during a rebalance: two
+// members that briefly read the same queue cannot both commit. The messages of a queue arrive in order.
 //
-// It is for pullers. Handlers of a Consumer run side by side, and have no offset behind that all is done; package dedup is for them.
+// The package works only with a Puller. A Consumer runs its handlers concurrently, so no single offset describes their progress; use
+// package dedup there.
 //
 // # Table
 //
-// metaq_offsets (named otherwise by [Table]) has a row for each group and queue with the next offset.
+// The table metaq_offsets has one row for each group and queue, with the next offset. [Table] changes the name.
 //
 // Goroutines: none. Files: none.
 package txoffset

@@ -13,10 +13,10 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// ErrOvertaken says that another reader was at the same offsets just now: the transaction has to be rolled back and tried again.
+// ErrOvertaken means that another reader has just processed the same offsets. Roll the transaction back and retry it.
 var ErrOvertaken = errors.New("another reader has handled the messages")
 
-// Progress is how far a consumer group is. Its methods may be called by any goroutine.
+// Progress stores the offsets of a consumer group in a database table. It is safe for concurrent use.
 type Progress struct {
 	db    *sql.DB
 	d     sqldb.Dialect
@@ -25,7 +25,7 @@ type Progress struct {
 	level sql.IsolationLevel
 }
 
-// Option is a setting of a [Progress].
+// Option configures a [Progress].
 type Option func(*Progress)
 
 // Table names the table, with or without a schema: default metaq_offsets.
@@ -34,7 +34,7 @@ func Table(name string) Option { return func(p *Progress) { p.table = name } }
 // Isolation is the isolation level of the transactions of [Progress.Each]. Default: that of the connection.
 func Isolation(level sql.IsolationLevel) Option { return func(p *Progress) { p.level = level } }
 
-// New makes the progress of a group, in the table that [Progress.Migrate] has made.
+// New returns the Progress of a group. [Progress.Migrate] creates its table.
 func New(db *sql.DB, d sqldb.Dialect, group string, opts ...Option) (*Progress, error) {
 	p := &Progress{db: db, d: d, group: group, table: "metaq_offsets"}
 	for _, set := range opts {
@@ -52,7 +52,7 @@ func New(db *sql.DB, d sqldb.Dialect, group string, opts ...Option) (*Progress, 
 	return p, nil
 }
 
-// steps are all statements that ever made and changed the table. Only what comes behind them may be new.
+// steps returns all migration statements, in order. New ones may only be appended.
 func steps(table string) []string {
 	const name = " VARCHAR(127) {exact} NOT NULL, "
 	return []string{
@@ -60,10 +60,10 @@ func steps(table string) []string {
 	}
 }
 
-// Schema is what [Progress.Migrate] does, statement by statement. Those of later versions are added at the end.
+// Schema returns the statements that [Progress.Migrate] runs, in order. Later versions only append to the list.
 func Schema(d sqldb.Dialect, table string) []string { return d.All(steps(table)) }
 
-// Migrate makes the table, or brings it to the newest form. Any number of processes may call it at the same time.
+// Migrate creates or upgrades the table. Any number of processes may call it at the same time.
 func (p *Progress) Migrate(ctx context.Context) error {
 	return sqldb.MigrateTable(ctx, p.db, p.d, p.table, steps(p.table))
 }
@@ -78,7 +78,7 @@ func (p *Progress) row(q client.Queue) []any {
 // longest is how many characters the columns for names can have; four of them still make a key in MySQL. SQLite has no limit.
 const longest = 127
 
-// fit makes a name that is too long for its column, or no text, one that is as unique.
+// fit replaces a name that is too long for its column, or is not valid text, with an equally unique one.
 func (p *Progress) fit(name string) string {
 	if p.d == sqldb.SQLite || utf8.ValidString(name) && utf8.RuneCountInString(name) <= longest {
 		return name
@@ -86,7 +86,7 @@ func (p *Progress) fit(name string) string {
 	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(name)))
 }
 
-// Offset is where a queue goes on: for [client.FromOwn].
+// Offset returns the offset at which to continue a queue. Pass it to [client.FromOwn].
 func (p *Progress) Offset(ctx context.Context, q client.Queue) (offset int64, known bool, err error) {
 	err = p.d.QueryCommitted(ctx, p.db, func(scan func(...any) error) error { known = true; return scan(&offset) },
 		"SELECT following FROM "+p.table+which, p.row(q)...)
@@ -96,8 +96,8 @@ func (p *Progress) Offset(ctx context.Context, q client.Queue) (offset int64, kn
 	return offset, known, nil
 }
 
-// Forget removes what is known of a topic: when it was deleted and made again, its offsets begin at 0 again, and would pass for handled.
-// To replay a topic, stop the readers, call Forget, and reset the group's offsets on the server.
+// Forget deletes the stored offsets of a topic. Call it after a topic was deleted and recreated, because its offsets restart at 0 and would
+// count as handled. To replay a topic, stop the readers, call Forget, and reset the group's offsets on the server.
 func (p *Progress) Forget(ctx context.Context, topic string) error {
 	if _, err := p.d.Exec(ctx, p.db, "DELETE FROM "+p.table+" WHERE consumers = ? AND topic = ?", p.fit(p.group), p.fit(topic)); err != nil {
 		return fmt.Errorf("forget offsets of %s: %w", topic, err)
@@ -105,9 +105,9 @@ func (p *Progress) Forget(ctx context.Context, topic string) error {
 	return nil
 }
 
-// Each polls for messages, at most n, and has do handle them in a transaction, which it commits. One that the database aborts because of others is run
-// again, as by [sqldb.Retry]. After an error or a panic, the messages that were not committed come again with the next call. It may have nothing to do,
-// because others have handled them.
+// Each polls for at most n messages, calls do with them in a transaction, and commits it. Conflicts are retried as by [sqldb.Retry]. After
+// an error or a panic, the next call gets the uncommitted messages again. There may be nothing to do if other readers have handled the
+// messages.
 func (p *Progress) Each(ctx context.Context, from *client.Puller, n int, do func(ctx context.Context, tx *sql.Tx, ms []*client.Delivery) error) (err error) {
 	if from == nil || do == nil {
 		return fmt.Errorf("txoffset: %w: Each needs a puller and a function", client.ErrInvalid)
@@ -138,7 +138,7 @@ func (p *Progress) Each(ctx context.Context, from *client.Puller, n int, do func
 	return err
 }
 
-// rewind has messages come again.
+// rewind seeks back so that messages are polled again.
 func rewind(from *client.Puller, ms []*client.Delivery) (err error) {
 	seen := map[client.Queue]bool{}
 	for _, m := range ms {

@@ -1,8 +1,10 @@
-// Package dedupredis has a Redis server know which messages were handled. It is a store for package dedup.
+// Package dedupredis is a store for package dedup that records handled messages in Redis.
 //
-// Each message takes a key, metaq:dedup:NAME/ID (begun otherwise by [Prefix]), which ends after a week ([Keep]). A business key or a
-// chosen ID takes three keys. What Redis forgets, by a crash or because it evicts keys, may be handled again:
-// it needs appendonly yes and maxmemory-policy noeviction.
+// Each message uses one key, metaq:dedup:NAME/ID, which expires after a week. [Prefix] changes the prefix, and [Keep] the expiry. A message
+// with a business key or an application-chosen ID uses three keys.
 //
-// Goroutines: those of the Redis client. Files: none.
+// If Redis loses keys in a crash or evicts them, their messages may be handled again. Configure Redis with appendonly yes and
+// maxmemory-policy noeviction.
+//
+// Goroutines: only the Redis client's. Files: none.
 package dedupredis

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/client/dedup"
 )
 
-// Store is a dedup.Store in Redis. Its methods may be called by any goroutine.
+// Store is a dedup.Store in Redis. It is safe for concurrent use.
 type Store struct {
 	r      redis.Scripter
 	prefix string
@@ -20,16 +20,16 @@ type Store struct {
 
 var _ dedup.Store = (*Store)(nil)
 
-// Option is a setting of a [Store].
+// Option configures a [Store].
 type Option func(*Store)
 
-// Prefix begins each key: default "metaq:dedup:".
+// Prefix sets the prefix of all keys. Default: "metaq:dedup:".
 func Prefix(text string) Option { return func(s *Store) { s.prefix = text } }
 
-// Keep is how long it is known that a message was handled: default a week. A message may come again as long as the topic keeps it.
+// Keep sets how long a handled message is remembered. A message can be redelivered as long as its topic retains it. Default: a week.
 func Keep(d time.Duration) Option { return func(s *Store) { s.keep = d } }
 
-// New makes a store with any client of go-redis: for one server, with sentinels, or for a cluster.
+// New creates a store that uses any go-redis client: single server, Sentinel or cluster.
 func New(r redis.Scripter, opts ...Option) (*Store, error) {
 	s := &Store{r: r, prefix: "metaq:dedup:", keep: 7 * 24 * time.Hour}
 	for _, set := range opts {
@@ -44,8 +44,8 @@ func New(r redis.Scripter, opts ...Option) (*Store, error) {
 	return s, nil
 }
 
-// The value of a key is "done", or who is at work and the length of the lease in ms: HOLDER@30000 (earlier versions: HOLDER). If more than that is
-// left of it, the clock was set back, and it begins anew.
+// A key's value is "done", or the lease's owner and length in ms: HOLDER@30000 (earlier versions: HOLDER). If more time remains than that
+// length, the clock was set back, and the lease restarts.
 var (
 	claim = redis.NewScript(`
 local has = redis.call('GET', KEYS[1])

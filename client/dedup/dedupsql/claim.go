@@ -11,9 +11,9 @@ import (
 	"github.com/metaqio/metaq/client/dedup"
 )
 
-// mark is how the column holder begins for a claim; the length of the lease follows, in ms. It is a hash, because the column is short and may ignore
-// case. Earlier versions wrote the holder as it is, and no length.
-func mark(holder string) string {
+// ownerPrefix returns the start of the holder column for a claim; the lease length in ms follows. It is a hash, because the column is
+// short and may ignore case. Earlier versions wrote the plain owner and no length.
+func ownerPrefix(holder string) string {
 	sum := sha256.Sum256([]byte(holder))
 	return hex.EncodeToString(sum[:16]) + "@"
 }
@@ -30,12 +30,12 @@ func (s *Store) read(ctx context.Context, key string) (r row, there bool, err er
 	return r, there, err
 }
 
-// heldBy tells whether the row is the claim of a holder.
-func (r row) heldBy(holder string) bool {
-	return strings.HasPrefix(r.holder, mark(holder)) || r.holder == holder && holder != done
+// ownedBy reports whether the row is a claim of the given owner.
+func (r row) ownedBy(holder string) bool {
+	return strings.HasPrefix(r.holder, ownerPrefix(holder)) || r.holder == holder && holder != done
 }
 
-// swap gives a row a holder and an end, unless it has changed since it was read.
+// swap sets a row's owner and expiry, unless the row has changed since it was read.
 func (s *Store) swap(ctx context.Context, r row, holder string, until int64) (bool, error) {
 	if holder == r.holder && until == r.until {
 		return true, nil // MySQL does not count a row that was changed to what it was
@@ -64,7 +64,7 @@ func (s *Store) Claim(ctx context.Context, work, holder string, lease time.Durat
 
 // claim tries once. Nothing is decided if the row has changed between two statements.
 func (s *Store) claim(ctx context.Context, key, holder string, ms int64) (state dedup.State, decided bool, err error) {
-	ours := mark(holder) + strconv.FormatInt(ms, 10)
+	ours := ownerPrefix(holder) + strconv.FormatInt(ms, 10)
 	n, err := s.exec(ctx, s.db, "{insert new} {t} (work, holder, until) VALUES (?, ?, {now} + ?) {or leave}", key, ours, ms)
 	if err != nil || n > 0 {
 		return dedup.Mine, true, err
@@ -75,7 +75,7 @@ func (s *Store) claim(ctx context.Context, key, holder string, ms int64) (state 
 		return dedup.Taken, false, err
 	case r.key != key:
 		return dedup.Taken, false, s.rekey(ctx, s.db, r.key)
-	case r.until <= r.now || r.heldBy(holder):
+	case r.until <= r.now || r.ownedBy(holder):
 		decided, err = s.swap(ctx, r, ours, r.now+ms)
 		return dedup.Mine, decided, err
 	case r.holder == done:
@@ -84,8 +84,8 @@ func (s *Store) claim(ctx context.Context, key, holder string, ms int64) (state 
 	return dedup.Taken, true, s.shorten(ctx, r)
 }
 
-// shorten has a lease begin anew of which more is left than its length: the clock was set back. If its holder is dead, the message would use up its
-// attempts before the clock is there again.
+// shorten restarts a lease that has more time left than its length, which means that the clock was set back. If the owner is dead, the
+// message would otherwise use up its attempts before the clock catches up.
 func (s *Store) shorten(ctx context.Context, r row) (err error) {
 	_, length, _ := strings.Cut(r.holder, "@")
 	if ms, _ := strconv.ParseInt(length, 10, 64); ms > 0 && r.until > r.now+ms { // 0 if the row has none
@@ -101,7 +101,7 @@ func (s *Store) Release(ctx context.Context, work, holder string) error {
 		return err
 	}
 	r, there, err := s.read(ctx, key)
-	if err == nil && there && r.heldBy(holder) {
+	if err == nil && there && r.ownedBy(holder) {
 		_, err = s.exec(ctx, s.db, "DELETE FROM {t} WHERE work = ? AND holder = ?", key, r.holder)
 	}
 	return err

@@ -1,6 +1,8 @@
-// Package dedupsql has the application's own database know which messages were handled: PostgreSQL, MySQL or SQLite, by any driver of database/sql.
+// Package dedupsql is a store for package dedup that records handled messages in the application's database: PostgreSQL, MySQL or SQLite,
+// with any database/sql driver.
 //
-// It is a store for package dedup. And it can do better: noted in the transaction of the work itself, a message has its effect once, whatever dies when.
+// It also offers a stronger guarantee. If a message is recorded in the same transaction as its work, it takes effect exactly once, even
+// after a crash:
 //
 //	err := sqldb.Postgres.Within(ctx, db, func(tx *sql.Tx) error {
 //		first, err := store.OnceFor(ctx, tx, "billing", m, m.ID())
@@ -10,13 +12,15 @@
 //		return bill(ctx, tx, m)
 //	})
 //
-// Both go together, under the same name: a Dedup around such a handler spares it most messages that come again, and keeps others from trying at the same time.
+// The two uses can be combined under the same name. A Dedup around such a handler filters out most duplicates, and prevents concurrent
+// attempts on one message.
 //
 // # Table
 //
-// metaq_dedup (named otherwise by [Table]) has a row for each message that is being handled, or was within the last week ([Keep]).
-// A business key or a chosen ID takes three rows. Expired rows are deleted by handlers, by OnceFor, and by [Store.DeleteExpired].
-// [Store.Migrate] makes the table; [Schema] gives the statements to those who do so themselves.
+// The table metaq_dedup has one row for each message that is being handled, or was handled within the last week. [Table] changes the name,
+// and [Keep] the period. A message with a business key or an application-chosen ID uses three rows. Expired rows are deleted by handlers,
+// by OnceFor, and by [Store.DeleteExpired]. [Store.Migrate] creates the table; [Schema] returns the statements for use with your own
+// migration tool.
 //
-// Goroutines: on PostgreSQL and MySQL, OnceFor starts one at a time that deletes expired rows, for a minute at most. Files: none.
+// Goroutines: on PostgreSQL and MySQL, OnceFor starts one at a time, which deletes expired rows for at most a minute. Files: none.
 package dedupsql

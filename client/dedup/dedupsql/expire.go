@@ -10,14 +10,14 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// Expired rows are deleted so many at a time, once a second, or with each message while there are more.
+// Expired rows are deleted in batches: once a second, or with each message while more remain.
 const (
 	cleanRows  = 500
 	cleanEvery = time.Second
 	cleanLimit = time.Minute // for a deletion in the background
 )
 
-// DeleteExpired deletes all rows whose time is over. Handlers and [Store.OnceFor] do that by themselves while messages arrive.
+// DeleteExpired deletes all expired rows. Handlers and [Store.OnceFor] do that automatically while messages arrive.
 func (s *Store) DeleteExpired(ctx context.Context) error {
 	for {
 		more, err := s.deleteSome(ctx, s.db)

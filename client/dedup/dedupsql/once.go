@@ -10,26 +10,27 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// done is the holder of what was handled.
+// done is the value of the holder column for finished work.
 const done = "done"
 
 // upsert writes a row whether it is there or not, in PostgreSQL and SQLite. Between two statements a claim could come or go.
 const upsert = "INSERT INTO {t} AS was (work, holder, until) VALUES (?, ?, {now} + ?) " +
 	"ON CONFLICT (work) DO UPDATE SET holder = excluded.holder, until = excluded.until"
 
-// OnceFor notes in a transaction that a message was handled, and tells whether that is new: if not, the work is done already. Who comes second waits for the
-// end of the first transaction. The name is that of those who share the work, such as a consumer group; see dedup.New. The key is the message's ID,
-// or a business key that no other event of the topic has; see dedup.By. The record lasts for the time of [Keep].
+// OnceFor records in tx that a message was handled, and reports whether this is the first time; if not, the work is already done. A
+// concurrent call for the same message waits until the first transaction ends. name identifies the processes that share the work, such as a
+// consumer group; see dedup.New. key is the message's ID, or a business key that no other event of the topic has; see dedup.By. The record
+// expires after the [Keep] period.
 //
-// Run the transaction with [sqldb.Dialect.Within], which notices an ignored deadlock of MySQL. On an error the transaction has to be rolled back;
-// after a [sqldb.Conflict] it may be run again. A nil message or an empty key is client.ErrInvalid.
+// Run the transaction with [sqldb.Dialect.Within], which detects an ignored MySQL deadlock. After an error, roll the transaction back;
+// after a [sqldb.Conflict] it may be run again. A nil message or an empty key causes client.ErrInvalid.
 //
-// A dedup.Dedup of the same name may call the handler. The transaction has to end within its lease then.
+// The handler may be wrapped by a dedup.Dedup of the same name. The transaction must then end within that lease.
 func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
 	if m == nil {
 		return false, fmt.Errorf("note message: %w: the message is nil", client.ErrInvalid)
 	}
-	if first, err = s.note(ctx, tx, name, m, key); err != nil {
+	if first, err = s.recordOnce(ctx, tx, name, m, key); err != nil {
 		return false, err
 	}
 	if err := s.cleanBeside(ctx, tx); err != nil {
@@ -41,10 +42,10 @@ func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.
 // Once is [Store.OnceFor] with a key that counts for all topics: order 1001 and refund 1001 are the same work. It deletes no expired rows;
 // see [Store.DeleteExpired].
 func (s *Store) Once(ctx context.Context, tx *sql.Tx, name, key string) (first bool, err error) {
-	return s.note(ctx, tx, name, &client.Delivery{}, key)
+	return s.recordOnce(ctx, tx, name, &client.Delivery{}, key)
 }
 
-func (s *Store) note(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
+func (s *Store) recordOnce(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
 	if key == "" {
 		return false, fmt.Errorf("note message: %w: the key is empty, so that all messages without one would count as the same", client.ErrInvalid)
 	}
@@ -54,7 +55,7 @@ func (s *Store) note(ctx context.Context, tx *sql.Tx, name string, m *client.Del
 	return first, nil
 }
 
-// record writes the records of a message. The lock of the plain record makes all transactions with the same key take turns.
+// record writes the records of a message. The lock on the plain record serializes all transactions with the same key.
 func (s *Store) record(ctx context.Context, tx *sql.Tx, names records.Names) (first bool, err error) {
 	plain, err := s.key(ctx, tx, names.Plain)
 	if err != nil {
@@ -83,7 +84,8 @@ func (s *Store) record(ctx context.Context, tx *sql.Tx, names records.Names) (fi
 	return s.once(ctx, tx, scoped)
 }
 
-// unmarked tells whether a plain record that is done counts for all topics. An expired one may have lost its marker, so both are written anew.
+// unmarked reports whether a plain record that is done counts for all topics. An expired one may have lost its marker, so both are written
+// anew.
 func (s *Store) unmarked(ctx context.Context, tx *sql.Tx, plain, marker string) (bool, error) {
 	query, marked := "SELECT 1 FROM "+s.table+" WHERE work = ? AND holder = ? AND until > {now}", false
 	if s.d == sqldb.MySQL {
@@ -105,7 +107,7 @@ func (s *Store) once(ctx context.Context, tx *sql.Tx, key string) (first bool, e
 		n, err := s.exec(ctx, tx, upsert+" WHERE was.holder <> excluded.holder", key, done, keep)
 		return n > 0, err
 	}
-	// This only locks the row: what it counts depends on the connection. INSERT IGNORE shares the lock, and two who go on to write deadlock.
+	// This only locks the row; its row count depends on the connection. INSERT IGNORE takes a shared lock, so two writers would deadlock.
 	if _, err := s.exec(ctx, tx, "INSERT INTO {t} (work, holder, until) VALUES (?, '', {now} + ?) ON DUPLICATE KEY UPDATE holder = holder", key, keep); err != nil {
 		return false, err
 	}

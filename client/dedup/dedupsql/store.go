@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// Store is a dedup.Store in a database. Its methods may be called by any goroutine.
+// Store is a dedup.Store in a database. It is safe for concurrent use.
 type Store struct {
 	db           *sql.DB
 	d            sqldb.Dialect
@@ -27,16 +27,16 @@ type Store struct {
 
 var _ dedup.Store = (*Store)(nil)
 
-// Option is a setting of a [Store].
+// Option configures a [Store].
 type Option func(*Store)
 
 // Table names the table, with or without a schema: default metaq_dedup.
 func Table(name string) Option { return func(s *Store) { s.table = name } }
 
-// Keep is how long it is known that a message was handled: default a week. A message may come again as long as the topic keeps it.
+// Keep sets how long a handled message is remembered. A message can be redelivered as long as its topic retains it. Default: a week.
 func Keep(d time.Duration) Option { return func(s *Store) { s.keep = d } }
 
-// New makes a store with the table that [Store.Migrate] has made.
+// New creates a store. [Store.Migrate] creates its table.
 func New(db *sql.DB, d sqldb.Dialect, opts ...Option) (*Store, error) {
 	s := &Store{db: db, d: d, table: "metaq_dedup", keep: 7 * 24 * time.Hour, made: time.Now()}
 	for _, set := range opts {
@@ -51,7 +51,7 @@ func New(db *sql.DB, d sqldb.Dialect, opts ...Option) (*Store, error) {
 	return s, nil
 }
 
-// steps are all statements that ever made and changed the table. Only what comes behind them may be new.
+// steps returns all migration statements, in order. New ones may only be appended.
 func steps(d sqldb.Dialect, table string) []string {
 	return []string{
 		"CREATE TABLE " + table + " (work VARCHAR(255) {exact} NOT NULL PRIMARY KEY, holder VARCHAR(64) NOT NULL, until BIGINT NOT NULL)",
@@ -59,10 +59,10 @@ func steps(d sqldb.Dialect, table string) []string {
 	}
 }
 
-// Schema is what [Store.Migrate] does, statement by statement. Those of later versions are added at the end.
+// Schema returns the statements that [Store.Migrate] runs, in order. Later versions only append to the list.
 func Schema(d sqldb.Dialect, table string) []string { return d.All(steps(d, table)) }
 
-// Migrate makes the table, or brings it to the newest form. Any number of processes may call it at the same time.
+// Migrate creates or upgrades the table. Any number of processes may call it at the same time.
 func (s *Store) Migrate(ctx context.Context) error {
 	return sqldb.MigrateTable(ctx, s.db, s.d, s.table, steps(s.d, s.table))
 }

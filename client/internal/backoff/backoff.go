@@ -11,10 +11,10 @@ const (
 	Max   = 3 * time.Second
 )
 
-// Idle is the time in which a request for messages is not repeated after an empty answer. It matters where a server does not hold requests.
+// Idle is the minimum interval between requests for messages after an empty response. It matters if a server does not long-poll.
 const Idle = 20 * time.Millisecond
 
-// Next is the pause that follows another.
+// Next returns the pause after the given one: twice as long, up to Max.
 func Next(pause time.Duration) time.Duration { return min(2*pause, Max) }
 
 // Jitter returns a random time between half of a pause and all of it, so that clients do not all come back at once.

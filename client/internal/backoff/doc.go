@@ -1,2 +1,3 @@
-// Package backoff has the pauses between the attempts of a client: they grow after each failure, and vary so that clients do not act in step.
+// Package backoff computes the pauses between a client's retries. They grow after each failure, and are randomized so that clients do not
+// retry in step.
 package backoff

@@ -9,16 +9,16 @@ import (
 	"strings"
 )
 
-// ConsistentHash is CONSISTENT_HASH. name returns the text of a queue that is hashed.
+// ConsistentHash implements RocketMQ's CONSISTENT_HASH strategy. name returns the text of a queue that is hashed.
 func ConsistentHash[Q any](self string, members []string, queues []Q, name func(Q) string) (mine []Q) {
 	type point struct {
 		hash   uint64
 		member string
 	}
-	const places = 10
-	ring := make([]point, 0, places*len(members))
+	const virtualNodes = 10
+	ring := make([]point, 0, virtualNodes*len(members))
 	for _, m := range members {
-		for i := range places {
+		for i := range virtualNodes {
 			ring = append(ring, point{ringHash(fmt.Sprintf("%s-%d", m, i)), m})
 		}
 	}
@@ -39,7 +39,7 @@ func ringHash(s string) uint64 {
 	return uint64(binary.BigEndian.Uint32(sum[:]))
 }
 
-// MachineRoom is MACHINE_ROOM. broker returns the name of a queue's broker.
+// MachineRoom implements RocketMQ's MACHINE_ROOM strategy. broker returns the name of a queue's broker.
 func MachineRoom[Q any](self string, members []string, queues []Q, broker func(Q) string, rooms []string) []Q {
 	at, m := slices.Index(members, self), len(members)
 	near := slices.DeleteFunc(slices.Clone(queues), func(q Q) bool {
@@ -57,7 +57,7 @@ func MachineRoom[Q any](self string, members []string, queues []Q, broker func(Q
 	return mine
 }
 
-// Nearby is MACHINE_ROOM_NEARBY. broker returns the name of a queue's broker.
+// Nearby implements RocketMQ's MACHINE_ROOM_NEARBY strategy. broker returns the name of a queue's broker.
 func Nearby[Q any](self string, members []string, queues []Q, broker func(Q) string, rule func(string, []string, []Q) []Q, roomOf func(string) string) (mine []Q) {
 	inRoom := map[string][]Q{}
 	var rooms []string

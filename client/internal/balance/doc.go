@@ -1,2 +1,3 @@
-// Package balance has the longer of the rules by which RocketMQ's clients divide queues among the members of a group. Each returns the queues of self.
+// Package balance implements the more complex strategies by which RocketMQ's clients divide queues among the members of a group.
+// Each function returns the queues of the member self.
 package balance

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Broker is one broker of the cluster, and how it did lately. Its address may change.
+// Broker is one broker of the cluster, with its recent health and latency. Its address may change.
 type Broker struct {
 	Name  string
 	links *Links
@@ -23,13 +23,13 @@ type Broker struct {
 	limit   atomic.Int64 // how large a body may be, or 0 while it was not asked
 }
 
-// How long a broker is left alone that failed: twice as long each time.
+// How long a failed broker is avoided. The time doubles with each failure.
 const (
 	firstPause = 500 * time.Millisecond
 	maxPause   = 30 * time.Second
 )
 
-// Conn gives the connection to b if there is one that lives, else nil.
+// Conn returns the open connection to b, or nil.
 func (b *Broker) Conn() *Link {
 	if k := b.conn.Load(); k != nil && k.Err() == nil {
 		return k
@@ -37,8 +37,8 @@ func (b *Broker) Conn() *Link {
 	return nil
 }
 
-// SendConn is Conn for messages. A node that spools them keeps its connection while the leader is looked for, because that search waits for an
-// election.
+// SendConn is Conn for sends. The connection to a node that spools messages is kept during the search for the leader, because that search
+// waits for an election.
 func (b *Broker) SendConn() *Link {
 	if k := b.Conn(); k != nil {
 		return k
@@ -57,7 +57,7 @@ func (b *Broker) SendLink(ctx context.Context) (*Link, error) {
 	return b.Link(ctx)
 }
 
-// NoteSpool notes whether a message that was sent on a connection is spooled.
+// NoteSpool records whether the server spooled a message that was sent on k.
 func (b *Broker) NoteSpool(k *Link, spooled bool) {
 	if spooled {
 		b.spool.Store(k)
@@ -66,13 +66,13 @@ func (b *Broker) NoteSpool(k *Link, spooled bool) {
 	}
 }
 
-// Latency is the moving mean of what Took was told.
+// Latency returns the moving average of the broker's send latency.
 func (b *Broker) Latency() time.Duration { return time.Duration(b.latency.Load()) }
 
-// Address is host:port of its master.
+// Address returns the host:port of the broker's master.
 func (b *Broker) Address() string { return *b.addr.Load() }
 
-// Link gives the connection to b, and makes it if there is none.
+// Link returns the connection to b, and connects if there is none.
 func (b *Broker) Link(ctx context.Context) (*Link, error) {
 	if conn := b.Conn(); conn != nil {
 		return conn, nil
@@ -96,7 +96,7 @@ func (b *Broker) use(k *Link) {
 	b.conn.Store(k)
 }
 
-// Greeted is Link to a broker that knows our groups.
+// Greeted is like Link, but first ensures that the broker has had a heartbeat with the client's current groups.
 func (b *Broker) Greeted(ctx context.Context) (*Link, error) {
 	k, err := b.Link(ctx)
 	if err != nil {
@@ -113,7 +113,7 @@ func (b *Broker) moved(addr string) {
 	}
 }
 
-// Failed has b left alone for a while.
+// Failed records a failure, so that b is avoided for a while.
 func (b *Broker) Failed(now time.Time) {
 	pause := min(max(2*b.pause.Load(), int64(firstPause)), int64(maxPause))
 	b.spool.Store(nil)
@@ -121,7 +121,7 @@ func (b *Broker) Failed(now time.Time) {
 	b.until.Store(now.UnixNano() + pause)
 }
 
-// Works notes that b answers.
+// Works records that b has responded.
 func (b *Broker) Works() {
 	if b.until.Load() != 0 {
 		b.until.Store(0)
@@ -129,13 +129,13 @@ func (b *Broker) Works() {
 	}
 }
 
-// Took notes how long an answer to a message did.
+// Took records the latency of a send.
 func (b *Broker) Took(d time.Duration) {
 	old := b.latency.Load()
 	b.latency.Store(old + (int64(d)-old)/8)
 }
 
-// Usable tells whether a message may be sent to b. When its pause is over, one may: the next ones wait for what became of it.
+// Usable reports whether a message may be sent to b. After a backoff, one trial send is allowed, and others must wait for its result.
 func (b *Broker) Usable(now int64) bool {
 	until := b.until.Load()
 	return until == 0 || until < now && b.until.CompareAndSwap(until, now+max(b.pause.Load(), int64(firstPause)))

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Package client exports these, and tells what they mean.
+// Package client re-exports and documents these errors.
 var (
 	ErrClosed      = errors.New("closed")
 	ErrNoServer    = errors.New("no name server answers")
@@ -19,7 +19,7 @@ var (
 	ErrRefused     = errors.New("refused by the server")
 )
 
-// What a refusal says beyond its code: see protocol.FieldDetail.
+// Errors for the detail that a refusal can have besides its code: see protocol.FieldDetail.
 var (
 	ErrLeaderless = errors.New("the node reaches no leader")
 	ErrStopping   = errors.New("the broker stops")
@@ -28,12 +28,12 @@ var (
 
 var details = map[string]error{protocol.DetailNoLeader: ErrLeaderless, protocol.DetailStopping: ErrStopping, protocol.DetailRecalled: ErrRecalled}
 
-// Detail is one of these errors, or nil.
+// Detail returns the error for a response's detail field, or nil.
 func Detail(answer *protocol.Command) error { return details[answer.Detail()] }
 
 var errClosed = fmt.Errorf("client: %w", ErrClosed)
 
-// Unanswered makes the error of a connection match [ErrUnavailable], unless it is nil or the caller has given up.
+// Unanswered wraps a connection error so that it matches [ErrUnavailable], unless err is nil or the caller has canceled.
 func Unanswered(err error) error {
 	if err == nil || errors.Is(err, context.Canceled) {
 		return err
@@ -46,12 +46,12 @@ type Code int32
 
 func (c Code) Error() string { return protocol.RespName(int32(c)) }
 
-// Answered tells whether err is a server's answer with one of the codes.
+// Answered reports whether err is a server's answer with one of the codes.
 func Answered(err error, codes ...int32) bool {
 	return err != nil && slices.ContainsFunc(codes, func(code int32) bool { return errors.Is(err, Code(code)) })
 }
 
-// MayBeStored tells whether a request that has left may have been carried out in spite of its error: some refusals come after the write.
+// MayBeStored reports whether a request that was sent may have been executed despite its error. Some refusals come after the write.
 func MayBeStored(err error) bool {
 	return !errors.Is(err, ErrRefused) || Answered(err, protocol.RespSystemError) || errors.Is(err, ErrStopping)
 }
@@ -62,5 +62,5 @@ var later = []int32{
 	protocol.RespNotLeaderForQueue, protocol.RespSlaveNotAvailable, protocol.RespPollingFull,
 }
 
-// Transient tells whether what went wrong may go well soon.
+// Transient reports whether a retry may succeed.
 func Transient(err error) bool { return !errors.Is(err, ErrRefused) || Answered(err, later...) }

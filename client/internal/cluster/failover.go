@@ -16,37 +16,37 @@ import (
 // relocatePause is the least time between two such questions.
 const relocatePause = 50 * time.Millisecond
 
-// failover is what a replicated broker has besides.
+// failover is the extra state of a replicated broker.
 type failover struct {
 	routes  *Routes
 	suspect atomic.Bool // its node has failed, and no name server has been asked since
 
-	turn  chan struct{} // taken by who asks
-	asked time.Time
+	queryLock chan struct{} // a lock, held during a query for the broker's address
+	asked     time.Time
 
 	watched []*Link // guarded by the mutex of the Links
 }
 
-// replicate notes that brokers are replicated. The caller holds the lock.
+// replicate records that the named brokers are replicated. The caller holds the lock.
 func (r *Routes) replicate(names []string) {
 	for _, name := range names {
 		if b := r.brokers[name]; b != nil && !b.Replicated() {
-			b.failover.Store(&failover{routes: r, turn: make(chan struct{}, 1)})
+			b.failover.Store(&failover{routes: r, queryLock: make(chan struct{}, 1)})
 			b.conn.Store(nil) // it is not watched yet
 		}
 	}
 }
 
-// Replicated tells whether another node takes over when that of b fails.
+// Replicated reports whether another node takes over when b's node fails.
 func (b *Broker) Replicated() bool { return b.failover.Load() != nil }
 
-// FailsOver tells whether another node of b may do what has failed with err, and has it looked for.
+// FailsOver reports whether another replica of b may serve the request that failed with err, and if so triggers a search for it.
 func (b *Broker) FailsOver(err error) bool {
 	return err != nil && (!errors.Is(err, ErrRefused) || errors.Is(err, ErrLeaderless) || errors.Is(err, ErrStopping)) &&
 		!errors.Is(err, context.Canceled) && !errors.Is(err, ErrClosed) && b.suspect()
 }
 
-// JustMoved asks where b is, and tells whether it has come there so recently that other clients may still be looking for it.
+// JustMoved refreshes b's address, and reports whether b moved so recently that other clients may still be looking for it.
 func (b *Broker) JustMoved(ctx context.Context) bool {
 	if !b.suspect() {
 		return false
@@ -55,7 +55,7 @@ func (b *Broker) JustMoved(ctx context.Context) bool {
 	return ctx.Err() == nil && time.Since(time.Unix(0, b.movedAt.Load())) < 3*b.links.o.Timeout
 }
 
-// suspect says that the node of b does not serve. It tells whether b is replicated; then the next Link looks for it.
+// suspect says that the node of b does not serve. It reports whether b is replicated; then the next Link looks for it.
 func (b *Broker) suspect() bool {
 	f := b.failover.Load()
 	if f != nil {
@@ -90,11 +90,11 @@ func (b *Broker) follow(ctx context.Context, f *failover) (*Link, error) {
 	}
 }
 
-// relocate asks where a suspect is, once for all who wait. Without an answer it stays where it was.
+// relocate looks up the address of a broker that may have moved, once for all waiting callers. Without a response the address is unchanged.
 func (b *Broker) relocate(ctx context.Context, f *failover) {
 	select {
-	case f.turn <- struct{}{}:
-		defer func() { <-f.turn }()
+	case f.queryLock <- struct{}{}:
+		defer func() { <-f.queryLock }()
 	case <-ctx.Done():
 		return
 	}

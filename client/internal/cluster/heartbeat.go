@@ -27,7 +27,7 @@ func (l *Links) wake() {
 	}
 }
 
-// Sending notes that a producer uses a connection. A new connection then gets its heartbeat now, not within 30 s.
+// Sending records that a producer uses a connection. A new connection then gets its heartbeat now, not within 30 s.
 func (l *Links) Sending(k *Link) {
 	if !k.used.Load() && !k.used.Swap(true) {
 		l.wake()
@@ -37,10 +37,10 @@ func (l *Links) Sending(k *Link) {
 // Greeted reports whether the server of a connection knows the current groups.
 func (l *Links) Greeted(k *Link) bool { return k.greeted.Load() == l.state.Load() }
 
-// Forgotten notes that the server may not know the groups, so that the next Greet sends a heartbeat.
+// Forgotten records that the server may not know the client's groups, so that the next Greet sends a heartbeat.
 func (k *Link) Forgotten() { k.greeted.Store(0) }
 
-// Beat tells all connected brokers which groups we are in; again, or only those who do not know the present state.
+// Beat sends a heartbeat to the connected brokers: to all if again is true, and otherwise to those that do not know the current groups.
 func (r *Routes) Beat(again bool) {
 	l := r.links
 	for _, b := range r.All() {
@@ -59,8 +59,8 @@ func (r *Routes) Beat(again bool) {
 	}
 }
 
-// Greet makes sure that the server of a connection knows our groups. Who pulls, locks, or asks for the members of a group before that is
-// refused.
+// Greet sends a heartbeat unless the server already knows the client's groups. Without one, the server refuses pulls, locks and member
+// queries.
 func (l *Links) Greet(ctx context.Context, k *Link) error {
 	if state := l.state.Load(); state == 0 || k.greeted.Load() == state {
 		return nil
@@ -89,7 +89,7 @@ func (l *Links) Greet(ctx context.Context, k *Link) error {
 	return nil
 }
 
-// RepeatDenied has the heartbeat sent again, before the next request, to the brokers that have denied a group.
+// RepeatDenied schedules a new heartbeat, before the next request, for the brokers that have denied a group.
 func (r *Routes) RepeatDenied() {
 	for _, b := range r.All() {
 		if k := b.Conn(); k != nil && k.denied.Load() {
@@ -98,8 +98,8 @@ func (r *Routes) RepeatDenied() {
 	}
 }
 
-// Unregister tells the connected brokers that we have left a group. It waits for them: they may serve what comes after it first, and that may be
-// that we join again.
+// Unregister tells the connected brokers that the client has left a group. It waits for their responses, so that a later rejoin cannot be
+// processed first.
 func (r *Routes) Unregister(h *protocol.UnregisterClientRequest) {
 	l := r.links
 	ctx, cancel := context.WithTimeout(l.ctx, l.o.Timeout)

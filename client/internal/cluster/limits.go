@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// usualLimit is what brokers take that do not tell.
+// usualLimit is the body size limit assumed for a broker that does not report one.
 const usualLimit = 4 << 20
 
 // Largest is the size of the largest body that all brokers of a topic take.
@@ -33,7 +33,7 @@ func (r *Routes) Largest(ctx context.Context, topic string) (int, error) {
 	return int(limit), nil
 }
 
-// askLimit asks a broker for its setting. It is 0 if that is away.
+// askLimit asks a broker for its body size limit. It returns 0 if the broker is unreachable.
 func (b *Broker) askLimit(ctx context.Context) int64 {
 	answer, err := b.links.Call(ctx, b.Address(), protocol.ReqGetBrokerConfig, NoHeader{}, nil)
 	if errors.Is(err, ErrUnavailable) {

@@ -17,13 +17,14 @@ type Options struct {
 	remoting.ClientOptions
 	Access *Credentials
 	Log    *slog.Logger
-	// Refusal makes the error for an answer that says no. It matches [ErrRefused], its [Code] and its [Detail]; TOPIC_NOT_EXIST has to match [ErrNoTopic].
+	// Refusal builds the error for an error response. It matches [ErrRefused], its [Code] and its [Detail]; TOPIC_NOT_EXIST has to match
+	// [ErrNoTopic].
 	Refusal func(request int32, server string, answer *protocol.Command) error
 	// Groups returns the content of a heartbeat.
 	Groups func() *protocol.HeartbeatData
 }
 
-// Links are the connections, one to each address.
+// Links is a client's connection pool, with one connection for each address.
 type Links struct {
 	o      Options
 	ctx    context.Context //nolint:containedctx // ends with Close
@@ -35,7 +36,7 @@ type Links struct {
 	by map[string]*Link
 }
 
-// NewLinks connects to nobody yet.
+// NewLinks returns an empty pool. It does not connect.
 func NewLinks(o Options) *Links {
 	o.MaxFrame = maxFrame
 	l := &Links{o: o, by: map[string]*Link{}, due: make(chan struct{}, 1)}
@@ -43,10 +44,10 @@ func NewLinks(o Options) *Links {
 	return l
 }
 
-// Context ends with Close.
+// Context returns a context that Close cancels.
 func (l *Links) Context() context.Context { return l.ctx }
 
-// ClosedOr is [ErrClosed] for an error that came because the client is closed.
+// ClosedOr returns [ErrClosed] if err was caused by closing the client, and otherwise err.
 func (l *Links) ClosedOr(err error) error {
 	if l.ctx.Err() != nil {
 		return errClosed
@@ -54,7 +55,7 @@ func (l *Links) ClosedOr(err error) error {
 	return err
 }
 
-// Link is a connection that is there or being made.
+// Link is a connection that is open or being opened.
 type Link struct {
 	*remoting.Client
 	Addr     string
@@ -63,21 +64,21 @@ type Link struct {
 	rest     time.Duration // before dialling
 	ended    time.Time     // when dialling did
 	greeted  atomic.Int64  // the state of our groups that the server has heard of
-	greeting chan struct{} // taken by who tells it
+	greeting chan struct{} // a lock, held while a heartbeat is sent
 	denied   atomic.Bool   // the server has refused a group of the last heartbeat
 	used     atomic.Bool   // a producer has sent over it
 
 	PullsQueues atomic.Bool // the last answer to a pull has announced PULL_QUEUES
 }
 
-// Redial is how long an address is left alone after it could not be reached: everybody who asks meanwhile gets the same error. After a connection that
-// did not last so long they wait for the next one: a proxy whose server is gone takes connections and ends them at once.
+// Redial is how long an unreachable address is not dialed again; callers meanwhile get the same error. If a connection closes sooner than
+// that, callers wait for the next dial instead, because a proxy without a server accepts connections and closes them at once.
 const Redial = 200 * time.Millisecond
 
 // maxFrame bounds answers: pulls may ask for much.
 const maxFrame = 64 << 20
 
-// Get gives the connection to addr, and makes it if there is none. Who asks meanwhile waits for the same one.
+// Get returns the connection to addr, and connects if there is none. Concurrent callers share one dial.
 func (l *Links) Get(ctx context.Context, addr string) (*Link, error) {
 	l.mu.Lock()
 	if l.ctx.Err() != nil {
@@ -106,7 +107,7 @@ func (l *Links) Get(ctx context.Context, addr string) (*Link, error) {
 	}
 }
 
-// over tells whether a new connection has to be made.
+// over reports whether a new connection has to be made.
 func (k *Link) over() bool {
 	select {
 	case <-k.ready:
@@ -119,7 +120,7 @@ func (k *Link) over() bool {
 	return k.Err() != nil
 }
 
-// connected tells whether dialling has succeeded.
+// connected reports whether dialling has succeeded.
 func (k *Link) connected() bool {
 	select {
 	case <-k.ready:
@@ -157,12 +158,12 @@ func (l *Links) Close() {
 // Header is a typed request header.
 type Header interface{ Encode(e *protocol.Ext) }
 
-// NoHeader is that of requests without one.
+// NoHeader is the Header of a request that has no fields.
 type NoHeader struct{}
 
 func (NoHeader) Encode(*protocol.Ext) {}
 
-// Request makes a request.
+// Request builds a signed request.
 func (l *Links) Request(code int32, h Header, body []byte) *protocol.Command {
 	cmd := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Flag: protocol.FlagLargeProperties, Body: body}
 	h.Encode(&cmd.Ext)
@@ -178,7 +179,7 @@ func (l *Links) Refusal(request int32, server string, answer *protocol.Command) 
 	return l.o.Refusal(request, server, answer)
 }
 
-// Call asks a server. An answer other than SUCCESS is an error of Options.Refusal.
+// Call sends a request and waits for the response. A code other than SUCCESS is returned as an error from Options.Refusal.
 func (l *Links) Call(ctx context.Context, addr string, code int32, h Header, body []byte) (*protocol.Command, error) {
 	ctx, cancel := remoting.Within(ctx, l.o.Timeout)
 	defer cancel()

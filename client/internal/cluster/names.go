@@ -38,7 +38,8 @@ func serverAddress(s, defaultPort string) (string, error) {
 	return net.JoinHostPort(cmp.Or(host, "localhost"), port), nil
 }
 
-// LocalAddress is the address by which this machine reaches a server: administrators know it by that. Nothing is sent.
+// LocalAddress returns the local address from which this machine reaches a server, and by which administrators know the client. Nothing is
+// sent.
 func LocalAddress(server string) string {
 	conn, err := net.Dial("udp", server)
 	if err != nil {
@@ -109,7 +110,7 @@ func (r *Routes) retire(addr string) {
 	})
 }
 
-// Servers lists the name servers, the one that answered last first.
+// Servers lists the name servers, starting with the one that responded last.
 func (r *Routes) Servers() []string {
 	at := r.first.Load()
 	return slices.Concat(r.servers[at:], r.servers[:at])

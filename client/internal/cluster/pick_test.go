@@ -14,7 +14,7 @@ func TestProducersBeginWithDifferentQueuesOnACoarseClock(t *testing.T) {
 		first := map[uint32]bool{}
 		for range 64 {
 			<-time.After(time.Millisecond)
-			first[NewPicker(false).turn.Load()%queues] = true
+			first[NewPicker(false).roundRobin.Load()%queues] = true
 		}
 		require.Len(t, first, queues)
 	})

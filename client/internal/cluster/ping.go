@@ -55,7 +55,7 @@ func (r *Routes) Ping(ctx context.Context) error {
 	return errors.Join(problems...)
 }
 
-// Ping asks a broker something that changes nothing. If there is no error, it has read what was written to k before.
+// Ping sends a request without side effects. If it succeeds, the broker has read everything written to k before.
 func (l *Links) Ping(ctx context.Context, k *Link) error {
 	ctx, cancel := remoting.Within(ctx, l.o.Timeout)
 	defer cancel()

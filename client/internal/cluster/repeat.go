@@ -18,7 +18,7 @@ func (b *Broker) Patience() time.Duration {
 	return b.links.o.Timeout
 }
 
-// Repeat makes a request that does no harm if it is served twice: once, or through a change of leaders if b is replicated.
+// Repeat makes an idempotent request. If b is replicated, the request is retried across a leader change.
 func (b *Broker) Repeat(ctx context.Context, ask func(context.Context, *Link) error) error {
 	once := func(ctx context.Context) error {
 		k, err := b.Link(ctx)
@@ -49,7 +49,7 @@ func (b *Broker) Call(ctx context.Context, code int32, h Header) (answer *protoc
 	return answer, err
 }
 
-// Ask is Call to a broker that has to know our groups.
+// Ask is like Call, but first ensures that the broker knows the client's groups.
 func (b *Broker) Ask(ctx context.Context, code int32, h Header) (answer *protocol.Command, err error) {
 	err = b.Repeat(ctx, func(ctx context.Context, k *Link) (err error) {
 		if err = b.links.Greet(ctx, k); err == nil {
@@ -60,7 +60,7 @@ func (b *Broker) Ask(ctx context.Context, code int32, h Header) (answer *protoco
 	return answer, err
 }
 
-// Proven is Link for a request that must not be repeated: a replicated broker has just answered over it.
+// Proven is Link for a request that must not be repeated. For a replicated broker, it returns a connection that has just had a response.
 func (b *Broker) Proven(ctx context.Context) (proven *Link, err error) {
 	if !b.Replicated() {
 		return b.Link(ctx)

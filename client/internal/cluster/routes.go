@@ -23,23 +23,23 @@ type Place struct {
 	ID int32
 }
 
-// Route tells where a topic is. It is never changed, but replaced.
+// Route lists the queues and brokers of a topic. It is immutable.
 type Route struct {
-	Topic    string // as the servers know it
+	Topic    string // including the namespace
 	Write    []Place
 	Read     []Place
-	Template bool      // the topic does not exist yet: it is made by the first message
+	Template bool      // the topic does not exist yet; the first message creates it
 	asked    time.Time // when it was
 
-	doubtful atomic.Bool // it does not fit what a server has said: who wants to use it asks anew
+	stale atomic.Bool // a server's response contradicts the route, so the next user refreshes it
 }
 
-// Reads tells whether a queue of the topic is there and may be read.
+// Reads reports whether a queue of the topic is there and may be read.
 func (r *Route) Reads(broker string, id int) bool {
 	return slices.ContainsFunc(r.Read, func(p Place) bool { return p.Name == broker && int(p.ID) == id })
 }
 
-// Routes are the places of topics, as far as somebody has asked.
+// Routes caches the routes of the topics that the client has used.
 type Routes struct {
 	links   *Links
 	servers []string     // name servers
@@ -53,21 +53,21 @@ type Routes struct {
 	asking  map[string]*question
 }
 
-// NewRoutes asks nobody yet. changed is called when a topic has other queues to read than before.
+// NewRoutes returns an empty cache. changed is called when the readable queues of a topic change.
 func NewRoutes(links *Links, servers []string, changed func(topic string)) *Routes {
 	return &Routes{links: links, servers: servers, changed: changed, by: map[string]*Route{}, brokers: map[string]*Broker{}, asking: map[string]*question{}}
 }
 
-// Close closes the links, and waits for the questions that were under way.
+// Close closes the connections and waits for running route queries.
 func (r *Routes) Close() {
-	r.mu.Lock() // who asks after this sees that the context has ended
+	r.mu.Lock() // later queries see that the context has ended
 	r.links.cancel()
 	r.mu.Unlock()
 	r.links.Close()
 	r.running.Wait()
 }
 
-// question is one that is being asked.
+// question is a route query in flight.
 type question struct {
 	done  chan struct{}
 	route *Route
@@ -77,12 +77,12 @@ type question struct {
 // DefaultQueues is how many queues clients ask for when their first message makes a topic.
 const DefaultQueues = 4
 
-// Get gives the route of a topic. The first who asks has the name server asked; all wait for the same answer.
+// Get returns the route of a topic, from the cache or a name server. Concurrent callers share one query.
 func (r *Routes) Get(ctx context.Context, topic string) (*Route, error) {
 	r.mu.RLock()
 	known := r.by[topic]
 	r.mu.RUnlock()
-	if known != nil && !known.doubtful.Load() {
+	if known != nil && !known.stale.Load() {
 		return known, nil
 	}
 	made, err := r.Fresh(ctx, topic)
@@ -92,17 +92,17 @@ func (r *Routes) Get(ctx context.Context, topic string) (*Route, error) {
 	return made, err
 }
 
-// Known is Get without asking: nil if the route is unknown or in doubt.
+// Known returns the cached route of a topic, or nil if it is missing or stale.
 func (r *Routes) Known(topic string) *Route {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
-	if known := r.by[topic]; known != nil && !known.doubtful.Load() {
+	if known := r.by[topic]; known != nil && !known.stale.Load() {
 		return known
 	}
 	return nil
 }
 
-// Existing is Get for those who read: it asks anew for a topic that did not exist.
+// Existing is Get for consumers. It queries again if the topic did not exist at the last query.
 func (r *Routes) Existing(ctx context.Context, topic string) (*Route, error) {
 	known, err := r.Get(ctx, topic)
 	if err == nil && known.Template {
@@ -111,16 +111,16 @@ func (r *Routes) Existing(ctx context.Context, topic string) (*Route, error) {
 	return known, err
 }
 
-// Doubt says that a topic has other queues than we know, unless we have just asked for them.
+// Doubt marks the cached route of a topic as stale, unless it was just fetched.
 func (r *Routes) Doubt(topic string) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if known := r.by[topic]; known != nil && (known.Template || time.Since(known.asked) >= soonest) {
-		known.doubtful.Store(true)
+		known.stale.Store(true)
 	}
 }
 
-// Fresh asks anew.
+// Fresh fetches the route of a topic, bypassing the cache.
 func (r *Routes) Fresh(ctx context.Context, topic string) (*Route, error) {
 	q := r.question(topic, 0)
 	if q == nil {
@@ -137,10 +137,10 @@ func (r *Routes) Fresh(ctx context.Context, topic string) (*Route, error) {
 // soonest is how often a topic is asked for at most when sends fail.
 const soonest = time.Second
 
-// Soon asks anew in the background, unless that was done just now.
+// Soon refreshes a topic's route in the background, unless it was just fetched.
 func (r *Routes) Soon(topic string) { r.question(topic, soonest) }
 
-// question asks where a topic is, or gives the question that is under way. It is nil when the client is closed, or the last answer is
+// question starts a route query for a topic, or returns the one in flight. It returns nil if the client is closed, or the last response is
 // younger than age.
 func (r *Routes) question(topic string, age time.Duration) *question {
 	r.mu.Lock()
@@ -205,7 +205,8 @@ func (r *Routes) fetch(topic string) (data routeAnswer, template bool, err error
 	return data, true, nil
 }
 
-// brokersAway tells whether none of the brokers is registered at which we expect a topic: name servers forget a topic while its brokers restart.
+// brokersAway reports whether none of the brokers is registered at which we expect a topic: name servers forget a topic while its brokers
+// restart.
 func (r *Routes) brokersAway(topic string) bool {
 	expected := r.All()
 	r.mu.RLock()
@@ -253,10 +254,10 @@ func (r *Routes) build(topic string, data protocol.TopicRouteData, template bool
 			write = ordered[q.BrokerName]
 		}
 		if q.Perm&permWrite != 0 {
-			made.Write = appendPlaces(made.Write, b, write)
+			made.Write = appendLocations(made.Write, b, write)
 		}
 		if q.Perm&permRead != 0 && !template {
-			made.Read = appendPlaces(made.Read, b, q.ReadQueueNums)
+			made.Read = appendLocations(made.Read, b, q.ReadQueueNums)
 		}
 	}
 	return made
@@ -268,7 +269,7 @@ const (
 	permRead  = 4
 )
 
-func appendPlaces(dst []Place, b *Broker, n int32) []Place {
+func appendLocations(dst []Place, b *Broker, n int32) []Place {
 	for id := range n {
 		dst = append(dst, Place{Broker: b, ID: id})
 	}
@@ -308,21 +309,21 @@ func (r *Routes) Topics() []string {
 	return slices.Collect(maps.Keys(r.by))
 }
 
-// Broker gives a broker by its name, or nil.
+// Broker returns a broker by its name, or nil.
 func (r *Routes) Broker(name string) *Broker {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return r.brokers[name]
 }
 
-// All lists the brokers that we know.
+// All lists the known brokers.
 func (r *Routes) All() []*Broker {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	return slices.Collect(maps.Values(r.brokers))
 }
 
-// Of gives a certain broker of a topic.
+// Of returns the named broker from the route of a topic.
 func (r *Routes) Of(ctx context.Context, topic, broker string) (*Broker, error) {
 	if _, err := r.Get(ctx, topic); err != nil {
 		return nil, err

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// A machine that vanishes closes no connections, and who waits for a long poll or a reply would not notice. So those to replicated brokers are probed.
+// A machine that vanishes closes no connections, which a long poll or a wait for a reply would not notice. So connections to replicated
+// brokers are probed.
 const (
 	// probeTime is the pause between two probes, and how long a node may be silent before the name servers are asked whether it still leads.
 	probeTime = time.Second
@@ -14,7 +15,7 @@ const (
 	drainTime = 30 * time.Second
 )
 
-// Conns lists the living connections to b: those to former leaders too, which tell each new one of our groups.
+// Conns lists the open connections to b, including those to former leaders, which pass the client's groups on to each new leader.
 func (b *Broker) Conns() []*Link {
 	conns := []*Link{b.Conn()}
 	if f := b.failover.Load(); f != nil {
@@ -25,7 +26,7 @@ func (b *Broker) Conns() []*Link {
 	return slices.DeleteFunc(conns, func(k *Link) bool { return k == nil || k.Err() != nil })
 }
 
-// watch has k probed while it lives, and replaced afterwards.
+// watch probes k while it is open, and replaces it afterwards.
 func (b *Broker) watch(f *failover, k *Link) {
 	l := b.links
 	l.mu.Lock()
@@ -70,8 +71,8 @@ func (b *Broker) probe(f *failover, k *Link) {
 	}
 }
 
-// reconnect tells the leader of our groups, which it forgets with a connection: it may have a reply for us, or ask about a transaction.
-// If that fails, the next probe or heartbeat does it.
+// reconnect sends the client's groups to the leader, which forgets them with a connection but needs them for replies and transaction
+// checks. If that fails, the next probe or heartbeat does it.
 func (b *Broker) reconnect() {
 	b.suspect()
 	_ = b.Repeat(b.links.ctx, func(ctx context.Context, k *Link) error {

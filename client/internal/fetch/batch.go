@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Batch is what one pull has brought.
+// Batch contains the messages of one pull.
 type Batch[M any] struct {
 	Messages []M
 
@@ -37,7 +37,7 @@ type Item[M any] struct {
 // Message returns the message.
 func (it Item[M]) Message() *M { return &it.Batch.Messages[it.Index] }
 
-// Take gives the index of the next message that nobody has begun with, or one that is too large.
+// Take claims the next unclaimed message and returns its index, which is out of range if none is left.
 func (b *Batch[M]) Take() int { return int(b.taken.Add(1) - 1) }
 
 // TakeUpTo takes the next messages, at most n. The caller must be the only one that takes from the batch.
@@ -47,7 +47,7 @@ func (b *Batch[M]) TakeUpTo(n int) (from, to int) {
 	return to - n, to
 }
 
-// Untaken counts the messages that nobody has begun with.
+// Untaken returns the number of unclaimed messages.
 func (b *Batch[M]) Untaken() int { return max(len(b.Messages)-int(b.taken.Load()), 0) }
 
 // pending is the first message that is not done, or nil.
@@ -63,7 +63,7 @@ func (b *Batch[M]) pending() *M {
 // measure finds the messages of an answer that a batch takes. Those beyond a portion are left to the next pull, but never the first.
 func (q *Queue[M]) measure(b *Batch[M], answer []byte) (taken packed.Extent, _ error) {
 	most := q.f.portion()
-	light := message.IsLight(q.place.Key.Topic) // its records have the offsets of their topic
+	light := message.IsLight(q.location.Key.Topic) // its records have the offsets of their topic
 	for m := new(packed.Measurer); m.Stored < len(answer); taken = m.Extent {
 		if !m.Next(answer[m.Stored:]) {
 			return taken, fmt.Errorf("message %d of an answer is malformed", m.Records)
@@ -98,7 +98,8 @@ func (q *Queue[M]) parse(b *Batch[M], answer, given []byte) error {
 	return nil
 }
 
-// allocate gives a batch zero messages, and returns memory that it may keep: the answer, and space for the properties of packed records.
+// allocate fills a batch with zeroed messages, and returns memory that the batch may keep: the response, and space for the properties of
+// packed records.
 func (f *Fetcher[M]) allocate(b *Batch[M], answer, given []byte, of packed.Extent) (kept, properties []byte) {
 	if !f.Reuses {
 		b.Messages = make([]M, of.Records)

@@ -29,7 +29,7 @@ type joinedPulls[M any] struct {
 
 // join has a pull sent with others, without delay if the connection has no answers to dispatch.
 func (j *joinedPulls[M]) join(k *cluster.Link, p nextPull[M]) {
-	to := pullTarget{k, p.place.Key.Topic, p.place.Broker.Name}
+	to := pullTarget{k, p.location.Key.Topic, p.location.Broker.Name}
 	j.mu.Lock()
 	if j.by == nil {
 		j.by = map[pullTarget][]nextPull[M]{}

@@ -13,8 +13,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// holdGrace is how much longer than group.Hold we wait for the answer to a pull.
-const holdGrace = 15 * time.Second
+// longPollGrace is how much longer than the long-poll timeout the client waits for the response to a pull.
+const longPollGrace = 15 * time.Second
 
 // Bits of a pull's sysFlag.
 const (
@@ -29,7 +29,7 @@ const maxPullBytes = 1 << 20
 // maxPull is how many messages one answer may have.
 const maxPull = 1024
 
-// Pull fetches what comes next, unless that is under way or enough is there.
+// Pull starts the next pull, unless one is in flight or the buffer is full.
 func (q *Queue[M]) Pull() {
 	q.mu.Lock()
 	if q.pulling || q.f.Paused() || q.Stopped() || q.full() || !q.reader.Owns() {
@@ -39,7 +39,7 @@ func (q *Queue[M]) Pull() {
 	q.pulling = true
 	p := nextPull[M]{q, q.next, q.epoch}
 	q.mu.Unlock()
-	switch k := q.place.Broker.Conn(); {
+	switch k := q.location.Broker.Conn(); {
 	case k == nil || !q.f.Member.Links.Greeted(k):
 		go p.reconnect()
 	case q.joins(k):
@@ -49,9 +49,9 @@ func (q *Queue[M]) Pull() {
 	}
 }
 
-// reconnect pulls when that has to wait for the broker first.
+// reconnect pulls after waiting for a connection to the broker.
 func (p nextPull[M]) reconnect() {
-	k, err := p.place.Broker.Greeted(p.ctx)
+	k, err := p.location.Broker.Greeted(p.ctx)
 	if err != nil {
 		p.failed(p.epoch, err)
 		return
@@ -73,10 +73,10 @@ func (p nextPull[M]) ask(k *cluster.Link) {
 	p.send(k, protocol.ReqPullMessage, nil, func(answer *protocol.Command, err error) { p.answered(k, answer, err, start) })
 }
 
-// part is what the request says of the queue.
+// part returns the queue's part of a pull request.
 func (p nextPull[M]) part() protocol.QueuePull {
 	n := min(max(p.f.portion()/max(p.size.Load(), 1), 1), maxPull) // servers do not heed MaxMsgBytes
-	part := protocol.QueuePull{QueueID: p.place.Key.QueueId, Offset: p.from, Max: int32(n)}
+	part := protocol.QueuePull{QueueID: p.location.Key.QueueId, Offset: p.from, Max: int32(n)}
 	if p.f.Commits {
 		part.Commit = min(p.reader.Committed(), p.State().Position)
 	}
@@ -89,8 +89,8 @@ func (p nextPull[M]) send(k *cluster.Link, code int32, body []byte, answered fun
 	cmd.Ext.Reset()
 	q, part := p.Queue, p.part()
 	h := protocol.PullMessageRequest{
-		ConsumerGroup: []byte(q.f.Member.Group), Topic: []byte(q.place.Key.Topic), QueueId: part.QueueID, QueueOffset: part.Offset, MaxMsgNums: part.Max, CommitOffset: part.Commit,
-		SysFlag: pullMayWait, SuspendTimeoutMillis: group.Hold.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(q.place.Broker.Name), Lo: true,
+		ConsumerGroup: []byte(q.f.Member.Group), Topic: []byte(q.location.Key.Topic), QueueId: part.QueueID, QueueOffset: part.Offset, MaxMsgNums: part.Max, CommitOffset: part.Commit,
+		SysFlag: pullMayWait, SuspendTimeoutMillis: group.Hold.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(q.location.Broker.Name), Lo: true,
 	}
 	sub := cmp.Or(q.sub, everything) // an assigned queue is not subscribed
 	h.SubVersion, h.ExpressionType = sub.SubVersion, []byte(sub.ExpressionType)
@@ -104,7 +104,7 @@ func (p nextPull[M]) send(k *cluster.Link, code int32, body []byte, answered fun
 	h.Encode(&cmd.Ext)
 	cmd.Ext.Set(protocol.FieldPacked, "true")
 	q.f.Member.Links.Sign(cmd)
-	k.GoWithin(group.Hold+holdGrace, cmd, answered)
+	k.GoWithin(group.Hold+longPollGrace, cmd, answered)
 	commands.Put(cmd)
 }
 
@@ -117,7 +117,7 @@ func (p nextPull[M]) answered(k *cluster.Link, answer *protocol.Command, err err
 	switch {
 	case err != nil:
 		p.failed(p.epoch, err)
-	case answer.Code == protocol.RespPullNotFound && time.Since(start) < backoff.Idle: // the server does not hold pulls
+	case answer.Code == protocol.RespPullNotFound && time.Since(start) < backoff.Idle: // the server does not long-poll
 		if p.add(&Batch[M]{epoch: p.epoch, next: h.NextBeginOffset}) {
 			time.AfterFunc(backoff.Idle, p.Pull)
 		}
@@ -160,7 +160,7 @@ func (p nextPull[M]) take(code int32, next int64, records, given []byte) {
 		}
 	}
 	if !p.add(b) {
-		return // the place was changed meanwhile: there is another pull, or will be after the pause
+		return // the offset was changed meanwhile: another pull is running, or starts after the pause
 	}
 	if len(b.Messages) > 0 {
 		p.reader.Deliver(b)
@@ -168,12 +168,12 @@ func (p nextPull[M]) take(code int32, next int64, records, given []byte) {
 	p.Pull()
 }
 
-// moved goes on where the server says: the offset was outside of the queue, or an administrator has reset it.
+// moved continues at the offset that the server gives, because the old one was out of range or an administrator has reset it.
 func (q *Queue[M]) moved(epoch int, to int64) {
 	if !q.moveSince(epoch, to) {
-		return // who has sought meanwhile knows better
+		return // a seek that happened meanwhile takes precedence
 	}
-	q.f.Member.Log.Warn("the server sends us to another offset: messages were deleted or lost, or the group was reset", "queue", q.place.Name, "to", to)
+	q.f.Member.Log.Warn("the server sends us to another offset: messages were deleted or lost, or the group was reset", "queue", q.location.Name, "to", to)
 	q.Pull()
 }
 
@@ -193,10 +193,10 @@ func (q *Queue[M]) failed(epoch int, err error) {
 		return
 	}
 	if first {
-		q.f.Member.Log.Warn("cannot pull; it is tried again until it works", "queue", q.place.Name, "error", err)
+		q.f.Member.Log.Warn("cannot pull; it is tried again until it works", "queue", q.location.Name, "error", err)
 	}
-	q.place.Broker.FailsOver(err)
-	q.f.Member.Routes.Soon(q.place.Key.Topic)
+	q.location.Broker.FailsOver(err)
+	q.f.Member.Routes.Soon(q.location.Key.Topic)
 	time.AfterFunc(backoff.Jitter(rest), q.Pull)
 }
 

@@ -9,13 +9,13 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Queue is what was fetched of one queue and is not done yet. Any goroutine may use it.
+// Queue buffers the fetched, unfinished messages of one queue. It is safe for concurrent use.
 type Queue[M any] struct {
-	f      *Fetcher[M]
-	ctx    context.Context //nolint:containedctx // ends when the queue is lost
-	place  group.Queue
-	sub    *protocol.SubscriptionData // nil for all
-	reader Reader[M]
+	f        *Fetcher[M]
+	ctx      context.Context //nolint:containedctx // ends when the queue is lost
+	location group.Queue
+	sub      *protocol.SubscriptionData // nil for all
+	reader   Reader[M]
 
 	stopped atomic.Bool
 	size    atomic.Int64 // of a message in the last answer, on average
@@ -30,13 +30,13 @@ type Queue[M any] struct {
 	count   int         // messages in them
 	bytes   int64
 	pulling bool // a pull of this epoch is under way
-	epoch   int  // grows when the place is changed from outside: what was pulled before is void
+	epoch   int  // incremented by a seek or reset, which makes earlier pulls stale
 	trouble int  // pulls that failed in a row
 }
 
 // Queue makes a queue that fetches nothing until Begin and Pull are called. A nil subscription stands for all messages.
-func (f *Fetcher[M]) Queue(ctx context.Context, place group.Queue, sub *protocol.SubscriptionData, r Reader[M]) *Queue[M] {
-	return &Queue[M]{f: f, ctx: ctx, place: place, sub: sub, reader: r}
+func (f *Fetcher[M]) Queue(ctx context.Context, location group.Queue, sub *protocol.SubscriptionData, r Reader[M]) *Queue[M] {
+	return &Queue[M]{f: f, ctx: ctx, location: location, sub: sub, reader: r}
 }
 
 // Begin sets the offset of the first pull, before other goroutines know the queue.
@@ -48,7 +48,7 @@ func (q *Queue[M]) Stop() { q.stopped.Store(true) }
 // Stopped reports whether Stop was called.
 func (q *Queue[M]) Stopped() bool { return q.stopped.Load() }
 
-// add takes what a pull has brought, which is over then. It is false when that is void, or has to be fetched again after a pause.
+// add ends a pull and buffers its messages. It returns false if they are stale, or must be fetched again after a pause.
 func (q *Queue[M]) add(b *Batch[M]) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -69,7 +69,7 @@ func (q *Queue[M]) add(b *Batch[M]) bool {
 	return true
 }
 
-// full tells whether enough was fetched ahead. mu is held.
+// full reports whether enough was fetched ahead. mu is held.
 func (q *Queue[M]) full() bool {
 	f := q.f
 	if len(q.batches) == 0 {
@@ -78,7 +78,7 @@ func (q *Queue[M]) full() bool {
 	return q.count >= f.Messages || q.bytes >= f.Bytes || q.bytes > f.portion() || q.next-f.Offset(&q.batches[0].Messages[0]) >= f.Span
 }
 
-// Done notes that the messages of a batch from an index up to another one are done, whatever became of them.
+// Done records that the messages of b with indexes in [from, to) are finished, whatever their result.
 func (q *Queue[M]) Done(b *Batch[M], from, to int) {
 	for i := from; i < to; i = i/64*64 + 64 {
 		b.done[i/64].Or((1<<min(to-i, 64) - 1) << (i % 64))
@@ -98,13 +98,13 @@ func (q *Queue[M]) Done(b *Batch[M], from, to int) {
 	q.Pull()
 }
 
-// State is a queue at one moment.
+// State is a snapshot of a queue.
 type State[M any] struct {
-	Position int64 // up to which everything is done
+	Position int64 // all messages before this offset are finished
 	Pending  *M    // the message at that offset, or nil
 	Epoch    int   // grows with each change of the offset from outside
 
-	// What is in memory: so many messages and bytes, from the offset First, if there are any, up to Next.
+	// The buffered messages: their number and bytes, and their offsets from First (if there are any) up to Next.
 	Messages           int
 	Bytes, First, Next int64
 }
@@ -136,7 +136,7 @@ func (q *Queue[M]) Oldest() Item[M] {
 	return Item[M]{b, len(b.Messages) - int(b.left.Load())}
 }
 
-// Untaken counts the messages that nobody has begun with, and reports whether no more are fetched until some are done.
+// Untaken returns the number of unclaimed messages, and whether the buffer is full.
 func (q *Queue[M]) Untaken() (n int, full bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -146,7 +146,7 @@ func (q *Queue[M]) Untaken() (n int, full bool) {
 	return n, q.full()
 }
 
-// Take takes the oldest messages that nobody has begun with, at most n. After a seek there may be none.
+// Take claims at most n of the oldest unclaimed messages. After a seek there may be none.
 func (q *Queue[M]) Take(n int) []Item[M] {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -159,7 +159,7 @@ func (q *Queue[M]) Take(n int) []Item[M] {
 	return items
 }
 
-// Move goes on from another offset. What was fetched is forgotten; what is in hand is finished, and does not count.
+// Move continues from another offset. Buffered messages are dropped; running handlers finish, but their results are ignored.
 func (q *Queue[M]) Move(to int64) {
 	q.mu.Lock()
 	q.jump(to)
@@ -167,7 +167,7 @@ func (q *Queue[M]) Move(to int64) {
 	q.Pull()
 }
 
-// Rewind fetches a message of a batch again, and all after it, unless the batch is void.
+// Rewind fetches message i of a batch again, and all later ones, unless the batch is stale.
 func (q *Queue[M]) Rewind(b *Batch[M], i int) {
 	if q.moveSince(b.epoch, q.f.Offset(&b.Messages[i])) {
 		q.Pull()
@@ -192,7 +192,7 @@ func (q *Queue[M]) jump(to int64) {
 	q.reader.Moved()
 }
 
-// Void tells whether a batch was fetched before the place was changed.
+// Void reports whether a batch is stale: it was fetched before the last seek or reset.
 func (q *Queue[M]) Void(b *Batch[M]) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Locks of ordered queues: servers keep them for 60 s. We believe in one for half of that, and renew it three times meanwhile.
+// Servers keep the lock of an ordered queue for 60 s. The client trusts it for half that time, and renews it three times meanwhile.
 const (
 	lockLife  = 30 * time.Second
 	LockRenew = 10 * time.Second

@@ -13,15 +13,15 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Hold is how long a server may hold a request for messages when there are none yet.
+// Hold is the long-poll timeout: how long a server may wait for messages before it responds.
 const Hold = 15 * time.Second
 
-// Member is a client in a consumer group, with its way to the servers. It does not change.
+// Member is a client's identity in a consumer group, with its connections and routes. It is immutable.
 type Member struct {
 	Links     *cluster.Links
 	Routes    *cluster.Routes
 	ClientID  string
-	Group     string // as the servers know it
+	Group     string // including the namespace
 	Namespace namespace.Name
 	Timeout   time.Duration // of one request
 	Log       *slog.Logger

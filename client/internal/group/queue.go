@@ -14,8 +14,8 @@ import (
 // Queue is a queue at its broker.
 type Queue struct {
 	Broker *cluster.Broker
-	Key    protocol.MessageQueue // as the servers know it
-	Name   Name                  // as the application does
+	Key    protocol.MessageQueue // the servers' name for the queue, including the namespace
+	Name   Name                  // the application's name for the queue
 }
 
 // Name has the fields of the public type Queue.
@@ -33,10 +33,10 @@ func (m *Member) Queue(b *cluster.Broker, topic string, id int32) Queue {
 	return Queue{b, protocol.MessageQueue{Topic: topic, BrokerName: b.Name, QueueId: id}, Name{m.Namespace.Unwrap(topic), b.Name, int(id)}}
 }
 
-// Retries tells whether the queue belongs to a retry topic.
+// Retries reports whether the queue belongs to a retry topic.
 func (q Queue) Retries() bool { return message.IsRetryTopic(q.Key.Topic) }
 
-// Earliest asks for the oldest message that the queue has.
+// Earliest asks the broker for the offset of the queue's oldest message.
 func (q Queue) Earliest(ctx context.Context) (int64, error) {
 	return q.Offset(ctx, protocol.ReqGetMinOffset, &protocol.GetMinOffsetRequest{
 		Topic: []byte(q.Key.Topic), QueueId: q.Key.QueueId, Bname: []byte(q.Broker.Name), Lo: true,
@@ -57,7 +57,7 @@ func (q Queue) At(ctx context.Context, t time.Time) (int64, error) {
 	})
 }
 
-// Offset asks the broker for a number. All answers to such questions have the same field.
+// Offset sends a request whose response is an offset. All such responses use the same field.
 func (q Queue) Offset(ctx context.Context, code int32, h cluster.Header) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.Broker.Patience())
 	defer cancel()

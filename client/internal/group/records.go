@@ -20,7 +20,7 @@ func CountRecords(b []byte) (count int, _ error) {
 	return count, nil
 }
 
-// Wanted tells whether a message with these properties has a tag that was subscribed: servers look at hashes only.
+// Wanted reports whether a message with these properties has a subscribed tag. Servers compare only the hashes of tags.
 func Wanted(sub *protocol.SubscriptionData, properties []byte) bool {
 	if !sub.IsTag() || len(sub.TagsSet) == 0 {
 		return true

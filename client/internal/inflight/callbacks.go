@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Callbacks are those of one send: one for each of its messages.
+// Callbacks is the set of callbacks of one send, one for each message.
 type Callbacks interface {
 	// CallNext calls the next callback, and reports whether there was one. With several messages, several goroutines may call it at once.
 	CallNext() bool
@@ -13,9 +13,9 @@ type Callbacks interface {
 	Release()
 }
 
-// callbackQueue has the sends whose callbacks are due. A callback may send, so it runs neither on the goroutine that reads the answers nor with the
-// room of its message. One runner calls them in turn; while none makes progress, another one is started now and then, because a callback may wait for
-// a later one. The gate's mu guards the fields.
+// callbackQueue contains the sends whose callbacks are due. A callback may send, so it runs neither on the goroutine that reads responses
+// nor while its message uses gate capacity. One runner calls them one at a time. While no runner makes progress, more are started
+// periodically, because a callback may wait for a later one. The gate's mu guards the fields.
 type callbackQueue struct {
 	first, last *Send
 	waiting     int64 // messages
@@ -30,7 +30,7 @@ const (
 	callbackStall = 20 * time.Millisecond // how often the watchdog looks
 )
 
-// CallBack gives the room of sends back, and has their callbacks called soon.
+// CallBack frees the capacity of sends and schedules their callbacks.
 func (g *Gate) CallBack(sends ...*Send) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

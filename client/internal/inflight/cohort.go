@@ -12,13 +12,13 @@ type Cohort struct {
 	done   chan struct{} // made when it is sealed, closed when none is left
 }
 
-// Sealed reports whether somebody waits for the cohort.
+// Sealed reports whether the cohort is closed to new messages because a flush waits for it.
 func (c *Cohort) Sealed() bool { return c.sealed.Load() }
 
 // Done is closed when the last callback of a sealed cohort has returned.
 func (c *Cohort) Done() <-chan struct{} { return c.done }
 
-// settle notes that callbacks of a cohort, which may be nil, have returned. mu is held.
+// settle records that callbacks of a cohort, which may be nil, have returned. mu is held.
 func (g *Gate) settle(c *Cohort, callbacks int64) {
 	if c == nil || callbacks == 0 {
 		return

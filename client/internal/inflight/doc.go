@@ -1,4 +1,4 @@
-// Package inflight bounds the sends that a producer has under way, calls their callbacks, and lets Flush and Close wait for both.
+// Package inflight limits a producer's unfinished sends, runs their callbacks, and lets Flush and Close wait for both.
 //
-// Goroutines: one for each Gate while callbacks are due, and more while these wait.
+// Goroutines: one for each Gate while callbacks are due, and more while callbacks block.
 package inflight

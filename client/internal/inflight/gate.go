@@ -7,10 +7,10 @@ import (
 	"sync"
 )
 
-// ErrFull says that a gate has no room, and was told not to wait.
+// ErrFull means that a gate is at capacity and is configured not to wait.
 var ErrFull = errors.New("too many messages under way")
 
-// Gate bounds how much is under way, in bytes and in messages. A send that finds no room waits in line.
+// Gate limits the bytes and messages in flight. Sends that exceed the limit wait in FIFO order.
 type Gate struct {
 	maxBytes, maxMessages int64
 	fail                  bool // instead of waiting
@@ -19,7 +19,7 @@ type Gate struct {
 	mu              sync.Mutex
 	bytes, messages int64
 	line            []*waiter
-	visitors        int // need no room, but are waited for: the application's code, and requests that await their replies
+	visitors        int // use no capacity, but Close waits for them: application code, and requests that await replies
 	callbacks       callbackQueue
 	cohort          *Cohort   // that asynchronous sends join
 	flushing        []*Cohort // earlier ones that are not done
@@ -37,24 +37,24 @@ type Send struct {
 	runners int   // that call its callbacks
 }
 
-// New makes a gate. errClosed is its answer after Close.
+// New creates a gate. If fail is true, a full gate returns ErrFull instead of waiting. A closed gate returns errClosed.
 func New(maxBytes, maxMessages int64, fail bool, errClosed error) *Gate {
 	return &Gate{maxBytes: maxBytes, maxMessages: maxMessages, fail: fail, errClosed: errClosed, cohort: new(Cohort)}
 }
 
 type waiter struct {
 	bytes, messages int64
-	ready           chan struct{} // closed when there is room, or the gate is closed
+	ready           chan struct{} // closed when the send is admitted or the gate is closed
 	let             bool
 }
 
-// fits tells whether there is room. Something larger than all there may be is let in alone.
+// fits reports whether there is enough capacity. A send that exceeds the whole limit is admitted alone.
 func (g *Gate) fits(bytes, messages int64) bool {
 	taken := g.messages + max(g.callbacks.waiting-freeCallbacks, 0)
 	return taken == 0 || g.bytes+bytes <= g.maxBytes && taken+messages <= g.maxMessages
 }
 
-// Enter takes room, and returns how many messages were under way before.
+// Enter reserves capacity for s, and returns how many messages were in flight before.
 func (g *Gate) Enter(ctx context.Context, s *Send, asynchronous bool) (before int64, waited bool, err error) {
 	bytes, messages := s.Bytes, s.Messages
 	g.mu.Lock()
@@ -102,8 +102,8 @@ func (g *Gate) enrol(s *Send, asynchronous bool) {
 	}
 }
 
-// EnterIf takes room for one asynchronous message if there is some and accept agrees. accept must not use the gate. The message leaves as a part
-// of a Send of that cohort.
+// EnterIf reserves capacity for one asynchronous message, if some is free and accept agrees. accept must not use the gate. The message
+// later leaves the gate as part of a Send of that cohort.
 func (g *Gate) EnterIf(bytes int64, accept func(*Cohort) bool) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -116,14 +116,14 @@ func (g *Gate) EnterIf(bytes int64, accept func(*Cohort) bool) bool {
 	return true
 }
 
-// Leave gives room back.
+// Leave frees the capacity of s.
 func (g *Gate) Leave(s *Send) {
 	g.mu.Lock()
 	g.free(s.Bytes, s.Messages)
 	g.mu.Unlock()
 }
 
-// Stay gives room back, and makes the caller a visitor until Depart: what it waits for may need that room.
+// Stay frees the capacity of s, but makes Close wait until Depart. The caller may be waiting for a send that needs that capacity.
 func (g *Gate) Stay(s *Send) {
 	g.mu.Lock()
 	g.visitors++
@@ -131,7 +131,7 @@ func (g *Gate) Stay(s *Send) {
 	g.mu.Unlock()
 }
 
-// Visit makes the caller a visitor until Depart, unless the gate is closed.
+// Visit makes Close wait until the caller calls Depart. It returns false if the gate is closed.
 func (g *Gate) Visit() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -141,7 +141,7 @@ func (g *Gate) Visit() bool {
 	return !g.closed
 }
 
-// Depart ends a visit.
+// Depart ends the wait that Visit or Stay began.
 func (g *Gate) Depart() {
 	g.mu.Lock()
 	g.visitors--
@@ -149,7 +149,7 @@ func (g *Gate) Depart() {
 	g.mu.Unlock()
 }
 
-// free takes room back, and tells those who wait for it, or for the end. mu is held.
+// free releases capacity, and wakes waiting sends and Close. mu is held.
 func (g *Gate) free(bytes, messages int64) {
 	g.bytes -= bytes
 	g.messages -= messages
@@ -162,7 +162,7 @@ func (g *Gate) free(bytes, messages int64) {
 	}
 }
 
-// Messages is how many are under way.
+// Messages returns the number of messages in flight.
 func (g *Gate) Messages() int64 {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -176,7 +176,7 @@ func (g *Gate) IsClosed() bool {
 	return g.closed
 }
 
-// advance lets in who fits, in order. mu is held.
+// advance admits the waiting sends that fit, in order. mu is held.
 func (g *Gate) advance() {
 	for len(g.line) > 0 {
 		w := g.line[0]
@@ -194,7 +194,7 @@ func (g *Gate) advance() {
 	}
 }
 
-// Close turns away who waits and who comes, and returns when everybody has left.
+// Close rejects waiting and future sends, and returns when all admitted ones have finished.
 func (g *Gate) Close() {
 	g.mu.Lock()
 	if !g.closed {

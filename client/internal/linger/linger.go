@@ -8,7 +8,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Collector collects messages that travel together. Any goroutine may use it.
+// Collector collects messages that travel together. It is safe for concurrent use.
 type Collector[T any] struct {
 	wait     time.Duration
 	maxBytes int
@@ -21,7 +21,7 @@ type Collector[T any] struct {
 	leaving sync.Mutex // held while a bag for a certain queue is sent, so that the next one does not overtake it
 }
 
-// Key tells what may travel together: the topic, and the queue if it has to be a certain one.
+// Key says which messages may share a batch: those with the same topic and, if it is fixed, the same queue.
 type Key struct {
 	Topic string
 	Queue int // index+1, or 0

@@ -14,8 +14,8 @@ import (
 // Message is a member of a batch.
 type Message struct {
 	Flag       int32
-	Queue      int32  // counts if the key names a broker
-	ID         string // "": the batch makes one
+	Queue      int32  // used only if the key names a broker
+	ID         string // if empty, the batch generates one
 	Body       []byte
 	Properties []byte // except the unique key
 }
@@ -69,8 +69,8 @@ type Batch[T any] struct {
 	Members []T
 	Body    []byte  // of the request
 	Bytes   int64   // of the members' bodies and properties
-	Queues  []int32 // of each member; empty if all go to the queue of the first
-	Offsets []int64 // for those members, from the answer
+	Queues  []int32 // the queue of each member; empty if all go to the queue of the first
+	Offsets []int64 // the offset of each member with its own queue, from the response
 
 	cohort     any
 	limit      int // of Body

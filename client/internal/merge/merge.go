@@ -32,7 +32,7 @@ type Key struct {
 	SysFlag int32  // names the compression of each body
 }
 
-// Merger is that of one producer, which keeps a T of each message. Any goroutine may use it.
+// Merger merges the messages of one producer, which keeps a T for each message. It is safe for concurrent use.
 type Merger[T any] struct {
 	send     func(*Batch[T])
 	busy     atomic.Bool   // messages wait, or are being given to their connections
@@ -65,7 +65,7 @@ func New[T any](send func(*Batch[T])) *Merger[T] {
 	return m
 }
 
-// Learn notes the [protocol.MergeLimit] of an answer.
+// Learn records the [protocol.MergeLimit] of a response.
 func (m *Merger[T]) Learn(to Target, limit int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

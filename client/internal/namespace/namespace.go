@@ -9,7 +9,7 @@ import (
 // Name is a namespace. The empty one leaves all names as they are.
 type Name string
 
-// Wrap gives a topic or group the name that the servers know. A name that is such already stays.
+// Wrap adds the namespace to a topic or group name, unless the name already has it.
 func (ns Name) Wrap(name string) string {
 	if ns == "" || message.IsSystemTopic(name) || message.IsSystemGroup(name) || message.SendForbidden(name) {
 		return name
@@ -30,7 +30,7 @@ func (ns Name) Unwrap(name string) string {
 	return prefix + strings.TrimPrefix(rest, string(ns)+"%")
 }
 
-// splitPrefix takes the mark of a retry or dead-letter topic off its name.
+// splitPrefix splits the retry or dead-letter prefix off a topic name.
 func splitPrefix(name string) (prefix, rest string) {
 	for _, p := range [...]string{message.RetryPrefix, message.DLQPrefix} {
 		if strings.HasPrefix(name, p) {
@@ -40,10 +40,10 @@ func splitPrefix(name string) (prefix, rest string) {
 	return "", name
 }
 
-// Has tells whether a name of the servers can be reached from the namespace: it is in it, or belongs to the servers themselves.
+// Has reports whether a name of the servers can be reached from the namespace: it is in it, or belongs to the servers themselves.
 func (ns Name) Has(name string) bool { return ns.Wrap(name) == name }
 
-// Of is the namespace that a name of the servers is in.
+// Of returns the namespace of a server-side name.
 func Of(name string) Name {
 	_, rest := splitPrefix(name)
 	return Name(rest[:max(strings.IndexByte(rest, '%'), 0)])

@@ -1,5 +1,5 @@
-// Package origin decides where a member of a consumer group begins in a queue.
+// Package origin decides at which offset a member of a consumer group starts in a queue.
 //
-// The hard case is "what is sent from now on". Queues become the member's later, maybe much later, and their end at that time would leave out what
-// came in between. So an [Origin] notes the ends when the member is made, and commits them for the members that come after it.
+// The hard case is "messages sent from now on". A queue may be assigned to the member much later, and starting at its end then would skip
+// the messages sent in between. So an [Origin] records the end offsets when the member is created, and commits them for later members.
 package origin

@@ -19,7 +19,7 @@ import (
 // From is where a group begins in a queue in which it has no offset.
 type From int
 
-// The places where a group can begin.
+// The positions at which a group can begin.
 const (
 	Default From = iota // as RocketMQ: the oldest message of a young topic, else the end
 	First
@@ -31,7 +31,7 @@ const (
 type Options struct {
 	Progress  *progress.Store
 	From      From
-	At        time.Time // of Time
+	At        time.Time // the start time, if From is Time
 	Broadcast bool
 	Joined    time.Time // when the member was made
 }
@@ -42,21 +42,21 @@ type Origin struct {
 	m    *group.Member
 	time time.Time
 
-	mu      sync.Mutex // for Mark; afterwards only who shares the queues changes anything
+	mu      sync.Mutex // guards the recording of end offsets; afterwards only the rebalancing goroutine writes
 	awaited []string   // topics that were not there, until the group's start in them is committed
 	// By topic, if the name servers answered, and by broker: where the queues ended, or nil if the broker did not tell.
 	ends map[string]map[*cluster.Broker][]int64
 }
 
-// New asks nobody yet: see Mark.
+// New creates an Origin without contacting a server.
 func New(m *group.Member, o Options) *Origin {
 	return &Origin{Options: o, m: m, time: o.Joined, ends: map[string]map[*cluster.Broker][]int64{}}
 }
 
-// clockSlack is how far the clock of a broker may be behind ours that gets a topic later.
+// clockSlack is how far the clock of a broker that gets a topic later may lag behind the client's.
 const clockSlack = time.Minute
 
-// Mark notes where the queues of the topics end. Whatever is sent after it has returned is behind the origin.
+// Mark records the end offsets of the topics' queues. Everything sent after it returns comes after the origin.
 func (o *Origin) Mark(ctx context.Context, topics iter.Seq[string]) {
 	if o.From != Last && (o.From != Default || !o.Broadcast) {
 		return
@@ -67,7 +67,7 @@ func (o *Origin) Mark(ctx context.Context, topics iter.Seq[string]) {
 	var asking sync.WaitGroup
 	for topic := range topics {
 		if !message.IsRetryTopic(topic) {
-			asking.Go(func() { o.markTopic(ctx, topic) })
+			asking.Go(func() { o.recordTopicEnds(ctx, topic) })
 		}
 	}
 	asking.Wait()
@@ -75,7 +75,7 @@ func (o *Origin) Mark(ctx context.Context, topics iter.Seq[string]) {
 	period.Sleep(ctx, time.Until(o.time)) // when ctx ends, that time has come, or the member is closed
 }
 
-func (o *Origin) markTopic(ctx context.Context, topic string) {
+func (o *Origin) recordTopicEnds(ctx context.Context, topic string) {
 	counts := map[*cluster.Broker]int32{}
 	r, err := o.m.Routes.Fresh(ctx, topic)
 	switch {
@@ -177,7 +177,8 @@ func (o *Origin) storedByElders(ctx context.Context, q group.Queue) (int64, erro
 	}
 }
 
-// PinAwaited commits our origin in all queues of a topic that has appeared, whoever gets them: younger members would begin later.
+// PinAwaited commits this member's start offsets in all queues of a newly appeared topic, also those of other members, because younger
+// members would begin later.
 func (o *Origin) PinAwaited(ctx context.Context, r *cluster.Route) {
 	i := slices.Index(o.awaited, r.Topic)
 	if i < 0 {

@@ -19,13 +19,13 @@ import (
 // maxAcks is how many messages are acknowledged in one request.
 const maxAcks = 1024
 
-// hold keeps messages from being renewed until release, and waits for renewals that are under way: a server
-// may take the older of two receipts for nothing.
-func (r *Receiver) hold(ctx context.Context, leases ...*Lease) {
+// suspendRenewal suspends the renewal of leases until release, and waits for running renewals, because a server may ignore the older of
+// two receipts.
+func (r *Receiver) suspendRenewal(ctx context.Context, leases ...*Lease) {
 	r.mu.Lock()
 	var renewals []chan struct{}
 	for _, l := range leases {
-		l.held++
+		l.suspensions++
 		if l.renewal != nil {
 			renewals = append(renewals, l.renewal)
 		}
@@ -43,13 +43,13 @@ func (r *Receiver) release(leases ...*Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, l := range leases {
-		l.held--
+		l.suspensions--
 	}
 }
 
 // Ack acknowledges messages, at all their brokers at once.
 func (r *Receiver) Ack(ctx context.Context, leases []*Lease) error {
-	r.hold(ctx, leases...)
+	r.suspendRenewal(ctx, leases...)
 	defer r.release(leases...)
 	byBroker := map[*cluster.Broker][]*Lease{}
 	for _, l := range leases {
@@ -110,7 +110,7 @@ func (r *Receiver) ackOnce(ctx context.Context, k *cluster.Link, leases []*Lease
 	return err
 }
 
-// insist asks a broker until it answers, as long as the message is ours.
+// insist retries a request until the broker responds or the message's lease ends.
 func (r *Receiver) insist(ctx context.Context, l *Lease, ask func(context.Context, *cluster.Link) error) error {
 	for rest := backoff.First; ; rest = backoff.Next(rest) {
 		err := func() error {
@@ -132,9 +132,9 @@ func (r *Receiver) insist(ctx context.Context, l *Lease, ask func(context.Contex
 	}
 }
 
-// Hide has a message come again after another time.
+// Hide changes a message's invisibility time, so that it is redelivered after d.
 func (r *Receiver) Hide(ctx context.Context, l *Lease, d time.Duration, report failure.Report) error {
-	r.hold(ctx, l)
+	r.suspendRenewal(ctx, l)
 	defer r.release(l)
 	err := r.insist(ctx, l, func(ctx context.Context, k *cluster.Link) error {
 		answer, err := r.m.Links.Ask(ctx, k, protocol.ReqChangeMessageInvisibletime, protocol.Reported{Header: r.hideRequest(l, d), Report: protocol.Report(report)}, nil)
@@ -168,14 +168,15 @@ func (r *Receiver) hidden(l *Lease, answer *protocol.Command, d time.Duration) e
 	return nil
 }
 
-// GiveBack has a message come again that the application does not get. Should that fail, it comes when its time is over.
+// GiveBack requests redelivery of a message that the application did not get. If that fails, the message is redelivered when its lease
+// expires.
 func (r *Receiver) GiveBack(l *Lease, after time.Duration) {
 	if k := l.from.Conn(); k != nil {
 		_ = k.Oneway(r.m.Links.Request(protocol.ReqChangeMessageInvisibletime, r.hideRequest(l, after), nil))
 	}
 }
 
-// Run renews what the application works on, notes when its time is over, and gives back what nobody takes, until the receiver is closed.
+// Run renews leases, detects expired ones, and returns unclaimed messages to the server, until the receiver is closed.
 func (r *Receiver) Run() {
 	var renewing sync.WaitGroup
 	defer renewing.Wait()
@@ -199,7 +200,7 @@ func (r *Receiver) Run() {
 	}
 }
 
-// due gives what has to be renewed now. What was not renewed in time is over.
+// due returns the leases that must be renewed now. Leases that were not renewed in time have expired.
 func (r *Receiver) due(now time.Time) map[*cluster.Broker][]*Lease {
 	due := map[*cluster.Broker][]*Lease{}
 	var over []*Lease
@@ -207,7 +208,7 @@ func (r *Receiver) due(now time.Time) map[*cluster.Broker][]*Lease {
 	for l := range r.out {
 		left := l.until.Sub(now)
 		switch {
-		case l.held > 0 || l.renewal != nil:
+		case l.suspensions > 0 || l.renewal != nil:
 		case left <= 0:
 			over = append(over, l)
 		case left < r.o.Invisible/2 && l.until.Before(l.got.Add(r.o.Renew)):
@@ -222,7 +223,7 @@ func (r *Receiver) due(now time.Time) map[*cluster.Broker][]*Lease {
 	return due
 }
 
-// renew has messages stay ours.
+// renew extends leases.
 func (r *Receiver) renew(b *cluster.Broker, due []*Lease) {
 	ctx, cancel := context.WithTimeout(r.ctx, r.m.Timeout)
 	defer cancel()

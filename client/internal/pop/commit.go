@@ -13,7 +13,7 @@ import (
 // Commit acknowledges messages of one broker and stores those of a producer group, in one transaction. It repeats one request, which the server
 // knows by its ID, until that is answered. uncertain says that the transaction may be committed in spite of the error.
 func (r *Receiver) Commit(ctx context.Context, leases []*Lease, producer string, messages []protocol.XAMessage) (uncertain bool, err error) {
-	r.hold(ctx, leases...)
+	r.suspendRenewal(ctx, leases...)
 	defer r.release(leases...)
 	work := protocol.XAWork{Messages: messages}
 	r.mu.Lock()

@@ -13,7 +13,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Lease is what a Receiver knows of a message that it has, and tells the server about it: its receipt (POP_CK).
+// Lease is a Receiver's state for one popped message, including its receipt (POP_CK).
 type Lease struct {
 	Record  message.Record
 	Attempt int         // 1 for the first delivery
@@ -22,13 +22,13 @@ type Lease struct {
 	from *source
 
 	// The following are guarded by the receiver's mu.
-	receipt receipt.Receipt
-	ended   bool
-	failed  bool          // it has ended without an acknowledgement
-	got     time.Time     // when it came
-	until   time.Time     // when somebody else may get it, or a little later
-	held    int           // calls that are about it: it is not renewed meanwhile
-	renewal chan struct{} // closed when the renewal that is under way is over, or nil
+	receipt     receipt.Receipt
+	ended       bool
+	failed      bool          // it has ended without an acknowledgement
+	got         time.Time     // when it came
+	until       time.Time     // when somebody else may get it, or a little later
+	suspensions int           // calls that are about it: it is not renewed meanwhile
+	renewal     chan struct{} // closed when the renewal that is under way is over, or nil
 }
 
 // Topic is the subscribed topic, as the servers know it. The record may be from its retry topic.
@@ -42,7 +42,7 @@ func (l *Lease) id() string {
 	return string(id)
 }
 
-// read takes what the answer to a pop says.
+// read parses the response to a pop.
 func (s *source) read(k *cluster.Link, cmd *protocol.Command) ([]*Lease, error) {
 	switch cmd.Code {
 	case protocol.RespSuccess:

@@ -10,8 +10,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// poll is a pop that the server has, and that cannot be taken back. When the call for which it was made is cancelled, the next one takes it up. Else
-// messages would go where nobody waits, and each time would count as an attempt.
+// poll is a pop in flight, which cannot be canceled at the server. If its call is canceled, the next call adopts it. Otherwise its messages
+// would reach no caller, and would still count as an attempt.
 type poll struct {
 	done chan struct{} // closed when the following are set
 	got  []*Lease
@@ -31,12 +31,12 @@ func (p *poll) ready() bool {
 	return !slices.ContainsFunc(p.before, func(l *Lease) bool { return !l.ended })
 }
 
-// begin sends a pop that the server may hold.
-func (s *source) begin(k *cluster.Link, n int, hold time.Duration) *poll {
+// begin sends a pop, which the server may long-poll for wait.
+func (s *source) begin(k *cluster.Link, n int, longPoll time.Duration) *poll {
 	m := s.r.m
 	p := &poll{done: make(chan struct{})}
-	h := s.request(n, hold)
-	k.GoWithin(hold+m.Timeout, m.Links.Request(protocol.ReqPopMessage, h, nil), func(cmd *protocol.Command, err error) {
+	h := s.request(n, longPoll)
+	k.GoWithin(longPoll+m.Timeout, m.Links.Request(protocol.ReqPopMessage, h, nil), func(cmd *protocol.Command, err error) {
 		if err == nil {
 			p.got, err = s.read(k, cmd)
 		} else {
@@ -68,14 +68,14 @@ func (s *source) leave(p *poll) {
 	}
 }
 
-// tell has calls look that wait, if a poll was left and has brought something. The receiver's mu is held.
+// tell wakes waiting calls if an abandoned poll has returned messages. The receiver's mu is held.
 func (s *source) tell(p *poll) {
 	if slices.Contains(s.left, p) && p.answered() && len(p.got) > 0 { // whoever has it may change it
 		s.r.wake()
 	}
 }
 
-// takeUp gives a poll that was left: one that has brought something, or else, if that is wanted, any. If there is none, news tells when to look again.
+// takeUp adopts an abandoned poll: one that has messages or, if requested, any. If there is none, news signals when to check again.
 func (s *source) takeUp(waiting bool) (p *poll, news <-chan struct{}) {
 	s.r.mu.Lock()
 	defer s.r.mu.Unlock()
@@ -91,8 +91,8 @@ func (s *source) takeUp(waiting bool) (p *poll, news <-chan struct{}) {
 	return p, s.r.news
 }
 
-// giveUp has messages come again that came until a time and that no call has taken. They do so when servers hold no poll any more that was left by now, for
-// that might get them again.
+// giveUp requests redelivery of the unclaimed messages that arrived up to a time. They become visible only after all abandoned long polls
+// have ended, since those might get them again.
 func (s *source) giveUp(until time.Time) {
 	var old []*Lease
 	s.r.mu.Lock()

@@ -31,17 +31,17 @@ type Options struct {
 	ErrBusy, ErrExpired error // those of package client, which refusals match
 }
 
-// Receiver pops the messages of one member. Any goroutine may use it.
+// Receiver pops the messages of one member. It is safe for concurrent use.
 type Receiver struct {
-	m       *group.Member
-	o       Options
-	ctx     context.Context //nolint:containedctx // the member's life
-	sources atomic.Pointer[[]*source]
-	turn    atomic.Uint32 // the source that is asked first
+	m          *group.Member
+	o          Options
+	ctx        context.Context //nolint:containedctx // the member's life
+	sources    atomic.Pointer[[]*source]
+	roundRobin atomic.Uint32 // the source that is asked first
 
 	mu   sync.Mutex
 	out  map[*Lease]struct{} // what the application has
-	news chan struct{}       // closed and replaced when those who wait should look again
+	news chan struct{}       // closed and replaced to wake waiting calls
 }
 
 // New makes a receiver that works until ctx ends. Receive may be called after Options.Found was.
@@ -56,12 +56,12 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Lease, error) {
 	rest, idle := backoff.First, time.Duration(0)
 	for ctx.Err() == nil {
 		start := time.Now()
-		room, err := r.room(ctx, n)
+		capacity, err := r.awaitCapacity(ctx, n)
 		if err != nil {
 			problem = err
 			break
 		}
-		got, err := r.round(ctx, min(room, MaxMessages))
+		got, err := r.round(ctx, min(capacity, MaxMessages))
 		switch {
 		case len(got) > 0:
 			return got, nil
@@ -93,14 +93,14 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Lease, error) {
 // MaxMessages is how many messages servers give at a time.
 const MaxMessages = 32
 
-// room waits until the application may have more messages, and tells how many of n.
-func (r *Receiver) room(ctx context.Context, n int) (int, error) {
+// awaitCapacity waits until the application may have more messages, and returns how many, at most n.
+func (r *Receiver) awaitCapacity(ctx context.Context, n int) (int, error) {
 	for {
 		r.mu.Lock()
-		room, news := r.o.Buffer-len(r.out), r.news
+		capacity, news := r.o.Buffer-len(r.out), r.news
 		r.mu.Unlock()
-		if room > 0 {
-			return min(room, n), nil
+		if capacity > 0 {
+			return min(capacity, n), nil
 		}
 		select {
 		case <-news:
@@ -110,7 +110,7 @@ func (r *Receiver) room(ctx context.Context, n int) (int, error) {
 	}
 }
 
-// Track notes that the application has messages: they count against Options.Buffer and are renewed.
+// Track records that the application has messages, which then count against Options.Buffer and are renewed.
 func (r *Receiver) Track(leases []*Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,7 +122,7 @@ func (r *Receiver) Track(leases []*Lease) {
 // Owns reports whether a lease came from this receiver.
 func (r *Receiver) Owns(l *Lease) bool { return l != nil && l.from.r == r }
 
-// End notes what became of a message, the first time that it is told.
+// End records the result of a message. Only the first call for a lease counts.
 func (r *Receiver) End(l *Lease, err error) {
 	r.mu.Lock()
 	_, out := r.out[l]
@@ -130,7 +130,7 @@ func (r *Receiver) End(l *Lease, err error) {
 	if out {
 		l.ended, l.failed = true, err != nil
 	}
-	if len(r.out) == r.o.Buffer-1 || r.o.Ordered && r.holdsBack(l) {
+	if len(r.out) == r.o.Buffer-1 || r.o.Ordered && r.blocksOthers(l) {
 		r.wake()
 	}
 	r.mu.Unlock()
@@ -140,8 +140,8 @@ func (r *Receiver) End(l *Lease, err error) {
 	}
 }
 
-// holdsBack reports whether messages wait for the end of a lease. mu is held.
-func (r *Receiver) holdsBack(l *Lease) bool {
+// blocksOthers reports whether messages wait for the end of a lease. mu is held.
+func (r *Receiver) blocksOthers(l *Lease) bool {
 	return slices.ContainsFunc(l.from.left, func(p *poll) bool { return slices.Contains(p.before, l) })
 }
 
@@ -156,7 +156,7 @@ func (r *Receiver) Abandon(err error) {
 	}
 }
 
-// wake has those who wait look again. mu is held.
+// wake wakes the waiting calls. mu is held.
 func (r *Receiver) wake() {
 	close(r.news)
 	r.news = make(chan struct{})

@@ -27,10 +27,10 @@ type source struct {
 	asked   bool    // it is to tell when there is something
 	problem error   // why it did not, the last time
 	left    []*poll // nobody waits for them now
-	lost    string  // names a pop in order whose answer did not come: who names it again gets the same messages
+	lost    string  // attempt ID of an ordered pop whose response was lost; repeating it returns the same messages
 }
 
-// Find finds out where the topics are. An error says that some are missing, so that it has to be done again soon.
+// Find looks up the brokers of the subscribed topics. After an error, some are missing, and the caller should retry soon.
 func (r *Receiver) Find(ctx context.Context) error {
 	var before, found []*source
 	if known := r.sources.Load(); known != nil {
@@ -70,15 +70,15 @@ func (r *Receiver) Find(ctx context.Context) error {
 	return errors.Join(missing...)
 }
 
-// usable gives the sources that may have something, each time another one first, and how long they may be waited for. Those of brokers that fail are left
-// alone for a while, unless there are no others.
+// usable returns the sources that may have something, each time another one first, and how long they may be waited for. Those of brokers
+// that fail are left alone for a while, unless there are no others.
 func (r *Receiver) usable() ([]*source, time.Duration) {
 	all := *r.sources.Load()
 	now := time.Now().UnixNano()
-	turn := int(r.turn.Add(1))
+	first := int(r.roundRobin.Add(1))
 	good := make([]*source, 0, len(all))
 	for i := range all {
-		if s := all[(turn+i)%len(all)]; s.Broker.Usable(now) {
+		if s := all[(first+i)%len(all)]; s.Broker.Usable(now) {
 			good = append(good, s)
 		}
 	}
@@ -97,12 +97,12 @@ func (r *Receiver) round(ctx context.Context, n int) ([]*Lease, error) {
 	r.mu.Lock()
 	news := r.news // first: a source may be found while the others are asked
 	r.mu.Unlock()
-	sources, hold := r.usable()
+	sources, longPoll := r.usable()
 	switch {
 	case len(sources) == 0:
 		return nil, fmt.Errorf("the topics are gone: %w", cluster.ErrNoQueue)
 	case len(sources) == 1 && len(r.o.Subscriptions) == 1:
-		return r.pop(ctx, sources[0], n, hold)
+		return r.pop(ctx, sources[0], n, longPoll)
 	}
 	var answering []*source
 	var problems []error
@@ -122,27 +122,27 @@ func (r *Receiver) round(ctx context.Context, n int) ([]*Lease, error) {
 	if len(answering) == 0 {
 		return nil, errors.Join(problems...)
 	}
-	return nil, r.listen(ctx, answering, hold, news)
+	return nil, r.listen(ctx, answering, longPoll, news)
 }
 
 // popWithin is how much of the time of a caller a server may wait: the answer is to be there before the caller goes.
-func popWithin(ctx context.Context, hold time.Duration) time.Duration {
+func popWithin(ctx context.Context, longPoll time.Duration) time.Duration {
 	if end, ok := ctx.Deadline(); ok {
 		left := time.Until(end)
-		hold = min(hold, left-min(left/10, 500*time.Millisecond))
+		longPoll = min(longPoll, left-min(left/10, 500*time.Millisecond))
 	}
-	return max(hold, 0)
+	return max(longPoll, 0)
 }
 
 // pop asks a source for messages, or takes what comes for calls that were cancelled.
-func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration) ([]*Lease, error) {
+func (r *Receiver) pop(ctx context.Context, s *source, n int, longPoll time.Duration) ([]*Lease, error) {
 	p, news := s.takeUp(true)
 	if p == nil {
 		k, err := s.Greeted(ctx)
 		if err != nil {
-			return nil, s.trouble(ctx, err)
+			return nil, s.recordFailure(ctx, err)
 		}
-		p = s.begin(k, n, popWithin(ctx, hold))
+		p = s.begin(k, n, popWithin(ctx, longPoll))
 	}
 	for !p.answered() {
 		select {
@@ -159,7 +159,7 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration
 		}
 	}
 	if p.err != nil && !errors.Is(p.err, cluster.ErrRefused) || errors.Is(p.err, cluster.ErrLeaderless) {
-		return nil, s.trouble(ctx, p.err)
+		return nil, s.recordFailure(ctx, p.err)
 	}
 	s.Works()
 	got := p.got
@@ -173,12 +173,12 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, hold time.Duration
 	return got, p.err
 }
 
-// request is what a pop asks for.
-func (s *source) request(n int, hold time.Duration) *protocol.PopMessageRequest {
+// request builds the header of a pop.
+func (s *source) request(n int, longPoll time.Duration) *protocol.PopMessageRequest {
 	o := &s.r.o
 	h := &protocol.PopMessageRequest{
 		ConsumerGroup: []byte(s.r.m.Group), Topic: []byte(s.sub.Topic), QueueId: -1, MaxMsgNums: int32(n), InvisibleTime: o.Invisible.Milliseconds(),
-		PollTime: hold.Milliseconds(), ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Order: o.Ordered, Bname: []byte(s.Name),
+		PollTime: longPoll.Milliseconds(), ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Order: o.Ordered, Bname: []byte(s.Name),
 	}
 	if !o.FromFirst {
 		h.InitMode = 1
@@ -192,8 +192,8 @@ func (s *source) request(n int, hold time.Duration) *protocol.PopMessageRequest 
 	return h
 }
 
-// trouble notes that a broker does not answer, unless that is because ctx has ended. Where the topic is may have changed as well.
-func (s *source) trouble(ctx context.Context, err error) error {
+// recordFailure records that a broker does not respond, unless ctx has ended. The topic's route may have changed as well.
+func (s *source) recordFailure(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		s.FailsOver(err)
 		s.Failed(time.Now())
@@ -202,8 +202,8 @@ func (s *source) trouble(ctx context.Context, err error) error {
 	return err
 }
 
-// listen waits until one of the sources has something, or has waited long enough. Each is asked once, however many wait.
-func (r *Receiver) listen(ctx context.Context, sources []*source, hold time.Duration, news <-chan struct{}) error {
+// listen waits until a source has messages or the wait times out. Each source is asked once, however many calls wait.
+func (r *Receiver) listen(ctx context.Context, sources []*source, longPoll time.Duration, news <-chan struct{}) error {
 	r.mu.Lock()
 	var silent []*source
 	for _, s := range sources {
@@ -214,7 +214,7 @@ func (r *Receiver) listen(ctx context.Context, sources []*source, hold time.Dura
 	}
 	r.mu.Unlock()
 	for _, s := range silent {
-		s.ask(ctx, hold)
+		s.ask(ctx, longPoll)
 	}
 	select {
 	case <-news:
@@ -231,23 +231,23 @@ func (r *Receiver) listen(ctx context.Context, sources []*source, hold time.Dura
 	return nil
 }
 
-// ask has a source tell when there is something.
-func (s *source) ask(ctx context.Context, hold time.Duration) {
+// ask asks a source to notify the receiver when it has messages.
+func (s *source) ask(ctx context.Context, longPoll time.Duration) {
 	m := s.r.m
 	k, err := s.Greeted(ctx)
 	if err != nil {
-		s.told(s.trouble(ctx, err))
+		s.told(s.recordFailure(ctx, err))
 		return
 	}
 	cmd := m.Links.Request(protocol.ReqNotification, &protocol.NotificationRequest{
-		ConsumerGroup: []byte(m.Group), Topic: []byte(s.sub.Topic), QueueId: -1, PollTime: hold.Milliseconds(), Order: s.r.o.Ordered,
+		ConsumerGroup: []byte(m.Group), Topic: []byte(s.sub.Topic), QueueId: -1, PollTime: longPoll.Milliseconds(), Order: s.r.o.Ordered,
 		ExpType: []byte(s.sub.ExpressionType), Exp: []byte(s.sub.SubString), Bname: []byte(s.Name),
 	}, nil)
-	k.GoWithin(hold+m.Timeout, cmd, func(a *protocol.Command, err error) {
+	k.GoWithin(longPoll+m.Timeout, cmd, func(a *protocol.Command, err error) {
 		var h protocol.NotificationResponse
 		switch {
 		case err != nil:
-			err = s.trouble(s.r.ctx, fmt.Errorf("wait for messages of %s: %w", k.Addr, cluster.Unanswered(err)))
+			err = s.recordFailure(s.r.ctx, fmt.Errorf("wait for messages of %s: %w", k.Addr, cluster.Unanswered(err)))
 		case a.Code != protocol.RespSuccess:
 			err = m.Links.Refusal(protocol.ReqNotification, k.Addr, a)
 		default:
@@ -259,7 +259,7 @@ func (s *source) ask(ctx context.Context, hold time.Duration) {
 	})
 }
 
-// told has those who wait look again.
+// told wakes the waiting calls.
 func (s *source) told(err error) {
 	s.r.mu.Lock()
 	defer s.r.mu.Unlock()

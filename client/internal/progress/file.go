@@ -49,28 +49,28 @@ func Open(path string) (*File, error) {
 	return f, nil
 }
 
-func placeName(key protocol.MessageQueue) string {
+func queueKey(key protocol.MessageQueue) string {
 	return fmt.Sprintf("%s/%d", key.BrokerName, key.QueueId)
 }
 
-// Get gives the offset of a queue, or −1.
+// Get returns the offset of a queue, or −1.
 func (f *File) Get(key protocol.MessageQueue) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if at, ok := f.offsets[key.Topic][placeName(key)]; ok {
+	if at, ok := f.offsets[key.Topic][queueKey(key)]; ok {
 		return at
 	}
 	return -1
 }
 
-// Set notes the offset of a queue for the next Write.
+// Set records the offset of a queue for the next Write.
 func (f *File) Set(key protocol.MessageQueue, at int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.offsets[key.Topic] == nil {
 		f.offsets[key.Topic] = map[string]int64{}
 	}
-	f.offsets[key.Topic][placeName(key)] = at
+	f.offsets[key.Topic][queueKey(key)] = at
 	f.dirty = true
 }
 

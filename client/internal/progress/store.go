@@ -20,7 +20,7 @@ type Store struct {
 // Keeps reports whether the offsets outlive the member.
 func (s *Store) Keeps() bool { return s.File != nil || s.OnServer }
 
-// Get gives the committed offset, or −1. With young, a group that has none is told 0 if the queue's first message is young.
+// Get returns the committed offset, or −1. If young is true, a group without an offset gets 0 if the queue's first message is recent.
 func (s *Store) Get(ctx context.Context, q group.Queue, young bool) (int64, error) {
 	switch {
 	case s.File != nil:

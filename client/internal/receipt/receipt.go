@@ -13,7 +13,7 @@ import (
 // Source is a topic that a group pops at one broker, by the names that the servers know.
 type Source struct{ Group, Topic, Broker string }
 
-// Receipt is that of one message.
+// Receipt identifies the lease of one popped message to the server.
 type Receipt struct {
 	Source *Source
 	Queue  int32
@@ -33,8 +33,8 @@ const (
 // maxSpread is how far apart messages may be that one pop gives of a queue: acknowledgements have a bit for each offset between them.
 const maxSpread = 1 << 20
 
-// Read takes the receipt of a message: servers write it into those from retry topics, and give the parts of the others. last is that of the one before,
-// which mostly is from the same queue.
+// Read extracts a message's receipt. Servers write it into messages from retry topics; for others it is assembled from the response header.
+// last is the previous message's receipt, which is usually from the same queue.
 func (r *Receipt) Read(h *protocol.PopMessageResponse, rec *message.Record, last *Receipt) error {
 	if text, ok := message.Property(rec.Properties, message.PropertyPopReceipt); ok {
 		if err := r.parse(string(text)); err != nil {
@@ -120,7 +120,7 @@ func valueOf(list []byte, key string) (int64, bool) {
 	return 0, false
 }
 
-// Attempt is which one it is of a message that was popped in order: it stays in its queue, and the header counts.
+// Attempt returns the delivery attempt of a message from an ordered pop. Such a message stays in its queue, so the count is in the header.
 func (r *Receipt) Attempt(counts []byte) int {
 	n, ok := valueOf(counts, fmt.Sprintf("%d qo%d%%%d", r.kind, r.Queue, r.Offset))
 	if !ok {
@@ -141,7 +141,7 @@ func (r *Receipt) XA() protocol.XAReceipt {
 	return protocol.XAReceipt{Group: []byte(r.Source.Group), Topic: r.topic(), Text: r.text()}
 }
 
-// Hide is the request that has the message come again after a time.
+// Hide returns the request that changes the message's invisibility time to d.
 func (r *Receipt) Hide(d time.Duration) *protocol.ChangeInvisibleTimeRequest {
 	return &protocol.ChangeInvisibleTimeRequest{
 		ConsumerGroup: []byte(r.Source.Group), Topic: r.topic(), QueueId: r.Queue, ExtraInfo: r.text(), Offset: r.Offset,
@@ -149,7 +149,7 @@ func (r *Receipt) Hide(d time.Duration) *protocol.ChangeInvisibleTimeRequest {
 	}
 }
 
-// Hidden takes the answer to Hide.
+// Hidden updates the receipt from the response to a Hide request.
 func (r *Receipt) Hidden(h *protocol.ChangeInvisibleTimeResponse) {
 	r.start, r.popped, r.invisible, r.revive = r.Offset, h.PopTime, h.InvisibleTime, int64(h.ReviveQid)
 }

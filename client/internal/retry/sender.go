@@ -31,8 +31,8 @@ type Message struct {
 	Flag, SysFlag    int32
 	Born             int64 // ms
 	Position         int64 // in the broker's log
-	Retried          int32 // as the stored record says
-	Attempt          int   // that has failed, as the member counts
+	Retried          int32 // the retry count in the stored record
+	Attempt          int   // the number of the failed attempt, as the member counts
 	Report           failure.Report
 }
 
@@ -54,7 +54,7 @@ func (s *Sender) Send(ctx context.Context, q group.Queue, d *Message, level int3
 	return s.sendBack(ctx, q, d, level)
 }
 
-// A message is sent back by its place in the log, or as a copy. switchAfter is after how many failures of one way the other is tried.
+// switchAfter is the number of failures after which a send-back switches between its two methods: by log position, and as a copy.
 const switchAfter = 3
 
 // PropertyReadFrom names the topic of dead letters that a retry is from: RETRY_TOPIC goes on naming that of the first attempt.
@@ -103,7 +103,7 @@ func (s *Sender) sendBackOnce(ctx context.Context, q group.Queue, d *Message, le
 	return err
 }
 
-// Spent are properties that have had their effect, and would have it again in a copy.
+// Spent lists the properties that have had their effect and must be removed from a copy.
 var Spent = []string{
 	message.PropertyHalf, message.PropertyDelayLevel, message.PropertyTimerDelayMs, message.PropertyTimerDelaySec, message.PropertyTimerDeliverMs,
 	message.PropertyTimerOutMs, message.PropertyRealTopic, message.PropertyRealQueueID, message.PropertyLastAttempt, failure.PropertyAfter,

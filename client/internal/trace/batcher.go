@@ -27,7 +27,7 @@ type Batcher struct {
 	closed bool
 }
 
-// escape keeps what separates records out of them.
+// escape removes record and field separators from a value.
 var escape = strings.NewReplacer("\x01", " ", "\x02", " ")
 
 // add takes a record, whose last fields may be missing.

@@ -1,4 +1,5 @@
-// Package outboxfile keeps an outbox in a local file, for programs that have no database, or whose messages belong to no change in it.
+// Package outboxfile stores an outbox in a local file. It is for programs that have no database, or whose messages are not part of a
+// database transaction.
 //
 //	store, err := outboxfile.Open("/var/lib/shop/outbox")
 //	defer store.Close()
@@ -6,14 +7,19 @@
 //	go box.Run(ctx)
 //	sent, kept, err := box.Send(ctx, m)
 //
-// What was added is on the disk, also after a power cut. One process has the file at a time; `metaq outbox` looks into it while none does.
-// The file has the size of the most that was ever in it.
+// Added messages are synced to disk and survive a power cut. Only one process can open the file at a time; `metaq outbox` can inspect it
+// while no other process has it open. The file never shrinks.
 //
-// # Inside
+// # File format
 //
-// The file is one of go.etcd.io/bbolt. Buckets: messages (number → when it was added, ms, its lane, and the message), troubles (number → what came of attempts,
-// JSON), lanes (lane and number of each message that has an OrderKey), totals. Numbers are big endian, so that the oldest comes first. Leases, and when
-// a lane is tried again, are in memory only.
+// The file is a go.etcd.io/bbolt database with these buckets:
 //
-// Goroutines: none. Files: the one.
+//   - messages: sequence number → the time added (in ms), the lane (see outbox.Lane), and the message.
+//   - troubles: sequence number → the results of failed attempts, as JSON.
+//   - lanes: the lane and sequence number of each message that has an OrderKey.
+//   - totals: counters for the whole file.
+//
+// Numbers are big-endian, so that the oldest message sorts first. Leases and the retry times of lanes are kept only in memory.
+//
+// Goroutines: none. Files: the outbox file.
 package outboxfile

@@ -15,35 +15,35 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 )
 
-// ErrInUse says that another process has the file.
+// ErrInUse means that another process has the file open.
 var ErrInUse = errors.New("file is in use by another process")
 
-// Store is an outbox.Store in a file. Its methods may be called by any goroutine.
+// Store is an outbox.Store in a file. It is safe for concurrent use.
 type Store struct {
 	db       *bbolt.DB
 	most     int
 	mostSize int64
 
-	mu     sync.Mutex // guards the following
-	token  string     // of who has taken messages, until then
-	until  time.Time
-	resume map[int64]time.Time // when lanes are tried again
-	blind  blind
+	mu            sync.Mutex // guards the following
+	token         string     // identifies the current lease on taken messages
+	until         time.Time
+	resume        map[int64]time.Time // when lanes are tried again
+	skippedPrefix skippedPrefix
 }
 
-// blind is a front part of the file that has nothing to be sent for some time: what is there is refused, or its lane waits. It is not looked at
-// meanwhile, for it may be long.
-type blind struct {
+// skippedPrefix is a prefix of the file that has nothing to send for some time, because its messages are refused or their lanes are
+// backing off. Scans skip it meanwhile, since it may be long.
+type skippedPrefix struct {
 	to    int64 // number of its last message
 	until time.Time
 }
 
 var _ outbox.Scanner = (*Store)(nil)
 
-// Option is a setting of a [Store].
+// Option configures a [Store].
 type Option func(*Store)
 
-// Max is how many messages there may be, and how many bytes they have in all: default 1,000,000 and 1 GiB.
+// Max limits the number of stored messages and their total size in bytes. Default: 1,000,000 and 1 GiB.
 func Max(messages int, bytes int64) Option {
 	return func(s *Store) { s.most, s.mostSize = messages, bytes }
 }
@@ -62,7 +62,7 @@ var (
 // patience is how long Open waits for a process that is just ending.
 const patience = time.Second
 
-// Open opens a file, and makes it if there is none. Errors: [ErrInUse].
+// Open opens an outbox file, and creates it if necessary. Errors: [ErrInUse].
 func Open(path string, opts ...Option) (*Store, error) {
 	s, err := open(path, false, opts)
 	if err != nil {
@@ -86,7 +86,7 @@ func Open(path string, opts ...Option) (*Store, error) {
 // OpenExisting opens a file that is there already. Errors: [ErrInUse].
 func OpenExisting(path string, opts ...Option) (*Store, error) { return openOld(path, false, opts) }
 
-// OpenReadOnly opens a file that is there to look into it: nothing can be changed. Errors: [ErrInUse].
+// OpenReadOnly opens an existing outbox file for inspection only. Errors: [ErrInUse].
 func OpenReadOnly(path string) (*Store, error) { return openOld(path, true, nil) }
 
 func openOld(path string, readOnly bool, opts []Option) (*Store, error) {
@@ -127,7 +127,7 @@ func open(path string, readOnly bool, opts []Option) (*Store, error) {
 	case err != nil:
 		return nil, fmt.Errorf("open outbox %s: %w", path, err)
 	}
-	db.MaxBatchDelay = time.Millisecond // who adds at the same time shares a sync of the disk; a single one hardly waits
+	db.MaxBatchDelay = time.Millisecond // concurrent adds share one disk sync, and a single add hardly waits
 	s.db = db
 	return s, nil
 }

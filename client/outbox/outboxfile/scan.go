@@ -15,7 +15,7 @@ import (
 // window is how many messages one Search reads.
 const window = 5000
 
-// Bounds gives the lowest and the highest number of a message, or zeros.
+// Bounds returns the lowest and the highest sequence number, or zeros if the store is empty.
 func (s *Store) Bounds(context.Context) (oldest, newest int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -32,7 +32,7 @@ func (s *Store) Bounds(context.Context) (oldest, newest int64, err error) {
 	return oldest, newest, err
 }
 
-// Search finds the first message that may leave among the next 5,000.
+// Search finds the first sendable message among the next 5,000.
 func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,13 +76,13 @@ func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease tim
 	return taken, nil
 }
 
-// scan gives the first n messages that may leave and pass a filter.
+// scan returns the first n messages that may leave and pass a filter.
 func (s *Store) scan(tx *bbolt.Tx, f outbox.Filter, n int) (found []outbox.Entry, err error) {
-	now, held := time.Now(), map[int64]bool{}
+	now, blocked := time.Now(), map[int64]bool{}
 	c := tx.Bucket(messages).Cursor()
 	for k, v := c.Seek(number(f.After + 1)); k != nil && len(found) < n && (f.UpTo == 0 || parseNumber(k) <= f.UpTo); k, v = c.Next() {
 		lane, topic := laneOf(v), string(topicOf(v))
-		if held[lane] || slices.Contains(f.Skip, topic) {
+		if blocked[lane] || slices.Contains(f.Skip, topic) {
 			continue
 		}
 		t, err := troubleOf(tx, k)
@@ -99,7 +99,7 @@ func (s *Store) scan(tx *bbolt.Tx, f outbox.Filter, n int) (found []outbox.Entry
 		resume, failed := s.resume[lane]
 		waits := (failed || t.Attempts > 0) && (f.UntriedOnly || slices.Contains(f.SkipRetries, topic) || now.Sub(resume) < f.Overdue[topic])
 		if waits || head != 0 && head <= f.After {
-			held[lane] = true
+			blocked[lane] = true
 		} else {
 			found = append(found, entry(k, v, t))
 		}
@@ -114,7 +114,7 @@ func topicOf(value []byte) []byte {
 	return topic
 }
 
-// headOf is the number of the first message of a lane that is still to be sent, or 0. It knows lanes of messages with an OrderKey only.
+// headOf returns the sequence number of a lane's first unsent message, or 0. Only messages with an OrderKey are indexed by lane.
 func headOf(tx *bbolt.Tx, lane int64) (int64, error) {
 	prefix := number(lane)
 	c := tx.Bucket(lanes).Cursor()

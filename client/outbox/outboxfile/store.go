@@ -15,14 +15,14 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 )
 
-// trouble is what came of attempts to send a message.
+// trouble records the failed attempts to send a message.
 type trouble struct {
 	Attempts int    `json:"attempts"`
 	Refused  bool   `json:"refused,omitempty"`
 	Problem  string `json:"problem"`
 }
 
-// Add keeps messages. They are on the disk when it returns.
+// Add stores messages. They are synced to disk when it returns.
 func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -68,7 +68,7 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 	return nil
 }
 
-// Waiting tells whether messages of a lane are there that are still to be sent. It knows lanes of messages with an OrderKey only.
+// Waiting reports whether a lane (see outbox.Lane) has unsent messages. Only messages with an OrderKey count.
 func (s *Store) Waiting(ctx context.Context, lane int64) (there bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -90,7 +90,7 @@ func troubleOf(tx *bbolt.Tx, key []byte) (t trouble, err error) {
 	return t, err
 }
 
-// A value begins with when it was added, and its lane.
+// A stored value begins with the time at which the message was added, and its lane.
 const valueHead = 16
 
 // laneOf is the lane of a message as it is stored.
@@ -115,7 +115,7 @@ func entry(key, value []byte, t trouble) outbox.Entry {
 	return e
 }
 
-// Take gives the oldest messages whose lanes do not wait for the next attempt.
+// Take leases and returns the oldest messages whose lanes (see outbox.Lane) are not backing off.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) (taken []outbox.Entry, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -128,12 +128,12 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 			delete(s.resume, lane)
 		}
 	}
-	if !now.Before(s.blind.until) {
-		s.blind = blind{until: now.Add(time.Hour)}
+	if !now.Before(s.skippedPrefix.until) {
+		s.skippedPrefix = skippedPrefix{until: now.Add(time.Hour)}
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(messages).Cursor()
-		for k, v := c.Seek(number(s.blind.to + 1)); k != nil && len(taken) < n; k, v = c.Next() {
+		for k, v := c.Seek(number(s.skippedPrefix.to + 1)); k != nil && len(taken) < n; k, v = c.Next() {
 			resume, later := s.resume[laneOf(v)]
 			if !later {
 				t, err := troubleOf(tx, k)
@@ -146,16 +146,16 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 				}
 			}
 			if len(taken) == 0 {
-				s.blind.to = parseNumber(k)
-				if later && resume.Before(s.blind.until) {
-					s.blind.until = resume
+				s.skippedPrefix.to = parseNumber(k)
+				if later && resume.Before(s.skippedPrefix.until) {
+					s.skippedPrefix.until = resume
 				}
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		s.blind = blind{}
+		s.skippedPrefix = skippedPrefix{}
 		return nil, fmt.Errorf("read outbox: %w", err)
 	}
 	if len(taken) > 0 {
@@ -164,7 +164,7 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 	return taken, nil
 }
 
-// Settle removes what was sent, and notes what was not.
+// Settle removes the sent messages and records the failures of the others.
 func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcome) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -182,7 +182,7 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 			}
 			if _, paused := s.resume[laneOf(value)]; paused {
 				delete(s.resume, laneOf(value))
-				s.blind = blind{}
+				s.skippedPrefix = skippedPrefix{}
 			}
 			if o.Sent {
 				if err := remove(tx, key, value); err != nil {
@@ -232,7 +232,7 @@ func remove(tx *bbolt.Tx, key, value []byte) error {
 	return count(tx, -1, -size)
 }
 
-// Stats counts.
+// Stats returns the size and age of the backlog.
 func (s *Store) Stats(context.Context) (stats outbox.Stats, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(troubles).Cursor()
@@ -267,7 +267,7 @@ func (s *Store) Stats(context.Context) (stats outbox.Stats, err error) {
 	return stats, nil
 }
 
-// List gives messages in order.
+// List returns, in order, at most n messages whose sequence numbers are greater than after.
 func (s *Store) List(_ context.Context, after int64, n int) (list []outbox.Entry, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(messages).Cursor()
@@ -286,22 +286,22 @@ func (s *Store) List(_ context.Context, after int64, n int) (list []outbox.Entry
 	return list, nil
 }
 
-// Drop gives messages up.
+// Drop deletes messages by sequence number, and returns how many existed.
 func (s *Store) Drop(_ context.Context, seqs ...int64) (int, error) {
 	return s.each("drop from outbox", seqs, remove)
 }
 
-// Retry has messages sent soon.
+// Retry makes refused or backed-off messages due again, and returns how many existed.
 func (s *Store) Retry(_ context.Context, seqs ...int64) (int, error) {
 	n, err := s.each("retry messages of outbox", seqs, func(tx *bbolt.Tx, key, _ []byte) error { return tx.Bucket(troubles).Delete(key) })
 	s.mu.Lock()
 	clear(s.resume)
-	s.blind = blind{}
+	s.skippedPrefix = skippedPrefix{}
 	s.mu.Unlock()
 	return n, err
 }
 
-// each does something with messages of certain numbers, and tells how many there were.
+// each applies a function to the messages with the given sequence numbers, and returns how many existed.
 func (s *Store) each(what string, seqs []int64, do func(tx *bbolt.Tx, key, value []byte) error) (n int, err error) {
 	err = s.db.Update(func(tx *bbolt.Tx) error {
 		for _, seq := range seqs {

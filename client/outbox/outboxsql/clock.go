@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// setBack is how far the database's clock has to go back to be worth a look at all rows.
+// setBack is how far the database's clock must go back to justify a scan of all rows.
 const setBack = time.Second
 
-// followClock notices that the database's clock was set back, which would hold messages up until it is there again. Lanes that rest are tried at once
-// then, and leases begin anew.
+// followClock detects that the database's clock was set back, which would block messages until it catches up. Lanes that are backing off
+// are then retried at once, and leases restart.
 func (s *Store) followClock(ctx context.Context, lease time.Duration) error {
 	var now, added int64
 	before, statement := s.clock.Load(), "SELECT {now}, 0"

@@ -1,21 +1,24 @@
-// Package outboxsql keeps an outbox in tables of the application's own database: PostgreSQL, MySQL or SQLite, by any driver of database/sql.
+// Package outboxsql stores an outbox in the application's database: PostgreSQL, MySQL or SQLite, with any database/sql driver.
 //
 //	tx, err := db.BeginTx(ctx, nil)
 //	// … the change: an order, a payment …
 //	err = store.Put(ctx, tx, &client.Message{Topic: "orders", Body: body})
-//	err = tx.Commit() // both are there now, or neither
+//	err = tx.Commit() // commits both the change and the message, or neither
 //	box.Wake()
 //
-// Messages with the same OrderKey leave in the order of Put. Where two transactions race for the same thing, that is the order of their changes if each
-// changes the thing first, and puts the message afterwards.
+// Messages with the same OrderKey are sent in the order of the calls to Put. If concurrent transactions change the same row, each should
+// change the row first and call Put afterwards. The messages are then in the order of the changes.
 //
 // # Tables
 //
-// metaq_outbox has a row for each message that has not been sent yet (named otherwise by [Table]), metaq_outbox_slots 64 rows: a slot is an equal part of
-// all lanes. Who sends leases the slots of the oldest messages, sends them, and gives the slots back, so that any number of processes share the
-// work, and lanes stay in order. [Store.Migrate] makes the tables and changes them for newer versions; [Schema] gives the statements to those who do so
-// themselves. The clock for leases is the database's. When it is set back, leases begin anew; when it jumps ahead they end early, and two
-// processes may send the same message, with the same id.
+// The table metaq_outbox has one row for each unsent message; [Table] changes the name. The table metaq_outbox_slots has 64 rows, the
+// slots, among which the lanes (see outbox.Lane) are divided evenly. A sender leases the slots of the oldest messages, sends the messages,
+// and releases the slots. Any number of processes can therefore share the work while each lane stays in order.
+//
+// [Store.Migrate] creates and upgrades the tables; [Schema] returns the statements for use with your own migration tool.
+//
+// Leases use the database's clock. If that clock is set back, leases start over. If it jumps ahead, leases end early, and two processes may
+// send the same message, with the same ID.
 //
 // Goroutines: none. Files: none.
 package outboxsql

@@ -8,10 +8,10 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// slots is how many parts the lanes are in. The low bits of a lane are its slot.
+// slots is the number of leasable partitions of the lanes. The low bits of a lane are its slot.
 const slots = 64
 
-// steps are all statements that ever made and changed the tables. Only what comes behind them may be new.
+// steps returns all migration statements, in order. New ones may only be appended.
 func steps(d sqldb.Dialect, table string) []string {
 	numbers := make([]string, slots)
 	for i := range numbers {
@@ -42,10 +42,10 @@ func steps(d sqldb.Dialect, table string) []string {
 	return all
 }
 
-// Schema is what [Store.Migrate] does, statement by statement. Those of later versions are added at the end.
+// Schema returns the statements that [Store.Migrate] runs, in order. Later versions only append to the list.
 func Schema(d sqldb.Dialect, table string) []string { return d.All(steps(d, table)) }
 
-// Migrate makes the tables, or brings them to the newest form. Any number of processes may call it at the same time.
+// Migrate creates or upgrades the tables. Any number of processes may call it at the same time.
 func (s *Store) Migrate(ctx context.Context) error {
 	return sqldb.MigrateTable(ctx, s.db, s.d, s.table, steps(s.d, s.table))
 }

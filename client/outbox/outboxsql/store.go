@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// Store is an outbox.Store in a database. Its methods may be called by any goroutine.
+// Store is an outbox.Store in a database. It is safe for concurrent use.
 type Store struct {
 	db    *sql.DB
 	d     sqldb.Dialect
@@ -23,25 +23,25 @@ type Store struct {
 	clock atomic.Int64 // the database's at the last Take, ms since 1970
 	terms atomic.Pointer[terms]
 
-	mu      sync.Mutex // guards the following: an estimate of how much is there
-	counted time.Time
-	there   int
-	blind   blind
+	mu            sync.Mutex // guards the following: an estimate of how much is there
+	counted       time.Time
+	there         int
+	skippedPrefix skippedPrefix
 }
 
 var _ outbox.Scanner = (*Store)(nil)
 
-// Option is a setting of a [Store].
+// Option configures a [Store].
 type Option func(*Store)
 
 // Table names the table, with or without a schema: default metaq_outbox.
 func Table(name string) Option { return func(s *Store) { s.table = name } }
 
-// MaxMessages is how many messages there may be: default 1,000,000. They are counted once a second, or less often if that is slow,
-// so it may be a few more.
+// MaxMessages limits the number of stored messages. Rows are counted once a second, or less often if that is slow, so the limit may be
+// exceeded slightly. Default: 1,000,000.
 func MaxMessages(n int) Option { return func(s *Store) { s.most = n } }
 
-// New makes a store with the tables that [Store.Migrate] has made.
+// New creates a store. [Store.Migrate] creates its tables.
 func New(db *sql.DB, d sqldb.Dialect, opts ...Option) (*Store, error) {
 	s := &Store{db: db, d: d, table: "metaq_outbox", most: 1_000_000}
 	for _, set := range opts {
@@ -78,11 +78,11 @@ func (s *Store) within(ctx context.Context, do func(tx *sql.Tx) error) error {
 	return sqldb.Retry(ctx, func() error { return d.Within(ctx, s.db, do) })
 }
 
-// Put keeps messages within a transaction of the application: they are sent after it was committed, and never if it is not. Errors:
-// outbox.ErrFull, client.ErrInvalid, and those of the database; the transaction has to be rolled back then. After a [sqldb.Conflict] it may be run again.
+// Put stores messages within the application's transaction. They are sent only if it commits. Errors: outbox.ErrFull, client.ErrInvalid,
+// and database errors. After an error, roll the transaction back; after a [sqldb.Conflict] it may be run again.
 //
-// The rows go into the table of tx's database. Package database/sql does not tell which that is, so an application with several databases needs a
-// store and a running outbox for each that has the table. A transaction that has ended gives sql.ErrTxDone.
+// The rows go into the table of tx's database. Package database/sql does not reveal which database that is, so an application with several
+// databases needs a store and a running outbox for each one that has the table. A finished transaction causes sql.ErrTxDone.
 func (s *Store) Put(ctx context.Context, tx *sql.Tx, ms ...*client.Message) error {
 	if tx == nil {
 		return fmt.Errorf("put into outbox: %w: the transaction is nil; without one, use Add", client.ErrInvalid)
@@ -100,7 +100,7 @@ func (s *Store) put(ctx context.Context, on sqldb.Runner, ms []*client.Message) 
 			return fmt.Errorf("put into outbox: %w", err)
 		}
 	}
-	if err := s.room(ctx, on, len(ms)); err != nil {
+	if err := s.checkCapacity(ctx, on, len(ms)); err != nil {
 		return fmt.Errorf("put into outbox: %w", err)
 	}
 	for len(ms) > 0 {
@@ -123,8 +123,8 @@ func (s *Store) put(ctx context.Context, on sqldb.Runner, ms []*client.Message) 
 	return nil
 }
 
-// room counts messages that come, and now and then those that are there.
-func (s *Store) room(ctx context.Context, on sqldb.Runner, more int) error {
+// checkCapacity checks that more messages fit. It counts additions, and occasionally recounts the stored rows.
+func (s *Store) checkCapacity(ctx context.Context, on sqldb.Runner, more int) error {
 	s.mu.Lock()
 	old := time.Since(s.counted) > time.Second
 	if old {
@@ -162,12 +162,12 @@ func (s *Store) count(ctx context.Context, on sqldb.Runner) (there int, err erro
 	return there, err
 }
 
-// Add keeps messages in a transaction of its own.
+// Add stores messages in a new transaction.
 func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 	return s.within(ctx, func(tx *sql.Tx) error { return s.put(ctx, tx, ms) })
 }
 
-// Waiting tells whether messages of a lane are there that are still to be sent.
+// Waiting reports whether a lane (see outbox.Lane) has unsent messages.
 func (s *Store) Waiting(ctx context.Context, lane int64) (there bool, err error) {
 	err = s.query(ctx, s.db, func(func(...any) error) error { there = true; return nil },
 		"SELECT 1 FROM {t} WHERE lane = ? AND refused = 0 LIMIT 1", lane)

@@ -14,7 +14,7 @@ import (
 // atOnce is how many slots one Take leases at most: others shall find some as well.
 const atOnce = 16
 
-// Take leases the slots that the oldest messages are in, and gives messages of them.
+// Take leases the slots that contain the oldest messages, and returns messages from those slots.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) ([]outbox.Entry, error) {
 	return s.take(ctx, token, n, lease, func() (sighting, error) { return s.lookPastBlind(ctx, n) })
 }
@@ -47,8 +47,8 @@ func (s *Store) take(ctx context.Context, token string, n int, lease time.Durati
 	return entries, nil
 }
 
-// readLeased reads the messages of a lease in a new query, so that those are gone which the slots' last holder has sent. It names the slots:
-// with a subquery, PostgreSQL expects few rows and sorts the whole backlog.
+// readLeased reads the messages of a lease in a new query, which omits those that the slots' previous owner has sent. It lists the slots
+// explicitly: with a subquery, PostgreSQL expects few rows and sorts the whole backlog.
 func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Filter) ([]outbox.Entry, error) {
 	var slots []any
 	err := s.committed(ctx, func(scan func(...any) error) error {
@@ -67,7 +67,7 @@ func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Fi
 	return s.read(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, c.args, []any{n})...)
 }
 
-// release gives the slots back, whatever err was.
+// release releases the leased slots, regardless of err.
 func (s *Store) release(ctx context.Context, on sqldb.Runner, token string, err error) error {
 	_, failed := s.exec(ctx, on, "UPDATE {t}_slots SET holder = '', until = 0 WHERE holder = ?", token)
 	if err == nil {
@@ -100,7 +100,7 @@ func (s *Store) read(ctx context.Context, where string, args ...any) (entries []
 	return entries, nil
 }
 
-// Settle removes what was sent, notes what was not, and gives the slots back.
+// Settle removes the sent messages, records the failures of the others, and releases the slots.
 func (s *Store) Settle(ctx context.Context, token string, outcomes []outbox.Outcome) error {
 	err := s.settle(ctx, token, outcomes, valid)
 	if err != nil && slices.ContainsFunc(outcomes, func(o outbox.Outcome) bool { return ascii(o.Problem) != o.Problem }) {
@@ -145,7 +145,7 @@ func (s *Store) settle(ctx context.Context, token string, outcomes []outbox.Outc
 // deletion is the statement that removes n messages.
 func (s *Store) deletion(n int) string { return s.d.DeleteByKey(s.table, "seq", n) }
 
-// each runs a statement for messages with certain numbers, and tells how many there were.
+// each runs a statement for the messages with the given sequence numbers, and returns how many existed.
 func (s *Store) each(ctx context.Context, on sqldb.Runner, statement func(n int) string, seqs []int64) (all int, err error) {
 	for len(seqs) > 0 {
 		now := seqs[:min(len(seqs), 500)]
@@ -163,7 +163,7 @@ func (s *Store) each(ctx context.Context, on sqldb.Runner, statement func(n int)
 	return all, nil
 }
 
-// Stats counts.
+// Stats returns the size and age of the backlog.
 func (s *Store) Stats(ctx context.Context) (outbox.Stats, error) {
 	var stats outbox.Stats
 	err := s.committed(ctx, func(scan func(...any) error) error {
@@ -185,12 +185,12 @@ func (s *Store) Stats(ctx context.Context) (outbox.Stats, error) {
 	return stats, nil
 }
 
-// List gives messages in order.
+// List returns, in order, at most n messages whose sequence numbers are greater than after.
 func (s *Store) List(ctx context.Context, after int64, n int) ([]outbox.Entry, error) {
 	return s.read(ctx, "WHERE m.seq > ? ORDER BY m.seq LIMIT ?", after, n)
 }
 
-// Drop gives messages up.
+// Drop deletes messages by sequence number, and returns how many existed.
 func (s *Store) Drop(ctx context.Context, seqs ...int64) (int, error) {
 	n, err := s.each(ctx, s.db, s.deletion, seqs)
 	if err != nil {
@@ -199,13 +199,13 @@ func (s *Store) Drop(ctx context.Context, seqs ...int64) (int, error) {
 	return n, nil
 }
 
-// Retry has messages sent soon.
+// Retry makes refused or backed-off messages due again, and returns how many existed.
 func (s *Store) Retry(ctx context.Context, seqs ...int64) (int, error) {
 	n, err := s.each(ctx, s.db, func(n int) string {
 		return "UPDATE {t} SET attempts = 0, refused = 0, resume = {now} WHERE seq IN (" + sqldb.List(n) + ")"
 	}, seqs)
 	s.mu.Lock()
-	s.blind = blind{}
+	s.skippedPrefix = skippedPrefix{}
 	s.mu.Unlock()
 	if err != nil {
 		return n, fmt.Errorf("retry messages of outbox: %w", err)

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// How many characters the columns id and problem can have. They are for people; the message itself is in the column data.
+// Maximum lengths of the columns id and problem, which are for human readers. The message itself is in the column data.
 const (
 	longestID      = 255
 	longestProblem = 1000
 )
 
-// short cuts a text off after so many characters.
+// short truncates a text to a number of characters.
 func short(text string, most int) string {
 	if len(text) <= most {
 		return text

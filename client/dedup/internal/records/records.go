@@ -29,7 +29,7 @@ func Of(name string, m *client.Delivery, key string) Names {
 	return names
 }
 
-// generated tells whether an ID has the form of those that clients generate, which are unique across topics.
+// generated reports whether an ID has the form of those that clients generate, which are unique across topics.
 func generated(id string) bool {
 	return len(id) >= 32 && strings.TrimLeft(id, "0123456789ABCDEFabcdef") == ""
 }

@@ -16,7 +16,8 @@ const (
 	fewRefused = 1000 // fewer refused rows are not worth a cursor
 )
 
-// Bounds gives the lowest and the highest number of a message, or zeros. A few refused messages before the first waiting one do not count.
+// Bounds returns the lowest and the highest sequence number, or zeros if the store is empty. A few refused messages before the first
+// waiting one do not count.
 func (s *Store) Bounds(ctx context.Context) (oldest, newest int64, err error) {
 	waiting := fmt.Sprint("(SELECT MIN(seq) FROM (SELECT seq, refused FROM {t} ORDER BY seq LIMIT ", fewRefused, ") m WHERE refused = 0)")
 	err = s.committed(ctx, func(scan func(...any) error) error { return scan(&oldest, &newest) },
@@ -24,7 +25,7 @@ func (s *Store) Bounds(ctx context.Context) (oldest, newest int64, err error) {
 	return oldest, newest, err
 }
 
-// Search finds the first message that may leave among the next 5,000.
+// Search finds the first sendable message among the next 5,000.
 func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, error) {
 	w := outbox.Window{End: f.UpTo}
 	err := s.committed(ctx, func(scan func(...any) error) error { return scan(&w.End) },
@@ -77,9 +78,10 @@ func (s *Store) look(ctx context.Context, f outbox.Filter, n int) (sighting, err
 	return seen, err
 }
 
-// blind is a front part of the table that had nothing to be sent when we looked: its lanes wait, or others have them. When it is so long that a look takes
-// time, it is not looked at again for nine times as long: the database has other work. What is in it leaves that much later.
-type blind struct {
+// skippedPrefix is a prefix of the table that had nothing to send at the last scan, because its lanes are backing off or leased. If the
+// scan was slow, the prefix is skipped for nine times its duration, to limit the load on the database. Its messages are delayed
+// accordingly.
+type skippedPrefix struct {
 	to    int64 // number of its last message
 	until time.Time
 }
@@ -90,7 +92,7 @@ const slowLook = 10 * time.Millisecond
 // lookPastBlind is the look for callers that keep no cursor of their own.
 func (s *Store) lookPastBlind(ctx context.Context, n int) (sighting, error) {
 	s.mu.Lock()
-	b := s.blind
+	b := s.skippedPrefix
 	s.mu.Unlock()
 	asked := time.Now()
 	if asked.Before(b.until) {
@@ -104,17 +106,17 @@ func (s *Store) lookPastBlind(ctx context.Context, n int) (sighting, error) {
 	way := start.Sub(asked) // to the database and back: that is no reason to look less often
 	seen, err := s.look(ctx, outbox.Filter{}, n)
 	if err == nil {
-		s.looked(min(newest, seen.first-1), time.Since(start)-way)
+		s.recordEmptyScan(min(newest, seen.first-1), time.Since(start)-way)
 	}
 	return seen, err
 }
 
-// looked notes that a look at the whole table found nothing up to a message, and how long it took.
-func (s *Store) looked(nothingTo int64, took time.Duration) {
+// recordEmptyScan records that a full scan found nothing to send up to a sequence number, and how long the scan took.
+func (s *Store) recordEmptyScan(nothingTo int64, took time.Duration) {
 	if took < slowLook {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.blind = blind{to: nothingTo, until: time.Now().Add(9 * took)}
+	s.skippedPrefix = skippedPrefix{to: nothingTo, until: time.Now().Add(9 * took)}
 }

@@ -17,42 +17,42 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// parcel is a message, or a batch, that is ready to be sent, as often as that takes.
-type parcel struct {
-	m       *Message // of a batch, the first
-	group   string   // of the producer, as the servers know it
-	topic   string   // the same
-	id      string
-	props   []byte
-	body    []byte
-	sysFlag int32
-	born    int64
-	count   int64 // messages
-	batch   bool
-	at      int               // index+1 of the queue that it has to go to, or 0
-	to      cluster.Place     // that was tried last; of the first attempt, nowhere
-	makes   bool              // the topic does not exist yet
-	greet   bool              // the server has to know our group first, for it will ask something
-	code    int32             // of the request, if it is none of the usual ones
-	probe   bool              // a connection has failed: the next one has to answer before it gets the message
-	doubt   bool              // an attempt that has failed may have stored it
-	piece   bool              // of a large body: its message has not left yet
-	crowded bool              // it is asynchronous, and has entered beside many others
-	done    func(Sent, error) // the application's callback
-	notify  func(Sent, error) // ours, which waits for nothing
-	own     Message           // m, after detach
-	buffer  []byte            // for the body, after detach
-	parts   []*parcel         // of a batch
+// pendingSend is an encoded message or batch, with the state of its send across all attempts.
+type pendingSend struct {
+	m            *Message // of a batch, the first
+	group        string   // of the producer, as the servers know it
+	topic        string   // the same
+	id           string
+	props        []byte
+	body         []byte
+	sysFlag      int32
+	born         int64
+	count        int64 // messages
+	batch        bool
+	at           int               // index+1 of the queue that it has to go to, or 0
+	to           cluster.Place     // that was tried last; of the first attempt, nowhere
+	createsTopic bool              // the topic does not exist yet
+	greet        bool              // the server has to know our group first, for it will ask something
+	code         int32             // of the request, if it is none of the usual ones
+	probe        bool              // a connection has failed: the next one has to answer before it gets the message
+	maybeStored  bool              // an attempt that has failed may have stored it
+	piece        bool              // of a large body: its message has not left yet
+	crowded      bool              // it is asynchronous, and has entered beside many others
+	done         func(Sent, error) // the application's callback
+	notify       func(Sent, error) // ours, which waits for nothing
+	own          Message           // m, after detach
+	buffer       []byte            // for the body, after detach
+	parts        []*pendingSend    // of a batch
 
-	flight inflight.Send
-	merged *merge.Batch[mergedSend] // in place of parts
+	reservation inflight.Send
+	merged      *merge.Batch[mergedSend] // used instead of parts for a merged batch
 
-	// Of an asynchronous one with a fixed queue.
+	// The following fields are for an asynchronous send with a fixed queue.
 	sequence *sequence
 	number   int64     // in the sequence
 	tried    int       // attempts that count against Retries
 	alone    bool      // nothing else of the sequence may be under way with its next attempt
-	until    time.Time // the end of SendLimit, from when it was first held
+	until    time.Time // the SendLimit deadline, counted from when the send first waited in its sequence
 
 	watching []func(Sent, error) // observers
 	sent     Sent                // what became of it
@@ -68,22 +68,22 @@ type parcel struct {
 }
 
 // set adds a property.
-func (pc *parcel) set(name, value string) {
+func (pc *pendingSend) set(name, value string) {
 	if message.ValidProperty(name, value) {
 		pc.props = message.AppendProperty(pc.props, name, value)
 	}
 }
 
-func (pc *parcel) size() int64 { return int64(len(pc.body) + len(pc.props) + len(pc.topic)) }
+func (pc *pendingSend) size() int64 { return int64(len(pc.body) + len(pc.props) + len(pc.topic)) }
 
-// How much room for properties, and for a body, an unused parcel may have.
+// The largest property and body buffers that a pooled pendingSend keeps.
 const (
 	maxKept     = 1 << 10
 	maxKeptBody = 16 << 10
 )
 
-// detach makes a parcel that outlives its call independent of the caller's message and memory.
-func (pc *parcel) detach() {
+// detach copies the caller's message and memory, so that the send can outlive its call.
+func (pc *pendingSend) detach() {
 	m, p := pc.m, pc.p
 	pc.own, pc.m = *m, &pc.own
 	pc.own.Body, pc.own.Keys, pc.own.Properties = nil, nil, nil
@@ -99,10 +99,10 @@ func (pc *parcel) detach() {
 	}
 }
 
-func (pc *parcel) detached() bool { return pc.m == &pc.own }
+func (pc *pendingSend) detached() bool { return pc.m == &pc.own }
 
 // dropBody lets go of a body that is not sent again.
-func (pc *parcel) dropBody() {
+func (pc *pendingSend) dropBody() {
 	pc.body = nil
 	if cap(pc.buffer) > maxKeptBody {
 		pc.buffer = nil
@@ -112,19 +112,19 @@ func (pc *parcel) dropBody() {
 	}
 }
 
-// empty gives a parcel with nothing in it.
-func (p *Producer) empty() *parcel {
-	if pc, ok := p.unused.Get().(*parcel); ok {
+// empty returns an empty pendingSend, from the pool if possible.
+func (p *Producer) empty() *pendingSend {
+	if pc, ok := p.unused.Get().(*pendingSend); ok {
 		return pc
 	}
-	pc := &parcel{p: p, group: p.group, props: make([]byte, 0, 96)}
-	pc.answer, pc.flight.Callbacks = pc.answered, pc
-	pc.judge = func(answer *protocol.Command) { pc.sent, pc.err = p.judge(pc, answer) }
+	pc := &pendingSend{p: p, group: p.group, props: make([]byte, 0, 96)}
+	pc.answer, pc.reservation.Callbacks = pc.answered, pc
+	pc.judge = func(answer *protocol.Command) { pc.sent, pc.err = p.parseResponse(pc, answer) }
 	return pc
 }
 
-// parcel makes one of a message that is all right.
-func (p *Producer) parcel(m *Message) *parcel {
+// newPendingSend builds the pendingSend for a validated message.
+func (p *Producer) newPendingSend(m *Message) *pendingSend {
 	pc := p.empty()
 	pc.m, pc.topic, pc.id, pc.body, pc.began, pc.count = m, p.c.o.ns.Wrap(m.Topic), m.ID, m.Body, time.Now(), 1
 	pc.born = pc.began.UnixMilli()
@@ -136,21 +136,21 @@ func (p *Producer) parcel(m *Message) *parcel {
 	return pc
 }
 
-// reuse takes back a parcel that nobody has any more. An observer may have kept what sets properties.
-func (p *Producer) reuse(pc *parcel) {
+// reuse returns a finished pendingSend to the pool, unless an observer may have kept the function that sets its properties.
+func (p *Producer) reuse(pc *pendingSend) {
 	if pc.merged != nil {
 		p.merger.Reuse(pc.merged)
 	}
 	if len(p.c.o.observers) > 0 || cap(pc.props) > maxKept || cap(pc.buffer) > maxKeptBody {
 		return
 	}
-	*pc = parcel{p: p, group: p.group, props: pc.props[:0], buffer: pc.buffer[:0], answer: pc.answer, judge: pc.judge}
-	pc.flight.Callbacks = pc
+	*pc = pendingSend{p: p, group: p.group, props: pc.props[:0], buffer: pc.buffer[:0], answer: pc.answer, judge: pc.judge}
+	pc.reservation.Callbacks = pc
 	p.unused.Put(pc)
 }
 
 // CallNext implements inflight.Callbacks.
-func (pc *parcel) CallNext() bool {
+func (pc *pendingSend) CallNext() bool {
 	if pc.merged != nil {
 		return pc.callNextMerged()
 	}
@@ -162,23 +162,23 @@ func (pc *parcel) CallNext() bool {
 }
 
 // Release implements inflight.Callbacks.
-func (pc *parcel) Release() { pc.p.reuse(pc) }
+func (pc *pendingSend) Release() { pc.p.reuse(pc) }
 
-// largeBody is from what size on a topic is warned of: the log is shared, and large bodies make everybody slower.
+// largeBody is the body size from which a warning is logged, once for each topic. The log is shared, so large bodies slow down all topics.
 const largeBody = 16 << 10
 
-// manner says how a message is prepared.
-type manner struct {
+// prepareMode says how a message is prepared.
+type prepareMode struct {
 	batched  bool // members of batches are not compressed
 	detached bool // the call may return before the message has arrived
 }
 
-// prepare checks m and makes what is sent of it.
-func (p *Producer) prepare(ctx context.Context, m *Message, how manner) (*parcel, error) {
+// prepare validates m and encodes it for sending.
+func (p *Producer) prepare(ctx context.Context, m *Message, how prepareMode) (*pendingSend, error) {
 	if err := m.Check(); err != nil {
 		return nil, err
 	}
-	pc := p.parcel(m)
+	pc := p.newPendingSend(m)
 	if len(m.Body) >= largeBody {
 		if _, warned := p.large.LoadOrStore(m.Topic, true); !warned {
 			p.c.o.log.Warn("large messages slow down everybody who shares the server; this is said once for the topic", "topic", m.Topic, "bytes", len(m.Body))
@@ -205,8 +205,8 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how manner) (*parcel
 	return pc, nil
 }
 
-// admit prepares m and takes room for it among what is under way.
-func (p *Producer) admit(ctx context.Context, m *Message, how manner) (*parcel, error) {
+// admit prepares m and reserves in-flight capacity for it.
+func (p *Producer) admit(ctx context.Context, m *Message, how prepareMode) (*pendingSend, error) {
 	pc, err := p.prepare(ctx, m, how)
 	if err != nil {
 		return nil, err
@@ -214,10 +214,10 @@ func (p *Producer) admit(ctx context.Context, m *Message, how manner) (*parcel, 
 	return pc, p.enter(ctx, pc)
 }
 
-// enter takes room for a parcel.
-func (p *Producer) enter(ctx context.Context, pc *parcel) error {
-	pc.flight.Bytes, pc.flight.Messages = pc.size(), pc.count
-	before, waited, err := p.gate.Enter(ctx, &pc.flight, pc.detached())
+// enter reserves in-flight capacity for a send.
+func (p *Producer) enter(ctx context.Context, pc *pendingSend) error {
+	pc.reservation.Bytes, pc.reservation.Messages = pc.size(), pc.count
+	before, waited, err := p.gate.Enter(ctx, &pc.reservation, pc.detached())
 	pc.crowded, pc.err = pc.detached() && (before >= merge.From || p.merger.Crowded()), err
 	if err != nil {
 		pc.tell()
@@ -228,22 +228,22 @@ func (p *Producer) enter(ctx context.Context, pc *parcel) error {
 	return pc.err
 }
 
-// release ends the way of a parcel, which the caller no longer has.
-func (p *Producer) release(pc *parcel) {
-	p.gate.Leave(&pc.flight)
+// release frees a send's in-flight capacity, notifies the observers, and recycles pc. The caller must not use pc afterwards.
+func (p *Producer) release(pc *pendingSend) {
+	p.gate.Leave(&pc.reservation)
 	pc.tell()
 	p.reuse(pc)
 }
 
-// depart is release for a parcel that has given its room back, and stayed.
-func (p *Producer) depart(pc *parcel) {
+// depart is release for a send whose capacity deliverAndStay has already freed.
+func (p *Producer) depart(pc *pendingSend) {
 	p.gate.Depart()
 	pc.tell()
 	p.reuse(pc)
 }
 
-// together makes a batch of messages of one topic.
-func (p *Producer) together(parts []*parcel) *parcel {
+// newBatch makes a batch of messages of one topic.
+func (p *Producer) newBatch(parts []*pendingSend) *pendingSend {
 	size := 0
 	for _, pc := range parts {
 		size += len(pc.body) + len(pc.props) + merge.MemberBytes
@@ -258,7 +258,7 @@ func (p *Producer) together(parts []*parcel) *parcel {
 }
 
 // batchOf makes a batch whose members are encoded in body.
-func (p *Producer) batchOf(first *parcel, count int64, body []byte) *parcel {
+func (p *Producer) batchOf(first *pendingSend, count int64, body []byte) *pendingSend {
 	batch := p.empty()
 	batch.m, batch.topic, batch.id, batch.at, batch.born, batch.began = first.m, first.topic, first.id, first.at, first.born, first.began
 	batch.batch, batch.count, batch.body = true, count, body
@@ -266,8 +266,8 @@ func (p *Producer) batchOf(first *parcel, count int64, body []byte) *parcel {
 	return batch
 }
 
-// spread gives each message of a stored batch its place: they lie one behind the other.
-func (pc *parcel) spread() {
+// spread derives each message's result from that of its batch, whose offsets are consecutive.
+func (pc *pendingSend) spread() {
 	ids := pc.sent.OffsetID
 	for i, part := range pc.parts {
 		part.sent = pc.sent
@@ -280,12 +280,12 @@ func (pc *parcel) spread() {
 }
 
 // AppendRequest implements remoting.Request: the frame of a send to pc.to.
-func (pc *parcel) AppendRequest(dst []byte, opaque, flag int32) []byte {
+func (pc *pendingSend) AppendRequest(dst []byte, opaque, flag int32) []byte {
 	return append(pc.appendHeader(dst, opaque, flag), pc.body...)
 }
 
 // AppendHead implements remoting.GatherRequest. It never lends the caller's memory, because a call may end before its frame is written.
-func (pc *parcel) AppendHead(dst []byte, opaque, flag int32) ([]byte, remoting.Borrowed) {
+func (pc *pendingSend) AppendHead(dst []byte, opaque, flag int32) ([]byte, remoting.Borrowed) {
 	switch {
 	case len(pc.body) < remoting.MinBorrowed:
 	case pc.merged != nil:
@@ -297,7 +297,7 @@ func (pc *parcel) AppendHead(dst []byte, opaque, flag int32) ([]byte, remoting.B
 }
 
 // appendHeader appends the frame without its body.
-func (pc *parcel) appendHeader(dst []byte, opaque, flag int32) []byte {
+func (pc *pendingSend) appendHeader(dst []byte, opaque, flag int32) []byte {
 	code := int32(protocol.ReqSendMessageV2)
 	switch {
 	case pc.code != 0:
@@ -314,7 +314,7 @@ func (pc *parcel) appendHeader(dst []byte, opaque, flag int32) []byte {
 }
 
 // appendFields appends the header's fields, except for the credentials.
-func (pc *parcel) appendFields(dst []byte) []byte {
+func (pc *pendingSend) appendFields(dst []byte) []byte {
 	dst = protocol.AppendField(dst, "a", pc.group)
 	dst = protocol.AppendField(dst, "b", pc.topic)
 	dst = protocol.AppendField(dst, "c", message.TopicAutoCreate)
@@ -334,7 +334,7 @@ func (pc *parcel) appendFields(dst []byte) []byte {
 }
 
 // request makes the request for an attempt to send pc to pc.to.
-func (p *Producer) request(pc *parcel) remoting.Request {
+func (p *Producer) request(pc *pendingSend) remoting.Request {
 	pc.signed = p.c.o.access.SignFields(pc.appendFields, pc.body)
 	return pc
 }

@@ -15,31 +15,31 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// TopicBodies is where bodies lie that are too large for a message, in pieces. See [LargeBodies].
+// TopicBodies is the topic that stores oversized message bodies, split into pieces. See [LargeBodies].
 const TopicBodies = "METAQ_BODIES"
 
 const propertyApart = largebody.Property
 
-// BodyStore keeps large bodies outside of the servers: see [WithBodyStore], and package client/bodies for folders and S3. It never deletes; that
-// is up to whoever runs it, after the time for which servers keep messages.
+// BodyStore stores large bodies outside the servers. See [WithBodyStore], and package client/bodies for folders and S3. The client never
+// deletes bodies; the store's operator should delete them after the servers' retention time.
 type BodyStore interface {
-	// Put stores a body under a message's id and gives a reference to it, which travels in place of the body.
+	// Put stores a body under a message ID and returns a reference, which is sent instead of the body.
 	Put(ctx context.Context, id string, body []byte) (ref string, err error)
-	// Get reads a body. An error that wraps fs.ErrNotExist says that it is gone for good.
+	// Get reads a body. An error that wraps fs.ErrNotExist means that the body is permanently lost.
 	Get(ctx context.Context, ref string) ([]byte, error)
 }
 
-// ErrNoBody says that the body of a message is damaged, or gone from where it was kept apart: the message is a dead letter.
+// ErrNoBody means that a message's body is damaged, or missing from external storage. The message becomes a dead letter.
 var ErrNoBody error = largebody.ErrLost
 
-// piecesAtOnce are on their way: each has to arrive before its time is over, on a slow line too.
+// piecesAtOnce limits the pieces of a body that are in flight, so that each arrives before its timeout even on a slow link.
 const piecesAtOnce = 4
 
-// learnFrom is from what size of a body on the brokers are asked, once each, how much they take.
+// learnFrom is the body size from which each broker is asked, once, for its size limit.
 const learnFrom = 256 << 10
 
-// fitBody makes sure that the servers take the body of a parcel: one that is too large is kept apart, if the producer may do that.
-func (p *Producer) fitBody(ctx context.Context, pc *parcel) error {
+// fitBody checks the body against the servers' size limit, and stores an oversized body separately if LargeBodies is set.
+func (p *Producer) fitBody(ctx context.Context, pc *pendingSend) error {
 	if len(pc.body)+len(pc.props) < learnFrom && (p.o.apartAt == 0 || len(pc.body) < p.o.apartAt) {
 		return nil
 	}
@@ -70,8 +70,8 @@ func (p *Producer) fitBody(ctx context.Context, pc *parcel) error {
 	return p.putApart(ctx, pc)
 }
 
-// putApart stores a body elsewhere and puts its place into the message.
-func (p *Producer) putApart(ctx context.Context, pc *parcel) error {
+// putApart stores the body separately and replaces it in the message with a reference.
+func (p *Producer) putApart(ctx context.Context, pc *pendingSend) error {
 	if pc.sysFlag == 0 { // batches have plain members, so it may not be compressed yet
 		var err error
 		if pc.body, pc.sysFlag, err = compress.Pack(pc.body, compressions[p.o.compression]); err != nil {
@@ -105,7 +105,7 @@ func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]la
 	for part := range slices.Chunk(body, largebody.PieceSize) {
 		at := &pieces[i]
 		i++
-		pc := p.parcel(&Message{Topic: TopicBodies, Keys: []string{id}, Body: part})
+		pc := p.newPendingSend(&Message{Topic: TopicBodies, Keys: []string{id}, Body: part})
 		pc.piece = true
 		pc.notify = func(s Sent, err error) {
 			*at = largebody.Piece{Broker: s.Queue.Broker, Queue: int32(s.Queue.ID), Offset: s.Offset}

@@ -19,27 +19,27 @@ import (
 // patience is how long the methods of a Server wait for something that must come.
 const patience = 20 * time.Second
 
-// look is how often they look whether it has.
+// look is the interval at which a wait polls its condition.
 const look = time.Millisecond
 
 // A Message is a stored message.
 type Message struct {
-	ID          string // as clients show it: their unique key, or what the broker calls it when there is none
+	ID          string // the client's unique key, or the broker's ID if there is none
 	Topic       string
 	Queue       int
-	Offset      int64 // in the queue
+	Offset      int64 // offset of the message in its queue
 	Body        []byte
 	Tag         string
 	Keys        string            // separated by spaces
-	Properties  map[string]string // all of them, those above and the broker's own included
-	Reconsumed  int               // how often a consumer has given it back
-	Born        time.Time         // at the producer
-	Stored      time.Time         // by the server's clock
+	Properties  map[string]string // all properties, including tag, keys and the broker's own
+	Reconsumed  int               // how often a consumer has sent it back for a retry
+	Born        time.Time         // send time, by the producer's clock
+	Stored      time.Time         // store time, by the server's clock
 	Transaction bool              // it was sent in a transaction, which was committed
 }
 
-// CreateTopic makes a topic with so many queues, or gives it more; a topic never loses any. Its attributes are "name=value" each, such as
-// "dedup=unique-key".
+// CreateTopic creates a topic with the given number of queues, or adds queues to an existing topic; it never removes any. Each attribute
+// has the form "name=value", such as "dedup=unique-key".
 func (s *Server) CreateTopic(name string, queues int, attributes ...string) {
 	s.t.Helper()
 	if err := s.broker().Admin(caller).PutTopic(context.Background(), topicOf(name, queues, attributes)); err != nil {
@@ -56,8 +56,8 @@ func topicOf(name string, queues int, attributes []string) entry.Topic {
 	return t
 }
 
-// Send stores a message without a client, for tests of consumers. Of m the following count: Topic, Queue, Body, Tag, Keys, and any Properties
-// besides, such as "DELAY": "3". What the server refuses fails the test.
+// Send stores a message without a client, for testing consumers. It uses m's Topic, Queue, Body, Tag, Keys and Properties, such as "DELAY":
+// "3". If the server refuses the message, the test fails.
 func (s *Server) Send(m Message) {
 	s.t.Helper()
 	err := send(context.Background(), s.broker(), s.Addr(), s.clock.now(), m)
@@ -87,8 +87,9 @@ func send(ctx context.Context, b *broker.Broker, host string, now time.Time, m M
 	return err
 }
 
-// Messages is what a topic holds, queue by queue, the oldest first in each; nothing when there is no such topic. Consumers leave messages where
-// they are. What waits for its time is not there yet; what a group failed to consume is in "%RETRY%" + group, and at last in "%DLQ%" + group.
+// Messages returns the stored messages of a topic, queue by queue and oldest first, or nothing if the topic does not exist. Consumed
+// messages are included; delayed messages that are not yet due are not. Messages that a group failed to consume are in "%RETRY%" + group,
+// and finally in "%DLQ%" + group.
 func (s *Server) Messages(topic string) []Message {
 	s.t.Helper()
 	all, err := messages(s.broker(), topic)
@@ -122,7 +123,7 @@ func messages(b *broker.Broker, topic string) (all []Message, _ error) {
 	return all, nil
 }
 
-// parse reads a stored record, of which the broker has seen that it is one.
+// parse decodes a stored record that the broker has already validated.
 func parse(raw []byte) Message {
 	var r message.Record
 	if _, err := r.Parse(raw); err != nil {
@@ -143,8 +144,8 @@ func parse(raw []byte) Message {
 	return m
 }
 
-// WaitLag waits until so many messages of a topic are not consumed yet by a group: stored, and behind the offsets that it has committed. Clients
-// commit every few seconds by themselves, and when they are closed. It fails the test when that does not happen within 20 s.
+// WaitLag waits until a group's lag in a topic, the number of stored messages after its committed offsets, is the given number. Clients
+// commit every few seconds and when they are closed. The test fails if that lag is not reached within 20 s.
 func (s *Server) WaitLag(group, topic string, messages int) {
 	s.t.Helper()
 	waitLag(s.t, group, topic, messages, func() (int, error) { return lagOf(s.broker(), group, topic) })
@@ -173,8 +174,8 @@ func lagOf(b *broker.Broker, group, topic string) (lag int, _ error) {
 	return lag, err
 }
 
-// Advance moves the server's clock forward and waits until delayed messages that are due by then are delivered. Transactions are checked, and
-// leases of queue locks are over, as if that time had passed. Clients do not notice: their timeouts, heartbeats and long polls have the real time.
+// Advance moves the server's clock forward and waits until the delayed messages that are then due are delivered. Transactions are checked
+// and queue locks expire as if that time had passed. Clients are not affected: their timeouts, heartbeats and long polls use real time.
 func (s *Server) Advance(d time.Duration) {
 	s.t.Helper()
 	s.clock.advance(d)
@@ -200,7 +201,7 @@ func wait(is func() bool) bool {
 // DropConnections resets all connections of clients. They may connect again at once.
 func (s *Server) DropConnections() { s.gate.drop() }
 
-// RefuseConnections resets new connections as soon as they are made, until it is called with false. Those that there are stay; see
+// RefuseConnections resets every new connection until it is called with false. Existing connections stay open; see
 // [Server.DropConnections].
 func (s *Server) RefuseConnections(refuse bool) {
 	s.gate.mu.Lock()

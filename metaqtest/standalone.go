@@ -5,8 +5,8 @@ import (
 	"io"
 )
 
-// New starts a server where there is no test: in TestMain, an example or a program. It runs until [Server.Close], logs nothing without the option
-// [Logger], and panics where it would fail a test.
+// New starts a server outside a test: in TestMain, an example or a program. The server runs until [Server.Close], logs nothing without the
+// option [Logger], and panics where it would fail a test.
 func New(options ...Option) *Server { return Start(noTest{}, options...) }
 
 // NewCluster is [New] for a cluster. It runs until [Cluster.Close].

@@ -13,14 +13,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// share finds out which queues are ours, gives away those that are not any more, and begins with the new ones. An error says that something was
-// missing, so that it has to be done again soon.
-func (m *member) share(ctx context.Context) error {
+// rebalance computes the member's assignment, gives up the queues that it lost, and starts the new ones. After an error, some information
+// was missing, and the caller should retry soon.
+func (m *member) rebalance(ctx context.Context) error {
 	var missing []error
 	m.waited = false
 	fresh, count := map[*cluster.Route][]Queue{}, 0
 	for topic := range m.subs {
-		r, mine, err := m.shareTopic(ctx, topic)
+		r, mine, err := m.rebalanceTopic(ctx, topic)
 		if err != nil {
 			missing = append(missing, err)
 			continue
@@ -34,13 +34,13 @@ func (m *member) share(ctx context.Context) error {
 		missing = append(missing, m.take(ctx, r, queues))
 	}
 	if m.o.broadcast && m.kind == protocol.ConsumePassively && m.subs[message.RetryTopic(m.group)] == nil {
-		missing = append(missing, m.shareRetries(ctx, fresh))
+		missing = append(missing, m.rebalanceRetries(ctx, fresh))
 	}
 	return errors.Join(missing...)
 }
 
-// shareTopic gives the queues of a topic that are ours.
-func (m *member) shareTopic(ctx context.Context, topic string) (*cluster.Route, []Queue, error) {
+// rebalanceTopic returns the queues of a topic that are assigned to the member.
+func (m *member) rebalanceTopic(ctx context.Context, topic string) (*cluster.Route, []Queue, error) {
 	r, err := m.c.routes.Existing(ctx, topic)
 	if err != nil {
 		return nil, nil, err
@@ -57,7 +57,7 @@ func (m *member) shareTopic(ctx context.Context, topic string) (*cluster.Route, 
 	return r, queues, err
 }
 
-// mine gives those of the queues that are ours.
+// mine selects the member's queues from those of a topic.
 func (m *member) mine(ctx context.Context, r *cluster.Route, queues []Queue) ([]Queue, error) {
 	var problems []error
 	var last *cluster.Broker
@@ -79,7 +79,7 @@ func (m *member) mine(ctx context.Context, r *cluster.Route, queues []Queue) ([]
 	return nil, errors.Join(problems...)
 }
 
-// greetAll makes sure that all brokers of a topic know that we consume it.
+// greetAll ensures that all brokers of a topic know the member's subscription.
 func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
 	var last *cluster.Broker
 	var problems []error
@@ -93,7 +93,7 @@ func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
 	return errors.Join(problems...)
 }
 
-// members has our rule choose, by the members that a broker knows.
+// members applies the Balance strategy to the list of members from a broker.
 func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
 	ids, err := m.remote.Members(ctx, b)
 	if err != nil {
@@ -106,7 +106,7 @@ func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, q
 	return m.o.balance(m.c.id, ids, queues), nil
 }
 
-// assignment asks a broker which queues are ours.
+// assignment asks a broker which queues are assigned to the member.
 func (m *member) assignment(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
 	assigned, err := m.remote.Assignment(ctx, b, topic, m.o.model())
 	return slices.DeleteFunc(slices.Clone(queues), func(q Queue) bool {
@@ -114,10 +114,10 @@ func (m *member) assignment(ctx context.Context, b *cluster.Broker, topic string
 	}), err
 }
 
-// queuesOf are places as the application sees them.
-func queuesOf(topic string, places []cluster.Place) []Queue {
-	queues := make([]Queue, len(places))
-	for i, p := range places {
+// queuesOf converts internal queue locations to the public Queue type.
+func queuesOf(topic string, locations []cluster.Place) []Queue {
+	queues := make([]Queue, len(locations))
+	for i, p := range locations {
 		queues[i] = Queue{Topic: topic, Broker: p.Name, ID: int(p.ID)}
 	}
 	return queues
@@ -127,22 +127,22 @@ func queueKey(q Queue) protocol.MessageQueue {
 	return protocol.MessageQueue{Topic: q.Topic, BrokerName: q.Broker, QueueId: int32(q.ID)}
 }
 
-// giveAway ends the lanes of a topic that are not ours any more.
+// giveAway gives up the queues of a topic that are no longer assigned to this member.
 func (m *member) giveAway(topic string, mine []Queue) {
-	var lost []*lane
+	var lost []*assignedQueue
 	m.mu.Lock()
-	for key, l := range m.lanes {
+	for key, l := range m.assignedQueues {
 		if key.Topic == topic && !slices.ContainsFunc(mine, func(q Queue) bool { return queueKey(q) == key }) {
 			lost = append(lost, l)
-			l.fetched.Stop() // who cannot seek any more must not get what is behind, either
+			l.fetched.Stop() // an application that can no longer seek must not get later messages either
 			l.ceded.Store(true)
 			m.parting[key] = l
-			delete(m.lanes, key)
+			delete(m.assignedQueues, key)
 		}
 	}
 	m.mu.Unlock()
 	for _, l := range lost {
-		m.hold(l)
+		m.retain(l)
 		m.c.o.log.Info("a queue goes to another member of the group", "group", m.c.o.ns.Unwrap(m.group), "queue", l.queue)
 		m.running.Go(func() {
 			if err := l.leave(); err != nil {
@@ -150,27 +150,27 @@ func (m *member) giveAway(topic string, mine []Queue) {
 			}
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			if m.parting[l.place.Key] == l {
-				delete(m.parting, l.place.Key)
+			if m.parting[l.location.Key] == l {
+				delete(m.parting, l.location.Key)
 			}
 		})
 	}
 }
 
-// unknown gives those of our queues that we have not begun with.
+// unknown returns the assigned queues that have not been started yet.
 func (m *member) unknown(mine []Queue) []Queue {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(mine), func(q Queue) bool { return m.lanes[queueKey(q)] != nil })
+	return slices.DeleteFunc(slices.Clone(mine), func(q Queue) bool { return m.assignedQueues[queueKey(q)] != nil })
 }
 
-// handOverTime is how long we let other members finish with queues that are ours now, and commit them: what they have not committed by then comes
-// twice. Servers tell them at the same time as us. Locks of ordered queues make that certain, and take no time.
+// handOverTime is how long a new owner lets the previous owners finish and commit their queues; uncommitted messages are delivered twice.
+// Servers notify all members at the same time. Ordered queues use locks instead, and need no wait.
 const handOverTime = 200 * time.Millisecond
 
-// handOver waits for the others, once for all queues that are shared at a time.
+// handOver waits for the previous owners of queues, once for each rebalance.
 func (m *member) handOver(ctx context.Context) error {
-	if len(m.subs) == 0 || m.waited || m.alone || m.o.ordered || m.o.broadcast { // first: who was assigned queues does not share, and has no say in the others
+	if len(m.subs) == 0 || m.waited || m.alone || m.o.ordered || m.o.broadcast { // subs first: a member with manually assigned queues does not rebalance, so the other fields do not apply
 		return nil
 	}
 	m.waited = true
@@ -178,7 +178,7 @@ func (m *member) handOver(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// take begins with the queues that are new.
+// take starts consuming the newly assigned queues.
 func (m *member) take(ctx context.Context, r *cluster.Route, mine []Queue) error {
 	var problems []error
 	for _, q := range m.unknown(mine) {
@@ -197,25 +197,25 @@ func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error
 	switch {
 	case q.Topic != r.Topic || !r.Reads(q.Broker, q.ID): // a rule of the application may say anything
 		return ErrNoQueue
-	case m.isHeld(key):
+	case m.isRetained(key):
 		return errors.New("its last handler is still at work")
 	}
 	m.mu.Lock()
 	before := m.parting[key]
 	m.mu.Unlock()
-	if before != nil && !m.o.ordered { // it is back already: the old lane must not commit after the new one
+	if before != nil && !m.o.ordered { // the queue is assigned again: the old state must not commit after the new one
 		if err := before.commitLast(); err != nil {
 			m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", before.queue, "error", err)
 		}
 	}
-	l := newLane(m, m.remote.Queue(m.c.routes.Broker(q.Broker), key.Topic, key.QueueId))
+	l := newAssignedQueue(m, m.remote.Queue(m.c.routes.Broker(q.Broker), key.Topic, key.QueueId))
 	err := l.begin(ctx)
 	m.mu.Lock()
-	if m.lanes == nil {
+	if m.assignedQueues == nil {
 		err = ErrClosed
 	}
-	if err == nil && m.lanes[key] == nil { // a queue that is named twice is read once
-		m.lanes[key] = l
+	if err == nil && m.assignedQueues[key] == nil { // a queue that is named twice is read once
+		m.assignedQueues[key] = l
 	} else {
 		l.end()
 	}

@@ -1,0 +1,78 @@
+package client
+
+import "github.com/metaqio/metaq/internal/transport/protocol"
+
+// An ordered queue has one handler at a time in the whole group, even if the queue is reassigned or its lock is lost while a handler
+// ignores its context. The queue is then retained until the handler returns: its lock is renewed, and this client does not restart
+// consuming it.
+
+// retainedQueue identifies a queue that is retained until its handler returns.
+type retainedQueue struct {
+	group string
+	key   protocol.MessageQueue
+}
+
+// retain keeps an ordered queue that is no longer assigned reserved for its running handler, until releaseRetained.
+func (m *member) retain(l *assignedQueue) {
+	if !m.o.ordered {
+		return
+	}
+	m.c.mu.Lock()
+	defer m.c.mu.Unlock()
+	m.c.retained[retainedQueue{m.group, l.location.Key}] = l
+}
+
+// retainedQueues returns the queues that m retains for running handlers. The caller holds the client's mu.
+func (m *member) retainedQueues() (assignedQueues []*assignedQueue) {
+	for _, l := range m.c.retained {
+		if l.m == m {
+			assignedQueues = append(assignedQueues, l)
+		}
+	}
+	return assignedQueues
+}
+
+// isRetained reports whether a handler still runs on a queue that this client has given up or lost, even a handler of a closed consumer.
+func (m *member) isRetained(key protocol.MessageQueue) bool {
+	m.c.mu.Lock()
+	defer m.c.mu.Unlock()
+	return m.c.retained[retainedQueue{m.group, key}] != nil
+}
+
+// releaseRetained unlocks a retained queue, unless a handler still runs; the last handler to return calls it again. When its last queue is
+// released, a closed member leaves the group.
+func (m *member) releaseRetained(l *assignedQueue) {
+	l.late.Store(true)
+	if l.runningHandlers.Load() > 0 {
+		return
+	}
+	m.remote.Unlock(&l.lock) // first: afterwards we may begin with the queue again
+	c, id := m.c, retainedQueue{m.group, l.location.Key}
+	c.mu.Lock()
+	if c.retained[id] == l {
+		delete(c.retained, id)
+	}
+	last := m.leavePending && len(m.retainedQueues()) == 0
+	if last {
+		m.leavePending = false
+	}
+	next := c.members[m.group]
+	c.mu.Unlock()
+	if next != nil {
+		next.requestRebalance()
+	}
+	if last {
+		close(m.over)
+		if next == nil {
+			m.unregister()
+		}
+	}
+}
+
+// finish commits the result of the last handler that outlived the grace period, and releases the queue.
+func (l *assignedQueue) finish() {
+	if err := l.commitLast(); err != nil {
+		l.m.c.o.log.Warn("cannot commit what a late handler has done: it comes again", "queue", l.queue, "error", err)
+	}
+	l.m.releaseRetained(l)
+}
