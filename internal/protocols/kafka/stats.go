@@ -43,7 +43,7 @@ func (s *Server) Requests(f func(request, code string, calls int64)) {
 	}
 }
 
-// Connections is the number of open connections.
+// Connections returns the number of open connections.
 func (s *Server) Connections() int64 { return s.opts.Listener.Stats().Open }
 
 // WaitingFetches is the number of fetches that wait for records.

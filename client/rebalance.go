@@ -1,0 +1,225 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/metaqio/metaq/client/internal/cluster"
+	"github.com/metaqio/metaq/internal/base/period"
+	"github.com/metaqio/metaq/internal/transport/protocol"
+	"github.com/metaqio/metaq/message"
+)
+
+// rebalance computes the member's assignment, gives up the queues that it lost, and starts the new ones. After an error, some information
+// was missing, and the caller should retry soon.
+func (m *member) rebalance(ctx context.Context) error {
+	var missing []error
+	m.waited = false
+	fresh, count := map[*cluster.Route][]Queue{}, 0
+	for topic := range m.subs {
+		r, mine, err := m.rebalanceTopic(ctx, topic)
+		if err != nil {
+			missing = append(missing, err)
+			continue
+		}
+		m.giveAway(topic, mine)
+		fresh[r] = m.unknown(mine)
+		count += len(fresh[r])
+	}
+	m.fetcher.SetOwned(len(m.all()) + count) // before the first new one fills its buffer
+	for r, queues := range fresh {
+		missing = append(missing, m.take(ctx, r, queues))
+	}
+	if m.o.broadcast && m.kind == protocol.ConsumePassively && m.subs[message.RetryTopic(m.group)] == nil {
+		missing = append(missing, m.rebalanceRetries(ctx, fresh))
+	}
+	return errors.Join(missing...)
+}
+
+// rebalanceTopic returns the queues of a topic that are assigned to the member.
+func (m *member) rebalanceTopic(ctx context.Context, topic string) (*cluster.Route, []Queue, error) {
+	r, err := m.c.routes.Existing(ctx, topic)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(r.Read) == 0 {
+		m.c.routes.Doubt(r.Topic) // somebody may make it now
+		return nil, nil, fmt.Errorf("consume %s: %w", m.c.o.ns.Unwrap(r.Topic), ErrNoQueue)
+	}
+	queues := queuesOf(topic, r.Read)
+	if !m.o.broadcast {
+		m.origin.PinAwaited(ctx, r)
+		queues, err = m.mine(ctx, r, queues)
+	}
+	return r, queues, err
+}
+
+// mine selects the member's queues from those of a topic.
+func (m *member) mine(ctx context.Context, r *cluster.Route, queues []Queue) ([]Queue, error) {
+	var problems []error
+	var last *cluster.Broker
+	for _, p := range r.Read { // brokers do not see each other's members at once: the first that answers counts
+		if p.Broker == last {
+			continue
+		}
+		last = p.Broker
+		ask := m.members
+		if m.o.byServer && !message.IsRetryTopic(r.Topic) {
+			ask = m.assignment
+		}
+		mine, err := ask(ctx, last, r.Topic, queues)
+		if err == nil {
+			return mine, m.greetAll(ctx, r)
+		}
+		problems = append(problems, err)
+	}
+	return nil, errors.Join(problems...)
+}
+
+// greetAll ensures that all brokers of a topic know the member's subscription.
+func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
+	var last *cluster.Broker
+	var problems []error
+	for _, p := range r.Read {
+		if p.Broker != last {
+			last = p.Broker
+			_, err := last.Greeted(ctx)
+			problems = append(problems, err)
+		}
+	}
+	return errors.Join(problems...)
+}
+
+// members applies the Balance strategy to the list of members from a broker.
+func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
+	ids, err := m.remote.Members(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.Contains(ids, m.c.id) {
+		return nil, fmt.Errorf("broker %s does not know yet that %s consumes %s", b.Name, m.c.id, topic)
+	}
+	m.alone = len(ids) == 1
+	return m.o.balance(m.c.id, ids, queues), nil
+}
+
+// assignment asks a broker which queues are assigned to the member.
+func (m *member) assignment(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
+	assigned, err := m.remote.Assignment(ctx, b, topic, m.o.model())
+	return slices.DeleteFunc(slices.Clone(queues), func(q Queue) bool {
+		return !slices.ContainsFunc(assigned, func(a protocol.MessageQueue) bool { return a.BrokerName == q.Broker && int(a.QueueId) == q.ID })
+	}), err
+}
+
+// queuesOf converts internal queue locations to the public Queue type.
+func queuesOf(topic string, locations []cluster.Place) []Queue {
+	queues := make([]Queue, len(locations))
+	for i, p := range locations {
+		queues[i] = Queue{Topic: topic, Broker: p.Name, ID: int(p.ID)}
+	}
+	return queues
+}
+
+func queueKey(q Queue) protocol.MessageQueue {
+	return protocol.MessageQueue{Topic: q.Topic, BrokerName: q.Broker, QueueId: int32(q.ID)}
+}
+
+// giveAway gives up the queues of a topic that are no longer assigned to this member.
+func (m *member) giveAway(topic string, mine []Queue) {
+	var lost []*assignedQueue
+	m.mu.Lock()
+	for key, l := range m.assignedQueues {
+		if key.Topic == topic && !slices.ContainsFunc(mine, func(q Queue) bool { return queueKey(q) == key }) {
+			lost = append(lost, l)
+			l.fetched.Stop() // an application that can no longer seek must not get later messages either
+			l.ceded.Store(true)
+			m.parting[key] = l
+			delete(m.assignedQueues, key)
+		}
+	}
+	m.mu.Unlock()
+	for _, l := range lost {
+		m.retain(l)
+		m.c.o.log.Info("a queue goes to another member of the group", "group", m.c.o.ns.Unwrap(m.group), "queue", l.queue)
+		m.running.Go(func() {
+			if err := l.leave(); err != nil {
+				m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", l.queue, "error", err)
+			}
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			if m.parting[l.location.Key] == l {
+				delete(m.parting, l.location.Key)
+			}
+		})
+	}
+}
+
+// unknown returns the assigned queues that have not been started yet.
+func (m *member) unknown(mine []Queue) []Queue {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.DeleteFunc(slices.Clone(mine), func(q Queue) bool { return m.assignedQueues[queueKey(q)] != nil })
+}
+
+// handOverTime is how long a new owner lets the previous owners finish and commit their queues; uncommitted messages are delivered twice.
+// Servers notify all members at the same time. Ordered queues use locks instead, and need no wait.
+const handOverTime = 200 * time.Millisecond
+
+// handOver waits for the previous owners of queues, once for each rebalance.
+func (m *member) handOver(ctx context.Context) error {
+	if len(m.subs) == 0 || m.waited || m.alone || m.o.ordered || m.o.broadcast { // subs first: a member with manually assigned queues does not rebalance, so the other fields do not apply
+		return nil
+	}
+	m.waited = true
+	period.Sleep(ctx, handOverTime)
+	return ctx.Err()
+}
+
+// take starts consuming the newly assigned queues.
+func (m *member) take(ctx context.Context, r *cluster.Route, mine []Queue) error {
+	var problems []error
+	for _, q := range m.unknown(mine) {
+		if err := m.handOver(ctx); err != nil {
+			return err
+		}
+		if err := m.takeQueue(ctx, r, q); err != nil {
+			problems = append(problems, fmt.Errorf("begin with %v: %w", q, err))
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error {
+	key := queueKey(q)
+	switch {
+	case q.Topic != r.Topic || !r.Reads(q.Broker, q.ID): // a rule of the application may say anything
+		return ErrNoQueue
+	case m.isRetained(key):
+		return errors.New("its last handler is still at work")
+	}
+	m.mu.Lock()
+	before := m.parting[key]
+	m.mu.Unlock()
+	if before != nil && !m.o.ordered { // the queue is assigned again: the old state must not commit after the new one
+		if err := before.commitLast(); err != nil {
+			m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", before.queue, "error", err)
+		}
+	}
+	l := newAssignedQueue(m, m.remote.Queue(m.c.routes.Broker(q.Broker), key.Topic, key.QueueId))
+	err := l.begin(ctx)
+	m.mu.Lock()
+	if m.assignedQueues == nil {
+		err = ErrClosed
+	}
+	if err == nil && m.assignedQueues[key] == nil { // a queue that is named twice is read once
+		m.assignedQueues[key] = l
+	} else {
+		l.end()
+	}
+	m.mu.Unlock()
+	l.fetched.Pull()
+	return err
+}

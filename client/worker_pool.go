@@ -1,0 +1,78 @@
+package client
+
+import "sync"
+
+// workerPool handles messages concurrently, in no order. Workers start when there is work and exit when there is none.
+type workerPool struct {
+	c       *Consumer
+	mu      sync.Mutex
+	ready   []pulled // with messages that nobody has begun with
+	workers int
+}
+
+func (w *workerPool) add(l *assignedQueue, b *batch) {
+	w.mu.Lock()
+	w.ready = append(w.ready, pulled{b, l})
+	w.startWorker()
+	w.mu.Unlock()
+}
+
+// startWorker starts a worker unless the limit is reached. The caller holds mu.
+func (w *workerPool) startWorker() {
+	if w.workers < w.c.m.o.workers {
+		w.workers++
+		w.c.m.tag.Go(w.work)
+	}
+}
+
+// front returns the oldest batch with unhandled messages. If there is none, the calling worker must exit.
+func (w *workerPool) front() (_ pulled, found bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for len(w.ready) > 0 {
+		b := w.ready[0]
+		if n := b.Untaken(); n > 0 {
+			if len(w.ready) > 1 || n > 1 {
+				w.startWorker() // one calls the next, as long as there is work
+			}
+			return b, true
+		}
+		w.ready[0] = pulled{}
+		w.ready = w.ready[1:]
+	}
+	w.workers--
+	return pulled{}, false
+}
+
+func (w *workerPool) work() {
+	for b, found := w.front(); found; b, found = w.front() {
+		for i := b.Take(); i < len(b.Messages); i = b.Take() {
+			w.one(b.assigned, item{Batch: b.batch, Index: i})
+		}
+	}
+}
+
+// one handles one message.
+func (w *workerPool) one(l *assignedQueue, it item) {
+	if !l.enter() {
+		return // whoever has the queue now gets it
+	}
+	defer l.exit()
+	if l.fetched.Void(it.Batch) {
+		return
+	}
+	w.c.settle(l, it, w.c.consume(l, it.Message()))
+}
+
+// settle finishes an unordered message, and sends it back for a retry if it failed.
+func (k *Consumer) settle(l *assignedQueue, it item, err error) {
+	if err != nil {
+		d := it.Message()
+		k.logFailure(d, err)
+		if l.sendBack(d, levelOf(err), err) != nil {
+			return
+		}
+	}
+	k.m.stats.consumed.Add(1)
+	l.markFinished(it)
+}

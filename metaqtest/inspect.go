@@ -1,0 +1,213 @@
+package metaqtest
+
+import (
+	"context"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/metaqio/metaq/internal/base/overflow"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/delivery/sending"
+	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/message"
+)
+
+// patience is how long the methods of a Server wait for something that must come.
+const patience = 20 * time.Second
+
+// look is the interval at which a wait polls its condition.
+const look = time.Millisecond
+
+// A Message is a stored message.
+type Message struct {
+	ID          string // the client's unique key, or the broker's ID if there is none
+	Topic       string
+	Queue       int
+	Offset      int64 // offset of the message in its queue
+	Body        []byte
+	Tag         string
+	Keys        string            // separated by spaces
+	Properties  map[string]string // all properties, including tag, keys and the broker's own
+	Reconsumed  int               // how often a consumer has sent it back for a retry
+	Born        time.Time         // send time, by the producer's clock
+	Stored      time.Time         // store time, by the server's clock
+	Transaction bool              // it was sent in a transaction, which was committed
+}
+
+// CreateTopic creates a topic with the given number of queues, or adds queues to an existing topic; it never removes any. Each attribute
+// has the form "name=value", such as "dedup=unique-key".
+func (s *Server) CreateTopic(name string, queues int, attributes ...string) {
+	s.t.Helper()
+	if err := s.broker().Admin(caller).PutTopic(context.Background(), topicOf(name, queues, attributes)); err != nil {
+		s.t.Fatalf("metaqtest: create topic %s: %v", name, err)
+	}
+}
+
+func topicOf(name string, queues int, attributes []string) entry.Topic {
+	t := entry.Topic{Name: name, ReadQueues: int32(queues), WriteQueues: int32(queues), Perm: 6, Attributes: map[string]string{}}
+	for _, a := range attributes {
+		attribute, value, _ := strings.Cut(a, "=")
+		t.Attributes["+"+attribute] = value
+	}
+	return t
+}
+
+// Send stores a message without a client, for testing consumers. It uses m's Topic, Queue, Body, Tag, Keys and Properties, such as "DELAY":
+// "3". If the server refuses the message, the test fails.
+func (s *Server) Send(m Message) {
+	s.t.Helper()
+	err := send(context.Background(), s.broker(), s.Addr(), s.clock.now(), m)
+	if err != nil {
+		s.t.Fatalf("metaqtest: send to topic %s: %v", m.Topic, err)
+	}
+}
+
+func send(ctx context.Context, b *broker.Broker, host string, now time.Time, m Message) error {
+	all := map[string]string{message.PropertyUniqueKey: message.NewUniqueKey()}
+	maps.Copy(all, m.Properties)
+	if m.Tag != "" {
+		all[message.PropertyTags] = m.Tag
+	}
+	if m.Keys != "" {
+		all[message.PropertyKeys] = m.Keys
+	}
+	var props []byte
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		props = message.AppendProperty(props, name, all[name])
+	}
+	at := netip.MustParseAddrPort(host)
+	_, err := b.Send(ctx, &broker.Caller{Identity: broker.Identity{Protocol: admission.Classic, Addr: at}, Host: at}, &sending.Request{
+		Topic: []byte(m.Topic), DefaultTopic: []byte(message.TopicAutoCreate), DefaultQueues: int32(m.Queue) + 1, QueueID: int32(m.Queue),
+		BornTime: now.UnixMilli(), MaxReconsume: -1, Properties: props, Body: m.Body,
+	})
+	return err
+}
+
+// Messages returns the stored messages of a topic, queue by queue and oldest first, or nothing if the topic does not exist. Consumed
+// messages are included; delayed messages that are not yet due are not. Messages that a group failed to consume are in "%RETRY%" + group,
+// and finally in "%DLQ%" + group.
+func (s *Server) Messages(topic string) []Message {
+	s.t.Helper()
+	all, err := messages(s.broker(), topic)
+	if err != nil {
+		s.t.Fatalf("metaqtest: read topic %s: %v", topic, err)
+	}
+	return all
+}
+
+func messages(b *broker.Broker, topic string) (all []Message, _ error) {
+	t, _ := b.Topic(topic)
+	for queue := range max(t.ReadQueues, t.WriteQueues) {
+		for next := int64(0); ; {
+			p, err := b.Admin(caller).Peek(context.Background(), topic, queue, next, 1000, "")
+			if err != nil {
+				return nil, err
+			}
+			for _, e := range p.Entries {
+				raw, err := b.Admin(caller).Record(e.Position)
+				if err != nil {
+					return nil, err
+				}
+				all = append(all, parse(raw))
+			}
+			next = max(next, int64(p.Min)) + int64(len(p.Entries))
+			if len(p.Entries) == 0 {
+				break
+			}
+		}
+	}
+	return all, nil
+}
+
+// parse decodes a stored record that the broker has already validated.
+func parse(raw []byte) Message {
+	var r message.Record
+	if _, err := r.Parse(raw); err != nil {
+		panic("metaqtest: " + err.Error())
+	}
+	r = *overflow.Whole(&r)
+	m := Message{
+		Topic: string(r.Topic), Queue: int(r.QueueID), Offset: int64(r.QueueOffset), Body: slices.Clone(r.Body), Properties: map[string]string{},
+		Reconsumed: int(r.ReconsumeTimes), Born: time.UnixMilli(r.BornTime), Stored: time.UnixMilli(r.StoreTime), Transaction: r.PreparedOffset != 0,
+	}
+	for name, value := range message.Properties(r.Properties) {
+		m.Properties[string(name)] = string(value)
+	}
+	m.Tag, m.Keys, m.ID = m.Properties[message.PropertyTags], m.Properties[message.PropertyKeys], m.Properties[message.PropertyUniqueKey]
+	if m.ID == "" {
+		m.ID = string(message.AppendOffsetID(nil, r.StoreHost, r.Position))
+	}
+	return m
+}
+
+// WaitLag waits until a group's lag in a topic, the number of stored messages after its committed offsets, is the given number. Clients
+// commit every few seconds and when they are closed. The test fails if that lag is not reached within 20 s.
+func (s *Server) WaitLag(group, topic string, messages int) {
+	s.t.Helper()
+	waitLag(s.t, group, topic, messages, func() (int, error) { return lagOf(s.broker(), group, topic) })
+}
+
+func waitLag(t TB, group, topic string, messages int, measure func() (int, error)) {
+	t.Helper()
+	lag := -1
+	ok := wait(func() bool {
+		now, err := measure()
+		if err == nil {
+			lag = now
+		}
+		return lag == messages
+	})
+	if !ok {
+		t.Fatalf("metaqtest: group %s is %d messages behind in topic %s, not %d", group, lag, topic, messages)
+	}
+}
+
+func lagOf(b *broker.Broker, group, topic string) (lag int, _ error) {
+	queues, err := b.Admin(caller).Progress(context.Background(), group, []string{topic})
+	for _, q := range queues {
+		lag += int(q.Max - q.Consumed)
+	}
+	return lag, err
+}
+
+// Advance moves the server's clock forward and waits until the delayed messages that are then due are delivered. Transactions are checked
+// and queue locks expire as if that time had passed. Clients are not affected: their timeouts, heartbeats and long polls use real time.
+func (s *Server) Advance(d time.Duration) {
+	s.t.Helper()
+	s.clock.advance(d)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	if err := s.broker().ClockSet(ctx); err != nil {
+		s.t.Fatalf("metaqtest: what is due does not happen: %v", err)
+	}
+}
+
+// wait waits until something is so; false when that takes too long.
+func wait(is func() bool) bool {
+	limit := time.Now().Add(patience)
+	for !is() {
+		if time.Now().After(limit) {
+			return false
+		}
+		time.Sleep(look)
+	}
+	return true
+}
+
+// DropConnections resets all connections of clients. They may connect again at once.
+func (s *Server) DropConnections() { s.gate.drop() }
+
+// RefuseConnections resets every new connection until it is called with false. Existing connections stay open; see
+// [Server.DropConnections].
+func (s *Server) RefuseConnections(refuse bool) {
+	s.gate.mu.Lock()
+	defer s.gate.mu.Unlock()
+	s.gate.refuses = refuse
+}
+
+// caller is how the log names the test.
+var caller = &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "metaqtest"}}
