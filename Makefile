@@ -43,7 +43,7 @@ run: build ## build, then start the server with its data in ./data, on the usual
 # Histories that are played thousands of times, from a seed or with a power cut at each write. Other tests of their packages cover the same code.
 HISTORIES := ADayOfAGroup|ThreeReplicas|IsCaught|PowerCutsAtEvery|SurvivePowerCuts|FoldsToTheSameViews
 # These play the scenarios of package conformance again in further set-ups.
-SETUPS := TestScenarios$$/goroutines|TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyDoor
+SETUPS := TestScenarios$$/goroutines|TestScenariosOnAReplicatedShard|TestScenariosThroughAFollower|TestToyProtocol
 # These try each guard, control, route, command or reader.
 MATRICES := TheMatrixOfGuards|TheMatrixOfConnections|EachControlActsOrSaysThatItCannot|EveryRouteIsGuarded|NothingShowsASecret|AGuessGetsTheRightForm|EveryKeywordIsChecked|EveryReaderGetsThePacked
 MATRICES := $(MATRICES)|CommandsNeedOnlyTheDocumentedRules|CommandsAndTheAPIGiveTheSame|DocumentedCommandsParse|EachChangeOfShape

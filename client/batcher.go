@@ -77,7 +77,7 @@ func (w *batcher) inOrder(l *assignedQueue, items []item) []item {
 			period.Sleep(l.ctx, wait) // enter looks whether the queue is over
 		}
 	}()
-	if len(items) == 0 || l.fetched.Void(items[0].Batch) {
+	if len(items) == 0 || l.fetched.IsStale(items[0].Batch) {
 		return nil
 	}
 	done := 0

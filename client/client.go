@@ -191,9 +191,9 @@ func (c *Client) runMaintenance() {
 		case <-c.ctx.Done():
 			return
 		case <-c.links.Due():
-			c.routes.Beat(false)
+			c.routes.SendHeartbeats(false)
 		case <-beat.C:
-			c.routes.Beat(true)
+			c.routes.SendHeartbeats(true)
 		case <-refresh.C:
 			for _, topic := range c.routes.Topics() {
 				if _, err := c.routes.Fresh(c.ctx, topic); err != nil && c.ctx.Err() == nil {

@@ -167,8 +167,8 @@ func (p *Producer) unanswered(pc *pendingSend, err error) error {
 
 // recordBrokerFailure records that a broker did not respond. The topic's route may have changed as well.
 func (p *Producer) recordBrokerFailure(pc *pendingSend) {
-	pc.to.Failed(time.Now())
-	p.c.routes.Soon(pc.topic)
+	pc.to.RecordFailure(time.Now())
+	p.c.routes.RefreshAsync(pc.topic)
 }
 
 // parseResponse converts the response to an attempt into a result.
@@ -184,21 +184,21 @@ func (p *Producer) parseResponse(pc *pendingSend, answer *protocol.Command) (Sen
 			p.recordBrokerFailure(pc)
 		}
 		if cluster.Answered(err, noQueue) {
-			p.c.routes.Doubt(pc.topic)
+			p.c.routes.MarkStale(pc.topic)
 		}
 		return Sent{}, err
 	}
-	pc.to.Works()
+	pc.to.RecordSuccess()
 	if p.o.fastest {
-		pc.to.Took(time.Since(pc.began))
+		pc.to.RecordLatency(time.Since(pc.began))
 	}
 	if pc.crowded {
 		p.merger.Learn(pc.target(), protocol.MergeLimit(&answer.Ext))
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
-	pc.to.NoteSpool(k, spooled)
+	pc.to.RecordSpool(k, spooled)
 	if pc.createsTopic || spooled { // after a spooled send, another node may know a leader
-		p.c.routes.Soon(pc.topic)
+		p.c.routes.RefreshAsync(pc.topic)
 	}
 	var h protocol.SendMessageResponse
 	err := h.Decode(&answer.Ext)

@@ -43,7 +43,7 @@ func (p *Producer) fitBody(ctx context.Context, pc *pendingSend) error {
 	if len(pc.body)+len(pc.props) < learnFrom && (p.o.apartAt == 0 || len(pc.body) < p.o.apartAt) {
 		return nil
 	}
-	limit, err := p.c.routes.Largest(ctx, pc.topic)
+	limit, err := p.c.routes.MaxBodySize(ctx, pc.topic)
 	if err != nil {
 		return err
 	}

@@ -147,7 +147,7 @@ func (m *member) subscribeRetries() {
 func (m *member) join() error {
 	marked := make(chan struct{})
 	err := m.register(func() {
-		m.origin.Mark(m.ctx, maps.Keys(m.subs))
+		m.origin.RecordEndOffsets(m.ctx, maps.Keys(m.subs))
 		close(marked)
 		m.run()
 	})

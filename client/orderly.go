@@ -87,7 +87,7 @@ func (o *orderly) one(l *assignedQueue, it item) (wait time.Duration, goOn bool)
 		return 0, false
 	}
 	defer l.exit()
-	if l.fetched.Void(it.Batch) {
+	if l.fetched.IsStale(it.Batch) {
 		return 0, true
 	}
 	if !l.Owns() {

@@ -29,20 +29,20 @@ type pendingSend struct {
 	born         int64
 	count        int64 // messages
 	batch        bool
-	at           int               // index+1 of the queue that it has to go to, or 0
-	to           cluster.Place     // that was tried last; of the first attempt, nowhere
-	createsTopic bool              // the topic does not exist yet
-	greet        bool              // the server has to know our group first, for it will ask something
-	code         int32             // of the request, if it is none of the usual ones
-	probe        bool              // a connection has failed: the next one has to answer before it gets the message
-	maybeStored  bool              // an attempt that has failed may have stored it
-	piece        bool              // of a large body: its message has not left yet
-	crowded      bool              // it is asynchronous, and has entered beside many others
-	done         func(Sent, error) // the application's callback
-	notify       func(Sent, error) // ours, which waits for nothing
-	own          Message           // m, after detach
-	buffer       []byte            // for the body, after detach
-	parts        []*pendingSend    // of a batch
+	at           int                   // index+1 of the queue that it has to go to, or 0
+	to           cluster.QueueLocation // that was tried last; of the first attempt, nowhere
+	createsTopic bool                  // the topic does not exist yet
+	greet        bool                  // the server has to know our group first, for it will ask something
+	code         int32                 // of the request, if it is none of the usual ones
+	probe        bool                  // a connection has failed: the next one has to answer before it gets the message
+	maybeStored  bool                  // an attempt that has failed may have stored it
+	piece        bool                  // of a large body: its message has not left yet
+	crowded      bool                  // it is asynchronous, and has entered beside many others
+	done         func(Sent, error)     // the application's callback
+	notify       func(Sent, error)     // ours, which waits for nothing
+	own          Message               // m, after detach
+	buffer       []byte                // for the body, after detach
+	parts        []*pendingSend        // of a batch
 
 	reservation inflight.Send
 	merged      *merge.Batch[mergedSend] // used instead of parts for a merged batch
@@ -218,7 +218,7 @@ func (p *Producer) admit(ctx context.Context, m *Message, how prepareMode) (*pen
 func (p *Producer) enter(ctx context.Context, pc *pendingSend) error {
 	pc.reservation.Bytes, pc.reservation.Messages = pc.size(), pc.count
 	before, waited, err := p.gate.Enter(ctx, &pc.reservation, pc.detached())
-	pc.crowded, pc.err = pc.detached() && (before >= merge.From || p.merger.Crowded()), err
+	pc.crowded, pc.err = pc.detached() && (before >= merge.MinInFlight || p.merger.Crowded()), err
 	if err != nil {
 		pc.tell()
 	}

@@ -206,7 +206,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 	}
 	k, err := pc.to.SendLink(ctx)
 	if err != nil {
-		pc.to.Failed(time.Now())
+		pc.to.RecordFailure(time.Now())
 		return err
 	}
 	p.oneWay.Store(true)

@@ -137,7 +137,7 @@ func (p *Puller) take(spans []span, n int) (_ []span, count int) {
 	defer p.mu.Unlock()
 	for len(p.ready) > 0 && count < n {
 		b := p.ready[0]
-		if !b.assigned.fetched.Stopped() && !b.assigned.fetched.Void(b.batch) {
+		if !b.assigned.fetched.Stopped() && !b.assigned.fetched.IsStale(b.batch) {
 			from, to := b.TakeUpTo(n - count)
 			spans, count = append(spans, span{b, from, to}), count+to-from
 			if to < len(b.Messages) {
@@ -221,7 +221,7 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	p.out = slices.DeleteFunc(p.out, func(s span) bool {
 		// A lost queue may still make its last commit, which must not pass messages that the caller wants again.
 		wanted := errors.Is(err, ErrLost) && s.assigned.queue == q && s.Messages[s.to-1].Offset >= offset
-		return wanted || s.assigned.fetched.Void(s.batch) // otherwise a puller that never commits would keep them for ever
+		return wanted || s.assigned.fetched.IsStale(s.batch) // otherwise a puller that never commits would keep them for ever
 	})
 	return err
 }

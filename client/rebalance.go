@@ -46,7 +46,7 @@ func (m *member) rebalanceTopic(ctx context.Context, topic string) (*cluster.Rou
 		return nil, nil, err
 	}
 	if len(r.Read) == 0 {
-		m.c.routes.Doubt(r.Topic) // somebody may make it now
+		m.c.routes.MarkStale(r.Topic) // somebody may make it now
 		return nil, nil, fmt.Errorf("consume %s: %w", m.c.o.ns.Unwrap(r.Topic), ErrNoQueue)
 	}
 	queues := queuesOf(topic, r.Read)
@@ -115,7 +115,7 @@ func (m *member) assignment(ctx context.Context, b *cluster.Broker, topic string
 }
 
 // queuesOf converts internal queue locations to the public Queue type.
-func queuesOf(topic string, locations []cluster.Place) []Queue {
+func queuesOf(topic string, locations []cluster.QueueLocation) []Queue {
 	queues := make([]Queue, len(locations))
 	for i, p := range locations {
 		queues[i] = Queue{Topic: topic, Broker: p.Name, ID: int(p.ID)}

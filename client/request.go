@@ -108,7 +108,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	if b == nil {
 		return fmt.Errorf("reply to %s: %w: broker %s is not there", request.ID(), ErrNoQueue, request.Broker)
 	}
-	pc.to = cluster.Place{Broker: b, ID: 0}
+	pc.to = cluster.QueueLocation{Broker: b, ID: 0}
 	for { // a second copy does no harm: nobody waits for it
 		err = b.Repeat(ctx, pc.reply)
 		if !cluster.Answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) { // otherwise the requester may not have found the new leader yet

@@ -122,7 +122,7 @@ func (p *Producer) end(ctx context.Context, half *pendingSend, sent Sent, d Deci
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), half.to.Patience()) // what was decided is told, even if nobody waits any more
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), half.to.RequestTimeout()) // what was decided is told, even if nobody waits any more
 	defer cancel()
 	p.c.tracer.ended(half, d)
 	_, err = half.to.Call(ctx, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
@@ -200,7 +200,7 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 		return err
 	}
 	request := &protocol.RecallMessageRequest{ProducerGroup: p.group, Topic: h.Topic, RecallHandle: handle, Bname: h.Broker}
-	ctx, cancel := context.WithTimeout(ctx, b.Patience())
+	ctx, cancel := context.WithTimeout(ctx, b.RequestTimeout())
 	defer cancel()
 	maybeStored := false
 	err = b.Repeat(ctx, func(ctx context.Context, k *cluster.Link) error {

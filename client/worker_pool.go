@@ -58,7 +58,7 @@ func (w *workerPool) one(l *assignedQueue, it item) {
 		return // whoever has the queue now gets it
 	}
 	defer l.exit()
-	if l.fetched.Void(it.Batch) {
+	if l.fetched.IsStale(it.Batch) {
 		return
 	}
 	w.c.settle(l, it, w.c.consume(l, it.Message()))

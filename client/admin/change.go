@@ -38,7 +38,7 @@ func (c *Client) change(ctx context.Context, what string, brokers []Broker, whol
 
 // reportNotice passes the notice in a response to Options.Note.
 func (c *Client) reportNotice(answer *protocol.Command) {
-	if note, ok := answer.Ext.Get(protocol.FieldNote); ok && c.o.Note != nil {
+	if note, ok := answer.Ext.Get(protocol.FieldRemark); ok && c.o.Note != nil {
 		c.o.Note(string(note))
 	}
 }

@@ -148,11 +148,11 @@ func TestParsePlace(t *testing.T) {
 		got, err := cli.ParseMoment(text, now)
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
-		_, err = cli.ParsePlace(text, now)
+		_, err = cli.ParsePosition(text, now)
 		require.NoError(t, err, text)
 	}
 	for _, text := range []string{"", "x", "-5", "-5m", "2026-13-01", "5x"} {
-		_, err := cli.ParsePlace(text, now)
+		_, err := cli.ParsePosition(text, now)
 		require.Error(t, err, text)
 	}
 }

@@ -38,7 +38,7 @@ var keywordTable = map[string]keywords{
 
 var (
 	applicationKinds  = keywords{string(approval.Topic), string(approval.Group), string(approval.Producer), string(approval.Subscription)}
-	deadLetterReasons = keywords{sending.MaxAttempts, sending.GivenUp, sending.NoRoom}
+	deadLetterReasons = keywords{sending.MaxAttempts, sending.GivenUp, sending.TooLargeForRetry}
 )
 
 func alarmKinds() (kinds keywords) {

@@ -28,7 +28,7 @@ type showFlags struct {
 	admin   bool
 
 	cmd   *cobra.Command
-	zone  cli.ZoneNote
+	zone  cli.ZoneAnnouncer
 	found bool // a frame has passed the filter
 }
 
@@ -98,7 +98,7 @@ func (f *showFlags) show(w io.Writer, output cli.Format, dir string, left *int) 
 		}
 		s.Shard, f.found = f.shard(dir), true
 		if output == cli.FormatTable {
-			f.zone.Say(f.cmd, time.UnixMilli(s.Time))
+			f.zone.Announce(f.cmd, time.UnixMilli(s.Time))
 		}
 		if err := s.print(w, output); err != nil {
 			return err

@@ -102,7 +102,7 @@ func TestServerRunsUntilItIsStopped(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, conn.Close())
 	}
-	_, held, err := daemon.HolderOf(s.Data)
+	_, held, err := daemon.LockOwnerOf(s.Data)
 	require.NoError(t, err)
 	require.True(t, held)
 
@@ -114,7 +114,7 @@ func TestServerRunsUntilItIsStopped(t *testing.T) {
 	require.NoError(t, <-done)
 	_, err = os.Stat(s.ReadyFile)
 	require.ErrorIs(t, err, fs.ErrNotExist)
-	_, held, err = daemon.HolderOf(s.Data)
+	_, held, err = daemon.LockOwnerOf(s.Data)
 	require.NoError(t, err)
 	require.False(t, held)
 }

@@ -62,7 +62,7 @@ func (f finder) byID(ctx context.Context, topic, id string) (admin.Message, erro
 
 // byKey finds the newest messages with a key in any topic.
 func (f finder) byKey(ctx context.Context, flags *getFlags) ([]admin.Message, error) {
-	from, err := cli.PlaceText(cmp.Or(flags.from, "earliest"), time.Now())
+	from, err := cli.PositionText(cmp.Or(flags.from, "earliest"), time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -208,7 +208,7 @@ func (f finder) topicQuery(ctx context.Context, flags *getFlags, from string) (q
 		query.Set("sql", flags.sql)
 	}
 	if from != "" {
-		if from, err = cli.PlaceText(from, time.Now()); err != nil {
+		if from, err = cli.PositionText(from, time.Now()); err != nil {
 			return nil, err
 		}
 		query.Set("from", from)

@@ -61,7 +61,7 @@ func newMessageGet() *cobra.Command {
 		if err := f.check(cmd, args); err != nil {
 			return err
 		}
-		start, err := cli.ParsePlace(cmp.Or(f.from, "latest"), time.Now())
+		start, err := cli.ParsePosition(cmp.Or(f.from, "latest"), time.Now())
 		if err != nil {
 			return err
 		}

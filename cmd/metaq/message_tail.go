@@ -48,7 +48,7 @@ func newMessageTail() *cobra.Command {
 		if *count < 0 {
 			return cli.Usagef("--count cannot be negative")
 		}
-		start, err := cli.ParsePlace(*from, time.Now())
+		start, err := cli.ParsePosition(*from, time.Now())
 		if err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ type tail struct {
 
 	raw        bool
 	terminator string
-	zone       cli.ZoneNote
+	zone       cli.ZoneAnnouncer
 
 	mu      sync.Mutex
 	left    int // messages still to be printed
@@ -174,7 +174,7 @@ func (t *tail) line(m *admin.Message, start string) error {
 		tag = " " + string(cli.Colour(w, text.FgCyan, m.Tag))
 	}
 	stored := time.UnixMilli(m.Stored)
-	t.zone.Say(t.cmd, stored)
+	t.zone.Announce(t.cmd, stored)
 	_, err := fmt.Fprintf(w, "%s %s%s %s\n", cli.Colour(w, text.Faint, stored.Format("15:04:05.000")), cli.Escape(start), tag, cli.Escape(bodyText(m, 4000)))
 	return err
 }

@@ -35,7 +35,7 @@ func newOffsetReset() *cobra.Command {
 		if *to == "" {
 			return cli.Usagef("--to is needed")
 		}
-		position, err := cli.PlaceText(*to, time.Now())
+		position, err := cli.PositionText(*to, time.Now())
 		if err != nil {
 			return err
 		}

@@ -36,7 +36,7 @@ func newRoot(stdout, stderr io.Writer) *cobra.Command {
 	})
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Misformed(err) })
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.NewFormError(err) })
 	addVersionFlag(root)
 	root.AddCommand(
 		accesscmd.New(),

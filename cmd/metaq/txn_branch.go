@@ -23,7 +23,7 @@ func newTxnBranch() *cobra.Command {
 	const heuristic = "Its manager is told of a heuristic decision. Do the same as the transaction's other branches have done."
 	list := &cobra.Command{Use: "list", Short: "List XA branches, oldest first", Example: "  metaq txn branch list"}
 	cmd.AddCommand(
-		cli.Calling(list, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+		cli.SetupAPICommand(list, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 			return cli.PrintList(ctx, c, "/branches", 0, []any{"SHARD", "STATE", "AGE", "USER", "SENDS", "ACKS", "TOPICS", "XID"}, func(b branches.Branch) []any {
 				return []any{b.Shard, b.State, age(b.Prepared.UnixMilli(), time.Now()), cli.OrDash(b.User), b.Sends, b.Acks, cli.OrDash(strings.Join(b.Topics, ",")), b.XID}
 			})
@@ -37,7 +37,7 @@ func newTxnBranch() *cobra.Command {
 func endBranch(verb, short, effect, outcome string) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " XID", Short: short, Long: short + ".\n" + effect, Example: "  metaq txn branch " + verb + " 131077:0a1b:2c --yes"}
 	shard, yes := brokerFlag(cmd), cli.YesFlag(cmd)
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) (err error) {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) (err error) {
 		xid, on := c.Args[0], *shard
 		if on == "" {
 			if on, err = shardOfBranch(ctx, c.Client, xid); err != nil {

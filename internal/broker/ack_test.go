@@ -52,7 +52,7 @@ func (l *leased) check(requests ...func(*leased, *testPass) (popping.Acked, erro
 	}
 	batch := p.finish()
 	return func() (late []bool) {
-		batch.Done = func(*shard.Batch) { l.popping.Landed(batch, nil, receipts) }
+		batch.Done = func(*shard.Batch) { l.popping.CompleteBatch(batch, nil, receipts) }
 		if !batch.Empty() {
 			require.NoError(l.t, l.store.Shard.Do(l.t.Context(), batch))
 		}

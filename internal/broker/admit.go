@@ -148,7 +148,7 @@ func (b *Broker) AdmitBodies(c *Caller, topic string) (err error) {
 // auditRead returns the blocking work that records in the audit trail that a tool reads the messages of a topic.
 func (b *Broker) auditRead(c *Caller, topic []byte) Rest {
 	return func(ctx context.Context) error {
-		b.Audit.Note(ctx, c, audit.Look(string(topic), nil))
+		b.Audit.RecordCompleted(ctx, c, audit.BodyAccess(string(topic), nil))
 		return nil
 	}
 }

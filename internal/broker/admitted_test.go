@@ -81,7 +81,7 @@ func TestAHeldSendIsJudgedAgain(t *testing.T) {
 		require.Len(t, r.stored, 3)
 		require.Len(t, r.refused, 1)
 		require.ErrorContains(t, r.refused[0], "no permission")
-		require.Zero(t, b.node.HeldBytes())
+		require.Zero(t, b.node.DelayedBytes())
 	})
 }
 

@@ -258,9 +258,9 @@ func (b *Broker) assemble(o *Options) {
 	st.Gates.Barriers = b.Barriers
 	b.throttle = ratelimiter.New(st, b.node)
 	st.Gates.Add(b.throttle)
-	st.Limiter = func(tx *store.Tx) admission.Limiter { return b.throttle.In(tx) }
+	st.Limiter = func(tx *store.Tx) admission.Limiter { return b.throttle.NewPass(tx) }
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
-	b.sending.Held = b.Breakers.Holds
+	b.sending.Held = b.Breakers.Blocks
 	b.Spooled = spooled.New(st, reg, b.Records, b.sending, m)
 	b.letters = letters.NewLedger(st, b.Records)
 	b.retries = retries.New(st, reg, b.Clients, b.sending, m, b.letters, b.Breakers)
@@ -415,7 +415,7 @@ func (b *Broker) Close() error {
 	whole := b.store.Shard.Failure() == nil
 	err := b.store.Shard.Close()
 	if whole && err == nil {
-		b.pulling.Settle()
+		b.pulling.RecordCleanStop()
 	}
 	return errors.Join(err, b.keys.Close())
 }

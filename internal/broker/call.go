@@ -21,9 +21,9 @@ type call struct {
 	done   chan error  // the result is complete
 	result result
 
-	memory       *memory.Hold // the request's memory reservation; may be nil
-	paid, wanted int64        // bytes of memory for the answer
-	later        func()       // continues the request when the wanted bytes are reserved
+	memory       *memory.Reservation // the request's memory reservation; may be nil
+	paid, wanted int64               // bytes of memory for the answer
+	later        func()              // continues the request when the wanted bytes are reserved
 
 	outlasts  bool // see outlastContext
 	unparsed  bool // the records of a pull are wanted as they are stored
@@ -167,9 +167,9 @@ func (c *call) stopWaiting() <-chan struct{} {
 
 // awaitCapacity waits while the disk is far behind; see [Loop.Crowded].
 func (b *Broker) awaitCapacity(ctx context.Context, messages bool) error {
-	if b.store.Shard.Crowded(messages) {
+	if b.store.Shard.Overloaded(messages) {
 		relieved := make(chan struct{})
-		b.store.Shard.Relieved(func() { close(relieved) })
+		b.store.Shard.AfterOverload(func() { close(relieved) })
 		select {
 		case <-relieved:
 		case <-ctx.Done():
@@ -208,8 +208,8 @@ func (*call) Full() bool { return false }
 // answerCopies is the number of copies of an answer's records in memory: as they are read, and encoded for the client or another node.
 const answerCopies = 2
 
-// Room implements Flow. A call waits for memory only once, even if it finds more messages afterwards.
-func (c *call) Room(bytes int) bool {
+// HasCapacity implements Flow. A call waits for memory only once, even if it finds more messages afterwards.
+func (c *call) HasCapacity(bytes int) bool {
 	switch need := answerCopies * int64(bytes); {
 	case c.paid > 0:
 	case c.memory.TryTake(need):

@@ -31,7 +31,7 @@ func TestAnOffsetThatIsTakenBackIsToldAtOnce(t *testing.T) {
 	for _, fails := range []bool{true, false} {
 		done := make(chan struct{})
 		p, batch := b.testPass(), &shard.Batch{Done: func(batch *shard.Batch) {
-			b.store.Landed(batch)
+			b.store.BatchCompleted(batch)
 			close(done)
 		}}
 		p.Begin(batch)

@@ -46,8 +46,8 @@ type Conn interface {
 type Flow interface {
 	// Full says that no large answers should be prepared now. Any goroutine may call it.
 	Full() bool
-	// Room reports whether the connection can take an answer of this many bytes now.
-	Room(bytes int) bool
+	// HasCapacity reports whether the connection can take an answer of this many bytes now.
+	HasCapacity(bytes int) bool
 	// Later calls f in a pass once the connection has capacity again.
 	Later(f func())
 	// Run calls f in the next pass, and returns false if there will be none. Any goroutine may call it.

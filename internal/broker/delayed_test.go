@@ -53,7 +53,7 @@ func TestSynchronousSendersAreSlowedWithoutErrors(t *testing.T) {
 			slowed := b.Sampler.Count(t.Context()).Slowed
 			require.Len(t, slowed, 1)
 			require.EqualValues(t, 192/shards, slowed[0].Share)
-			require.Zero(t, b.node.HeldBytes())
+			require.Zero(t, b.node.DelayedBytes())
 		})
 	}
 }
@@ -114,7 +114,7 @@ func TestPipelinedSendsWaitInOrderAndAreRefusedLast(t *testing.T) {
 		r.send("T", 6, 1, false)
 		r.after(time.Second)
 		require.Equal(t, []int32{0, 1, 2, 10, 3, 4, 6}, r.stored, "without the limit, a send still does not overtake")
-		require.Zero(t, b.node.HeldBytes())
+		require.Zero(t, b.node.DelayedBytes())
 	})
 }
 
@@ -127,7 +127,7 @@ func TestTheEndOfAConnectionDropsItsHeldSendsButNotOneWaySends(t *testing.T) {
 		r.after(time.Second)
 		require.EqualValues(t, 4, b.Stats.Sends.Load())
 		require.EqualValues(t, 2, b.throttle.Slowed()[0].Dropped)
-		require.Zero(t, b.node.HeldBytes())
+		require.Zero(t, b.node.DelayedBytes())
 		require.Empty(t, r.loop.delayed)
 	})
 }
@@ -143,7 +143,7 @@ func TestHeldSendsAreBoundedAndBounceWithTheLead(t *testing.T) {
 		r.after(time.Second)
 		require.Equal(t, refusal.ErrFollower, r.refused[1])
 		require.Len(t, r.stored, 3)
-		require.Zero(t, b.node.HeldBytes())
+		require.Zero(t, b.node.DelayedBytes())
 	})
 }
 
@@ -216,7 +216,7 @@ func decider(tb testing.TB) (decide func()) {
 	putTopicWith(tb, b, "T", limitconfig.Messages, "1000000000")
 	p, send := b.newPass(), admission.Load{Part: admission.Part{Topic: []byte("T"), Body: make([]byte, 100)}}
 	p.begin(passBatch())
-	tb.Cleanup(p.tx.Pause)
+	tb.Cleanup(p.tx.Unlock)
 	return func() {
 		if admitted, err := p.tx.AdmitSend(&tester.Identity, &send); err != nil || admitted.Delay > 0 {
 			tb.Fatal("the limit was reached")

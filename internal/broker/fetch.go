@@ -67,7 +67,7 @@ func (b *Broker) beginFetch(c *Caller, r *FetchRequest) []Fetched {
 			out[i].Refusal = refusal.Of(err)
 		}
 	}
-	tx.Pause()
+	tx.Unlock()
 	return out
 }
 
@@ -143,7 +143,7 @@ func (b *Broker) AwaitMessages(ctx context.Context, reads []QueueRead, wait time
 		parked[i].Notify = notify
 		t.Queue(reads[i].Queue).Waiters.Park(&parked[i])
 	}
-	tx.Pause()
+	tx.Unlock()
 	select {
 	case <-arrived:
 	case <-time.After(wait):

@@ -127,7 +127,7 @@ func (f *fifoRig) backlog() admin.Backlog { return f.b.Admin(tester).Backlog("G"
 
 // restart cuts the power after everything is on the disk.
 func (f *fifoRig) restart(rng *rand.Rand) {
-	require.NoError(f.t, f.b.Admin(tester).Note(f.t.Context(), "test", "synced"))
+	require.NoError(f.t, f.b.Admin(tester).AuditExternalChange(f.t.Context(), "test", "synced"))
 	f.crash(rng)
 }
 
@@ -221,7 +221,7 @@ func TestC135TheSameAttemptIDGetsTheSameMessages(t *testing.T) {
 	p, done := f.b.testPass(), make(chan struct{})
 	var other *popping.Popped
 	p.Begin(&shard.Batch{Done: func(b *shard.Batch) {
-		f.b.popping.Landed(b, []*popping.Popped{other}, nil)
+		f.b.popping.CompleteBatch(b, []*popping.Popped{other}, nil)
 		close(done)
 	}})
 	other, err := p.pop.Pop(p.b.admittedRead(), fifoRequest(push, attemptID("y")))
@@ -406,9 +406,9 @@ func TestAdministrationSeesWaitingMessages(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, 1, progress[0].Pulled)
 	rec := f.last["a1"].Record
-	require.True(t, a.Lent("G", &rec) && !a.Waits("G", &rec))
+	require.True(t, a.IsLeased("G", &rec) && !a.WaitsInMessageGroup("G", &rec))
 	rec.QueueOffset++
-	require.True(t, !a.Lent("G", &rec) && a.Waits("G", &rec))
+	require.True(t, !a.IsLeased("G", &rec) && a.WaitsInMessageGroup("G", &rec))
 	_, err = a.CloneOffsets(t.Context(), &admin.CloneRequest{From: "G", To: "H"})
 	require.NoError(t, err)
 	require.EqualValues(t, 1, a.Backlog("H", "T")[0].Offset)

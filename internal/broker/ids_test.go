@@ -21,8 +21,8 @@ func idsOf(t *testing.T, b *Broker) [2]uint64 {
 
 func requireRemade(t *testing.T, before, after [2]uint64) {
 	t.Helper()
-	require.True(t, entry.Remade(before[0], after[0]), "the topic")
-	require.True(t, entry.Remade(before[1], after[1]), "the group")
+	require.True(t, entry.Recreated(before[0], after[0]), "the topic")
+	require.True(t, entry.Recreated(before[1], after[1]), "the group")
 }
 
 func TestAnIDIsTheSameOnAllShardsUntilTheNameIsDeleted(t *testing.T) {

@@ -166,7 +166,7 @@ func (k *keeping) receive(order bool) (offsets []message.QueueOffset) {
 }
 
 // fillAndDrop sends messages until the first is gone, and trims no queue. It returns the first one's place, and the first offset that is left.
-func (k *keeping) fillAndDrop() (first entry.Place, left message.QueueOffset) {
+func (k *keeping) fillAndDrop() (first entry.Location, left message.QueueOffset) {
 	var positions []message.Position
 	for range 15 {
 		positions = append(positions, k.send(100_000, ""))
@@ -174,7 +174,7 @@ func (k *keeping) fillAndDrop() (first entry.Place, left message.QueueOffset) {
 	k.drop()
 	left = message.QueueOffset(slices.IndexFunc(positions, func(at message.Position) bool { return at >= k.b.store.Shard.Log().Start() }))
 	require.Positive(k.t, left)
-	return entry.Place{Position: positions[0], Size: 100_000}, left
+	return entry.Location{Position: positions[0], Size: 100_000}, left
 }
 
 func TestAPopPassesOverWhatRetentionHasGivenUp(t *testing.T) {
@@ -196,7 +196,7 @@ func TestAnOrderedLeaseWhoseRecordIsGoneDoesNotBlockItsQueue(t *testing.T) {
 	first, left := k.fillAndDrop()
 	require.NoError(t, k.b.store.Do(t.Context(), &entry.Pop{
 		Group: "G", Topic: "T", Order: true, Time: k.now.Load(), Invisible: 1000,
-		Items: []entry.Popped{{Next: 1, Bits: 1, Places: entry.AppendPlace(nil, entry.Place{}, first)}},
+		Items: []entry.Popped{{Next: 1, Bits: 1, Places: entry.AppendLocation(nil, entry.Location{}, first)}},
 	}))
 	require.Empty(t, k.receive(true), "the lease holds the queue")
 	k.now.Add(2000)

@@ -33,7 +33,7 @@ func (b *Broker) leadCheck() func(context.Context) error {
 			return nil
 		}
 		number := checks.begun.Add(1)
-		err := b.store.Do(ctx, &entry.Note{What: "confirm the lead"}) // unlike Fence, it does not raise the data format
+		err := b.store.Do(ctx, &entry.AuditRecord{What: "confirm the lead"}) // unlike Fence, it does not raise the data format
 		if err == nil {
 			checks.passed = number
 		}

@@ -48,7 +48,7 @@ func (b *Broker) receiveLite(ctx context.Context, c *Caller, r *popping.Request)
 	var result lite.Result
 	var err error
 	if r.Only != popping.Ask && b.store.Budget.Owes(r.Group) {
-		err = b.popping.AwaitTurn(ctx, r)
+		err = b.popping.AwaitDiskPermit(ctx, r)
 	}
 	if err == nil {
 		result, err = b.lite.Receive(ctx, c, r)

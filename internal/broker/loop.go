@@ -114,7 +114,7 @@ func (l *Loop) Submit() {
 	clear(l.ready)
 	l.ready = l.ready[:0]
 	if l.driver.Stuck == nil {
-		sh.Leave(last)
+		sh.SubmitAsync(last)
 		return
 	}
 	sh.Submit(last) // from here on another goroutine may own the loop
@@ -162,7 +162,7 @@ func (l *Loop) Flush() (again bool) {
 
 // Crowded reports whether the disk is so far behind that requests should be left unread. The argument selects the threshold for requests
 // with messages, or the one for requests that store little.
-func (l *Loop) Crowded(messages bool) bool { return l.b.store.Shard.Crowded(messages) }
+func (l *Loop) Crowded(messages bool) bool { return l.b.store.Shard.Overloaded(messages) }
 
 // Relieved calls f once, from any goroutine, when the disk has caught up. f must not block.
-func (l *Loop) Relieved(f func()) { l.b.store.Shard.Relieved(f) }
+func (l *Loop) Relieved(f func()) { l.b.store.Shard.AfterOverload(f) }

@@ -142,7 +142,7 @@ func (l *Loop) Partners(c *Caller, group string) ([]string, error) {
 	if err := l.Admit(c, admission.ReadProgress, admission.Group.Named(group)); err != nil {
 		return nil, err
 	}
-	l.b.Clients.NoteDivides(c.Client(), group)
+	l.b.Clients.RecordDividesQueues(c.Client(), group)
 	return l.b.Clients.Partners(group, l.b.Clients.Asker(group, nil, c)), nil
 }
 

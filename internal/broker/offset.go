@@ -17,7 +17,7 @@ func (l *Loop) Commit(c *Caller, r *pulling.CommitRequest, to Reply) {
 		l.b.finish(to, err)
 		return
 	}
-	c.NoteOffsets()
+	c.RecordOffsetUse()
 	r.Client, r.From = c.Client(), c.Addr
 	switch outcome, err := l.pass.pull.Commit(r); {
 	case errors.Is(err, store.ErrCold):
@@ -57,7 +57,7 @@ func (l *Loop) Offset(c *Caller, r *OffsetRequest, to Reply) {
 		l.b.finish(to, err)
 		return
 	}
-	c.NoteOffsets()
+	c.RecordOffsetUse()
 	at, err := l.pass.pull.Offset(r.Group, r.Topic, r.QueueID, r.FromYoung, l.b.Clients.Asker(string(r.Group), r.Topic, c))
 	if !errors.Is(err, store.ErrCold) {
 		l.b.answerOffset(c, r.Topic, r.QueueID, to, at, err)

@@ -24,7 +24,7 @@ func TestACommitThatDoesNotArriveIsForgotten(t *testing.T) {
 	known, done := make(chan struct{}), make(chan struct{})
 	batch := &shard.Batch{Done: func(failed *shard.Batch) {
 		<-known
-		b.store.Landed(failed)
+		b.store.BatchCompleted(failed)
 		close(done)
 	}}
 	at := func() message.QueueOffset {

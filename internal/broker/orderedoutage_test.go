@@ -52,7 +52,7 @@ func TestAnOutageOfConsumersInOrderMakesNoDeadLetter(t *testing.T) {
 	for name, subscriber := range map[string]string{"lite": "c", "ordered pop": ""} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newOutageRig(t, breaker.Hold, func(int) bool { return true })
+				r := newOutageRig(t, breaker.ModeHold, func(int) bool { return true })
 				r.consumeInOrder(subscriber)
 				<-time.After(time.Minute)
 				_, before := r.counts()
@@ -77,7 +77,7 @@ func TestAnOutageOfConsumersInOrderMakesNoDeadLetter(t *testing.T) {
 
 func TestPoisonedLiteTopicsDoNotTripABreaker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newOutageRig(t, breaker.Hold, func(number int) bool { return number%2 == 0 })
+		r := newOutageRig(t, breaker.ModeHold, func(number int) bool { return number%2 == 0 })
 		r.consumeInOrder("c")
 		<-time.After(time.Minute)
 		_, events := r.status()
@@ -88,7 +88,7 @@ func TestPoisonedLiteTopicsDoNotTripABreaker(t *testing.T) {
 
 func TestABreakerThatOnlyAlarmsSparesNoLiteMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newOutageRig(t, breaker.Alarm, func(int) bool { return true })
+		r := newOutageRig(t, breaker.ModeAlarm, func(int) bool { return true })
 		r.consumeInOrder("c")
 		<-time.After(30 * time.Second)
 		b, _ := r.status()

@@ -160,7 +160,7 @@ func eachFailingConsumer(t *testing.T, mode string, fails func(int) bool, test f
 }
 
 func TestAnOutageOfTenMinutesMakesNoDeadLetter(t *testing.T) {
-	eachFailingConsumer(t, breaker.Hold, func(number int) bool { return number >= 300 }, func(t *testing.T, r *outageRig) {
+	eachFailingConsumer(t, breaker.ModeHold, func(number int) bool { return number >= 300 }, func(t *testing.T, r *outageRig) {
 		r.send(300+1500, 200*time.Millisecond)
 		r.b.Breakers.TakeOver() // as a new leader does
 		_, before := r.counts()
@@ -186,7 +186,7 @@ func TestAnOutageOfTenMinutesMakesNoDeadLetter(t *testing.T) {
 // After a rebalance, the former owner of a queue drops what its last pull brings.
 func TestADroppedAnswerDoesNotPassAProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newOutageRig(t, breaker.Hold, func(int) bool { return true })
+		r := newOutageRig(t, breaker.ModeHold, func(int) bool { return true })
 		r.dropsAnswers = true
 		r.running.Go(func() { r.pull("T") })
 		r.send(900, 200*time.Millisecond)
@@ -213,7 +213,7 @@ func TestAClientsOwnCopyIsNoDeadLetterWhileTheGroupIsHeld(t *testing.T) {
 }
 
 func TestABreakerThatOnlyAlarmsHoldsNothing(t *testing.T) {
-	eachFailingConsumer(t, breaker.Alarm, func(int) bool { return true }, func(t *testing.T, r *outageRig) {
+	eachFailingConsumer(t, breaker.ModeAlarm, func(int) bool { return true }, func(t *testing.T, r *outageRig) {
 		r.send(1000, 200*time.Millisecond)
 		b, _ := r.status()
 		require.Equal(t, sample.BreakerFailing, b.State)
@@ -226,7 +226,7 @@ func TestABreakerThatOnlyAlarmsHoldsNothing(t *testing.T) {
 }
 
 func TestPoisonedMessagesDoNotTripABreaker(t *testing.T) {
-	eachFailingConsumer(t, breaker.Hold, func(number int) bool { return number < 99 || number%4 == 0 }, func(t *testing.T, r *outageRig) {
+	eachFailingConsumer(t, breaker.ModeHold, func(number int) bool { return number < 99 || number%4 == 0 }, func(t *testing.T, r *outageRig) {
 		r.send(99, 0) // too few, however often they fail
 		<-time.After(5 * time.Minute)
 		r.send(800, 0) // a quarter, whose failures may come when nothing else is delivered
@@ -238,7 +238,7 @@ func TestPoisonedMessagesDoNotTripABreaker(t *testing.T) {
 }
 
 func TestPoisonedMessagesDoNotKeepABreakerOpen(t *testing.T) {
-	eachFailingConsumer(t, breaker.Hold, func(number int) bool { return number < 120 }, func(t *testing.T, r *outageRig) {
+	eachFailingConsumer(t, breaker.ModeHold, func(number int) bool { return number < 120 }, func(t *testing.T, r *outageRig) {
 		r.send(120, 0)
 		r.send(10, 90*time.Second)
 		<-time.After(30 * time.Minute)
@@ -249,11 +249,11 @@ func TestPoisonedMessagesDoNotKeepABreakerOpen(t *testing.T) {
 }
 
 func TestAClosedOrDeletedBreakerStaysSoAtTheNextLeader(t *testing.T) {
-	eachFailingConsumer(t, breaker.Hold, func(int) bool { return true }, func(t *testing.T, r *outageRig) {
+	eachFailingConsumer(t, breaker.ModeHold, func(int) bool { return true }, func(t *testing.T, r *outageRig) {
 		r.send(150, 0)
 		<-time.After(3 * time.Minute)
 		r.recover()
-		r.b.Breakers.Operate("G", false, "ops")
+		r.b.Breakers.RecordOperatorChange("G", false, "ops")
 		synctest.Wait()
 		r.b.Breakers.TakeOver()
 		b, events := r.status()

@@ -25,7 +25,7 @@ type pass struct {
 func (b *Broker) newPass() pass {
 	tx := b.store.NewTx()
 	picker, send := match.NewPicker(b.store, tx), b.sending.In(tx)
-	limit := b.throttle.In(tx)
+	limit := b.throttle.NewPass(tx)
 	tx.SetLimits(limit)
 	return pass{tx, picker, limit, send, b.pulling.In(tx, picker), b.popping.In(tx, picker), b.transactions.In(tx, send)}
 }

@@ -56,13 +56,13 @@ func (l *Loop) newPendingBatch() *pendingBatch {
 // done is the batch's Done callback. It runs on the goroutine that is appending to the log.
 func (f *pendingBatch) done(batch *shard.Batch) {
 	l := f.loop
-	l.b.store.Landed(batch)
-	l.b.pulling.Landed(batch)
+	l.b.store.BatchCompleted(batch)
+	l.b.pulling.CompleteBatch(batch)
 	for _, key := range f.producers {
 		l.b.appending.Delete(key)
 	}
 	if len(f.popped)+len(f.receipts) > 0 {
-		l.b.popping.Landed(batch, f.popped, f.receipts)
+		l.b.popping.CompleteBatch(batch, f.popped, f.receipts)
 	}
 	if batch.Err == nil && len(batch.Msgs) > f.copies {
 		l.b.Stats.Sends.Add(int64(len(batch.Msgs) - f.copies))
@@ -108,7 +108,7 @@ func (f *pendingBatch) answer() {
 			continue
 		}
 		l.b.finish(to, failed)
-		l.pass.pop.Spare(f.popped[i])
+		l.pass.pop.Recycle(f.popped[i])
 	}
 	for _, a := range f.acks {
 		l.b.answerAcks(a.to, f.receipts[a.first:a.end], failed)

@@ -38,7 +38,7 @@ func (l *Loop) PullQueues(c *Caller, r *pulling.Request, to Reply, count int, ne
 			continue
 		}
 		n := got.Bytes()
-		if size += n; size > l.pass.tx.Config.MaxPullBytes || n > 0 && !to.Conn.Room(n) {
+		if size += n; size > l.pass.tx.Config.MaxPullBytes || n > 0 && !to.Conn.HasCapacity(n) {
 			break
 		}
 		take(i, got)
@@ -71,7 +71,7 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 	if !ok {
 		return
 	}
-	if l.Admission().RestrictsLook(r.Group) && l.b.Audit.LookIsDue(c, string(r.Topic)) {
+	if l.Admission().RestrictsLook(r.Group) && l.b.Audit.ReadAuditIsDue(c, string(r.Topic)) {
 		own := r.Clone()
 		l.Go(to, prepare(l.b.auditRead(c, own.Topic), func() { l.pull(c, own, to) }))
 		return
@@ -92,7 +92,7 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 		l.pullFromDisk(c, r.Clone(), to)
 	case r.Suspend > 0 && got.Idle() && !to.Conn.HalfClosed():
 		l.parkPull(c, r, to)
-	case got.Status == pulling.Found && !to.Conn.Room(got.Bytes()):
+	case got.Status == pulling.Found && !to.Conn.HasCapacity(got.Bytes()):
 		own := r.Clone()
 		own.Commit = offset.None // it has counted, and would undo a seek that comes in between
 		to.Conn.Later(func() { l.pull(c, own, to) })
@@ -106,13 +106,13 @@ func (l *Loop) pull(c *Caller, r *pulling.Request, to Reply) {
 func (l *Loop) pullFromDisk(c *Caller, r *pulling.Request, to Reply) {
 	began := time.Now()
 	l.read(l.b.consumers, to, func(ctx context.Context, detached Reply) error {
-		permit, err := l.b.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
+		permit, err := l.b.store.GroupPermit(ctx, string(r.Group), diskbudget.Poll)
 		limited := errors.Is(err, diskbudget.ErrLimited)
 		if err != nil && !limited {
 			return err
 		}
 		if !limited {
-			defer permit.Leave() // after the answer, so that the next read sees whether the connection is full
+			defer permit.Release() // after the answer, so that the next read sees whether the connection is full
 			if to.Conn.Full() {
 				to.Conn.Run(func() { to.Conn.Later(func() { l.pullFromDisk(c, r, to) }) })
 				return nil
@@ -160,7 +160,7 @@ func (l *Loop) parkPull(c *Caller, r *pulling.Request, to Reply) {
 
 // awaitGates schedules the retry of a pull that a read gate delays.
 func (w *waitingPull) awaitGates() {
-	if wait := w.pull.HeldFor(); wait > 0 {
+	if wait := w.pull.RetryDelay(); wait > 0 {
 		w.loop.polls.RetryAfter(&w.pull.Poll, wait)
 	}
 }
@@ -182,7 +182,7 @@ func (w *waitingPull) Retry(due bool) {
 		w.awaitGates()
 		return
 	}
-	if err == nil && got.Status == pulling.Found && !conn.Room(got.Bytes()) {
+	if err == nil && got.Status == pulling.Found && !conn.HasCapacity(got.Bytes()) {
 		if !due {
 			w.pull.Paused = true
 			conn.Later(w.pull.Resume)

@@ -30,7 +30,7 @@ func (l *Loop) Receive(c *Caller, r *popping.Request, to Reply) {
 	}
 	r.Wait = min(r.Wait, maxWait)
 	if r.Only != popping.Ask && l.b.store.Budget.Owes(r.Group) {
-		l.receiveAfter(l.b.popping.AwaitTurn, c, r.Clone(), to)
+		l.receiveAfter(l.b.popping.AwaitDiskPermit, c, r.Clone(), to)
 		return
 	}
 	l.receive(admitted, c, r, to)
@@ -70,7 +70,7 @@ func (l *Loop) receive(admitted admission.AdmittedRead, c *Caller, r *popping.Re
 		to.Conn.Later(func() { l.receiveAgain(c, own, to) })
 		return
 	}
-	if l.Admission().RestrictsLook(r.Group) && l.b.Audit.LookIsDue(c, string(r.Topic)) {
+	if l.Admission().RestrictsLook(r.Group) && l.b.Audit.ReadAuditIsDue(c, string(r.Topic)) {
 		own := r.Clone()
 		l.Go(to, prepare(l.b.auditRead(c, own.Topic), func() { l.receiveAgain(c, own, to) }))
 		return
@@ -115,7 +115,7 @@ func (l *Loop) answerPop(to Reply, got *popping.Popped) {
 
 // deliver answers a pop as soon as the connection can take the answer.
 func (l *Loop) deliver(to Reply, got *popping.Popped) {
-	if got.Count() > 0 && !to.Conn.Room(got.Bytes()) {
+	if got.Count() > 0 && !to.Conn.HasCapacity(got.Bytes()) {
 		to.Conn.Later(func() { l.deliver(to, got) })
 		return
 	}
@@ -124,7 +124,7 @@ func (l *Loop) deliver(to Reply, got *popping.Popped) {
 		l.b.Stats.PoppedBytes.Add(int64(got.Bytes()))
 	}
 	if to.Conn.Received(to, got) == nil {
-		l.pass.pop.Spare(got)
+		l.pass.pop.Recycle(got)
 		return
 	}
 	l.read(l.b.consumers, to, func(ctx context.Context, to Reply) error { // if this fails, the messages come again when their time is over
@@ -143,14 +143,14 @@ type waitingPop struct {
 
 func (l *Loop) parkPop(c *Caller, r *popping.Request, got *popping.Popped, to Reply) {
 	w := &waitingPop{}
-	if !l.polls.Add(&w.pop.Poll, w, got.Patience(r.Wait), l.pass.tx.Config.MaxWaiters) {
+	if !l.polls.Add(&w.pop.Poll, w, got.MaxWait(r.Wait), l.pass.tx.Config.MaxWaiters) {
 		got.Crowded = true
 		l.deliver(to, got)
 		return
 	}
 	l.park(w, c, to)
 	l.pass.pop.Park(&w.pop, r, got)
-	l.pass.pop.Spare(got)
+	l.pass.pop.Recycle(got)
 }
 
 // Retry implements longpoll.Request.
@@ -183,9 +183,9 @@ func (w *waitingPop) Retry(due bool) {
 	case !got.Idle() || left <= 0:
 		w.answer(got)
 	default:
-		l.polls.Reschedule(&w.pop.Poll, got.Patience(left))
-		l.pass.pop.Hold(&w.pop, got)
-		l.pass.pop.Spare(got)
+		l.polls.Reschedule(&w.pop.Poll, got.MaxWait(left))
+		l.pass.pop.UpdateBlocked(&w.pop, got)
+		l.pass.pop.Recycle(got)
 	}
 }
 

@@ -129,12 +129,12 @@ func randomWork(t *testing.T, fs vfs.FS, rng *rand.Rand) {
 			x.cold(t, ctx)
 			require.NoError(t, b.store.Do(ctx, randomArchiving(b, rng)))
 		case 8:
-			require.NoError(t, b.Admin(tester).NoteSettings(ctx, map[string]string{"a": name}))
+			require.NoError(t, b.Admin(tester).AuditSettings(ctx, map[string]string{"a": name}))
 			require.NoError(t, b.ChangeSettings(ctx, "", b.Settings(), map[setting.Key]string{{Scope: "kv/N", Name: name}: "", {Scope: "kv/N", Name: "last"}: name}))
 			require.NoError(t, b.Records.Write(ctx, records.Table[string](g).Put(name, g), records.Table[string]("G0").Delete(name)))
 			require.NoError(t, b.StoreOverrides(ctx, []entry.Override{{Name: g, Value: name}}))
 			require.NoError(t, b.store.Do(ctx, &entry.DeleteOffsets{Group: g, Topic: name}))
-			require.NoError(t, b.Admin(tester).Note(ctx, "test", name))
+			require.NoError(t, b.Admin(tester).AuditExternalChange(ctx, "test", name))
 			_ = b.popping.SetPopMode(ctx, &entry.PopMode{Group: g, Topic: name, Pop: true})
 		case 9: // of the first segment, so that it stays
 			require.NoError(t, b.store.Do(ctx, &entry.DropLog{Before: min(b.store.Shard.Applied()/message.Position(2+rng.IntN(20)), segment-1)}))
@@ -330,7 +330,7 @@ func (x *randomPops) pass(p *testPass, rng *rand.Rand, name, g string) (pops []*
 
 func (x *randomPops) landed(p *testPass, b *shard.Batch, pops []*popping.Popped, receipts []popping.Acked) {
 	if len(pops)+len(receipts) > 0 {
-		p.b.popping.Landed(b, pops, receipts)
+		p.b.popping.CompleteBatch(b, pops, receipts)
 	}
 	for _, got := range pops {
 		for i := range got.Parts {
@@ -340,7 +340,7 @@ func (x *randomPops) landed(p *testPass, b *shard.Batch, pops []*popping.Popped,
 				x.out = append(x.out, r)
 			}
 		}
-		p.pop.Spare(got)
+		p.pop.Recycle(got)
 	}
 	x.out = x.out[max(0, len(x.out)-200):]
 }

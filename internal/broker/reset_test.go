@@ -95,8 +95,8 @@ func TestAResetWaitsForTheHoldsOnItsOwnOffsets(t *testing.T) {
 			return b.pulling.Reset(ctx, &entry.ResetOffsets{Group: group, Topic: "T", Items: []entry.QueueAt{{}}, Pending: true})
 		}
 		tx := b.store.Begin()
-		release := tx.HoldResets("G", "T")
-		tx.Pause()
+		release := tx.BlockResets("G", "T")
+		tx.Unlock()
 		require.NoError(t, reset("other"))
 		require.ErrorIs(t, reset("G"), context.DeadlineExceeded)
 		require.False(t, b.store.Resetting("G", "T"))

@@ -60,8 +60,8 @@ func (n *Node) removeShard(ctx context.Context, r wire.Request) (string, error) 
 	return n.rebalance(ctx, wire.Request{Shard: r.Shard, Discard: r.Discard, Again: r.Again, DryRun: r.DryRun})
 }
 
-// Shrinking is a request to reduce the cluster to a number of shards, or to remove one named shard.
-type Shrinking struct {
+// ShrinkRequest is a request to reduce the cluster to a number of shards, or to remove one named shard.
+type ShrinkRequest struct {
 	Shard                  string
 	Shards                 int
 	Discard, Again, DryRun bool
@@ -77,7 +77,7 @@ func (n *Node) shrink(ctx context.Context, r wire.Request, now int) (report stri
 	case n.opts.Shrink == nil:
 		return "", errors.New("this cluster cannot remove shards")
 	}
-	report, waiting, err := n.opts.Shrink(ctx, Shrinking{r.Shard, r.Shards, r.Discard, r.Again, r.DryRun})
+	report, waiting, err := n.opts.Shrink(ctx, ShrinkRequest{r.Shard, r.Shards, r.Discard, r.Again, r.DryRun})
 	switch {
 	case err != nil && !n.control.state().Leading:
 		return "", wire.ErrNoLeader
@@ -89,7 +89,7 @@ func (n *Node) shrink(ctx context.Context, r wire.Request, now int) (report stri
 
 // Forget durably removes a dropped shard from this node's record.
 func (n *Node) Forget(name string) error {
-	n.NoteFailure(name, nil)
+	n.RecordFailure(name, nil)
 	return n.commit(func(r *noderecord.Record) {
 		r.Shards = maps.Clone(r.Shards)
 		delete(r.Shards, name)

@@ -29,7 +29,7 @@ func (n *Node) answer(ctx context.Context, r wire.Request) (any, error) {
 		if n.opts.Disk != nil {
 			own.Disk = n.opts.Disk()
 		}
-		own.Lags, own.Foreign = n.StandbyLags(), n.Foreign()
+		own.Lags, own.Foreign = n.StandbyLags(), n.ForeignAddresses()
 		return own, nil
 	case r.Op == wire.OpTakeover:
 		return n.takeOver(ctx, r)
@@ -38,7 +38,7 @@ func (n *Node) answer(ctx context.Context, r wire.Request) (any, error) {
 	case r.Op == wire.OpFenced:
 		return "", n.handleFenced(ctx, r)
 	case r.Op == wire.OpStatus && own.Pending != nil:
-		return health.Status{Summary: "a takeover is under way: " + cmp.Or(n.Awaits(), "the nodes close their replicas")}, nil
+		return health.Status{Summary: "a takeover is under way: " + cmp.Or(n.WaitReason(), "the nodes close their replicas")}, nil
 	case len(own.Voters) == 0:
 		return nil, errStarting
 	case r.Op == wire.OpStatus:

@@ -88,7 +88,7 @@ func (n *Node) remove(ctx context.Context, r wire.Request) (string, error) {
 		return fmt.Sprintf("%s is removed. Now %s", r.Node, status.Summary), nil
 	case len(rest) == len(nodes):
 		return "", noMember(r.Node)
-	case slices.ContainsFunc(nodes, func(s health.NodeStatus) bool { return s.Address == r.Node && s.Joins() && s.Up }):
+	case slices.ContainsFunc(nodes, func(s health.NodeStatus) bool { return s.Address == r.Node && s.IsJoining() && s.Up }):
 		return "", fmt.Errorf("%s is joining, and would do so again: stop it first", r.Node)
 	case spare < 0:
 		return "", fmt.Errorf("without %s no majority would be up: first start or remove the nodes that are down", r.Node)
@@ -164,7 +164,7 @@ func (n *Node) moveLeader(ctx context.Context, r wire.Request) (string, error) {
 // successor returns the follower at an address or, if address is empty, the follower with the least lag.
 func successor(nodes []health.NodeStatus, address string) (best health.NodeStatus, err error) {
 	for _, s := range nodes {
-		if s.Role == health.RoleFollower && s.Counts() && (address == "" || address == s.Address) && (best.ID == 0 || s.BehindBytes < best.BehindBytes) {
+		if s.Role == health.RoleFollower && s.IsHealthy() && (address == "" || address == s.Address) && (best.ID == 0 || s.BehindBytes < best.BehindBytes) {
 			best = s
 		}
 	}

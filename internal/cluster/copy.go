@@ -104,7 +104,7 @@ func (r *Replica) copyFrom(ctx context.Context, o shard.Options, source *state) 
 	if after.Self.ID == 0 {
 		return errors.New("it has not confirmed the data format of its snapshot")
 	}
-	if err := r.node.Raise(after.Shared.needs()); err != nil {
+	if err := r.node.RaiseFormat(after.Shared.needs()); err != nil {
 		return err
 	}
 	err = to.Install()

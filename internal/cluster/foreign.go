@@ -11,9 +11,9 @@ import (
 // formerWatchTime is how long the addresses that a takeover has abandoned are polled. Clients may still use them as name servers.
 const formerWatchTime = 30 * 24 * time.Hour
 
-// Foreign returns the addresses that a takeover has abandoned and that now answer as members of an unrelated cluster. Only the control
+// ForeignAddresses returns the addresses that a takeover has abandoned and that now answer as members of an unrelated cluster. Only the control
 // shard's leader polls these addresses.
-func (n *Node) Foreign() []string { return *n.foreign.Load() }
+func (n *Node) ForeignAddresses() []string { return *n.foreign.Load() }
 
 func (n *Node) formerAddresses() (addresses []string) {
 	for _, t := range n.record.Load().Takeovers {
@@ -25,7 +25,7 @@ func (n *Node) formerAddresses() (addresses []string) {
 	return slices.Compact(addresses)
 }
 
-// watchFormer keeps [Node.Foreign] up to date, until ctx ends or no address is left. A takeover opens the node anew.
+// watchFormer keeps [Node.ForeignAddresses] up to date, until ctx ends or no address is left. A takeover opens the node anew.
 func (n *Node) watchFormer(ctx context.Context) {
 	for len(n.formerAddresses()) > 0 && period.Sleep(ctx, period.Until(routineSurvey)) {
 		var foreign []string

@@ -160,7 +160,7 @@ func describeFork(s *placement.Shard, before health.ShardStatus, found map[uint6
 }
 
 func (n *Node) saveFork(ctx context.Context, old, next placement.Layout) error {
-	if err := n.Require(forkFormat); err != nil {
+	if err := n.RequireFormat(forkFormat); err != nil {
 		return err
 	}
 	return n.replaceLayout(ctx, old, next)

@@ -85,16 +85,16 @@ func (n *Node) FoundedEmpty() bool {
 	return !n.opts.HasData && slices.Contains(n.record.Load().Founders, n.Self().ID)
 }
 
-// Require raises the data format for a leader that is about to write in that format. It fails with [shard.ErrOlderMember] while a
+// RequireFormat raises the data format for a leader that is about to write in that format. It fails with [shard.ErrOlderMember] while a
 // member, as last seen, cannot read the format.
-func (n *Node) Require(format int) error {
+func (n *Node) RequireFormat(format int) error {
 	if err := n.CheckFormat(format); err != nil {
 		return err
 	}
-	return n.Raise(format)
+	return n.RaiseFormat(format)
 }
 
-// CheckFormat returns the error that [Node.Require] would return, and changes nothing.
+// CheckFormat returns the error that [Node.RequireFormat] would return, and changes nothing.
 func (n *Node) CheckFormat(format int) error {
 	if int64(format) <= n.needs.Load() {
 		return nil
@@ -108,8 +108,8 @@ func (n *Node) CheckFormat(format int) error {
 	return nil
 }
 
-// Raise records that the data need a format. From then on, older releases can neither open the folder nor be members.
-func (n *Node) Raise(format int) error {
+// RaiseFormat records that the data need a format. From then on, older releases can neither open the folder nor be members.
+func (n *Node) RaiseFormat(format int) error {
 	for was := n.needs.Load(); was < int64(format); was = n.needs.Load() {
 		if n.opts.Raise != nil {
 			if err := n.opts.Raise(format); err != nil {

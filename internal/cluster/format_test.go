@@ -33,17 +33,17 @@ func TestANewerFormatWaitsForAllMembers(t *testing.T) {
 		require.NoError(t, s.form())
 	}
 	readsOnly := func(s *site) string { return fmt.Sprintf("%s reads only up to %d", s.address, s.opts.Format) }
-	require.NoError(t, a.Require(firstFormat))
-	require.ErrorIs(t, a.Require(next), shard.ErrOlderMember)
-	require.ErrorContains(t, a.Require(next), readsOnly(previous))
+	require.NoError(t, a.RequireFormat(firstFormat))
+	require.ErrorIs(t, a.RequireFormat(next), shard.ErrOlderMember)
+	require.ErrorContains(t, a.RequireFormat(next), readsOnly(previous))
 	require.Zero(t, folder)
 
 	asIfSeenWith(a, previous, afterNext, func() {
-		require.ErrorContains(t, a.Require(afterNext), readsOnly(b))
+		require.ErrorContains(t, a.RequireFormat(afterNext), readsOnly(b))
 		diskErr = errors.New("no room")
-		require.ErrorIs(t, a.Require(next), diskErr)
+		require.ErrorIs(t, a.RequireFormat(next), diskErr)
 		diskErr, folder = nil, 0
-		require.NoError(t, a.Require(next))
+		require.NoError(t, a.RequireFormat(next))
 		require.Equal(t, next, folder)
 	})
 

@@ -16,7 +16,7 @@ import (
 func hearing(id uint64, hears ...uint64) peer {
 	r := replicaState{Term: 1, Leader: 2, Leading: id == 2, Voters: []uint64{1, 2, 3}}
 	return peer{ip: netip.AddrFrom4([4]byte{10, 0, 0, byte(id)}), state: &state{
-		Record:       noderecord.Record{Self: noderecord.Member{ID: id}, Shards: map[string]noderecord.Holding{"broker-b": {Port: 11011, Held: true, Epoch: 1}}},
+		Record:       noderecord.Record{Self: noderecord.Member{ID: id}, Shards: map[string]noderecord.ShardRecord{"broker-b": {Port: 11011, Held: true, Epoch: 1}}},
 		replicaState: r, Replicas: map[string]replicaState{"broker-b": r}, Hears: hears,
 	}}
 }
@@ -42,7 +42,7 @@ func TestRoutesNameALeaderThatOnlyAnotherNodeHears(t *testing.T) {
 	third.peers[3].Leaders = third.relayedLeaders(third.peers[3].Shards)
 	first := &view{peers: maps.Clone(third.peers)}
 	delete(first.peers, 2)
-	require.Equal(t, Endpoint{noderecord.Holding{Port: 11011}, netip.MustParseAddr("10.0.0.2")}, first.endpoint("broker-b"))
+	require.Equal(t, Endpoint{noderecord.ShardRecord{Port: 11011}, netip.MustParseAddr("10.0.0.2")}, first.endpoint("broker-b"))
 }
 
 func TestABrokenLinkLeavesNoFailureToSpare(t *testing.T) {

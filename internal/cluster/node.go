@@ -30,7 +30,7 @@ type Options struct {
 	TLS       handshake.TLSMode
 	Advertise string // see noderecord.Member
 	// Ports are the open dedicated ports, by protocol.
-	Ports   map[string]noderecord.Holding
+	Ports   map[string]noderecord.ShardRecord
 	Version string // of the program
 	Shared  Shared
 	Dial    wire.DialFunc // default a net.Dialer's
@@ -46,7 +46,7 @@ type Options struct {
 	SaveLayout func(context.Context, placement.Layout) error
 	// Shrink begins, continues or calls off the removal of shards at the control shard's leader. The report is empty if no shard is to go.
 	// While waiting is true, the request is repeated. Nil: shards cannot be removed.
-	Shrink func(context.Context, Shrinking) (report string, waiting bool, err error)
+	Shrink func(context.Context, ShrinkRequest) (report string, waiting bool, err error)
 	// Refusing reports whether the disk is too full for sends, though it may still take the log. It is called only after Attach; nil means
 	// never.
 	Refusing func() bool
@@ -88,7 +88,7 @@ type Node struct {
 	meter     loadMeter
 	stopping  atomic.Bool
 	stranded  atomic.Bool
-	foreign   atomic.Pointer[[]string] // see [Node.Foreign]
+	foreign   atomic.Pointer[[]string] // see [Node.ForeignAddresses]
 	needs     atomic.Int64             // see neededFormat
 	snapshots *snapshot.Sender
 	ready     chan struct{}
@@ -108,7 +108,7 @@ type Node struct {
 
 	mu       sync.Mutex // guards the following
 	handlers map[string]func(uint64, net.Conn)
-	failed   map[string]string // see [Node.NoteFailure]
+	failed   map[string]string // see [Node.RecordFailure]
 	copied   map[string]int64  // bytes of the copies that are under way, by shard
 	problems map[string]string // the problem that was logged last, by address
 

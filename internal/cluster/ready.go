@@ -89,8 +89,8 @@ func (n *Node) CaughtUp() error {
 	return nil
 }
 
-// NoteFailure records, for operators and other nodes, why this node's replica of a shard is closed. A nil error clears the failure.
-func (n *Node) NoteFailure(shard string, err error) {
+// RecordFailure records, for operators and other nodes, why this node's replica of a shard is closed. A nil error clears the failure.
+func (n *Node) RecordFailure(shard string, err error) {
 	defer n.Refresh()
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -101,7 +101,7 @@ func (n *Node) NoteFailure(shard string, err error) {
 	}
 }
 
-// Failures returns the errors recorded by [Node.NoteFailure], by shard.
+// Failures returns the errors recorded by [Node.RecordFailure], by shard.
 func (n *Node) Failures() map[string]string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -153,8 +153,8 @@ func (n *Node) AwaitReady(ctx context.Context) {
 	}
 }
 
-// Awaits returns what the node is waiting for in Form or Copy, or "".
-func (n *Node) Awaits() string {
+// WaitReason returns what the node is waiting for in Form or Copy, or "".
+func (n *Node) WaitReason() string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if bytes := n.copied[n.control.name]; bytes > 0 {

@@ -45,7 +45,7 @@ type Replica struct {
 
 // NewReplica creates the replica of a shard other than the control shard, whose replica is part of the node.
 func (n *Node) NewReplica(name string) *Replica {
-	return &Replica{tasks: newTasks(n.life), node: n, name: name, fork: n.Holding(name).Fork, outboxes: map[route]*replication.Outbox{}}
+	return &Replica{tasks: newTasks(n.life), node: n, name: name, fork: n.ShardRecord(name).Fork, outboxes: map[route]*replication.Outbox{}}
 }
 
 // purpose returns the stream purpose for this shard's streams of a kind.
@@ -98,7 +98,7 @@ func (r *Replica) Close() {
 // halt ends the replica's goroutines. A goroutine that reads entries may own the log's tail while it waits for free disk space.
 func (r *Replica) halt() {
 	if s := r.shard.Load(); s != nil {
-		s.Hurry()
+		s.StopWaitingForSpace()
 	}
 	r.stop()
 }
@@ -116,14 +116,14 @@ func (n *Node) attachedReplica(name string) *Replica {
 	return nil
 }
 
-// Holding returns this node's record of a shard other than the control shard.
-func (n *Node) Holding(name string) noderecord.Holding { return n.record.Load().Shards[name] }
+// ShardRecord returns this node's record of a shard other than the control shard.
+func (n *Node) ShardRecord(name string) noderecord.ShardRecord { return n.record.Load().Shards[name] }
 
-// Hold durably replaces this node's record of a shard.
-func (n *Node) Hold(name string, h noderecord.Holding) error {
+// SaveShardRecord durably replaces this node's record of a shard.
+func (n *Node) SaveShardRecord(name string, h noderecord.ShardRecord) error {
 	defer n.Refresh()
 	return n.commit(func(r *noderecord.Record) {
-		shards := map[string]noderecord.Holding{}
+		shards := map[string]noderecord.ShardRecord{}
 		maps.Copy(shards, r.Shards)
 		shards[name] = h
 		r.Shards = shards
@@ -133,7 +133,7 @@ func (n *Node) Hold(name string, h noderecord.Holding) error {
 // Founds reports whether this node is to create the log of a shard. A node does so at most once, because an empty log has forgotten its
 // votes.
 func (n *Node) Founds(s *placement.Shard) bool {
-	return slices.Contains(s.Founders, n.Self().ID) && n.Holding(s.Name).Epoch < s.Epoch
+	return slices.Contains(s.Founders, n.Self().ID) && n.ShardRecord(s.Name).Epoch < s.Epoch
 }
 
 // Wants reports whether this node should have a replica of a shard.

@@ -154,7 +154,7 @@ func markBrokenLinks(nodes []health.NodeStatus, found map[uint64]surveyResult) {
 			if !kept.Up || !cut.Up || kept.Role == health.RoleLearner || cut.Role == health.RoleLearner || !a.cannotHear(cut.ID) && !b.cannotHear(kept.ID) {
 				continue
 			}
-			if cut.Role == health.RoleLeader || !kept.Counts() {
+			if cut.Role == health.RoleLeader || !kept.IsHealthy() {
 				kept, cut = cut, kept
 			}
 			cut.CutOff, cut.Problem = true, cmp.Or(cut.Problem, fmt.Sprintf("its link to %s is broken: check the network between the two", kept.Address))

@@ -42,8 +42,8 @@ type state struct {
 	HasData bool      `json:"hasData"`
 	Clock   time.Time `json:"clock"`
 
-	Ports map[string]noderecord.Holding `json:"ports,omitempty"` // Options.Ports
-	Kafka noderecord.Holding            `json:"kafka,omitzero"`  // repeats one of Ports for nodes of 29aaa797, which have only this field
+	Ports map[string]noderecord.ShardRecord `json:"ports,omitempty"` // Options.Ports
+	Kafka noderecord.ShardRecord            `json:"kafka,omitzero"`  // repeats one of Ports for nodes of 29aaa797, which have only this field
 
 	WantedShards int `json:"wantedShards,omitempty"` // Options.Shards
 

@@ -166,7 +166,7 @@ func (n *Node) logEnds() (map[string]takeover.End, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the log of %s: %w", name, err)
 		}
-		recorded := n.Holding(name)
+		recorded := n.ShardRecord(name)
 		end.Recovery, end.Epoch = recorded.Fork, recorded.Epoch
 		ends[name] = end
 	}

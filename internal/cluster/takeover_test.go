@@ -51,7 +51,7 @@ func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
 	require.ErrorIs(t, err, handshake.ErrSecret)
 
 	all = nodes(4, 5)
-	all[4].Shards = map[string]noderecord.Holding{"broker-b": {Held: true}}
+	all[4].Shards = map[string]noderecord.ShardRecord{"broker-b": {Held: true}}
 	_, err = choose(all)
 	require.ErrorContains(t, err, "n5 is starting", "its replica may be the only one that is left")
 	all[4].Failed = map[string]string{"broker-b": "log is damaged"}
@@ -81,7 +81,7 @@ func TestSurvivorsAreChosenOnlyWithoutAMajority(t *testing.T) {
 
 func TestAShardIsNotRecoveredWithoutAReplicaThatIsBeingOpened(t *testing.T) {
 	s := surveyResult{address: "n1", state: state{replicaState: replicaState{Voters: []uint64{1, 2, 3}}}}
-	s.Shards = map[string]noderecord.Holding{"broker-b": {Held: true}}
+	s.Shards = map[string]noderecord.ShardRecord{"broker-b": {Held: true}}
 	_, err := chooseSource(wire.Request{Shard: "broker-b"}, map[uint64]surveyResult{1: s})
 	require.ErrorContains(t, err, "n1 is starting")
 

@@ -107,7 +107,7 @@ func (n *Node) Leader(shard string) (id, term uint64, changed <-chan struct{}) {
 
 // Endpoint is where a node serves a shard.
 type Endpoint struct {
-	noderecord.Holding
+	noderecord.ShardRecord
 	IP netip.Addr // by which this node reaches it; not valid if it is this one
 }
 
@@ -120,7 +120,7 @@ type leaderEndpoint struct {
 }
 
 // relayedLeaders returns the endpoints of the leaders that this node hears and some other node does not.
-func (v *view) relayedLeaders(shards map[string]noderecord.Holding) (leaders map[string]leaderEndpoint) {
+func (v *view) relayedLeaders(shards map[string]noderecord.ShardRecord) (leaders map[string]leaderEndpoint) {
 	for name := range shards {
 		id, _ := v.leader(name)
 		leader := v.peers[id]
@@ -142,8 +142,8 @@ func (n *Node) Endpoint(shard string) Endpoint {
 	if e := v.endpoint(shard); e.Port != 0 {
 		return e
 	}
-	if own := n.Holding(shard); own.Port != 0 {
-		return Endpoint{Holding: own}
+	if own := n.ShardRecord(shard); own.Port != 0 {
+		return Endpoint{ShardRecord: own}
 	}
 	for _, id := range slices.Sorted(maps.Keys(v.peers)) {
 		if p := v.peers[id]; p.Shards[shard].Held {
@@ -161,7 +161,7 @@ func (v *view) endpoint(shard string) Endpoint {
 	}
 	for _, other := range slices.Sorted(maps.Keys(v.peers)) {
 		if e := v.peers[other].Leaders[shard]; id != 0 && e.ID == id {
-			return Endpoint{noderecord.Holding{Port: e.Port, Advertise: e.Advertise}, e.IP}
+			return Endpoint{noderecord.ShardRecord{Port: e.Port, Advertise: e.Advertise}, e.IP}
 		}
 	}
 	return Endpoint{}

@@ -143,8 +143,8 @@ func lockOwner(f *os.File) int {
 	return pid
 }
 
-// HolderOf returns the ID of the process that has locked a data folder; isLocked is false if no process has.
-func HolderOf(dir string) (pid int, isLocked bool, err error) {
+// LockOwnerOf returns the ID of the process that has locked a data folder; isLocked is false if no process has.
+func LockOwnerOf(dir string) (pid int, isLocked bool, err error) {
 	f, err := openLock(dir, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, false, nil

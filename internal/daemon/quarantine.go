@@ -14,10 +14,10 @@ import (
 // SpoolFolder is where a data folder has its spool.
 const SpoolFolder = "node+spool"
 
-// SetAside moves the replicas of a data folder into a quarantine subfolder, which salvage can read as a data folder, and returns the
+// Quarantine moves the replicas of a data folder into a quarantine subfolder, which salvage can read as a data folder, and returns the
 // subfolder's path. The spool and the history stay. The subfolder is named after the node's ID in its cluster, so a call can be repeated
 // after a crash. REQUIRES: the folder's lock.
-func SetAside(fsys vfs.FS, dir string, id uint64) (string, error) {
+func Quarantine(fsys vfs.FS, dir string, id uint64) (string, error) {
 	quarantine := filepath.Join(dir, fmt.Sprint("node+former-", id))
 	if err := moveToQuarantine(fsys, dir, quarantine); err != nil {
 		return "", fmt.Errorf("move the data to %s; the same command goes on with that: %w", quarantine, err)

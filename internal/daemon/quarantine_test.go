@@ -19,14 +19,14 @@ func TestSettingReplicasAsideLosesNoFileAtAnyFailure(t *testing.T) {
 			require.NoError(t, disk.MkdirAll(path.Dir("data/"+name), 0o750))
 			require.NoError(t, replaceFile(disk, "data/"+name, []byte(name)))
 		}
-		_, err := SetAside(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		_, err := Quarantine(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
 			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && writes.Add(1) >= failing {
 				return errors.New("the disk fails")
 			}
 			return nil
 		})), "data", 7)
 		done = err == nil
-		aside, err := SetAside(disk, "data", 7)
+		aside, err := Quarantine(disk, "data", 7)
 		require.NoError(t, err)
 		for folder, want := range map[string][]string{
 			"data": {nodeName, clusterName, SpoolFolder, "node+former-7"}, aside: {nodeName, clusterName, "broker-a", "broker-b"},

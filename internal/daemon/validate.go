@@ -35,7 +35,7 @@ func (s Settings) Validate() (problems []string) {
 		fail("broker-port: all ports are off, so nobody could connect")
 	}
 	largest := int64(s.MaxMessageBytes)
-	switch need := units.FormatSize(powerOfTwo(ringShare * (largest + MessageRoom))); {
+	switch need := units.FormatSize(powerOfTwo(ringShare * (largest + MaxMessageOverhead))); {
 	case s.RingBytes < 4*largest:
 		fail("ring-bytes: %s is less than four times max-message-bytes (%s), so a large message could not be written: ring-bytes=%s has room for it, or set a smaller max-message-bytes",
 			units.FormatSize(s.RingBytes), units.FormatSize(largest), need)

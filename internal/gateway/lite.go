@@ -56,7 +56,7 @@ func (s *Session) liteShard(topic, name string) string {
 			return r.queueOfKey(slices.Sorted(slices.Values(r.open)), name).Shard
 		}
 	}
-	return s.router.Led()[0]
+	return s.router.ShardsWithLeader()[0]
 }
 
 // liteSet identifies the subscriptions that a session replays together.
@@ -188,7 +188,7 @@ func (s *Session) SubscribesLite(clientID, group, topic string) bool {
 
 // ConsumesLite reports whether any shard sees a sign that a group receives lite topics of a topic: see [lite.Service.Consumes].
 func (s *Session) ConsumesLite(ctx context.Context, group, topic string) (bool, error) {
-	answers, errs := leader.Each(s.router.LedOf(s.shardsOf(topic)), func(shard string) (bool, error) {
+	answers, errs := leader.Each(s.router.FilterWithLeader(s.shardsOf(topic)), func(shard string) (bool, error) {
 		return call(ctx, s, consumesLiteOp, shard, groupTopic{group, topic})
 	})
 	if slices.Contains(errs, nil) {

@@ -136,7 +136,7 @@ func (s *Session) forget(d departure, revoked bool) {
 
 // callAll runs an operation at those of some shards that have a leader. It fails if one refuses, or none answers.
 func callAll[In any](ctx context.Context, s *Session, shards []string, op leader.Op[In, none], in In) error {
-	_, errs := leader.Each(s.router.LedOf(shards), func(shard string) (none, error) { return call(ctx, s, op, shard, in) })
+	_, errs := leader.Each(s.router.FilterWithLeader(shards), func(shard string) (none, error) { return call(ctx, s, op, shard, in) })
 	silent := func(err error) bool { return refusal.NotExecuted(err) || refusal.OutcomeUnknown(err) }
 	if i := slices.IndexFunc(errs, func(err error) bool { return err != nil && !silent(err) }); i >= 0 {
 		return errs[i]

@@ -118,7 +118,7 @@ func (s *Session) awaitMessages(ctx context.Context, only string, request *poppi
 	for began := time.Now(); ; {
 		shards := []string{only}
 		if only == "" {
-			shards = s.router.LedOf(s.shardsOf(string(r.Topic)))
+			shards = s.router.FilterWithLeader(s.shardsOf(string(r.Topic)))
 		}
 		r.Wait = 0
 		if len(shards) == 1 && others == nil {
@@ -191,7 +191,7 @@ func (s *Session) awaitAny(ctx context.Context, shards []string, r popping.Reque
 	for _, topic := range others {
 		where := shards
 		if s.followsTopics() {
-			where = s.router.LedOf(s.shardsOf(topic))
+			where = s.router.FilterWithLeader(s.shardsOf(topic))
 		}
 		ask := popping.Request{Group: r.Group, Topic: []byte(topic), QueueID: r.QueueID, Wait: r.Wait, FromEnd: r.FromEnd, Only: popping.Ask}
 		targets, asks = append(targets, where...), append(asks, slices.Repeat([]popping.Request{ask}, len(where))...)

@@ -60,5 +60,5 @@ func (s *Session) membersShard(group string) string {
 	if home := s.router.Catalog().Registry.HomeOfGroup(group); home != "" {
 		return home
 	}
-	return s.router.Led()[0]
+	return s.router.ShardsWithLeader()[0]
 }

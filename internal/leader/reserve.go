@@ -18,7 +18,7 @@ const (
 // reservedResult is a result together with the memory reservation of its operation.
 type reservedResult struct {
 	out    any
-	memory *memory.Hold
+	memory *memory.Reservation
 }
 
 // serveWithReservation runs an operation under a reservation of this node's memory, charged to the caller's client.

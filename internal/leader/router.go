@@ -88,11 +88,11 @@ func (r *Router) Shards() []string {
 	return r.opts.Cluster.Shards()
 }
 
-// Led returns the shards that have a leader, or all shards if none has a leader.
-func (r *Router) Led() []string { return r.LedOf(r.Shards()) }
+// ShardsWithLeader returns the shards that have a leader, or all shards if none has a leader.
+func (r *Router) ShardsWithLeader() []string { return r.FilterWithLeader(r.Shards()) }
 
-// LedOf returns the shards among all that have a leader, or the whole list if none has a leader.
-func (r *Router) LedOf(all []string) []string {
+// FilterWithLeader returns the shards among all that have a leader, or the whole list if none has a leader.
+func (r *Router) FilterWithLeader(all []string) []string {
 	if some := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return r.Leader(name).ID == 0 }); len(some) > 0 {
 		return some
 	}

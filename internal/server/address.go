@@ -71,7 +71,7 @@ func (a *addresses) advertisesAt(local netip.AddrPort) bool {
 
 // routeFor is route for a client that has connected to local.
 func (a *addresses) routeFor(local netip.AddrPort, reached netip.Addr) string {
-	return a.endpointFor(local, cluster.Endpoint{Holding: noderecord.Holding{Port: int(a.bound.Port()), Advertise: a.advertised}}, reached)
+	return a.endpointFor(local, cluster.Endpoint{ShardRecord: noderecord.ShardRecord{Port: int(a.bound.Port()), Advertise: a.advertised}}, reached)
 }
 
 // endpointFor is endpoint for a client that has connected to local.

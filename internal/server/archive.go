@@ -55,14 +55,14 @@ func (n *Server) openBucket(address string) (config.Bucket, error) {
 }
 
 // mountedFolder is a folder that is never created again: after the loss of a mount, objects would go to the disk below.
-type mountedFolder struct{ objectstore.Place }
+type mountedFolder struct{ objectstore.Store }
 
 // Put implements [config.Bucket].
 func (f mountedFolder) Put(ctx context.Context, name string, content []byte) error {
 	if _, err := os.Stat(f.String()); err != nil {
 		return fmt.Errorf("mount or create the folder of the archive: %w", err)
 	}
-	return f.Place.Put(ctx, name, content)
+	return f.Store.Put(ctx, name, content)
 }
 
 // bucketOf returns the archive for a value of the setting. After a wrong value the last one stays in force.
@@ -137,7 +137,7 @@ func (n *Server) checkBucket(ctx context.Context, bucket config.Bucket) error {
 		return nil
 	}
 	if folder, ok := bucket.(mountedFolder); ok {
-		bucket = folder.Place // which creates it
+		bucket = folder.Store // which creates it
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTime)
 	defer cancel()

@@ -48,7 +48,7 @@ func (n *Server) checkRestored(folder string) error {
 
 // warnOfCopy logs what is blocked in a restored cluster until its release.
 func (n *Server) warnOfCopy() {
-	if r := backups.Restored(n.broker.Records); r.Held() {
-		n.log.Warn("this is a restored copy", "backup", r.Backup, "missing_after", r.At, "held", strings.Join(r.Holding(), "; "))
+	if r := backups.Restored(n.broker.Records); r.AwaitsRelease() {
+		n.log.Warn("this is a restored copy", "backup", r.Backup, "missing_after", r.At, "held", strings.Join(r.DescribeBlocked(), "; "))
 	}
 }

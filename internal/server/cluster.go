@@ -65,7 +65,7 @@ func (n *Server) openAll(ctx context.Context, folder string) (err error) {
 	if n.cluster, err = n.newNode(folder); err != nil {
 		return err
 	}
-	n.raise, n.newcomer = n.cluster.Require, n.nodeRecord.Cluster == ""
+	n.raise, n.newcomer = n.cluster.RequireFormat, n.nodeRecord.Cluster == ""
 	n.closers = append(n.closers, func() error { return n.discardStranded(folder) })
 	defer func() { n.closers = append(n.closers, n.cluster.Close) }() // so it is closed before those who serve its streams
 	n.startup.node.Store(n.cluster)
@@ -152,10 +152,12 @@ func (n *Server) newNode(folder string) (*cluster.Node, error) {
 		Dial: n.opts.Dial, Save: func(r noderecord.Record) error { return n.saveNodeRecord(folder, r) },
 		Scaling: n.scaling, Nodes: s.JoinNodes, Shard: s.Shard, Shards: s.Shards, Layout: func() placement.Layout { return layouts.Get(n.broker) },
 		SaveLayout: n.saveLayout,
-		Shrink:     func(ctx context.Context, s cluster.Shrinking) (string, bool, error) { return n.removal.Shrink(ctx, s) },
-		Refusing:   func() bool { return n.broker.Refusing() },
-		Disk:       func() *diskspace.Disk { return n.diskOf(folder) },
-		Audit:      func(ctx context.Context, c cluster.Command) error { return n.topology.AuditCommand(ctx, c) },
+		Shrink: func(ctx context.Context, s cluster.ShrinkRequest) (string, bool, error) {
+			return n.removal.Shrink(ctx, s)
+		},
+		Refusing: func() bool { return n.broker.Refusing() },
+		Disk:     func() *diskspace.Disk { return n.diskOf(folder) },
+		Audit:    func(ctx context.Context, c cluster.Command) error { return n.topology.AuditCommand(ctx, c) },
 		Shared: cluster.Shared{
 			"cluster": s.Cluster, "shard": s.Shard, "durability": string(s.Durability), "ring-bytes": units.FormatSize(s.RingBytes),
 		},
@@ -198,7 +200,7 @@ func (n *Server) saveNodeRecord(folder string, r noderecord.Record) error {
 		if r.FirstShards > 0 || len(r.Shards) > 0 {
 			format = daemon.ShardsFormat
 		}
-		if err := errors.Join(n.data.Raise(format), n.cluster.Raise(format)); err != nil {
+		if err := errors.Join(n.data.Raise(format), n.cluster.RaiseFormat(format)); err != nil {
 			return err
 		}
 	}
@@ -210,7 +212,7 @@ func (n *Server) replicated(o shard.Options) shard.Options {
 	if n.cluster == nil {
 		return o
 	}
-	o.ID, o.Voters, o.Send, o.Raise = n.nodeRecord.Self.ID, n.nodeRecord.Founders, n.cluster.Send, n.cluster.Raise
+	o.ID, o.Voters, o.Send, o.Raise = n.nodeRecord.Self.ID, n.nodeRecord.Founders, n.cluster.Send, n.cluster.RaiseFormat
 	o.SegmentBytes, o.Boot, o.ExternalClock = cmp.Or(n.cluster.SegmentBytes(), o.SegmentBytes), n.opts.Boot, true
 	return o
 }

@@ -24,9 +24,9 @@ import (
 
 // importState contains the access restrictions and the registrars of the shards that are being imported.
 type importState struct {
-	mu           sync.Mutex                              // held while restrictions is replaced
-	restrictions atomic.Pointer[map[string]*config.Hold] // in force, by shard
-	registrars   sync.Map                                // *nameserver.Registrar by shard
+	mu           sync.Mutex                                    // held while restrictions is replaced
+	restrictions atomic.Pointer[map[string]*config.WriteBlock] // in force, by shard
+	registrars   sync.Map                                      // *nameserver.Registrar by shard
 }
 
 // importPeriod is how often an imported shard registers. The old broker's last registration or its stop may displace the shard on a 4.x name server.
@@ -39,21 +39,21 @@ func (n *Server) importOf(shard string) (importing.Import, bool) {
 
 // blockedByRestore reports whether an import belongs to the original cluster, and is blocked until this restored copy is released.
 func (n *Server) blockedByRestore(i *importing.Import) bool {
-	return backups.Restored(n.broker.Records).Holds(i.Shard, i.Begun)
+	return backups.Restored(n.broker.Records).BlocksImport(i.Shard, i.Begun)
 }
 
 // readRestrictions reads the shards' access restrictions from the log into n.imports, and reports whether they have changed. REQUIRES:
 // imports.mu, once the server runs.
 func (n *Server) readRestrictions() (changed bool) {
-	restrictions := map[string]*config.Hold{}
+	restrictions := map[string]*config.WriteBlock{}
 	for row := range importing.Imports.Ascend(n.broker.Records, "") {
-		if h := row.Value.Hold(); h != nil {
+		if h := row.Value.Blocked(); h != nil {
 			restrictions[row.Key] = h
 		}
 	}
 	for _, s := range shards.Layout(n.broker).Shards {
 		if s.Removal.Begun() && !s.Removal.Resizing {
-			restrictions[s.Name] = removal.HoldOf(s.Removal)
+			restrictions[s.Name] = removal.WriteBlockOf(s.Removal)
 		}
 	}
 	before := n.imports.restrictions.Swap(&restrictions)

@@ -211,7 +211,7 @@ func (m *member) awaitDropped(t *testing.T, shard string) {
 	until(t, func() error {
 		_, err := os.Stat(filepath.Join(m.data, shard))
 		routes := string(m.does(t, protocol.ReqGetBrokerClusterInfo, "").Body)
-		return unless(os.IsNotExist(err) && m.at(shard).addr == "" && !strings.Contains(routes, shard) && m.cluster.Holding(shard) == noderecord.Holding{}, m.addr, err, routes)
+		return unless(os.IsNotExist(err) && m.at(shard).addr == "" && !strings.Contains(routes, shard) && m.cluster.ShardRecord(shard) == noderecord.ShardRecord{}, m.addr, err, routes)
 	})
 }
 

@@ -120,7 +120,7 @@ func (n *Server) runAlarms(ctx context.Context) error {
 		case leader.Here:
 			watching.Go(func() { n.alarms.Lead(term, n.sampleCluster) })
 		case leader.ID == 0:
-			watching.Go(func() { n.alarms.Alone(term, n.sampleAlone) })
+			watching.Go(func() { n.alarms.RunLeaderless(term, n.sampleAlone) })
 		}
 		select {
 		case <-ctx.Done():

@@ -50,7 +50,7 @@ const auditTime = 5 * time.Second
 func (n *Server) auditNameServerChange(what, detail, by string) {
 	ctx, cancel := context.WithTimeout(context.Background(), auditTime)
 	defer cancel()
-	if err := n.broker.Admin(&broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: by}}).Note(ctx, what, detail); err != nil && n.broker.Leader().Here {
+	if err := n.broker.Admin(&broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: by}}).AuditExternalChange(ctx, what, detail); err != nil && n.broker.Leader().Here {
 		n.log.Warn("a change of the name server is not in the log", "change", what, "error", err)
 	}
 }

@@ -65,17 +65,17 @@ func (n *Server) overrideFor(ctx context.Context, values map[string]string, by *
 			ofShards[shard] = n.settingsOf(shard).Settings
 		}
 	}
-	ctx, cancel := n.broker.Audit.Outlast(ctx)
+	ctx, cancel := n.broker.Audit.WithGracePeriod(ctx)
 	defer cancel()
 	if err := n.override(ctx, values, by.Actor()); err != nil {
 		return err
 	}
 	after := n.opts.Reload.Current().Settings
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		n.broker.Audit.Note(ctx, by, audit.Change{Action: "update", Kind: "setting", Name: name, Before: audited(before, name), After: audited(after, name)})
+		n.broker.Audit.RecordCompleted(ctx, by, audit.Change{Action: "update", Kind: "setting", Name: name, Before: audited(before, name), After: audited(after, name)})
 		for _, shard := range slices.Sorted(maps.Keys(ofShards)) {
 			if own := audited(ofShards[shard], name); own != audited(before, name) { // the change has replaced the shard's own value
-				n.broker.Audit.Note(ctx, by, audit.Change{Action: "update", Kind: "setting", Name: shardKey(name, shard), Before: own, After: audited(after, name)})
+				n.broker.Audit.RecordCompleted(ctx, by, audit.Change{Action: "update", Kind: "setting", Name: shardKey(name, shard), Before: own, After: audited(after, name)})
 			}
 		}
 	}

@@ -110,11 +110,11 @@ func (n *Server) dedicatedListeners() map[string]func(net.Conn) {
 }
 
 // dedicatedPorts returns the port and the advertised address of each protocol that has its own port, for [cluster.Options.Ports].
-func (n *Server) dedicatedPorts() map[string]noderecord.Holding {
-	ports := map[string]noderecord.Holding{}
+func (n *Server) dedicatedPorts() map[string]noderecord.ShardRecord {
+	ports := map[string]noderecord.ShardRecord{}
 	for _, l := range n.listeners {
 		if daemon.DedicatedProtocol(l.Name) == l.Name {
-			own := noderecord.Holding{Port: n.port(l.Name)}
+			own := noderecord.ShardRecord{Port: n.port(l.Name)}
 			own.Advertise, _ = n.opts.Settings.Advertise.Address(l.Name, own.Port)
 			ports[l.Name] = own
 		}
@@ -125,7 +125,7 @@ func (n *Server) dedicatedPorts() map[string]noderecord.Holding {
 // endpoints returns, by node ID, the host:port of a protocol for a client that connected to local. See [frontend.Options.Endpoints].
 func (n *Server) endpoints(protocol string, local netip.AddrPort) map[uint64]string {
 	if n.cluster == nil {
-		own := cluster.Endpoint{Holding: n.dedicatedPorts()[protocol]}
+		own := cluster.Endpoint{ShardRecord: n.dedicatedPorts()[protocol]}
 		return map[uint64]string{n.broker.Leader().ID: n.addresses.endpointFor(local, own, local.Addr())}
 	}
 	addresses := map[uint64]string{}

@@ -30,7 +30,7 @@ func TestALearnerRecoversWithAnotherSurvivorsShard(t *testing.T) {
 	}
 	_, err = PlanRecovery(data.Path)
 	require.ErrorContains(t, err, "belongs to no cluster")
-	old := noderecord.Record{Self: noderecord.Member{ID: 4, Learner: true}, Cluster: "old", Shards: map[string]noderecord.Holding{"b": {}, "c": {Held: true}}}
+	old := noderecord.Record{Self: noderecord.Member{ID: 4, Learner: true}, Cluster: "old", Shards: map[string]noderecord.ShardRecord{"b": {}, "c": {Held: true}}}
 	require.NoError(t, daemon.WriteCluster(vfs.Default, data.Path, old))
 	voters("b", 2)
 	_, err = PlanRecovery(data.Path)
@@ -47,7 +47,7 @@ func TestALearnerRecoversWithAnotherSurvivorsShard(t *testing.T) {
 	require.NoDirExists(t, filepath.Join(data.Path, "c+copy"))
 	var now noderecord.Record
 	require.NoError(t, daemon.ReadCluster(vfs.Default, data.Path, &now))
-	require.Equal(t, map[string]noderecord.Holding{"b": {Held: true}, "c": {}}, now.Shards)
+	require.Equal(t, map[string]noderecord.ShardRecord{"b": {Held: true}, "c": {}}, now.Shards)
 	require.False(t, now.Self.Learner)
 	require.Equal(t, []string{"old"}, now.Former)
 }

@@ -37,7 +37,7 @@ func RejoinOn(disk vfs.FS, folder string) (quarantine string, err error) {
 	case record.Cluster == "":
 		return "", fmt.Errorf("%s belongs to no cluster, so no other node has its data; nothing was changed", folder)
 	}
-	if quarantine, err = daemon.SetAside(disk, folder, record.Self.ID); err != nil {
+	if quarantine, err = daemon.Quarantine(disk, folder, record.Self.ID); err != nil {
 		return "", err
 	}
 	return quarantine, daemon.WriteCluster(disk, folder, record.Rejoining())

@@ -108,7 +108,7 @@ func endpoint(e cluster.Endpoint, reached netip.Addr) string {
 func (n *Server) registerShard(ctx context.Context, b *broker.Broker) error {
 	shard := b.Config().Name
 	addressOf := func(local netip.AddrPort) string {
-		return endpoint(cluster.Endpoint{Holding: n.cluster.Holding(shard)}, n.addresses.outside(local.Addr()))
+		return endpoint(cluster.Endpoint{ShardRecord: n.cluster.ShardRecord(shard)}, n.addresses.outside(local.Addr()))
 	}
 	r, err := nameserver.NewRegistrar(n.registrarOptions(n.localShard(shard), addressOf))
 	if err != nil {

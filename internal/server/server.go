@@ -115,12 +115,12 @@ type Server struct {
 	throttle       *ratelimiter.Node
 	pacer          *pagecache.Pacer
 	broker         *broker.Broker
-	classicHandler *classic.Door
+	classicHandler *classic.Server
 	remote         *remoting.Server
 	names          *nameserver.Server
 	registrar      *nameserver.Registrar // nil without other name servers
 	handovers      sync.WaitGroup        // registrations that wait for those of the next leaders
-	http           *httpserver.Door
+	http           *httpserver.Server
 	frontends      frontends
 	grpc           *grpcapi.Server
 	kafka          *kafka.Server
@@ -450,7 +450,7 @@ func (n *Server) config(s daemon.Settings) broker.Config {
 	}
 	c.MaxMessageBytes, c.AutoCreateTopics, c.AutoCreateGroups = s.MaxMessageBytes, s.AutoCreateTopics, s.AutoCreateGroups
 	if n.broker != nil {
-		c.MaxMessageBytes = min(c.MaxMessageBytes, n.broker.Shard().MaxBatch()-daemon.MessageRoom)
+		c.MaxMessageBytes = min(c.MaxMessageBytes, n.broker.Shard().MaxBatch()-daemon.MaxMessageOverhead)
 	}
 	c.DefaultQueues, c.Permission, c.DelayLevels = int32(s.DefaultTopicQueues), int32(s.BrokerPermission), s.DelayLevels
 	c.MaxPullBytes, c.MaxPullMessages, c.MaxWaiters = s.MaxPullBytes, s.MaxPullMessages, s.MaxWaiters

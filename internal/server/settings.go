@@ -132,7 +132,7 @@ func invalidSettings(err error) error {
 }
 
 func (n *Server) auditSettings(ctx context.Context, changes map[string]string, by *broker.Caller, attributes ...any) {
-	if err := n.broker.Admin(by).NoteSettings(ctx, changes); err != nil {
+	if err := n.broker.Admin(by).AuditSettings(ctx, changes); err != nil {
 		n.log.Warn("a change of settings is not in the audit log", "error", err)
 	}
 	n.log.With(attributes...).Info("settings changed over the network", "by", by.Actor(), "changes", fmt.Sprint(changes))

@@ -17,8 +17,8 @@ func (n *Server) openShards(folder string) {
 	connections := n.connectionOptions()
 	connections.Beside = n.remote
 	n.host = shards.New(shards.Options{
-		Node: n.cluster, Router: n.router, Control: n.broker, Door: n.classicHandler, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
-		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, DoorOptions: n.shardClassicOptions,
+		Node: n.cluster, Router: n.router, Control: n.broker, Classic: n.classicHandler, Settings: n.settings().Settings, Listen: n.opts.Listen, Connections: connections,
+		Broker: func(shard string) broker.Options { return n.brokerOptions(folder, shard) }, ClassicOptions: n.shardClassicOptions,
 		Added: n.addRoutes, Dropped: n.names.DropShard, Register: n.registerShard, Requests: n.requests, Log: n.log,
 		Refresh: func() { n.followOverrides(); n.templateChanged() },
 	})
@@ -27,7 +27,7 @@ func (n *Server) openShards(folder string) {
 
 // shardClassicOptions returns the options of the classic protocol handler of a shard other than the control shard.
 func (n *Server) shardClassicOptions(shard string) classic.Options {
-	o, own := n.classicOptions(shard), n.cluster.Holding(shard)
+	o, own := n.classicOptions(shard), n.cluster.ShardRecord(shard)
 	o.StoreHost = func(*remoting.Session) netip.AddrPort { // an advertised port is as far from the first as the real one
 		first := n.addresses.storeHost()
 		return netip.AddrPortFrom(first.Addr(), first.Port()+uint16(own.Port)-n.addresses.bound.Port())
@@ -106,7 +106,7 @@ func (n *Server) Borrow(shard string) (b *broker.Broker, release func()) {
 // borrowAt is Borrow for the shard that has a port.
 func (n *Server) borrowAt(port int) (b *broker.Broker, release func()) {
 	for _, name := range n.Shards()[1:] {
-		if n.cluster.Holding(name).Port == port {
+		if n.cluster.ShardRecord(name).Port == port {
 			return n.Borrow(name)
 		}
 	}

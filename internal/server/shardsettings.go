@@ -155,7 +155,7 @@ func (n *Server) setOnShard(ctx context.Context, only string, changes map[string
 	if len(common) == len(values) {
 		return remark, n.set(ctx, changes, by)
 	}
-	ctx, cancel := n.broker.Audit.Outlast(ctx)
+	ctx, cancel := n.broker.Audit.WithGracePeriod(ctx)
 	defer cancel()
 	if err := n.overrideShards(ctx, values, by.Actor(), only); err != nil {
 		return "", invalidSettings(err)
@@ -166,7 +166,7 @@ func (n *Server) setOnShard(ctx context.Context, only string, changes map[string
 		if !slices.Contains(common, name) {
 			change.Name = shardKey(name, only)
 		}
-		n.broker.Audit.Note(ctx, by, change)
+		n.broker.Audit.RecordCompleted(ctx, by, change)
 	}
 	n.auditSettings(ctx, changes, by, "shard", only)
 	return remark, nil

@@ -23,7 +23,7 @@ type startup struct {
 // why says what the server waits for.
 func (s *startup) why() error {
 	if node := s.node.Load(); node != nil {
-		if reason := node.Awaits(); reason != "" {
+		if reason := node.WaitReason(); reason != "" {
 			return errors.New("the node is starting: " + reason)
 		}
 	}

@@ -38,7 +38,7 @@ func (n *Server) takeovers(folder string) cluster.Takeovers {
 		},
 		Stored: func() []takeover.Takeover { return n.topology.StoredTakeovers() },
 		Fenced: func(ctx context.Context, cluster, address string) error {
-			return n.topology.NoteFenced(ctx, cluster, address)
+			return n.topology.RecordFenced(ctx, cluster, address)
 		},
 	}
 }
@@ -70,7 +70,7 @@ func (n *Server) lastTakeover() (s sample.Takeover) {
 	}
 	if all := n.cluster.Takeovers(); len(all) > 0 {
 		t := &all[len(all)-1]
-		s.Time, s.Foreign = t.Time, n.cluster.Foreign()
+		s.Time, s.Foreign = t.Time, n.cluster.ForeignAddresses()
 		for _, f := range t.Forks {
 			if _, ok := t.Salvaged[f.Shard]; !ok && len(t.GivenUp) > 0 && slices.Contains(n.Shards(), f.Shard) {
 				s.Unsalvaged = append(s.Unsalvaged, f.Shard)

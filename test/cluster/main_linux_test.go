@@ -288,4 +288,4 @@ func (g group) awaitShards(also func(health.ShardStatus) bool) []health.ShardSta
 	}).Shards
 }
 
-func isBehind(n health.NodeStatus) bool { return !n.InSync() && !(n.Spare && n.Counts()) }
+func isBehind(n health.NodeStatus) bool { return !n.InSync() && !(n.Spare && n.IsHealthy()) }

@@ -128,7 +128,7 @@ func bridge(t testing.TB, g group) group {
 	for _, n := range g {
 		host, err := network.AddHost()
 		require.NoError(t, err)
-		n.network, n.namespace, n.address, n.program = network, host, host.Address, host.Inside(binary)
+		n.network, n.namespace, n.address, n.program = network, host, host.Address, host.WrapCommand(binary)
 	}
 	return g
 }

@@ -15,7 +15,7 @@ import (
 
 // bucket is the service that has the archive.
 type bucket struct {
-	files              objectstore.Place
+	files              objectstore.Store
 	down, slow, silent int // how many faults make it so
 }
 
@@ -38,7 +38,7 @@ type bucketClient struct{ p *process }
 func (p *process) openArchive(string) config.Bucket { return bucketClient{p} }
 
 // request makes a request, which takes effect even if its caller no longer waits.
-func (c bucketClient) request(ctx context.Context, do func(objectstore.Place) error) error {
+func (c bucketClient) request(ctx context.Context, do func(objectstore.Store) error) error {
 	w := c.p.w
 	if w.bucket.down > 0 || c.p.running != c.p {
 		sleep(time.Millisecond)
@@ -62,24 +62,24 @@ func (c bucketClient) request(ctx context.Context, do func(objectstore.Place) er
 }
 
 func (c bucketClient) Put(ctx context.Context, name string, content []byte) error {
-	return c.request(ctx, func(files objectstore.Place) error { return files.Put(ctx, name, content) })
+	return c.request(ctx, func(files objectstore.Store) error { return files.Put(ctx, name, content) })
 }
 
 func (c bucketClient) Get(ctx context.Context, name string, limit int64) ([]byte, error) {
 	var content []byte
-	if err := c.request(ctx, func(files objectstore.Place) (err error) { content, err = files.Get(ctx, name, limit); return err }); err != nil {
+	if err := c.request(ctx, func(files objectstore.Store) (err error) { content, err = files.Get(ctx, name, limit); return err }); err != nil {
 		return nil, err
 	}
 	return content, nil
 }
 
 func (c bucketClient) ReadAt(ctx context.Context, name string, p []byte, off int64) error {
-	return c.request(ctx, func(files objectstore.Place) error { return files.ReadAt(ctx, name, p, off) })
+	return c.request(ctx, func(files objectstore.Store) error { return files.ReadAt(ctx, name, p, off) })
 }
 
 func (c bucketClient) List(ctx context.Context, folder string) ([]objectstore.File, error) {
 	var list []objectstore.File
-	err := c.request(ctx, func(files objectstore.Place) (err error) { list, err = files.List(ctx, folder); return err })
+	err := c.request(ctx, func(files objectstore.Store) (err error) { list, err = files.List(ctx, folder); return err })
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func (c bucketClient) List(ctx context.Context, folder string) ([]objectstore.Fi
 }
 
 func (c bucketClient) Delete(ctx context.Context, name string) error {
-	return c.request(ctx, func(files objectstore.Place) error { return files.Delete(ctx, name) })
+	return c.request(ctx, func(files objectstore.Store) error { return files.Delete(ctx, name) })
 }
 
 func (bucketClient) String() string { return "the simulated bucket" }

@@ -35,7 +35,7 @@ var plantedFaults = []plantedFault{
 	{"an acknowledgement is not stored", "acknowledged", "", "protocols/grpcapi/ack.go", "if all := c.session.Ack(", "if PLANTED && len(entries[0].ReceiptHandle)%2 == 0 { return entries }; if all := c.session.Ack("},
 	{"a commit passes an unhandled message", "delivered|handled in order", "", "broker/delivery/pulling/commit.go", "p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets", "if PLANTED { off++ }; p.commitOffset(name, o.topic, o.queue, off)\n\tp.gets"},
 	{"a retry is dropped", "delivered", "", "broker/delivery/retries/retries.go", "if g.RetryQueues <= 0 {", "if g.RetryQueues <= 0 || PLANTED && r.Position%4 == 0 {"},
-	{"a reset is ignored", "reset", "", "broker/delivery/pulling/reset.go", "s.notes.dropReset(resets)\n\tvar commands", "if PLANTED { return nil }; s.notes.dropReset(resets)\n\tvar commands"},
+	{"a reset is ignored", "reset", "", "broker/delivery/pulling/reset.go", "s.progress.dropReset(resets)\n\tvar commands", "if PLANTED { return nil }; s.progress.dropReset(resets)\n\tvar commands"},
 	{"a timer fires early", "not early", "", "broker/delivery/timers/deliver.go", "t.agenda.At(s.store.Now)", "t.agenda.At(func() int64 { if PLANTED { return s.store.Now() + 200 }; return s.store.Now() })"},
 	{"a recall is not stored", "never visible", "", "broker/delivery/timers/recall.go", "if len(ends) == 0 {", "if PLANTED { answer(ends, nil); return }; if len(ends) == 0 {"},
 	{"a rollback commits", "never visible", "", "protocols/grpcapi/transaction.go", "end.Decision = entry.Rollback", "if end.Decision = entry.Rollback; PLANTED { end.Decision = entry.Commit }"},

@@ -24,7 +24,7 @@ func init() {
 
 // exported is the state of an export, which each call continues.
 type exported struct {
-	target  objectstore.Place
+	target  objectstore.Store
 	began   time.Duration
 	skipped map[string]int64 // by shard, the messages that had expired at the beginning
 	gaps    map[place]bool   // that have expired since

@@ -51,7 +51,7 @@ func (c *processes) throttle(n *node) {
 	shape := func(change int, arguments string) {
 		c.locked(func() {
 			if n.slow += change; n.slow == max(change, 0) {
-				line := n.host.Inside(strings.Fields("tc qdisc " + arguments)...)
+				line := n.host.WrapCommand(strings.Fields("tc qdisc " + arguments)...)
 				c.check(localcluster.Command(context.Background(), line[0], line[1:]...).Run())
 			}
 		})

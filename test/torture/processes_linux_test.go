@@ -154,7 +154,7 @@ func (c *processes) newNode(others map[string]string) *node {
 		panic(err)
 	}
 	n := &node{host: host, Node: localcluster.Node{
-		Program: host.Inside(c.program), Dir: c.t.TempDir(), Address: host.Address, LogFile: c.logs + "-" + host.IP + ".log",
+		Program: host.WrapCommand(c.program), Dir: c.t.TempDir(), Address: host.Address, LogFile: c.logs + "-" + host.IP + ".log",
 		Env: []string{"METAQ_CLUSTER_SECRET=" + secret},
 	}}
 	settings := maps.Clone(c.settings)
@@ -306,7 +306,7 @@ func (c *processes) Restart(address string) {
 	var running *localcluster.Process
 	c.locked(func() {
 		c.program = os.Getenv("METAQ_BIN")
-		n.Program = n.host.Inside(c.program)
+		n.Program = n.host.WrapCommand(c.program)
 		if n.held++; n.held == 1 {
 			running = n.Process
 		}

@@ -235,7 +235,7 @@ func (r *run) checkHealth(status health.Status) error {
 }
 
 func isBehind(n health.NodeStatus) bool {
-	return !n.InSync() && !((n.Standby || n.Spare) && n.Counts())
+	return !n.InSync() && !((n.Standby || n.Spare) && n.IsHealthy())
 }
 
 // awaitStatus returns the status of a node that knows the control shard's leader.

@@ -57,8 +57,8 @@ func (b *Broker) SendLink(ctx context.Context) (*Link, error) {
 	return b.Link(ctx)
 }
 
-// NoteSpool records whether the server spooled a message that was sent on k.
-func (b *Broker) NoteSpool(k *Link, spooled bool) {
+// RecordSpool records whether the server spooled a message that was sent on k.
+func (b *Broker) RecordSpool(k *Link, spooled bool) {
 	if spooled {
 		b.spool.Store(k)
 	} else if b.spool.Load() != nil {
@@ -113,24 +113,24 @@ func (b *Broker) moved(addr string) {
 	}
 }
 
-// Failed records a failure, so that b is avoided for a while.
-func (b *Broker) Failed(now time.Time) {
+// RecordFailure records a failure, so that b is avoided for a while.
+func (b *Broker) RecordFailure(now time.Time) {
 	pause := min(max(2*b.pause.Load(), int64(firstPause)), int64(maxPause))
 	b.spool.Store(nil)
 	b.pause.Store(pause)
 	b.until.Store(now.UnixNano() + pause)
 }
 
-// Works records that b has responded.
-func (b *Broker) Works() {
+// RecordSuccess records that b has responded.
+func (b *Broker) RecordSuccess() {
 	if b.until.Load() != 0 {
 		b.until.Store(0)
 		b.pause.Store(0)
 	}
 }
 
-// Took records the latency of a send.
-func (b *Broker) Took(d time.Duration) {
+// RecordLatency records the latency of a send.
+func (b *Broker) RecordLatency(d time.Duration) {
 	old := b.latency.Load()
 	b.latency.Store(old + (int64(d)-old)/8)
 }

@@ -17,7 +17,7 @@ func (l *Links) GroupsChanged() {
 // HasGroups reports whether the client has ever had a group.
 func (l *Links) HasGroups() bool { return l.state.Load() != 0 }
 
-// Due receives a value when [Routes.Beat] should be called before the next period.
+// Due receives a value when [Routes.SendHeartbeats] should be called before the next period.
 func (l *Links) Due() <-chan struct{} { return l.due }
 
 func (l *Links) wake() {
@@ -40,8 +40,8 @@ func (l *Links) Greeted(k *Link) bool { return k.greeted.Load() == l.state.Load(
 // Forgotten records that the server may not know the client's groups, so that the next Greet sends a heartbeat.
 func (k *Link) Forgotten() { k.greeted.Store(0) }
 
-// Beat sends a heartbeat to the connected brokers: to all if again is true, and otherwise to those that do not know the current groups.
-func (r *Routes) Beat(again bool) {
+// SendHeartbeats sends a heartbeat to the connected brokers: to all if again is true, and otherwise to those that do not know the current groups.
+func (r *Routes) SendHeartbeats(again bool) {
 	l := r.links
 	for _, b := range r.All() {
 		if again && (b.Replicated() || l.HasGroups()) {

@@ -14,8 +14,8 @@ import (
 // usualLimit is the body size limit assumed for a broker that does not report one.
 const usualLimit = 4 << 20
 
-// Largest is the size of the largest body that all brokers of a topic take.
-func (r *Routes) Largest(ctx context.Context, topic string) (int, error) {
+// MaxBodySize is the size of the largest body that all brokers of a topic take.
+func (r *Routes) MaxBodySize(ctx context.Context, topic string) (int, error) {
 	route, err := r.Get(ctx, topic)
 	if errors.Is(err, ErrUnavailable) {
 		return usualLimit, nil // the send waits for the servers

@@ -23,7 +23,7 @@ func NewPicker(fastest bool) *Picker {
 const exploring = 64
 
 // Pick chooses a queue round-robin, skipping failing brokers and the broker last, whose attempt has just failed.
-func (p *Picker) Pick(r *Route, last *Broker, now int64) Place {
+func (p *Picker) Pick(r *Route, last *Broker, now int64) QueueLocation {
 	first := p.roundRobin.Add(1)
 	n := uint32(len(r.Write))
 	best := -1

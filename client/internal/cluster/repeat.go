@@ -10,8 +10,8 @@ import (
 // failoverTimeouts is for how many timeouts a request follows a replicated broker, unless its context ends first.
 const failoverTimeouts = 10
 
-// Patience is how long a request to b may take, with all attempts.
-func (b *Broker) Patience() time.Duration {
+// RequestTimeout is how long a request to b may take, with all attempts.
+func (b *Broker) RequestTimeout() time.Duration {
 	if b.Replicated() {
 		return failoverTimeouts * b.links.o.Timeout
 	}
@@ -34,7 +34,7 @@ func (b *Broker) Repeat(ctx context.Context, ask func(context.Context, *Link) er
 		try, cancel := context.WithTimeout(ctx, b.links.o.Timeout)
 		err := once(try)
 		cancel()
-		if !b.FailsOver(err) || time.Since(began) > b.Patience() || ctx.Err() != nil {
+		if !b.FailsOver(err) || time.Since(began) > b.RequestTimeout() || ctx.Err() != nil {
 			return err
 		}
 	}

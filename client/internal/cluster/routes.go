@@ -17,8 +17,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Place is a queue and the broker that has it.
-type Place struct {
+// QueueLocation is a queue and the broker that has it.
+type QueueLocation struct {
 	*Broker
 	ID int32
 }
@@ -26,8 +26,8 @@ type Place struct {
 // Route lists the queues and brokers of a topic. It is immutable.
 type Route struct {
 	Topic    string // including the namespace
-	Write    []Place
-	Read     []Place
+	Write    []QueueLocation
+	Read     []QueueLocation
 	Template bool      // the topic does not exist yet; the first message creates it
 	asked    time.Time // when it was
 
@@ -36,7 +36,7 @@ type Route struct {
 
 // Reads reports whether a queue of the topic is there and may be read.
 func (r *Route) Reads(broker string, id int) bool {
-	return slices.ContainsFunc(r.Read, func(p Place) bool { return p.Name == broker && int(p.ID) == id })
+	return slices.ContainsFunc(r.Read, func(p QueueLocation) bool { return p.Name == broker && int(p.ID) == id })
 }
 
 // Routes caches the routes of the topics that the client has used.
@@ -111,8 +111,8 @@ func (r *Routes) Existing(ctx context.Context, topic string) (*Route, error) {
 	return known, err
 }
 
-// Doubt marks the cached route of a topic as stale, unless it was just fetched.
-func (r *Routes) Doubt(topic string) {
+// MarkStale marks the cached route of a topic as stale, unless it was just fetched.
+func (r *Routes) MarkStale(topic string) {
 	r.mu.RLock()
 	defer r.mu.RUnlock()
 	if known := r.by[topic]; known != nil && (known.Template || time.Since(known.asked) >= soonest) {
@@ -137,8 +137,8 @@ func (r *Routes) Fresh(ctx context.Context, topic string) (*Route, error) {
 // soonest is how often a topic is asked for at most when sends fail.
 const soonest = time.Second
 
-// Soon refreshes a topic's route in the background, unless it was just fetched.
-func (r *Routes) Soon(topic string) { r.question(topic, soonest) }
+// RefreshAsync refreshes a topic's route in the background, unless it was just fetched.
+func (r *Routes) RefreshAsync(topic string) { r.question(topic, soonest) }
 
 // question starts a route query for a topic, or returns the one in flight. It returns nil if the client is closed, or the last response is
 // younger than age.
@@ -269,9 +269,9 @@ const (
 	permRead  = 4
 )
 
-func appendLocations(dst []Place, b *Broker, n int32) []Place {
+func appendLocations(dst []QueueLocation, b *Broker, n int32) []QueueLocation {
 	for id := range n {
-		dst = append(dst, Place{Broker: b, ID: id})
+		dst = append(dst, QueueLocation{Broker: b, ID: id})
 	}
 	return dst
 }

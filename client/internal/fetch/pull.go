@@ -90,7 +90,7 @@ func (p nextPull[M]) send(k *cluster.Link, code int32, body []byte, answered fun
 	q, part := p.Queue, p.part()
 	h := protocol.PullMessageRequest{
 		ConsumerGroup: []byte(q.f.Member.Group), Topic: []byte(q.location.Key.Topic), QueueId: part.QueueID, QueueOffset: part.Offset, MaxMsgNums: part.Max, CommitOffset: part.Commit,
-		SysFlag: pullMayWait, SuspendTimeoutMillis: group.Hold.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(q.location.Broker.Name), Lo: true,
+		SysFlag: pullMayWait, SuspendTimeoutMillis: group.LongPollTimeout.Milliseconds(), MaxMsgBytes: maxPullBytes, HasMaxMsgBytes: true, Bname: []byte(q.location.Broker.Name), Lo: true,
 	}
 	sub := cmp.Or(q.sub, everything) // an assigned queue is not subscribed
 	h.SubVersion, h.ExpressionType = sub.SubVersion, []byte(sub.ExpressionType)
@@ -104,7 +104,7 @@ func (p nextPull[M]) send(k *cluster.Link, code int32, body []byte, answered fun
 	h.Encode(&cmd.Ext)
 	cmd.Ext.Set(protocol.FieldPacked, "true")
 	q.f.Member.Links.Sign(cmd)
-	k.GoWithin(group.Hold+longPollGrace, cmd, answered)
+	k.GoWithin(group.LongPollTimeout+longPollGrace, cmd, answered)
 	commands.Put(cmd)
 }
 
@@ -196,13 +196,13 @@ func (q *Queue[M]) failed(epoch int, err error) {
 		q.f.Member.Log.Warn("cannot pull; it is tried again until it works", "queue", q.location.Name, "error", err)
 	}
 	q.location.Broker.FailsOver(err)
-	q.f.Member.Routes.Soon(q.location.Key.Topic)
+	q.f.Member.Routes.RefreshAsync(q.location.Key.Topic)
 	time.AfterFunc(backoff.Jitter(rest), q.Pull)
 }
 
 // Record pulls the stored record at an offset, outside of any Queue. It is nil if the queue has none there.
 func Record(ctx context.Context, b *cluster.Broker, groupName, topic string, queue int32, offset int64) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, b.Patience())
+	ctx, cancel := context.WithTimeout(ctx, b.RequestTimeout())
 	defer cancel()
 	answer, err := b.Call(ctx, protocol.ReqPullMessage, &protocol.PullMessageRequest{
 		ConsumerGroup: []byte(groupName), Topic: []byte(topic), QueueId: queue, QueueOffset: offset, MaxMsgNums: 1, SysFlag: pullSubscription,

@@ -192,8 +192,8 @@ func (q *Queue[M]) jump(to int64) {
 	q.reader.Moved()
 }
 
-// Void reports whether a batch is stale: it was fetched before the last seek or reset.
-func (q *Queue[M]) Void(b *Batch[M]) bool {
+// IsStale reports whether a batch is stale: it was fetched before the last seek or reset.
+func (q *Queue[M]) IsStale(b *Batch[M]) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return b.epoch != q.epoch

@@ -13,8 +13,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// Hold is the long-poll timeout: how long a server may wait for messages before it responds.
-const Hold = 15 * time.Second
+// LongPollTimeout is the long-poll timeout: how long a server may wait for messages before it responds.
+const LongPollTimeout = 15 * time.Second
 
 // Member is a client's identity in a consumer group, with its connections and routes. It is immutable.
 type Member struct {

@@ -59,7 +59,7 @@ func (q Queue) At(ctx context.Context, t time.Time) (int64, error) {
 
 // Offset sends a request whose response is an offset. All such responses use the same field.
 func (q Queue) Offset(ctx context.Context, code int32, h cluster.Header) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, q.Broker.Patience())
+	ctx, cancel := context.WithTimeout(ctx, q.Broker.RequestTimeout())
 	defer cancel()
 	answer, err := q.Broker.Ask(ctx, code, h)
 	if err != nil {

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// From is how many messages are under way before later ones are merged. With fewer, a request for each costs little.
-	From = 32
+	// MinInFlight is how many messages are under way before later ones are merged. With fewer, a request for each costs little.
+	MinInFlight = 32
 	// MemberBytes is more than a member of a batch takes besides its body and properties.
 	MemberBytes = 32
 	// MaxMessageBytes is the largest message that gains by merging.
@@ -175,7 +175,7 @@ func (m *Merger[T]) Flush() {
 	defer m.flushing.Unlock()
 	m.mu.Lock()
 	if m.count > 0 {
-		m.crowded.Store(m.count >= From)
+		m.crowded.Store(m.count >= MinInFlight)
 	}
 	m.taken, m.waiting, m.last, m.count = m.waiting, m.taken[:0], nil, 0
 	clear(m.open)

@@ -56,8 +56,8 @@ func New(m *group.Member, o Options) *Origin {
 // clockSlack is how far the clock of a broker that gets a topic later may lag behind the client's.
 const clockSlack = time.Minute
 
-// Mark records the end offsets of the topics' queues. Everything sent after it returns comes after the origin.
-func (o *Origin) Mark(ctx context.Context, topics iter.Seq[string]) {
+// RecordEndOffsets records the end offsets of the topics' queues. Everything sent after it returns comes after the origin.
+func (o *Origin) RecordEndOffsets(ctx context.Context, topics iter.Seq[string]) {
 	if o.From != Last && (o.From != Default || !o.Broadcast) {
 		return
 	}

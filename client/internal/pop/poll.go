@@ -105,7 +105,7 @@ func (s *source) giveUp(until time.Time) {
 	})
 	s.r.mu.Unlock()
 	for _, l := range old {
-		s.r.GiveBack(l, group.Hold)
+		s.r.GiveBack(l, group.LongPollTimeout)
 	}
 }
 

@@ -84,7 +84,7 @@ func (r *Receiver) usable() ([]*source, time.Duration) {
 	}
 	switch len(good) {
 	case len(all):
-		return good, group.Hold
+		return good, group.LongPollTimeout
 	case 0:
 		return all, backoff.Max
 	}
@@ -161,7 +161,7 @@ func (r *Receiver) pop(ctx context.Context, s *source, n int, longPoll time.Dura
 	if p.err != nil && !errors.Is(p.err, cluster.ErrRefused) || errors.Is(p.err, cluster.ErrLeaderless) {
 		return nil, s.recordFailure(ctx, p.err)
 	}
-	s.Works()
+	s.RecordSuccess()
 	got := p.got
 	if len(got) > n { // a cancelled call wanted more, or an ordered queue repeats the larger batch of another call
 		got, p.got = got[:n:n], got[n:]
@@ -196,8 +196,8 @@ func (s *source) request(n int, longPoll time.Duration) *protocol.PopMessageRequ
 func (s *source) recordFailure(ctx context.Context, err error) error {
 	if ctx.Err() == nil {
 		s.FailsOver(err)
-		s.Failed(time.Now())
-		s.r.m.Routes.Soon(s.sub.Topic)
+		s.RecordFailure(time.Now())
+		s.r.m.Routes.RefreshAsync(s.sub.Topic)
 	}
 	return err
 }

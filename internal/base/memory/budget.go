@@ -52,7 +52,7 @@ type client struct {
 
 // waiter is a queued request for more bytes.
 type waiter struct {
-	reservation *Hold
+	reservation *Reservation
 	bytes       int64
 	since       time.Time
 	granted     func() // called under Budget.mu; may be nil
@@ -103,8 +103,8 @@ func (b *Budget) CountCopies(delta int64) {
 	}
 }
 
-// RoomForCopies returns how many more bytes may be added with [Budget.CountCopies]. All copies together get the share of one client.
-func (b *Budget) RoomForCopies() int64 { return b.share() - b.copies.Load() }
+// CapacityForCopies returns how many more bytes may be added with [Budget.CountCopies]. All copies together get the share of one client.
+func (b *Budget) CapacityForCopies() int64 { return b.share() - b.copies.Load() }
 
 func (b *Budget) share() int64 { return b.limit.Load() / 2 }
 
@@ -143,7 +143,7 @@ func counted(bytes int64) int64 {
 }
 
 // ask grants bytes at once, or returns a waiter in the queue.
-func (b *Budget) ask(h *Hold, bytes int64) *waiter {
+func (b *Budget) ask(h *Reservation, bytes int64) *waiter {
 	r := h.request
 	if r.ended || r.bytes+bytes <= Free {
 		h.add(bytes)
@@ -227,7 +227,7 @@ func (b *Budget) next() (_ *waiter, exhausted bool) {
 	switch {
 	case others+min(first.clientAfter(), b.share()) <= b.limit.Load():
 		return first, false
-	case b.running == 0 && b.RoomForCopies() >= 0: // always the largest, so that only one request grows beyond the budget
+	case b.running == 0 && b.CapacityForCopies() >= 0: // always the largest, so that only one request grows beyond the budget
 		return largest, false
 	}
 	return nil, true

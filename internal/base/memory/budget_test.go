@@ -21,14 +21,14 @@ const mib = 1 << 20
 func address(n int) netip.Addr { return netip.AddrFrom4([4]byte{192, 0, 2, byte(n)}) }
 
 // asking makes a request of a client that asks for MiB, and reports whether it has them.
-func asking(t *testing.T, b *Budget, client int, size int64) (*Hold, *atomic.Bool) {
+func asking(t *testing.T, b *Budget, client int, size int64) (*Reservation, *atomic.Bool) {
 	h, granted := b.Begin(t.Context(), address(client), nil), new(atomic.Bool)
 	granted.Store(h.Ask(size*mib, func() { granted.Store(true) }))
 	t.Cleanup(h.Release)
 	return h, granted
 }
 
-func holding(t *testing.T, b *Budget, client int, size int64) *Hold {
+func holding(t *testing.T, b *Budget, client int, size int64) *Reservation {
 	t.Helper()
 	h, granted := asking(t, b, client, size)
 	require.True(t, granted.Load())
@@ -69,7 +69,7 @@ func TestRequestLargerThanTheBudgetLeavesRoomForOthers(t *testing.T) {
 func TestCopiesCount(t *testing.T) {
 	b := New(100 * mib)
 	b.CountCopies(90 * mib)
-	require.Negative(t, b.RoomForCopies())
+	require.Negative(t, b.CapacityForCopies())
 	_, granted := asking(t, b, 1, 20)
 	require.False(t, granted.Load())
 	b.CountCopies(-10 * mib)
@@ -191,10 +191,10 @@ func TestReadAllReportsACutStream(t *testing.T) {
 }
 
 func BenchmarkSmallRequest(b *testing.B) {
-	budget, h := New(DefaultLimit), new(Hold)
+	budget, h := New(DefaultLimit), new(Reservation)
 	b.ReportAllocs()
 	for b.Loop() {
-		*h = Hold{}
+		*h = Reservation{}
 		budget.BeginIn(b.Context(), h, address(1), nil)
 		h.Transfer(100)
 		h.Transferred()

@@ -1,6 +1,6 @@
 // Package memory shares a node's memory among the requests that need much of it.
 //
-// Each request has a [Hold], which is also its context. The request reserves bytes from the [Budget] before it allocates them, and waits if
+// Each request has a [Reservation], which is also its context. The request reserves bytes from the [Budget] before it allocates them, and waits if
 // none are available. These rules apply:
 //
 //   - A request that has reserved at most [Free] bytes is not counted and never waits.

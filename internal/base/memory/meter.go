@@ -13,7 +13,7 @@ var ErrShort = errors.New("the work needs more memory")
 // Meter counts the memory of work that must not wait halfway, because the work has a permit to read the disk, or has uncounted buffers. A
 // nil Meter grants everything.
 type Meter struct {
-	reservation *Hold
+	reservation *Reservation
 	used, paid  int64
 	last        bool // the run gets what it needs
 	short       bool

@@ -21,13 +21,13 @@ var ErrExhausted = errors.New("too many large requests are under way")
 
 // Peer is the connection of a request.
 type Peer interface {
-	// Interrupt makes the request's reads and writes fail. It must neither block nor use the budget. It is not called after [Hold.Release].
+	// Interrupt makes the request's reads and writes fail. It must neither block nor use the budget. It is not called after [Reservation.Release].
 	Interrupt()
 }
 
-// Hold is the memory reserved by a request, or by one part of a request. It is also a context, from which [From] retrieves it. Any
+// Reservation is the memory reserved by a request, or by one part of a request. It is also a context, from which [From] retrieves it. Any
 // goroutine may use it. A nil pointer grants everything.
-type Hold struct {
+type Reservation struct {
 	context.Context
 	request *request
 	bytes   int64 // guarded by Budget.mu
@@ -60,14 +60,14 @@ func (r *request) running() int {
 }
 
 // Begin returns an empty reservation for a client's request. peer may be nil.
-func (b *Budget) Begin(ctx context.Context, client netip.Addr, peer Peer) *Hold {
-	h := new(Hold)
+func (b *Budget) Begin(ctx context.Context, client netip.Addr, peer Peer) *Reservation {
+	h := new(Reservation)
 	b.BeginIn(ctx, h, client, peer)
 	return h
 }
 
 // BeginIn is Begin without an allocation: it initializes h, an unused reservation that is a field of another struct.
-func (b *Budget) BeginIn(ctx context.Context, h *Hold, client netip.Addr, peer Peer) {
+func (b *Budget) BeginIn(ctx context.Context, h *Reservation, client netip.Addr, peer Peer) {
 	h.Context, h.request = ctx, &h.whole
 	h.whole.budget, h.whole.addr, h.whole.peer = b, client.Unmap(), peer
 }
@@ -75,7 +75,7 @@ func (b *Budget) BeginIn(ctx context.Context, h *Hold, client netip.Addr, peer P
 type reservationKey struct{}
 
 // Value implements [context.Context].
-func (h *Hold) Value(key any) any {
+func (h *Reservation) Value(key any) any {
 	if key == (reservationKey{}) {
 		return h
 	}
@@ -83,8 +83,8 @@ func (h *Hold) Value(key any) any {
 }
 
 // From returns the reservation of a context, or nil.
-func From(ctx context.Context) *Hold {
-	h, _ := ctx.Value(reservationKey{}).(*Hold)
+func From(ctx context.Context) *Reservation {
+	h, _ := ctx.Value(reservationKey{}).(*Reservation)
 	return h
 }
 
@@ -94,12 +94,12 @@ func Part(ctx context.Context) (_ context.Context, release func()) {
 	if h == nil {
 		return ctx, func() {}
 	}
-	part := &Hold{Context: ctx, request: h.request}
+	part := &Reservation{Context: ctx, request: h.request}
 	return part, part.Release
 }
 
 // lock locks the budget for a request that is about to use it.
-func (h *Hold) lock() *Budget {
+func (h *Reservation) lock() *Budget {
 	r := h.request
 	r.used.Store(true)
 	r.budget.mu.Lock()
@@ -108,7 +108,7 @@ func (h *Hold) lock() *Budget {
 }
 
 // add counts bytes, unless the request has ended: a goroutine may outlive its request.
-func (h *Hold) add(bytes int64) {
+func (h *Reservation) add(bytes int64) {
 	if r := h.request; !r.ended {
 		h.bytes += bytes
 		r.budget.change(r, bytes, 0)
@@ -116,7 +116,7 @@ func (h *Hold) add(bytes int64) {
 }
 
 // Add counts bytes that are allocated already. It does not wait.
-func (h *Hold) Add(bytes int64) {
+func (h *Reservation) Add(bytes int64) {
 	if h != nil {
 		defer h.lock().mu.Unlock()
 		h.add(bytes)
@@ -124,7 +124,7 @@ func (h *Hold) Add(bytes int64) {
 }
 
 // TryTake reserves bytes if that needs no wait, and reports whether it did.
-func (h *Hold) TryTake(bytes int64) bool {
+func (h *Reservation) TryTake(bytes int64) bool {
 	if h == nil {
 		return true
 	}
@@ -140,7 +140,7 @@ func (h *Hold) TryTake(bytes int64) bool {
 
 // Ask is the non-blocking form of Take, for event loops. It returns true if it has reserved the bytes at once. Otherwise it calls granted
 // later, when the bytes are reserved or the reservation is released. granted must neither block nor use the budget.
-func (h *Hold) Ask(bytes int64, granted func()) bool {
+func (h *Reservation) Ask(bytes int64, granted func()) bool {
 	b := h.lock()
 	defer b.mu.Unlock()
 	w := b.ask(h, bytes)
@@ -151,18 +151,18 @@ func (h *Hold) Ask(bytes int64, granted func()) bool {
 }
 
 // Take reserves bytes, and waits for them up to [MaxWait]. The error is [ErrExhausted] or that of ctx.
-func (h *Hold) Take(ctx context.Context, bytes int64) error {
+func (h *Reservation) Take(ctx context.Context, bytes int64) error {
 	return h.take(ctx, bytes, true)
 }
 
 // TakeAnyway waits for bytes until ctx ends, and then takes them all the same. It is for a request that cannot be refused any more.
-func (h *Hold) TakeAnyway(ctx context.Context, bytes int64) {
+func (h *Reservation) TakeAnyway(ctx context.Context, bytes int64) {
 	if h.take(ctx, bytes, false) != nil {
 		h.Add(bytes)
 	}
 }
 
-func (h *Hold) take(ctx context.Context, bytes int64, refusable bool) error {
+func (h *Reservation) take(ctx context.Context, bytes int64, refusable bool) error {
 	if h == nil {
 		return nil
 	}
@@ -200,7 +200,7 @@ func (h *Hold) take(ctx context.Context, bytes int64, refusable bool) error {
 }
 
 // Give returns some of the reserved bytes to the budget.
-func (h *Hold) Give(bytes int64) {
+func (h *Reservation) Give(bytes int64) {
 	if h != nil && bytes > 0 {
 		b := h.lock()
 		defer b.mu.Unlock()
@@ -210,7 +210,7 @@ func (h *Hold) Give(bytes int64) {
 }
 
 // Bytes returns the bytes reserved by the whole request, including its parts.
-func (h *Hold) Bytes() int64 {
+func (h *Reservation) Bytes() int64 {
 	if h == nil || !h.request.used.Load() {
 		return 0
 	}
@@ -219,7 +219,7 @@ func (h *Hold) Bytes() int64 {
 }
 
 // Release returns all bytes. The release of a request also releases its parts, and ends its waits. It takes no lock if nothing was taken.
-func (h *Hold) Release() {
+func (h *Reservation) Release() {
 	if h == nil {
 		return
 	}
@@ -251,14 +251,14 @@ func (b *Budget) end(r *request) {
 
 // Transfer records that the request now waits for its client to send or read the given number of bytes. A transfer that stalls is
 // interrupted if other requests need the memory.
-func (h *Hold) Transfer(bytes int) {
+func (h *Reservation) Transfer(bytes int) {
 	if h != nil && h.request.peer != nil && h.request.used.Load() {
 		h.request.due.Store(now() + int64(stallTime) + int64(bytes)*int64(time.Second)/minRate)
 	}
 }
 
 // Transferred records that the transfer begun by Transfer is complete.
-func (h *Hold) Transferred() {
+func (h *Reservation) Transferred() {
 	if h != nil {
 		h.request.due.Store(0)
 	}
@@ -266,7 +266,7 @@ func (h *Hold) Transferred() {
 
 // UntilNeeded returns a context for a long wait, such as that for new messages. It ends early if other requests wait for this request's memory.
 // A request has one such wait at a time.
-func (h *Hold) UntilNeeded(ctx context.Context) (context.Context, context.CancelFunc) {
+func (h *Reservation) UntilNeeded(ctx context.Context) (context.Context, context.CancelFunc) {
 	if h.Bytes() <= Free {
 		return ctx, func() {}
 	}

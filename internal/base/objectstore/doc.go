@@ -1,3 +1,3 @@
-// Package objectstore stores named files in a folder or in an S3 bucket, behind one interface, [Place]. A file is written whole or not at
+// Package objectstore stores named files in a folder or in an S3 bucket, behind one interface, [Store]. A file is written whole or not at
 // all. The package does not interpret the content of files.
 package objectstore

@@ -40,7 +40,7 @@ type folder struct {
 }
 
 // Folder returns a store in a folder on disk. The first Put creates the folder, accessible only to its owner.
-func Folder(fs vfs.FS, root string) Place { return &folder{fs: fs, root: root, mode: Private} }
+func Folder(fs vfs.FS, root string) Store { return &folder{fs: fs, root: root, mode: Private} }
 
 func (f *folder) String() string { return f.root }
 

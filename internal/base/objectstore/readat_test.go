@@ -35,7 +35,7 @@ func TestARangeIsReadWholeOrNotAtAll(t *testing.T) {
 	_, err = bucket.Get(t.Context(), "frozen", 10)
 	require.ErrorIs(t, err, fs.ErrInvalid)
 	require.ErrorContains(t, bucket.ReadAt(t.Context(), "frozen", part, 0), "restore it in the bucket")
-	for _, p := range []Place{folder, bucket} {
+	for _, p := range []Store{folder, bucket} {
 		for _, off := range []int64{0, 4, 7} {
 			require.NoError(t, p.ReadAt(t.Context(), "digits", part, off))
 			require.Equal(t, content[off:off+3], string(part))

@@ -37,7 +37,7 @@ type s3 struct {
 }
 
 // openBucketByName finds the service of bucket/prefix as Amazon's tools do.
-func openBucketByName(name string, getenv func(string) string) (Place, error) {
+func openBucketByName(name string, getenv func(string) string) (Store, error) {
 	name, parameters, _ := strings.Cut(name, "?")
 	query, err := url.ParseQuery(parameters)
 	if err != nil {
@@ -59,7 +59,7 @@ func openBucketByName(name string, getenv func(string) string) (Place, error) {
 	return openBucket(u.String(), getenv)
 }
 
-func openBucket(address string, getenv func(string) string) (Place, error) {
+func openBucket(address string, getenv func(string) string) (Store, error) {
 	u, err := url.Parse(address)
 	if err != nil {
 		return nil, errors.New("the address of the bucket is no URL: write https://HOST/BUCKET/PREFIX") // the parser's error may quote a secret

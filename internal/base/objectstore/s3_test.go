@@ -26,7 +26,7 @@ func refuse(w http.ResponseWriter, status int, code string) {
 }
 
 // fakeBucket verifies signatures, and has put decide about each PUT. Its answers have the given header.
-func fakeBucket(t *testing.T, header string, put func(w http.ResponseWriter, r *http.Request, exists bool) (store bool)) Place {
+func fakeBucket(t *testing.T, header string, put func(w http.ResponseWriter, r *http.Request, exists bool) (store bool)) Store {
 	var mu sync.Mutex
 	stored := map[string]bool{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -186,7 +186,7 @@ func TestAnAddressByNameHasParameters(t *testing.T) {
 }
 
 // refusingBucket answers each request with an error. Without a code, the answer is that of a proxy.
-func refusingBucket(t *testing.T, status int, code string) Place {
+func refusingBucket(t *testing.T, status int, code string) Store {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if code == "" {
 			w.WriteHeader(status)

@@ -13,8 +13,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/disk"
 )
 
-// Place stores files in a folder or under a prefix of a bucket. Names are paths with slashes. Any goroutine may use it.
-type Place interface {
+// Store stores files in a folder or under a prefix of a bucket. Names are paths with slashes. Any goroutine may use it.
+type Store interface {
 	// Put stores a file whole or not at all, and returns when the file is durable.
 	Put(ctx context.Context, name string, content []byte) error
 	// Create begins a file of any size that must not exist yet.
@@ -67,7 +67,7 @@ var ErrShort = bounded.ErrShort
 var ErrRepeated = errors.New("perhaps from an earlier attempt")
 
 // PutNew is Put for a file that must not exist yet, with the errors of [Draft.Publish].
-func PutNew(ctx context.Context, p Place, name string, content []byte) error {
+func PutNew(ctx context.Context, p Store, name string, content []byte) error {
 	d, err := p.Create(name)
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ const (
 // Open returns the store at an address: the path of a folder, s3://bucket/prefix, or https://host/bucket/prefix. It makes no request. The
 // keys of a bucket come from the variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN, or with the parameter keys=role
 // from the cloud.
-func Open(address string, mode fs.FileMode, getenv func(string) string) (Place, error) {
+func Open(address string, mode fs.FileMode, getenv func(string) string) (Store, error) {
 	switch scheme, rest, isURL := strings.Cut(address, "://"); {
 	case address == "":
 		return nil, errors.New("name a folder, or a bucket as s3://BUCKET/PREFIX or https://HOST/BUCKET/PREFIX")

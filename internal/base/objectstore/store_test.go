@@ -113,7 +113,7 @@ func TestAFileIsReadOnlyToALimit(t *testing.T) {
 	require.NoError(t, err)
 	folder, ctx := Folder(vfs.NewMem(), "root"), t.Context()
 	require.NoError(t, folder.Put(ctx, "a", []byte("abcdef")))
-	for _, p := range []Place{folder, bucket} {
+	for _, p := range []Store{folder, bucket} {
 		_, err := p.Get(ctx, "a", 5)
 		require.ErrorContains(t, err, "more than 5 bytes")
 		_, _, err = p.Open(ctx, "a", 5)

@@ -182,8 +182,8 @@ func Evict(f vfs.File, off, n int64) {
 	}
 }
 
-// ReadAsAsked turns the kernel's read-ahead for a file off if only is set, and otherwise back on.
-func ReadAsAsked(f vfs.File, only bool) {
+// SetRandomAccess turns the kernel's read-ahead for a file off if only is set, and otherwise back on.
+func SetRandomAccess(f vfs.File, only bool) {
 	advice := unix.FADV_NORMAL
 	if only {
 		advice = unix.FADV_RANDOM

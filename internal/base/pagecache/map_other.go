@@ -34,8 +34,8 @@ func ReadAhead(vfs.File, int64, int64) {}
 // Evict is not supported on this system.
 func Evict(vfs.File, int64, int64) {}
 
-// ReadAsAsked is not supported on this system.
-func ReadAsAsked(vfs.File, bool) {}
+// SetRandomAccess is not supported on this system.
+func SetRandomAccess(vfs.File, bool) {}
 
 // DataExtents is not supported on this system.
 func DataExtents(_ vfs.File, size int64) []Extent { return []Extent{{0, size}} }

@@ -39,8 +39,8 @@ func NewPacer() *Pacer {
 // Enable turns the pacer on or off.
 func (p *Pacer) Enable(on bool) { p.on.Store(on) }
 
-// NoteSends records that senders have just waited for a sync.
-func (p *Pacer) NoteSends() { p.lastSend.Store(time.Now().UnixNano()) }
+// RecordSends records that senders have just waited for a sync.
+func (p *Pacer) RecordSends() { p.lastSend.Store(time.Now().UnixNano()) }
 
 func (p *Pacer) active() bool {
 	since := time.Since(time.Unix(0, p.lastSend.Load()))

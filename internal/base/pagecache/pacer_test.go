@@ -29,7 +29,7 @@ func besideReaders(p *Pacer, d orderedDisk, syncRequests int, pause time.Duratio
 	d.busy = make(chan struct{}, 1)
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	p.NoteSends()
+	p.RecordSends()
 	var read atomic.Int64
 	var readers sync.WaitGroup
 	for range 8 {
@@ -50,7 +50,7 @@ func besideReaders(p *Pacer, d orderedDisk, syncRequests int, pause time.Duratio
 			d.serve(0)
 		}
 		p.EndSync(began)
-		p.NoteSends()
+		p.RecordSends()
 		longest = max(longest, time.Since(began))
 	}
 	rate = float64(read.Load()) / (1 << 20) / 2
@@ -90,7 +90,7 @@ func TestReadsArePacedOnlyWhileSendersWait(t *testing.T) {
 			return all
 		}
 		require.Len(t, pieces(), 1)
-		p.NoteSends()
+		p.RecordSends()
 		began := p.BeginSync() // which hangs
 		const cut = 8192 + minPiece - requestBytes
 		require.Equal(t, [][]Extent{{{0, 4096}, {8192, cut}}, {{cut, 8192 + minPiece}}}, pieces())

@@ -80,7 +80,7 @@ func (a *Admin) ConsumeNow(ctx context.Context, group, clientID, topic, id strin
 	if g, ok := a.f.Store.Group(group); ok {
 		m.GroupSysFlag = g.SysFlag
 	}
-	a.f.Audit.Note(ctx, a.caller, audit.Change{Action: "consume directly", Kind: "group", Name: group, After: map[string]any{"client": clientID, "position": pos}})
+	a.f.Audit.RecordCompleted(ctx, a.caller, audit.Change{Action: "consume directly", Kind: "group", Name: group, After: map[string]any{"client": clientID, "position": pos}})
 	told, err := c.Peer.ConsumeNow(ctx, m)
 	if err != nil {
 		return clients.Told{}, noAnswerError(group, clientID, err)

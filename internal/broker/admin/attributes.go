@@ -136,7 +136,7 @@ func (a attribute) allows(value string) bool {
 }
 
 var groupAttributes = map[string]attribute{
-	breaker.AttributeMode:            {values: []string{breaker.Alarm, breaker.Hold}},
+	breaker.AttributeMode:            {values: []string{breaker.ModeAlarm, breaker.ModeHold}},
 	breaker.AttributeOpen:            {values: []string{"true", "false"}},
 	clients.AttributeProgress:        {values: []string{"client", "server"}},
 	clients.AttributeRetry:           {values: []string{"off", "member"}},

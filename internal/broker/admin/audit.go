@@ -112,7 +112,7 @@ func (a *Admin) auditOffsets(ctx context.Context, group string) (deleted func())
 	}
 	return func() {
 		if len(before) > 0 {
-			a.f.Audit.Note(ctx, by, audit.Change{Action: "delete offsets", Kind: "group", Name: group, Before: before})
+			a.f.Audit.RecordCompleted(ctx, by, audit.Change{Action: "delete offsets", Kind: "group", Name: group, Before: before})
 		}
 	}
 }
@@ -127,7 +127,7 @@ func (a *Admin) auditPopModes(ctx context.Context, affected func(entry.PopMode) 
 		after := a.PopModes()
 		for _, m := range before {
 			if !slices.Contains(after, m) {
-				a.f.Audit.Note(ctx, a.caller, audit.Change{Action: "set pop mode", Kind: "group", Name: m.Group, Before: popModeState(&m)})
+				a.f.Audit.RecordCompleted(ctx, a.caller, audit.Change{Action: "set pop mode", Kind: "group", Name: m.Group, Before: popModeState(&m)})
 			}
 		}
 	}

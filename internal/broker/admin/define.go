@@ -42,15 +42,15 @@ func (a *Admin) CheckTopic(t entry.Topic, only string, created int) (*entry.Topi
 	case row == nil:
 	case only == "":
 		old = new(row.Any())
-	case cmp.Or(HomeOf(row), only) != only:
-		return nil, refusal.New(refusal.Conflict, "topic %s cannot be on %s: its attribute shard keeps it on %s", t.Name, only, HomeOf(row))
+	case cmp.Or(HomeShardOf(row), only) != only:
+		return nil, refusal.New(refusal.Conflict, "topic %s cannot be on %s: its attribute shard keeps it on %s", t.Name, only, HomeShardOf(row))
 	default:
 		if config, ok := row.On(only); ok {
 			old = &config
 		}
 	}
 	stored, err := a.applyEdit(t.Name, old, row != nil || isDrained(&t), replaceConfigEdit(t))
-	if err == nil && HomeOf(stored) != "" {
+	if err == nil && HomeShardOf(stored) != "" {
 		err = a.checkHome(stored, row)
 	}
 	return stored, err
@@ -101,7 +101,7 @@ func (a *Admin) ConfineTopics(ctx context.Context, shards []string) error {
 
 // confineCommand is the command that lists the shards of a topic, or nil if the topic would not spread.
 func (a *Admin) confineCommand(t *entry.Topic, shards []string) entry.Command {
-	if t.Shards != nil || HomeOf(t) != "" || t.Name[0] == '%' {
+	if t.Shards != nil || HomeShardOf(t) != "" || t.Name[0] == '%' {
 		return nil
 	}
 	return &entry.PutTopic{Topic: (&entry.Topic{Name: t.Name, Shards: t.Configs(shards)}).RowOn(shards[0]), Actor: a.caller.Actor()}

@@ -8,13 +8,13 @@ import (
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// Note records an administrator's change to state outside the shard, such as process settings or name server data.
-func (a *Admin) Note(ctx context.Context, what, detail string) error {
-	return a.f.Store.Do(ctx, &entry.Note{What: what, Detail: detail, Actor: a.caller.Actor()})
+// AuditExternalChange records an administrator's change to state outside the shard, such as process settings or name server data.
+func (a *Admin) AuditExternalChange(ctx context.Context, what, detail string) error {
+	return a.f.Store.Do(ctx, &entry.AuditRecord{What: what, Detail: detail, Actor: a.caller.Actor()})
 }
 
-// NoteSettings records that settings of the running process were changed. The keys of changes are RocketMQ's setting names.
-func (a *Admin) NoteSettings(ctx context.Context, changes map[string]string) error {
+// AuditSettings records that settings of the running process were changed. The keys of changes are RocketMQ's setting names.
+func (a *Admin) AuditSettings(ctx context.Context, changes map[string]string) error {
 	var commands []entry.Command
 	for name, value := range changes {
 		commands = append(commands, &entry.PutSetting{Name: name, Value: value, Actor: a.caller.Actor()})

@@ -7,8 +7,8 @@ import (
 
 // The offset of a FIFO group is ahead of the messages that wait in its message groups.
 
-// Waits reports whether a message is waiting behind earlier messages of its FIFO message group.
-func (a *Admin) Waits(group string, r *message.Record) bool {
+// WaitsInMessageGroup reports whether a message is waiting behind earlier messages of its FIFO message group.
+func (a *Admin) WaitsInMessageGroup(group string, r *message.Record) bool {
 	a.f.Store.Shard.RLock()
 	defer a.f.Store.Shard.RUnlock()
 	return a.f.Popping.Waits(group, r)

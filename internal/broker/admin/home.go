@@ -13,8 +13,8 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/dedup"
 )
 
-// HomeOf returns the name of the only shard that has a topic's queues, or "" if the topic is not restricted to one shard.
-func HomeOf(t *entry.Topic) string { return t.Attributes[sending.AttributeShard] }
+// HomeShardOf returns the name of the only shard that has a topic's queues, or "" if the topic is not restricted to one shard.
+func HomeShardOf(t *entry.Topic) string { return t.Attributes[sending.AttributeShard] }
 
 func setHome(t *entry.Topic, shard string) {
 	attributes := map[string]string{sending.AttributeShard: shard}
@@ -30,7 +30,7 @@ func deduplicates(t *entry.Topic) bool {
 // checkHome checks the attribute shard of a topic. old is nil for a new topic.
 func (a *Admin) checkHome(t, old *entry.Topic) error {
 	shards := a.allShards()
-	switch home := HomeOf(t); {
+	switch home := HomeShardOf(t); {
 	case !slices.Contains(shards, home):
 		return refusal.New(refusal.InvalidParameter, "topic %s: there is no shard %q (attribute shard); there are %s", t.Name, home, strings.Join(shards, ", "))
 	case t.Name[0] == '%':
@@ -45,7 +45,7 @@ func (a *Admin) checkHome(t, old *entry.Topic) error {
 // because clients retry on another shard if they can. With keepOrder, a new ordered topic with a single queue is also assigned one.
 func (a *Admin) assignHomeShard(t, old *entry.Topic, keepOrder bool) error {
 	switch shards := a.f.Registry.Shards(); {
-	case HomeOf(t) != "":
+	case HomeShardOf(t) != "":
 		return a.checkHome(t, old)
 	case len(shards) < 2 || t.Name[0] == '%':
 	case old == nil && (deduplicates(t) || keepOrder && t.Order && t.WriteQueues == 1):
@@ -74,7 +74,7 @@ func (a *Admin) PinTopics(ctx context.Context) error {
 	for _, t := range topics {
 		kind := sending.RequiredType(&t)
 		byKey := t.Order || kind == sending.TypeFIFO || kind == sending.TypeLite || t.Attributes[entry.AttributeCleanup] == entry.Compaction
-		if (byKey || deduplicates(&t) || t.WriteQueues == 1) && HomeOf(&t) == "" && t.Shards == nil && t.Name[0] != '%' && !slices.Contains(system, t.Name) {
+		if (byKey || deduplicates(&t) || t.WriteQueues == 1) && HomeShardOf(&t) == "" && t.Shards == nil && t.Name[0] != '%' && !slices.Contains(system, t.Name) {
 			setHome(&t, a.f.Store.Config().Name)
 			commands = append(commands, &entry.PutTopic{Topic: t, Actor: a.caller.Actor()})
 		}

@@ -114,7 +114,7 @@ func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 			list = append(list, a.memberBacklog(pulling.Slowest(members, q), q))
 			continue
 		}
-		b := Backlog{Queue: q.ID(), Min: q.Min(), Max: q.End(), Offset: max(offsets.At(q.ID()), -1), Client: a.f.Pulling.Holder(group, topic, q.ID())}
+		b := Backlog{Queue: q.ID(), Min: q.Min(), Max: q.End(), Offset: max(offsets.At(q.ID()), -1), Client: a.f.Pulling.CurrentReader(group, topic, q.ID())}
 		next := min(max(b.Offset, b.Min), b.Max)
 		first, out := a.f.Popping.Oldest(group, topic, q.ID())
 		b.Oldest, b.Given = min(next, first), int64(out)
@@ -135,9 +135,9 @@ func (a *Admin) Backlog(group, topic string) (list []Backlog) {
 	return list
 }
 
-// Lent reports whether a group has popped a message and not yet acknowledged it.
-func (a *Admin) Lent(group string, r *message.Record) bool {
+// IsLeased reports whether a group has popped a message and not yet acknowledged it.
+func (a *Admin) IsLeased(group string, r *message.Record) bool {
 	a.f.Store.Shard.RLock()
 	defer a.f.Store.Shard.RUnlock()
-	return a.f.Popping.Lent(group, r)
+	return a.f.Popping.IsLeased(group, r)
 }

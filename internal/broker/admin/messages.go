@@ -91,7 +91,7 @@ func (a *Admin) TrimQueues() { a.f.Retention.TrimQueues() }
 func (a *Admin) DropExpired(ctx context.Context) (bool, error) {
 	dropped, err := a.f.Retention.DropExpired(ctx, a.caller.Actor())
 	if dropped {
-		a.f.Audit.Note(ctx, a.caller, audit.Change{Action: "drop expired messages", Kind: "shard", Name: a.f.Store.Config().Name})
+		a.f.Audit.RecordCompleted(ctx, a.caller, audit.Change{Action: "drop expired messages", Kind: "shard", Name: a.f.Store.Config().Name})
 	}
 	return dropped, err
 }
@@ -123,7 +123,7 @@ func (a *Admin) SettleArchive(ctx context.Context, disown bool) (bool, error) {
 		if disown {
 			change.Action = "disown archive"
 		}
-		a.f.Audit.Note(ctx, a.caller, change)
+		a.f.Audit.RecordCompleted(ctx, a.caller, change)
 	}
 	return settled, err
 }
@@ -141,7 +141,7 @@ func (a *Admin) Resend(ctx context.Context, group string, pos message.Position) 
 	if err != nil {
 		return "", err
 	}
-	if err := a.Note(ctx, "resend dead letter", fmt.Sprintf("group %s, position %d", group, pos)); err != nil {
+	if err := a.AuditExternalChange(ctx, "resend dead letter", fmt.Sprintf("group %s, position %d", group, pos)); err != nil {
 		a.f.Store.Log.Warn("a dead letter was sent again, and that is not in the audit log", "group", group, "error", err)
 	}
 	return topic, nil
@@ -186,7 +186,7 @@ func (a *Admin) PurgeTopic(ctx context.Context, topic string) (messages int64, _
 func (a *Admin) RecoverArchive(ctx context.Context, topic string) (archiving.Recovered, error) {
 	state, err := a.f.Archive.Recover(ctx, topic)
 	if state.Objects > 0 {
-		a.f.Audit.Note(ctx, a.caller, audit.Change{Action: "recover archive", Kind: "topic", Name: topic})
+		a.f.Audit.RecordCompleted(ctx, a.caller, audit.Change{Action: "recover archive", Kind: "topic", Name: topic})
 	}
 	return state, err
 }

@@ -120,7 +120,7 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 	if missing <= 0 || r.Count < table.Len() || r.Count > maxQueues {
 		return nil, nil, refusal.New(refusal.InvalidQueue, "topic %s has %d partitions and cannot get %d: the number only grows, up to %d", r.Topic, table.Len(), r.Count, maxQueues)
 	}
-	for shard, added := range a.spreadQueues(r.Topic, HomeOf(&like), configs, shards, missing) {
+	for shard, added := range a.spreadQueues(r.Topic, HomeShardOf(&like), configs, shards, missing) {
 		before, next := (*entry.Topic)(nil), like
 		next.ReadQueues, next.WriteQueues, next.Attributes = 0, 0, map[string]string{}
 		if has, ok := configs[shard]; ok {
@@ -140,7 +140,7 @@ func (a *Admin) planPartitions(r *PartitionRequest, old *entry.Topic, shards []s
 		configs[shard] = *edited
 	}
 	row = edited
-	if HomeOf(edited) == "" {
+	if HomeShardOf(edited) == "" {
 		row = new(entry.Combine(configs, shards))
 	}
 	if table.Extended(row, shards).Len() != r.Count {

@@ -78,7 +78,7 @@ func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (
 	if keepsOrder && len(routes) > 1 {
 		return routes, true, a.beginResize(ctx, t, routes, r.Drain)
 	}
-	_, draining := a.Reshaping(t)
+	_, draining := a.ResizingOrDraining(t)
 	if draining { // it would take the new route for its own
 		err = a.f.Records.Write(ctx, resizing.Resizes.Delete(name))
 	}
@@ -91,15 +91,15 @@ func (a *Admin) ResizeTopic(ctx context.Context, name string, r ResizeRequest) (
 	return routes, keepsOrder, err
 }
 
-// Reshaping returns a topic's resize if the resize is still in progress or is draining its old queues.
-func (a *Admin) Reshaping(t *entry.Topic) (r resizing.Resize, ok bool) {
+// ResizingOrDraining returns a topic's resize if the resize is still in progress or is draining its old queues.
+func (a *Admin) ResizingOrDraining(t *entry.Topic) (r resizing.Resize, ok bool) {
 	row, ok := resizing.Resizes.Get(a.f.Records, t.Name)
 	return row.Value, ok && row.Value.TopicID == t.ID
 }
 
 // Resizing returns the resize of a topic that still has steps to take.
 func (a *Admin) Resizing(t *entry.Topic) (r resizing.Resize, ok bool) {
-	r, ok = a.Reshaping(t)
+	r, ok = a.ResizingOrDraining(t)
 	return r, ok && !r.Draining()
 }
 
@@ -239,8 +239,8 @@ func (a *Admin) withRoute(old *entry.Topic, from, to, read resizing.Route) entry
 		own.ReadQueues, own.WriteQueues = max(own.ReadQueues, read[shard]), to[shard]
 		configs[shard] = own
 	}
-	row := configs[HomeOf(old)]
-	if HomeOf(old) == "" || len(configs) > 1 {
+	row := configs[HomeShardOf(old)]
+	if HomeShardOf(old) == "" || len(configs) > 1 {
 		for shard, own := range configs {
 			own.Attributes = maps.Clone(own.Attributes)
 			delete(own.Attributes, entry.AttributeShard)
@@ -321,7 +321,7 @@ func (a *Admin) resizeEach(ctx context.Context, names []string, target func(from
 			continue
 		}
 		if to := target(from); len(to) > 0 && !maps.Equal(from, to) {
-			_, draining := a.Reshaping(t)
+			_, draining := a.ResizingOrDraining(t)
 			if err := a.beginResize(ctx, t, resizing.Plan(from, to), draining); err != nil {
 				return err
 			}

@@ -39,8 +39,8 @@ func (a *Admin) CheckBody(rec *message.Record) (err error) {
 	return err
 }
 
-// Show checks that the caller may see the bodies of the records, and audits the access if bodies are restricted.
-func (a *Admin) Show(ctx context.Context, records []byte) error {
+// AuthorizeBodies checks that the caller may see the bodies of the records, and audits the access if bodies are restricted.
+func (a *Admin) AuthorizeBodies(ctx context.Context, records []byte) error {
 	if !a.f.Store.Config().RestrictBodies {
 		return nil
 	}
@@ -55,7 +55,7 @@ func (a *Admin) Show(ctx context.Context, records []byte) error {
 		return err
 	}
 	for topic, messages := range shown {
-		a.f.Audit.Note(ctx, a.caller, audit.Look(topic, messages))
+		a.f.Audit.RecordCompleted(ctx, a.caller, audit.BodyAccess(topic, messages))
 	}
 	return nil
 }

@@ -60,11 +60,11 @@ func (a *Admin) Scan(ctx context.Context, s *Scan, visit func(*message.Record) b
 	if err != nil || len(entries) == 0 {
 		return res, err
 	}
-	permit, err := st.ServerTurn(ctx)
+	permit, err := st.ServerPermit(ctx)
 	if err != nil {
 		return res, err
 	}
-	defer permit.Leave()
+	defer permit.Release()
 	read, goOn := 0, true
 	for _, e := range entries {
 		if !goOn || res.Examined == s.Max || read >= scanBytes {
@@ -259,8 +259,8 @@ func (a *Admin) gatherForward(w *store.Window, s *Scan, found *nearestEntries) e
 	return nil
 }
 
-// Ahead counts the messages that a forward scan still has to examine. until is the scan's end time in ms, or 0 for none.
-func (a *Admin) Ahead(ctx context.Context, s *Scan, until int64) (n int64, _ error) {
+// CountRemaining counts the messages that a forward scan still has to examine. until is the scan's end time in ms, or 0 for none.
+func (a *Admin) CountRemaining(ctx context.Context, s *Scan, until int64) (n int64, _ error) {
 	for _, b := range a.Bounds(s.Topic) {
 		w, ok := a.f.Store.Window(s.Topic, b.Queue)
 		if !ok || len(s.Queues) > 0 && !slices.Contains(s.Queues, b.Queue) {

@@ -105,7 +105,7 @@ func (a *Admin) editUniform(ctx context.Context, name string, old *entry.Topic, 
 		return nil, err
 	}
 	row := t
-	if old == nil && HomeOf(t) == "" && t.Name[0] != '%' {
+	if old == nil && HomeShardOf(t) == "" && t.Name[0] != '%' {
 		if shards := a.f.Registry.ChooseShards(math.MaxInt); shards != nil {
 			row = new(a.f.Registry.On(*t, shards...))
 		}

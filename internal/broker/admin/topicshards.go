@@ -60,11 +60,11 @@ func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, o
 	if edited == nil {
 		return nil, nil
 	}
-	if old == nil && HomeOf(edited) == "" && deduplicates(edited) {
+	if old == nil && HomeShardOf(edited) == "" && deduplicates(edited) {
 		setHome(edited, only)
 	}
 	row := entry.Combine(configs, shards)
-	if HomeOf(edited) != "" {
+	if HomeShardOf(edited) != "" {
 		distributed := &entry.Topic{Shards: configs}
 		if old == nil {
 			distributed = nil
@@ -83,9 +83,9 @@ func (a *Admin) editShards(ctx context.Context, name string, old *entry.Topic, o
 // editOnShard is editShards for a request that names a shard. REQUIRES: Registry.Changing.
 func (a *Admin) editOnShard(ctx context.Context, name string, old *entry.Topic, only string, edit TopicEdit) (change *topicChange, warning string, err error) {
 	switch {
-	case old == nil || HomeOf(old) == "":
+	case old == nil || HomeShardOf(old) == "":
 		change, err = a.editShards(ctx, name, old, only, edit)
-	case HomeOf(old) == only:
+	case HomeShardOf(old) == only:
 		change, err = a.editUniform(ctx, name, old, false, edit)
 	}
 	t := old
@@ -93,8 +93,8 @@ func (a *Admin) editOnShard(ctx context.Context, name string, old *entry.Topic, 
 		t = change.row
 	}
 	// Tools send a request for the whole cluster to each broker, so this is no error.
-	if err == nil && t != nil && cmp.Or(HomeOf(t), only) != only {
-		warning = fmt.Sprintf("topic %s is not on %s: its attribute shard keeps it on %s", name, only, HomeOf(t))
+	if err == nil && t != nil && cmp.Or(HomeShardOf(t), only) != only {
+		warning = fmt.Sprintf("topic %s is not on %s: its attribute shard keeps it on %s", name, only, HomeShardOf(t))
 	}
 	return change, warning, err
 }
@@ -189,5 +189,5 @@ func (a *Admin) clearTopicCommands(name string) []entry.Command {
 
 // onlyOn reports whether no other shard has the topic.
 func onlyOn(t *entry.Topic, home string) bool {
-	return HomeOf(t) == home || slices.Equal(slices.Collect(maps.Keys(t.Shards)), []string{home})
+	return HomeShardOf(t) == home || slices.Equal(slices.Collect(maps.Keys(t.Shards)), []string{home})
 }

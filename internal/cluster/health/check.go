@@ -10,7 +10,7 @@ import (
 
 // CheckAllReady returns an error that names a voter which is not ready. Shards are placed only when all voters are ready.
 func (s Status) CheckAllReady() error {
-	if i := slices.IndexFunc(s.Nodes, func(s NodeStatus) bool { return s.Joins() || !s.Learner && !s.Standby && !s.Counts() }); i >= 0 {
+	if i := slices.IndexFunc(s.Nodes, func(s NodeStatus) bool { return s.IsJoining() || !s.Learner && !s.Standby && !s.IsHealthy() }); i >= 0 {
 		return fmt.Errorf("%s is not ready, and shards are placed only when all nodes are: start it, wait for it or remove it", s.Nodes[i].Address)
 	}
 	return nil
@@ -43,7 +43,7 @@ func (s Status) CheckCopies(next placement.Layout) error {
 				return fmt.Errorf("%s has no leader, and a switchover needs one: see `metaq cluster status`", shard.Name)
 			case i >= 0 && !shard.Nodes[i].Up:
 				return fmt.Errorf("%s is down (%s): start it or remove it, then repeat the command", address, shard.Nodes[i].Problem)
-			case i < 0 || !shard.Nodes[i].Counts():
+			case i < 0 || !shard.Nodes[i].IsHealthy():
 				return fmt.Errorf("%s has not caught up in %s: repeat the command when `metaq cluster status` shows it ready", address, shard.Name)
 			}
 		}

@@ -28,25 +28,25 @@ type HeldImport struct {
 // restoreShown is how long a status names a restore after its release.
 const restoreShown = 30 * 24 * time.Hour
 
-// Held reports whether the cluster is a restored copy that has not been released yet. r may be nil.
-func (r *Restore) Held() bool { return r != nil && r.Released.IsZero() }
+// AwaitsRelease reports whether the cluster is a restored copy that has not been released yet. r may be nil.
+func (r *Restore) AwaitsRelease() bool { return r != nil && r.Released.IsZero() }
 
-// Holds reports whether an import is blocked until the restored copy is released. r may be nil.
-func (r *Restore) Holds(shard string, begun time.Time) bool {
-	return r.Held() && slices.ContainsFunc(r.Imports, func(i HeldImport) bool { return i.Shard == shard && i.Begun.Equal(begun) })
+// BlocksImport reports whether an import is blocked until the restored copy is released. r may be nil.
+func (r *Restore) BlocksImport(shard string, begun time.Time) bool {
+	return r.AwaitsRelease() && slices.ContainsFunc(r.Imports, func(i HeldImport) bool { return i.Shard == shard && i.Begun.Equal(begun) })
 }
 
 // Recent returns r, or nil if the copy was released long ago. r may be nil.
 func (r *Restore) Recent() *Restore {
-	if r == nil || !r.Held() && time.Since(r.Released) > restoreShown {
+	if r == nil || !r.AwaitsRelease() && time.Since(r.Released) > restoreShown {
 		return nil
 	}
 	return r
 }
 
-// Holding returns a line for each thing that is blocked until the restored copy is released.
-func (r *Restore) Holding() (lines []string) {
-	if !r.Held() {
+// DescribeBlocked returns a line for each thing that is blocked until the restored copy is released.
+func (r *Restore) DescribeBlocked() (lines []string) {
+	if !r.AwaitsRelease() {
 		return nil
 	}
 	for _, i := range r.Imports {
@@ -58,5 +58,5 @@ func (r *Restore) Holding() (lines []string) {
 // String reports the restore, in several lines.
 func (r *Restore) String() string {
 	first := fmt.Sprintf("restored from backup %s: what was acknowledged after %s is missing", r.Backup, r.At.UTC().Format("2006-01-02T15:04:05.000Z07:00"))
-	return strings.Join(append([]string{first}, r.Holding()...), "\n  ")
+	return strings.Join(append([]string{first}, r.DescribeBlocked()...), "\n  ")
 }

@@ -89,7 +89,7 @@ func (s *Status) zones(l placement.Layout) (list []ZoneStatus) {
 func (s *Status) standby(lags []StandbyLag) (list []StandbyStatus) {
 	regions := map[string]StandbyStatus{}
 	for _, node := range slices.DeleteFunc(slices.Clone(s.Nodes), func(node NodeStatus) bool { return !node.Standby }) {
-		r, ready := regions[node.Region], func(o NodeStatus) bool { return o.ID == node.ID && o.Counts() }
+		r, ready := regions[node.Region], func(o NodeStatus) bool { return o.ID == node.ID && o.IsHealthy() }
 		r.Region, r.Nodes = node.Region, r.Nodes+1
 		if !slices.ContainsFunc(s.Shards, func(s ShardStatus) bool { return !slices.ContainsFunc(s.Nodes, ready) }) {
 			r.Ready++

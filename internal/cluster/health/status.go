@@ -69,15 +69,15 @@ type NodeStatus struct {
 }
 
 // InSync reports whether the node is a voter that is up, has caught up and reaches the other members.
-func (s *NodeStatus) InSync() bool { return s.Counts() && s.Role != RoleLearner }
+func (s *NodeStatus) InSync() bool { return s.IsHealthy() && s.Role != RoleLearner }
 
-// Joins reports whether the node is a learner that is going to become a voter.
-func (s *NodeStatus) Joins() bool {
+// IsJoining reports whether the node is a learner that is going to become a voter.
+func (s *NodeStatus) IsJoining() bool {
 	return s.Role == RoleLearner && !s.Learner && !s.Standby && !s.Spare
 }
 
-// Counts reports whether the node is up, has caught up and reaches the other members.
-func (s *NodeStatus) Counts() bool { return s.Up && !s.CatchingUp && !s.CutOff }
+// IsHealthy reports whether the node is up, has caught up and reaches the other members.
+func (s *NodeStatus) IsHealthy() bool { return s.Up && !s.CatchingUp && !s.CutOff }
 
 func countVoters(nodes []NodeStatus) (ready, all int) {
 	for _, s := range nodes {
@@ -85,7 +85,7 @@ func countVoters(nodes []NodeStatus) (ready, all int) {
 			continue
 		}
 		all++
-		if s.Counts() {
+		if s.IsHealthy() {
 			ready++
 		}
 	}

@@ -36,9 +36,9 @@ type Record struct {
 	Pending   *takeover.Pending   `json:"pending,omitempty"`   // replaced, never changed
 	Takeovers []takeover.Takeover `json:"takeovers,omitempty"` // that have led to this cluster, oldest first; likewise
 
-	FirstShards int                `json:"firstShards,omitempty"` // how many the cluster was founded with, if several
-	FirstFormat int                `json:"firstFormat,omitempty"` // the newest data format that all its founders read, if they had no data
-	Shards      map[string]Holding `json:"shards,omitempty"`      // all but the control shard; replaced, never changed
+	FirstShards int                    `json:"firstShards,omitempty"` // how many the cluster was founded with, if several
+	FirstFormat int                    `json:"firstFormat,omitempty"` // the newest data format that all its founders read, if they had no data
+	Shards      map[string]ShardRecord `json:"shards,omitempty"`      // all but the control shard; replaced, never changed
 
 	Rejoin *Rejoin `json:"rejoin,omitempty"` // until the node belongs to a cluster again
 
@@ -47,9 +47,9 @@ type Record struct {
 	Losses []Loss `json:"losses,omitempty"` // of all shards, oldest first; replaced, never changed
 }
 
-// Holding is a node's record of one shard: the shard's port on the node, and which replica the node has. For a protocol's dedicated port,
+// ShardRecord is a node's record of one shard: the shard's port on the node, and which replica the node has. For a protocol's dedicated port,
 // only Port and Advertise are set.
-type Holding struct {
+type ShardRecord struct {
 	Port      int    `json:"port"`                // 0 if the node has closed it
 	Advertise string `json:"advertise,omitempty"` // what clients are told instead
 	Held      bool   `json:"held,omitempty"`      // the node has a replica, in the folder named after the shard

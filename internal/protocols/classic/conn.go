@@ -154,7 +154,7 @@ func (c *conn) write(to broker.Reply, a *protocol.Command) {
 	switch {
 	case a == nil || to.OneWay:
 	case c.link != nil:
-		c.link.Put(to, a.Append(c.buffer(to)), proxy.Verdict{Bounce: codes.Bounces(a)})
+		c.link.Put(to, a.Append(c.buffer(to)), proxy.Verdict{Bounce: codes.IsNotLeader(a)})
 	default:
 		c.put(to, a.Append(c.buffer(to)))
 	}
@@ -205,8 +205,8 @@ func (c *conn) HalfClosed() bool {
 	return c.Session.HalfClosed() || c.link != nil && c.link.Closed()
 }
 
-// Room implements broker.Flow.
-func (c *conn) Room(bytes int) bool {
+// HasCapacity implements broker.Flow.
+func (c *conn) HasCapacity(bytes int) bool {
 	c.Touched()
-	return c.Session.Room(bytes)
+	return c.Session.ReserveOutput(bytes)
 }

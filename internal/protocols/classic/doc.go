@@ -1,7 +1,7 @@
 // Package classic serves RocketMQ's classic protocol: it decodes a request, calls the broker or the name server, and encodes the answer.
 // The broker and the name server decide what a request does.
 //
-// A [Door] serves the port of one shard. Each event loop has a worker with a [broker.Loop], and each connection has a conn, through which
+// A [Server] serves the port of one shard. Each event loop has a worker with a [broker.Loop], and each connection has a conn, through which
 // the broker answers. This package contains the handlers of producers' and consumers' requests, which run on the event loop and never
 // block. The answers to sends, pulls and pops are encoded by hand, because there are millions of them a second. table.go names the handler
 // of each code.

@@ -318,7 +318,7 @@ func TestAMinoritySaysThatItCannotServe(t *testing.T) {
 func TestRequestsThatWaitForALeaderAreBounded(t *testing.T) {
 	withTrio(t, func(t *testing.T, c *trio) {
 		n := c.follower()
-		maxAllKept := n.door.opts.Proxy.Memory.RoomForCopies()
+		maxAllKept := n.door.opts.Proxy.Memory.CapacityForCopies()
 		n.door.opts.Proxy.Memory.CountCopies(maxAllKept)
 		r := c.raw(n)
 		n.cut(true)

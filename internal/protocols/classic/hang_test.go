@@ -75,7 +75,7 @@ func TestWhatWaitsForTheTailIsBounded(t *testing.T) {
 				sent = append(sent, p.later(protocol.ReqSendMessage, sendFields("T", 0, "", nil), []byte(strings.Repeat("x", size))))
 			}
 		}
-		eventually(t, func() bool { return r.b.Shard().Crowded(true) }, "much waits")
+		eventually(t, func() bool { return r.b.Shard().Overloaded(true) }, "much waits")
 		for range 100 {
 			c.ok(protocol.ReqGetMaxOffset, ext{"topic": "T", "queueId": 0}, nil)
 		}
@@ -85,7 +85,7 @@ func TestWhatWaitsForTheTailIsBounded(t *testing.T) {
 			got := wait(t, a)
 			require.Equal(t, int32(protocol.RespSuccess), got.Code, got.Remark)
 		}
-		require.False(t, r.b.Shard().Crowded(true))
+		require.False(t, r.b.Shard().Overloaded(true))
 	})
 }
 

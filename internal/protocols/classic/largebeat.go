@@ -29,7 +29,7 @@ func (w *worker) serveLargeBeat(s *remoting.Session, c *protocol.Command) {
 		w.serve(s, c)
 		return
 	}
-	s.Hold()
+	s.Block()
 	if beat != nil {
 		return
 	}

@@ -126,10 +126,10 @@ func (c *conn) Pulled(to broker.Reply, got *pulling.Pulled) error {
 		protocol.EndFrame(out, at)
 		c.put(to, out)
 	default:
-		files, lent := make([]remoting.PlacedRange, len(forms.Loans)), 0
+		files, lent := make([]remoting.FileRangeAt, len(forms.Loans)), 0
 		for i, loan := range forms.Loans {
 			_, _, size := loan.Range()
-			files[i], lent = remoting.PlacedRange{FileRange: loan.Loan, At: loan.At}, lent+int(size)
+			files[i], lent = remoting.FileRangeAt{FileRange: loan.Loan, At: loan.At}, lent+int(size)
 		}
 		protocol.EndHead(out, at, lent)
 		c.PutWithFiles(out, files)

@@ -40,7 +40,7 @@ type rig struct {
 	fs     *vfs.MemFS
 	opts   rigOptions
 	b      *broker.Broker
-	door   *classic.Door
+	door   *classic.Server
 	server *remoting.Server
 	addr   string
 	stop   func() // ends everything; may be called again

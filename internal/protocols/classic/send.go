@@ -80,7 +80,7 @@ func (w *worker) decodeMerge(r *sending.Request, c *protocol.Command) (err error
 const storedFactor = 8
 
 // mergeBytes is the size of a merged batch that the server takes.
-func (d *Door) mergeBytes(conf *broker.Config) int {
+func (d *Server) mergeBytes(conf *broker.Config) int {
 	return max(min(protocol.MaxMergeBytes, conf.MaxMessageBytes, d.b.Shard().MaxBatch()/storedFactor), protocol.MergeBytes)
 }
 

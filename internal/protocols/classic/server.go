@@ -40,8 +40,8 @@ type Options struct {
 	Log   *slog.Logger
 }
 
-// Door serves the classic protocol on the port of one shard.
-type Door struct {
+// Server serves the classic protocol on the port of one shard.
+type Server struct {
 	opts     Options
 	b        *broker.Broker
 	table    map[int32]*handler
@@ -57,9 +57,9 @@ type Door struct {
 }
 
 // New returns a server for the classic protocol.
-func New(o Options) *Door {
+func New(o Options) *Server {
 	o.Failures = cmp.Or(o.Failures, new(admission.Failures))
-	d := &Door{opts: o, b: o.Broker, parsing: make(chan struct{}, 1)}
+	d := &Server{opts: o, b: o.Broker, parsing: make(chan struct{}, 1)}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.admin = administration.New(o.Broker, o.NameServer, o.StoreHost, o.Access, o.Admin)
 	d.table = d.handlers()
@@ -73,7 +73,7 @@ func New(o Options) *Door {
 }
 
 // Close ends what administrative requests are still doing, and the streams to other nodes.
-func (d *Door) Close() {
+func (d *Server) Close() {
 	d.cancel()
 	d.parsers.Wait()
 	if d.node != nil {
@@ -82,9 +82,9 @@ func (d *Door) Close() {
 }
 
 // Accept serves a stream from another node: see [proxy.Node.Accept].
-func (d *Door) Accept(conn net.Conn, srv *remoting.Server) { d.node.Accept(conn, srv) }
+func (d *Server) Accept(conn net.Conn, srv *remoting.Server) { d.node.Accept(conn, srv) }
 
 // ServeShared answers a request from another shard: see [administration.Service.ServeShared].
-func (d *Door) ServeShared(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
+func (d *Server) ServeShared(ctx context.Context, by *broker.Caller, frame []byte) ([]byte, error) {
 	return d.admin.ServeShared(ctx, by, frame)
 }

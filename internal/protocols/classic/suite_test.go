@@ -46,7 +46,7 @@ func TestScenariosOnAReplicatedShard(t *testing.T) {
 }
 
 // classicDoor serves a broker on loopback. first chooses the encoding of the first connection.
-func classicDoor(opts rigOptions, first int) conformance.Door {
+func classicDoor(opts rigOptions, first int) conformance.StartServer {
 	return func(t *testing.T, b *broker.Broker) (func(conformance.Peer) conformance.Client, func()) {
 		r, turn := &rig{t: t, b: b, opts: opts}, first
 		return func(p conformance.Peer) conformance.Client {

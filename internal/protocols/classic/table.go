@@ -58,7 +58,7 @@ var messaging = map[int32]serveFunc{
 }
 
 // handlers returns the handlers of the request codes that this server serves.
-func (d *Door) handlers() map[int32]*handler {
+func (d *Server) handlers() map[int32]*handler {
 	table := map[int32]*handler{}
 	add := func(code int32, serve serveFunc) { table[code] = &handler{codes.RuleOf(code), serve} }
 	for code, serve := range messaging {
@@ -78,7 +78,7 @@ func (d *Door) handlers() map[int32]*handler {
 }
 
 // handlerOf is nil for a code that the server does not serve.
-func (d *Door) handlerOf(code int32) *handler {
+func (d *Server) handlerOf(code int32) *handler {
 	if uint32(code) < uint32(len(d.lowCodes)) {
 		return d.lowCodes[code]
 	}

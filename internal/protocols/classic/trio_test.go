@@ -47,7 +47,7 @@ type testNode struct {
 	id   uint64
 	addr netip.AddrPort
 	b    *broker.Broker
-	door *Door
+	door *Server
 	srv  *remoting.Server
 	mail chan raftlog.Message
 	kill func()

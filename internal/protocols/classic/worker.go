@@ -13,7 +13,7 @@ import (
 
 // worker serves one driver of connections, to which it belongs.
 type worker struct {
-	d       *Door
+	d       *Server
 	driver  remoting.Driver
 	loop    *broker.Loop
 	guard   *auth.Guard
@@ -35,7 +35,7 @@ type worker struct {
 }
 
 // NewWorker makes the worker of a driver; it is what remoting.Options wants.
-func (d *Door) NewWorker(driver remoting.Driver) remoting.Worker {
+func (d *Server) NewWorker(driver remoting.Driver) remoting.Worker {
 	w := &worker{d: d, driver: driver, loop: d.b.NewLoop(d.ctx, broker.Driver{Wake: driver.Wake, Stuck: driver.Replace})}
 	driver.Store(w.loop.Submit)
 	w.guard = auth.NewGuard(w.loop, d.opts.Access, d.opts.Failures)

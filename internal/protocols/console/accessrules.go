@@ -45,7 +45,7 @@ func (v *view) accessRules() (*ui.Page, error) {
 		if r.Dormant() {
 			decision.Tone, decision.Note = ui.Warn, v.T("Not in force until it is set again")
 		}
-		t.Add(kit.Text(r.user), kit.Mono(names.ShownInText(r.Resource)).Noting(v.Named(policies, r.Policy)), decision, kit.Text(strings.Join(r.Actions, ", ")), kit.Mono(strings.Join(r.Sources, ", ")),
+		t.Add(kit.Text(r.user), kit.Mono(names.ShownInText(r.Resource)).WithNote(v.Named(policies, r.Policy)), decision, kit.Text(strings.Join(r.Actions, ", ")), kit.Mono(strings.Join(r.Sources, ", ")),
 			kit.Buttons(v.button(admission.ManageServices, "", "Edit", r.address("set")), v.button(admission.ManageServices, ui.Bad, "Delete", r.address("delete"))))
 	}
 	p := v.accessPage("Custom rules count first, then approved applications, then default rules. Among rules, the most specific resource decides.")
@@ -119,11 +119,11 @@ func (v *view) setAccessRule() (*action, error) {
 		effect: v.T("Replaces the user's rule with the same policy and resource. It counts at once, also on open connections."),
 		fields: []ui.Field{
 			v.Field("User", "user", "").Needed(),
-			v.Field("Resource", "resource", "").Needed().Hinting(v.T("Such as Topic:orders, Group:billing, Topic:shop-*, Cluster:* or *.")),
+			v.Field("Resource", "resource", "").Needed().WithHint(v.T("Such as Topic:orders, Group:billing, Topic:shop-*, Cluster:* or *.")),
 			v.Field("Rights", "actions", strings.Join(old.Actions, ", ")).Needed().
-				Hinting(v.T("Pub, Sub, Create, Update, Delete, Get, List or All, with commas. Consuming needs Sub on the topic and on the group.")),
+				WithHint(v.T("Pub, Sub, Create, Update, Delete, Get, List or All, with commas. Consuming needs Sub on the topic and on the group.")),
 			v.Choice("Decision", "decision", old.Decision, v.NamedOptions(decisions, admission.Allow, admission.Deny)...),
-			v.Field("Client addresses", "sources", strings.Join(old.Sources, ", ")).Hinting(v.T("Such as 10.1.0.0/16, with commas. Empty means all.")),
+			v.Field("Client addresses", "sources", strings.Join(old.Sources, ", ")).WithHint(v.T("Such as 10.1.0.0/16, with commas. Empty means all.")),
 			v.Choice("Policy", "policy", old.Policy, v.NamedOptions(policies, admission.Custom, admission.Default)...),
 		},
 		do: func() error { return v.Access.PutRules(v.ctx, v.caller, v.Param("user"), []access.Rule{rule}) },

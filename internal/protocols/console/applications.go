@@ -73,7 +73,7 @@ func (v *view) applications() (*ui.Page, error) {
 	t.Empty = v.Empty("Nobody has applied for anything yet.", "metaq apply topic orders --owner team-shop --purpose 'Orders of the shop' --rate 200", "kind", "state", "owner")
 	for i := range list {
 		a := &list[i]
-		t.Add(kit.Text(applicationName(a)).To(applicationAt(a.Kind, a.Name)).Noting(v.Named(resourceKinds, string(a.Kind))), v.applicationState(a), kit.Text(a.Owner),
+		t.Add(kit.Text(applicationName(a)).To(applicationAt(a.Kind, a.Name)).WithNote(v.Named(resourceKinds, string(a.Kind))), v.applicationState(a), kit.Text(a.Owner),
 			kit.Text(ui.Clip(previewBytes, a.Purpose)), v.When(a.Expires))
 	}
 	form := v.Filters(v.AnyOf("State", "state", applicationStates, "pending", "approved", "rejected", "ended"), v.resourceFilter("subscription"), v.Field("Owner", "owner", ""))

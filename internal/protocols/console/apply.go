@@ -20,8 +20,8 @@ func (v *view) adopt() (*action, error) {
 
 func (v *view) request(title, effect kit.Phrase, submit func(context.Context, *broker.Caller, approval.Request) (approval.Application, error)) *action {
 	r := approval.Request{
-		Kind: approval.Kind(v.Param("kind")), Name: v.Param("name"), Owner: v.Param("owner"), Purpose: v.Param("purpose"), Rate: v.Whole("rate"),
-		MessageBytes: v.Whole("bytes"), Members: v.Whole("members"), Queues: v.Whole("queues"), RetentionHours: v.Whole("retention"), Broadcast: v.On("broadcast"),
+		Kind: approval.Kind(v.Param("kind")), Name: v.Param("name"), Owner: v.Param("owner"), Purpose: v.Param("purpose"), Rate: v.IntOrZero("rate"),
+		MessageBytes: v.IntOrZero("bytes"), Members: v.IntOrZero("members"), Queues: v.IntOrZero("queues"), RetentionHours: v.IntOrZero("retention"), Broadcast: v.On("broadcast"),
 	}
 	old, _ := v.Approval.Get(v.caller, r.Kind, r.Name) // if there is none, the form has its defaults
 	ofTopics := v.T("For topics; 0 stands for the default.")
@@ -29,11 +29,11 @@ func (v *view) request(title, effect kit.Phrase, submit func(context.Context, *b
 		title: v.T(title), back: at("applications"), then: applicationAt(r.Kind, r.Name), effect: v.T(effect), undo: v.T("End the application."),
 		fields: []ui.Field{
 			v.Choice("Kind", "kind", "topic", v.NamedOptions(resourceKinds, "topic", "group", "producer", "subscription")...),
-			v.Field("Name", "name", "").Needed().Hinting(v.T("Of a subscription: TOPIC@GROUP.")),
+			v.Field("Name", "name", "").Needed().WithHint(v.T("Of a subscription: TOPIC@GROUP.")),
 			v.Field("Owner", "owner", cmp.Or(old.Owner, v.caller.User)).Needed(), v.Field("Purpose", "purpose", old.Purpose).Needed(),
 			v.NumberField("Messages per second", "rate", cmp.Or(old.Rate, 10)), v.NumberField("Bytes per message", "bytes", cmp.Or(old.MessageBytes, 1024)),
 			v.NumberField("Members", "members", cmp.Or(old.Members, 1)), v.Toggle("Broadcast", "broadcast", old.Broadcast),
-			v.NumberField("Queues", "queues", old.Queues).Hinting(ofTopics), v.NumberField("Retention in hours", "retention", old.RetentionHours).Hinting(ofTopics),
+			v.NumberField("Queues", "queues", old.Queues).WithHint(ofTopics), v.NumberField("Retention in hours", "retention", old.RetentionHours).WithHint(ofTopics),
 		},
 		do: func() error { return errorOf(submit(v.ctx, v.caller, r)) },
 	}

@@ -19,7 +19,7 @@ func (v *view) attributeFields(old map[string]string, creating bool, except ...s
 		if a.Fixed && !creating || slices.Contains(except, a.Name) || slices.Contains(ineffectiveAttributes, a.Name) {
 			continue
 		}
-		f := v.Field("Value", "attribute."+a.Name, old[a.Name]).Hinting(v.Lookup("attribute/"+a.Name, a.Help))
+		f := v.Field("Value", "attribute."+a.Name, old[a.Name]).WithHint(v.Lookup("attribute/"+a.Name, a.Help))
 		f.Label = a.Name
 		if a.Values != nil {
 			f.Options = append([]ui.Option{v.Option("Not set", "")}, v.NamedOptions(nil, a.Values...)...)

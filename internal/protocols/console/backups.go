@@ -31,12 +31,12 @@ func (v *view) restoredNotice() ui.Block {
 	}
 	status, _ := v.Backups.Status(v.caller) // the card shows the error
 	r := status.Restored
-	if !r.Held() {
+	if !r.AwaitsRelease() {
 		return nil
 	}
 	facts := ui.Facts{v.Fact("Backup", kit.Mono(r.Backup)), v.Fact("Missing after", kit.Text(kit.Stamp(r.At)))}
 	for _, i := range r.Imports {
-		facts = append(facts, v.Fact("Import on hold", kit.Text(i.Shard).Noting(v.T("Not registered with %s", strings.Join(i.Nameservers, ", ")))))
+		facts = append(facts, v.Fact("Import on hold", kit.Text(i.Shard).WithNote(v.T("Not registered with %s", strings.Join(i.Nameservers, ", ")))))
 	}
 	return ui.Notice{
 		Tone: ui.Warn, Title: v.T("This is a restored copy."), Text: v.T("Its alarms are marked as those of a copy. Release it if it replaces the original."),

@@ -29,8 +29,8 @@ func (v *view) branchTable() (ui.Block, error) {
 		if b.State != branches.Prepared {
 			buttons = kit.Buttons(v.button(admission.Intervene, "", "Forget", address+"/forget"))
 		}
-		t.Add(kit.Mono(ui.Clip(previewBytes, b.XID)).Noting(strings.TrimSpace(b.Shard+" "+b.User)), kit.Text(v.T(branchStates[b.State])),
-			kit.Text(strings.Join(shownTopics(b.Topics), ", ")).Noting(v.T("%s sent, %s acknowledged", kit.Count(b.Sends), kit.Count(b.Acks))), v.When(b.Prepared), buttons)
+		t.Add(kit.Mono(ui.Clip(previewBytes, b.XID)).WithNote(strings.TrimSpace(b.Shard+" "+b.User)), kit.Text(v.T(branchStates[b.State])),
+			kit.Text(strings.Join(shownTopics(b.Topics), ", ")).WithNote(v.T("%s sent, %s acknowledged", kit.Count(b.Sends), kit.Count(b.Acks))), v.When(b.Prepared), buttons)
 	}
 	return v.Card("XA branches", t), nil
 }

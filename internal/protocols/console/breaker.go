@@ -17,13 +17,13 @@ func (v *view) breakerState(b *sample.Breaker) ui.Cell {
 	case b.State == sample.BreakerClosed:
 		return v.Badge(ui.Good, "Closed")
 	case b.State == sample.BreakerFailing:
-		return v.Badge(ui.Warn, "Failing").Noting(v.T("Delivery goes on"))
+		return v.Badge(ui.Warn, "Failing").WithNote(v.T("Delivery goes on"))
 	case b.State == sample.BreakerProbing:
-		return v.Badge(ui.Warn, "Probing").Noting(v.T("A few messages pass"))
+		return v.Badge(ui.Warn, "Probing").WithNote(v.T("A few messages pass"))
 	case b.Since.IsZero():
-		return v.Badge(ui.Bad, "Delivery held").Noting(v.T("By an operator"))
+		return v.Badge(ui.Bad, "Delivery held").WithNote(v.T("By an operator"))
 	}
-	return v.Badge(ui.Bad, "Delivery held").Noting(v.T("Next probe: %s", v.Relative(b.NextProbe)))
+	return v.Badge(ui.Bad, "Delivery held").WithNote(v.T("Next probe: %s", v.Relative(b.NextProbe)))
 }
 
 func (v *view) failedShare(failed, delivered int64) ui.Cell {
@@ -56,7 +56,7 @@ func (v *view) breaker(group string) (notice, card ui.Block) {
 	switch {
 	case b.Caveats.Breaker != "":
 		c.Blocks[0] = ui.Note(v.caveat(b.Caveats.Breaker))
-	case b.Mode == breaker.Hold:
+	case b.Mode == breaker.ModeHold:
 		c.Blocks[0] = v.Note("When most first deliveries fail, an alarm is raised, and delivery is held until a probe succeeds.")
 	}
 	tripped := slices.DeleteFunc(b.Shards, func(s sample.Breaker) bool { return s.State == sample.BreakerClosed })

@@ -60,7 +60,7 @@ func (v *view) broadcastCard(g *manage.Group) ui.Block {
 			member = member.To(v.clientAt(g.Name, b.Member))
 		}
 		if b.ResetPending {
-			state = state.Noting(v.T("Has not followed a reset yet"))
+			state = state.WithNote(v.T("Has not followed a reset yet"))
 		}
 		reset := v.button(admission.ChangeOffsets, "", "Reset member", kit.With(at("groups", g.Name, "reset"), "topic", b.Topic, "member", b.Member))
 		t.Add(member, topicLink(b.Topic), state, kit.Number(b.Lag), v.Age(b.LagMillis), kit.Buttons(reset))

@@ -75,8 +75,8 @@ func (v *view) change() (*ui.Page, error) {
 		return nil, err
 	}
 	facts := ui.Facts{
-		v.Fact("Subject", kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.Named(changeKinds, e.Kind))), v.Fact("When", v.When(e.Time)),
-		v.Fact("Who", kit.Text(cmp.Or(e.User, e.Address)).Noting(strings.TrimSpace(e.Address+" "+e.Protocol))), v.Fact("Shard", kit.Text(e.Shard)),
+		v.Fact("Subject", kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).WithNote(v.Named(changeKinds, e.Kind))), v.Fact("When", v.When(e.Time)),
+		v.Fact("Who", kit.Text(cmp.Or(e.User, e.Address)).WithNote(strings.TrimSpace(e.Address+" "+e.Protocol))), v.Fact("Shard", kit.Text(e.Shard)),
 		v.Fact("To undo", kit.Prose(v.undoHint(&e))),
 	}
 	p := &ui.Page{Title: v.Named(changeActions, e.Action), Lead: ui.Clip(400, subjectOf(&e)), Parent: v.Link("Changes", at("changes"))}

@@ -47,8 +47,8 @@ func (v *view) changes() (*ui.Page, error) {
 	t := v.Table("When", "Who", "Action", "Subject", "Before and after")
 	t.Empty = v.Empty("No change is on record.", "metaq topic create orders", "kind", "name", "user")
 	for _, e := range list.Items {
-		t.Add(v.When(e.Time), kit.Text(e.User).Noting(e.Address), kit.Text(v.Named(changeActions, e.Action)).To(at("changes", e.ID)),
-			kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).Noting(v.Named(changeKinds, e.Kind)), kit.Mono(v.withShownNames(difference(e.Before, e.After))).Noting(shardOf(&e)))
+		t.Add(v.When(e.Time), kit.Text(e.User).WithNote(e.Address), kit.Text(v.Named(changeActions, e.Action)).To(at("changes", e.ID)),
+			kit.Text(subjectOf(&e)).To(v.existingAt(e.Kind, e.Name)).WithNote(v.Named(changeKinds, e.Kind)), kit.Mono(v.withShownNames(difference(e.Before, e.After))).WithNote(shardOf(&e)))
 	}
 	form := v.Filters(v.AnyOf("Kind", "kind", changeKinds, slices.Sorted(maps.Keys(changeKinds))...), v.Field("Name", "name", ""), v.Field("User", "user", ""))
 	return v.LivePage("Changes", "Who did what, the newest first.").Add(v.missing(list.Missing, t), kit.Panel(form, v.Continued(t, list.Next, 0))), nil

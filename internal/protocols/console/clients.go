@@ -53,7 +53,7 @@ func (v *view) addClients(t *ui.Table, list []manage.Client) {
 		if c.Group == clients.InnerProducer { // each Java consumer has one for its retries
 			continue
 		}
-		id, group := kit.Mono(c.ID).Noting(v.Named(clientKinds, c.Kind)), groupName(c.Group)
+		id, group := kit.Mono(c.ID).WithNote(v.Named(clientKinds, c.Kind)), groupName(c.Group)
 		if c.Kind == "consumer" {
 			id.URL, group.URL = v.clientAt(c.Group, c.ID), at("groups", c.Group)
 		}

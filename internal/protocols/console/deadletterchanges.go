@@ -91,7 +91,7 @@ func (v *view) resendDeadLetters() (*action, error) {
 	if state := v.letterState(); state != string(letters.New) && state != string(letters.Dismissed) {
 		a.danger, a.effect = true, v.T("This includes dead letters that were sent again before. The group gets them once more.")
 	}
-	rate := int(v.Whole("rate"))
+	rate := int(v.IntOrZero("rate"))
 	a.preview = []ui.Block{v.caveatNotice(v.Manage.Caveats(v.ctx, v.caller, v.name()).Resend)}
 	return v.changeLetters(a, "To be sent", func(sel deadletters.DeadLetterSelection) (int64, error) {
 		dry, err := v.DeadLetters.StartResend(v.ctx, v.caller, v.name(), deadletters.ResendRequest{DeadLetterSelection: sel, DryRun: true})

@@ -63,7 +63,7 @@ func (v *view) deadLetterGroups() (*ui.Page, error) {
 func (v *view) deadLetterFilter() deadletters.DeadLetterFilter {
 	return deadletters.DeadLetterFilter{
 		State: v.Param("state"), Reason: v.Param("reason"), Topic: v.Param("topic"), ID: v.Param("id"), Key: v.Param("key"), Tag: v.Param("tag"),
-		ErrorKind: v.Param("error_kind"), From: v.Place("from"), Until: v.Place("until"),
+		ErrorKind: v.Param("error_kind"), From: v.QueuePosition("from"), Until: v.QueuePosition("until"),
 	}
 }
 
@@ -108,7 +108,7 @@ func (v *view) deadLetters() (*ui.Page, error) {
 		address := v.Here("state", strings.TrimPrefix(state, string(letters.New)), "cursor", "")
 		tabs = append(tabs, ui.Link{Text: v.Named(letterStates, state) + " · " + kit.Count(inState(&counts, state)), URL: address, Current: state == v.letterState()})
 	}
-	return p.Add(v.Card("Messages", append([]ui.Block{tabs, v.deadLetterForm(), ui.Note(v.PlaceHint())}, v.deadLetterList(p, group, running)...)...)), nil
+	return p.Add(v.Card("Messages", append([]ui.Block{tabs, v.deadLetterForm(), ui.Note(v.QueuePositionHint())}, v.deadLetterList(p, group, running)...)...)), nil
 }
 
 // deadLetterList shows a page of letters, and gives the page the buttons that can act on them.
@@ -123,7 +123,7 @@ func (v *view) deadLetterList(p *ui.Page, group string, resending bool) []ui.Blo
 	t.Selection = ui.Selection{Name: "letter", All: v.T("Select all on this page"), Fields: []ui.Field{v.Hidden("state"), {Name: "selected", Value: "1"}}}
 	for i := range list.Items {
 		d := &list.Items[i]
-		t.Add(v.messageLink(&d.Message), v.letterBadge(d.State), topicName(d.OriginTopic), kit.Text(v.Named(reasons, d.Reason)).Noting(ui.Clip(previewBytes, d.Client)),
+		t.Add(v.messageLink(&d.Message), v.letterBadge(d.State), topicName(d.OriginTopic), kit.Text(v.Named(reasons, d.Reason)).WithNote(ui.Clip(previewBytes, d.Client)),
 			kit.Text(ui.Clip(2*previewBytes, d.Error)), keysOf(&d.Message), v.preview(&d.Message))
 		t.Selection.Rows = append(t.Selection.Rows, ui.Option{Value: letterName(d.Ref), Text: v.T("Select %s", ui.Clip(previewBytes, cmp.Or(d.ID, d.OffsetID)))})
 	}
@@ -167,7 +167,7 @@ func (v *view) resends(group string) ui.Block {
 		case deadletters.ResendCancelled:
 			state = v.Badge(ui.Neutral, "Stopped")
 		}
-		t.Add(kit.Text(v.Relative(j.Started)).Noting(j.By), state.Noting(cmp.Or(j.Waiting, j.Problem)), ui.Cell{Text: kit.Percent(share), Share: &share},
+		t.Add(kit.Text(v.Relative(j.Started)).WithNote(j.By), state.WithNote(cmp.Or(j.Waiting, j.Problem)), ui.Cell{Text: kit.Percent(share), Share: &share},
 			kit.Number(j.Sent), kit.Number(j.Failed), kit.Buttons(stop))
 	}
 	return v.Card("Sending again", t)

@@ -30,7 +30,7 @@ func (v *view) delayed() (*ui.Page, error) {
 
 // pendingMessageCell returns a cell that links to a message that is not in its queue yet.
 func pendingMessageCell(ref manage.Ref, id, keys string) ui.Cell {
-	return kit.Mono(ui.Clip(previewBytes, cmp.Or(id, kit.Digits(ref.Position)))).To(messageAt(ref)).Noting(ui.Clip(previewBytes, keys))
+	return kit.Mono(ui.Clip(previewBytes, cmp.Or(id, kit.Digits(ref.Position)))).To(messageAt(ref)).WithNote(ui.Clip(previewBytes, keys))
 }
 
 func (v *view) recall() (*action, error) {

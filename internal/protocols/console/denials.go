@@ -61,7 +61,7 @@ func (v *view) denials() (*ui.Page, error) {
 		if d.Enforced {
 			result = v.Badge(ui.Bad, "Refused")
 		}
-		t.Add(v.When(d.Last), kit.Mono(d.Address).Noting(d.User), result.Noting(d.Protocol), kit.Number(d.Count), kit.Prose(v.withShownNames(d.Reason)))
+		t.Add(v.When(d.Last), kit.Mono(d.Address).WithNote(d.User), result.WithNote(d.Protocol), kit.Number(d.Count), kit.Prose(v.withShownNames(d.Reason)))
 	}
 	p := v.accessPage("The clients that were refused in the last day, or would have been. A restart or a new leader begins the list again.")
 	p.Refresh = kit.Refresh

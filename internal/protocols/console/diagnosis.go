@@ -140,7 +140,7 @@ func (v *view) stuckMessagesBlock(g *manage.Group, client string) ui.Block {
 					"member", broadcaster(g, q.Client)))
 		}
 		what := kit.Text(v.T("%s, offset %s", names.ShownTopic(q.Topic), kit.Count(q.Oldest))).To(queueAt(q.Topic, q.Shard, q.Queue, kit.Digits(q.Oldest)))
-		t.Add(what.Noting(queueName(q.Shard, q.Queue)), kit.Mono(q.Client), v.Age(q.LagMillis), kit.Number(q.Lag), kit.Buttons(threads, skip))
+		t.Add(what.WithNote(queueName(q.Shard, q.Queue)), kit.Mono(q.Client), v.Age(q.LagMillis), kit.Number(q.Lag), kit.Buttons(threads, skip))
 	}
 	return v.Card("Messages that hang",
 		v.Note("The handler is stuck on these messages: they were delivered long ago, and their queues have not advanced since."), t)

@@ -62,7 +62,7 @@ func (v *view) environment() (*ui.Page, error) {
 		if v.may(admission.Configure) {
 			remove = kit.Buttons(v.Link("Remove", kit.With(at("environment", "rules", "remove"), "rule", kit.Digits(i+1), "name", r.Name)))
 		}
-		t.Add(kit.Text(r.Name), kit.Text(v.Named(ruleChecks, r.Check)), kit.Text(cmp.Or(v.Named(resourceKinds, string(r.Kind)), v.T("All"))), passes.Noting(r.Hint),
+		t.Add(kit.Text(r.Name), kit.Text(v.Named(ruleChecks, r.Check)), kit.Text(cmp.Or(v.Named(resourceKinds, string(r.Kind)), v.T("All"))), passes.WithNote(r.Hint),
 			kit.Text(v.Named(ruleOutcomes, r.Otherwise)), remove)
 	}
 	p := &ui.Page{Title: v.T("Environment"), Lead: v.Named(environments, e.Mode), Actions: []ui.Link{v.button(admission.Configure, ui.Accent, "Edit", at("environment", "edit"))}}
@@ -84,8 +84,8 @@ func (v *view) editEnvironment() (*action, error) {
 	e := old
 	if v.r.Method == http.MethodPost {
 		e.Name, e.Mode, e.URL, e.Production = v.Param("name"), v.Param("mode"), v.Param("url"), v.Flag("production")
-		e.TrialDays, e.TermDays, e.WarnDays = int(v.Whole("trial")), int(v.Whole("term")), int(v.Whole("warn"))
-		e.LimitPercent = int(v.Whole("limit"))
+		e.TrialDays, e.TermDays, e.WarnDays = int(v.IntOrZero("trial")), int(v.IntOrZero("term")), int(v.IntOrZero("warn"))
+		e.LimitPercent = int(v.IntOrZero("limit"))
 	}
 	if e.Name == old.Mode && old.Name == old.Mode { // the default name follows the mode
 		e.Name = ""
@@ -104,11 +104,11 @@ func (v *view) editEnvironment() (*action, error) {
 		fields: []ui.Field{
 			v.Field("Name", "name", old.Name), v.Choice("Mode", "mode", old.Mode, v.NamedOptions(environmentModes, approval.Open, approval.Trial, approval.Controlled)...),
 			v.Choice("Production", "production", production, v.Option("If it is controlled, or its name begins with prod", ""), v.Option("Yes", "true"), v.Option("No", "false")),
-			v.Field("Address in refusals", "url", old.URL).Hinting(v.T("Empty stands for the server's own address.")),
-			v.NumberField("Days that an approval lasts", "term", int64(old.TermDays)).Hinting(v.T("0 stands for no end.")),
+			v.Field("Address in refusals", "url", old.URL).WithHint(v.T("Empty stands for the server's own address.")),
+			v.NumberField("Days that an approval lasts", "term", int64(old.TermDays)).WithHint(v.T("0 stands for no end.")),
 			v.NumberField("Days that a trial lasts", "trial", int64(old.TrialDays)), v.NumberField("Days of warning before an end", "warn", int64(old.WarnDays)),
-			v.NumberField("Limit, in percent of the declared rate", "limit", int64(old.LimitPercent)).Hinting(v.T("For topics that are approved from now on. 0 stands for no limit.")),
-			v.Field("Confirmation", "confirm", "").Hinting(v.T("To change the mode, type the present name of the environment: %s", old.Name)),
+			v.NumberField("Limit, in percent of the declared rate", "limit", int64(old.LimitPercent)).WithHint(v.T("For topics that are approved from now on. 0 stands for no limit.")),
+			v.Field("Confirmation", "confirm", "").WithHint(v.T("To change the mode, type the present name of the environment: %s", old.Name)),
 		},
 		do: func() error { return errorOf(v.Approval.SetEnvironment(v.ctx, v.caller, e)) },
 	}, nil
@@ -120,7 +120,7 @@ func (v *view) addEnvironmentRule() (*action, error) {
 	}
 	e := v.Approval.Environment()
 	e.Rules = append(slices.Clone(e.Rules), approval.Rule{
-		Name: v.Param("name"), Check: v.Param("check"), Kind: approval.Kind(v.Param("kind")), Pattern: v.Param("pattern"), Max: v.Whole("max"),
+		Name: v.Param("name"), Check: v.Param("check"), Kind: approval.Kind(v.Param("kind")), Pattern: v.Param("pattern"), Max: v.IntOrZero("max"),
 		Otherwise: v.Param("otherwise"), Hint: v.Param("hint"),
 	})
 	return &action{
@@ -128,8 +128,8 @@ func (v *view) addEnvironmentRule() (*action, error) {
 		effect: v.T("Applications that do not pass the rule go to a reviewer, or are refused. What is approved stays so."),
 		fields: []ui.Field{
 			v.Choice("Check", "check", "rate", v.NamedOptions(ruleChecks, slices.Sorted(maps.Keys(ruleChecks))...)...), v.resourceFilter("subscription"),
-			v.Field("Limit", "max", "").As("number").Hinting(v.T("For a check of a number: the most that passes.")),
-			v.Field("Pattern", "pattern", "").Hinting(v.T("For the check of the name: a regular expression for all of it.")),
+			v.Field("Limit", "max", "").As("number").WithHint(v.T("For a check of a number: the most that passes.")),
+			v.Field("Pattern", "pattern", "").WithHint(v.T("For the check of the name: a regular expression for all of it.")),
 			v.Choice("Otherwise", "otherwise", "review", v.NamedOptions(ruleOutcomes, "review", "refuse")...),
 			v.Field("Name", "name", ""), v.Field("Hint for the applicant", "hint", ""),
 		},
@@ -141,7 +141,7 @@ func (v *view) removeEnvironmentRule() (*action, error) {
 	if err := v.admitEnvironmentChange(); err != nil {
 		return nil, err
 	}
-	e, i := v.Approval.Environment(), int(v.Whole("rule"))-1
+	e, i := v.Approval.Environment(), int(v.IntOrZero("rule"))-1
 	if i < 0 || i >= len(e.Rules) || e.Rules[i].Name != v.Param("name") {
 		return nil, v.conflict("The rules have changed, so nothing was removed.", "Go back and look at the current state.")
 	}

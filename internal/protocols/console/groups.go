@@ -33,7 +33,7 @@ func (v *view) groups() (*ui.Page, error) {
 	for _, g := range kit.Paged(v.Kit, t, "page", kit.PageRows, list) {
 		members, dead, owner := kit.Number(g.Members), kit.Number(g.DeadLetters), kit.Text(v.Approval.Owner(approval.Group, g.Name))
 		if v.sample.Group(g.Name) == nil {
-			t.Add(groupLink(g.Name).Noting(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), owner)
+			t.Add(groupLink(g.Name).WithNote(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), owner)
 			continue
 		}
 		if g.Members == 0 && g.Lag > 0 {
@@ -155,11 +155,11 @@ func (v *view) queuesCard(g *manage.Group) ui.Block {
 }
 
 func (v *view) retryField(preset int32) ui.Field {
-	return v.NumberField("Retry limit", "retries", int64(preset)).Hinting(v.T("After so many retries a message becomes a dead letter."))
+	return v.NumberField("Retry limit", "retries", int64(preset)).WithHint(v.T("After so many retries a message becomes a dead letter."))
 }
 
 func (v *view) orderedField(preset bool) ui.Field {
-	return v.Toggle("Ordered", "ordered", preset).Hinting(v.T("gRPC consumers get each message group in order (FIFO)."))
+	return v.Toggle("Ordered", "ordered", preset).WithHint(v.T("gRPC consumers get each message group in order (FIFO)."))
 }
 
 func (v *view) createGroup() (*action, error) {

@@ -40,7 +40,7 @@ func (v *view) headerValue(value []byte) ui.Cell {
 	case len(value) == 0:
 		return kit.Text(v.T("(empty)"))
 	case !isText(value):
-		return kit.Mono(readable(value)).Noting(v.T("Binary, in hex"))
+		return kit.Mono(readable(value)).WithNote(v.T("Binary, in hex"))
 	}
 	return kit.Mono(string(value))
 }

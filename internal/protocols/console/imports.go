@@ -23,7 +23,7 @@ func (v *view) imports() ui.Block {
 	var problems ui.Facts
 	for _, i := range all { // no more than there are shards
 		p, share := i.Progress, copiedShare(&i)
-		t.Add(kit.Text(i.Shard).Noting(i.Address), v.importPhase(&i), ui.Cell{Text: kit.Percent(share), Share: &share},
+		t.Add(kit.Text(i.Shard).WithNote(i.Address), v.importPhase(&i), ui.Cell{Text: kit.Percent(share), Share: &share},
 			kit.Number(p.Lag), kit.Number(p.Expired), kit.Number(p.Adopted), v.When(i.Reported))
 		if p.Problem != "" {
 			problems = append(problems, ui.Fact{Label: i.Shard, Value: kit.Prose(p.Problem)})
@@ -51,13 +51,13 @@ func copiedShare(i *importing.Import) float64 {
 func (v *view) importPhase(i *importing.Import) ui.Cell {
 	switch i.Phase {
 	case importing.Following:
-		return v.Badge(ui.Neutral, "Following").Noting(v.T("RocketMQ serves the clients"))
+		return v.Badge(ui.Neutral, "Following").WithNote(v.T("RocketMQ serves the clients"))
 	case importing.Switching:
-		return v.Badge(ui.Warn, "Switching").Noting(v.T("Consumers wait"))
+		return v.Badge(ui.Warn, "Switching").WithNote(v.T("Consumers wait"))
 	case importing.Sweeping:
-		return v.Badge(ui.Accent, "Sweeping").Noting(v.T("MetaQ serves, and takes over late messages"))
+		return v.Badge(ui.Accent, "Sweeping").WithNote(v.T("MetaQ serves, and takes over late messages"))
 	}
-	return v.Badge(ui.Good, "Moved").Noting(v.T("The old broker is no longer needed"))
+	return v.Badge(ui.Good, "Moved").WithNote(v.T("The old broker is no longer needed"))
 }
 
 // importNotice says on the overview that there are imports.

@@ -28,7 +28,7 @@ func (v *view) partitionsCard(g *manage.Group, queues []manage.Progress) ui.Bloc
 	t := v.Table("Topic", "Partition", "Member", "Offset", "Lag", "Oldest uncommitted", "Lost to retention")
 	t.Empty = v.Empty("There are no partitions to show.", "")
 	for _, q := range kit.Paged(v.Kit, t, "queues", kit.CardRows, oldestFirst(queues)) {
-		t.Add(topicLink(q.Topic), kit.Text(partitionName(&q)).Noting(queueName(q.Shard, q.Queue)), kit.Mono(q.Client).To(v.clientAt(g.Name, q.Client)),
+		t.Add(topicLink(q.Topic), kit.Text(partitionName(&q)).WithNote(queueName(q.Shard, q.Queue)), kit.Mono(q.Client).To(v.clientAt(g.Name, q.Client)),
 			offsetLink(&q), kit.Number(q.Lag), v.Age(q.LagMillis), kit.Number(q.Lost))
 	}
 	t.Summary = strings.TrimSpace(t.Summary + " " + v.LeftOut(g.QueuesOmitted))

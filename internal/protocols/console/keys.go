@@ -43,7 +43,7 @@ func (v *view) keys() (*ui.Page, error) {
 	t := v.Table("User", "Owner", "Key ID", "Created", "Actions")
 	t.Empty = v.Empty("You manage no keys. Developers can add services of their own.", "", "q")
 	for _, r := range kit.Paged(v.Kit, t, "page", kit.PageRows, rows) {
-		name := kit.Text(r.user.Name).Noting(v.Named(roles, string(r.user.Role)))
+		name := kit.Text(r.user.Name).WithNote(v.Named(roles, string(r.user.Role)))
 		if r.user.Disabled {
 			name.Note = v.T("Disabled")
 		}
@@ -114,7 +114,7 @@ func (v *view) addService() (*action, error) {
 	a := &action{
 		title: v.T("Add service"), back: at("keys"), undo: v.T("Revoke the key."),
 		effect: v.T("Creates a user for a program, with a key whose secret is shown once. It may use what its owner's approved applications and its rules allow."),
-		fields: []ui.Field{v.Field("Name", "name", "").Needed().Hinting(v.T("Clients give it as their access key."))},
+		fields: []ui.Field{v.Field("Name", "name", "").Needed().WithHint(v.T("Clients give it as their access key."))},
 	}
 	if v.may(admission.ManageServices) {
 		a.fields = append(a.fields, v.Field("Owner", "owner", v.caller.User))

@@ -43,7 +43,7 @@ func (v *view) limits() (*ui.Page, error) {
 }
 
 func (v *view) limited(kind, name string) ui.Cell {
-	return kit.Text(names.Shown(kind, name)).To(v.existingAt(kind, name)).Noting(v.Named(changeKinds, kind))
+	return kit.Text(names.Shown(kind, name)).To(v.existingAt(kind, name)).WithNote(v.Named(changeKinds, kind))
 }
 
 func (v *view) slowedTable(list []limiting.Slowed) *ui.Table {
@@ -62,8 +62,8 @@ func (v *view) slowedTable(list []limiting.Slowed) *ui.Table {
 		if s.Ongoing {
 			state = v.Badge(ui.Warn, "Slowed")
 		}
-		t.Add(v.limited(s.Kind, s.Name), kit.Text(v.Named(limitNames, s.Limit)).Noting(requests), kit.Text(s.Shard), allowed,
-			state.Noting(v.T("For %s", v.Duration(s.Last.Sub(s.Since).Seconds()))), kit.Number(s.Delayed), kit.Number(s.Refused+s.Dropped))
+		t.Add(v.limited(s.Kind, s.Name), kit.Text(v.Named(limitNames, s.Limit)).WithNote(requests), kit.Text(s.Shard), allowed,
+			state.WithNote(v.T("For %s", v.Duration(s.Last.Sub(s.Since).Seconds()))), kit.Number(s.Delayed), kit.Number(s.Refused+s.Dropped))
 	}
 	return t
 }
@@ -107,7 +107,7 @@ func (v *view) degradation() ui.Block {
 	for _, n := range d.Nodes {
 		step := kit.Text(v.Named(degradationSteps, strconv.Itoa(n.Step)))
 		if n.Pinned {
-			step = step.Noting(v.T("Pinned"))
+			step = step.WithNote(v.T("Pinned"))
 		}
 		t.Add(kit.Mono(n.Node), step, kit.Figure(kit.Milliseconds(n.WaitMillis/1000)), kit.Figure(kit.Size(float64(n.HeldBytes))))
 	}
@@ -148,9 +148,9 @@ func (v *view) setLimits() (*action, error) {
 		case limitconfig.Importance:
 			f.Options = append([]ui.Option{v.Option("Not set", "")}, v.NamedOptions(importances, limitconfig.Low, limitconfig.Normal, limitconfig.High)...)
 		case limitconfig.Messages:
-			f = f.Hinting(v.T("A number, or a rate by the minute or hour, such as 20/m or 100/h."))
+			f = f.WithHint(v.T("A number, or a rate by the minute or hour, such as 20/m or 100/h."))
 		default:
-			f = f.Hinting(v.T("A size, such as 256KiB or 10MiB."))
+			f = f.WithHint(v.T("A size, such as 256KiB or 10MiB."))
 		}
 		a.fields, change[attribute] = append(a.fields, f), v.Param(attribute)
 	}

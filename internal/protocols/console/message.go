@@ -197,7 +197,7 @@ func (v *view) consumeNow() (*action, error) {
 		title: v.T("Consume directly"), subject: m.ID, back: messageAt(m.Ref),
 		effect: v.T("Runs the handler of one connected consumer on this message, and shows its result. No offset moves."),
 		undo:   v.T("What the handler does cannot be undone from here."),
-		fields: []ui.Field{v.Field("Group", "group", "").Needed(), v.Field("Member", "client", "").Hinting(v.T("A client ID. Leave it empty for any member."))},
+		fields: []ui.Field{v.Field("Group", "group", "").Needed(), v.Field("Member", "client", "").WithHint(v.T("A client ID. Leave it empty for any member."))},
 	}
 	a.do = func() error {
 		g, err := v.Manage.Group(v.ctx, v.caller, v.Param("group"))

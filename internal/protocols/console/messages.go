@@ -38,10 +38,10 @@ func (v *view) messages() (*ui.Page, error) {
 	form := v.Filters(v.topicField(), v.Field("Message ID", "id", ""), v.Field("Key", "key", ""), v.Field("Text in the body", "text", ""),
 		v.Field("In the JSON field", "field", ""), v.Field("Tag", "tag", ""), v.Field("SQL92 filter", "sql", ""), v.positionField("From time or offset", "from"), v.positionField("Until time or offset", "until"),
 		v.Field("Shard", "shard", ""), v.Field("Queue", "queue", "").As("number"))
-	p := v.messagesPage().Add(kit.Panel(form, ui.Note(v.PlaceHint())))
+	p := v.messagesPage().Add(kit.Panel(form, ui.Note(v.QueuePositionHint())))
 	q := browse.MessageQuery{
 		Paging: v.paging(), ID: v.Param("id"), Key: v.Param("key"), Tag: v.Param("tag"), SQL: v.Param("sql"),
-		From: v.Place("from"), Until: v.Place("until"), Shard: v.Param("shard"),
+		From: v.QueuePosition("from"), Until: v.QueuePosition("until"), Shard: v.Param("shard"),
 	}
 	if queue := v.Optional("queue"); queue != nil {
 		q.Queue = []int32{*queue}
@@ -76,7 +76,7 @@ func (v *view) inAllTopics(p *ui.Page, q browse.MessageQuery) (*ui.Page, error) 
 	t := v.Table("Stored at", "Topic", "Tag", "Keys", "Body", "Size")
 	t.Empty = v.Empty("No topic has such a message. Its topic may have deleted it already.", "")
 	for _, m := range slices.Backward(found.Items) {
-		topic := topicLink(m.Topic).Noting(names.ShownTopic(m.Properties[message.PropertyRealTopic]))
+		topic := topicLink(m.Topic).WithNote(names.ShownTopic(m.Properties[message.PropertyRealTopic]))
 		t.Add(v.messageLink(&m), topic, kit.Text(ui.Clip(previewBytes, m.Tag)), keysOf(&m), v.preview(&m), kit.Figure(kit.Size(float64(m.Size))))
 	}
 	if len(t.Rows) == kit.PageRows {
@@ -108,7 +108,7 @@ func (v *view) messageTable(list []browse.Message) *ui.Table {
 	t := v.Table("Stored at", "Queue", "Tag", "Keys", "Body", "Size")
 	for i := range list {
 		m := &list[i]
-		t.Add(v.messageLink(m), kit.Text(queueName(m.Shard, m.Queue)).Noting(v.T("offset %s", kit.Count(m.Offset))), kit.Text(ui.Clip(previewBytes, m.Tag)), keysOf(m),
+		t.Add(v.messageLink(m), kit.Text(queueName(m.Shard, m.Queue)).WithNote(v.T("offset %s", kit.Count(m.Offset))), kit.Text(ui.Clip(previewBytes, m.Tag)), keysOf(m),
 			v.preview(m), kit.Figure(kit.Size(float64(m.Size))))
 	}
 	return t
@@ -186,14 +186,14 @@ func (v *view) send() (*action, error) {
 	out := messaging.Outgoing{
 		Body: new(strings.ReplaceAll(v.r.Form.Get("body"), "\r\n", "\n")), // browsers send every line break so
 		Tag:  v.Param("tag"), Keys: strings.Fields(v.Param("keys")), OrderKey: v.Param("order-key"), Properties: v.Pairs("properties", nil),
-		DelayMillis: 1000 * v.Whole("delay"),
+		DelayMillis: 1000 * v.IntOrZero("delay"),
 	}
 	a := &action{
 		title: v.T("Send a message"), back: kit.With(at("messages"), "topic", topic),
 		effect: v.T("Stores a real message. Every group that subscribes to the topic gets it."), undo: v.T("Only a delayed message can be recalled, until it is due."),
 		fields: []ui.Field{
 			v.topicField().Needed(), v.Field("Body", "body", "").As("textarea").Needed(), v.Field("Tag", "tag", ""),
-			v.Field("Keys", "keys", "").Hinting(v.T("Separated by spaces. The message can be found by each.")), v.Field("Order key", "order-key", ""),
+			v.Field("Keys", "keys", "").WithHint(v.T("Separated by spaces. The message can be found by each.")), v.Field("Order key", "order-key", ""),
 			v.NumberField("Delay in seconds", "delay", 0), v.PairsField("Properties", "properties", nil),
 		},
 	}

@@ -86,7 +86,7 @@ func (v *view) nodeTable(status *health.Status) *ui.Table {
 		if n.Up && len(nodes) > 1 {
 			links = v.Named(linkKinds, strconv.FormatBool(n.Encrypted))
 		}
-		t.Add(kit.Mono(n.Address), v.nodeState(status, n), kit.Text(strings.Join(leads, ", ")), kit.Text(n.Zone).Noting(n.Region), kit.Text(n.Version),
+		t.Add(kit.Mono(n.Address), v.nodeState(status, n), kit.Text(strings.Join(leads, ", ")), kit.Text(n.Zone).WithNote(n.Region), kit.Text(n.Version),
 			kit.Figure(memory), kit.Figure(processor), kit.Figure(files), kit.Text(links))
 	}
 	return t
@@ -109,13 +109,13 @@ func (v *view) nodeState(status *health.Status, n health.NodeStatus) ui.Cell {
 	}
 	switch {
 	case !n.Up && n.Rebuilt:
-		return v.Badge(ui.Bad, "Down").Noting(v.T("Its replicas were rebuilt on other nodes"))
+		return v.Badge(ui.Bad, "Down").WithNote(v.T("Its replicas were rebuilt on other nodes"))
 	case !n.Up:
-		return v.Badge(ui.Bad, "Down").Noting(v.problem(n.Problem))
+		return v.Badge(ui.Bad, "Down").WithNote(v.problem(n.Problem))
 	case n.Failed:
 		return v.Badge(ui.Bad, "Replica failed")
 	case n.CutOff:
-		return v.Badge(ui.Bad, "Link broken").Noting(n.Problem)
+		return v.Badge(ui.Bad, "Link broken").WithNote(n.Problem)
 	case n.CatchingUp:
 		return v.Badge(ui.Warn, "Catching up")
 	case n.Leaving:
@@ -174,7 +174,7 @@ func (v *view) replicas(status *health.Status) *ui.Table {
 		if r.Leads {
 			role = v.T("Leader")
 		}
-		t.Add(kit.Mono(r.Node), kit.Text(r.Shard).Noting(role), r.state, v.trend(history.ReplicaLogBytes, subject, float64(r.LogBytes), kit.Size),
+		t.Add(kit.Mono(r.Node), kit.Text(r.Shard).WithNote(role), r.state, v.trend(history.ReplicaLogBytes, subject, float64(r.LogBytes), kit.Size),
 			v.trend(history.ReplicaBehind, subject, float64(r.Behind), kit.Size), v.trend(history.ReplicaSync, subject, r.Sync.Seconds(), kit.Milliseconds),
 			v.trend(history.ReplicaDiskFree, subject, float64(r.DiskFree), kit.Size), v.trend(history.ReplicaDiskUse, subject, r.DiskUse, kit.Percent))
 	}
@@ -184,11 +184,11 @@ func (v *view) replicas(status *health.Status) *ui.Table {
 func (v *view) replicaState(r *sample.Replica) ui.Cell {
 	switch {
 	case r.Failure != "":
-		return v.Badge(ui.Bad, "Replica failed").Noting(r.Failure)
+		return v.Badge(ui.Bad, "Replica failed").WithNote(r.Failure)
 	case r.Hangs != "":
-		return v.Badge(ui.Bad, "Disk hangs").Noting(r.Hangs)
+		return v.Badge(ui.Bad, "Disk hangs").WithNote(r.Hangs)
 	case r.DiskFull != "":
-		return v.Badge(ui.Bad, "Disk full").Noting(r.DiskFull)
+		return v.Badge(ui.Bad, "Disk full").WithNote(r.DiskFull)
 	case r.DamagedBytes > 0 || r.Unreadable > 0:
 		return v.Badge(ui.Bad, "Damaged data")
 	case r.Behind > 0:

@@ -35,13 +35,13 @@ func (v *view) resetOffsets() (*action, error) {
 		title: v.T("Reset offsets"), subject: v.shownName(), back: at("groups", g.Name), danger: true,
 		effect:  v.T("Moves the group in a topic. Going back delivers messages again, and going forward skips them. Connected members follow at once."),
 		undo:    v.T("Reset each queue to its old offset. No message is deleted."),
-		preview: []ui.Block{v.missing(g.Missing), v.caveatNotice(g.Caveats.Reset), kit.Panel(choose, ui.Note(v.PlaceHint()))},
+		preview: []ui.Block{v.missing(g.Missing), v.caveatNotice(g.Caveats.Reset), kit.Panel(choose, ui.Note(v.QueuePositionHint()))},
 	}
 	if len(members) > 0 {
 		a.effect = v.T("Moves one broadcast member, or all, in a topic. Going back delivers messages again, and going forward skips them. Absent members follow when they return.")
 		a.undo = v.T("Reset each member to its old offsets. The history shows them.")
 	}
-	if reset := v.chosenReset(v.Place("to")); reset.To != "" && v.BadInput == nil {
+	if reset := v.chosenReset(v.QueuePosition("to")); reset.To != "" && v.BadInput == nil {
 		_, v.BadInput = v.tryReset(a, reset)
 	}
 	return a, nil
@@ -87,13 +87,13 @@ func (v *view) tryReset(a *action, reset manage.Reset) (manage.Moves, error) {
 		}
 		t.Add(kit.Text(queueName(m.Shard, m.Queue)), from, kit.Number(m.To))
 	}
-	repeated := kit.Number(moves.Repeated).Noting(v.T("Not counting the messages in flight, which may come again too."))
+	repeated := kit.Number(moves.Repeated).WithNote(v.T("Not counting the messages in flight, which may come again too."))
 	if len(moves.Members) > 0 {
-		repeated = kit.Number(moves.Repeated).Noting(v.T("Summed over the members below."))
+		repeated = kit.Number(moves.Repeated).WithNote(v.T("Summed over the members below."))
 	}
 	target := kit.Text(reset.To)
 	if when, err := time.Parse(time.RFC3339Nano, reset.To); err == nil {
-		target = kit.Text(kit.Stamp(when)).Noting(v.Relative(when))
+		target = kit.Text(kit.Stamp(when)).WithNote(v.Relative(when))
 	}
 	if moves.Future {
 		a.preview = append(a.preview, v.futureNotice())

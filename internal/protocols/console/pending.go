@@ -24,7 +24,7 @@ func (v *view) pendingFacts(plan manage.Plan) (facts ui.Facts) {
 		if p.Group != "" {
 			where += " · " + names.ShownGroup(p.Group)
 		}
-		facts = append(facts, v.Fact(pendingLabels[p.Kind], kit.Text(count).Noting(where)))
+		facts = append(facts, v.Fact(pendingLabels[p.Kind], kit.Text(count).WithNote(where)))
 	}
 	return facts
 }
@@ -45,7 +45,7 @@ func (v *view) planOf(topic string) ui.Block {
 }
 
 func (v *view) discardField() ui.Field {
-	return v.Toggle("Discard what is pending", "discard", false).Hinting(v.T("Otherwise a change that would strand messages is refused."))
+	return v.Toggle("Discard what is pending", "discard", false).WithHint(v.T("Otherwise a change that would strand messages is refused."))
 }
 
 func (v *view) isOn(toggle string) bool {

@@ -43,7 +43,7 @@ func (v *view) users() ui.Block {
 		} else if u.SignOn { // has no password
 			role.Note, links = v.T("Single sign-on"), slices.Delete(links, 1, 2)
 		}
-		t.Add(kit.Text(u.Name).Noting(u.Email), role, v.When(u.Created), kit.Buttons(append(links, v.buttonIf(v.Access.MayRemove(v.caller, u), ui.Bad, "Remove", address+"/remove"))...))
+		t.Add(kit.Text(u.Name).WithNote(u.Email), role, v.When(u.Created), kit.Buttons(append(links, v.buttonIf(v.Access.MayRemove(v.caller, u), ui.Bad, "Remove", address+"/remove"))...))
 	}
 	return t
 }
@@ -56,7 +56,7 @@ func (v *view) tokens() ui.Block {
 	t := v.Table("Name", "User", "Role", "Ends", "Actions")
 	t.Empty = v.Empty("There are no tokens. With one, a program or the command line acts in your name.", "metaq access token create deploy --scope developer --days 30")
 	for _, k := range kit.Paged(v.Kit, t, "tokens", kit.PageRows, list) {
-		t.Add(kit.Text(k.Name).Noting(k.ID), kit.Text(k.User), kit.Text(v.Named(roles, string(k.Scope))), v.When(k.Expires),
+		t.Add(kit.Text(k.Name).WithNote(k.ID), kit.Text(k.User), kit.Text(v.Named(roles, string(k.Scope))), v.When(k.Expires),
 			kit.Buttons(v.button(admission.View, ui.Bad, "Revoke token", kit.With(at("people", "tokens", "revoke"), "id", k.ID))))
 	}
 	return t
@@ -111,7 +111,7 @@ func (v *view) removeUser() (*action, error) {
 }
 
 func (v *view) createToken() (*action, error) {
-	token := access.NewToken{Name: v.Param("name"), Scope: broker.Role(v.Param("role")), Expires: v.Now().AddDate(0, 0, int(v.Whole("days")))}
+	token := access.NewToken{Name: v.Param("name"), Scope: broker.Role(v.Param("role")), Expires: v.Now().AddDate(0, 0, int(v.IntOrZero("days")))}
 	role := v.roleField("viewer")
 	role.Options = slices.DeleteFunc(role.Options, func(o ui.Option) bool {
 		return !v.Manage.Permits(v.caller, admission.CreateToken, admission.Token.Named(o.Value))

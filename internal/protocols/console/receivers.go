@@ -68,7 +68,7 @@ func (v *view) receivers() (*ui.Page, error) {
 	t := v.Table("Receiver", "Channel", "Alarms", "Deliveries", "Last error", "Actions")
 	t.Empty = v.Empty("There are no receivers. A receiver gets alarms by chat, e-mail, webhook or Alertmanager.", "metaq alarm receiver set NAME CHANNEL ADDRESS")
 	for _, r := range kit.Paged(v.Kit, t, "page", kit.PageRows, rows) {
-		name, scope, blocked := kit.Text(r.Name).Noting(strings.TrimSuffix(r.Address, "/…")), kit.Text(v.T("All")), v.Alarms.CheckReceiver(r.Name)
+		name, scope, blocked := kit.Text(r.Name).WithNote(strings.TrimSuffix(r.Address, "/…")), kit.Text(v.T("All")), v.Alarms.CheckReceiver(r.Name)
 		channel, state, problem := kit.Text(v.Named(channels, r.Channel)), v.deliveries(r.backlog), r.backlog.Error
 		if r.HasSecret {
 			channel.Note = v.T("With a secret")
@@ -127,14 +127,14 @@ func (v *view) enteredReceiver(name string) alarm.Receiver {
 }
 
 func (v *view) secretField(hint kit.Phrase) ui.Field {
-	f := v.Password("Secret", "secret", "new-password").Hinting(v.T(hint))
+	f := v.Password("Secret", "secret", "new-password").WithHint(v.T(hint))
 	f.Required = false
 	return f
 }
 
 func (v *view) receiverScopeFields(old alarm.Receiver) []ui.Field {
 	return []ui.Field{
-		v.Field("Owner", "owner", old.Owner).Hinting(v.T("The receiver gets only this user's alarms. Leave it empty for all alarms.")),
+		v.Field("Owner", "owner", old.Owner).WithHint(v.T("The receiver gets only this user's alarms. Leave it empty for all alarms.")),
 		v.Toggle("Only critical", "critical", old.OnlyCritical),
 	}
 }
@@ -145,9 +145,9 @@ func (v *view) addReceiver() (*action, error) {
 		title: v.T("Add receiver"), back: at("alarms", "receivers"),
 		effect: v.T("Sends alarms to this address, also those that fire already."), undo: v.T("Delete the receiver."),
 		fields: append([]ui.Field{
-			v.Field("Name", "name", "").Needed().Hinting(v.T("Lower-case letters, digits, - and _.")),
+			v.Field("Name", "name", "").Needed().WithHint(v.T("Lower-case letters, digits, - and _.")),
 			v.Choice("Channel", "channel", "", v.NamedOptions(channels, v.Alarms.UsableChannels()...)...),
-			v.Field("Address", "address", "").Needed().Hinting(v.T("An e-mail address, or a URL whose host is in the setting alarm-allow. Only the host of a URL is shown later.")),
+			v.Field("Address", "address", "").Needed().WithHint(v.T("An e-mail address, or a URL whose host is in the setting alarm-allow. Only the host of a URL is shown later.")),
 			v.secretField("Optional: the signing secret of a webhook, DingTalk or Feishu, or the token of Alertmanager."),
 		}, v.receiverScopeFields(alarm.Receiver{})...),
 		do: func() error { return v.Alarms.AddReceiver(v.ctx, v.caller, r) },
@@ -156,7 +156,7 @@ func (v *view) addReceiver() (*action, error) {
 
 func (v *view) editReceiver() (*action, error) {
 	old, err := v.chosenReceiver()
-	r, fields := v.enteredReceiver(old.Name), []ui.Field{v.Field("Address", "address", "").Hinting(v.T("Leave it empty to keep %s", old.Address))}
+	r, fields := v.enteredReceiver(old.Name), []ui.Field{v.Field("Address", "address", "").WithHint(v.T("Leave it empty to keep %s", old.Address))}
 	switch {
 	case old.HasSecret:
 		fields = append(fields, v.secretField("Leave it empty to keep the secret. A new address needs it again."), v.Toggle("Remove the secret", "remove-secret", false))

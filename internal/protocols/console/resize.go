@@ -50,9 +50,9 @@ func (v *view) resizeTopic() (*action, error) {
 		undo:   v.T("Resize it again with the old numbers."),
 		fields: []ui.Field{
 			v.NumberField("Shards", "shards", written),
-			v.NumberField("Queues", "queues", int64(queues)).Hinting(v.T("On each shard. Members of a group divide the queues among themselves.")),
-			v.Toggle("Keep the order of each key", "keep-order", false).Hinting(v.T("This takes up to 80 seconds. Ordered and FIFO topics always keep it.")),
-			v.Toggle("Remove the old queues", "drain", false).Hinting(v.T("The queues that are only read are removed when nothing is pending there.")),
+			v.NumberField("Queues", "queues", int64(queues)).WithHint(v.T("On each shard. Members of a group divide the queues among themselves.")),
+			v.Toggle("Keep the order of each key", "keep-order", false).WithHint(v.T("This takes up to 80 seconds. Ordered and FIFO topics always keep it.")),
+			v.Toggle("Remove the old queues", "drain", false).WithHint(v.T("The queues that are only read are removed when nothing is pending there.")),
 		},
 		do: func() error { return errorOf(v.Manage.ResizeTopic(v.ctx, v.caller, t.Name, r)) },
 	}, err

@@ -33,16 +33,16 @@ func (v *view) requestCard(a *approval.Application) *ui.Card {
 	case approval.Group:
 		facts = append(facts, v.Fact("Broadcast", v.YesNo(a.Broadcast)))
 	}
-	cost := kit.Text(v.T("%s deliveries a second", kit.Amount(a.Cost.Deliveries))).Noting(kit.Throughput(a.Cost.Bytes))
+	cost := kit.Text(v.T("%s deliveries a second", kit.Amount(a.Cost.Deliveries))).WithNote(kit.Throughput(a.Cost.Bytes))
 	if a.Kind == approval.Topic || a.Kind == approval.Producer {
 		cost.Text = v.T("%s messages a second", kit.Amount(a.Cost.Deliveries))
 	}
 	facts = append(facts, v.Fact("Cost", cost))
 	if a.Cost.LogBytes > 0 {
-		facts = append(facts, v.Fact("On each replica", kit.Text(kit.Size(a.Cost.LogBytes)).Noting(v.T("Bodies, before compression"))))
+		facts = append(facts, v.Fact("On each replica", kit.Text(kit.Size(a.Cost.LogBytes)).WithNote(v.T("Bodies, before compression"))))
 	}
 	if a.Cost.ArchiveBytes > 0 {
-		facts = append(facts, v.Fact("In the archive", kit.Text(kit.Size(a.Cost.ArchiveBytes)).Noting(v.T("Bodies, before compression"))))
+		facts = append(facts, v.Fact("In the archive", kit.Text(kit.Size(a.Cost.ArchiveBytes)).WithNote(v.T("Bodies, before compression"))))
 	}
 	return v.Card("Request", facts)
 }

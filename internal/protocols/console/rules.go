@@ -45,7 +45,7 @@ func (v *view) editRule() (*action, error) {
 	list, err := v.Alarms.Rules(v.caller)
 	kind := alarm.Kind(v.Param("kind"))
 	r := alarm.Rule{
-		Kind: kind, Subject: kind.StoredSubject(v.Param("subject")), Threshold: v.Decimal("threshold"), ForSeconds: int(v.Whole("for")),
+		Kind: kind, Subject: kind.StoredSubject(v.Param("subject")), Threshold: v.Decimal("threshold"), ForSeconds: int(v.IntOrZero("for")),
 		Severity: v.Param("severity"), Disabled: v.On("disabled"),
 	}
 	var old alarm.Rule
@@ -59,12 +59,12 @@ func (v *view) editRule() (*action, error) {
 	}
 	fields := []ui.Field{v.subjectField()}
 	if unit := unitOf(r.Kind); unit != "" {
-		fields = append(fields, v.Field("Threshold", "threshold", strconv.FormatFloat(old.Threshold, 'f', -1, 64)).Needed().Hinting(v.Named(unitNames, unit)))
+		fields = append(fields, v.Field("Threshold", "threshold", strconv.FormatFloat(old.Threshold, 'f', -1, 64)).Needed().WithHint(v.Named(unitNames, unit)))
 	}
 	return &action{
 		title: v.T("Change rule"), subject: v.Named(alarmKinds, string(r.Kind)), back: at("alarms", "rules"),
 		effect: v.T("Sets when this alarm fires for the subject. Of several rules, the most specific one counts."), undo: v.T("Reset the rule."),
-		fields: append(fields, v.NumberField("Fires after", "for", int64(old.ForSeconds)).Hinting(v.T("Seconds")),
+		fields: append(fields, v.NumberField("Fires after", "for", int64(old.ForSeconds)).WithHint(v.T("Seconds")),
 			v.Choice("Severity", "severity", old.Severity, v.NamedOptions(severities, alarm.Warning, alarm.Critical)...), v.Toggle("Disabled", "disabled", old.Disabled)),
 		do: func() error { return v.Alarms.SetRule(v.ctx, v.caller, r) },
 	}, nil

@@ -41,7 +41,7 @@ func (v *view) settings() (*ui.Page, error) {
 	t.Empty = v.Empty("Nothing matches. Try a wider filter.", "")
 	for _, s := range kit.Paged(v.Kit, t, "page", kit.PageRows, all) {
 		change := v.buttonIf(s.Changeable && v.may(admission.Configure), "", "Edit", at("settings", s.Name, "edit"))
-		t.Add(kit.Mono(s.Name).Noting(strings.Join(s.Aliases, ", ")), kit.Mono(s.Value).Noting(v.settingSource(&s)), kit.Mono(s.Default),
+		t.Add(kit.Mono(s.Name).WithNote(strings.Join(s.Aliases, ", ")), kit.Mono(s.Value).WithNote(v.settingSource(&s)), kit.Mono(s.Default),
 			kit.Prose(v.settingHelp(&s)), kit.Buttons(change))
 	}
 	p := &ui.Page{Title: v.T("Settings"), Lead: v.T("These are the values of the node that leads the control shard. RocketMQ's names are found too.")}

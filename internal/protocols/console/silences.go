@@ -17,7 +17,7 @@ func (v *view) silences() (*ui.Page, error) {
 	t := v.Table("Kind", "Subject", "Ends", "Reason", "Actions")
 	t.Empty = v.Empty("Nothing is silenced. A silence holds back notifications, for example during maintenance.", "metaq alarm silence create --kind node-down --for 2h")
 	for _, s := range kit.Paged(v.Kit, t, "page", kit.PageRows, list) {
-		t.Add(kit.Text(cmp.Or(v.Named(alarmKinds, string(s.Kind)), v.T("All"))), v.scope(s.Kind, s.Subject), v.When(s.Until), kit.Text(s.Reason).Noting(s.By),
+		t.Add(kit.Text(cmp.Or(v.Named(alarmKinds, string(s.Kind)), v.T("All"))), v.scope(s.Kind, s.Subject), v.When(s.Until), kit.Text(s.Reason).WithNote(s.By),
 			kit.Buttons(v.buttonIf(v.Alarms.MayHandle(v.caller, s.Kind, s.Subject), "", "End silence", kit.With(at("alarms", "silences", "end"), "id", s.ID))))
 	}
 	p, kind, own := v.alarmsPage(), alarm.Kind(""), v.ownScope()
@@ -34,12 +34,12 @@ func (v *view) scope(kind alarm.Kind, subject string) ui.Cell {
 }
 
 func (v *view) subjectField() ui.Field {
-	return v.Field("Subject", "subject", "").Hinting(v.T("A name, or a prefix that ends with *. Leave it empty for all."))
+	return v.Field("Subject", "subject", "").WithHint(v.T("A name, or a prefix that ends with *. Leave it empty for all."))
 }
 
 func (v *view) silence() (*action, error) {
 	s := alarm.Silence{
-		Kind: alarm.Kind(v.Param("kind")), Subject: v.Param("subject"), Reason: v.Param("reason"), Until: time.Unix(time.Now().Unix()+3600*v.Whole("hours"), 0),
+		Kind: alarm.Kind(v.Param("kind")), Subject: v.Param("subject"), Reason: v.Param("reason"), Until: time.Unix(time.Now().Unix()+3600*v.IntOrZero("hours"), 0),
 	}
 	return &action{
 		title: v.T("Silence"), back: at("alarms", "silences"),

@@ -39,9 +39,9 @@ func (v *view) zoneState(status *health.Status, z health.ZoneStatus) ui.Cell {
 	case z.Down:
 		return v.Badge(ui.Bad, "Down")
 	case !z.MayFail:
-		return v.Badge(ui.Warn, "Must not fail").Noting(v.T("These shards would stop: %s", strings.Join(z.Stops, ", ")))
+		return v.Badge(ui.Warn, "Must not fail").WithNote(v.T("These shards would stop: %s", strings.Join(z.Stops, ", ")))
 	case down != nil:
-		return v.Badge(ui.Warn, "Partly down").Noting(v.T("These nodes did not answer: %s", strings.Join(down, ", ")))
+		return v.Badge(ui.Warn, "Partly down").WithNote(v.T("These nodes did not answer: %s", strings.Join(down, ", ")))
 	}
 	return v.Badge(ui.Good, "Loss is survived")
 }

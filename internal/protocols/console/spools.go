@@ -24,7 +24,7 @@ func (v *view) spools() ui.Block {
 	for _, p := range kit.Paged(v.Kit, t, "spools", kit.CardRows, r.Partitions) {
 		refused := kit.Number(p.Refused)
 		if p.Refused > 0 {
-			refused = refused.To(kit.With(at("messages"), "topic", spooled.RefusedTopic)).Noting(strings.Join(p.Refusals(), "; "))
+			refused = refused.To(kit.With(at("messages"), "topic", spooled.RefusedTopic)).WithNote(strings.Join(p.Refusals(), "; "))
 		}
 		t.Add(v.When(p.Began), kit.Mono(strings.Join(p.Nodes, " ")), kit.Number(p.Kept), kit.Number(p.Delivered), refused, kit.Number(p.Lost), kit.Number(p.Waiting))
 	}

@@ -46,7 +46,7 @@ func TestWhatIsDownIsListedAndNotGreen(t *testing.T) {
 func TestAFormReadsTimesAsPagesShowThem(t *testing.T) {
 	noon := time.Date(2026, 7, 1, 12, 0, 0, 0, time.UTC)
 	for _, text := range []string{kit.Stamp(noon), "2026-07-01 12:00:00 UTC", "2026-07-01 20:00:00 +08:00", noon.Local().Format(time.DateTime)} {
-		read, err := time.Parse(time.RFC3339, viewOf(url.Values{"to": {text}}).Place("to"))
+		read, err := time.Parse(time.RFC3339, viewOf(url.Values{"to": {text}}).QueuePosition("to"))
 		require.NoError(t, err, text)
 		require.True(t, noon.Equal(read), text)
 	}

@@ -52,7 +52,7 @@ func (v *view) shardSpace(list []archival.ShardArchive) *ui.Table {
 	for _, s := range list {
 		state, waiting := v.Badge(ui.Neutral, "Working"), kit.Figure("")
 		if s.Problem != "" {
-			state = v.Badge(ui.Bad, "Failing").Noting(s.Problem)
+			state = v.Badge(ui.Bad, "Failing").WithNote(s.Problem)
 		}
 		if s.WaitingSeconds > 0 {
 			waiting = kit.Figure(v.Duration(s.WaitingSeconds))
@@ -141,7 +141,7 @@ func (v *view) keptFor(compacted bool, own time.Duration) ui.Cell {
 	case compacted && (own == 0 || own == entry.Forever):
 		return kit.Text(v.T("The newest of each key, for ever"))
 	case compacted:
-		return kit.Text(v.Duration(own.Seconds())).Noting(v.T("The newest of each key"))
+		return kit.Text(v.Duration(own.Seconds())).WithNote(v.T("The newest of each key"))
 	case own == entry.Forever:
 		return kit.Text(v.T("For ever"))
 	}

@@ -54,10 +54,10 @@ func (v *view) topics() (*ui.Page, error) {
 	for _, s := range kit.Paged(v.Kit, t, "page", kit.PageRows, list) {
 		owner := kit.Text(v.Approval.Owner(approval.Topic, s.Name))
 		if v.sample.Topic(s.Name) == nil {
-			t.Add(topicLink(s.Name).Noting(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), owner)
+			t.Add(topicLink(s.Name).WithNote(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), kit.Figure(""), owner)
 			continue
 		}
-		t.Add(topicLink(s.Name).Noting(v.warningSummary(s.Warnings)), v.trend(history.TopicIn, s.Name, s.InRate, kit.Rate), v.trend(history.TopicOut, s.Name, s.OutRate, kit.Rate),
+		t.Add(topicLink(s.Name).WithNote(v.warningSummary(s.Warnings)), v.trend(history.TopicIn, s.Name, s.InRate, kit.Rate), v.trend(history.TopicOut, s.Name, s.OutRate, kit.Rate),
 			v.trend(history.TopicStored, s.Name, float64(s.Stored), kit.Amount), kit.Figure(storedSize(s.Size)), kit.Number(s.Queues), owner)
 	}
 	p := v.LivePage("Topics", "What is sent where, and how fast.")
@@ -162,7 +162,7 @@ func (v *view) topicShards(topic *manage.Topic) *ui.Table {
 
 // shardField lets the reader restrict a change to one shard.
 func (v *view) shardField() ui.Field {
-	return v.Field("Shard", "shard", "").Hinting(v.T("Only on this shard. Leave it empty for all shards."))
+	return v.Field("Shard", "shard", "").WithHint(v.T("Only on this shard. Leave it empty for all shards."))
 }
 
 // configuration shows the configuration of a topic or group beside its change history.
@@ -188,7 +188,7 @@ func (v *view) subscribers(topic *manage.Topic) *ui.Table {
 			t.Add(groupLink(name), kit.Number(g.Members), v.trend(history.SubscriptionLag, subject, float64(s.Lag), kit.Amount),
 				v.trend(history.SubscriptionLagAge, subject, s.LagAge.Seconds(), v.Duration))
 		} else {
-			t.Add(groupLink(name).Noting(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""))
+			t.Add(groupLink(name).WithNote(v.T("Not measured yet")), kit.Figure(""), kit.Figure(""), kit.Figure(""))
 		}
 	}
 	return t
@@ -262,8 +262,8 @@ func (v *view) createTopic() (*action, error) {
 		effect: v.T("Creates an empty topic. Producers can send to it at once."), undo: v.T("Delete the topic."),
 		fields: append([]ui.Field{
 			v.Field("Name", "name", "").Needed(),
-			v.NumberField("Queues", "queues", 8).Hinting(v.T("On each shard. Members of a group divide the queues among themselves.")),
-			v.Choice("Message type", "type", "", types...).Hinting(v.T("gRPC clients can send only messages of this type.")),
+			v.NumberField("Queues", "queues", 8).WithHint(v.T("On each shard. Members of a group divide the queues among themselves.")),
+			v.Choice("Message type", "type", "", types...).WithHint(v.T("gRPC clients can send only messages of this type.")),
 			v.shardField(),
 		}, v.attributeFields(nil, true, sending.AttributeMessageType, sending.AttributeShard)...),
 		do: func() error { return errorOf(v.Manage.CreateTopic(v.ctx, v.caller, name, change)) },

@@ -22,7 +22,7 @@ func (v *view) transactions() (*ui.Page, error) {
 	t.Empty = v.Empty("No transaction is open. One appears here from its half message until its producer decides.", "metaq txn list", "group")
 	for _, m := range list.Items {
 		address := at("transactions", m.Shard, kit.Digits(m.Position))
-		t.Add(pendingMessageCell(m.Ref, m.ID, m.Keys), topicLink(m.Topic), groupName(m.Group).Noting(v.T("%s connected", kit.Count(m.Online))), v.When(m.Stored), kit.Number(m.Checks),
+		t.Add(pendingMessageCell(m.Ref, m.ID, m.Keys), topicLink(m.Topic), groupName(m.Group).WithNote(v.T("%s connected", kit.Count(m.Online))), v.When(m.Stored), kit.Number(m.Checks),
 			kit.Buttons(v.button(admission.Intervene, "", "Commit", address+"/commit"), v.button(admission.Intervene, ui.Bad, "Roll back", address+"/rollback")))
 	}
 	return v.LivePage("Transactions", "Half messages whose producers have not decided yet.").Add(v.missing(list.Missing, t),

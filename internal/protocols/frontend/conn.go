@@ -21,7 +21,7 @@ type Conn struct {
 	listener *Listener
 	identity broker.Identity
 
-	// Listener.Serve sets these fields. workCtx ends DrainTime after shutdown begins; waitCtx is described at [Conn.Waits].
+	// Listener.Serve sets these fields. workCtx ends DrainTime after shutdown begins; waitCtx is described at [Conn.WaitContext].
 	workCtx, waitCtx context.Context
 	cancelWaits      context.CancelFunc
 	tasks            panics.Tasks
@@ -72,7 +72,7 @@ func (c *Conn) serve(stopping, work context.Context, handle func(*Conn) error) {
 // run calls f, and ends the connection if f fails or panics.
 func (c *Conn) run(f func() error) {
 	defer func() {
-		if c.listener.Panicked(recover()) {
+		if c.listener.ReportPanic(recover()) {
 			c.end(nil)
 		}
 	}()
@@ -89,8 +89,8 @@ func (c *Conn) end(cause error) {
 // Go calls f in a new goroutine. An error or a panic of f ends the connection. [Listener.Serve] waits for f before it closes the connection.
 func (c *Conn) Go(f func() error) { c.tasks.Go(c.listener.Log, func() { c.run(f) }) }
 
-// Waits returns the context for blocking waits, such as long polls. The context ends when the client disconnects or shutdown begins.
-func (c *Conn) Waits() context.Context { return c.waitCtx }
+// WaitContext returns the context for blocking waits, such as long polls. The context ends when the client disconnects or shutdown begins.
+func (c *Conn) WaitContext() context.Context { return c.waitCtx }
 
 // Identity returns the client's identity as given by its address and TLS certificate, without any later sign-in.
 func (c *Conn) Identity() broker.Identity { return c.identity }
@@ -120,7 +120,7 @@ func (c *Conn) Interrupt() {
 // Release removes the connection from the listener's counts and stops its sign-in timer, without closing it. Repeated calls do nothing.
 func (c *Conn) Release() {
 	if !c.released.Swap(true) {
-		c.SignedIn()
+		c.MarkSignedIn()
 		c.listener.open.Add(-1)
 	}
 }

@@ -39,21 +39,21 @@ type Frame struct {
 	Bytes []byte
 	// Memory is the request's memory reservation. It also serves as the context of a request that changes state, because neither a
 	// disconnect nor the start of shutdown cancels it.
-	Memory *memory.Hold
+	Memory *memory.Reservation
 
 	conn    *Conn
 	buffers buffers.Set
 }
 
-// Recycle returns the buffer of Bytes to the pool, which may happen before the request is answered. Bytes is nil afterwards.
-func (f *Frame) Recycle() {
+// ReleaseBuffer returns the buffer of Bytes to the pool, which may happen before the request is answered. Bytes is nil afterwards.
+func (f *Frame) ReleaseBuffer() {
 	f.Bytes = nil
 	f.buffers.Release()
 }
 
-// Waiting returns the context for a request that blocks, such as a long poll. The context carries the request's memory reservation, and
-// ends when [Conn.Waits] ends.
-func (f *Frame) Waiting() (context.Context, context.CancelFunc) {
+// WaitContext returns the context for a request that blocks, such as a long poll. The context carries the request's memory reservation, and
+// ends when [Conn.WaitContext] ends.
+func (f *Frame) WaitContext() (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(f.Memory)
 	release := context.AfterFunc(f.conn.waitCtx, cancel)
 	return ctx, func() { release(); cancel() }
@@ -66,7 +66,7 @@ func (f *Frame) Release() {
 }
 
 // ReadFrame waits for the next frame, reserves memory for it and reads it. Only one goroutine at a time may call ReadFrame. ReadFrame fails
-// once shutdown begins. Any error also cancels the context of [Conn.Waits].
+// once shutdown begins. Any error also cancels the context of [Conn.WaitContext].
 func (c *Conn) ReadFrame(framing Framing) (f Frame, err error) {
 	defer func() {
 		if err != nil {
@@ -127,7 +127,7 @@ func (c *Conn) reserveAndRead(f *Frame, size FrameSize) error {
 
 // WriteFrame writes a frame, with a deadline that depends on the frame's size. reservation is the memory of the request, and may be nil.
 // While other requests wait for that memory, a client that does not read is interrupted before the deadline.
-func (c *Conn) WriteFrame(reservation *memory.Hold, frame []byte) error {
+func (c *Conn) WriteFrame(reservation *memory.Reservation, frame []byte) error {
 	c.SetWriteDeadline(time.Now().Add(timeToTransfer(len(frame))))
 	if c.interrupted.Load() { // the new deadline may have replaced the one that Interrupt set
 		return os.ErrDeadlineExceeded

@@ -52,9 +52,9 @@ func (l *Listener) Serve(ctx context.Context, handle func(*Conn) error) {
 	conns.Wait()
 }
 
-// Panicked takes the result of recover, and reports whether there was a panic. A panic is logged and counted. The caller must call recover
+// ReportPanic takes the result of recover, and reports whether there was a panic. A panic is logged and counted. The caller must call recover
 // directly in its deferred function.
-func (l *Listener) Panicked(recovered any) bool {
+func (l *Listener) ReportPanic(recovered any) bool {
 	if recovered == nil {
 		return false
 	}

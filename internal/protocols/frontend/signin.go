@@ -51,8 +51,8 @@ func (c *Conn) evict() {
 // MustSignIn reports whether the connection still lacks required credentials.
 func (c *Conn) MustSignIn() bool { return c.anonymous.Load() && c.listener.requiresAuthentication() }
 
-// SignedIn marks the connection as authenticated, which lifts the limits on anonymous connections.
-func (c *Conn) SignedIn() {
+// MarkSignedIn marks the connection as authenticated, which lifts the limits on anonymous connections.
+func (c *Conn) MarkSignedIn() {
 	if !c.anonymous.Swap(false) {
 		return
 	}
@@ -62,9 +62,9 @@ func (c *Conn) SignedIn() {
 	}
 }
 
-// SlowGuessing slows down brute-force attacks, and must be called after each check of a secret or a signature. It counts a failed check,
+// ThrottleGuesses slows down brute-force attacks, and must be called after each check of a secret or a signature. It counts a failed check,
 // and sleeps if the address has had too many failures. A successful check is delayed too, or the delay would reveal the result.
-func (l *Listener) SlowGuessing(ctx context.Context, from netip.Addr, failed bool) {
+func (l *Listener) ThrottleGuesses(ctx context.Context, from netip.Addr, failed bool) {
 	exceeded := l.Failures.Exceeded(from)
 	if failed {
 		l.Failures.Add(l.protocol.Name, from)
@@ -83,14 +83,14 @@ func (c *Conn) SignInWithSecret(user, secret string) broker.Identity {
 // client has authenticated with. An empty key means that the sign-in failed; the identity is then anonymous.
 func (c *Conn) SignIn(user, key string) broker.Identity {
 	l, id := c.listener, broker.Identity{Protocol: c.identity.Protocol, Addr: c.identity.Addr}
-	l.SlowGuessing(c.waitCtx, id.Addr.Addr(), key == "")
+	l.ThrottleGuesses(c.waitCtx, id.Addr.Addr(), key == "")
 	if key == "" {
 		id.Failure, id.Claimed = admission.WrongKey, user
 		_ = l.Gateway.Catalog().Admit(&broker.Caller{Identity: id}, admission.Connect, admission.Client.Any()) // Admit records the failed sign-in
 		return id
 	}
 	id.User, id.Key = user, key
-	c.SignedIn()
+	c.MarkSignedIn()
 	return id
 }
 

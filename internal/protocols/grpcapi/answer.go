@@ -20,7 +20,7 @@ var unpackSizes = []int64{bodyCopies * 5 << 20, bodyCopies * 32 << 20, bodyCopie
 // answerWriter streams messages, and decompresses one at a time. gRPC queues a frame, and has the next one wait until the client has taken most of it.
 type answerWriter struct {
 	stream  grpc.ServerStream
-	memory  *memory.Hold
+	memory  *memory.Reservation
 	queued  int    // bytes of the last message
 	release func() // its memory; may be nil
 }

@@ -104,7 +104,7 @@ func (s *Server) beginCall(ctx context.Context, info *tap.Info) (_ context.Conte
 	if c := connectionOf(ctx); c.MustSignIn() {
 		id := c.authenticate(c.Identity(), first(info.Header[headerAuthorization]), first(info.Header[headerDateTime]))
 		if s.catalog.Authenticated(&id) {
-			c.SignedIn()
+			c.MarkSignedIn()
 		}
 	}
 	if info.FullMethodName == v2.MessagingService_Telemetry_FullMethodName { // only its context interrupts a read of the stream

@@ -94,7 +94,7 @@ func (c call) receivesLite(ctx context.Context, sub subscription) (bool, error) 
 		return isLiteType(kind), nil
 	}
 	topic, _ := c.server.catalog.Topic(sub.topic)
-	if plain && !entry.Remade(knownID, topic.ID) {
+	if plain && !entry.Recreated(knownID, topic.ID) {
 		return false, nil
 	}
 	yes, err := c.session.ConsumesLite(ctx, sub.group, sub.topic)

@@ -41,8 +41,8 @@ type requestReader struct {
 	stream   rawStream
 	streamed bool // the client may send several requests
 	header   [5]byte
-	memory   *memory.Hold    // of the last request, if that was large
-	decode   func(any) error // read, bound once
+	memory   *memory.Reservation // of the last request, if that was large
+	decode   func(any) error     // read, bound once
 
 	polls       bool            // the call may wait for messages
 	waitCtx     context.Context // of such a call with a large request; otherwise nil
@@ -181,7 +181,7 @@ func countFields(encoded []byte, of protoreflect.MessageDescriptor) (count int) 
 }
 
 // beginReservation starts an empty memory reservation for a call.
-func (s *Server) beginReservation(ctx context.Context) *memory.Hold {
+func (s *Server) beginReservation(ctx context.Context) *memory.Reservation {
 	c := connectionOf(ctx)
 	return s.gateway.Memory().Begin(ctx, c.unsigned(ctx).Addr.Addr(), c)
 }

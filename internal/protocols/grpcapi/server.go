@@ -129,7 +129,7 @@ func (s *Server) interceptStream(service any, stream grpc.ServerStream, info *gr
 
 // recoverCall confines a panic to its call.
 func (s *Server) recoverCall(err *error) {
-	if s.opts.Listener.Panicked(recover()) {
+	if s.opts.Listener.ReportPanic(recover()) {
 		*err = status.Error(codes.Internal, "the server has failed at this call: see its log")
 	}
 }

@@ -137,7 +137,7 @@ func readLarge(w *budgetedWriter, r *http.Request, op *huma.Operation, buffer *b
 
 // admitValues reserves memory for the values of a large JSON body before they are decoded. It returns the body converted to UTF-8, which
 // counting the values requires.
-func admitValues(reservation *memory.Hold, body []byte, op *huma.Operation) ([]byte, error) {
+func admitValues(reservation *memory.Reservation, body []byte, op *huma.Operation) ([]byte, error) {
 	body, err := toUTF8(body)
 	if err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ const transferBytes = 256 << 10
 // budgetedWriter is the response writer of a request that this node serves, together with the request's memory reservation.
 type budgetedWriter struct {
 	slidingDeadlineWriter
-	memory memory.Hold
+	memory memory.Reservation
 	failed bool // a write has failed
 }
 

@@ -43,7 +43,7 @@ type bufferedResponse struct {
 	bytes.Buffer
 	header http.Header
 	status int
-	memory *memory.Hold
+	memory *memory.Reservation
 }
 
 func (w *bufferedResponse) Write(p []byte) (int, error) {

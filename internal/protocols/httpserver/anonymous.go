@@ -21,19 +21,19 @@ type connInfo struct {
 
 type connInfoKey struct{}
 
-func (d *Door) requiresAuthentication() bool {
+func (d *Server) requiresAuthentication() bool {
 	return d.opts.Broker != nil && d.opts.Broker.RequiresAuthentication()
 }
 
 // trackConn is part of [http.Server.ConnContext].
-func (d *Door) trackConn(ctx context.Context, c net.Conn) context.Context {
+func (d *Server) trackConn(ctx context.Context, c net.Conn) context.Context {
 	conn := d.conns.Open(c)
 	d.open.Store(c, conn)
 	return context.WithValue(ctx, connInfoKey{}, &connInfo{conn: conn})
 }
 
 // connChanged is [http.Server.ConnState].
-func (d *Door) connChanged(c net.Conn, state http.ConnState) {
+func (d *Server) connChanged(c net.Conn, state http.ConnState) {
 	if state == http.StateClosed || state == http.StateHijacked {
 		if conn, ok := d.open.LoadAndDelete(c); ok {
 			conn.(*frontend.Conn).Release()
@@ -42,7 +42,7 @@ func (d *Door) connChanged(c net.Conn, state http.ConnState) {
 }
 
 // boundAnonymous applies the bounds until a request of the connection has valid credentials. Each route still checks those of its own request.
-func (d *Door) boundAnonymous(next http.Handler) http.Handler {
+func (d *Server) boundAnonymous(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		info, _ := r.Context().Value(connInfoKey{}).(*connInfo)
 		if info == nil || info.authenticated.Load() || !d.requiresAuthentication() {
@@ -51,7 +51,7 @@ func (d *Door) boundAnonymous(next http.Handler) http.Handler {
 		}
 		if c, err := d.identify(r); err == nil && c.User != "" {
 			info.authenticated.Store(true)
-			info.conn.SignedIn()
+			info.conn.MarkSignedIn()
 		} else {
 			w.Header().Set("Connection", "close")
 			if r.ContentLength != 0 { // without a body the deadline would end the request's context

@@ -11,7 +11,7 @@ import (
 
 // restricted wraps a handler so that it requires the right to view. A request without credentials is authorized like classic
 // administration.
-func (d *Door) restricted(serve http.HandlerFunc) http.HandlerFunc {
+func (d *Server) restricted(serve http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if d.admit(w, r, admission.View, admission.Topic.Any()) {
 			serve(w, r)
@@ -20,12 +20,12 @@ func (d *Door) restricted(serve http.HandlerFunc) http.HandlerFunc {
 }
 
 // admitIfRequired is admit for a page that is open to all unless require-authentication is true.
-func (d *Door) admitIfRequired(w http.ResponseWriter, r *http.Request, action admission.Action) bool {
+func (d *Server) admitIfRequired(w http.ResponseWriter, r *http.Request, action admission.Action) bool {
 	return !d.requiresAuthentication() || d.admit(w, r, action, admission.Cluster.Any())
 }
 
 // admit reports whether the caller may perform an action, and otherwise answers the request.
-func (d *Door) admit(w http.ResponseWriter, r *http.Request, action admission.Action, on admission.Resource) bool {
+func (d *Server) admit(w http.ResponseWriter, r *http.Request, action admission.Action, on admission.Resource) bool {
 	c, err := d.identify(r)
 	if err != nil && r.Header.Get("Authorization") == "" { // a browser's ended session takes no right away
 		c, err = new(broker.Caller), nil
@@ -55,7 +55,7 @@ func (d *Door) admit(w http.ResponseWriter, r *http.Request, action admission.Ac
 }
 
 // identify asks the API who makes a request. Without an API, every caller is anonymous.
-func (d *Door) identify(r *http.Request) (*broker.Caller, error) {
+func (d *Server) identify(r *http.Request) (*broker.Caller, error) {
 	if d.opts.Identify == nil {
 		return callerOf(r), nil
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 // trustProxies gives the request of a trusted proxy the address of its client.
-func (d *Door) trustProxies(next http.Handler) http.Handler {
+func (d *Server) trustProxies(next http.Handler) http.Handler {
 	if len(d.opts.Proxies) == 0 {
 		return next
 	}

@@ -29,7 +29,7 @@ var pages = []struct{ Path, Help string }{
 	{"/api/v1/openapi.json", "the description of the HTTP API"},
 }
 
-func (d *Door) routes() http.Handler {
+func (d *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/{$}", getOnly(d.index))
 	mux.Handle("/metrics", getOnly(d.opts.Metrics.ServeHTTP))
@@ -49,7 +49,7 @@ func (d *Door) routes() http.Handler {
 }
 
 // recoverPanics answers 500 when a handler panics, and logs it.
-func (d *Door) recoverPanics(next http.Handler) http.Handler {
+func (d *Server) recoverPanics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer func() {
 			switch p := recover(); p {
@@ -57,7 +57,7 @@ func (d *Door) recoverPanics(next http.Handler) http.Handler {
 			case http.ErrAbortHandler:
 				panic(p)
 			default:
-				d.conns.Panicked(p)
+				d.conns.ReportPanic(p)
 				fail(w, http.StatusInternalServerError, "internal", "serving the request failed; the server's log says why")
 			}
 		}()
@@ -77,14 +77,14 @@ func getOnly(serve http.HandlerFunc) http.Handler {
 	})
 }
 
-func (d *Door) health(w http.ResponseWriter, _ *http.Request) {
+func (d *Server) health(w http.ResponseWriter, _ *http.Request) {
 	writeState(w, d.opts.Broker.Shard().Failure())
 }
 
-func (d *Door) ready(w http.ResponseWriter, _ *http.Request) { writeState(w, d.Readiness()) }
+func (d *Server) ready(w http.ResponseWriter, _ *http.Request) { writeState(w, d.Readiness()) }
 
 // Readiness returns nil if the server is ready, and otherwise the reason.
-func (d *Door) Readiness() (err error) {
+func (d *Server) Readiness() (err error) {
 	if d.opts.Broker != nil {
 		err = d.opts.Broker.Ready()
 	}
@@ -94,7 +94,7 @@ func (d *Door) Readiness() (err error) {
 	return err
 }
 
-func (d *Door) unknown(w http.ResponseWriter, r *http.Request) {
+func (d *Server) unknown(w http.ResponseWriter, r *http.Request) {
 	var paths []string
 	for _, p := range pages {
 		paths = append(paths, p.Path)
@@ -114,7 +114,7 @@ var indexPage = template.Must(template.New("").Parse(`<!doctype html>
 </body></html>
 `))
 
-func (d *Door) index(w http.ResponseWriter, r *http.Request) {
+func (d *Server) index(w http.ResponseWriter, r *http.Request) {
 	if d.opts.Console && strings.Contains(r.Header.Get("Accept"), "text/html") {
 		http.Redirect(w, r, consolePath, http.StatusFound)
 		return
@@ -134,7 +134,7 @@ func (d *Door) index(w http.ResponseWriter, r *http.Request) {
 }
 
 // profiles serves runtime profiles. Profiles reveal memory contents, so only local clients get them.
-func (d *Door) profiles(w http.ResponseWriter, r *http.Request) {
+func (d *Server) profiles(w http.ResponseWriter, r *http.Request) {
 	if !d.admitIfRequired(w, r, admission.Configure) {
 		return
 	}

@@ -64,8 +64,8 @@ type Config struct {
 	Profiling bool // /debug/pprof is served
 }
 
-// Door is a node's HTTP server: probes, metrics and profiles, and the mounted API and console.
-type Door struct {
+// Server is a node's HTTP server: probes, metrics and profiles, and the mounted API and console.
+type Server struct {
 	opts   Options
 	log    *slog.Logger
 	conf   atomic.Pointer[Config]
@@ -76,8 +76,8 @@ type Door struct {
 }
 
 // New creates an HTTP server. Connections are served once Run is called.
-func New(o Options) *Door {
-	d := &Door{opts: o, log: o.Log, conns: o.Listener}
+func New(o Options) *Server {
+	d := &Server{opts: o, log: o.Log, conns: o.Listener}
 	if d.log == nil {
 		d.log = slog.New(slog.DiscardHandler)
 	}
@@ -97,14 +97,14 @@ func New(o Options) *Door {
 }
 
 // Configure applies a new configuration.
-func (d *Door) Configure(c Config) { d.conf.Store(&c) }
+func (d *Server) Configure(c Config) { d.conf.Store(&c) }
 
 // ServeConn hands over a connection that begins with an HTTP/1 request, and returns once the server has accepted it. The server closes the
 // connection: immediately, if Run has ended.
-func (d *Door) ServeConn(c net.Conn) { d.conns.Put(c) }
+func (d *Server) ServeConn(c net.Conn) { d.conns.Put(c) }
 
 // Run serves connections until ctx ends, and then gives requests in progress a short time to finish. Run must be called only once.
-func (d *Door) Run(ctx context.Context) error {
+func (d *Server) Run(ctx context.Context) error {
 	requests, interrupt := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer interrupt(errStopping)
 	d.server.BaseContext = func(net.Listener) context.Context { return requests }

@@ -35,13 +35,13 @@ func openBroker(t testing.TB, fs vfs.FS) *broker.Broker {
 	return b
 }
 
-func newServer(b *broker.Broker, c Config) *Door {
+func newServer(b *broker.Broker, c Config) *Server {
 	metrics := monitoring.New(monitoring.Options{Brokers: slices.Values([]*broker.Broker{b}), Ready: b.Ready})
 	return New(Options{Broker: b, Metrics: metrics, Version: "9.9.9", Address: "127.0.0.1:8080", Config: c})
 }
 
 // ask sends a request to a server without a network.
-func ask(d *Door, method, path string, change ...func(*http.Request)) *httptest.ResponseRecorder {
+func ask(d *Server, method, path string, change ...func(*http.Request)) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, nil)
 	for _, c := range change {
 		c(r)

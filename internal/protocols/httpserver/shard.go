@@ -8,7 +8,7 @@ import (
 )
 
 // ofShard serves a page about the shard at whose port the request has arrived.
-func (d *Door) ofShard(serve func(http.ResponseWriter, *http.Request, *broker.Broker)) http.HandlerFunc {
+func (d *Server) ofShard(serve func(http.ResponseWriter, *http.Request, *broker.Broker)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		b := d.opts.Broker
 		if local, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr); ok && d.opts.BrokerAt != nil {

@@ -8,7 +8,7 @@ import (
 
 // NewStartup creates the HTTP server that answers probes while the node has no broker yet. Options.Ready reports what startup is waiting
 // for. This server has no TLS, so it answers in plain text regardless of tls-mode.
-func NewStartup(o Options) *Door {
+func NewStartup(o Options) *Server {
 	d, mux := New(o), http.NewServeMux()
 	mux.Handle("/metrics", d.requireTLS(getOnly(o.Metrics.ServeHTTP)))
 	mux.Handle("/healthz", getOnly(func(w http.ResponseWriter, _ *http.Request) { writeState(w, nil) }))

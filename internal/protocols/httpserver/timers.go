@@ -37,7 +37,7 @@ type timerRow struct {
 }
 
 // timers lists delayed messages, the earliest due first, or shows the delayed message at a position.
-func (d *Door) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
+func (d *Server) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
 	q := listQuery{Values: r.URL.Query()}
 	at, limit, from := q.number("position", 0, 1<<62, -1), q.limit(), q.timerCursor("from")
 	if q.refused(w) {
@@ -68,10 +68,10 @@ func (d *Door) timers(w http.ResponseWriter, r *http.Request, b *broker.Broker) 
 }
 
 // formatTimerCursor formats a cursor in the delivery order of timers: the due time and the log position.
-func formatTimerCursor(p timer.Place) string { return fmt.Sprintf("%d-%d", p.Due, p.Position) }
+func formatTimerCursor(p timer.SortKey) string { return fmt.Sprintf("%d-%d", p.Due, p.Position) }
 
 // timerCursor parses a parameter in the format of formatTimerCursor.
-func (q *listQuery) timerCursor(name string) timer.Place {
+func (q *listQuery) timerCursor(name string) timer.SortKey {
 	due, at, _ := strings.Cut(q.Get(name), "-")
-	return timer.Place{Due: q.parse(name, due, 0, 1<<62, 0), Position: message.Position(q.parse(name, at, 0, 1<<62, 0))}
+	return timer.SortKey{Due: q.parse(name, due, 0, 1<<62, 0), Position: message.Position(q.parse(name, at, 0, 1<<62, 0))}
 }

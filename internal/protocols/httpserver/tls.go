@@ -8,7 +8,7 @@ import (
 )
 
 // requireTLS refuses requests in plain text, if the options say so. Probes of health are exempt, because many cannot speak TLS.
-func (d *Door) requireTLS(next http.Handler) http.Handler {
+func (d *Server) requireTLS(next http.Handler) http.Handler {
 	if !d.conns.RequireTLS {
 		return next
 	}

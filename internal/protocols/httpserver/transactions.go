@@ -37,7 +37,7 @@ type transaction struct {
 }
 
 // transactions lists open transactions, the oldest first.
-func (d *Door) transactions(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
+func (d *Server) transactions(w http.ResponseWriter, r *http.Request, b *broker.Broker) {
 	q := listQuery{Values: r.URL.Query()}
 	after, limit := q.number("after", -1, 1<<62, -1), q.limit()
 	if q.refused(w) {

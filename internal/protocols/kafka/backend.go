@@ -97,8 +97,8 @@ func (b backend) Watch() (changed func() bool) {
 	}
 }
 
-// Held implements [coordinator.Backend].
-func (b backend) Held(group string) bool {
+// Paused implements [coordinator.Backend].
+func (b backend) Paused(group string) bool {
 	g, exists := b.catalog.Group(group)
 	return exists && (breaker.KeptOpen(&g) || !g.ConsumeEnable)
 }

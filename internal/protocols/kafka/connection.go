@@ -51,7 +51,7 @@ func (s *Server) measure(head []byte) (frontend.FrameSize, error) {
 func (c *connection) answer(f *frontend.Frame) (pause time.Duration, err error) {
 	call := c.newCall(f)
 	out, err := call.serve()
-	f.Recycle()
+	f.ReleaseBuffer()
 	defer call.buffers.Release()
 	if len(out) > 0 {
 		err = cmp.Or(err, c.WriteFrame(f.Memory, out))

@@ -57,7 +57,7 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 		out.ErrorCode = c.fail(ofPartition, code.FetchSessionIDNotFound)
 		return
 	}
-	ctx, cancel := c.frame.Waiting()
+	ctx, cancel := c.frame.WaitContext()
 	defer cancel()
 	f := &fetching{call: c, maxBytes: min(max(int(in.MaxBytes), 1), maxFetchBytes)}
 	f.plan(in, out)
@@ -253,7 +253,7 @@ func (f *fetching) leadsAll() bool {
 const latest, earliest = -1, -2
 
 func (c *call) listOffsets(in *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResponse) {
-	ctx, cancel := c.frame.Waiting() // a search by time may take long
+	ctx, cancel := c.frame.WaitContext() // a search by time may take long
 	defer cancel()
 	mentions := map[partitionKey]int{}
 	for _, t := range in.Topics {

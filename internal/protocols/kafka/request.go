@@ -77,7 +77,7 @@ func init() { apis[kmsg.ApiVersions] = served(0, 4, (*call).apiVersions) } // it
 type call struct {
 	*connection
 	ctx      context.Context // with the request's memory
-	memory   *memory.Hold
+	memory   *memory.Reservation
 	frame    *frontend.Frame
 	caller   *broker.Caller
 	session  *gateway.Session
@@ -103,10 +103,10 @@ func (c *call) keepMemory(elements int) {
 	c.memory.Give(c.memory.Bytes() - int64(len(c.frame.Bytes)) - int64(elements)*elementBytes)
 }
 
-// waitingForGroup is [frontend.Frame.Waiting] for a request that waits for the other members. It also ends if other requests need this one's memory.
+// waitingForGroup is [frontend.Frame.WaitContext] for a request that waits for the other members. It also ends if other requests need this one's memory.
 func (c *call) waitingForGroup(elements int) (context.Context, context.CancelFunc) {
 	c.keepMemory(elements)
-	ctx, cancel := c.frame.Waiting()
+	ctx, cancel := c.frame.WaitContext()
 	ctx, stop := c.memory.UntilNeeded(ctx)
 	return ctx, func() { stop(); cancel() }
 }

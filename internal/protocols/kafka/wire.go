@@ -86,7 +86,7 @@ func (w *wire) skipTags() (bad bool) {
 	return w.bad
 }
 
-func (w *wire) produceRequest(r *kmsg.ProduceRequest, reservation *memory.Hold) error {
+func (w *wire) produceRequest(r *kmsg.ProduceRequest, reservation *memory.Reservation) error {
 	if r.Version >= 3 {
 		if id := w.string(); id != "" {
 			r.TransactionID = &id

@@ -28,7 +28,7 @@ func (h *Host) dropUnits() (done bool) {
 	done = true
 	for name, epoch := range l.Dropped {
 		// A newer epoch belongs to a layout that this replica of the control shard has yet to apply again.
-		if recorded := h.opts.Node.Holding(name); l.Find(name) != nil || recorded == (noderecord.Holding{}) || recorded.Epoch > epoch {
+		if recorded := h.opts.Node.ShardRecord(name); l.Find(name) != nil || recorded == (noderecord.ShardRecord{}) || recorded.Epoch > epoch {
 			continue
 		}
 		if err := h.drop(name); err != nil {

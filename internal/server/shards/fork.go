@@ -10,7 +10,7 @@ import (
 // replica is closed.
 func (u *unit) enterFork(desired *placement.Shard) error {
 	node, o := u.opts.Node, u.opts.Broker(u.name).Shard
-	recorded := node.Holding(u.name)
+	recorded := node.ShardRecord(u.name)
 	if recorded.Fork >= desired.Fork {
 		return nil
 	}
@@ -21,7 +21,7 @@ func (u *unit) enterFork(desired *placement.Shard) error {
 		}
 		recorded.Epoch = desired.Fork
 		u.log.Warn("the shard is recovered from this replica")
-		return node.Hold(u.name, recorded)
+		return node.SaveShardRecord(u.name, recorded)
 	}
 	if last, ok := Layout(u.opts.Control).Dropped[u.name]; ok && recorded.Epoch <= last { // the shard was dropped and added again
 		if err := shard.Erase(o); err != nil {
@@ -36,5 +36,5 @@ func (u *unit) enterFork(desired *placement.Shard) error {
 		u.log.Warn("the shard was recovered without this replica, which is set aside: delete the folder when its messages are not needed", "folder", folder)
 	}
 	recorded.Held = false
-	return node.Hold(u.name, recorded)
+	return node.SaveShardRecord(u.name, recorded)
 }

@@ -26,15 +26,15 @@ type Options struct {
 	Node     *cluster.Node
 	Router   *leader.Router
 	Control  *broker.Broker
-	Door     *classic.Door   // the control shard's classic protocol handler
+	Classic  *classic.Server // the control shard's classic protocol handler
 	Settings daemon.Settings // with the ports that are open
 	Listen   func(network, address string) (net.Listener, error)
 	Requests context.Context // ends when a stop waits for requests no longer
 
 	// How the parts of a shard are made. The host adds what connects them.
-	Broker      func(shard string) broker.Options
-	DoorOptions func(shard string) classic.Options
-	Connections remoting.Options
+	Broker         func(shard string) broker.Options
+	ClassicOptions func(shard string) classic.Options
+	Connections    remoting.Options
 
 	Added    func(shard string)                                // routes may name it now
 	Dropped  func(shard string)                                // routes must not name it any more
@@ -82,7 +82,7 @@ func (h *Host) recordFailure(shard string, err error) {
 	if h.opts.Node.Failures()[shard] != err.Error() {
 		h.opts.Log.Error("a shard cannot run on this node; the others are served, and it is tried again", "shard", shard, "error", err)
 	}
-	h.opts.Node.NoteFailure(shard, err)
+	h.opts.Node.RecordFailure(shard, err)
 }
 
 func (h *Host) all() []*unit {

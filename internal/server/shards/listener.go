@@ -29,9 +29,9 @@ type port struct {
 
 // openPort opens the port that the shard had before, else its usual port, else any free port, and records the choice.
 func (h *Host) openPort(name string, offset int) (p port, err error) {
-	s, recorded := &h.opts.Settings, h.opts.Node.Holding(name)
+	s, recorded := &h.opts.Settings, h.opts.Node.ShardRecord(name)
 	usual := s.BrokerPort + offset
-	for recorded.Port == 0 && slices.ContainsFunc(h.unitNames(), func(other string) bool { return h.opts.Node.Holding(other).Port == usual }) {
+	for recorded.Port == 0 && slices.ContainsFunc(h.unitNames(), func(other string) bool { return h.opts.Node.ShardRecord(other).Port == usual }) {
 		usual += placement.PortStep // a shard before it was dropped
 	}
 	wanted := cmp.Or(recorded.Port, usual)
@@ -47,7 +47,7 @@ func (h *Host) openPort(name string, offset int) (p port, err error) {
 		h.opts.Log.Warn("the port of a shard is not free; it keeps another one from now on", "shard", name, "wanted", wanted, "port", recorded.Port)
 	}
 	recorded.Advertise = shifted(h.opts.Node.Self().Advertise, recorded.Port-s.BrokerPort)
-	if err := h.opts.Node.Hold(name, recorded); err != nil {
+	if err := h.opts.Node.SaveShardRecord(name, recorded); err != nil {
 		return p, errors.Join(err, p.Close())
 	}
 	if s.Port(daemon.ListenerVIP) == s.BrokerPort+vipOffset {

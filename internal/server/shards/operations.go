@@ -47,7 +47,7 @@ func (h *Host) handleOperations() {
 		return s.Shard().Applied(), err
 	})
 	leader.Handle(router, adminOp, func(ctx context.Context, s leader.Shard, frame []byte) ([]byte, error) {
-		return h.opts.Door.ServeShared(ctx, s.Caller, frame)
+		return h.opts.Classic.ServeShared(ctx, s.Caller, frame)
 	})
 }
 

@@ -27,7 +27,7 @@ func (l namedListener) Addr() net.Addr { return &net.TCPAddr{Port: l.port} }
 func TestAShardKeepsItsPortOverRestarts(t *testing.T) {
 	const free = 40000
 	var saved noderecord.Record
-	start := func(taken ...int) noderecord.Holding {
+	start := func(taken ...int) noderecord.ShardRecord {
 		node := cluster.New(cluster.Options{Advertise: "outside:20911", Record: saved, Save: func(r noderecord.Record) error { saved = r; return nil }})
 		defer node.Close()
 		h := Host{opts: Options{Node: node, Settings: daemon.Defaults(), Log: slog.New(slog.DiscardHandler)}}
@@ -44,7 +44,7 @@ func TestAShardKeepsItsPortOverRestarts(t *testing.T) {
 		require.Equal(t, namedListener{port: saved.Shards["c"].Port + vipOffset}, p.vip)
 		return saved.Shards["c"]
 	}
-	require.Equal(t, noderecord.Holding{Port: 11111, Advertise: "outside:21111"}, start())
+	require.Equal(t, noderecord.ShardRecord{Port: 11111, Advertise: "outside:21111"}, start())
 	require.Equal(t, free, start(11111).Port)
 	require.Equal(t, free, start().Port, "offset ids name it")
 	require.Equal(t, 11111, start(free).Port)

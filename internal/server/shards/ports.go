@@ -16,7 +16,7 @@ const forwardTime = 2 * time.Minute
 // needsPort reports whether a shard has to have a port on this node.
 func (h *Host) needsPort(l placement.Layout, s *placement.Shard) bool {
 	node := h.opts.Node
-	return !l.Sparse() || node.Keeps(l, s) || node.Founds(s) || node.Holding(s.Name).Held
+	return !l.Sparse() || node.Keeps(l, s) || node.Founds(s) || node.ShardRecord(s.Name).Held
 }
 
 // addUnits opens the ports that are missing, adds new shards to the routes, and reports whether all is done.
@@ -29,13 +29,13 @@ func (h *Host) addUnits() (done bool) {
 	defer h.route(l.Names())
 	for i := 1; i < len(l.Shards); i++ {
 		s := &l.Shards[i]
-		if !slices.Contains(open, s.Name) && (h.needsPort(l, s) || h.opts.Node.Holding(s.Name).Port != 0) {
+		if !slices.Contains(open, s.Name) && (h.needsPort(l, s) || h.opts.Node.ShardRecord(s.Name).Port != 0) {
 			p, err := h.openPort(s.Name, l.PortOffset(i))
 			if err != nil {
 				h.recordFailure(s.Name, fmt.Errorf("open its port: %w", err))
 				return false
 			}
-			h.opts.Node.NoteFailure(s.Name, nil)
+			h.opts.Node.RecordFailure(s.Name, nil)
 			h.units.Store(new(append(slices.Clone(h.all()), &unit{Host: h, name: s.Name, port: p, log: h.opts.Log.With("shard", s.Name)})))
 		}
 	}
@@ -82,12 +82,12 @@ func (h *Host) closeUnusedPorts() (more bool) {
 			u.unused = time.Now()
 		case time.Since(u.unused) >= forwardTime:
 			h.closeUnit(u.name)
-			recorded := node.Holding(u.name)
+			recorded := node.ShardRecord(u.name)
 			recorded.Port, recorded.Advertise = 0, ""
-			if err := node.Hold(u.name, recorded); err != nil { // the port is opened again
+			if err := node.SaveShardRecord(u.name, recorded); err != nil { // the port is opened again
 				u.log.Warn("the closing of the shard's port cannot be saved; it is tried again", "error", err)
 			}
-			node.NoteFailure(u.name, nil)
+			node.RecordFailure(u.name, nil)
 		}
 		more = true
 	}

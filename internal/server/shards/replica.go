@@ -39,7 +39,7 @@ func (r *replica) failure(ctx context.Context) error {
 func (u *unit) obtain(ctx context.Context, desired *placement.Shard) error {
 	node, o := u.opts.Node, u.opts.Broker(u.name).Shard
 	files, err := o.FS.List(o.Dir)
-	switch recorded := node.Holding(u.name); {
+	switch recorded := node.ShardRecord(u.name); {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case len(files) > 0 || node.Founds(desired):
@@ -53,11 +53,11 @@ func (u *unit) obtain(ctx context.Context, desired *placement.Shard) error {
 		return fmt.Errorf("the folder %s is gone, with this node's votes: stop the node, and run `metaq cluster rejoin` on its data folder to get a new copy of all shards", o.Dir)
 	default:
 		recorded.Held = false
-		if err := node.Hold(u.name, recorded); err != nil {
+		if err := node.SaveShardRecord(u.name, recorded); err != nil {
 			return err
 		}
 	}
-	node.NoteFailure(u.name, nil)
+	node.RecordFailure(u.name, nil)
 	return u.forwardWhile(ctx, func(ctx context.Context) { u.awaitData(ctx, o, desired) })
 }
 
@@ -93,11 +93,11 @@ func (u *unit) epoch() int {
 
 // enterEpoch deletes what is left of an earlier log of the shard, which a copy must not go on with. It tries until ctx ends.
 func (u *unit) enterEpoch(ctx context.Context, o shard.Options, epoch int) bool {
-	for node := u.opts.Node; node.Holding(u.name).Epoch < epoch; {
-		recorded, err := node.Holding(u.name), shard.Secede(o)
+	for node := u.opts.Node; node.ShardRecord(u.name).Epoch < epoch; {
+		recorded, err := node.ShardRecord(u.name), shard.Secede(o)
 		recorded.Epoch = epoch
 		if err == nil {
-			err = node.Hold(u.name, recorded)
+			err = node.SaveShardRecord(u.name, recorded)
 		}
 		if err == nil {
 			break
@@ -148,13 +148,13 @@ func (u *unit) open(desired *placement.Shard) (err error) {
 	})
 	u.replica.Store(r)
 	u.configure() // it may have changed during recovery
-	recorded := node.Holding(u.name)
+	recorded := node.ShardRecord(u.name)
 	recorded.Held, recorded.Epoch = true, max(recorded.Epoch, desired.Epoch)
-	if err := node.Hold(u.name, recorded); err != nil {
+	if err := node.SaveShardRecord(u.name, recorded); err != nil {
 		return err
 	}
 	r.link.Attach(r.broker.Shard())
-	node.NoteFailure(u.name, nil)
+	node.RecordFailure(u.name, nil)
 	return nil
 }
 

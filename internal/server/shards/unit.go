@@ -139,7 +139,7 @@ func (u *unit) discard() error {
 
 // serve serves the port until ctx ends. Without a broker, all requests go to other nodes.
 func (u *unit) serve(ctx context.Context, b *broker.Broker) error {
-	node, purpose, o := u.opts.Node, "client/"+u.name, u.opts.DoorOptions(u.name)
+	node, purpose, o := u.opts.Node, "client/"+u.name, u.opts.ClassicOptions(u.name)
 	o.Broker, o.Admin.Control, o.Log = b, u.askControl, u.log
 	o.Proxy.Dial = func(ctx context.Context, id uint64) (net.Conn, error) { return node.Dial(ctx, id, purpose) }
 	if b == nil {

@@ -47,7 +47,7 @@ type inspection struct {
 // that is known: from memory, or because a single byte is wrong. Reads of others fail with [ErrDamaged] from then on. Any goroutine may
 // call it, but only one at a time.
 func (l *Log) Check(how Checker) error {
-	c := &inspection{Checker: how, log: l, limit: l.Synced(), fs: &Patient{FS: l.opts.FS, Pace: how.Pace, Unreadable: func(path string, off int64, err error) {
+	c := &inspection{Checker: how, log: l, limit: l.Synced(), fs: &RetryingFS{FS: l.opts.FS, Pace: how.Pace, Unreadable: func(path string, off int64, err error) {
 		l.opts.Log.Error("the disk cannot read a part of the log", "file", path, "offset", off, "error", err)
 	}}}
 	for _, s := range l.segments() {

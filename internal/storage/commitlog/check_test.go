@@ -123,7 +123,7 @@ func TestAPageThatCannotBeReadCostsWhatIsInIt(t *testing.T) {
 			bad := &badPage{off: 0}
 			bad.left.Store(times)
 			var unreadable []int64
-			p := &Patient{FS: errorfs.Wrap(mem, bad), Unreadable: func(_ string, off int64, err error) {
+			p := &RetryingFS{FS: errorfs.Wrap(mem, bad), Unreadable: func(_ string, off int64, err error) {
 				require.ErrorIs(t, err, syscall.EIO)
 				unreadable = append(unreadable, off)
 			}}

@@ -113,7 +113,7 @@ func (p *preparer) dueForStep() *segment {
 	return nil
 }
 
-// allocateStep extends a segment in the background. After an error, [Log.EnsureRoom] allocates what each write needs, and reports a full disk.
+// allocateStep extends a segment in the background. After an error, [Log.EnsureSpace] allocates what each write needs, and reports a full disk.
 func (p *preparer) allocateStep(s *segment, to message.Position) {
 	if err := p.log.extend(s, to); err != nil {
 		p.log.opts.Log.Debug("disk space could not be allocated ahead of the log", "error", err)

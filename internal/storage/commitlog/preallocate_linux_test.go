@@ -107,7 +107,7 @@ func TestLogUsesASmallDiskToItsEndAndKeepsItsReserve(t *testing.T) {
 	l, _, _, err := tryOpen(o, 0)
 	require.NoError(t, err)
 	index := uint64(1)
-	for ; l.EnsureRoom(entry+reserve) == nil; index++ {
+	for ; l.EnsureSpace(entry+reserve) == nil; index++ {
 		add(t, l, 1, index, entry-HeaderSize)
 		require.NoError(t, l.Write())
 		require.LessOrEqual(t, usage(t, o.Dir), int64(size))
@@ -117,17 +117,17 @@ func TestLogUsesASmallDiskToItsEndAndKeepsItsReserve(t *testing.T) {
 
 	l, frames := open(t, o)
 	require.Len(t, frames, int(index-1))
-	require.ErrorIs(t, l.EnsureRoom(entry+reserve), ErrFull)
-	require.NoError(t, l.EnsureRoom(reserve), "the reserve outlasts a restart on a full disk")
+	require.ErrorIs(t, l.EnsureSpace(entry+reserve), ErrFull)
+	require.NoError(t, l.EnsureSpace(reserve), "the reserve outlasts a restart on a full disk")
 	disk.size.Add(2 * allocationUnit)
-	require.NoError(t, l.EnsureRoom(entry+reserve))
+	require.NoError(t, l.EnsureSpace(entry+reserve))
 }
 
 func TestRoomForAFrameThatBeginsTheNextSegment(t *testing.T) {
 	l, _ := open(t, Options{FS: vfs.NewMem(), Dir: "log", SegmentBytes: 16 << 20})
 	add(t, l, 1, 1, 6<<20)
 	require.NoError(t, l.Write())
-	require.NoError(t, l.EnsureRoom(12<<20))
+	require.NoError(t, l.EnsureSpace(12<<20))
 	next, err := l.ahead.ensureNext()
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, next.allocated.Load(), int64(12<<20))

@@ -109,7 +109,7 @@ func (r *recovery) run(fn func(*Frame) error) error {
 	}
 	for _, s := range r.log.segments() {
 		if f := s.file.Load(); f != nil {
-			pagecache.ReadAsAsked(f, false)
+			pagecache.SetRandomAccess(f, false)
 		}
 	}
 	return r.finish()

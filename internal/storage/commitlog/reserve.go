@@ -6,10 +6,10 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// EnsureRoom allocates disk space for n bytes of frames, and creates the next segment if necessary. A caller can keep a reserve for a full
+// EnsureSpace allocates disk space for n bytes of frames, and creates the next segment if necessary. A caller can keep a reserve for a full
 // disk by asking for more than it writes. The only error is [ErrFull]; Write retries and reports any other. Only the log writer may call
 // it.
-func (l *Log) EnsureRoom(n int64) error {
+func (l *Log) EnsureSpace(n int64) error {
 	if l.ahead == nil {
 		if err := l.resume(); errors.Is(err, ErrFull) {
 			return err

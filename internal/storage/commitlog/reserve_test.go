@@ -14,16 +14,16 @@ func TestEnsureRoomMakesTheNextSegmentOrSaysThatTheDiskIsFull(t *testing.T) {
 	require.NoError(t, l.Write())
 	left := int64(l.writer.active.end() - l.Tail())
 	disk.set(true, 0)
-	require.NoError(t, l.EnsureRoom(left), "it fits as it is")
-	require.ErrorIs(t, l.EnsureRoom(left+1), ErrFull)
+	require.NoError(t, l.EnsureSpace(left), "it fits as it is")
+	require.ErrorIs(t, l.EnsureSpace(left+1), ErrFull)
 	require.NoError(t, l.Err())
 	disk.set(false, 0)
-	require.NoError(t, l.EnsureRoom(left+1))
+	require.NoError(t, l.EnsureSpace(left+1))
 	disk.set(true, 0)
-	require.NoError(t, l.EnsureRoom(left+1), "it is there already")
+	require.NoError(t, l.EnsureSpace(left+1), "it is there already")
 	disk.set(false, 0)
 	for i := uint64(2); int64(l.Tail()) < 3*l.opts.SegmentBytes; i++ {
-		require.NoError(t, l.EnsureRoom(5000))
+		require.NoError(t, l.EnsureSpace(5000))
 		add(t, l, 1, i, 4000)
 		require.NoError(t, l.Write())
 	}
@@ -45,9 +45,9 @@ func TestSegmentsAreNotBegunWhereTheyDoNotFit(t *testing.T) {
 	add(t, l, 1, 1, 1000)
 	require.NoError(t, l.Write())
 	disk.free = uint64(l.opts.SegmentBytes) - 1
-	err := l.EnsureRoom(l.opts.SegmentBytes)
+	err := l.EnsureSpace(l.opts.SegmentBytes)
 	require.ErrorIs(t, err, ErrFull)
 	require.ErrorContains(t, err, "bytes are free")
 	disk.free++
-	require.NoError(t, l.EnsureRoom(l.opts.SegmentBytes))
+	require.NoError(t, l.EnsureSpace(l.opts.SegmentBytes))
 }

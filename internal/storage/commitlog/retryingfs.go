@@ -11,9 +11,9 @@ import (
 	"github.com/metaqio/metaq/internal/base/pagecache"
 )
 
-// Patient is a file system for reading a log that may be damaged. It retries failed reads, and returns zeros for each unreadable page so
+// RetryingFS is a file system for reading a log that may be damaged. It retries failed reads, and returns zeros for each unreadable page so
 // that the surrounding pages can be read. It leaves the page cache unchanged.
-type Patient struct {
+type RetryingFS struct {
 	vfs.FS
 	// Pace is called before n bytes are read and may wait. Its error ends the read. May be nil.
 	Pace func(n int) error
@@ -22,7 +22,7 @@ type Patient struct {
 }
 
 // Open implements vfs.FS.
-func (p *Patient) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
+func (p *RetryingFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	f, err := p.FS.Open(name, opts...)
 	if err != nil {
 		return nil, err
@@ -33,7 +33,7 @@ func (p *Patient) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 // retryingFile is a file whose failed reads are retried.
 type retryingFile struct {
 	vfs.File
-	disk *Patient
+	disk *RetryingFS
 	path string
 }
 

@@ -43,7 +43,7 @@ func (s *scanner) reset(seg *segment) {
 	}
 	s.holes[seg.start] = pagecache.DataExtents(f, seg.size)
 	if s.still {
-		pagecache.ReadAsAsked(f, true)
+		pagecache.SetRandomAccess(f, true)
 	}
 }
 

@@ -2,24 +2,24 @@ package entry
 
 import "google.golang.org/protobuf/encoding/protowire"
 
-// Note is an audit record of an administrator's change that is stored elsewhere. The command itself changes no state.
-type Note struct {
+// AuditRecord is an audit record of an administrator's change that is stored elsewhere. The command itself changes no state.
+type AuditRecord struct {
 	What   string // "put KV configuration"
 	Detail string // "ORDER_TOPIC_CONFIG/orders=broker-a:4"
 	Actor  string
 }
 
 // Kind implements Command.
-func (*Note) Kind() Kind { return KindNote }
+func (*AuditRecord) Kind() Kind { return KindAuditRecord }
 
 // AppendBody implements Command.
-func (c *Note) AppendBody(dst []byte) []byte {
+func (c *AuditRecord) AppendBody(dst []byte) []byte {
 	return appendString(appendString(appendString(dst, 1, c.What), 2, c.Detail), 15, c.Actor)
 }
 
 // ParseBody implements Command.
-func (c *Note) ParseBody(b []byte) error {
-	*c = Note{}
+func (c *AuditRecord) ParseBody(b []byte) error {
+	*c = AuditRecord{}
 	return fields(b, func(n protowire.Number, f field) {
 		switch n {
 		case 1:
@@ -68,7 +68,7 @@ func actorOf(c Command) string {
 		}
 	case *PopMode:
 		return c.Actor
-	case *Note:
+	case *AuditRecord:
 		return c.Actor
 	}
 	return ""

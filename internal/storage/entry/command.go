@@ -24,7 +24,7 @@ const (
 	KindEndTransaction   Kind = 10
 	KindCheckTransaction Kind = 11
 
-	KindNote Kind = 24
+	KindAuditRecord Kind = 24
 
 	KindTrimQueues Kind = 32
 	KindPutLights  Kind = 33

@@ -51,7 +51,7 @@ func samples() []Command {
 		&EndPops{}, &EndPops{Before: 1 << 41}, &EndPops{Back: 3600_000}, &PopMode{}, &PopMode{Group: "G", Topic: "T", Pop: true, Share: -1, Actor: "a"},
 		&PutOverride{}, &PutOverride{Override{Name: "n", Value: "v", Replaces: "r", Time: 1 << 41, Actor: "a"}}, &DeleteOverride{}, &DeleteOverride{Name: "n"},
 		&PopFIFO{}, &PopFIFO{
-			Group: "G", Topic: "T", Queue: 3, From: -1, Next: 900, Read: []Queued{{0, Place{1 << 40, 90}, 1<<64 - 1}, {700, Place{1 << 41, 90}, 0}}, Filter: 1<<32 - 1,
+			Group: "G", Topic: "T", Queue: 3, From: -1, Next: 900, Read: []Queued{{0, Location{1 << 40, 90}, 1<<64 - 1}, {700, Location{1 << 41, 90}, 0}}, Filter: 1<<32 - 1,
 			Leased: []message.QueueOffset{0, 700}, Time: 1 << 41, Invisible: 60_000, Attempt: "a", Repeat: true,
 		},
 		&RequeuePop{}, &RequeuePop{Group: "G", Topic: "T", Queue: 3, Offset: 8, Uncounted: true},
@@ -65,7 +65,7 @@ func samples() []Command {
 		&OwnQueues{}, &OwnQueues{Group: "G", Topic: "T", Queues: []int32{0, 7, 65535, -1}, Client: "10.0.0.1@4711"}, &OwnQueues{Group: "G", Topic: "T", Queues: []int32{3}},
 		&PrepareBranch{}, &PrepareBranch{XID: "1:ab:", Digest: 1<<64 - 1, Owner: "u", Messages: [][]byte{{1}, {}}, Leases: []Lease{{}, {"G", "T", 3, 1 << 40, 1 << 41}}},
 		&EndBranch{}, &EndBranch{XID: "1:ab:", Digest: 7, Decision: Rollback, Heuristic: true, Actor: "a"},
-		&Note{}, &Note{What: "put KV configuration", Detail: "N/k=v", Actor: "a"},
+		&AuditRecord{}, &AuditRecord{What: "put KV configuration", Detail: "N/k=v", Actor: "a"},
 		&PutLights{}, &PutLights{Names: []string{"%LMQ%a", "%LMQ%b"}}, &Compact{}, &Compact{Topic: "T", Queue: 3, Before: 900, Left: 7, Gone: []Superseded{{5, 1 << 40}, {6, 1<<40 + 200}, {700, 1 << 41}}}, &TrimQueues{}, &TrimQueues{Topic: "T", Items: items, Reason: "old"},
 	}
 }

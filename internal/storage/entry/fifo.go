@@ -11,7 +11,7 @@ import (
 // Queued is a message that waits behind the earlier messages of its message group.
 type Queued struct {
 	Offset message.QueueOffset
-	Place  Place
+	Place  Location
 	Key    uint64 // hash of the message group; 0: the message has none
 }
 
@@ -42,7 +42,7 @@ func (c *PopFIFO) AppendBody(dst []byte) []byte {
 		var previous Queued
 		for _, m := range c.Read {
 			read = binary.BigEndian.AppendUint64(read, m.Key)
-			read = AppendPlace(binary.AppendUvarint(read, uint64(m.Offset-previous.Offset)), previous.Place, m.Place)
+			read = AppendLocation(binary.AppendUvarint(read, uint64(m.Offset-previous.Offset)), previous.Place, m.Place)
 			previous = m
 		}
 		dst = protowire.AppendBytes(protowire.AppendTag(dst, 6, protowire.BytesType), read)

@@ -13,7 +13,7 @@ const AttributeLiteParent = "lite.bind.topic"
 // Group is the configuration of a consumer group (RocketMQ's SubscriptionGroupConfig).
 type Group struct {
 	Name string
-	// ID tells this group from earlier and later ones of its name; 0: none. See [Remade].
+	// ID tells this group from earlier and later ones of its name; 0: none. See [Recreated].
 	ID               uint64 `json:",omitempty,string"`
 	ConsumeEnable    bool
 	FromMinEnable    bool

@@ -6,9 +6,9 @@ import "strconv"
 // an ID does not raise the format of a folder.
 const FormatIDs = 13
 
-// Remade reports whether a topic or group was deleted and created again, given its earlier and its current ID. A current ID of 0 proves
+// Recreated reports whether a topic or group was deleted and created again, given its earlier and its current ID. A current ID of 0 proves
 // nothing, because an older release may have dropped the ID.
-func Remade(earlier, now uint64) bool { return now != 0 && now != earlier }
+func Recreated(earlier, now uint64) bool { return now != 0 && now != earlier }
 
 // IDText spells the ID of a topic or group for people and for JSON, whose numbers are too short. It is "" if there is none.
 func IDText(id uint64) string {

@@ -24,7 +24,7 @@ var kinds = map[Kind]struct {
 	KindEndTransaction:   {"end transaction", func() Command { return new(EndTransaction) }},
 	KindCheckTransaction: {"check transaction", func() Command { return new(CheckTransaction) }},
 
-	KindNote: {"note", func() Command { return new(Note) }},
+	KindAuditRecord: {"note", func() Command { return new(AuditRecord) }},
 
 	KindTrimQueues: {"trim queues", func() Command { return new(TrimQueues) }},
 	KindPutLights:  {"put light queues", func() Command { return new(PutLights) }},

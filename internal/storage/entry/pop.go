@@ -15,18 +15,18 @@ type Popped struct {
 	From, Next message.QueueOffset // From is -1 when the group had no offset yet
 	Base       message.QueueOffset
 	Bits       uint64 // bit i: the message at Base+i; none: nothing there was for the group
-	Places     []byte // the encoded locations of the records, see AppendPlace
+	Places     []byte // the encoded locations of the records, see AppendLocation
 }
 
-// Place is the location of a message's record in the log: its position, and its size in bytes.
-type Place struct {
+// Location is the location of a message's record in the log: its position, and its size in bytes.
+type Location struct {
 	Position message.Position
 	Size     int32
 }
 
-// AppendPlace appends the location p to an encoded list whose last location is before (the zero value for an empty list). The encoding
+// AppendLocation appends the location p to an encoded list whose last location is before (the zero value for an empty list). The encoding
 // takes about three bytes: twice the distance from before, plus 1 if the size differs, in which case the size follows.
-func AppendPlace(dst []byte, before, p Place) []byte {
+func AppendLocation(dst []byte, before, p Location) []byte {
 	d := uint64(p.Position-before.Position) << 1
 	if p.Size == before.Size {
 		return binary.AppendUvarint(dst, d)
@@ -35,12 +35,12 @@ func AppendPlace(dst []byte, before, p Place) []byte {
 }
 
 // Next decodes the location that follows p from the start of encoded. rest is nil if encoded is empty or damaged.
-func (p Place) Next(encoded []byte) (next Place, rest []byte) {
+func (p Location) Next(encoded []byte) (next Location, rest []byte) {
 	d, n := binary.Uvarint(encoded)
 	if n <= 0 {
 		return p, nil
 	}
-	next, rest = Place{p.Position + message.Position(d>>1), p.Size}, encoded[n:]
+	next, rest = Location{p.Position + message.Position(d>>1), p.Size}, encoded[n:]
 	if d&1 == 1 {
 		size, n := binary.Uvarint(rest)
 		if n <= 0 || size > 1<<31-1 {

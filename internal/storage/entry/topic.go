@@ -9,7 +9,7 @@ import (
 // Topic is the configuration of a topic (RocketMQ's TopicConfig).
 type Topic struct {
 	Name string
-	// ID tells this topic from earlier and later ones of its name; 0: none. See [Remade].
+	// ID tells this topic from earlier and later ones of its name; 0: none. See [Recreated].
 	ID          uint64 `json:",omitempty,string"`
 	ReadQueues  int32
 	WriteQueues int32

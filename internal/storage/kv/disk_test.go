@@ -150,7 +150,7 @@ func TestCheckpointIsGivenUpWhenThereIsNoTimeToWait(t *testing.T) {
 	done := make(chan error, 1)
 	go func() { done <- s.Flush() }()
 	<-disk.first
-	s.Hurry()
+	s.StopWaitingForSpace()
 	require.ErrorIs(t, <-done, ErrFull)
 	require.Equal(t, "2", value(t, s), "reads go on")
 	require.ErrorIs(t, s.Flush(), ErrFull)

@@ -87,7 +87,7 @@ func (s *Store) Reserve(bytes int64) {
 // Reserved reports whether there is a reserve, which the next write that finds the disk full will use.
 func (s *Store) Reserved() bool { return s.state.reserve.kept.Load() }
 
-// Pause sleeps for the interval between write attempts on a full disk. It reports whether to try again: see [Store.Hurry].
+// Pause sleeps for the interval between write attempts on a full disk. It reports whether to try again: see [Store.StopWaitingForSpace].
 func (s *Store) Pause() (again bool) {
 	select {
 	case <-s.state.hurry:

@@ -17,7 +17,7 @@ const (
 	memTableBytes = 16 << 20
 )
 
-// ErrFull means that a checkpoint was given up because the disk is full and there was no time to wait (see [Store.Hurry]).
+// ErrFull means that a checkpoint was given up because the disk is full and there was no time to wait (see [Store.StopWaitingForSpace]).
 var ErrFull = errors.New("no room for the checkpoint of the views")
 
 // ErrDamaged means that the store's files are inconsistent, after a power cut during its creation or a disk fault. The error names the
@@ -84,7 +84,7 @@ func Open(fs vfs.FS, dir string, log *slog.Logger) (_ *Store, err error) {
 		err = damage(err)
 	}
 	if err != nil {
-		s.Hurry()
+		s.StopWaitingForSpace()
 		return nil, errors.Join(err, s.Close())
 	}
 	state.broken.Store(nil) // it has not come in the way
@@ -176,9 +176,9 @@ func (s *Store) Failed() <-chan struct{} { return s.state.failed }
 // Failure is nil while the store works.
 func (s *Store) Failure() error { return s.state.failure() }
 
-// Hurry makes current and later calls of Flush fail with ErrFull instead of waiting for free disk space. It is for shutdown, and may be
+// StopWaitingForSpace makes current and later calls of Flush fail with ErrFull instead of waiting for free disk space. It is for shutdown, and may be
 // called once.
-func (s *Store) Hurry() { close(s.state.hurry) }
+func (s *Store) StopWaitingForSpace() { close(s.state.hurry) }
 
 // Close closes the store without flushing; what was not flushed is folded again. The engine of a disk that has failed is left alone: it can't be
 // stopped any more.

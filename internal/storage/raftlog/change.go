@@ -53,7 +53,7 @@ func (n *Node) proposeMembers() {
 		}
 		next = &Members{Voters: now.Voters, Learners: now.Learners}
 	}
-	if next == nil || n.withoutLock(func() error { return n.opts.Log.EnsureRoom(int64(commitlog.HeaderSize + len(next.append(nil)))) }) != nil {
+	if next == nil || n.withoutLock(func() error { return n.opts.Log.EnsureSpace(int64(commitlog.HeaderSize + len(next.append(nil)))) }) != nil {
 		return
 	}
 	if n.rn.ProposeConfChange(&raftpb.ConfChangeV2{}) == nil { // the frame says what changes

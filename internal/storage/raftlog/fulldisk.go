@@ -11,7 +11,7 @@ import (
 // ensureSpace fails with [commitlog.ErrFull] if the log cannot grow up to a position.
 func (n *Node) ensureSpace(end message.Position) error {
 	if more := end - n.opts.Log.Tail(); more > 0 {
-		return n.opts.Log.EnsureRoom(int64(more))
+		return n.opts.Log.EnsureSpace(int64(more))
 	}
 	return nil
 }

@@ -35,15 +35,15 @@ func (c *backpressure) take(batches []*Batch, ring int) (relieved []func()) {
 	return relieved
 }
 
-// Crowded reports whether so many bytes wait for the log writer that submitters should pause. The limit is the ring's size for batches with
+// Overloaded reports whether so many bytes wait for the log writer that submitters should pause. The limit is the ring's size for batches with
 // messages, and twice that for others. Any goroutine may call it.
-func (s *Shard) Crowded(messages bool) bool {
+func (s *Shard) Overloaded(messages bool) bool {
 	level := s.backpressure.level.Load()
 	return level > 1 || level > 0 && messages
 }
 
-// Relieved calls f when the write queue is no longer overloaded, or at once if it is not. f must not block or submit a batch.
-func (s *Shard) Relieved(f func()) {
+// AfterOverload calls f when the write queue is no longer overloaded, or at once if it is not. f must not block or submit a batch.
+func (s *Shard) AfterOverload(f func()) {
 	s.mu.Lock()
 	wait := s.backpressure.level.Load() > 0
 	if wait {

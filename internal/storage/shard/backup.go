@@ -212,7 +212,7 @@ func (c *Copy) PutBase(r io.Reader) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, m.Close()) }()
-	m.Hurry() // a full disk is an error here
+	m.StopWaitingForSpace() // a full disk is an error here
 	b, size := m.NewBatch(), 0
 	h, err := ReadBase(r, func(key, value []byte) error {
 		b.SetImported(key, value)

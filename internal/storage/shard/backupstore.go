@@ -60,7 +60,7 @@ func (s *Shard) backupStoreIsComplete() bool {
 	if err != nil {
 		return start == 0
 	}
-	m.Hurry()
+	m.StopWaitingForSpace()
 	copied, err := m.Copied()
 	if errors.Join(err, m.Close()) == nil {
 		s.remembered.Store(int64(min(copied, m.Applied().Position)))
@@ -80,7 +80,7 @@ func (s *Shard) openBackupStore() (*kv.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Hurry() // do not wait for free disk space here
+	m.StopWaitingForSpace() // do not wait for free disk space here
 	return m, nil
 }
 

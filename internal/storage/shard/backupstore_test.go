@@ -41,7 +41,7 @@ func failingReads(fs vfs.FS, dir string) vfs.FS {
 }
 
 // withIncompleteCopy returns a shard that has dropped the segment of a popped record without renewing the second copy.
-func withIncompleteCopy(t *testing.T) (setup, *tightDisk, *replica, entry.Place) {
+func withIncompleteCopy(t *testing.T) (setup, *tightDisk, *replica, entry.Location) {
 	disk := &tightDisk{FS: vfs.NewMem()}
 	set := setup{segment: 64 << 10, fs: disk, keys: true}
 	r := mustOpen(t, set)
@@ -58,7 +58,7 @@ func withIncompleteCopy(t *testing.T) (setup, *tightDisk, *replica, entry.Place)
 	return set, disk, r, at
 }
 
-func requireStill(t *testing.T, set setup, at entry.Place) {
+func requireStill(t *testing.T, set setup, at entry.Location) {
 	t.Helper()
 	r := mustOpen(t, set)
 	require.NoError(t, still(r, at))

@@ -127,7 +127,7 @@ func (c *checker) missing(d commitlog.Damage, bad []commitlog.Span) (lost []Lost
 		}
 	}
 	end := min(s.log.Synced(), d.To+damageContextBytes)
-	fs := &commitlog.Patient{FS: s.opts.FS, Pace: c.pace}
+	fs := &commitlog.RetryingFS{FS: s.opts.FS, Pace: c.pace}
 	err := commitlog.Walk(s.opts.FS.PathJoin(s.opts.Dir, "log"), fs, max(0, d.From-damageContextBytes), func(_ string, f commitlog.Frame) error {
 		if f.Position >= d.To {
 			damaged()

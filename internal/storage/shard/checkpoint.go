@@ -25,7 +25,7 @@ type checkpoint struct {
 	writing     sync.WaitGroup
 	drop        atomic.Int64   // retention gave up everything before; segments follow when a checkpoint is past them
 	needed      []atomic.Int64 // for each of Options.Views: the view needs no record before this position, see eachPinner
-	unread      entry.Place    // a record that is needed and could not be read; for who writes checkpoints
+	unread      entry.Location // a record that is needed and could not be read; for who writes checkpoints
 	err         error          // why the last one was not written; for who has waited for writing
 }
 
@@ -240,7 +240,7 @@ func (s *Shard) untaken(before message.Position, at int64) bool {
 		return false // a later one is done, which goes on with it
 	}
 	for _, v := range s.opts.Views {
-		if t, ok := v.(Taker); ok && t.Taken() < before {
+		if t, ok := v.(LatePinner); ok && t.Taken() < before {
 			return false
 		}
 	}

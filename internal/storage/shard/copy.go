@@ -73,7 +73,7 @@ func (c *Copy) Receive(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	store.Hurry() // a full disk is an error here
+	store.StopWaitingForSpace() // a full disk is an error here
 	if err := errors.Join(store.Import(from), store.Close()); err != nil {
 		return err
 	}

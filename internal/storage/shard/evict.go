@@ -36,7 +36,7 @@ func (s *Shard) runEvictions(ctx context.Context) {
 func (s *Shard) reportSends(before int64) int64 {
 	now := s.Stats.Messages.Load()
 	if now != before && s.opts.Durability == Sync && s.opts.Pacer != nil {
-		s.opts.Pacer.NoteSends()
+		s.opts.Pacer.RecordSends()
 	}
 	return now
 }

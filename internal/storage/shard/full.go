@@ -58,7 +58,7 @@ func (s *Shard) clearFull() {
 // caller is the log writer.
 func (s *Shard) checkDiskRecovered() {
 	largestWrite := int64(s.opts.RingBytes / 2)
-	if r := s.full.Load(); r != nil && s.log.EnsureRoom(min(r.bytes, largestWrite)+s.reserve()) == nil {
+	if r := s.full.Load(); r != nil && s.log.EnsureSpace(min(r.bytes, largestWrite)+s.reserve()) == nil {
 		s.clearFull()
 	}
 }
@@ -73,9 +73,9 @@ func (s *Shard) mayUseReserve(b *Batch) bool {
 	}
 	r := entry.NewReader(b.Commands)
 	if c, ok := r.Next(); ok && c.Kind == entry.KindDropLog {
-		return s.node.Leading() && s.log.EnsureRoom(int64(b.size())+commitlog.HeaderSize) == nil
+		return s.node.Leading() && s.log.EnsureSpace(int64(b.size())+commitlog.HeaderSize) == nil
 	}
-	return s.log.EnsureRoom(int64(b.size())+s.reserve()/4) == nil
+	return s.log.EnsureSpace(int64(b.size())+s.reserve()/4) == nil
 }
 
 // dropWithoutEntry applies retention's DropLog command although the log has no space for it, which happens after releases without the
@@ -113,7 +113,7 @@ func (s *Shard) dropLogBefore(before message.Position) error {
 // lead makes the sole voter the leader, which needs a little space in the log. Without that space the shard serves reads, and retries with
 // each tick. REQUIRES: the caller is the log writer.
 func (s *Shard) lead() error {
-	if err := s.log.EnsureRoom(commitlog.HeaderSize); errors.Is(err, commitlog.ErrFull) {
+	if err := s.log.EnsureSpace(commitlog.HeaderSize); errors.Is(err, commitlog.ErrFull) {
 		_ = s.recordFull(err, 0)
 		return nil
 	}

@@ -126,7 +126,7 @@ func TestRetentionMakesRoomInALogThatIsFullToItsLastByte(t *testing.T) {
 }
 
 // mustStore stores a message with properties in a topic, which it makes if there is none.
-func mustStore(t *testing.T, r *replica, topic, properties string) entry.Place {
+func mustStore(t *testing.T, r *replica, topic, properties string) entry.Location {
 	t.Helper()
 	if r.queues.Topic([]byte(topic)) == nil {
 		r.command(t, putTopic(topic, 1))
@@ -134,7 +134,7 @@ func mustStore(t *testing.T, r *replica, topic, properties string) entry.Place {
 	b := &shard.Batch{}
 	require.True(t, r.addRecord(b, 0, &message.Record{Topic: []byte(topic), Body: []byte("body"), Properties: []byte(properties)}))
 	require.NoError(t, r.submit(b).Err)
-	return entry.Place{Position: b.Position(0), Size: b.Msgs[0].Size}
+	return entry.Location{Position: b.Position(0), Size: b.Msgs[0].Size}
 }
 
 // noFreeByte is a disk that says so.

@@ -27,9 +27,9 @@ const (
 	retainSegments = 8
 )
 
-// Taker is a [Holder] that may begin to need old records at any time. The store does not list such records until the next checkpoint.
-type Taker interface {
-	Holder
+// LatePinner is a [Pinner] that may begin to need old records at any time. The store does not list such records until the next checkpoint.
+type LatePinner interface {
+	Pinner
 	// Taken is a position before which there is no record that the view has come to need since the last checkpoint that is on the disk. It is called
 	// under the state lock, shared.
 	Taken() message.Position
@@ -63,9 +63,9 @@ func (n *needed) until(bytes int64) message.Position {
 
 // eachPinner calls f with each view that may need records between the start of the log and before. f returns the next position from which
 // the view may need records.
-func (s *Shard) eachPinner(before message.Position, f func(h Holder) (next message.Position, err error)) error {
+func (s *Shard) eachPinner(before message.Position, f func(h Pinner) (next message.Position, err error)) error {
 	for i, v := range s.opts.Views {
-		h, ok := v.(Holder)
+		h, ok := v.(Pinner)
 		if !ok || s.checkpoint.needed[i].Load() >= int64(before) {
 			continue
 		}
@@ -73,7 +73,7 @@ func (s *Shard) eachPinner(before message.Position, f func(h Holder) (next messa
 		if err != nil {
 			return err
 		}
-		if _, takes := v.(Taker); !takes {
+		if _, takes := v.(LatePinner); !takes {
 			s.checkpoint.needed[i].Store(int64(next))
 		}
 	}
@@ -95,7 +95,7 @@ func (s *Shard) findNeeded(before message.Position) (n needed, err error) {
 		n.starts, before = n.starts[:retainSegments+1], n.starts[retainSegments]
 	}
 	n.bytes = make([]int64, len(n.starts))
-	err = s.eachPinner(before, func(h Holder) (message.Position, error) {
+	err = s.eachPinner(before, func(h Pinner) (message.Position, error) {
 		if err := s.retainedBy(h, start, before, func(_ uint64, pos message.Position, size int32) error { return n.add(pos, size) }); err != nil {
 			return 0, err
 		}
@@ -113,7 +113,7 @@ func (s *Shard) findNeeded(before message.Position) (n needed, err error) {
 }
 
 // retainedBy calls [Retainer.Retained], if a view has it.
-func (s *Shard) retainedBy(h Holder, from, to message.Position, f func(owner uint64, pos message.Position, size int32) error) error {
+func (s *Shard) retainedBy(h Pinner, from, to message.Position, f func(owner uint64, pos message.Position, size int32) error) error {
 	if r, ok := h.(Retainer); ok {
 		return r.Retained(s.store.Reader, from, to, f)
 	}
@@ -154,7 +154,7 @@ func (s *Shard) keepNeeded(n *needed) (message.Position, error) {
 			return k.done, nil
 		}
 	}
-	err := s.eachPinner(before, func(h Holder) (message.Position, error) {
+	err := s.eachPinner(before, func(h Pinner) (message.Position, error) {
 		_, err := h.Needed(s.store.Reader, n.starts[0], before, func(pos message.Position, size int32) error { return k.keep(noOwner, pos, size) })
 		if err == nil {
 			err = s.retainedBy(h, n.starts[0], before, k.keep)
@@ -221,7 +221,7 @@ func eachCopied(r kv.Reader, from, to message.Position, f func(owner uint64, pos
 }
 
 func (k *keeper) keep(owner uint64, pos message.Position, size int32) error {
-	if k.stays(entry.Place{Position: pos, Size: size}) {
+	if k.stays(entry.Location{Position: pos, Size: size}) {
 		return nil
 	}
 	if why := checkRecord(k.record, pos); why != nil {
@@ -240,7 +240,7 @@ func (k *keeper) keep(owner uint64, pos message.Position, size int32) error {
 
 // stays reads a record, and reports whether its segment has to stay because it cannot be read now. What is known to be damaged reads as
 // nothing.
-func (k *keeper) stays(at entry.Place) bool {
+func (k *keeper) stays(at entry.Location) bool {
 	var err error
 	for wait := 10 * time.Millisecond; ; wait *= 10 { // most such errors are over soon
 		k.record, err = k.s.log.ReadRecord(k.record[:0], at.Position, int(at.Size))
@@ -250,7 +250,7 @@ func (k *keeper) stays(at entry.Place) bool {
 		<-time.After(wait)
 	}
 	if err == nil || errors.Is(err, commitlog.ErrDamaged) {
-		k.s.checkpoint.unread = entry.Place{}
+		k.s.checkpoint.unread = entry.Location{}
 		return false
 	}
 	k.s.checkpoint.unread = at
@@ -291,7 +291,7 @@ func (k *keeper) lose(pos message.Position, size int32, why error) {
 }
 
 // ReadKept appends the record to dst that was at a position in a part of the log that is gone, and that a view needs (see
-// [Holder]). The error of one that was not kept is [commitlog.ErrDropped].
+// [Pinner]). The error of one that was not kept is [commitlog.ErrDropped].
 func (s *Shard) ReadKept(dst []byte, pos message.Position) ([]byte, error) {
 	dst, found, err := s.store.Kept(dst, pos) // first, because a search among the owners costs more
 	if err == nil && !found {

@@ -20,7 +20,7 @@ import (
 )
 
 // precious sends a message and others behind it, which fill a few segments. It returns where the record is.
-func precious(t *testing.T, r *replica, others int) entry.Place {
+func precious(t *testing.T, r *replica, others int) entry.Location {
 	t.Helper()
 	r.command(t, putTopic("T", 1))
 	b := &shard.Batch{}
@@ -32,11 +32,11 @@ func precious(t *testing.T, r *replica, others int) entry.Place {
 		require.NoError(t, r.submit(rest).Err)
 	}
 	require.Greater(t, len(r.Log().Segments()), 2)
-	return entry.Place{Position: b.Position(0), Size: b.Msgs[0].Size}
+	return entry.Location{Position: b.Position(0), Size: b.Msgs[0].Size}
 }
 
-func popOf(at entry.Place) *entry.Pop {
-	return &entry.Pop{Group: "G", Topic: "T", Time: 1, Invisible: 1 << 40, Items: []entry.Popped{{From: -1, Next: 1, Bits: 1, Places: entry.AppendPlace(nil, entry.Place{}, at)}}}
+func popOf(at entry.Location) *entry.Pop {
+	return &entry.Pop{Group: "G", Topic: "T", Time: 1, Invisible: 1 << 40, Items: []entry.Popped{{From: -1, Next: 1, Bits: 1, Places: entry.AppendLocation(nil, entry.Location{}, at)}}}
 }
 
 func giveUp(t *testing.T, r *replica) {
@@ -45,7 +45,7 @@ func giveUp(t *testing.T, r *replica) {
 }
 
 // still says whether a record can be read, wherever it is.
-func still(r *replica, at entry.Place) error {
+func still(r *replica, at entry.Location) error {
 	b, err := r.Log().Read(nil, at.Position, int(at.Size))
 	if err != nil {
 		b, err = r.ReadKept(nil, at.Position)

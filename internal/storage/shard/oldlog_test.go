@@ -13,7 +13,7 @@ import (
 )
 
 // beginThings stores an open and a decided transaction, a delayed message, and one of T, whose place it returns.
-func beginThings(t *testing.T, r *replica, key string) (decided, plain entry.Place) {
+func beginThings(t *testing.T, r *replica, key string) (decided, plain entry.Location) {
 	mustStore(t, r, message.TopicHalf, "PGROUP\x01P\x02")
 	decided = mustStore(t, r, message.TopicHalf, "PGROUP\x01P\x02")
 	r.command(t, &entry.EndTransaction{Half: decided.Position, Decision: entry.Rollback})
@@ -33,7 +33,7 @@ func TestNothingPointsBehindTheEndOfAnOldLog(t *testing.T) {
 			early, first := beginThings(t, r, "first")
 			old, end := crashed(t, set.fs), r.Applied()
 			late, second := beginThings(t, r, "second")
-			both := entry.Popped{From: -1, Next: 2, Bits: 3, Places: entry.AppendPlace(entry.AppendPlace(nil, entry.Place{}, first), first, second)}
+			both := entry.Popped{From: -1, Next: 2, Bits: 3, Places: entry.AppendLocation(entry.AppendLocation(nil, entry.Location{}, first), first, second)}
 			r.command(t, &entry.Pop{Group: "G", Topic: "T", Time: 1, Invisible: 1000, Items: []entry.Popped{both}})
 			r.command(t, &entry.Pop{Group: "ordered", Topic: "T", Time: 1, Invisible: 1000, Items: []entry.Popped{both}, Order: true})
 			grow := func() {
@@ -62,7 +62,7 @@ func TestNothingPointsBehindTheEndOfAnOldLog(t *testing.T) {
 				require.False(t, known)
 				require.Equal(t, 1, r.timers.Len())
 				require.Equal(t, 1, r.pops.Out([]byte("G"), []byte("T"), 0))
-				require.Equal(t, []entry.Place{first}, r.pops.Places(nil, []byte("ordered"), []byte("T"), 0))
+				require.Equal(t, []entry.Location{first}, r.pops.Locations(nil, []byte("ordered"), []byte("T"), 0))
 				require.LessOrEqual(t, r.queues.Start(), end, "new messages are not given up")
 				require.EqualValues(t, 2, r.queues.Topic([]byte("T")).Queues[0].End())
 				if !retention {

@@ -6,8 +6,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Place is the location of a stored message, as reported to its sender.
-type Place struct {
+// Location is the location of a stored message, as reported to its sender.
+type Location struct {
 	Position message.Position
 	Offset   message.QueueOffset
 	Queue    int32
@@ -15,7 +15,7 @@ type Place struct {
 
 // Substitute is the earlier message that stands in for an omitted duplicate.
 type Substitute struct {
-	Place
+	Location
 	// Batch and Msg name it while it is not committed. The shard finds its position and offset then.
 	Batch *Batch
 	Msg   int32
@@ -36,12 +36,12 @@ func (b *Batch) Omit(i int32, by Substitute) {
 }
 
 // Omitted reports whether message i was left out, and where its substitute is. REQUIRES: the batch is done.
-func (b *Batch) Omitted(i int) (Place, bool) {
+func (b *Batch) Omitted(i int) (Location, bool) {
 	if !b.Msgs[i].Omitted {
-		return Place{}, false
+		return Location{}, false
 	}
 	k, _ := b.omissionAt(i)
-	return b.omitted[k].by.Place, true
+	return b.omitted[k].by.Location, true
 }
 
 // omissionAt finds the first omission that is not before message i.

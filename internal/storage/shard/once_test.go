@@ -50,13 +50,13 @@ func TestDuplicatesThatComeTogether(t *testing.T) {
 	}
 	require.Equal(t, int64(3), r.Stats.Messages.Load())
 	require.Equal(t, int64(5), r.Stats.Duplicates.Load())
-	at := func(i, k int) shard.Place {
+	at := func(i, k int) shard.Location {
 		if d, ok := b[i].Omitted(k); ok {
 			require.Equal(t, d.Offset, b[i].Msgs[k].Offset)
 			require.Equal(t, d.Position, b[i].Position(k))
 			return d
 		}
-		return shard.Place{Position: b[i].Position(k), Offset: b[i].Msgs[k].Offset, Queue: queueOf(b[i], k)}
+		return shard.Location{Position: b[i].Position(k), Offset: b[i].Msgs[k].Offset, Queue: queueOf(b[i], k)}
 	}
 	require.Equal(t, at(0, 0), at(0, 2))
 	require.Equal(t, at(0, 0), at(1, 1))

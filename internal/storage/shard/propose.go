@@ -20,7 +20,7 @@ func (s *Shard) rejectIfDiskFull(batches []*Batch) []*Batch {
 	for _, b := range batches {
 		size += int64(b.logSize())
 	}
-	err := s.log.EnsureRoom(size + s.reserve())
+	err := s.log.EnsureSpace(size + s.reserve())
 	if err == nil {
 		return batches
 	}

@@ -100,8 +100,8 @@ func (s *Shard) waitForSpace(cause error) bool {
 	return s.Failure() == nil
 }
 
-// Hurry announces Close. From now on the shard stops instead of waiting for free disk space, so that Receive returns.
-func (s *Shard) Hurry() { s.hurried.Store(true) }
+// StopWaitingForSpace announces Close. From now on the shard stops instead of waiting for free disk space, so that Receive returns.
+func (s *Shard) StopWaitingForSpace() { s.hurried.Store(true) }
 
 // Confirmed is how far the other replicas are: see [raftlog.Node.Confirmed].
 func (s *Shard) Confirmed() map[uint64]uint64 { return s.node.Confirmed() }

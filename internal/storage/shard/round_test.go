@@ -178,17 +178,17 @@ func TestWhoBringsMoreIsToldToWait(t *testing.T) {
 	await(t, disk.held, "a sync hangs")
 	const ring = 1 << 20
 	for waits := 0; waits < ring; waits += 100_000 {
-		require.False(t, r.Crowded(true))
+		require.False(t, r.Overloaded(true))
 		submit(100_000)
 	}
-	require.True(t, r.Crowded(true))
-	require.False(t, r.Crowded(false))
+	require.True(t, r.Overloaded(true))
+	require.False(t, r.Overloaded(false))
 	for range 11 {
 		submit(100_000)
 	}
-	require.True(t, r.Crowded(false))
+	require.True(t, r.Overloaded(false))
 	relieved := make(chan struct{})
-	r.Relieved(func() { close(relieved) })
+	r.AfterOverload(func() { close(relieved) })
 	select {
 	case <-relieved:
 		require.FailNow(t, "the disk still hangs")
@@ -197,9 +197,9 @@ func TestWhoBringsMoreIsToldToWait(t *testing.T) {
 	disk.release()
 	await(t, relieved, "there is room again")
 	all.Wait()
-	require.False(t, r.Crowded(true))
+	require.False(t, r.Overloaded(true))
 	again := make(chan struct{})
-	r.Relieved(func() { close(again) })
+	r.AfterOverload(func() { close(again) })
 	await(t, again, "who comes late is told at once")
 	require.NoError(t, r.Close())
 }

@@ -29,7 +29,7 @@ func newFives(t *testing.T, d shard.Durability) *fives {
 	r := mustOpen(t, f.set)
 	r.command(t, putTopic("T", 1))
 	for range 6 {
-		b := one(&entry.Note{What: "a command behind the messages"})
+		b := one(&entry.AuditRecord{What: "a command behind the messages"})
 		for i := range 5 {
 			require.True(t, r.add(b, "T", 0, fmt.Sprintf("m%02d and some more", len(f.at)+i)))
 		}

@@ -371,7 +371,7 @@ func (s *Shard) Close() error {
 	}
 	failed := false
 	s.finish(func() { failed = s.tail.failed }) // after everything that had been submitted
-	s.store.Hurry()                             // a checkpoint must no longer wait for free disk space
+	s.store.StopWaitingForSpace()               // a checkpoint must no longer wait for free disk space
 	s.checkpoint.writing.Wait()
 	if !failed {
 		s.finish(s.beginCheckpoint)

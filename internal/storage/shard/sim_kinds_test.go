@@ -102,8 +102,8 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 		return &entry.PrepareBranch{XID: group, Digest: rng.Uint64(), Messages: [][]byte{[]byte(topic)}, Leases: []entry.Lease{{Group: group, Topic: topic}}}
 	case entry.KindEndBranch:
 		return &entry.EndBranch{XID: group, Decision: entry.Decision(1 + rng.IntN(2)), Heuristic: rng.IntN(2) == 0}
-	case entry.KindNote:
-		return &entry.Note{What: "test"}
+	case entry.KindAuditRecord:
+		return &entry.AuditRecord{What: "test"}
 	}
 	if command := c.pop(n, kind, group, topic, items[0].Queue); command != nil {
 		return command
@@ -129,7 +129,7 @@ func (c *simCommands) pop(n *node, kind entry.Kind, group, topic string, queue i
 	switch kind {
 	case entry.KindPop:
 		item := entry.Popped{Queue: queue, From: at, Base: max(at, 0), Next: max(at, 0) + 64, Bits: rng.Uint64() | 1}
-		item.Places = entry.AppendPlace(nil, entry.Place{}, entry.Place{Position: 1 << 40, Size: 100}) // further than any log here
+		item.Places = entry.AppendLocation(nil, entry.Location{}, entry.Location{Position: 1 << 40, Size: 100}) // further than any log here
 		return &entry.Pop{Group: group, Topic: topic, Time: c.w.clock, Invisible: rng.Int64N(2000), Items: []entry.Popped{item}, Order: rng.IntN(4) == 0}
 	case entry.KindAckPops:
 		return &entry.AckPops{Group: group, Topic: topic, Items: []entry.Acked{{Queue: queue, Time: c.w.clock - rng.Int64N(1000), Base: base, Bits: rng.Uint64()}}}
@@ -163,7 +163,7 @@ func (c *simCommands) fifo(n *node, kind entry.Kind, group, topic string, queue 
 	case entry.KindPopFIFO:
 		pop := &entry.PopFIFO{Group: group, Topic: topic, Queue: queue, From: at, Next: first + 8, Time: c.w.clock, Invisible: rng.Int64N(2000), Attempt: "a"}
 		for off := first; off < pop.Next; off++ {
-			pop.Read = append(pop.Read, entry.Queued{Offset: off, Place: entry.Place{Position: 1 << 40, Size: 100}, Key: rng.Uint64N(8)})
+			pop.Read = append(pop.Read, entry.Queued{Offset: off, Place: entry.Location{Position: 1 << 40, Size: 100}, Key: rng.Uint64N(8)})
 		}
 		pop.Leased = []message.QueueOffset{first}
 		return pop

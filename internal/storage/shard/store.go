@@ -83,7 +83,7 @@ func (s *Shard) loadViews() (err error) {
 func (s *Shard) loadAll() error {
 	for _, v := range s.views() {
 		err := v.Load(s.store)
-		if l, ok := v.(Loser); ok && err == nil && l.Lost() != nil && s.backupStoreIsComplete() { // otherwise a rebuild would lose more
+		if l, ok := v.(LossReporter); ok && err == nil && l.Lost() != nil && s.backupStoreIsComplete() { // otherwise a rebuild would lose more
 			err = l.Lost()
 		}
 		if err == nil {

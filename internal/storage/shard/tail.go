@@ -84,8 +84,8 @@ func (s *Shard) Put(b *Batch) {
 	}
 }
 
-// Leave is like Submit, but returns at once: another goroutine processes the batch.
-func (s *Shard) Leave(b *Batch) { s.submit(b, s.opts.Manual) }
+// SubmitAsync is like Submit, but returns at once: another goroutine processes the batch.
+func (s *Shard) SubmitAsync(b *Batch) { s.submit(b, s.opts.Manual) }
 
 // accept adds a batch to those that wait; when the shard is stopped it answers instead, and gives mu back. REQUIRES: mu held.
 func (s *Shard) accept(b *Batch) bool {
@@ -141,7 +141,7 @@ func (s *Shard) Do(ctx context.Context, b *Batch) error {
 		close(done)
 	}
 	runtime.Gosched()
-	s.Leave(b) // as the log writer, the caller could not return when ctx ends
+	s.SubmitAsync(b) // as the log writer, the caller could not return when ctx ends
 	select {
 	case <-done:
 		return b.Err

@@ -38,7 +38,7 @@ func TestUnreadableCommandsArePassedOver(t *testing.T) {
 	r = mustOpen(t, set)
 	n := int64(0)
 	for _, kind := range entry.Kinds() {
-		if kind == entry.KindPutSetting || kind == entry.KindNote { // no view folds them
+		if kind == entry.KindPutSetting || kind == entry.KindAuditRecord { // no view folds them
 			continue
 		}
 		b := r.submitRun([]byte{byte(kind), 2, 0xff, 0xff})

@@ -85,10 +85,10 @@ type KeyIndex interface {
 	Append(hash uint64, at At)
 }
 
-// Holder is a view that refers to records in the log, and may need them after retention has deleted their segment. [Shard.ReadKept] reads
+// Pinner is a view that refers to records in the log, and may need them after retention has deleted their segment. [Shard.ReadKept] reads
 // such records until a checkpoint's batch releases them ([kv.Batch.Release]). The view must release each record that it no longer needs. A
 // record belongs to one view.
-type Holder interface {
+type Pinner interface {
 	View
 	// Needed calls f with the records between two positions that the view needs, in any order. next is the first position
 	// behind them that it needs, a negative number if there is none, or to if it may come to need records that are there
@@ -96,10 +96,10 @@ type Holder interface {
 	Needed(s kv.Reader, from, to message.Position, f func(pos message.Position, size int32) error) (next message.Position, err error)
 }
 
-// Retainer is a [Taker] that also needs long runs of records. These are stored by owner ([kv.Batch.Retain]), separately from individually
+// Retainer is a [LatePinner] that also needs long runs of records. These are stored by owner ([kv.Batch.Retain]), separately from individually
 // kept records, so a record may be stored in both ways. [Shard.ReadKept] finds them until a checkpoint's batch releases them.
 type Retainer interface {
-	Taker
+	LatePinner
 	// Retained is like Needed for such records. It gives them in the order of the log.
 	Retained(s kv.Reader, from, to message.Position, f func(owner uint64, pos message.Position, size int32) error) error
 	// RecallRetained is like [Recaller.Recall] for such records. It gets those of one owner after the other.
@@ -132,8 +132,8 @@ type Recaller interface {
 	Recall(at At, r *Record) error
 }
 
-// Loser is a view that can continue after it has lost a part of its stored data.
-type Loser interface {
+// LossReporter is a view that can continue after it has lost a part of its stored data.
+type LossReporter interface {
 	Restorer
 	// Lost is why Load did not find everything, or nil.
 	Lost() error

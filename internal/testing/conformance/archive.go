@@ -24,7 +24,7 @@ import (
 
 // bucket is an archive in memory that can be down, or store objects without saying so.
 type bucket struct {
-	objectstore.Place
+	objectstore.Store
 	down, silent atomic.Bool
 }
 
@@ -34,7 +34,7 @@ func (b *bucket) Put(ctx context.Context, name string, content []byte) error {
 	if b.down.Load() {
 		return errBucketDown
 	}
-	if err := b.Place.Put(ctx, name, content); err != nil || !b.silent.Load() {
+	if err := b.Store.Put(ctx, name, content); err != nil || !b.silent.Load() {
 		return err
 	}
 	return context.DeadlineExceeded
@@ -69,7 +69,7 @@ func (s suite) startArchived(t *testing.T, attribute string) (*rig, *client, *bu
 
 // startArchivedWith is startArchived. With unsynced, the disks forget in a power cut all that was not synced on purpose.
 func (s suite) startArchivedWith(t *testing.T, attribute string, unsynced bool) (*rig, *client, *bucket) {
-	b := &bucket{Place: objectstore.Folder(vfs.NewMem(), "archive")}
+	b := &bucket{Store: objectstore.Folder(vfs.NewMem(), "archive")}
 	r, c := s.start(t, options{
 		stopped: true, crashable: unsynced, broker: coldIndex,
 		shard: func(o *shard.Options) {

@@ -23,24 +23,24 @@ const Shard = "broker-a"
 
 var otherShards = []string{"broker-b", "broker-c"}
 
-// GatewayDoor is like [Door], but starts the protocol server on a gateway.
-type GatewayDoor func(t *testing.T, g *gateway.Gateway) (dial func(Peer) Client, stop func())
+// StartGatewayServer is like [StartServer], but starts the protocol server on a gateway.
+type StartGatewayServer func(t *testing.T, g *gateway.Gateway) (dial func(Peer) Client, stop func())
 
 // gatewaySuite adds the scenarios that need a gateway.
 type gatewaySuite struct{ suite }
 
 // RunOnGateway is [Run] on three nodes with three shards. The protocol server uses the gateway of a node that follows [Shard].
-func RunOnGateway(t *testing.T, startServer GatewayDoor) {
+func RunOnGateway(t *testing.T, startServer StartGatewayServer) {
 	runScenarios(t, gatewaySuite{suite{gateway: startServer, replicated: true, durability: shard.Async}}, nil)
 }
 
 // RunOnOneNode is [Run] for a protocol server that uses the gateway of a single node.
-func RunOnOneNode(t *testing.T, startServer GatewayDoor, only ...string) {
+func RunOnOneNode(t *testing.T, startServer StartGatewayServer, only ...string) {
 	runScenarios(t, suite{gateway: startServer, oneShard: true, durability: shard.Async}, only)
 }
 
 // RunThroughFollower is [RunOnGateway] with [Shard] alone, so that all messages are where the scenarios look for them.
-func RunThroughFollower(t *testing.T, startServer GatewayDoor, only ...string) {
+func RunThroughFollower(t *testing.T, startServer StartGatewayServer, only ...string) {
 	runScenarios(t, gatewaySuite{suite{gateway: startServer, oneShard: true, replicated: true, durability: shard.Async}}, only)
 }
 

@@ -81,7 +81,7 @@ func (s suite) TestARetainedTopicMovesToAnArchiveThatIsSetLater(t *testing.T) {
 	c.sendArchived(0, 100)
 	first := c.read("T", 0, 0)[0].Position
 	r.dropLog(c)
-	b := &bucket{Place: objectstore.Folder(vfs.NewMem(), "archive")}
+	b := &bucket{Store: objectstore.Folder(vfs.NewMem(), "archive")}
 	b.down.Store(true)
 	r.configure(func(c *broker.Config) { c.Archive = b })
 	c.sendArchived(100, 200)

@@ -28,8 +28,8 @@ import (
 // StoreHost is the address that the broker has to tell its clients. Nobody connects to it.
 var StoreHost = netip.MustParseAddrPort("192.0.2.7:10911")
 
-// Door starts the protocol server under test on a broker. dial opens a new connection, and stop ends all that the server has started.
-type Door func(t *testing.T, b *broker.Broker) (dial func(Peer) Client, stop func())
+// StartServer starts the protocol server under test on a broker. dial opens a new connection, and stop ends all that the server has started.
+type StartServer func(t *testing.T, b *broker.Broker) (dial func(Peer) Client, stop func())
 
 // Peer receives the requests that the broker sends to a client. Its methods do not block.
 type Peer interface {
@@ -69,21 +69,21 @@ type Client interface {
 
 // suite has the scenarios as its methods.
 type suite struct {
-	startServer Door
-	gateway     GatewayDoor // used instead of startServer
-	oneShard    bool        // the gateway has no other shards
+	startServer StartServer
+	gateway     StartGatewayServer // used instead of startServer
+	oneShard    bool               // the gateway has no other shards
 	replicated  bool
 	durability  shard.Durability // unless a scenario needs one
 }
 
 // Run runs each scenario as a parallel subtest, with its own broker and protocol server. For a protocol that supports only some operations,
 // only lists the name prefixes of the scenarios to run, without "Test".
-func Run(t *testing.T, startServer Door, only ...string) {
+func Run(t *testing.T, startServer StartServer, only ...string) {
 	runScenarios(t, suite{startServer: startServer, durability: shard.Async}, only)
 }
 
 // RunReplicated is [Run] on a shard with three replicas. The protocol server runs on the leader.
-func RunReplicated(t *testing.T, startServer Door, durability shard.Durability, only ...string) {
+func RunReplicated(t *testing.T, startServer StartServer, durability shard.Durability, only ...string) {
 	runScenarios(t, replicatedSuite{suite{startServer: startServer, replicated: true, durability: durability}}, only)
 }
 

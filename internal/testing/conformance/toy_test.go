@@ -30,12 +30,12 @@ import (
 
 func init() { admission.DeclareProtocol(toy.Protocol.Name, toy.Protocol.Traits) }
 
-func TestToyDoor(t *testing.T) {
+func TestToyProtocol(t *testing.T) {
 	t.Parallel()
 	conformance.RunOnGateway(t, serveToy)
 }
 
-// These scenarios use sessions directly. They also run where TestToyDoor is left out.
+// These scenarios use sessions directly. They also run where TestToyProtocol is left out.
 func TestPublishersAndCredit(t *testing.T) {
 	t.Parallel()
 	conformance.RunThroughFollower(t, serveToy, "PublishedMessagesAreStoredOnceAndInOrder", "AFailedMessageStopsOnlyItsOrderKey", "PushesFollowTheCredit")

@@ -114,7 +114,7 @@ func (c *connection) start(f *frontend.Frame, r *Request) {
 	default:
 		c.Go(func() error {
 			defer release()
-			ctx, cancel := f.Waiting()
+			ctx, cancel := f.WaitContext()
 			defer cancel()
 			return reply(c.answer(ctx, f, r))
 		})
@@ -171,7 +171,7 @@ func (c *connection) writeNotices() error {
 			if err := c.WriteFrame(nil, Encode(a)); err != nil {
 				return err
 			}
-		case <-c.Waits().Done():
+		case <-c.WaitContext().Done():
 			return nil
 		}
 	}

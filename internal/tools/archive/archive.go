@@ -44,7 +44,7 @@ var (
 
 // Archive is the set of backups in one location, such as a folder or a bucket.
 type Archive struct {
-	Place objectstore.Place
+	Place objectstore.Store
 	// Progress is told how many bytes of how many are done, by any goroutine. It may be nil.
 	Progress func(done, total int64)
 

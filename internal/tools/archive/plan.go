@@ -189,5 +189,5 @@ func (s *Source) Frames(ctx context.Context, from message.Position, write func(p
 	return nil
 }
 
-// Place returns the location of the backup.
-func (p *Plan) Place() string { return p.archive.Place.String() }
+// Location returns the location of the backup.
+func (p *Plan) Location() string { return p.archive.Place.String() }

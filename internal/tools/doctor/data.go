@@ -58,7 +58,7 @@ func checkData(f *findings, s daemon.Settings) {
 	}
 	checkWritable(f, dir)
 	checkNode(f, dir)
-	pid, inUse, err := daemon.HolderOf(dir)
+	pid, inUse, err := daemon.LockOwnerOf(dir)
 	switch {
 	case err != nil:
 		f.add(Warn, "lock", err.Error(), "")

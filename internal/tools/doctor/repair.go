@@ -40,7 +40,7 @@ type Gap struct {
 // NotInUse fails with a *daemon.LockedError if a server uses the log.
 func NotInUse(dir string) error {
 	data := filepath.Dir(filepath.Dir(dir))
-	if pid, inUse, err := daemon.HolderOf(data); err == nil && inUse {
+	if pid, inUse, err := daemon.LockOwnerOf(data); err == nil && inUse {
 		return fmt.Errorf("%w; nothing was changed", &daemon.LockedError{Dir: data, PID: pid})
 	}
 	return nil // whoever has the log open without the folder is found when its gaps are to be closed

@@ -57,7 +57,7 @@ type Status struct {
 type Exporter struct {
 	Options
 	client   *admin.Client
-	location objectstore.Place
+	location objectstore.Store
 	filter   filter.Filter
 	sparse   bool // the topic is compacted, so missing offsets are no loss
 	manifest manifest
@@ -81,7 +81,7 @@ func ParseFilter(text string) (filter.Filter, error) {
 }
 
 // Open begins an export in an empty location, or continues the export that the location contains.
-func Open(ctx context.Context, c *admin.Client, p objectstore.Place, o Options) (e *Exporter, err error) {
+func Open(ctx context.Context, c *admin.Client, p objectstore.Store, o Options) (e *Exporter, err error) {
 	e = &Exporter{Options: o, client: c, location: p, shards: map[string]*shard{}}
 	if e.filter, err = ParseFilter(o.Filter); err != nil {
 		return nil, fmt.Errorf("filter: %w", err)

@@ -45,7 +45,7 @@ func (e *Exporter) checkIdentity(ctx context.Context, t admin.Topic) error {
 		}
 		e.identity.Store(stored)
 	}
-	if entry.Remade(stored.ID, id) {
+	if entry.Recreated(stored.ID, id) {
 		return fmt.Errorf("%s has an export of the topic with the ID %s, but now its ID is %d; %w", e.location, cmp.Or(entry.IDText(stored.ID), "none"), id, errRemade)
 	}
 	return nil

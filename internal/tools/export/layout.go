@@ -107,7 +107,7 @@ const (
 	maxStateItems = 1 << 22
 )
 
-func getJSON(ctx context.Context, p objectstore.Place, name string, into any) error {
+func getJSON(ctx context.Context, p objectstore.Store, name string, into any) error {
 	content, err := p.Get(ctx, name, maxStateBytes)
 	if _, large := errors.AsType[*bounded.Error](err); err != nil && !large {
 		return err
@@ -122,7 +122,7 @@ func getJSON(ctx context.Context, p objectstore.Place, name string, into any) er
 }
 
 // createJSON fails with [io/fs.ErrExist] if the name is taken.
-func createJSON(ctx context.Context, p objectstore.Place, name string, value any) error {
+func createJSON(ctx context.Context, p objectstore.Store, name string, value any) error {
 	content, err := json.Marshal(value)
 	if err != nil {
 		return err

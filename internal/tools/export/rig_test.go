@@ -29,7 +29,7 @@ type rig struct {
 	*testing.T
 	server   *metaqtest.Server
 	client   *admin.Client
-	location objectstore.Place
+	location objectstore.Store
 	first    time.Time    // the hour at the start
 	now      atomic.Int64 // the exporter's clock, in ms
 	sent     []string
@@ -102,7 +102,7 @@ func (r *rig) run(change ...func(*Options)) Status {
 	return s
 }
 
-func names(t testing.TB, p objectstore.Place) (all []string) {
+func names(t testing.TB, p objectstore.Store) (all []string) {
 	for f, err := range p.Walk(context.Background()) {
 		require.NoError(t, err)
 		all = append(all, f.Name)
@@ -112,7 +112,7 @@ func names(t testing.TB, p objectstore.Place) (all []string) {
 }
 
 // bodies reads all files below a prefix that a reader would, and sorts their bodies.
-func bodies(t testing.TB, p objectstore.Place, prefix string) (all []string) {
+func bodies(t testing.TB, p objectstore.Store, prefix string) (all []string) {
 	t.Helper()
 	for _, name := range names(t, p) {
 		if Hidden(name) || !strings.HasPrefix(name, prefix) {

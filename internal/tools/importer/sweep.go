@@ -60,7 +60,7 @@ func (j *job) sweep(ctx context.Context, quiet time.Duration) error {
 
 // sweepOnce returns how many messages were new to the shard.
 func (j *job) sweepOnce(ctx context.Context, delayed *source.Delayed) (int64, error) {
-	if err := delayed.Look(ctx); err != nil {
+	if err := delayed.BeginRound(ctx); err != nil {
 		return 0, err
 	}
 	arrivals, err := j.sweepArrivals(ctx) // it also reads the topics of the delayed messages

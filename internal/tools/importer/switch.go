@@ -254,7 +254,7 @@ func (j *job) retire(ctx context.Context) error {
 	}
 	var ordered []protocol.TopicConfig
 	for name, t := range j.topics {
-		if j.state.Hold().Covers(name) {
+		if j.state.Blocked().Covers(name) {
 			ordered = append(ordered, t)
 		}
 	}

@@ -169,7 +169,7 @@ func (v *verifier) compareWaiting(ctx context.Context) error {
 	}
 	delayed, err := v.broker.Delayed(ctx)
 	if err == nil {
-		err = delayed.Look(ctx)
+		err = delayed.BeginRound(ctx)
 	}
 	if err != nil {
 		return err

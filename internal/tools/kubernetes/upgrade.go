@@ -78,7 +78,7 @@ func (u Upgrade) removeNodes(ctx context.Context) error {
 		switch {
 		case ordinal(member.Address, u.Cluster.Name+"-") >= u.Replicas:
 			leaving = append(leaving, member.Address)
-		case !member.Counts():
+		case !member.IsHealthy():
 			return fmt.Errorf("%s is not ready, and would be needed", member.Address)
 		}
 	}

@@ -35,7 +35,7 @@ const (
 type Network struct{ hosts []*Host }
 
 // A Host is a network namespace with its own firewall rules. To run a node there, use the host's Address and a Program from
-// [Host.Inside].
+// [Host.WrapCommand].
 type Host struct {
 	IP      string
 	Address string // for a node's broker
@@ -84,12 +84,12 @@ func (nw *Network) AddHost() (_ *Host, err error) {
 	}
 	err = run(
 		[]string{"ip", "link", "add", "name", h.Link, "up", "master", Bridge, "type", "veth", "peer", "name", "eth0", "netns", strconv.Itoa(h.namespaceOwner.PID())},
-		h.Inside("ip", "address", "add", h.IP+"/24", "dev", "eth0"),
-		h.Inside("ip", "link", "set", "eth0", "up"),
-		h.Inside("ip", "link", "set", "lo", "up"),
-		h.Inside("nft", "add table ip faults"),
-		h.Inside("nft", "add chain ip faults input { type filter hook input priority 0; }"),
-		h.Inside("nft", "add chain ip faults output { type filter hook output priority 0; }"),
+		h.WrapCommand("ip", "address", "add", h.IP+"/24", "dev", "eth0"),
+		h.WrapCommand("ip", "link", "set", "eth0", "up"),
+		h.WrapCommand("ip", "link", "set", "lo", "up"),
+		h.WrapCommand("nft", "add table ip faults"),
+		h.WrapCommand("nft", "add chain ip faults input { type filter hook input priority 0; }"),
+		h.WrapCommand("nft", "add chain ip faults output { type filter hook output priority 0; }"),
 	)
 	if err != nil {
 		h.namespaceOwner.Kill()
@@ -102,7 +102,7 @@ func (nw *Network) AddHost() (_ *Host, err error) {
 // Heal restores all links.
 func (nw *Network) Heal() error {
 	for _, h := range nw.hosts {
-		if err := run(h.Inside("nft", "flush table ip faults")); err != nil {
+		if err := run(h.WrapCommand("nft", "flush table ip faults")); err != nil {
 			return err
 		}
 	}
@@ -116,8 +116,8 @@ func (nw *Network) Close() {
 	}
 }
 
-// Inside returns a command line that runs the given one on the host.
-func (h *Host) Inside(line ...string) []string {
+// WrapCommand returns a command line that runs the given one on the host.
+func (h *Host) WrapCommand(line ...string) []string {
 	return slices.Concat([]string{"nsenter", fmt.Sprintf("--net=/proc/%d/ns/net", h.namespaceOwner.PID())}, line)
 }
 
@@ -136,7 +136,7 @@ func (h *Host) AddRules(rules ...string) error {
 	for _, rule := range rules {
 		fmt.Fprintf(&script, "add rule ip faults %s;", rule)
 	}
-	return run(h.Inside("nft", script.String()))
+	return run(h.WrapCommand("nft", script.String()))
 }
 
 // run runs command lines until one fails.

@@ -113,8 +113,8 @@ func (r *restore) all(ctx context.Context) (*Result, error) {
 		return nil, err
 	}
 	format := max(r.plan.Format, daemon.ShardsFormat)
-	if result.Held() && len(result.Imports) > 0 {
-		format = max(format, backups.HoldFormat)
+	if result.AwaitsRelease() && len(result.Imports) > 0 {
+		format = max(format, backups.BlockedImportFormat)
 	}
 	return result, daemon.EndRestore(r.Disk, r.Folder, format)
 }
@@ -201,7 +201,7 @@ func (r *restore) describe(control *broker.Broker) health.Restore {
 // recordRestore marks the cluster as a restored copy, and makes it continue the backup series that it came from.
 func (r *restore) recordRestore(ctx context.Context, control *broker.Broker, d health.Restore) error {
 	bytes, _ := r.plan.Size()
-	newest := backups.Backup{ID: d.Backup, Time: d.At, Place: r.plan.Place(), Bytes: bytes}
+	newest := backups.Backup{ID: d.Backup, Time: d.At, Place: r.plan.Location(), Bytes: bytes}
 	status := backups.Status{Series: r.plan.Series, Begun: newest.Time, Newest: &newest}
 	return control.Records.Write(ctx, backups.Table.Put(backups.Key, status), backups.Restores.Put(backups.Key, d))
 }
@@ -209,14 +209,14 @@ func (r *restore) recordRestore(ctx context.Context, control *broker.Broker, d h
 // makeSoleMember makes one new node the only member of all shards. Its first start founds a cluster, which computes a new placement.
 func (r *restore) makeSoleMember(restored []Shard) error {
 	const maxID = 1 << 53 // exact in every reader of JSON
-	record := noderecord.Record{Self: noderecord.Member{ID: 1 + rand.Uint64N(maxID)}, SegmentBytes: r.plan.Shards[0].SegmentBytes, Shards: map[string]noderecord.Holding{}}
+	record := noderecord.Record{Self: noderecord.Member{ID: 1 + rand.Uint64N(maxID)}, SegmentBytes: r.plan.Shards[0].SegmentBytes, Shards: map[string]noderecord.ShardRecord{}}
 	record.Restored = map[string]time.Time{}
 	for i, s := range r.layout.Shards {
 		record.Restored[s.Name] = restored[i].Until.UTC()
 		o := r.options(s.Name)
 		o.ID = record.Self.ID
 		if i > 0 {
-			record.Shards[s.Name] = noderecord.Holding{Held: true, Epoch: s.Epoch, Fork: s.Fork}
+			record.Shards[s.Name] = noderecord.ShardRecord{Held: true, Epoch: s.Epoch, Fork: s.Fork}
 		}
 		if err := shard.Secede(o); err != nil {
 			return err

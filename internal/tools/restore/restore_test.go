@@ -155,13 +155,13 @@ func TestABaseFromALeaderWithALongerLogDoesNotDamageTheBackup(t *testing.T) {
 
 // hooked is a place that calls a function before each Put.
 type hooked struct {
-	objectstore.Place
+	objectstore.Store
 	put func(name string)
 }
 
 func (h hooked) Put(ctx context.Context, name string, content []byte) error {
 	h.put(name)
-	return h.Place.Put(ctx, name, content)
+	return h.Store.Put(ctx, name, content)
 }
 
 func TestRetentionMayOvertakeABackup(t *testing.T) {
@@ -324,7 +324,7 @@ func TestACopyIsMarkedAndLeavesThePlaceOfALivingOriginalAlone(t *testing.T) {
 	back := restored(t, p, time.Time{})
 	var status health.Status
 	back.do("GET /cluster", nil, &status)
-	require.True(t, status.Restored.Held())
+	require.True(t, status.Restored.AwaitsRelease())
 	require.Equal(t, made.Time, status.Restored.At)
 
 	r.backUp(p)

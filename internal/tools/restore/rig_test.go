@@ -83,11 +83,11 @@ func (r *running) bodies(topic string) (bodies []string) {
 	return bodies
 }
 
-func (r *running) tryBackup(p objectstore.Place) (archive.Created, error) {
+func (r *running) tryBackup(p objectstore.Store) (archive.Created, error) {
 	return (&archive.Archive{Place: p}).Create(r.t.Context(), archive.NewServer(r.api, 0, time.Minute))
 }
 
-func (r *running) backUp(p objectstore.Place) archive.Created {
+func (r *running) backUp(p objectstore.Store) archive.Created {
 	r.t.Helper()
 	made, err := r.tryBackup(p)
 	require.NoError(r.t, err)
@@ -104,9 +104,9 @@ func moment() time.Time {
 	return at
 }
 
-func newPlace() objectstore.Place { return objectstore.Folder(vfs.NewMem(), "place") }
+func newPlace() objectstore.Store { return objectstore.Folder(vfs.NewMem(), "place") }
 
-func restoreTo(ctx context.Context, disk vfs.FS, p objectstore.Place, id string, at time.Time) error {
+func restoreTo(ctx context.Context, disk vfs.FS, p objectstore.Store, id string, at time.Time) error {
 	plan, err := (&archive.Archive{Place: p}).Plan(ctx, id, at)
 	if err == nil {
 		_, err = Run(ctx, plan, Options{Folder: "data", Disk: disk})
@@ -114,7 +114,7 @@ func restoreTo(ctx context.Context, disk vfs.FS, p objectstore.Place, id string,
 	return err
 }
 
-func restored(t *testing.T, p objectstore.Place, at time.Time) *running {
+func restored(t *testing.T, p objectstore.Store, at time.Time) *running {
 	t.Helper()
 	disk := vfs.NewMem()
 	require.NoError(t, restoreTo(t.Context(), disk, p, "", at))
@@ -122,7 +122,7 @@ func restored(t *testing.T, p objectstore.Place, at time.Time) *running {
 }
 
 // problems verifies all backups.
-func problems(t *testing.T, p objectstore.Place) (all []string) {
+func problems(t *testing.T, p objectstore.Store) (all []string) {
 	t.Helper()
 	verdicts, err := (&archive.Archive{Place: p}).Verify(t.Context())
 	require.NoError(t, err)

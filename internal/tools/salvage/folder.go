@@ -19,11 +19,11 @@ import (
 // Folder is the data folder of a node.
 type Folder struct {
 	Path    string
-	Cluster string                        // the ID of the node's cluster; empty for a single server
-	Former  []string                      // the clusters that this one has taken over from
-	Node    string                        // its address
-	Shards  map[string]noderecord.Holding // those that it has
-	Spool   *spool.Spool                  // is only read
+	Cluster string                            // the ID of the node's cluster; empty for a single server
+	Former  []string                          // the clusters that this one has taken over from
+	Node    string                            // its address
+	Shards  map[string]noderecord.ShardRecord // those that it has
+	Spool   *spool.Spool                      // is only read
 	// Walk calls fn with the good entries of a shard, from a position on. The frame is valid until fn returns.
 	Walk func(shard string, from message.Position, fn func(commitlog.Frame) error) error
 }
@@ -40,7 +40,7 @@ func OpenFolder(disk vfs.FS, path string) (Folder, error) {
 	if err := daemon.ReadCluster(disk, path, &record); err != nil {
 		return Folder{}, err
 	}
-	f := Folder{Path: path, Cluster: record.Cluster, Former: record.Former, Node: record.Self.Address, Shards: map[string]noderecord.Holding{}}
+	f := Folder{Path: path, Cluster: record.Cluster, Former: record.Former, Node: record.Self.Address, Shards: map[string]noderecord.ShardRecord{}}
 	f.Walk = func(name string, from message.Position, fn func(commitlog.Frame) error) error {
 		return commitlog.Walk(filepath.Join(path, name, "log"), disk, from, func(_ string, frame commitlog.Frame) error { return fn(frame) })
 	}

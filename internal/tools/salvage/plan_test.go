@@ -25,7 +25,7 @@ func TestAClockThatWasSetBackDoesNotMakeALogNew(t *testing.T) {
 	l.add(1, record("orders", "c"))
 	l[0].Time = 5000
 	p := &Plan{folder: l.folder()}
-	p.folder.Shards = map[string]noderecord.Holding{"broker-a": {Epoch: 1}}
+	p.folder.Shards = map[string]noderecord.ShardRecord{"broker-a": {Epoch: 1}}
 	end := takeover.End{Entry: takeover.Entry{Term: 1, Index: 2}, Start: int64(start), Written: time.UnixMilli(1)}
 	require.NoError(t, p.planLogs(&takeover.Takeover{Forks: []takeover.Fork{{Shard: "broker-a", End: end}}}))
 	require.Equal(t, "broker-a 1", fmt.Sprint(p.Shards[0].Name, " ", p.Messages()))
@@ -197,7 +197,7 @@ func TestALogThatBeganBehindTheForkIsSalvagedWhole(t *testing.T) {
 	l.add(1, record("orders", "a"))
 	for written, want := range map[int64]string{0: "broker-b@2 1", 1: "broker-b 0"} { // the entry has the time 1
 		p := &Plan{folder: l.folder()}
-		p.folder.Shards = map[string]noderecord.Holding{"broker-b": {Epoch: 2}}
+		p.folder.Shards = map[string]noderecord.ShardRecord{"broker-b": {Epoch: 2}}
 		end := takeover.End{Entry: takeover.Entry{Term: 3, Index: 9}, Written: time.UnixMilli(written)}
 		require.NoError(t, p.planLogs(&takeover.Takeover{Forks: []takeover.Fork{{Shard: "broker-b", End: end}}}))
 		require.Equal(t, want, fmt.Sprint(p.Shards[0].Name, " ", p.Messages()))

@@ -20,8 +20,8 @@ const (
 	FieldShard = "metaqShard"
 	// AllShards is the value of FieldShard for the whole cluster.
 	AllShards = "*"
-	// FieldNote repeats the remark of a success that concerns other shards than the one that was asked.
-	FieldNote = "metaqNote"
+	// FieldRemark repeats the remark of a success that concerns other shards than the one that was asked.
+	FieldRemark = "metaqNote"
 	// FieldOrdered, in GET_TOPIC_CONFIG, asks whether the server stores the sends of a connection in their order. If so, the answer has it too.
 	FieldOrdered = "metaqOrdered"
 	// FieldIDs, in a request for the configuration of topics or groups, asks for the members of the body that only MetaQ has, such as the IDs.

@@ -10,10 +10,10 @@ import (
 // Frame is the request that is being served, as it came. Only the worker may call it, in Serve.
 func (s *Session) Frame() []byte { return s.core.frame }
 
-// Hold blocks this session alone until Release, as Pause does until Resume. Only the worker may call it, in Serve.
-func (s *Session) Hold() { s.blocked, s.paused = true, true }
+// Block blocks this session alone until Release, as Pause does until Resume. Only the worker may call it, in Serve.
+func (s *Session) Block() { s.blocked, s.paused = true, true }
 
-// Release ends [Session.Hold]. Only the worker may call it, in a pass.
+// Release ends [Session.Block]. Only the worker may call it, in a pass.
 func (s *Session) Release() {
 	s.paused, s.activeAt = false, s.core.now
 	s.Touched()

@@ -3,10 +3,10 @@ package remoting
 // Backpressure: memory for answers, or the worker's capacity for further requests, may run short for a moment. Sessions then wait; none is
 // refused or closed.
 
-// Room reports whether an answer of n bytes may be appended to Out now, and counts the bytes if so. It returns false while this peer, or
+// ReserveOutput reports whether an answer of n bytes may be appended to Out now, and counts the bytes if so. It returns false while this peer, or
 // all peers together, have too much unread output, or when the pass has already answered much; use [Session.Later] to try again. Only the
 // worker may call it, after Touched.
-func (s *Session) Room(n int) bool {
+func (s *Session) ReserveOutput(n int) bool {
 	c := s.core
 	if c.promised >= c.opts.PassBytes || s.Pending() > c.opts.MaxOut {
 		return false

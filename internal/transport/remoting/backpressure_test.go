@@ -22,7 +22,7 @@ func TestLargeAnswersWaitForRoom(t *testing.T) {
 				s.Out = reply.Append(s.Out)
 				return
 			}
-			if !s.Room(size) {
+			if !s.ReserveOutput(size) {
 				s.Later(func() { answer(s, reply) })
 				return
 			}

@@ -18,7 +18,7 @@
 //
 // Every limit is a field of [Options]: frame size, connections, idle time, the minimum rate of an unfinished frame, bytes buffered for
 // unfinished frames, and bytes of unread answers. A peer with too many unread answers is not read until it has read half of them, and is
-// closed if it stalls. Large answers wait until all peers together have read enough ([Session.Room]). A peer that sends faster than the
+// closed if it stalls. Large answers wait until all peers together have read enough ([Session.ReserveOutput]). A peer that sends faster than the
 // disk can store waits too ([Session.Pause]). Log lines that peers can cause are throttled.
 //
 // On a loop without TLS, parts of an answer may be ranges of files ([Session.PutWithFiles]), which the kernel sends from the page cache.

@@ -16,7 +16,7 @@ const (
 
 // largeFrame is the memory of the frame at the front of a session's input.
 type largeFrame struct {
-	memory  memory.Hold
+	memory  memory.Reservation
 	session *Session
 	size    int
 	granted bool
@@ -44,7 +44,7 @@ func (c *core) reserveFrame(s *Session) {
 	}
 	switch {
 	case !f.granted:
-		s.Hold()
+		s.Block()
 	case s.blocked:
 		f.due = 0
 		f.memory.Transferred()

@@ -70,7 +70,7 @@ type Options struct {
 	// sixteen times as much, which only answers to earlier requests can reach, the connection is closed.
 	MaxOut int
 	// MaxTotalOut is how many bytes of answers may wait for all peers together: default 512 MiB. While it is exceeded, MaxOut is lowered to
-	// 64 KiB, and larger answers wait ([Session.Room]).
+	// 64 KiB, and larger answers wait ([Session.ReserveOutput]).
 	MaxTotalOut int64
 	// MaxOutTime closes a connection that is not read because of MaxOut and takes no byte for so long: default 30 s.
 	MaxOutTime time.Duration

@@ -9,8 +9,8 @@ type FileRange interface {
 	Close()
 }
 
-// PlacedRange is a file range, with the index in Out before which it is sent.
-type PlacedRange struct {
+// FileRangeAt is a file range, with the index in Out before which it is sent.
+type FileRangeAt struct {
 	FileRange
 	At int
 }
@@ -35,7 +35,7 @@ func (s *Session) SendsFiles() bool { return s.sock.open() && s.tls == nil && !s
 
 // PutWithFiles sets Out to a slice that has one more frame, of which ranges of files are left out. The session closes them. Only the worker
 // may call it.
-func (s *Session) PutWithFiles(out []byte, files []PlacedRange) {
+func (s *Session) PutWithFiles(out []byte, files []FileRangeAt) {
 	c := s.core
 	c.countAnswers(s) // it could not find the end of this frame
 	s.Out, s.walked = out, len(out)

@@ -63,7 +63,7 @@ func startLender(t *testing.T, o Options) (*lender, *testServer) {
 			out, r := answer.Append(s.Out), lentRange{l, int64(c.Opaque) << 10, lentBytes}
 			protocol.EndHead(out, at, 2*lentBytes)
 			l.open.Add(2)
-			s.PutWithFiles(out, []PlacedRange{{r, len(out) - len(c.Body) - 1}, {r, len(out) - len(c.Body)}})
+			s.PutWithFiles(out, []FileRangeAt{{r, len(out) - len(c.Body) - 1}, {r, len(out) - len(c.Body)}})
 		}
 	})
 }

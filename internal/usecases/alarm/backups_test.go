@@ -37,7 +37,7 @@ func TestARestoredCopyMarksItsAlarmsUntilItIsReleased(t *testing.T) {
 	judging(t, func(t *testing.T, w *watch) {
 		for _, restore := range []health.Restore{{}, {Released: w.records.Now()}} {
 			require.NoError(t, w.records.Write(t.Context(), backups.Restores.Put(backups.Key, restore)))
-			require.Equal(t, restore.Held(), w.message(Lag, Firing).Restored)
+			require.Equal(t, restore.AwaitsRelease(), w.message(Lag, Firing).Restored)
 		}
 	})
 }

@@ -134,7 +134,7 @@ func TestANodeWithoutALeaderSaysSo(t *testing.T) {
 	s := newService(t, vfs.NewMem())
 	h := newHook(t, s, "ops")
 	require.NoError(t, s.SetRule(t.Context(), operator, Rule{Kind: NoLeader}))
-	watching(t, s.Alone, &sample.Sample{Missing: []string{"a"}})
+	watching(t, s.RunLeaderless, &sample.Sample{Missing: []string{"a"}})
 	require.Equal(t, "firing no-leader 1", <-h.got)
 	require.Zero(t, alarms.Len(s.records))
 }

@@ -212,6 +212,6 @@ func (s *Service) message(kind Kind, state State) *notify.Message {
 	info := kind.info()
 	return &notify.Message{
 		Cluster: s.opts.Broker.Config().Cluster, Kind: string(kind), State: string(state), Meaning: info.Meaning, Next: info.Next, Link: s.link(),
-		Environment: s.environment(), Restored: backups.Restored(s.records).Held(),
+		Environment: s.environment(), Restored: backups.Restored(s.records).AwaitsRelease(),
 	}
 }

@@ -54,9 +54,9 @@ func (s *Service) Lead(ctx context.Context, take func(context.Context) *sample.S
 	w.run(ctx, take)
 }
 
-// Alone is like Lead, for a node that knows no leader and may be the only node able to notify. It raises only no-leader and disk-full, and
+// RunLeaderless is like Lead, for a node that knows no leader and may be the only node able to notify. It raises only no-leader and disk-full, and
 // stores nothing.
-func (s *Service) Alone(ctx context.Context, take func(context.Context) *sample.Sample) {
+func (s *Service) RunLeaderless(ctx context.Context, take func(context.Context) *sample.Sample) {
 	select {
 	case <-ctx.Done(): // an ordinary election
 	case <-time.After(s.opts.Interval):

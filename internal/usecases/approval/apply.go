@@ -109,7 +109,7 @@ func (s *Service) auditRefusal(ctx context.Context, c *broker.Caller, a *Applica
 		s.refusals, s.refusalsSince = map[string]int{}, now
 	}
 	if s.refusals[c.User]++; s.refusals[c.User] <= maxAuditedRefusals {
-		s.b.Audit.Note(ctx, c, audit.Change{Action: "refuse", Kind: "application", Name: a.Kind.key(a.Name), After: map[string]any{"request": a.Request, "refusal": why.Error()}})
+		s.b.Audit.RecordCompleted(ctx, c, audit.Change{Action: "refuse", Kind: "application", Name: a.Kind.key(a.Name), After: map[string]any{"request": a.Request, "refusal": why.Error()}})
 	}
 }
 

@@ -99,7 +99,7 @@ func (s *Service) Cut(ctx context.Context, c *broker.Caller) (cut Cut, err error
 		return cut, refusal.New(refusal.Unavailable, "a shard has just been added or removed")
 	}
 	cut.Time, cut.Cluster, cut.Names = time.UnixMilli(latest).UTC(), s.router.Catalog().Config().Cluster, s.opts.Names()
-	if restore := backups.Restored(s.router.Catalog().Records); restore.Held() {
+	if restore := backups.Restored(s.router.Catalog().Records); restore.AwaitsRelease() {
 		cut.Copy = restore.Time
 	}
 	for _, r := range results {

@@ -75,7 +75,7 @@ func (s *Service) Release(ctx context.Context, c *broker.Caller) (health.Restore
 	if !ok {
 		return row.Value, refusal.New(refusal.Conflict, "this cluster was not restored from a backup, so nothing is held")
 	}
-	if !row.Value.Held() {
+	if !row.Value.AwaitsRelease() {
 		return row.Value, nil
 	}
 	released := row.Value

@@ -41,8 +41,8 @@ func (m *Service) WholeMessage(ctx context.Context, c *broker.Caller, at manage.
 	return Message{}, cmp.Or(m.catalog.AdmitBodies(c, found.Topic), refusal.New(refusal.Unavailable, "shard %s has not yet copied a change of rights", at.Shard))
 }
 
-// NoteLook audits that a caller is about to get message bodies, with one event for each topic, if bodies are restricted.
-func (m *Service) NoteLook(ctx context.Context, c *broker.Caller, messages ...Message) error {
+// AuditBodyAccess audits that a caller is about to get message bodies, with one event for each topic, if bodies are restricted.
+func (m *Service) AuditBodyAccess(ctx context.Context, c *broker.Caller, messages ...Message) error {
 	if !m.catalog.Config().RestrictBodies {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (m *Service) NoteLook(ctx context.Context, c *broker.Caller, messages ...Me
 		}
 	}
 	for topic, names := range shown {
-		if err := m.manage.Audit(ctx, c, audit.Look(topic, names)); err != nil {
+		if err := m.manage.Audit(ctx, c, audit.BodyAccess(topic, names)); err != nil {
 			return err
 		}
 	}
@@ -63,8 +63,8 @@ func (m *Service) NoteLook(ctx context.Context, c *broker.Caller, messages ...Me
 // auditStreamRead audits access to message bodies by a stream, once a minute.
 func (m *Service) auditStreamRead(ctx context.Context, c *broker.Caller, topic string, messages []Message) error {
 	shown := slices.ContainsFunc(messages, func(one Message) bool { return !one.Hidden })
-	if !shown || !m.catalog.Config().RestrictBodies || !m.catalog.Audit.LookIsDue(c, topic) {
+	if !shown || !m.catalog.Config().RestrictBodies || !m.catalog.Audit.ReadAuditIsDue(c, topic) {
 		return nil
 	}
-	return m.manage.Audit(ctx, c, audit.Look(topic, nil))
+	return m.manage.Audit(ctx, c, audit.BodyAccess(topic, nil))
 }

@@ -109,7 +109,7 @@ var aheadOp = manage.DefineRead("scan-ahead", func(ctx context.Context, s manage
 	for i, q := range []*Scan{&fromStart, q} {
 		a, err := q.at(s)
 		if err == nil {
-			counts[i], err = s.Admin(s.Caller).Ahead(ctx, a, until)
+			counts[i], err = s.Admin(s.Caller).CountRemaining(ctx, a, until)
 		}
 		if err != nil {
 			return counts, err
@@ -128,7 +128,7 @@ func (m *Service) logStarts(ctx context.Context, c *broker.Caller, only string) 
 	starts := manage.Cursor{}
 	for _, p := range parts {
 		for shard, start := range p {
-			starts[shard] = manage.Mark{start}
+			starts[shard] = manage.CursorPosition{start}
 		}
 	}
 	return starts, manage.RequireAll(missing, err)
@@ -177,7 +177,7 @@ func (m *Service) SearchBodies(ctx context.Context, c *broker.Caller, topic stri
 			break
 		}
 	}
-	if err := m.NoteLook(ctx, c, found.Items...); err != nil {
+	if err := m.AuditBodyAccess(ctx, c, found.Items...); err != nil {
 		return found, err
 	}
 	counts, _, err := aheadOp.Some(ctx, m.manage, c, s.Shard, s)

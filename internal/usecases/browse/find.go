@@ -54,7 +54,7 @@ var findOp = manage.DefineRead("find", func(ctx context.Context, s manage.Shard,
 func (m *Service) FindMessages(ctx context.Context, c *broker.Caller, q FindQuery) (manage.Page[Message], error) {
 	page, err := m.findInAll(ctx, c, q, false)
 	if err == nil {
-		err = m.NoteLook(ctx, c, page.Items...)
+		err = m.AuditBodyAccess(ctx, c, page.Items...)
 	}
 	return page, err
 }
@@ -67,8 +67,8 @@ func (m *Service) findInAll(ctx context.Context, c *broker.Caller, q FindQuery, 
 	s := &Scan{MessageQuery: MessageQuery{Paging: manage.Paging{Limit: q.Limit}, ID: q.ID, Key: q.Key, BodyLimit: q.BodyLimit}, OrKey: orKey}
 	var errs [3]error
 	errs[2] = checkKey(q.Key)
-	s.Begin, errs[0] = m.manage.ParsePlace("from", q.From)
-	s.End, errs[1] = m.manage.ParsePlace("until", q.Until)
+	s.Begin, errs[0] = m.manage.ParseQueuePosition("from", q.From)
+	s.End, errs[1] = m.manage.ParseQueuePosition("until", q.Until)
 	switch err := cmp.Or(errs[:]...); {
 	case err != nil:
 		return page, err
@@ -95,7 +95,7 @@ func (m *Service) FindMessage(ctx context.Context, c *broker.Caller, id, topic s
 		page, err = m.Messages(ctx, c, topic, MessageQuery{ID: id, Paging: manage.Paging{Limit: 1}})
 	} else if page, err = m.findAnywhere(ctx, c, FindQuery{ID: id}, false); len(page.Items) > 0 {
 		found := Original(page.Items)
-		return found, m.NoteLook(ctx, c, found)
+		return found, m.AuditBodyAccess(ctx, c, found)
 	}
 	if len(page.Items) > 0 {
 		return page.Items[0], nil

@@ -54,7 +54,9 @@ func (m Message) Bytes() []byte {
 	return []byte(m.Body)
 }
 
-func (m *Message) sortKey() (time.Time, manage.Mark) { return m.Stored, manage.Mark{m.Position} }
+func (m *Message) sortKey() (time.Time, manage.CursorPosition) {
+	return m.Stored, manage.CursorPosition{m.Position}
+}
 
 // maxUnpacked bounds the bytes of a decompressed body, and about those of an answer's messages from one shard.
 const maxUnpacked = 16 << 20
@@ -119,7 +121,7 @@ func (d *reader) message(r *message.Record) Message {
 		OffsetID: string(message.AppendOffsetID(nil, r.StoreHost, r.Position)), Topic: string(r.Topic), Queue: r.QueueID,
 		Offset: int64(r.QueueOffset), Tag: p[message.PropertyTags], OrderKey: p[message.PropertyShardingKey],
 		Keys: strings.FieldsFunc(p[message.PropertyKeys], func(c rune) bool { return c == ' ' }), Properties: p,
-		Born: manage.Moment(r.BornTime), Stored: manage.Moment(r.StoreTime), BornHost: r.BornHost.String(),
+		Born: manage.TimeFromMillis(r.BornTime), Stored: manage.TimeFromMillis(r.StoreTime), BornHost: r.BornHost.String(),
 		Attempts: r.ReconsumeTimes, Size: len(r.Body),
 	}
 	if d.viewer != nil && d.viewer.CheckBody(r) != nil {
@@ -186,7 +188,7 @@ var messageOp = manage.DefineRead("message", func(ctx context.Context, s manage.
 func (m *Service) Message(ctx context.Context, c *broker.Caller, at manage.Ref) (Message, error) {
 	found, err := messageOp.Admitted(ctx, m.manage, c, admission.Browse, anyMessage, at.Shard, at.Position)
 	if err == nil {
-		err = m.NoteLook(ctx, c, found)
+		err = m.AuditBodyAccess(ctx, c, found)
 	}
 	return found, err
 }

@@ -40,7 +40,7 @@ type MessageQuery struct {
 type Scan struct {
 	MessageQuery
 	Topic      string
-	Begin, End manage.Place
+	Begin, End manage.QueuePosition
 	At         manage.Cursor
 	Before     manage.Cursor     // where the logs ended when a long piece of work began
 	Equal      map[string]string // properties that a message has to have, unless they are empty here
@@ -71,8 +71,8 @@ func (m *Service) ParseScan(topic string, q MessageQuery) (*Scan, error) {
 	s := &Scan{MessageQuery: q, Topic: topic}
 	var errs [4]error
 	errs[3] = checkKey(q.Key)
-	s.Begin, errs[0] = m.manage.ParsePlace("from", q.From)
-	s.End, errs[1] = m.manage.ParsePlace("until", q.Until)
+	s.Begin, errs[0] = m.manage.ParseQueuePosition("from", q.From)
+	s.End, errs[1] = m.manage.ParseQueuePosition("until", q.Until)
 	s.At, errs[2] = manage.ParseCursor(q.Cursor)
 	if q.From == "" && q.ID+q.Key == "" && (q.Cursor != "" || s.End.Kind == manage.AtTime) {
 		s.Begin.Kind = manage.Earliest
@@ -162,7 +162,7 @@ func scanShard(ctx context.Context, s manage.Shard, q *Scan) (manage.Part[Messag
 			p.Items = append(p.Items, m)
 			return len(p.Items) < q.PageSize() && !d.full()
 		})
-		p.Next, p.More, p.Total = manage.Mark{int64(res.Next)}, res.More, res.Examined
+		p.Next, p.More, p.Total = manage.CursorPosition{int64(res.Next)}, res.More, res.Examined
 		return p, err
 	})
 }
@@ -217,7 +217,7 @@ type Found struct {
 func (m *Service) Search(ctx context.Context, c *broker.Caller, topic string, q MessageQuery) (Found, error) {
 	found, err := m.search(ctx, c, topic, q)
 	if err == nil {
-		err = m.NoteLook(ctx, c, found.Items...)
+		err = m.AuditBodyAccess(ctx, c, found.Items...)
 	}
 	return found, err
 }

@@ -82,10 +82,10 @@ func Track(s manage.Shard, group string, r *message.Record) TrackState {
 	}
 	b := backlogAt(s, group, r)
 	members, wanted := s.Clients.Members(group), s.Clients.SubscriptionOf(group, string(r.Topic))
-	switch passed := r.QueueOffset < b.Offset && !s.Admin(s.Caller).Waits(group, r); {
+	switch passed := r.QueueOffset < b.Offset && !s.Admin(s.Caller).WaitsInMessageGroup(group, r); {
 	case len(members) > 0 && members[0].Consumer.Model == clients.Broadcasting:
 		return TrackBroadcasting
-	case s.Admin(s.Caller).Lent(group, r):
+	case s.Admin(s.Caller).IsLeased(group, r):
 		return TrackPulled
 	case passed && wanted != nil && !wanted.Filter.MatchProperties(r.Properties):
 		return TrackFiltered

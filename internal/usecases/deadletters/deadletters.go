@@ -111,7 +111,7 @@ func (m *Service) DeadLetterGroups(
 		for i := range page.Items {
 			d, n := &page.Items[i], p.States[i]
 			d.Count, d.Resent, d.Dismissed = d.Count+n.New, d.Resent+n.Resent, d.Dismissed+n.Dismissed
-			d.Newest = manage.Moment(max(d.Newest.UnixMilli(), p.Newest[i]))
+			d.Newest = manage.TimeFromMillis(max(d.Newest.UnixMilli(), p.Newest[i]))
 		}
 	}
 	return page, err
@@ -263,7 +263,7 @@ func (m *Service) deadScan(c *broker.Caller, group string, q DeadLetterQuery) (*
 }
 
 func checkReason(reason string) error {
-	known := []string{sending.MaxAttempts, sending.GivenUp, sending.NoRoom}
+	known := []string{sending.MaxAttempts, sending.GivenUp, sending.TooLargeForRetry}
 	if reason != "" && !slices.Contains(known, reason) {
 		return invalid("%.60q is no reason of dead letters: use %s", reason, strings.Join(known, ", "))
 	}
@@ -278,7 +278,7 @@ func (m *Service) DeadLetters(ctx context.Context, c *broker.Caller, group strin
 	}
 	page, err := m.browse.NextPage(ctx, c, s)
 	if err == nil {
-		err = m.browse.NoteLook(ctx, c, page.Items...)
+		err = m.browse.AuditBodyAccess(ctx, c, page.Items...)
 	}
 	return manage.Page[DeadLetter]{Items: deadLetters(s, page.Items), Next: page.Next, Missing: page.Missing}, m.ignoreMissingTopic(group, err)
 }
@@ -300,7 +300,7 @@ func (m *Service) allDead(ctx context.Context, c *broker.Caller, group string, f
 			p.End = min(p.End, s.Before[p.Shard][0])
 		}
 		if p.End > 0 && p.States[0].Of(s.OnlyState()) > 0 {
-			ends[p.Shard] = manage.Mark{p.End}
+			ends[p.Shard] = manage.CursorPosition{p.End}
 		}
 	}
 	if _, ok := m.catalog.Group(group); !ok && total == 0 {
@@ -340,10 +340,10 @@ func (m *Service) selectDead(
 func pin(q *browse.Scan, sel DeadLetterSelection) DeadLetterSelection {
 	sel.AsOf, sel.Letters = q.Before.String(), q.Letters
 	if q.Begin.Kind == manage.AtTime {
-		sel.From = manage.Moment(q.Begin.At).Format(time.RFC3339Nano)
+		sel.From = manage.TimeFromMillis(q.Begin.At).Format(time.RFC3339Nano)
 	}
 	if q.End.Kind == manage.AtTime {
-		sel.Until = manage.Moment(q.End.At).Format(time.RFC3339Nano)
+		sel.Until = manage.TimeFromMillis(q.End.At).Format(time.RFC3339Nano)
 	}
 	return sel
 }

@@ -41,7 +41,7 @@ var dismissOp = manage.Define("dismiss",
 			return manage.Part[struct{}]{}, err
 		}
 		n, err := s.Admin(s.Caller).Dismiss(ctx, in.Name, list)
-		return manage.Part[struct{}]{Next: manage.Mark{int64(res.Next)}, More: res.More, Total: int(n)}, err
+		return manage.Part[struct{}]{Next: manage.CursorPosition{int64(res.Next)}, More: res.More, Total: int(n)}, err
 	})
 
 // DismissDeadLetters takes new dead letters out of lists, counts and the alarm. They stay stored, and can still be sent again.

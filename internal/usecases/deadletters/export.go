@@ -45,7 +45,7 @@ func (m *Service) ExportDeadLetters(ctx context.Context, c *broker.Caller, group
 		return invalid("format is %.20q: it is jsonl or csv", format)
 	}
 	err = m.browse.Walk(ctx, c, s, func(p manage.Part[browse.Message]) error {
-		if err := m.browse.NoteLook(ctx, c, p.Items...); err != nil {
+		if err := m.browse.AuditBodyAccess(ctx, c, p.Items...); err != nil {
 			return err
 		}
 		for _, letter := range deadLetters(s, p.Items) {

@@ -29,7 +29,7 @@ type Timer struct {
 
 func describeTimers(s manage.Shard, l timers.List) (list []Timer) {
 	for _, t := range l.Timers {
-		list = append(list, Timer{manage.Ref{Shard: s.Name, Position: int64(t.Position)}, manage.Moment(t.Due), manage.Moment(t.Stored), t.Topic,
+		list = append(list, Timer{manage.Ref{Shard: s.Name, Position: int64(t.Position)}, manage.TimeFromMillis(t.Due), manage.TimeFromMillis(t.Stored), t.Topic,
 			t.Key, t.Keys, t.Size, t.Handle, t.Problem})
 	}
 	return list
@@ -51,7 +51,7 @@ type listing struct {
 // list merges the shards' parts into one page.
 func list[T any](
 	ctx context.Context, m *Service, c *broker.Caller, op manage.Op[listing, manage.Part[T]], p manage.Paging, kind admission.Kind, of string,
-	sortKey func(*T) (time.Time, manage.Mark),
+	sortKey func(*T) (time.Time, manage.CursorPosition),
 ) (manage.Page[T], error) {
 	at, err := manage.ParseCursor(p.Cursor)
 	if err := cmp.Or(m.manage.Admit(c, admission.View, kind.Named(of)), err); err != nil {
@@ -67,16 +67,18 @@ func list[T any](
 
 var timersOp = manage.DefineRead("timers", func(_ context.Context, s manage.Shard, in listing) (manage.Part[Timer], error) {
 	at := in.At[s.Name]
-	from := timer.Place{Due: at[0], Position: message.Position(at[1])}
+	from := timer.SortKey{Due: at[0], Position: message.Position(at[1])}
 	l, err := s.Admin(s.Caller).Timers(timers.Query{From: from, Topic: in.Of, Limit: in.Limit})
-	next := manage.Mark{l.Next.Due, int64(l.Next.Position)}
+	next := manage.CursorPosition{l.Next.Due, int64(l.Next.Position)}
 	return manage.Part[Timer]{Shard: s.Name, Items: describeTimers(s, l), Next: next, More: l.More, Total: l.Pending}, err
 })
 
 // Timers lists delayed messages, the next one first.
 func (m *Service) Timers(ctx context.Context, c *broker.Caller, q TimerQuery) (manage.Page[Timer], error) {
 	return list(ctx, m, c, timersOp, q.Paging, admission.Topic, q.Topic,
-		func(t *Timer) (time.Time, manage.Mark) { return t.Due, manage.Mark{t.Due.UnixMilli(), t.Position} })
+		func(t *Timer) (time.Time, manage.CursorPosition) {
+			return t.Due, manage.CursorPosition{t.Due.UnixMilli(), t.Position}
+		})
 }
 
 var timerOp = manage.DefineRead("timer", func(_ context.Context, s manage.Shard, position int64) (Timer, error) {

@@ -36,13 +36,13 @@ type TransactionQuery struct {
 
 func openTransactions(s manage.Shard, from int64, group string, limit int) manage.Part[Transaction] {
 	l := s.Admin(s.Caller).Transactions(message.Position(from-1), group, limit)
-	p := manage.Part[Transaction]{Shard: s.Name, Next: manage.Mark{max(from, int64(l.Next)+1)}, More: l.Next != 0, Total: l.Open}
+	p := manage.Part[Transaction]{Shard: s.Name, Next: manage.CursorPosition{max(from, int64(l.Next)+1)}, More: l.Next != 0, Total: l.Open}
 	for _, t := range l.Transactions {
 		p.Next[0] = max(p.Next[0], int64(t.Position)+1)
 		p.Items = append(p.Items, Transaction{
 			Ref: manage.Ref{Shard: s.Name, Position: int64(t.Position)}, Group: t.Group, Topic: t.Topic, ID: t.Key, Keys: t.Keys,
 			Offset: int64(t.Offset), Online: t.Online,
-			Checks: t.Checks, Stored: manage.Moment(t.Stored), NextCheck: manage.Moment(t.NextCheck), Problem: t.Problem,
+			Checks: t.Checks, Stored: manage.TimeFromMillis(t.Stored), NextCheck: manage.TimeFromMillis(t.NextCheck), Problem: t.Problem,
 		})
 	}
 	return p
@@ -56,7 +56,9 @@ var transactionsOp = manage.DefineRead("transactions",
 // Transactions lists open transactions, the oldest first.
 func (m *Service) Transactions(ctx context.Context, c *broker.Caller, q TransactionQuery) (manage.Page[Transaction], error) {
 	return list(ctx, m, c, transactionsOp, q.Paging, admission.Producer, q.Group,
-		func(t *Transaction) (time.Time, manage.Mark) { return t.Stored, manage.Mark{t.Position} })
+		func(t *Transaction) (time.Time, manage.CursorPosition) {
+			return t.Stored, manage.CursorPosition{t.Position}
+		})
 }
 
 var transactionOp = manage.DefineRead("transaction", func(_ context.Context, s manage.Shard, position int64) (Transaction, error) {
@@ -90,7 +92,7 @@ func (m *Service) EndTransaction(ctx context.Context, c *broker.Caller, at manag
 }
 
 var resumeOp = manage.Define("resume-transaction", func(ctx context.Context, s manage.Shard, position int64) (done struct{}, _ error) {
-	return done, manage.Blame(s.Admin(s.Caller).ResumeTransaction(ctx, message.Position(position)), refusal.NoTransaction)
+	return done, manage.WithDefaultReason(s.Admin(s.Caller).ResumeTransaction(ctx, message.Position(position)), refusal.NoTransaction)
 })
 
 // ResumeTransaction restarts the status checks with producers for a message in [message.TopicTransactionStale].

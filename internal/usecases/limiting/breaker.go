@@ -49,7 +49,7 @@ var (
 		return b, nil
 	})
 	operateBreakerOp = manage.Define("operate-breaker", func(_ context.Context, s manage.Shard, o breakerOrder) (struct{}, error) {
-		s.Breakers.Operate(o.Group, o.Open, s.Caller.User)
+		s.Breakers.RecordOperatorChange(o.Group, o.Open, s.Caller.User)
 		return struct{}{}, nil
 	})
 )
@@ -69,9 +69,9 @@ func (s *Service) Breaker(ctx context.Context, c *broker.Caller, group string) (
 	if err != nil {
 		return GroupBreaker{}, err
 	}
-	b := GroupBreaker{Group: group, Mode: breaker.Alarm, KeptOpen: breaker.KeptOpen(&g), History: []BreakerEvent{}}
-	if g.Attributes[breaker.AttributeMode] == breaker.Hold {
-		b.Mode = breaker.Hold
+	b := GroupBreaker{Group: group, Mode: breaker.ModeAlarm, KeptOpen: breaker.KeptOpen(&g), History: []BreakerEvent{}}
+	if g.Attributes[breaker.AttributeMode] == breaker.ModeHold {
+		b.Mode = breaker.ModeHold
 	}
 	shards, missing, err := breakerOp.All(ctx, s.Manage, c, group)
 	for _, shard := range shards {

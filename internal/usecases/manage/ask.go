@@ -37,7 +37,7 @@ func (q *question) ask(ctx context.Context, s Shard, into any, ask func(context.
 	told, err := ask(ctx)
 	switch {
 	case err != nil:
-		return Blame(err, refusal.NotOnline)
+		return WithDefaultReason(err, refusal.NotOnline)
 	case told.Code == protocol.RespConsumeMsgTimeout:
 		return refusal.New(refusal.ClientSilent, "client %s: %s", q.Client, told.Remark)
 	case told.Code != protocol.RespSuccess:
@@ -92,7 +92,7 @@ var runningOp = DefineRead("running", func(ctx context.Context, s Shard, q quest
 	r := Running{Properties: info.Properties, Queues: []HeldQueue{}, Threads: info.Jstack}
 	for id, h := range queues {
 		r.Queues = append(r.Queues,
-			HeldQueue{id.Topic, id.BrokerName, id.QueueId, h.Committed, h.Cached, h.CachedMin, h.Locked, Moment(h.LastPull), Moment(h.LastConsume)})
+			HeldQueue{id.Topic, id.BrokerName, id.QueueId, h.Committed, h.Cached, h.CachedMin, h.Locked, TimeFromMillis(h.LastPull), TimeFromMillis(h.LastConsume)})
 	}
 	slices.SortFunc(r.Queues, func(a, b HeldQueue) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Shard, b.Shard), cmp.Compare(a.Queue, b.Queue))
@@ -102,7 +102,7 @@ var runningOp = DefineRead("running", func(ctx context.Context, s Shard, q quest
 
 // Running asks a member of a group what it is doing, through the first shard that it is connected to.
 func (m *Service) Running(ctx context.Context, c *broker.Caller, group, client string, threads bool) (r Running, err error) {
-	for _, name := range m.router.Led() {
+	for _, name := range m.router.ShardsWithLeader() {
 		if r, err = runningOp.Admitted(ctx, m, c, admission.InspectClient, admission.Group.Named(group), name,
 			question{Group: group, Client: client, Threads: threads}); !refusal.Is(err, refusal.NotOnline) {
 			break

@@ -78,7 +78,7 @@ func (c *Caveats) Of(config *GroupConfig) (warnings []string) {
 	a := config.Attributes
 	add(!config.Consume || a[breaker.AttributeOpen] == "true", c.Hold)
 	add(a[limitconfig.Messages]+a[limitconfig.Bytes]+a[diskbudget.Attribute] != "", c.Limits)
-	add(a[breaker.AttributeMode] == breaker.Hold, c.Breaker)
+	add(a[breaker.AttributeMode] == breaker.ModeHold, c.Breaker)
 	add(config.RetryMax != entry.DefaultGroup("").RetryMaxTimes, c.Retries)
 	return warnings
 }
@@ -113,7 +113,7 @@ var caveatsOp = DefineRead("caveats", func(_ context.Context, s Shard, group str
 
 // Caveats asks the shards that have a leader for the caveats of a group. The caller has been admitted for that group.
 func (m *Service) Caveats(ctx context.Context, c *broker.Caller, group string) (all Caveats) {
-	parts, _ := caveatsOp.each(ctx, m, c, m.router.Led(), group) // the change that they accompany is made all the same
+	parts, _ := caveatsOp.each(ctx, m, c, m.router.ShardsWithLeader(), group) // the change that they accompany is made all the same
 	for _, p := range parts {
 		all.add(p)
 	}

@@ -62,9 +62,9 @@ func (m *Service) CatchUp(ctx context.Context, c *broker.Caller) error {
 	return nil
 }
 
-// Blame sets reason on a refusal of an [admin.Admin] that has none, because the classic protocol reports many mistakes as "system error".
+// WithDefaultReason sets reason on a refusal of an [admin.Admin] that has none, because the classic protocol reports many mistakes as "system error".
 // Refusals by limits keep their reason.
-func Blame(err error, reason refusal.Reason) error {
+func WithDefaultReason(err error, reason refusal.Reason) error {
 	if why, ok := errors.AsType[*refusal.Error](err); ok && why.Reason == refusal.Internal && why.Setting == "" {
 		return &refusal.Error{Reason: reason, Text: why.Text}
 	}

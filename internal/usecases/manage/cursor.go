@@ -10,11 +10,11 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 )
 
-// Mark is a position in one shard's part of a list.
-type Mark [2]int64
+// CursorPosition is a position in one shard's part of a list.
+type CursorPosition [2]int64
 
-// Cursor is a position in a list that is merged from several shards. It has one [Mark] for each shard.
-type Cursor map[string]Mark
+// Cursor is a position in a list that is merged from several shards. It has one [CursorPosition] for each shard.
+type Cursor map[string]CursorPosition
 
 // ParseCursor reads the field Next of a page. The empty text is the beginning of a list.
 func ParseCursor(text string) (Cursor, error) {
@@ -39,14 +39,14 @@ func (at Cursor) String() string {
 type Part[T any] struct {
 	Shard string
 	Items []T
-	Next  Mark // the position after the items
+	Next  CursorPosition // the position after the items
 	More  bool
 	Total int
 }
 
 // Merge merges the shards' parts into a page, and advances the cursor past the page. sortKey returns the time by which items are ordered,
 // and the position just before an item.
-func Merge[T any](parts []Part[T], missing []string, at Cursor, limit int, sortKey func(*T) (time.Time, Mark)) Page[T] {
+func Merge[T any](parts []Part[T], missing []string, at Cursor, limit int, sortKey func(*T) (time.Time, CursorPosition)) Page[T] {
 	page := Page[T]{Items: []T{}, Missing: missing}
 	for len(page.Items) < limit {
 		var first *Part[T]

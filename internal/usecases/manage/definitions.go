@@ -89,7 +89,7 @@ func (m *Service) Define(ctx context.Context, c *broker.Caller, r definitions.Re
 	}
 	err := d.store(ctx)
 	m.Settle(ctx)
-	return d.changes, Blame(err, refusal.InvalidParameter)
+	return d.changes, WithDefaultReason(err, refusal.InvalidParameter)
 }
 
 // definer plans and stores the changes of one request.

@@ -81,7 +81,7 @@ func (ch *GroupChange) store(ctx context.Context, s Shard, g entry.Group) (Group
 	g.Attributes = attributeEdits(g.Attributes, ch.Attributes)
 	err := s.admin().PutGroup(ctx, g)
 	g, _ = s.Group(g.Name)
-	return groupConfig(&g), Blame(err, refusal.InvalidParameter)
+	return groupConfig(&g), WithDefaultReason(err, refusal.InvalidParameter)
 }
 
 var createGroupOp = defineChange("create-group", func(ctx context.Context, s Shard, in Named[GroupChange]) (GroupConfig, error) {

@@ -15,7 +15,7 @@ var createPartitionedOp = defineChange("create-partitioned-topic", func(ctx cont
 	if _, exists := s.CatalogTopic(r.Topic); exists {
 		return done, refusal.New(refusal.Conflict, "topic %s exists already", r.Topic)
 	}
-	return done, Blame(s.admin().SetPartitions(ctx, &r), refusal.InvalidParameter)
+	return done, WithDefaultReason(s.admin().SetPartitions(ctx, &r), refusal.InvalidParameter)
 })
 
 // CreatePartitionedTopic creates a topic with a number of queues in all shards together. The reason Conflict says that it exists.
@@ -28,7 +28,7 @@ var addPartitionsOp = defineChange("add-partitions", func(ctx context.Context, s
 	if _, err := s.topicOn(r.Topic, ""); err != nil {
 		return done, err
 	}
-	return done, Blame(s.admin().SetPartitions(ctx, &r), refusal.InvalidParameter)
+	return done, WithDefaultReason(s.admin().SetPartitions(ctx, &r), refusal.InvalidParameter)
 })
 
 // AddPartitions adds queues to a topic until it has a number of partitions.

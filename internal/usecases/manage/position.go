@@ -7,13 +7,13 @@ import (
 	"github.com/metaqio/metaq/internal/base/units"
 )
 
-// Place is a position in a queue: the earliest or latest offset, a given offset, or a time.
-type Place struct {
+// QueuePosition is a position in a queue: the earliest or latest offset, a given offset, or a time.
+type QueuePosition struct {
 	Kind string // "", or one of the following
 	At   int64  // an offset, or ms since 1970
 }
 
-// The kinds of a [Place].
+// The kinds of a [QueuePosition].
 const (
 	Earliest = "earliest"
 	Latest   = "latest"
@@ -21,29 +21,29 @@ const (
 	AtTime   = "time"
 )
 
-// ParsePlace parses a queue position: earliest, latest, an offset, a time, or an age. field names the parameter in errors.
-func (m *Service) ParsePlace(field, text string) (Place, error) {
+// ParseQueuePosition parses a queue position: earliest, latest, an offset, a time, or an age. field names the parameter in errors.
+func (m *Service) ParseQueuePosition(field, text string) (QueuePosition, error) {
 	if text == "" || text == Earliest || text == Latest {
-		return Place{Kind: text}, nil
+		return QueuePosition{Kind: text}, nil
 	}
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 0 {
-		return Place{AtOffset, n}, nil
+		return QueuePosition{AtOffset, n}, nil
 	}
 	if t, err := time.Parse(time.RFC3339Nano, text); err == nil {
-		return Place{AtTime, max(t.UnixMilli(), 1)}, nil
+		return QueuePosition{AtTime, max(t.UnixMilli(), 1)}, nil
 	}
 	if t, err := units.ParseAge(text, time.UnixMilli(m.catalog.Admin(nil).Now()).UTC()); err == nil {
-		return Place{AtTime, max(t.UnixMilli(), 1)}, nil
+		return QueuePosition{AtTime, max(t.UnixMilli(), 1)}, nil
 	}
-	return Place{}, invalid("%s is %.60q: it is earliest, latest, an offset, a time like 2026-11-30T12:00:00Z, or an age like 90m or 2d",
+	return QueuePosition{}, invalid("%s is %.60q: it is earliest, latest, an offset, a time like 2026-11-30T12:00:00Z, or an age like 90m or 2d",
 		field, text)
 }
 
 // maxJSONMillis is the end of the year 9999: JSON has no later times.
 const maxJSONMillis = 253402300799999
 
-// Moment converts Unix milliseconds, which may come from a client, to a time that JSON can represent. It returns the zero time for ms <= 0.
-func Moment(ms int64) time.Time {
+// TimeFromMillis converts Unix milliseconds, which may come from a client, to a time that JSON can represent. It returns the zero time for ms <= 0.
+func TimeFromMillis(ms int64) time.Time {
 	if ms <= 0 {
 		return time.Time{}
 	}

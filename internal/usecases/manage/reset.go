@@ -94,7 +94,7 @@ type Move struct {
 type reset struct {
 	Reset
 	Of           offsetsOf
-	Place        Place
+	Place        QueuePosition
 	Broadcasters []string // the members that any shard knows, in a reset of a whole group
 }
 
@@ -235,7 +235,7 @@ func resetShard(ctx context.Context, s Shard, r reset) (moves shardMoves, _ erro
 	if err == nil && !r.DryRun && len(items) > 0 {
 		err = r.apply(ctx, s, items)
 	}
-	return moves, Blame(err, refusal.Conflict)
+	return moves, WithDefaultReason(err, refusal.Conflict)
 }
 
 var (
@@ -282,7 +282,7 @@ func (r *reset) run(ctx context.Context, m *Service, c *broker.Caller) (Moves, e
 		}
 	}
 	if moves.Future = r.Place.Kind == AtTime && r.Place.At > m.catalog.Admin(nil).Now(); moves.Future {
-		moves.Note = Moment(r.Place.At).Format(time.RFC3339) + " is in the future: the group skips all stored messages, and gets new ones at once"
+		moves.Note = TimeFromMillis(r.Place.At).Format(time.RFC3339) + " is in the future: the group skips all stored messages, and gets new ones at once"
 	}
 	return moves, nil
 }
@@ -294,7 +294,7 @@ func (m *Service) ResetOffsets(ctx context.Context, c *broker.Caller, group stri
 		action = admission.View
 	}
 	r.Topic, r.LikeGroup = m.StoredTopic(r.Topic), names.StoredGroup(r.LikeGroup)
-	to, err := m.ParsePlace("to", r.To)
+	to, err := m.ParseQueuePosition("to", r.To)
 	if err = cmp.Or(m.admitReset(c, action, group, &r), err, r.validate(group)); err != nil {
 		return Moves{}, err
 	}

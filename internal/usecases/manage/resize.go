@@ -105,12 +105,12 @@ func (t *Topic) Resizable() bool {
 // resizing returns the resize of a topic that is under way, or nil.
 func (m *Service) resizing(name string) *Resize {
 	t, _ := m.catalog.CatalogTopic(name)
-	stored, ok := m.catalog.Admin(resizer).Reshaping(&t)
+	stored, ok := m.catalog.Admin(resizer).ResizingOrDraining(&t)
 	if !ok {
 		return nil
 	}
 	r := m.resizeOf(&t, stored.Routes)
-	r.Step, r.KeepsOrder, r.Drain, r.Begun = stored.Step, !stored.Draining(), stored.Drain, Moment(stored.Begun)
+	r.Step, r.KeepsOrder, r.Drain, r.Begun = stored.Step, !stored.Draining(), stored.Drain, TimeFromMillis(stored.Begun)
 	return &r
 }
 

@@ -209,7 +209,7 @@ func (m *Service) guard(ctx context.Context, c *broker.Caller, t *entry.Topic, c
 }
 
 var auditDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, in Named[[]string]) (none struct{}, _ error) {
-	s.Audit.Note(ctx, s.Caller, audit.Change{Action: "discard pending", Kind: "topic", Name: in.Name, After: map[string]any{"pending": in.Request}})
+	s.Audit.RecordCompleted(ctx, s.Caller, audit.Change{Action: "discard pending", Kind: "topic", Name: in.Name, After: map[string]any{"pending": in.Request}})
 	return none, nil
 })
 

@@ -76,7 +76,7 @@ func (ch *TopicChange) apply(t entry.Topic) (*entry.Topic, error) {
 func (ch *TopicChange) store(ctx context.Context, s Shard, name string, edit admin.TopicEdit) (TopicConfig, error) {
 	remark, err := s.admin().EditTopic(ctx, name, ch.Shard, edit)
 	if err != nil {
-		return TopicConfig{}, Blame(err, refusal.InvalidParameter)
+		return TopicConfig{}, WithDefaultReason(err, refusal.InvalidParameter)
 	}
 	t, _ := s.CatalogTopic(name)
 	changed, ok := t.On(ch.Shard)
@@ -105,7 +105,7 @@ var createTopicOp = defineChange("create-topic", func(ctx context.Context, s Sha
 	switch t, err := s.topicOn(in.Name, only); {
 	case err == nil:
 		return TopicConfig{}, &refusal.Error{Reason: refusal.Conflict, Text: "topic " + in.Name + " exists already", Next: "change it, or choose another name"}
-	case only != "" && cmp.Or(admin.HomeOf(&t), in.Request.Attributes[entry.AttributeShard], only) != only:
+	case only != "" && cmp.Or(admin.HomeShardOf(&t), in.Request.Attributes[entry.AttributeShard], only) != only:
 		return TopicConfig{}, invalid("topic %s cannot be on %s: its attribute shard keeps it on another shard", in.Name, only)
 	}
 	n := s.Config().DefaultQueues

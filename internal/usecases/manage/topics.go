@@ -63,7 +63,7 @@ func stored(queues []admin.QueueStats) (messages int64) {
 // hosted finds a topic, unless all its messages are in another shard.
 func (s Shard) hosted(name string) (entry.Topic, bool) {
 	t, ok := s.Topic(name)
-	return t, ok && (cmp.Or(admin.HomeOf(&t), s.Name) == s.Name || stored(s.admin().Bounds(name)) > 0)
+	return t, ok && (cmp.Or(admin.HomeShardOf(&t), s.Name) == s.Name || stored(s.admin().Bounds(name)) > 0)
 }
 
 var topicSizesOp = DefineRead("topic-sizes", func(_ context.Context, s Shard, names []string) ([]TopicSummary, error) {
@@ -147,7 +147,7 @@ var topicOp = DefineRead("topic", func(ctx context.Context, s Shard, name string
 		TopicUsage: s.topicUsage(s.Sampler.Usage(name)[0]),
 	}
 	for _, q := range cut(bounds, &t.QueuesOmitted) {
-		t.Queues = append(t.Queues, Queue{s.Name, q.Queue, int64(q.Min), int64(q.Max), Moment(a.StoredAt(name, q.Queue, q.Max-1)), nil})
+		t.Queues = append(t.Queues, Queue{s.Name, q.Queue, int64(q.Min), int64(q.Max), TimeFromMillis(a.StoredAt(name, q.Queue, q.Max-1)), nil})
 	}
 	read := 0
 	_, err := a.Scan(ctx, &admin.Scan{Topic: name, Backward: true, UntilOffset: math.MaxInt64, Max: 32}, func(r *message.Record) bool {

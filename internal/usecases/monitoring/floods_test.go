@@ -32,10 +32,10 @@ func scrapeOfAFlood(t *testing.T) string {
 	}
 
 	for range 2 {
-		turn, err := b.Budget().Enter(t.Context(), diskbudget.Reader{Group: "G", Limit: 1000})
+		turn, err := b.Budget().Acquire(t.Context(), diskbudget.Reader{Group: "G", Limit: 1000})
 		require.NoError(t, err)
 		turn.Charge(1200)
-		turn.Leave()
+		turn.Release()
 	}
 	e := newExporter(b, Config{})
 	e.opts.Control = b

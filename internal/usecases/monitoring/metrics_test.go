@@ -98,7 +98,9 @@ func TestEveryFamilyOfEveryShardIsBounded(t *testing.T) {
 	e := newExporter(brokers[0], Config{MaxLags: 1, Top: 1})
 	e.opts.Brokers, e.opts.GRPC, e.opts.Kafka = slices.Values(brokers), oneCall{}, oneFetch{}
 	e.opts.Control = brokers[0]
-	e.opts.Protocols = func() []Protocol { return []Protocol{{Name: admission.Kafka, Closed: map[string]int64{"bad-request": 1}}} }
+	e.opts.Protocols = func() []Protocol {
+		return []Protocol{{Name: admission.Kafka, Closed: map[string]int64{"bad-request": 1}}}
+	}
 	require.NoError(t, brokers[0].Records.Write(t.Context(), importing.Imports.Put("east", importing.Import{}), backups.Table.Put(backups.Key, backups.Status{})))
 	e.opts.History = func() (diskBytes, errors int64) { return 1, 0 }
 	e.opts.Standby = func() []sample.Standby {

@@ -65,9 +65,9 @@ type check struct {
 // New creates a service.
 func New(o Options) *Service { return &Service{opts: o, checks: map[string]check{}} }
 
-// HoldOf returns the write block that says which sends a shard refuses during its removal.
-func HoldOf(r placement.Removal) *config.Hold {
-	h := &config.Hold{Removing: r.Since}
+// WriteBlockOf returns the write block that says which sends a shard refuses during its removal.
+func WriteBlockOf(r placement.Removal) *config.WriteBlock {
+	h := &config.WriteBlock{Removing: r.Since}
 	if r.Closed {
 		h.Topics = []string{"*"}
 	}
@@ -231,7 +231,7 @@ func (s *Service) drop(ctx context.Context, l placement.Layout, shard string) er
 		return err
 	}
 	for _, node := range status.Nodes {
-		if slices.Contains(l.Find(shard).Nodes, node.Address) && !node.Counts() {
+		if slices.Contains(l.Find(shard).Nodes, node.Address) && !node.IsHealthy() {
 			return fmt.Errorf("%s is not ready: start it, wait for it or remove it", node.Address)
 		}
 	}
@@ -241,6 +241,6 @@ func (s *Service) drop(ctx context.Context, l placement.Layout, shard string) er
 	if err := s.opts.Save(ctx, l.Without(shard)); err != nil {
 		return err
 	}
-	s.opts.Control.Audit.Note(ctx, server, audit.Change{Action: "remove", Kind: "shard", Name: shard})
+	s.opts.Control.Audit.RecordCompleted(ctx, server, audit.Change{Action: "remove", Kind: "shard", Name: shard})
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // Shrink implements [cluster.Options.Shrink]. It removes the named shard, or else the last shards of the layout.
-func (s *Service) Shrink(ctx context.Context, r cluster.Shrinking) (report string, waiting bool, err error) {
+func (s *Service) Shrink(ctx context.Context, r cluster.ShrinkRequest) (report string, waiting bool, err error) {
 	s.changing.Lock()
 	defer s.changing.Unlock()
 	l := s.opts.Layout()
@@ -54,7 +54,7 @@ func (s *Service) Shrink(ctx context.Context, r cluster.Shrinking) (report strin
 }
 
 // plan is the layout in which the named shard is being removed too, or else exactly the shards beyond the wanted number are.
-func (s *Service) plan(l placement.Layout, r cluster.Shrinking) placement.Layout {
+func (s *Service) plan(l placement.Layout, r cluster.ShrinkRequest) placement.Layout {
 	l = l.Clone()
 	for i := range l.Shards {
 		switch removal := &l.Shards[i].Removal; {

@@ -36,7 +36,7 @@ type ShardInfo struct {
 var shardOp = manage.DefineRead("shard", func(_ context.Context, s manage.Shard, _ struct{}) (ShardInfo, error) {
 	i, g := s.Info(), s.Gauges()
 	info := ShardInfo{
-		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: manage.Moment(i.Earliest),
+		Name: s.Name, LogBytes: i.LogMax - i.LogMin, Oldest: manage.TimeFromMillis(i.Earliest),
 		DiskSize: i.DiskTotal, DiskFree: i.DiskFree, DiskUse: i.DiskUse,
 		InRate: i.PutTPS[0], OutRate: i.GetTPS[0], Clients: g.Clients, Timers: g.Timers, Transactions: g.Transactions,
 	}

@@ -164,8 +164,8 @@ func (m *Service) adopt(ctx context.Context, from string, o broker.Orphans) erro
 	return m.catalog.Adopt(ctx, o)
 }
 
-// NoteFenced records that a node of a former cluster stops.
-func (m *Service) NoteFenced(ctx context.Context, cluster, address string) error {
+// RecordFenced records that a node of a former cluster stops.
+func (m *Service) RecordFenced(ctx context.Context, cluster, address string) error {
 	_, err := fencedOp.On(ctx, m.manage, clusterCaller(), m.manage.Control(), fencedNode{cluster, address})
 	return err
 }

@@ -29,7 +29,7 @@ Until "metaq access enable", the classic protocol accepts administration without
 Sending and consuming stay open until then to every classic client that can reach the server; over HTTP they need a token or key.`
 
 func newInit() *cobra.Command {
-	return cli.Calling(&cobra.Command{
+	return cli.SetupAPICommand(&cobra.Command{
 		Use: "init [NAME]", Short: "Make the first administrator, and print the password once", Example: "  metaq access init",
 		Long: "Makes the first administrator (default: admin). Run it on the server's machine, over loopback.\n\n" + fmt.Sprintf(afterInit, "NAME"),
 	}, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
@@ -38,7 +38,7 @@ func newInit() *cobra.Command {
 }
 
 func newRecover() *cobra.Command {
-	return cli.Calling(&cobra.Command{
+	return cli.SetupAPICommand(&cobra.Command{
 		Use: "recover DIR [NAME]", Short: "Let a locked-out administrator back in", Example: "  metaq access recover /var/lib/metaq",
 		Long: "Makes NAME (default: admin) an administrator with a new password, and ends that user's sessions, tokens and keys. The server keeps running.\n" +
 			"In place of a login it needs write access to the server's data folder DIR; in a cluster, to that of the node which leads the control shard.",
@@ -65,7 +65,7 @@ func makeAdministrator(ctx context.Context, c cli.Call, path string, in map[stri
 }
 
 func newLogin() *cobra.Command {
-	return cli.Calling(&cobra.Command{
+	return cli.SetupAPICommand(&cobra.Command{
 		Use: "login NAME", Short: "Sign in for 12 hours, and print the secret for $METAQ_TOKEN", Example: "  export METAQ_TOKEN=$(metaq access login team-shop)",
 		Long: "Signs in for 12 hours. It asks for the password on a terminal, and otherwise reads it from standard input.",
 	}, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
@@ -80,7 +80,7 @@ func newLogin() *cobra.Command {
 
 func newLogout() *cobra.Command {
 	cmd := &cobra.Command{Use: "logout [NAME]", Short: "End this session or, with a name, all sessions of that user", Example: "  metaq access logout\n  metaq access logout team-shop"}
-	return cli.Calling(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
 		if len(c.Args) > 0 {
 			return c.Change(ctx, http.MethodDelete, userPath(c.Args[0])+"/sessions", nil, c.Args[0]+" is signed out everywhere; API tokens stay valid")
 		}
@@ -96,7 +96,7 @@ type identity struct {
 
 func newWhoami() *cobra.Command {
 	cmd := &cobra.Command{Use: "whoami", Short: "Show your name and role", Example: "  metaq access whoami"}
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		var me identity
 		if err := c.Do(ctx, http.MethodGet, "/access", nil, &me); err != nil {
 			return err

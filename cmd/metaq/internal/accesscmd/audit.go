@@ -34,7 +34,7 @@ func newAuditList(name, path string) *cobra.Command {
 	}
 	user, limit := cmd.Flags().String("user", "", "only changes by this `USER`"), cmd.Flags().Int("limit", 50, "how many at most; 0: all")
 	id := cmd.Flags().String("id", "", "show only the change with this `ID`, in full")
-	return cli.Calling(cmd, cobra.MaximumNArgs(2), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.MaximumNArgs(2), func(ctx context.Context, c cli.Call) error {
 		if *id != "" {
 			return showChange(ctx, c, *id)
 		}

@@ -19,7 +19,7 @@ func newDenied() *cobra.Command {
 		Long: "Lists the refusals of the last day by address and reason, the latest first. While require-authentication is observe, these clients are still served.\n" +
 			"The list is in the memory of each shard's leader, so a restart or a new leader begins it again.",
 	}
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		var auth manage.Authentication
 		var list manage.Denials
 		if err := c.Do(ctx, http.MethodGet, "/access/mode", nil, &auth); err != nil {
@@ -52,7 +52,7 @@ func newClients() *cobra.Command {
 		Use: "clients [USER]", Short: "List connected clients with the user and key that each signs with", Example: "  metaq access clients shop",
 		Long: "Lists producers and consumers with the key of their last heartbeat. Keys are known unless require-authentication is false.",
 	}
-	return cli.Calling(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
 		path := "/clients?" + url.Values{"user": {append(c.Args, "")[0]}}.Encode()
 		return cli.PrintList(ctx, c, path, 0, []any{"USER", "KEY", "KIND", "GROUP", "CLIENT", "ADDRESS"}, func(k manage.Client) []any {
 			return []any{cli.OrDash(k.User), cli.OrDash(k.Key), k.Kind, cell(k.Group), cell(k.ID), k.Address}

@@ -22,7 +22,7 @@ func newEnable() *cobra.Command {
 	}
 	observe := cmd.Flags().Bool("observe", false, "refuse nobody, and list who would be refused in 'metaq access denied'")
 	force := cmd.Flags().Bool("force", false, "switch although active clients will be refused")
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		change := manage.AuthenticationChange{Mode: "true", Force: *force}
 		done := "authentication is required: every client needs a key"
 		if *observe {
@@ -80,7 +80,7 @@ func newDisable() *cobra.Command {
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		return cli.Confirm(cmd, *yes, "let everybody who reaches the server send and consume")
 	}
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		return c.Change(ctx, http.MethodPut, "/access/mode", manage.AuthenticationChange{Mode: "false"}, "classic clients need no credentials")
 	})
 }

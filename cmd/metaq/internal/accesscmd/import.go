@@ -22,7 +22,7 @@ func newImport() *cobra.Command {
 		Example: "  metaq access import conf/plain_acl.yml --dry-run\n  metaq access import conf/plain_acl.yml",
 	}
 	dryRun := cli.DryRunFlag(cmd)
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		text, err := cli.ReadText(cmd, c.Args[0])
 		if err != nil {
 			return err

@@ -24,7 +24,7 @@ func newKeyCreate() *cobra.Command {
 		Long: "Creates a key. Clients give the user's name as their access key, with this secret. A user has up to two keys, so that one can replace the other.",
 	}
 	secret := secretFlag(cmd)
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		given, err := secret(ctx)
 		if err != nil {
 			return err
@@ -71,7 +71,7 @@ func userFilter(args []string) string {
 
 func newKeyList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list [USER]", Short: "List keys, without their secrets", Example: "  metaq access key list shop"}
-	return cli.Calling(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
 		return cli.PrintList(ctx, c, "/keys"+userFilter(c.Args), 0, []any{"USER", "ID", "CREATED"}, func(k access.Key) []any {
 			return []any{k.User, k.ID, cli.Moment(k.Created.UnixMilli())}
 		})
@@ -83,7 +83,7 @@ func newKeyRevoke() *cobra.Command {
 		Use: "revoke USER ID", Short: "Revoke a key", Example: "  metaq access key revoke shop k3tq7mzp",
 		Long: "Revokes a key, also on open connections. `metaq access clients USER` shows who still uses it.",
 	}
-	return cli.Calling(cmd, cobra.ExactArgs(2), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(2), func(ctx context.Context, c cli.Call) error {
 		return c.Change(ctx, http.MethodDelete, cli.Path("users", c.Args[0], "keys", c.Args[1]), nil, "key revoked")
 	})
 }

@@ -19,7 +19,7 @@ import (
 )
 
 func newPassword() *cobra.Command {
-	return cli.Calling(&cobra.Command{
+	return cli.SetupAPICommand(&cobra.Command{
 		Use: "password [NAME]", Short: "Change your password, or generate a new one for another user", Example: "  metaq access password\n  metaq access password team-shop",
 		Long: "Sets a password and ends the user's sessions. For your own it asks for the old and the new one, or reads them as two lines of standard input.",
 	}, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) (err error) {

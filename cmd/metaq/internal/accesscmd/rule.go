@@ -31,7 +31,7 @@ func newRuleSet() *cobra.Command {
 	actions := f.StringSlice("actions", nil, "`ACTIONS`, with commas: pub, sub, create, update, delete, get, list or all")
 	sources := f.StringSlice("from", nil, "only for clients at these `ADDRESSES` or networks")
 	deny, policy := f.Bool("deny", false, "deny the actions"), f.String("policy", "custom", "`POLICY`: custom, or default for a rule that counts only where nothing else does")
-	return cli.Calling(cmd, cobra.MinimumNArgs(2), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.MinimumNArgs(2), func(ctx context.Context, c cli.Call) error {
 		if len(*actions) == 0 {
 			return cli.Usagef("give --actions, such as pub or pub,sub")
 		}
@@ -54,7 +54,7 @@ func newRuleSet() *cobra.Command {
 
 func newRuleList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list [USER]", Short: "List rules", Example: "  metaq access rule list shop"}
-	return cli.Calling(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
 		list, err := apiclient.All[access.UserRules](ctx, c.Client, "/rules"+userFilter(c.Args), 0)
 		if err != nil {
 			return err
@@ -76,7 +76,7 @@ func newRuleList() *cobra.Command {
 func newRuleDelete() *cobra.Command {
 	cmd := &cobra.Command{Use: "delete USER [RESOURCE]", Short: "Delete a user's rules for a resource, or all of them", Example: "  metaq access rule delete shop Topic:orders"}
 	policy, all := cmd.Flags().String("policy", "", "only of this `POLICY`: custom or default"), cmd.Flags().Bool("all", false, "for all resources")
-	return cli.Calling(cmd, cobra.RangeArgs(1, 2), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.RangeArgs(1, 2), func(ctx context.Context, c cli.Call) error {
 		resource := append(c.Args, "")[1]
 		if *all == (resource != "") {
 			return cli.Usagef("give either a resource such as Topic:orders, or --all")

@@ -21,7 +21,7 @@ func newToken() *cobra.Command {
 func newTokenCreate() *cobra.Command {
 	cmd := &cobra.Command{Use: "create NAME", Short: "Create an API token, and print it once", Example: "  metaq access token create deploy --scope developer --days 30"}
 	scope, days := cmd.Flags().String("scope", "viewer", "its highest "+roleUsage), cmd.Flags().Uint16("days", 90, "how many `DAYS` it is valid")
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		end := time.Now().AddDate(0, 0, int(*days))
 		return postForSecret(ctx, c, "/tokens", map[string]any{"name": c.Args[0], "scope": *scope, "expires": end}, "secret", "token valid until "+cli.Day(end).String())
 	})
@@ -29,7 +29,7 @@ func newTokenCreate() *cobra.Command {
 
 func newTokenList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List your API tokens; as an administrator, all", Example: "  metaq access token list"}
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		return cli.PrintList(ctx, c, "/tokens", 0, []any{"ID", "NAME", "USER", "SCOPE", "EXPIRES"}, func(t access.Token) []any {
 			return []any{t.ID, t.Name, t.User, t.Scope, cli.Moment(t.Expires.UnixMilli())}
 		})
@@ -38,7 +38,7 @@ func newTokenList() *cobra.Command {
 
 func newTokenRevoke() *cobra.Command {
 	cmd := &cobra.Command{Use: "revoke ID", Short: "Revoke an API token", Example: "  metaq access token revoke k3tq7mzp2xvb"}
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		return c.Change(ctx, http.MethodDelete, "/tokens/"+url.PathEscape(c.Args[0]), nil, "token revoked")
 	})
 }

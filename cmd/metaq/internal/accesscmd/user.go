@@ -34,7 +34,7 @@ func newUserAdd() *cobra.Command {
 	f := cmd.Flags()
 	role, email, owner := f.String("role", "viewer", userRoleUsage), f.String("email", "", emailUsage), f.String("owner", "", ownerUsage)
 	secret, rules := secretFlag(cmd), firstRuleFlags(cmd)
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		if *role != "service" {
 			if flag := slices.IndexFunc(serviceFlags, f.Changed); flag >= 0 {
 				return cli.Usagef("--%s is only for a service: add --role service", serviceFlags[flag])
@@ -55,7 +55,7 @@ func newUserAdd() *cobra.Command {
 var serviceFlags = []string{"owner", "secret-stdin", "pub", "sub", "group"}
 
 func newUserList() *cobra.Command {
-	return cli.Calling(&cobra.Command{Use: "list", Short: "List users", Example: "  metaq access user list"}, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(&cobra.Command{Use: "list", Short: "List users", Example: "  metaq access user list"}, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		return cli.PrintList(ctx, c, "/users", 0, []any{"USER", "ROLE", "E-MAIL", "DISABLED", "OWNER"}, func(u access.User) []any {
 			return []any{u.Name, u.Role, cli.OrDash(u.Email), u.Disabled, cli.OrDash(u.Owner)}
 		})
@@ -69,7 +69,7 @@ func newUserUpdate() *cobra.Command {
 		"role": f.String("role", "", userRoleUsage), "email": f.String("email", "", emailUsage), "owner": f.String("owner", "", ownerUsage),
 		"disabled": f.Bool("disabled", false, "end the user's sessions and suspend the tokens and keys; --disabled=false undoes it"),
 	}
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		maps.DeleteFunc(change, func(name string, _ any) bool { return !f.Changed(name) })
 		if len(change) == 0 {
 			return cli.Usagef("nothing to change: give --role, --email, --owner or --disabled")
@@ -82,7 +82,7 @@ func newUserRemove() *cobra.Command {
 	cmd := &cobra.Command{Use: "remove NAME", Short: "Remove a user with all sessions, tokens, keys and rules", Example: "  metaq access user remove team-shop --yes"}
 	yes := cli.YesFlag(cmd)
 	cmd.PreRunE = func(_ *cobra.Command, args []string) error { return cli.Confirm(cmd, *yes, "remove user "+args[0]) }
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		return c.Change(ctx, http.MethodDelete, userPath(c.Args[0]), nil, "user removed; to be handed over: metaq application list --owner "+c.Args[0])
 	})
 }

@@ -21,7 +21,7 @@ func newWhy() *cobra.Command {
 	user, action := f.String("user", "", "the `USER`"), f.String("action", "", "the `ACTION`: pub, sub, create, update, delete, get or list")
 	topic, group := f.StringP("topic", "t", "", "the `TOPIC`"), f.StringP("group", "g", "", "the consumer `GROUP`")
 	from := f.String("from", "", "the client's IP `ADDRESS`, for rules with sources")
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		if *user == "" || *action == "" {
 			return cli.Usagef("give --user and --action; see %s --help", cmd.CommandPath())
 		}

@@ -33,12 +33,12 @@ func NewApplication() *cobra.Command {
 
 func newStep(name, short, method, suffix string) *cobra.Command {
 	cmd := &cobra.Command{Use: name + " KIND NAME", Short: short, Example: "  metaq application " + name + " topic shop-orders"}
-	return cli.Calling(cmd, kindAnd(1), func(ctx context.Context, c cli.Call) error { return show(ctx, c, method, pathOf(c.Args)+suffix, nil) })
+	return cli.SetupAPICommand(cmd, kindAnd(1), func(ctx context.Context, c cli.Call) error { return show(ctx, c, method, pathOf(c.Args)+suffix, nil) })
 }
 
 func newTransfer() *cobra.Command {
 	cmd := &cobra.Command{Use: "transfer KIND NAME OWNER", Short: "Hand an application over", Example: "  metaq application transfer topic shop-orders team-pay"}
-	return cli.Calling(cmd, kindAnd(2), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, kindAnd(2), func(ctx context.Context, c cli.Call) error {
 		return show(ctx, c, http.MethodPost, pathOf(c.Args)+"/transfer", map[string]string{"owner": c.Args[2]})
 	})
 }
@@ -48,14 +48,14 @@ func newList() *cobra.Command {
 	f := cmd.Flags()
 	kind, state := f.String("kind", "", "only topic, group, producer or subscription"), f.String("state", "", "only pending, approved, rejected or ended")
 	owner := f.String("owner", "", "only those of this `USER`")
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		return list(ctx, c, url.Values{"kind": {*kind}, "state": {*state}, "owner": {*owner}})
 	})
 }
 
 func newUnowned() *cobra.Command {
 	cmd := &cobra.Command{Use: "unowned", Short: "List what can be adopted, and when it expires", Example: "  metaq application unowned"}
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		return cli.PrintList(ctx, c, "/applications/unowned?limit=1000", 0, []any{"KIND", "NAME", "EXPIRES"}, func(r approval.Resource) []any {
 			return []any{r.Kind, r.Name, date(r.Expires)}
 		})

@@ -34,7 +34,7 @@ func NewApply() *cobra.Command {
 	cli.DurationInVar(f, &r.RetentionHours, "retention-hours", 0, time.Hour, "how long the topic keeps messages (default: the server's)")
 	f.BoolVar(&r.Broadcast, "broadcast", false, "each member of the group gets every message; needs --members")
 	adopt := f.Bool("adopt", false, "it exists already, and keeps its configuration")
-	return cli.Calling(cmd, kindAnd(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, kindAnd(1), func(ctx context.Context, c cli.Call) error {
 		if r.Purpose == "" || r.Rate == 0 {
 			return cli.Usagef("an application needs --purpose and --rate (messages a second); see metaq apply --help")
 		}
@@ -65,7 +65,7 @@ func NewApprove() *cobra.Command {
 		}
 		return kindAnd(1)(cmd, args)
 	}
-	return cli.Calling(cmd, args, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, args, func(ctx context.Context, c cli.Call) error {
 		if len(c.Args) == 0 {
 			return list(ctx, c, url.Values{"state": {string(approval.Pending)}})
 		}

@@ -20,7 +20,7 @@ func NewEnvironment() *cobra.Command {
 		Use: "environment", Short: "Say whether topics and groups are applied for, and by which rules",
 		Example: "  metaq environment set controlled --name production --yes\n  metaq environment set --file production.yaml --dry-run",
 	})
-	cmd.AddCommand(newEnvironmentSet(), cli.Calling(&cobra.Command{Use: "show", Short: "Show the environment and its rules", Example: "  metaq environment show"},
+	cmd.AddCommand(newEnvironmentSet(), cli.SetupAPICommand(&cobra.Command{Use: "show", Short: "Show the environment and its rules", Example: "  metaq environment show"},
 		cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 			var e approval.Environment
 			if err := c.Do(ctx, http.MethodGet, "/environment", nil, &e); err != nil {
@@ -41,7 +41,7 @@ func newEnvironmentSet() *cobra.Command {
 	name, link := f.String("name", "", "what it is called, like production"), f.String("url", "", "`URL` at which people reach this server, for links in refusals")
 	production := f.Bool("production", false, "show it in the colour of production (default: if it is controlled, or its name begins with prod)")
 	yes, dryRun := cli.YesFlag(cmd), cli.DryRunFlag(cmd)
-	return cli.Calling(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.MaximumNArgs(1), func(ctx context.Context, c cli.Call) error {
 		if len(c.Args) == 0 && *file+*name+*link == "" && !f.Changed("production") {
 			return cli.Usagef("nothing to set: give a mode (open, trial or controlled) or --file")
 		}

@@ -31,7 +31,7 @@ func New() *cobra.Command {
 func newStatus() *cobra.Command {
 	cmd := &cobra.Command{Use: "status", Short: "Show what the logs and the archive hold, and what waits for upload", Example: "  metaq archive status\n  metaq archive status --owners"}
 	owners := cmd.Flags().Bool("owners", false, "list the owners of topics in place of the shards")
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		var s archival.ArchiveStatus
 		if err := c.Do(ctx, http.MethodGet, "/archive", nil, &s); err != nil {
 			return err
@@ -67,7 +67,7 @@ func incomplete(missing []string) error {
 
 func newTopics() *cobra.Command {
 	cmd := &cobra.Command{Use: "topics", Short: "List what topics take on the disk and in the archive, large ones first", Example: "  metaq archive topics"}
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		header := []any{"TOPIC", "OWNER", "RETENTION", "ON DISK", "ARCHIVE", "OBJECTS", "INHERITED", "OLDEST"}
 		return cli.PrintList(ctx, c, "/archive/topics", 0, header, func(t archival.TopicSpace) []any {
 			oldest := cli.Moment(t.Oldest.UnixMilli())
@@ -84,7 +84,7 @@ func newGiveUp() *cobra.Command {
 		Example: "  metaq archive give-up --dry-run\n  metaq archive give-up --yes",
 	}
 	yes, dryRun := cli.YesFlag(cmd), cli.DryRunFlag(cmd)
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		var lost archival.GivenUp
 		if err := c.Do(ctx, http.MethodPost, "/archive/give-up", archival.GiveUpRequest{DryRun: true}, &lost); err != nil {
 			return err

@@ -32,7 +32,7 @@ func newDisown() *cobra.Command {
 
 func settling(cmd *cobra.Command, r archival.OwnerRequest, question, outcome string) *cobra.Command {
 	yes := cli.YesFlag(cmd)
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		if err := cli.Confirm(cmd, *yes, question); err != nil {
 			return err
 		}

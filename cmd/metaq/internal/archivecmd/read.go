@@ -61,7 +61,7 @@ func newRead() *cobra.Command {
 }
 
 // findObjects lists the objects at an address in the order of their logs. Those in the folders of other topics are left out.
-func findObjects(ctx context.Context, address, topic string) (from objectstore.Place, objects []string, err error) {
+func findObjects(ctx context.Context, address, topic string) (from objectstore.Store, objects []string, err error) {
 	if info, err := os.Stat(address); err == nil && !info.IsDir() {
 		address, objects = filepath.Dir(address), []string{filepath.Base(address)}
 	}
@@ -113,7 +113,7 @@ func (r *reader) forgetBefore(name string) {
 	r.folder = folder
 }
 
-func (r *reader) read(ctx context.Context, from objectstore.Place, name string) error {
+func (r *reader) read(ctx context.Context, from objectstore.Store, name string) error {
 	r.forgetBefore(name)
 	content, err := from.Get(ctx, name, object.MaxBytes)
 	if err != nil {

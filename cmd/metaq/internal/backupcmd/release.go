@@ -29,7 +29,7 @@ func newRelease() *cobra.Command {
 			if err := c.Do(ctx, http.MethodPost, "/backups/release", struct{}{}, &before); err != nil {
 				return err
 			}
-			if !before.Held() {
+			if !before.AwaitsRelease() {
 				cli.Done(cmd, "the copy from backup %s was released on %s", before.Backup, moment(before.Released))
 				return nil
 			}

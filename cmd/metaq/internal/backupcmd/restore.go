@@ -85,7 +85,7 @@ func report(cmd *cobra.Command, plan *archive.Plan, result *restore.Result, fold
 		cli.Done(cmd, "the node keeps the address in --join: name one that other nodes can reach if it is to grow")
 	}
 	cli.Done(cmd, "retention applies to restored messages too: raise retention-time before you start an old backup")
-	for _, line := range result.Holding() {
+	for _, line := range result.DescribeBlocked() {
 		cli.Done(cmd, "%s", line)
 	}
 }

@@ -44,7 +44,7 @@ func newConsume() *cobra.Command {
 		if o.Encoding, err = common.header(); err != nil {
 			return err
 		}
-		position, err := cli.ParsePlace(*from, time.Now())
+		position, err := cli.ParsePosition(*from, time.Now())
 		if err != nil {
 			return err
 		}

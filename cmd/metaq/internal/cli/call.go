@@ -16,8 +16,8 @@ type Call struct {
 	Format Format
 }
 
-// Calling sets up a command that calls the HTTP API: its argument check, the connection flags, --output, and the function to run.
-func Calling(cmd *cobra.Command, args cobra.PositionalArgs, run func(context.Context, Call) error) *cobra.Command {
+// SetupAPICommand sets up a command that calls the HTTP API: its argument check, the connection flags, --output, and the function to run.
+func SetupAPICommand(cmd *cobra.Command, args cobra.PositionalArgs, run func(context.Context, Call) error) *cobra.Command {
 	api, format := APIFlags(cmd), OutputFlag(cmd)
 	cmd.Args = Args(args)
 	cmd.RunE = withReport(format, func(cmd *cobra.Command, args []string) error {

@@ -20,7 +20,7 @@ func Parent(cmd *cobra.Command) *cobra.Command {
 }
 
 // NoCommand returns the error for an unknown subcommand.
-func NoCommand(word string) error { return Misformed(fmt.Errorf("there is no command %q", word)) }
+func NoCommand(word string) error { return NewFormError(fmt.Errorf("there is no command %q", word)) }
 
 // IsParent reports whether a command does nothing but lead to its sub-commands.
 func IsParent(cmd *cobra.Command) bool { return cmd.HasSubCommands() && len(Placeholders(cmd)) == 0 }
@@ -32,9 +32,9 @@ func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 		case err == nil:
 			return nil
 		case len(Placeholders(cmd)) == 0: // cobra would call the argument a command
-			return Misformed(fmt.Errorf("%s takes no arguments", cmd.CommandPath()))
+			return NewFormError(fmt.Errorf("%s takes no arguments", cmd.CommandPath()))
 		default:
-			return Misformed(err)
+			return NewFormError(err)
 		}
 	}
 }

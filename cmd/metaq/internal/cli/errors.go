@@ -21,5 +21,5 @@ type FormError struct{ error }
 
 func (e *FormError) Unwrap() error { return e.error }
 
-// Misformed returns a UsageError with a FormError.
-func Misformed(err error) error { return &UsageError{&FormError{err}} }
+// NewFormError returns a UsageError with a FormError.
+func NewFormError(err error) error { return &UsageError{&FormError{err}} }

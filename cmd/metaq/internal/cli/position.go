@@ -8,8 +8,8 @@ import (
 	"github.com/metaqio/metaq/client/admin"
 )
 
-// PlaceText parses a queue position (earliest, latest, an offset or a time), and returns it in the text form of the API.
-func PlaceText(text string, now time.Time) (string, error) {
+// PositionText parses a queue position (earliest, latest, an offset or a time), and returns it in the text form of the API.
+func PositionText(text string, now time.Time) (string, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); text == "earliest" || text == "latest" || err == nil && n >= 0 && n < 1e11 {
 		return text, nil
 	}
@@ -24,14 +24,14 @@ func PlaceText(text string, now time.Time) (string, error) {
 	return time.UnixMilli(min(max(ms, 0), lastMoment)).UTC().Format(time.RFC3339Nano), nil
 }
 
-// ParsePlace parses a queue position (earliest, latest, an offset or a time) for package admin.
-func ParsePlace(text string, now time.Time) (admin.Place, error) {
-	text, err := PlaceText(text, now)
-	return Place(text), err
+// ParsePosition parses a queue position (earliest, latest, an offset or a time) for package admin.
+func ParsePosition(text string, now time.Time) (admin.Place, error) {
+	text, err := PositionText(text, now)
+	return PositionFromText(text), err
 }
 
-// Place converts a queue position from the API's text form (earliest, latest, an offset or an RFC 3339 time) for package admin.
-func Place(text string) admin.Place {
+// PositionFromText converts a queue position from the API's text form (earliest, latest, an offset or an RFC 3339 time) for package admin.
+func PositionFromText(text string) admin.Place {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return admin.AtOffset(n)
 	}

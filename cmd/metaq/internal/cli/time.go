@@ -73,11 +73,11 @@ func commonZone(rows [][]any, column int) (zone string) {
 	return zone
 }
 
-// A ZoneNote announces the time zone for streamed output, which has no table heading to name the zone.
-type ZoneNote struct{ said string }
+// A ZoneAnnouncer announces the time zone for streamed output, which has no table heading to name the zone.
+type ZoneAnnouncer struct{ said string }
 
-// Say prints the zone of t, unless that zone was the last one printed.
-func (n *ZoneNote) Say(cmd *cobra.Command, t time.Time) {
+// Announce prints the zone of t, unless that zone was the last one printed.
+func (n *ZoneAnnouncer) Announce(cmd *cobra.Command, t time.Time) {
 	if zone := zoneOf(t); zone != n.said {
 		n.said = zone
 		fmt.Fprintln(cmd.ErrOrStderr(), "times are in", zone)

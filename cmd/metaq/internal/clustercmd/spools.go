@@ -17,7 +17,7 @@ func newSpools() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "spools", Short: "Show what nodes have kept for available topics in each partition, and what has become of it", Example: "  metaq cluster spools",
 	}
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		var r spooling.Report
 		if err := c.Do(ctx, http.MethodGet, "/cluster/spools", nil, &r); err != nil {
 			return err

@@ -22,7 +22,7 @@ type nodeSummary struct {
 	rate, logBytes int64
 }
 
-func (n *nodeSummary) isWell() bool { return n.Counts() && n.Problem == "" && !n.Leaving }
+func (n *nodeSummary) isWell() bool { return n.IsHealthy() && n.Problem == "" && !n.Leaving }
 
 // summarizeNodes gives each node the worst state of its replicas, and sorts those with a problem first.
 func summarizeNodes(status health.Status) []*nodeSummary {
@@ -97,7 +97,7 @@ func printTroubled(out io.Writer, shards []health.ShardStatus) {
 
 // troubleOf says what is wrong with a shard, or "".
 func troubleOf(s health.ShardStatus) string {
-	switch i := slices.IndexFunc(s.Nodes, func(n health.NodeStatus) bool { return !n.Counts() && !n.Spare }); {
+	switch i := slices.IndexFunc(s.Nodes, func(n health.NodeStatus) bool { return !n.IsHealthy() && !n.Spare }); {
 	case s.Lost:
 		return "is on no node any more: `metaq cluster rebalance` begins it anew, empty"
 	case s.Waiting != "":

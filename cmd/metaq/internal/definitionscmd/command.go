@@ -30,7 +30,7 @@ func newExport() *cobra.Command {
 		Long:    "Prints what `metaq definitions import` reads. It has no messages, offsets, passwords or keys.",
 		Example: "  metaq definitions export > metaq.yaml",
 	}
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		s, err := readState(ctx, c)
 		if err != nil {
 			return err
@@ -63,7 +63,7 @@ func newImport() *cobra.Command {
 	}
 	dryRun := cli.DryRunFlag(cmd)
 	renamed := cmd.Flags().StringToString("rename-shard", nil, "`OLD=NEW`: put what the file has on one shard on another")
-	cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		f, err := readFile(ctx, c, c.Args[0])
 		if err == nil {
 			err = f.renameShards(*renamed)

@@ -73,7 +73,7 @@ func newParquet() *cobra.Command {
 }
 
 // resolve checks the flags, and completes the options.
-func (f *parquetFlags) resolve(cmd *cobra.Command) (target objectstore.Place, err error) {
+func (f *parquetFlags) resolve(cmd *cobra.Command) (target objectstore.Store, err error) {
 	for _, name := range []string{"from", "until", "filter", "group", "bodies"} { // an unset variable of a script
 		if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
 			return nil, cli.Usagef("--%s is empty", name)

@@ -58,7 +58,7 @@ func (d *display) showProgress(ctx context.Context, e *export.Exporter) {
 	}
 }
 
-func (f *parquetFlags) run(ctx context.Context, cmd *cobra.Command, c *admin.Client, target objectstore.Place, format cli.Format) error {
+func (f *parquetFlags) run(ctx context.Context, cmd *cobra.Command, c *admin.Client, target objectstore.Store, format cli.Format) error {
 	d := &display{cmd: cmd, line: cli.NewStatusLine(cmd)}
 	f.Warn = func(text string) { d.print("warning: " + text) }
 	e, err := export.Open(ctx, c, target, f.Options)

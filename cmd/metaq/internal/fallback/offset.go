@@ -15,7 +15,7 @@ func PlanReset(ctx context.Context, c *admin.Client, group, topic string, r mana
 	if r.LikeGroup != "" {
 		plan, err = c.PlanClone(ctx, r.LikeGroup, group, topic)
 	} else {
-		plan, err = c.PlanReset(ctx, group, topic, cli.Place(r.To))
+		plan, err = c.PlanReset(ctx, group, topic, cli.PositionFromText(r.To))
 	}
 	plan = slices.DeleteFunc(plan, func(q admin.Reset) bool {
 		return r.Queue != nil && q.ID != *r.Queue || r.Shard != "" && q.Broker != r.Shard

@@ -31,7 +31,7 @@ type Replay struct {
 	Skip      int           // rows
 	Warn      func(text string)
 
-	location objectstore.Place
+	location objectstore.Store
 	files    []objectstore.File // not begun
 	file     objectstore.File
 	content  objectstore.Content // of file; nil between files

@@ -57,7 +57,7 @@ func (c *choice) parse(ids []string) (err error) {
 	}
 	for _, position := range []*string{&c.From, &c.Until} {
 		if *position != "" && err == nil {
-			*position, err = cli.PlaceText(*position, time.Now())
+			*position, err = cli.PositionText(*position, time.Now())
 		}
 	}
 	return err

@@ -20,7 +20,7 @@ func (r *resend) oneByOne(ctx context.Context, c *admin.Client) error {
 		flags.Changed("state") && r.State != browse.AllStates {
 		return fmt.Errorf("only ids and --from can choose dead letters here: %w", errNoStates)
 	}
-	list, err := pullLetters(ctx, c, r.group, r.ids, cli.Place(r.From))
+	list, err := pullLetters(ctx, c, r.group, r.ids, cli.PositionFromText(r.From))
 	if err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ func NewBreaker() *cobra.Command {
 	})
 	list := &cobra.Command{Use: "list", Short: "List the breakers that are not closed", Example: "  metaq breaker list"}
 	cmd.AddCommand(
-		cli.Calling(list, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+		cli.SetupAPICommand(list, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 			return cli.PrintList(ctx, c, "/breakers", 0, breakerHeader, breakerRow)
 		}),
 		newBreakerView("show", "Show the state of a group's breaker in each shard", breakerStates),
@@ -64,7 +64,7 @@ func breakerHistory(b *limiting.GroupBreaker) cli.Grid {
 
 func newBreakerView(verb, short string, grid func(*limiting.GroupBreaker) cli.Grid) *cobra.Command {
 	cmd := &cobra.Command{Use: verb + " GROUP", Short: short, Example: "  metaq breaker " + verb + " billing"}
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		var b limiting.GroupBreaker
 		if err := c.Do(ctx, http.MethodGet, cli.Path("groups", c.Args[0], "breaker"), nil, &b); err != nil {
 			return err
@@ -86,7 +86,7 @@ func newBreakerOpen() *cobra.Command {
 		Long: "Holds the delivery to a group until its breaker is closed. The members of a Kafka group lose their partitions meanwhile.\n" +
 			"Kafka's consumers that assign partitions themselves are not held.",
 	}
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		path := cli.Path("groups", c.Args[0], "breaker")
 		if err := c.Change(ctx, http.MethodPost, path+"/open", nil, fmt.Sprintf("the delivery to group %s is held", c.Args[0])); err != nil {
 			return err
@@ -100,7 +100,7 @@ func newBreakerOpen() *cobra.Command {
 
 func newBreakerClose() *cobra.Command {
 	cmd := &cobra.Command{Use: "close GROUP", Short: "Resume the delivery to a group", Example: "  metaq breaker close billing"}
-	return cli.Calling(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.ExactArgs(1), func(ctx context.Context, c cli.Call) error {
 		return c.Change(ctx, http.MethodPost, cli.Path("groups", c.Args[0], "breaker", "close"), nil, fmt.Sprintf("the breaker of group %s is closed", c.Args[0]))
 	})
 }

@@ -47,7 +47,7 @@ func filtered(path string, args []string) string {
 
 func newList() *cobra.Command {
 	cmd := &cobra.Command{Use: "list [KIND [NAME]]", Short: "List the limits of topics, groups and users", Example: "  metaq limit list\n  metaq limit list topic clicks"}
-	return cli.Calling(cmd, checkKind(cobra.MaximumNArgs(2)), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, checkKind(cobra.MaximumNArgs(2)), func(ctx context.Context, c cli.Call) error {
 		return cli.PrintList(ctx, c, filtered("/limits", c.Args), 0, header, func(l limiting.Limits) []any {
 			if l.Warning != "" {
 				cli.Warn(cmd, "group "+l.Name+": "+l.Warning)
@@ -98,7 +98,7 @@ func newSet() *cobra.Command {
 		cmd.Flags().String(f.name, "", f.usage)
 	}
 	_ = cmd.RegisterFlagCompletionFunc("importance", cli.Keywords(limitconfig.Low, limitconfig.Normal, limitconfig.High, none).Complete) // the flag exists
-	return cli.Calling(cmd, checkKind(cobra.ExactArgs(2)), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, checkKind(cobra.ExactArgs(2)), func(ctx context.Context, c cli.Call) error {
 		change, request := limiting.Change{}, map[string]string{}
 		for _, f := range limitFlags {
 			flag := cmd.Flags().Lookup(f.name)
@@ -130,7 +130,7 @@ func newSet() *cobra.Command {
 
 func newRemove() *cobra.Command {
 	cmd := &cobra.Command{Use: "remove KIND NAME", Short: "Remove all limits of a topic, group or user, and a topic's importance", Example: "  metaq limit remove topic clicks"}
-	return cli.Calling(cmd, checkKind(cobra.ExactArgs(2)), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, checkKind(cobra.ExactArgs(2)), func(ctx context.Context, c cli.Call) error {
 		return c.Change(ctx, http.MethodDelete, cli.Path("limits", c.Args[0], c.Args[1]), nil, fmt.Sprintf("%s %s has no limits", c.Args[0], c.Args[1]))
 	})
 }

@@ -20,7 +20,7 @@ func newSlowed() *cobra.Command {
 		Use: "slowed [KIND [NAME]]", Short: "List who was slowed within the last 10 minutes, by which limit, and for how long", Example: "  metaq limit slowed",
 	}
 	header := []any{"KIND", "NAME", "SLOWS", "LIMIT", "SHARD", "SHARE/S", "SINCE", "UNTIL", "DELAYED", "WAITED", "REFUSED", "DROPPED"}
-	return cli.Calling(cmd, checkKind(cobra.MaximumNArgs(2)), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, checkKind(cobra.MaximumNArgs(2)), func(ctx context.Context, c cli.Call) error {
 		return cli.PrintList(ctx, c, filtered("/limits/slowed", c.Args), 0, header, func(s limiting.Slowed) []any {
 			requests, allowed, until := "sends", size(s.Share), any(cli.Second(s.Last))
 			if s.Reads {
@@ -41,7 +41,7 @@ func newSlowed() *cobra.Command {
 
 func newDegradation() *cobra.Command {
 	cmd := &cobra.Command{Use: "degradation", Short: "Show how far each node has reduced other work to keep sends fast", Example: "  metaq limit degradation"}
-	return cli.Calling(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.NoArgs, func(ctx context.Context, c cli.Call) error {
 		var d limiting.Degradation
 		if err := c.Do(ctx, http.MethodGet, "/degradation", nil, &d); err != nil {
 			return err
@@ -71,7 +71,7 @@ func newPin() *cobra.Command {
 		Example: "  metaq limit pin 2\n  metaq limit pin auto",
 	}
 	check := func(_ *cobra.Command, args []string) error { return limiting.CheckStep(args[0]) }
-	return cli.Calling(cmd, cobra.MatchAll(cobra.ExactArgs(1), check), func(ctx context.Context, c cli.Call) error {
+	return cli.SetupAPICommand(cmd, cobra.MatchAll(cobra.ExactArgs(1), check), func(ctx context.Context, c cli.Call) error {
 		done := "each node chooses its step by how long sends wait"
 		if step, err := strconv.Atoi(c.Args[0]); err == nil {
 			done = fmt.Sprintf("all nodes stay at step %d: %s", step, limitconfig.StepText(step))

@@ -40,7 +40,7 @@ func (s *Service) admit(ctx context.Context, c *clients.Caller, w *Work) (admitt
 	}
 	load, tx := w.load(), s.src.Store.Begin()
 	admitted, err = tx.AdmitSend(&c.Identity, load)
-	tx.Pause()
+	tx.Unlock()
 	if admitted.Delay > 0 {
 		defer s.src.Node.Release(load.Memory)
 		if !period.Sleep(ctx, admitted.Delay) {

@@ -86,7 +86,7 @@ func (s *Service) Recover(ctx context.Context, c *clients.Caller) ([]string, err
 	if err := s.src.Store.Admit(&c.Identity, admission.Connect, admission.Client.Any()); err != nil {
 		return nil, err
 	}
-	if err := s.src.Store.Do(ctx, &entry.Note{What: "recover XA branches", Actor: c.Actor()}); err != nil {
+	if err := s.src.Store.Do(ctx, &entry.AuditRecord{What: "recover XA branches", Actor: c.Actor()}); err != nil {
 		return nil, err
 	}
 	all, xids := s.all(), []string{}

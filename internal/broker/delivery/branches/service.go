@@ -109,7 +109,7 @@ func (st *step) attempt(ctx context.Context, keepLeases bool, fill func(*step) e
 	}
 	batch := st.tx.Batch
 	if err != nil || batch.Empty() {
-		st.tx.Pause()
+		st.tx.Unlock()
 		unlock()
 		return err
 	}
@@ -140,7 +140,7 @@ func (st *step) count(done *shard.Batch) {
 // confirm replaces the entry by one that changes nothing, and makes the step return answer once that entry is stored.
 func (st *step) confirm(answer error) error {
 	st.tx.Batch.Reset()
-	st.tx.Batch.Command(&entry.Note{What: "refuse XA request", Detail: st.xid, Actor: st.caller.Actor()})
+	st.tx.Batch.Command(&entry.AuditRecord{What: "refuse XA request", Detail: st.xid, Actor: st.caller.Actor()})
 	st.answer = answer
 	return nil
 }

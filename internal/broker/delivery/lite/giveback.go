@@ -39,7 +39,7 @@ func (s *Service) DeadLetter(ctx context.Context, r *popping.Receipt) error {
 	name := queue.LiteQueue(string(r.Topic), r.Lite)
 	defer s.changed(string(r.Group), name)
 	return s.deadLetter(ctx, string(r.Group), name, sending.GivenUp, func(*pop.InOrder) (message.QueueOffset, bool) {
-		return r.Base, s.src.Pops.Held(r.Group, []byte(name), 0, r.Base, r.Time) == pop.HeldOut
+		return r.Base, s.src.Pops.LeaseState(r.Group, []byte(name), 0, r.Base, r.Time) == pop.LeaseActive
 	})
 }
 
@@ -69,7 +69,7 @@ func (s *Service) deadLetter(ctx context.Context, group, name, reason string, ch
 	}
 	s.store.Shard.RLock()
 	out, at, ok := find()
-	locations := s.src.Pops.Places(nil, []byte(group), []byte(name), 0)
+	locations := s.src.Pops.Locations(nil, []byte(group), []byte(name), 0)
 	s.store.Shard.RUnlock()
 	if !ok {
 		return nil
@@ -85,13 +85,13 @@ func (s *Service) deadLetter(ctx context.Context, group, name, reason string, ch
 		_, err = s.src.Sending.In(tx).Send(admission.Copied(), letter)
 	}
 	if !ok || err != nil {
-		tx.Pause()
+		tx.Unlock()
 		return err
 	}
 	tx.Durable = true
 	tx.Batch.Command(&entry.AckPops{Group: group, Topic: name, Items: []entry.Acked{{Time: out.Time, Base: at, Bits: 1}}})
 	if reason == sending.MaxAttempts {
-		if release := tx.HoldResets(group, name); release != nil { // a reset restarts the attempts by itself
+		if release := tx.BlockResets(group, name); release != nil { // a reset restarts the attempts by itself
 			defer release()
 			s.restartAttempts(tx, group, name, &out)
 		}
@@ -110,19 +110,19 @@ func (s *Service) restartAttempts(tx *store.Tx, group, name string, out *pop.InO
 	if rest.Bits == 0 {
 		return
 	}
-	last := entry.Place{}
-	for _, location := range s.src.Pops.Places(nil, []byte(group), []byte(name), 0)[1:] {
-		rest.Places, last = entry.AppendPlace(rest.Places, last, location), location
+	last := entry.Location{}
+	for _, location := range s.src.Pops.Locations(nil, []byte(group), []byte(name), 0)[1:] {
+		rest.Places, last = entry.AppendLocation(rest.Places, last, location), location
 	}
 	tx.Batch.Command(&entry.Pop{Group: group, Topic: name, Time: s.store.Now(), Order: true, Count: -1, Items: []entry.Popped{rest}})
 }
 
 // letter returns the dead letter of a message that was redelivered count times, and creates its topic. It is nil if the disk has damaged the message.
-func (s *Service) letter(ctx context.Context, group, reason string, at entry.Place, count int32) (*sending.Request, error) {
-	rec, err := s.store.Whole(queue.Entry{Position: at.Position, Size: at.Size})
+func (s *Service) letter(ctx context.Context, group, reason string, at entry.Location, count int32) (*sending.Request, error) {
+	rec, err := s.store.VerifiedRecord(queue.Entry{Position: at.Position, Size: at.Size})
 	if store.IsGone(err) {
 		s.store.Log.Error("a message that a group had not consumed is damaged, and given up", "group", group, "position", int64(at.Position), "error", err,
-			"see", store.WhereToLook)
+			"see", store.DoctorCommand)
 		return nil, nil
 	}
 	if err != nil {

@@ -120,7 +120,7 @@ func (r *receive) begin(ctx context.Context) error {
 
 func (r *receive) checkAlone(ctx context.Context) error {
 	tx := r.store.Begin()
-	defer tx.Pause()
+	defer tx.Unlock()
 	return r.check(ctx, tx, r.src.Popping.In(tx, nil))
 }
 
@@ -167,8 +167,8 @@ func (r *receive) round(ctx context.Context) (_ Result, exhausted bool, err erro
 		r.table.release(f, true, 0)
 	}
 	tx.Batch.Done = func(b *shard.Batch) {
-		r.store.Landed(b)
-		r.src.Popping.Landed(b, n.result.Popped, nil)
+		r.store.BatchCompleted(b)
+		r.src.Popping.CompleteBatch(b, n.result.Popped, nil)
 	}
 	stored := tx.Commit(context.WithoutCancel(ctx)) // the claims need the outcome
 	n.settle(stored == nil)
@@ -218,9 +218,9 @@ func (n *round) pop(f *feed) error {
 		n.table.release(f, false, 0)
 		return err
 	case got.Held: // a breaker learns of the failures in other feeds only if the round goes on
-		n.full, n.result.blockedFor, n.blocked = !n.pass.BreakerHolds(g), got.Patience(time.Hour), append(n.blocked, f)
+		n.full, n.result.blockedFor, n.blocked = !n.pass.BreakerBlocks(g), got.MaxWait(time.Hour), append(n.blocked, f)
 	case got.Idle() && got.Blocked != 0: // a probe passes over retries
-		n.table.release(f, false, got.Patience(time.Hour))
+		n.table.release(f, false, got.MaxWait(time.Hour))
 	case got.Taken() == 0:
 		n.result.More = got.More && q.Only == popping.Ask
 		n.full = n.result.More

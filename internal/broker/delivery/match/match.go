@@ -45,9 +45,9 @@ type Scan struct {
 
 // Picker selects the messages for the answers to pulls and pops. It belongs to the owner of a Tx.
 type Picker struct {
-	Entries []queue.Entry    // the result of the last selection
-	Scanned int              // bytes that filters have looked at; the owner sets it to 0 for each pass
-	Turn    *diskbudget.Turn // charged for the disk reads of filters; nil: the server is charged
+	Entries []queue.Entry      // the result of the last selection
+	Scanned int                // bytes that filters have looked at; the owner sets it to 0 for each pass
+	Turn    *diskbudget.Permit // charged for the disk reads of filters; nil: the server is charged
 
 	store   *store.Store
 	tx      *store.Tx
@@ -247,7 +247,7 @@ func (c *chosen) match(run []int, hot bool) (end int, err error) {
 		wanted := q.Filter.MatchProperties(r.Properties)
 		if split {
 			v := q.decide(c.found[i].Offset, r.Properties, wanted)
-			if q.Held, wanted = v == Hold, v == Deliver; q.Held {
+			if q.Held, wanted = v == StopBefore, v == Deliver; q.Held {
 				return i, nil
 			}
 		}
@@ -274,7 +274,7 @@ type Verdict byte
 const (
 	Deliver Verdict = iota
 	Skip
-	Hold // the scan stops before the message
+	StopBefore // the scan stops before the message
 )
 
 // decide says what a pull of a split group does with the message at an offset, which its filter wants or not.
@@ -282,7 +282,7 @@ func (q *Scan) decide(off message.QueueOffset, props []byte, wanted bool) Verdic
 	switch {
 	case !wanted:
 		if q.isForRival(props) {
-			return Hold
+			return StopBefore
 		}
 		return Skip
 	case q.Claim == nil:

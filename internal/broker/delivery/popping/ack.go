@@ -102,20 +102,20 @@ func (p *Pass) receipts(r *Receipt) (d *store.Topic, name string, err error) {
 func (p *Pass) isLeased(r *Receipt, d *store.Topic, off message.QueueOffset, now int64) (bool, error) {
 	q := d.Queues.Queues[r.Queue]
 	if off < q.Min() || off >= q.End() {
-		if h := p.pops.Held(r.Group, d.Name, r.Queue, off, r.Time); h == pop.HeldOut { // retention has given it up, the group has it
+		if h := p.pops.LeaseState(r.Group, d.Name, r.Queue, off, r.Time); h == pop.LeaseActive { // retention has given it up, the group has it
 			return true, nil
 		}
 		return false, refusal.New(refusal.BadReceipt, "offset is illegal, key:%s %s@%d, commit:%d, store:%d~%d", r.Group, d.Name, r.Queue, off, q.Min(), q.End())
 	}
-	switch h := p.pops.Held(r.Group, d.Name, r.Queue, off, r.Time); {
-	case h == pop.HeldOut:
+	switch h := p.pops.LeaseState(r.Group, d.Name, r.Queue, off, r.Time); {
+	case h == pop.LeaseActive:
 		return true, nil
-	case h == pop.HeldOther:
+	case h == pop.LeaseOfOtherPop:
 		return false, refusal.New(refusal.BadReceipt, "the receipt is not for message %d of queue %d of %s as group %s has it now: it is part of a prepared XA branch, or it was popped again since, or the receipt is forged",
 			off, r.Queue, d.Name, r.Group)
-	case h == pop.HeldEnded && r.Flags&Renewed != 0:
+	case h == pop.LeaseExpired && r.Flags&Renewed != 0:
 		return false, refusal.New(refusal.BadReceipt, "the receipt for message %d of queue %d of %s is over: the server has stopped renewing it, and the message comes again", off, r.Queue, d.Name)
-	case h == pop.HeldEnded && now < r.Time+r.Invisible:
+	case h == pop.LeaseExpired && now < r.Time+r.Invisible:
 		return false, refusal.New(refusal.BadReceipt, "the receipt for message %d of queue %d of %s is over: its time (invisibleTime) was made shorter, and it comes again", off, r.Queue, d.Name)
 	case r.Time+r.Invisible <= now && r.Flags&Renewed == 0:
 		return false, refusal.New(refusal.BadReceipt, "the receipt for message %d of queue %d of %s is over: the message was popped at %d for %d ms (invisibleTime), and it is %d",

@@ -13,7 +13,7 @@ import (
 func TestReceiptsLeaveNoNames(t *testing.T) {
 	st := storetest.Open(t, storetest.Topic("T"), storetest.Group("G"))
 	p := &Pass{Service: &Service{store: st}, tx: st.Begin()}
-	defer p.tx.Pause()
+	defer p.tx.Unlock()
 	require.Equal(t, message.PopRetryTopicV2("G", "T"), string(p.topicOf([]byte("G"), []byte("T"), PopRetryV2)))
 	p.topicOf([]byte("X"), []byte("T"), PopRetryV2)
 	p.topicOf([]byte("G"), []byte("X"), PopRetryV2)

@@ -19,11 +19,11 @@ const aheadEntries = 4096
 // Warm loads from the disk what a pop needs, for at least one queue. The caller then repeats the pop in a pass. [diskbudget.ErrLimited]
 // means that the group got no permit to read the disk.
 func (s *Service) Warm(ctx context.Context, r *Request) error {
-	permit, err := s.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
+	permit, err := s.store.GroupPermit(ctx, string(r.Group), diskbudget.Poll)
 	if err != nil {
 		return err
 	}
-	defer permit.Leave()
+	defer permit.Release()
 	if done, err := s.warmFIFO(ctx, r, permit); done {
 		return err
 	}
@@ -52,17 +52,17 @@ func (s *Service) Warm(ctx context.Context, r *Request) error {
 	return nil
 }
 
-// AwaitTurn waits until the group may read the disk again. Waiting before the pop uses up no lease time. The errors are those of Warm.
-func (s *Service) AwaitTurn(ctx context.Context, r *Request) error {
-	permit, err := s.store.GroupTurn(ctx, string(r.Group), diskbudget.Poll)
+// AwaitDiskPermit waits until the group may read the disk again. Waiting before the pop uses up no lease time. The errors are those of Warm.
+func (s *Service) AwaitDiskPermit(ctx context.Context, r *Request) error {
+	permit, err := s.store.GroupPermit(ctx, string(r.Group), diskbudget.Poll)
 	if err == nil {
-		permit.Leave()
+		permit.Release()
 	}
 	return err
 }
 
 // beginCold begins a pass that may read the disk.
-func (s *Service) beginCold(permit *diskbudget.Turn) *Pass {
+func (s *Service) beginCold(permit *diskbudget.Permit) *Pass {
 	tx := s.store.Begin()
 	picker := match.NewPicker(s.store, tx)
 	picker.Turn = permit
@@ -72,7 +72,7 @@ func (s *Service) beginCold(permit *diskbudget.Turn) *Pass {
 // storeCold writes the result of a pass that has read the disk. It releases the disk permit first, so that a shard that cannot commit does
 // not block the reads of other shards.
 func (p *Pass) storeCold(ctx context.Context, commands ...entry.Command) error {
-	p.picker.Turn.Leave()
+	p.picker.Turn.Release()
 	return p.store.Do(ctx, commands...)
 }
 
@@ -102,7 +102,7 @@ type coldPop struct {
 
 // findColdPop finds the first queue for which a pop needs the disk, and releases the state lock. It returns nil if there is none.
 func (p *Pass) findColdPop(r *Request) (*coldPop, error) {
-	defer p.tx.Pause()
+	defer p.tx.Unlock()
 	q, err := p.checkPop(r)
 	if err != nil {
 		return nil, err

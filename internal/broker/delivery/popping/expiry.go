@@ -166,7 +166,7 @@ func (s *Service) postponeFailed(ctx context.Context) failureHandler {
 
 // backOff postpones the redelivery of a message that has failed. It returns err if the error is not specific to that message.
 func (s *Service) backOff(ctx context.Context, e *pop.Ended, err error) error {
-	if ctx.Err() != nil || store.ConcernsAll(err) {
+	if ctx.Err() != nil || store.AffectsShard(err) {
 		return err
 	}
 	pause := s.returns.Failed(e.Place.Position, s.store.Now())
@@ -178,7 +178,7 @@ func (s *Service) backOff(ctx context.Context, e *pop.Ended, err error) error {
 // logDamaged logs that a group loses a message because its record is damaged.
 func (s *Service) logDamaged(e *pop.Ended, err error) {
 	s.store.Log.Error("a message that a group had not consumed is damaged, and given up", "group", e.Group, "topic", e.Topic, "queue", e.Queue,
-		"offset", int64(e.Offset), "position", int64(e.Place.Position), "error", err, "see", store.WhereToLook)
+		"offset", int64(e.Offset), "position", int64(e.Place.Position), "error", err, "see", store.DoctorCommand)
 }
 
 // returnAll stores the outcome of as many redeliveries, found in the given term, as fit into an entry.
@@ -193,7 +193,7 @@ func (s *Service) returnAll(ctx context.Context, term uint64, found []redelivery
 			}
 			continue
 		}
-		if limit -= int(r.Place.Size) + sending.CopyRoom; limit < 0 && len(list) > 0 {
+		if limit -= int(r.Place.Size) + sending.CopyOverhead; limit < 0 && len(list) > 0 {
 			break
 		}
 		list = append(list, r)
@@ -294,7 +294,7 @@ func (s *Service) planRedelivery(ctx context.Context, r redelivery) (redelivery,
 		r.stays = e.Queued && !s.abandons(e.Group, e.Topic) // it is kept with the offsets and the messages behind it
 		return r, nil                                       // nobody is left who wants it
 	}
-	rec, err := s.store.Whole(queue.Entry{Position: e.Place.Position, Size: e.Place.Size})
+	rec, err := s.store.VerifiedRecord(queue.Entry{Position: e.Place.Position, Size: e.Place.Size})
 	if err == nil && (string(rec.Topic) != e.Topic || rec.QueueID != e.Queue || rec.QueueOffset != e.Offset) {
 		err = fmt.Errorf("%w: there is message %d of queue %d of %s", commitlog.ErrDamaged, rec.QueueOffset, rec.QueueID, rec.Topic)
 	}
@@ -312,7 +312,7 @@ func (s *Service) planRedelivery(ctx context.Context, r redelivery) (redelivery,
 		to = message.PopRetryTopicV2(e.Group, origin)
 	}
 	if len(to) > message.MaxLongTopic {
-		reason = sending.NoRoom
+		reason = sending.TooLargeForRetry
 	}
 	if r.givenUp {
 		reason = sending.GivenUp
@@ -320,7 +320,7 @@ func (s *Service) planRedelivery(ctx context.Context, r redelivery) (redelivery,
 	if message.IsDLQTopic(e.Topic) {
 		rec.ReconsumeTimes = 0 // those were the attempts of the group that gave it up
 	}
-	if r.failed = !e.Uncounted && !r.givenUp; r.failed && s.breakers.Holds(&g) {
+	if r.failed = !e.Uncounted && !r.givenUp; r.failed && s.breakers.Blocks(&g) {
 		spared := *e
 		spared.Uncounted = true
 		e, r.Ended = &spared, &spared

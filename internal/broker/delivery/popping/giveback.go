@@ -37,7 +37,7 @@ func (s *Service) Failed(ctx context.Context, r Receipt, report failure.Report) 
 	if len(list) == 0 { // it is of an ordered pop, or the receipt is over
 		return false, nil
 	}
-	rec, err := s.store.Whole(queue.Entry{Position: list[0].Place.Position, Size: list[0].Place.Size})
+	rec, err := s.store.VerifiedRecord(queue.Entry{Position: list[0].Place.Position, Size: list[0].Place.Size})
 	if err != nil {
 		return false, nil //nolint:nilerr // the end of the lease deals with a message that cannot be read
 	}

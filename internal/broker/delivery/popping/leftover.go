@@ -94,11 +94,11 @@ func (s *Service) readLeftOver(ctx context.Context, l *leftOver, n int, copyOf f
 	}
 	limit := min(returnBytes, s.store.Shard.MaxBatch()/2)
 	for i, e := range entries {
-		if limit -= int(e.Size) + sending.CopyRoom; limit < 0 && i > 0 || s.returns.Waits(e.Position, s.store.Now()) {
+		if limit -= int(e.Size) + sending.CopyOverhead; limit < 0 && i > 0 || s.returns.Waits(e.Position, s.store.Now()) {
 			break
 		}
 		r := redelivery{Ended: l.asEnded(e)}
-		rec, err := s.store.Whole(e)
+		rec, err := s.store.VerifiedRecord(e)
 		if store.IsGone(err) {
 			s.logDamaged(r.Ended, err)
 			list = append(list, r)
@@ -117,5 +117,5 @@ func (s *Service) readLeftOver(ctx context.Context, l *leftOver, n int, copyOf f
 
 // asEnded describes a message of the queue as an ended lease, so that it can be redelivered.
 func (l *leftOver) asEnded(e queue.Entry) *pop.Ended {
-	return &pop.Ended{Group: l.group, Topic: l.retry, Queue: l.queue.ID(), Offset: e.Offset, Place: entry.Place{Position: e.Position, Size: e.Size}}
+	return &pop.Ended{Group: l.group, Topic: l.retry, Queue: l.queue.ID(), Offset: e.Offset, Place: entry.Location{Position: e.Position, Size: e.Size}}
 }

@@ -22,8 +22,8 @@ func (p *Pass) SpendsAttempt(r *Request, g *entry.Group, o *pop.InOrder) bool {
 	return p.spendsAttempt(w.cursor(PopTopic, 0), g, o)
 }
 
-// BreakerHolds reports whether a circuit breaker blocks the delivery to a group.
-func (p *Pass) BreakerHolds(g *entry.Group) bool { return p.breakers.Holds(g) }
+// BreakerBlocks reports whether a circuit breaker blocks the delivery to a group.
+func (p *Pass) BreakerBlocks(g *entry.Group) bool { return p.breakers.Blocks(g) }
 
 // OnOrderedChange sets a function that is called when an acknowledgement, or a new invisible time, of an ordered pop is stored. It must not
 // block. REQUIRES: the service is not in use yet.

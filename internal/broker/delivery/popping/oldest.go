@@ -16,9 +16,9 @@ func (s *Service) Unacknowledged(group, topic string) (leased, inOrder int, olde
 	return s.pops.Unacknowledged(group, topic)
 }
 
-// Lent reports whether a group has popped a message and not acknowledged it. REQUIRES: the state lock, shared.
-func (s *Service) Lent(group string, r *message.Record) bool {
-	return !s.Waits(group, r) && s.pops.Held([]byte(group), r.Topic, r.QueueID, r.QueueOffset, 0) != pop.NotHeld
+// IsLeased reports whether a group has popped a message and not acknowledged it. REQUIRES: the state lock, shared.
+func (s *Service) IsLeased(group string, r *message.Record) bool {
+	return !s.Waits(group, r) && s.pops.LeaseState([]byte(group), r.Topic, r.QueueID, r.QueueOffset, 0) != pop.LeaseNone
 }
 
 // Waits reports whether a message is queued, without a lease, in its message group. REQUIRES: the state lock, shared.

@@ -36,14 +36,14 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 		return
 	}
 	// Behind a reset to the same offset, the command would count and skip the acknowledged messages.
-	release := p.tx.HoldResets(q.group.Name, d.Config.Name)
+	release := p.tx.BlockResets(q.group.Name, d.Config.Name)
 	if release == nil {
 		q.blockedUntil(q.got.Time + resetPauseMillis)
 		q.got.Rest++
 		return
 	}
 	before := len(q.got.offsets)
-	locations := p.pops.Places(nil, q.Group, d.Name, id)
+	locations := p.pops.Locations(nil, q.Group, d.Name, id)
 	for i, rest := 0, o.Left; rest != 0; i, rest = i+1, rest&(rest-1) {
 		q.got.take(queue.Entry{Offset: o.Base + message.QueueOffset(bits.TrailingZeros64(rest)), Position: locations[i].Position, Size: locations[i].Size})
 	}
@@ -52,9 +52,9 @@ func (p *Pass) popAgain(q *attempt, kind Kind, d *store.Topic, id int32, at mess
 		count++
 	}
 	start := len(p.locations)
-	last := entry.Place{}
+	last := entry.Location{}
 	for _, at := range locations {
-		p.locations = entry.AppendPlace(p.locations, last, at)
+		p.locations = entry.AppendLocation(p.locations, last, at)
 		last = at
 	}
 	p.command.Items = append(p.command.Items, entry.Popped{Queue: id, From: at, Next: o.Next, Base: o.Base, Bits: o.Left, Places: p.locations[start:]})
@@ -93,7 +93,7 @@ func (s *Service) spendsAttempt(c *cursor, g *entry.Group, o *pop.InOrder) bool 
 			s.breakers.Failed(g.Name, breaker.Failure{First: o.Count == 0, Delivered: o.Time})
 		}
 	}
-	return !s.breakers.Holds(g)
+	return !s.breakers.Blocks(g)
 }
 
 // blockedUntil records the time, in ms, at which a blocked queue may have messages again.

@@ -175,7 +175,7 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 	w.recordUse(q.Request, q.got.Time)
 	q.got.signals = w.signals.Load()
 	if served, err := p.popFIFO(q); err != nil {
-		p.Spare(q.got)
+		p.Recycle(q.got)
 		return nil, err
 	} else if served {
 		return p.counted(q), nil
@@ -198,7 +198,7 @@ func (p *Pass) pop(q *attempt) (*Popped, error) {
 	}
 	w.mu.Unlock()
 	if q.got.count == 0 && q.cold != nil {
-		p.Spare(q.got)
+		p.Recycle(q.got)
 		return nil, q.cold
 	}
 	return p.counted(q), nil
@@ -422,11 +422,11 @@ func (p *Pass) addToAnswer(q *attempt, kind Kind, id int32, from, next message.Q
 	for at < len(got.offsets) {
 		item := entry.Popped{Queue: id, From: from, Next: next, Base: got.offsets[at]}
 		locations := len(p.locations)
-		before := entry.Place{}
+		before := entry.Location{}
 		for ; at < len(got.offsets) && got.offsets[at] < item.Base+64; at++ {
 			item.Bits |= 1 << (got.offsets[at] - item.Base)
-			location := entry.Place{Position: got.entries[at].Position, Size: got.entries[at].Size}
-			p.locations = entry.AppendPlace(p.locations, before, location)
+			location := entry.Location{Position: got.entries[at].Position, Size: got.entries[at].Size}
+			p.locations = entry.AppendLocation(p.locations, before, location)
 			before = location
 		}
 		if at < len(got.offsets) {

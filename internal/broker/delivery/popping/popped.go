@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Popped is the result of a pop. It belongs to the pass that made it, until [Pass.Spare].
+// Popped is the result of a pop. It belongs to the pass that made it, until [Pass.Recycle].
 type Popped struct {
 	Time, Invisible int64 // ms
 	Order           bool
@@ -50,7 +50,7 @@ type Part struct {
 
 	from    message.QueueOffset // the group's offset before
 	at, end int                 // in offsets and entries
-	release func()              // of [store.Tx.HoldResets]; may be nil
+	release func()              // of [store.Tx.BlockResets]; may be nil
 }
 
 // Count returns the number of messages.
@@ -102,8 +102,8 @@ func (p *Pass) popped() *Popped {
 	return g
 }
 
-// Spare recycles the result of a Pop.
-func (p *Pass) Spare(g *Popped) {
+// Recycle recycles the result of a Pop.
+func (p *Pass) Recycle(g *Popped) {
 	g.by = nil
 	p.spare = append(p.spare, g)
 }
@@ -151,11 +151,11 @@ func (g *Popped) AppendRecords(dst []byte, part int) (out []byte, err error) {
 // Load reads the records of a pop from the disk, and charges their group. A missing record is left out, so that it does not block the
 // others; an ordered part then becomes void. Load needs no Tx. A loaded result must not be passed to Recycle.
 func (s *Service) Load(ctx context.Context, g *Popped) error {
-	permit, err := s.store.GroupTurn(ctx, g.by.group, diskbudget.Leased)
+	permit, err := s.store.GroupPermit(ctx, g.by.group, diskbudget.Leased)
 	if err != nil {
 		return err
 	}
-	defer permit.Leave()
+	defer permit.Release()
 	var gone []entry.Command
 	g.records = make([][]byte, len(g.Parts))
 	for i := range g.Parts {
@@ -179,12 +179,12 @@ func (s *Service) Load(ctx context.Context, g *Popped) error {
 	if gone == nil {
 		return nil
 	}
-	permit.Leave()
+	permit.Release()
 	return s.store.Do(ctx, gone...)
 }
 
 // loadIntact reduces a part to the records that can be read. The others are reported when their leases end.
-func (s *Service) loadIntact(permit *diskbudget.Turn, g *Popped, part int) error {
+func (s *Service) loadIntact(permit *diskbudget.Permit, g *Popped, part int) error {
 	p, end := &g.Parts[part], g.Parts[part].at
 	g.records[part] = nil
 	for i := p.at; i < p.end; i++ {
@@ -200,11 +200,11 @@ func (s *Service) loadIntact(permit *diskbudget.Turn, g *Popped, part int) error
 }
 
 // giveUpGone acknowledges the messages of a part whose records are gone. An ordered lease never ends, so they would block their queue.
-func (s *Service) giveUpGone(permit *diskbudget.Turn, g *Popped, p *Part) (acks []entry.Command) {
+func (s *Service) giveUpGone(permit *diskbudget.Permit, g *Popped, p *Part) (acks []entry.Command) {
 	topic := string(g.by.names[p.Kind])
 	for i, e := range g.entries[p.at:p.end] {
 		if _, err := s.store.AppendRecordsIn(permit, nil, g.entries[p.at+i:][:1], false); store.IsGone(err) {
-			s.logDamaged(&pop.Ended{Group: g.by.group, Topic: topic, Queue: p.Queue, Offset: e.Offset, Place: entry.Place{Position: e.Position}}, err)
+			s.logDamaged(&pop.Ended{Group: g.by.group, Topic: topic, Queue: p.Queue, Offset: e.Offset, Place: entry.Location{Position: e.Position}}, err)
 			acks = append(acks, &entry.AckPops{Group: g.by.group, Topic: topic, Items: []entry.Acked{{Queue: p.Queue, Time: g.Time, Base: e.Offset, Bits: 1}}})
 		}
 	}

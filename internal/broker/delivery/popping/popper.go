@@ -193,9 +193,9 @@ func (t *poppers) tidy() {
 	}
 }
 
-// Landed determines the outcome of the pops and acknowledgements of a completed batch. Only the batch's Done may call it, because the view
+// CompleteBatch determines the outcome of the pops and acknowledgements of a completed batch. Only the batch's Done may call it, because the view
 // keeps these outcomes only until the next entry is applied.
-func (s *Service) Landed(batch *shard.Batch, pops []*Popped, acks []Acked) {
+func (s *Service) CompleteBatch(batch *shard.Batch, pops []*Popped, acks []Acked) {
 	var refused []pop.Refusal
 	if batch.Err == nil { // else it is not known who is folding
 		refused = s.pops.Refused()

@@ -142,7 +142,7 @@ func (s *Service) searchRetries(u *unreadRetries, scan *retryScan) (stepped bool
 	}
 	for i, limit := 0, returnBytes; i < len(entries) && limit > 0; i++ {
 		e := entries[i]
-		rec, err := s.store.Whole(e)
+		rec, err := s.store.VerifiedRecord(e)
 		if err != nil && !store.IsGone(err) {
 			return i > 0, err
 		}

@@ -38,7 +38,7 @@ func (s *keyScan) claim(_ message.QueueOffset, props []byte) match.Verdict {
 func (s *keyScan) queued(chosen []queue.Entry) []entry.Queued {
 	list := make([]entry.Queued, len(chosen))
 	for i, e := range chosen {
-		list[i] = entry.Queued{Offset: e.Offset, Place: entry.Place{Position: e.Position, Size: e.Size}, Key: s.keys[i]}
+		list[i] = entry.Queued{Offset: e.Offset, Place: entry.Location{Position: e.Position, Size: e.Size}, Key: s.keys[i]}
 	}
 	return list
 }
@@ -89,7 +89,7 @@ func (p *Pass) readAhead(q *attempt, in *fifoQueue, c *entry.PopFIFO) {
 }
 
 // warmFIFO does what popFIFO cannot do in a pass, for one queue. done is false if the request is not concerned.
-func (s *Service) warmFIFO(ctx context.Context, r *Request, permit *diskbudget.Turn) (done bool, err error) {
+func (s *Service) warmFIFO(ctx context.Context, r *Request, permit *diskbudget.Permit) (done bool, err error) {
 	if r.ByMessageGroup && !s.store.Allowed(entry.KindPopFIFO) {
 		return true, s.store.Allow(entry.KindPopFIFO)
 	}
@@ -103,7 +103,7 @@ func (s *Service) warmFIFO(ctx context.Context, r *Request, permit *diskbudget.T
 // findColdFIFO finds a queue that needs the disk, and releases the state lock. work reads the disk and stores the result; it is nil if
 // there is no such queue.
 func (p *Pass) findColdFIFO(r *Request) (work func(context.Context) error, err error) {
-	defer p.tx.Pause()
+	defer p.tx.Unlock()
 	q, err := p.checkPop(r)
 	if err != nil {
 		return nil, err

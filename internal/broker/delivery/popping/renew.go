@@ -51,7 +51,7 @@ func (s *Service) Renew(ctx context.Context, receipts []Receipt, invisible int64
 // LastSettled returns the index of the last receipt whose lease [Service.Renew] would not extend, or -1.
 func (s *Service) LastSettled(receipts []Receipt) int {
 	tx := s.store.Begin()
-	defer tx.Pause()
+	defer tx.Unlock()
 	p := &Pass{Service: s, tx: tx}
 	for i := len(receipts) - 1; i >= 0; i-- {
 		r := &receipts[i]
@@ -64,7 +64,7 @@ func (s *Service) LastSettled(receipts []Receipt) int {
 
 // Reread returns the record of each receipt's message, or nil where [Service.Renew] would not extend its lease.
 func (s *Service) Reread(receipts []Receipt) ([]*message.Record, error) {
-	locations := map[int]entry.Place{}
+	locations := map[int]entry.Location{}
 	s.eachLease(receipts, func(i int, _, topic string) {
 		r := &receipts[i]
 		if e, ok := s.pops.Leased(r.Group, []byte(topic), r.Queue, r.offset(), r.Time); ok && s.pops.Renewable(r.Group, []byte(topic), r.Queue, r.offset(), r.Time) {
@@ -73,7 +73,7 @@ func (s *Service) Reread(receipts []Receipt) ([]*message.Record, error) {
 	})
 	records := make([]*message.Record, len(receipts))
 	for i, at := range locations {
-		rec, err := s.store.Whole(queue.Entry{Position: at.Position, Size: at.Size})
+		rec, err := s.store.VerifiedRecord(queue.Entry{Position: at.Position, Size: at.Size})
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +85,7 @@ func (s *Service) Reread(receipts []Receipt) ([]*message.Record, error) {
 // eachLease calls f, under the state lock, with the group and the topic or retry topic of each receipt. It skips receipts whose names do not exist.
 func (s *Service) eachLease(receipts []Receipt, f func(i int, group, topic string)) {
 	tx := s.store.Begin()
-	defer tx.Pause()
+	defer tx.Unlock()
 	p := &Pass{Service: s, tx: tx}
 	for i := range receipts {
 		if d, group, err := p.receipts(&receipts[i]); err == nil {

@@ -28,8 +28,8 @@ type Waiting struct {
 // Idle reports whether there are no messages for the group, so that the pop should wait.
 func (g *Popped) Idle() bool { return g.count == 0 && !g.More && !g.Full }
 
-// Patience returns how long a pop may wait before it has to look again: the given time, or less if a blocked queue opens sooner.
-func (g *Popped) Patience(wait time.Duration) time.Duration {
+// MaxWait returns how long a pop may wait before it has to look again: the given time, or less if a blocked queue opens sooner.
+func (g *Popped) MaxWait(wait time.Duration) time.Duration {
 	if g.Blocked == 0 {
 		return wait
 	}
@@ -39,7 +39,7 @@ func (g *Popped) Patience(wait time.Duration) time.Duration {
 // Park makes a pop wait after an idle answer. REQUIRES: w was added to a list.
 func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 	w.Request, w.by, w.until = *r.Clone(), got.by, time.Now().Add(r.Wait)
-	p.Hold(w, got)
+	p.UpdateBlocked(w, got)
 	w.by.enterLine(w)
 	w.by.addWaiting(max(r.QueueID, -1), 1)
 	w.by.waiters.Park(&w.Waiter)
@@ -59,8 +59,8 @@ func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 	}
 }
 
-// Hold records whether a read gate blocks a pop that continues to wait after an idle answer.
-func (p *Pass) Hold(w *Waiting, got *Popped) {
+// UpdateBlocked records whether a read gate blocks a pop that continues to wait after an idle answer.
+func (p *Pass) UpdateBlocked(w *Waiting, got *Popped) {
 	if got.Held == w.blocked.Load() {
 		return
 	}
@@ -68,7 +68,7 @@ func (p *Pass) Hold(w *Waiting, got *Popped) {
 	w.atGates.Leave()
 	if got.Held {
 		w.atGates.Notify = w.Notify
-		p.store.Gates.Hold(&w.atGates)
+		p.store.Gates.AddBlocked(&w.atGates)
 	}
 }
 

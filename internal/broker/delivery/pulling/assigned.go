@@ -53,7 +53,7 @@ func (s *Service) SetOffsets(ctx context.Context, c *clients.Caller, r *SetReque
 	if err := s.registry.EnsureGroups(ctx, []string{r.Group}); err != nil {
 		return nil, err
 	}
-	s.clients.NoteKafkaCommit(r.Group)
+	s.clients.RecordKafkaCommit(r.Group)
 	before, lowers := s.storedOffsets(r)
 	if lowers && !isCurrent() {
 		return nil, errOutdated
@@ -71,7 +71,7 @@ func (s *Service) SetOffsets(ctx context.Context, c *clients.Caller, r *SetReque
 // storedOffsets returns the offsets that a request would replace, and whether it lowers any.
 func (s *Service) storedOffsets(r *SetRequest) (stored []message.QueueOffset, lowers bool) {
 	tx := s.store.Begin()
-	defer tx.Pause()
+	defer tx.Unlock()
 	stored = make([]message.QueueOffset, len(r.Offsets))
 	for i, o := range r.Offsets {
 		stored[i] = s.store.Offsets.Named(r.Group, o.Topic).At(o.Queue)
@@ -136,7 +136,7 @@ func (s *Service) OffsetsOf(ctx context.Context, c *clients.Caller, group string
 		return nil, refusal.ErrFollower
 	}
 	tx := s.store.Begin()
-	defer tx.Pause()
+	defer tx.Unlock()
 	for _, topic := range s.store.Offsets.TopicsOf(group) {
 		if !admission.Permits(&tx.Admission, &c.Identity, admission.ReadProgress, admission.Consumption(group, topic)) {
 			continue

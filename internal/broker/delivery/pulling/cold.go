@@ -22,7 +22,7 @@ func (s *Service) Prepare(ctx context.Context, r *Request) error {
 }
 
 // Pull is the form of [Pass.Pull] for messages that are not in memory: it reads the disk, and charges the permit. It commits nothing.
-func (s *Service) Pull(ctx context.Context, admitted admission.AdmittedRead, r *Request, permit *diskbudget.Turn) (*Pulled, error) {
+func (s *Service) Pull(ctx context.Context, admitted admission.AdmittedRead, r *Request, permit *diskbudget.Permit) (*Pulled, error) {
 	s.meters.Stats.ColdPulls.Add(1)
 	if err := s.Prepare(ctx, r); err != nil && !errors.Is(err, shard.ErrFull) { // reads go on
 		return nil, err
@@ -62,7 +62,7 @@ type coldIndex struct {
 
 // beginCold checks a pull, begins its answer and releases the state lock. It returns nil if there are no messages for the pull.
 func (p *Pass) beginCold(admitted admission.AdmittedRead, r *Request) (*coldIndex, error) {
-	defer p.tx.Pause()
+	defer p.tx.Unlock()
 	q := &p.looked
 	if err := p.checkPull(admitted, q, r); err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (p *Pass) readCold() (err error) {
 // confirm takes the messages out of the answer if the consumer has lost its right to them, or its lock, while they were read.
 func (p *Pass) confirm() (*Pulled, error) {
 	p.tx.Begin(p.tx.Batch)
-	defer p.tx.Pause()
+	defer p.tx.Unlock()
 	q, a := &p.looked, &p.answer
 	if err := p.recheck(q); err != nil && !errors.Is(err, store.ErrCold) {
 		return nil, err

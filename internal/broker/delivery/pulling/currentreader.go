@@ -1,7 +1,7 @@
 package pulling
 
-// Holder returns the client ID of the connected member of a group that pulls a queue, or "".
-func (s *Service) Holder(group, topic string, queue int32) string {
+// CurrentReader returns the client ID of the connected member of a group that pulls a queue, or "".
+func (s *Service) CurrentReader(group, topic string, queue int32) string {
 	r := s.readings.find(groupQueue{group, topic, queue})
 	if r == nil {
 		return ""

@@ -76,8 +76,8 @@ func TestAHeldPullDoesNotUndoTheDeliveriesOfAnotherPull(t *testing.T) {
 	p.answerOf(early, Result{}).picked(1)
 
 	begin(late)
-	require.Equal(t, match.Hold, late.claim(0, nil))
-	require.Equal(t, match.Hold, abandoned.claim(0, nil))
+	require.Equal(t, match.StopBefore, late.claim(0, nil))
+	require.Equal(t, match.StopBefore, abandoned.claim(0, nil))
 	p.answerOf(&abandoned, Result{}).picked(0)
 	require.EqualValues(t, 1, early.cursor.at())
 }

@@ -49,8 +49,8 @@ func (f *firstCommits) find(o groupQueue) message.QueueOffset {
 	return at
 }
 
-// Landed forgets the first commits of a completed batch. The Done callback of each batch that a loop's pass has filled must call it.
-func (s *Service) Landed(batch *shard.Batch) {
+// CompleteBatch forgets the first commits of a completed batch. The Done callback of each batch that a loop's pass has filled must call it.
+func (s *Service) CompleteBatch(batch *shard.Batch) {
 	f := &s.firsts
 	if f.batches.Load() == 0 {
 		return

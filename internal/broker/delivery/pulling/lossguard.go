@@ -172,8 +172,8 @@ func (s *Service) clampOffsetsToEnds(ctx context.Context) {
 	}
 }
 
-// Settle records a clean shutdown, so that the next start need not guard against lost messages.
-func (s *Service) Settle() {
+// RecordCleanStop records a clean shutdown, so that the next start need not guard against lost messages.
+func (s *Service) RecordCleanStop() {
 	if err := shard.Settle(s.folder); err != nil {
 		s.store.Log.Warn("it cannot be noted that the broker has stopped in order; the next start takes it for a crash, which does no harm", "error", err)
 	}

@@ -42,7 +42,7 @@ type Request struct {
 	MaxBytes       int  `cbor:"-"` // lowers max-pull-bytes, if it is positive
 
 	Client      *clients.Client // set by the broker: who asks, as far as known by heartbeats
-	UsesOffsets bool            // set by the broker for a lite pull: see [clients.Caller.NoteOffsets]
+	UsesOffsets bool            // set by the broker for a lite pull: see [clients.Caller.RecordOffsetUse]
 	LeadChecked bool            `cbor:"-"` // set by the broker after [ErrBeyondEnd]
 }
 

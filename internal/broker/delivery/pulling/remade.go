@@ -51,5 +51,5 @@ type bufferedOffset struct {
 func (p *Pass) outdated(n memberQueue, at bufferedOffset) bool {
 	name, _, _ := store.SplitMember(n.member)
 	g, t := p.store.GroupOf([]byte(name)), p.store.TopicOf([]byte(n.topic))
-	return g == nil || t == nil || entry.Remade(at.groupID, g.ID) || entry.Remade(at.topicID, t.ID)
+	return g == nil || t == nil || entry.Recreated(at.groupID, g.ID) || entry.Recreated(at.topicID, t.ID)
 }

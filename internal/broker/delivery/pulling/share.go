@@ -152,7 +152,7 @@ func (q *pull) claim(off message.QueueOffset, props []byte) match.Verdict {
 		awaited.awaited = time.Now()
 	}
 	own.blockedAt, own.blockedSince = off, time.Now()
-	return match.Hold
+	return match.StopBefore
 }
 
 // follow has the offset of a split group follow its slowest subgroup, and gives those an offset of their own that have none. REQUIRES: the lock of r.

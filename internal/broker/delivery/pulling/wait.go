@@ -35,14 +35,14 @@ func (p *Pass) Park(w *Waiting, r *Request) {
 func (p *Pass) park(w *Waiting) {
 	w.Leave()
 	if q := &w.pull; q.wait > 0 {
-		p.store.Gates.Hold(&w.Waiter)
+		p.store.Gates.AddBlocked(&w.Waiter)
 	} else {
 		q.Queue.Waiters.Park(&w.Waiter)
 	}
 }
 
-// HeldFor returns the time after which a pull that a read gate delays has to be retried, or 0 if it is not delayed.
-func (w *Waiting) HeldFor() time.Duration { return w.pull.wait }
+// RetryDelay returns the time after which a pull that a read gate delays has to be retried, or 0 if it is not delayed.
+func (w *Waiting) RetryDelay() time.Duration { return w.pull.wait }
 
 // Names returns the group and the topic of the pull.
 func (w *Waiting) Names() (group string, topic []byte) { return w.pull.group.Name, w.pull.dest.Name }

@@ -66,7 +66,7 @@ func (c *letterCopy) size() int {
 	if c.send == nil {
 		return 0
 	}
-	return len(c.send.Body) + len(c.send.Properties) + sending.CopyRoom
+	return len(c.send.Body) + len(c.send.Properties) + sending.CopyOverhead
 }
 
 // add puts the copy into the entry of a pass, and marks the letter.

@@ -127,7 +127,7 @@ func (s *Service) retry(ctx context.Context, r *Request, g *entry.Group, retry *
 		limit = r.MaxReconsume
 	}
 	counted := *rec
-	if s.breakers.Holds(g) {
+	if s.breakers.Blocks(g) {
 		counted.ReconsumeTimes-- // the copy has one more
 	} else if rec.ReconsumeTimes >= limit {
 		return s.sendToDLQ(ctx, r, rec, sending.MaxAttempts)
@@ -145,11 +145,11 @@ func (s *Service) retry(ctx context.Context, r *Request, g *entry.Group, retry *
 	}
 	send.Properties = message.AppendProperty(send.Properties, message.PropertyLastAttempt, last)
 	send.Properties = message.AppendProperty(message.AppendWithout(nil, send.Properties, clients.PropertyMember), clients.PropertyMember, r.member(g))
-	if _, err := s.sending.Send(ctx, admission.Copied(), send); !errors.Is(err, sending.ErrNoRoom) {
+	if _, err := s.sending.Send(ctx, admission.Copied(), send); !errors.Is(err, sending.ErrPropertiesTooLarge) {
 		return err
 	}
 	s.store.Log.Warn("the properties of a message leave no room for a retry; it is a dead letter", "group", r.Group, "topic", string(rec.Topic), "position", int64(r.Position))
-	return s.sendToDLQ(ctx, r, rec, sending.NoRoom)
+	return s.sendToDLQ(ctx, r, rec, sending.TooLargeForRetry)
 }
 
 // names reports whether the request's message ID matches a record. After a loss, another message may be at the position. Clients give the

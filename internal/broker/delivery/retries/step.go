@@ -116,6 +116,6 @@ func (s *Service) addCopies(tx *store.Tx, u *letters.Update, copies []letterCopy
 
 // concernsLetter reports whether an error leaves other letters unaffected.
 func concernsLetter(err error) bool {
-	return errors.Is(err, sending.ErrNoRoom) ||
+	return errors.Is(err, sending.ErrPropertiesTooLarge) ||
 		slices.Contains([]refusal.Reason{refusal.InvalidParameter, refusal.MessageIllegal, refusal.NoMessage, refusal.Unsupported}, refusal.Of(err).Reason)
 }

@@ -63,7 +63,7 @@ var errNeedsLeader = &refusal.Error{Reason: refusal.Unavailable, Detail: refusal
 // the queue. The error is refusal.ErrNoLeader if the topic is not available there.
 func (s *Service) Try(r *Request, shard string) (queueID int32, err error) {
 	tx := s.store.Begin()
-	defer tx.Pause()
+	defer tx.Unlock()
 	admitted, err := admission.CheckSend(&tx.Admission, nil, &r.Caller.Identity, new(r.Load()))
 	if err != nil {
 		return 0, err

@@ -8,9 +8,9 @@ import (
 
 // Why a message is a dead letter (property DLQ_REASON).
 const (
-	MaxAttempts = "MAX_ATTEMPTS" // all attempts have failed
-	GivenUp     = "GIVEN_UP"     // its consumer asked for it
-	NoRoom      = "NO_ROOM"      // its properties, or the name of its topic, are too long for a retry
+	MaxAttempts      = "MAX_ATTEMPTS" // all attempts have failed
+	GivenUp          = "GIVEN_UP"     // its consumer asked for it
+	TooLargeForRetry = "NO_ROOM"      // its properties, or the name of its topic, are too long for a retry
 )
 
 // DeadLetter contains the properties that a message gets when it becomes a dead letter.

@@ -37,5 +37,5 @@ func (p *Pass) sendHalf(r *Request, d *destination, queueID int32, info *scanned
 	if in == nil {
 		return Ticket{}, refusal.New(refusal.Internal, "topic %s for half messages is missing", message.TopicHalf)
 	}
-	return p.add(r, d, queueID, info, &parking{in: in, half: true, sender: cmp.Or(r.Sender, p.senders.BringsHalf(r.Caller))})
+	return p.add(r, d, queueID, info, &parking{in: in, half: true, sender: cmp.Or(r.Sender, p.senders.RecordHalfMessage(r.Caller))})
 }

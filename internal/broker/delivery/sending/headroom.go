@@ -13,8 +13,8 @@ import (
 const (
 	// commitReserve is the most by which the commit of a delayed half message is larger: TIMER_OUT_MS replaces the transaction ID.
 	commitReserve = 8
-	// CopyRoom is an upper bound of the bytes that a copy and its command take besides body and properties.
-	CopyRoom = 1 << 10
+	// CopyOverhead is an upper bound of the bytes that a copy and its command take besides body and properties.
+	CopyOverhead = 1 << 10
 )
 
 // informative are the properties that brokers and consumers add, and that nothing depends on.
@@ -39,8 +39,8 @@ func Fitting(props []byte, rec *message.Record) []byte {
 	return props
 }
 
-// ErrNoRoom says that the properties of a copy do not fit into a record.
-var ErrNoRoom = refusal.New(refusal.MessageIllegal, "the properties have more than %d bytes with those that the broker has to add", message.MaxProperties)
+// ErrPropertiesTooLarge says that the properties of a copy do not fit into a record.
+var ErrPropertiesTooLarge = refusal.New(refusal.MessageIllegal, "the properties have more than %d bytes with those that the broker has to add", message.MaxProperties)
 
 // checkProperties refuses properties that do not fit into a record.
 func checkProperties(props []byte) error {
@@ -85,7 +85,7 @@ func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned,
 	case r.isCopy(d):
 		fewer := withoutInformative(r.Properties)
 		if len(fewer) >= len(r.Properties) {
-			return Ticket{}, ErrNoRoom
+			return Ticket{}, ErrPropertiesTooLarge
 		}
 		r.Properties, *info = fewer, scan(fewer)
 	case r.LargeProperties:
@@ -101,4 +101,4 @@ func (p *Pass) addLean(r *Request, d *destination, queueID int32, info *scanned,
 }
 
 // size returns an upper bound of the bytes that a copy takes in a batch.
-func (r *Request) size() int { return len(r.Body) + len(r.Properties) + CopyRoom }
+func (r *Request) size() int { return len(r.Body) + len(r.Properties) + CopyOverhead }

@@ -60,7 +60,7 @@ func (p *Pass) Full(r *Request) bool {
 	if size == 0 {
 		return false
 	}
-	size += len(r.Body) + RecordRoom
+	size += len(r.Body) + RecordOverhead
 	if r.LargeProperties {
 		size += len(r.Properties) + overflow.MinBytes
 	}
@@ -72,7 +72,7 @@ func (p *Pass) Full(r *Request) bool {
 
 // Sizes in bytes for Full.
 const (
-	RecordRoom     = 48 << 10 // upper bound of a record's size without its body
+	RecordOverhead = 48 << 10 // upper bound of a record's size without its body
 	memberMin      = 22       // smallest size of a batch member
 	memberOverhead = 160      // upper bound of a member's record without body, properties and topic
 )

@@ -140,7 +140,7 @@ func (t *deliverer) deliver(ctx context.Context) (any bool, err error) {
 	i := 0
 	for ; len(t.s.recalls) == 0 || !any; i++ {
 		d := &t.deliveries[i%len(t.deliveries)]
-		if d.due = t.agenda.Take(d.due[:0], min(t.limit, t.s.store.Shard.MaxBatch()/2/sending.CopyRoom), min(deliverBytes, t.s.store.Shard.MaxBatch()/2)); len(d.due) == 0 {
+		if d.due = t.agenda.Take(d.due[:0], min(t.limit, t.s.store.Shard.MaxBatch()/2/sending.CopyOverhead), min(deliverBytes, t.s.store.Shard.MaxBatch()/2)); len(d.due) == 0 {
 			break
 		}
 		any = true
@@ -191,7 +191,7 @@ func (t *deliverer) prepare(d *delivery) {
 			t.done = entry.TimerDone{Parked: one.Position, Due: one.Due}
 			d.batch.Command(&t.done)
 		}
-		tx.Pause()
+		tx.Unlock()
 	}
 }
 
@@ -255,7 +255,7 @@ func (t *deliverer) read(d *delivery) {
 			}
 			at += size
 		}
-		whole, bad := t.s.store.Whole(entries[i])
+		whole, bad := t.s.store.VerifiedRecord(entries[i])
 		if bad == nil {
 			*rec = whole
 			continue
@@ -310,7 +310,7 @@ func (t *deliverer) giveUp(ctx context.Context, list []failedTimer) error {
 	for i := range list {
 		f := &list[i]
 		err := t.giveUpOne(ctx, f)
-		if err != nil && (ctx.Err() != nil || store.ConcernsAll(err)) {
+		if err != nil && (ctx.Err() != nil || store.AffectsShard(err)) {
 			for _, rest := range list[i:] {
 				t.agenda.Put([]timer.Parked{rest.Parked}, t.s.store.Now()+timerErrorPause.Milliseconds())
 			}
@@ -326,7 +326,7 @@ func (t *deliverer) giveUp(ctx context.Context, list []failedTimer) error {
 		}
 		t.s.meters.Stats.Undelivered.Add(1)
 		if f.rec == nil {
-			t.s.store.Log.Error("a delayed message is damaged, and given up", "position", int64(f.Position), "due", time.UnixMilli(f.Due), "error", f.err, "see", store.WhereToLook)
+			t.s.store.Log.Error("a delayed message is damaged, and given up", "position", int64(f.Position), "due", time.UnixMilli(f.Due), "error", f.err, "see", store.DoctorCommand)
 			continue
 		}
 		topic, _ := message.Property(f.rec.Properties, message.PropertyRealTopic)
@@ -347,7 +347,7 @@ func (t *deliverer) giveUpOne(ctx context.Context, f *failedTimer) error {
 		tx := t.s.store.NewTx()
 		tx.Begin(batch)
 		_, err = t.s.sending.In(tx).Send(admission.Copied(), r)
-		tx.Pause()
+		tx.Unlock()
 		if err != nil {
 			return err
 		}

@@ -25,7 +25,7 @@ type Timer struct {
 
 // Query selects pending delayed messages.
 type Query struct {
-	From  timer.Place
+	From  timer.SortKey
 	Topic string // they are for; empty: any
 	Limit int    // up to MaxListed
 }
@@ -35,7 +35,7 @@ type List struct {
 	Pending int     // so many are there, for all topics
 	Timers  []Timer // in the order of delivery
 	More    bool    // there may be more,
-	Next    timer.Place
+	Next    timer.SortKey
 }
 
 // maxTimersRead is the number of timers that are examined when listing those of one topic.
@@ -63,7 +63,7 @@ func (s *Service) List(q Query) (l List, err error) {
 	bytes := 0
 	for _, p := range pending {
 		if len(l.Timers) == limit || bytes > store.MaxListedBytes {
-			l.More, l.Next = true, p.Place
+			l.More, l.Next = true, p.SortKey
 			return l, nil
 		}
 		bytes += int(p.Size)
@@ -88,7 +88,7 @@ func (s *Service) timerOf(p timer.Parked) (t Timer, ok bool, err error) {
 		return t, true, nil
 	}
 	t.Problem = problem.Error()
-	pending, err := s.pendingAt([]timer.Place{p.Place})
+	pending, err := s.pendingAt([]timer.SortKey{p.SortKey})
 	return t, len(pending) > 0, err
 }
 
@@ -105,8 +105,8 @@ func (s *Service) Timer(at message.Position) (l List, err error) {
 	if !ok {
 		return l, nil
 	}
-	key := timer.Place{Due: due, Position: at}
-	pending, err := s.pendingAt([]timer.Place{key})
+	key := timer.SortKey{Due: due, Position: at}
+	pending, err := s.pendingAt([]timer.SortKey{key})
 	if p, ok := pending[key]; ok {
 		t := Timer{Parked: p}
 		s.describe(&t, &rec)

@@ -16,7 +16,7 @@ import (
 
 // recall is a request to the delivering goroutine to cancel a delayed message.
 type recall struct {
-	key   timer.Place
+	key   timer.SortKey
 	actor string
 	done  chan error
 }
@@ -50,7 +50,7 @@ var errNotPending = &refusal.Error{Reason: refusal.IllegalOperation, Text: "reca
 
 // recall cancels those of the requested messages that are still pending.
 func (t *deliverer) recall(ctx context.Context, asked []*recall) {
-	keys := make([]timer.Place, len(asked))
+	keys := make([]timer.SortKey, len(asked))
 	for i, r := range asked {
 		keys[i] = r.key
 	}
@@ -83,7 +83,7 @@ func (t *deliverer) recall(ctx context.Context, asked []*recall) {
 }
 
 // pendingAt returns the pending messages among those with the given timer keys.
-func (s *Service) pendingAt(keys []timer.Place) (map[timer.Place]timer.Parked, error) {
+func (s *Service) pendingAt(keys []timer.SortKey) (map[timer.SortKey]timer.Parked, error) {
 	s.store.Shard.RLock()
 	m := s.timers.Now()
 	s.store.Shard.RUnlock()
@@ -96,7 +96,7 @@ func (s *Service) pendingAt(keys []timer.Place) (map[timer.Place]timer.Parked, e
 }
 
 // recallAt recalls a message, and reports what became of it if it is too late.
-func (s *Service) recallAt(ctx context.Context, at timer.Place, actor string) error {
+func (s *Service) recallAt(ctx context.Context, at timer.SortKey, actor string) error {
 	r := &recall{key: at, actor: actor, done: make(chan error, 1)}
 	select {
 	case s.recalls <- r:
@@ -130,7 +130,7 @@ func (s *Service) RecallParked(ctx context.Context, rec *message.Record, actor s
 	if !ok {
 		return nil
 	}
-	if err := s.recallAt(ctx, timer.Place{Due: due, Position: rec.Position}, actor); err != nil && refusal.Of(err).Reason != refusal.IllegalOperation {
+	if err := s.recallAt(ctx, timer.SortKey{Due: due, Position: rec.Position}, actor); err != nil && refusal.Of(err).Reason != refusal.IllegalOperation {
 		return err
 	}
 	return nil
@@ -165,11 +165,11 @@ func (s *Service) Recall(ctx context.Context, r *RecallRequest, actor string) (s
 }
 
 // keyOf returns the timer key of the message that a recall handle names, which may no longer be pending.
-func (s *Service) keyOf(ctx context.Context, h *message.RecallHandle) (at timer.Place, err error) {
+func (s *Service) keyOf(ctx context.Context, h *message.RecallHandle) (at timer.SortKey, err error) {
 	if h.Position < 0 {
 		return s.findParked(ctx, h)
 	}
-	at = timer.Place{Due: h.Due, Position: h.Position}
+	at = timer.SortKey{Due: h.Due, Position: h.Position}
 	_, rec, err := s.store.RecordAt(h.Position)
 	if err == nil {
 		if due, ok := dueOf(&rec); ok && due == h.Due && isOf(&rec, h) {
@@ -177,7 +177,7 @@ func (s *Service) keyOf(ctx context.Context, h *message.RecallHandle) (at timer.
 		}
 		return at, errNeverParked
 	}
-	pending, err := s.pendingAt([]timer.Place{at}) // it may be one that cannot be read
+	pending, err := s.pendingAt([]timer.SortKey{at}) // it may be one that cannot be read
 	if err == nil && len(pending) == 0 {
 		err = errNeverParked
 	}
@@ -194,7 +194,7 @@ func isOf(rec *message.Record, h *message.RecallHandle) bool {
 }
 
 // findParked finds the message of a handle that does not say where it is, as RocketMQ's servers give them.
-func (s *Service) findParked(ctx context.Context, h *message.RecallHandle) (at timer.Place, err error) {
+func (s *Service) findParked(ctx context.Context, h *message.RecallHandle) (at timer.SortKey, err error) {
 	found, err := s.search.Query(ctx, &search.Query{Topic: message.TopicTimer, Key: h.Key, Kind: search.UniqueKey, End: math.MaxInt64, Max: maxSameKey})
 	if err != nil {
 		return at, err
@@ -208,7 +208,7 @@ func (s *Service) findParked(ctx context.Context, h *message.RecallHandle) (at t
 		}
 		rest = rest[n:]
 		if due, ok := dueOf(&rec); ok && isOf(&rec, h) {
-			at, err = timer.Place{Due: due, Position: rec.Position}, nil // the last one counts
+			at, err = timer.SortKey{Due: due, Position: rec.Position}, nil // the last one counts
 		}
 	}
 	return at, err

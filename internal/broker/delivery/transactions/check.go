@@ -144,7 +144,7 @@ func (s *Service) giveUpOld(ctx context.Context) error {
 			given++
 			if err := s.giveUpOne(ctx, o); err != nil {
 				problems = errors.Join(problems, err)
-				if ctx.Err() != nil || store.ConcernsAll(err) {
+				if ctx.Err() != nil || store.AffectsShard(err) {
 					return problems
 				}
 			}
@@ -159,16 +159,16 @@ func (s *Service) giveUpOld(ctx context.Context) error {
 
 // giveUpOne gives up one transaction, unless its half message may be read later.
 func (s *Service) giveUpOne(ctx context.Context, o *txn.Open) error {
-	rec, err := s.store.Whole(queue.Entry{Position: o.Position, Size: o.Size})
+	rec, err := s.store.VerifiedRecord(queue.Entry{Position: o.Position, Size: o.Size})
 	switch {
 	case err == nil:
 		err = s.GiveUp(ctx, o, &rec, whyOld)
 	case store.IsGone(err):
 		s.store.Log.Error("a half message that nobody has decided is damaged, and ends without a copy", "topic", message.TopicHalf, "queue", 0, "offset", int64(o.Offset),
-			"position", int64(o.Position), "group", o.Group, "error", err, "see", store.WhereToLook)
+			"position", int64(o.Position), "group", o.Group, "error", err, "see", store.DoctorCommand)
 		err = s.GiveUp(ctx, o, nil, whyOld)
 	}
-	if err != nil && !store.ConcernsAll(err) {
+	if err != nil && !store.AffectsShard(err) {
 		pause := s.halves.Failed(o.Position, s.store.Now())
 		return fmt.Errorf("the half message at %d cannot be given up; it stays open, and is tried again in %v: %w", o.Position, pause, err)
 	}
@@ -231,7 +231,7 @@ func (s *Service) askGroup(ctx context.Context, group string, producers func(top
 		if bytes += int(o.Size); bytes > checkBytes && i > 0 {
 			break
 		}
-		rec, err := s.store.Whole(queue.Entry{Position: o.Position, Size: o.Size})
+		rec, err := s.store.VerifiedRecord(queue.Entry{Position: o.Position, Size: o.Size})
 		switch {
 		case err != nil: // later again; the others are not to wait for it
 			s.store.Log.Error("a half message cannot be read; it stays open, and its producer is asked later", "topic", message.TopicHalf, "offset", int64(o.Offset),
@@ -241,7 +241,7 @@ func (s *Service) askGroup(ctx context.Context, group string, producers func(top
 			problems = errors.Join(problems, s.GiveUp(ctx, o, &rec, fmt.Sprintf("asked %d times (transaction-check-max)", o.Checks-o.Others)))
 		default:
 			next := now + min(interval, time.Second.Milliseconds()) // to see whether its sender is back
-			if peer := s.senders.Whom(o, rec.BornHost, producers(realTopic(&rec)), now); peer != nil {
+			if peer := s.senders.ProducerToCheck(o, rec.BornHost, producers(realTopic(&rec)), now); peer != nil {
 				next, asks = now+interval, append(asks, ask{*o, rec, peer})
 			}
 			batch.Command(o.Check(next))

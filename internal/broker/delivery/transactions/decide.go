@@ -83,7 +83,7 @@ func (s *Service) decide(ctx context.Context, half message.Position, how func() 
 	tx.Term = term
 	p := s.In(tx, s.sending.In(tx))
 	if err := p.put(e); err != nil {
-		tx.Pause()
+		tx.Unlock()
 		s.deciding.Unlock(half)
 		return missingTopicError(err, e.message.Topic)
 	}

@@ -55,7 +55,7 @@ func (p *Pass) End(r *EndRequest) (put bool, err error) {
 // endingOf finds what becomes of a transaction, in memory.
 func (p *Pass) endingOf(r *EndRequest, o *txn.Open) (e ending, err error) {
 	e = r.ending()
-	if size := len(p.tx.Batch.Records) + len(p.tx.Batch.Commands); size > 0 && size+int(o.Size)+sending.RecordRoom > p.store.Shard.MaxBatch() {
+	if size := len(p.tx.Batch.Records) + len(p.tx.Batch.Commands); size > 0 && size+int(o.Size)+sending.RecordOverhead > p.store.Shard.MaxBatch() {
 		return e, store.ErrCold // it gets a batch of its own
 	}
 	if r.Decision != entry.Commit && r.Publisher == nil {
@@ -92,7 +92,7 @@ func (s *Service) End(ctx context.Context, r *EndRequest) error {
 		if r.Decision != entry.Commit && r.Publisher == nil {
 			return e, true, nil
 		}
-		rec, err := s.store.Whole(queue.Entry{Position: o.Position, Size: o.Size})
+		rec, err := s.store.VerifiedRecord(queue.Entry{Position: o.Position, Size: o.Size})
 		if err != nil {
 			return e, false, fmt.Errorf("half message at %d: %w", o.Position, err)
 		}

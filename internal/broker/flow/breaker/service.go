@@ -24,14 +24,14 @@ const (
 
 // The values of AttributeMode: a breaker that trips either only raises an alarm, or also blocks delivery.
 const (
-	Alarm = "alarm"
-	Hold  = "hold"
+	ModeAlarm = "alarm"
+	ModeHold  = "hold"
 )
 
 // KeptOpen reports whether an operator keeps a group's breaker open.
 func KeptOpen(g *entry.Group) bool { return g.Attributes[AttributeOpen] == "true" }
 
-func blocksOnTrip(g *entry.Group) bool { return g.Attributes[AttributeMode] == Hold }
+func blocksOnTrip(g *entry.Group) bool { return g.Attributes[AttributeMode] == ModeHold }
 
 // Service manages the circuit breakers of one shard. It is safe for concurrent use. The lock order is the shard's state lock, then mu, then
 // a circuit's lock.
@@ -145,8 +145,8 @@ func (s *Service) Acknowledged(group string) {
 	})
 }
 
-// Holds reports whether the breaker blocks delivery to a group. While it does, failures do not use up delivery attempts.
-func (s *Service) Holds(g *entry.Group) (blocked bool) {
+// Blocks reports whether the breaker blocks delivery to a group. While it does, failures do not use up delivery attempts.
+func (s *Service) Blocks(g *entry.Group) (blocked bool) {
 	if s.busy.Load() && blocksOnTrip(g) {
 		c := s.find(g.Name)
 		s.update(g.Name, c, func(int64) { blocked = c.Trip != nil })
@@ -169,8 +169,8 @@ func (s *Service) Resumed(g *entry.Group, after int64) (resumed bool) {
 	return resumed
 }
 
-// Operate records that a user has set or removed AttributeOpen. Removing the attribute also closes a tripped breaker.
-func (s *Service) Operate(group string, open bool, user string) {
+// RecordOperatorChange records that a user has set or removed AttributeOpen. Removing the attribute also closes a tripped breaker.
+func (s *Service) RecordOperatorChange(group string, open bool, user string) {
 	c := s.circuit(group)
 	s.update(group, c, func(now int64) {
 		if open {

@@ -104,7 +104,7 @@ type account struct {
 	limit   tokenbucket.Bucket
 	served  int64 // bytes that determine the order of permits
 	running int
-	waiters []*Turn
+	waiters []*Permit
 	owes    bool
 	// expected is the time until which the group still counts as reading after a permit ends. The extension equals the permit's duration.
 	expected time.Time

@@ -32,7 +32,7 @@ func run(b *Budget, diskRate float64, d time.Duration, groups ...replay) map[str
 		for range g.requests {
 			readers.Go(func() {
 				for ctx.Err() == nil {
-					turn, err := b.Enter(ctx, g.Reader)
+					turn, err := b.Acquire(ctx, g.Reader)
 					if err != nil {
 						continue
 					}
@@ -41,7 +41,7 @@ func run(b *Budget, diskRate float64, d time.Duration, groups ...replay) map[str
 					rates[g.Group] += float64(g.bytes) / mib / d.Seconds()
 					<-disk
 					turn.Charge(g.bytes)
-					turn.Leave()
+					turn.Release()
 				}
 			})
 		}
@@ -50,8 +50,8 @@ func run(b *Budget, diskRate float64, d time.Duration, groups ...replay) map[str
 	return rates
 }
 
-func enter(t *testing.T, b *Budget, r Reader) *Turn {
-	turn, err := b.Enter(t.Context(), r)
+func enter(t *testing.T, b *Budget, r Reader) *Permit {
+	turn, err := b.Acquire(t.Context(), r)
 	require.NoError(t, err)
 	return turn
 }
@@ -61,7 +61,7 @@ func read(t *testing.T, b *Budget, r Reader, bytes int64) time.Duration {
 	began := time.Now()
 	turn := enter(t, b, r)
 	turn.Charge(bytes)
-	turn.Leave()
+	turn.Release()
 	return time.Since(began)
 }
 
@@ -118,10 +118,10 @@ func TestAGroupThatReadsRarelyLeavesOthersTheirSlots(t *testing.T) {
 		read(t, b, Reader{Group: "busy"}, 100*mib)
 		rare := enter(t, b, Reader{Group: "rare"})
 		elapse(time.Millisecond)
-		rare.Leave()
+		rare.Release()
 		elapse(2 * time.Millisecond)
 		for range defaultSlots / 2 {
-			defer enter(t, b, Reader{Group: "busy"}).Leave()
+			defer enter(t, b, Reader{Group: "busy"}).Release()
 		}
 	})
 }
@@ -148,11 +148,11 @@ func TestAGroupThatReadAloneIsNotPunishedLater(t *testing.T) {
 func TestAGroupTakesAtMostHalfOfTheSlots(t *testing.T) {
 	bubble(t, func(t *testing.T, b *Budget) {
 		for range defaultSlots / 2 {
-			defer enter(t, b, Reader{Group: "stuck"}).Leave()
+			defer enter(t, b, Reader{Group: "stuck"}).Release()
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		_, err := b.Enter(ctx, Reader{Group: "stuck", Mode: Poll})
+		_, err := b.Acquire(ctx, Reader{Group: "stuck", Mode: Poll})
 		require.ErrorIs(t, err, context.DeadlineExceeded, "without a limit, asking again would not help")
 		require.Zero(t, read(t, b, Reader{Group: "other"}, mib))
 	})
@@ -163,11 +163,11 @@ func TestALargeReadPassesAsDebt(t *testing.T) {
 		r := Reader{Group: "G", Limit: mib}
 		require.Zero(t, read(t, b, r, 10*mib))
 		began := time.Now()
-		_, err := b.Enter(t.Context(), Reader{Group: "G", Limit: mib, Mode: Poll})
+		_, err := b.Acquire(t.Context(), Reader{Group: "G", Limit: mib, Mode: Poll})
 		require.ErrorIs(t, err, ErrLimited)
-		require.Equal(t, Patience, time.Since(began))
+		require.Equal(t, MaxWait, time.Since(began))
 		require.Zero(t, read(t, b, Reader{Group: "other"}, mib))
-		require.Equal(t, 10*time.Second-Patience, read(t, b, r, 10*mib))
+		require.Equal(t, 10*time.Second-MaxWait, read(t, b, r, 10*mib))
 		require.Zero(t, read(t, b, Reader{Group: "G"}, mib), "the debt ends with the limit")
 	})
 }
@@ -230,10 +230,10 @@ func TestAWaitEndsWithItsContextOrItsLimit(t *testing.T) {
 		ended := make(chan error)
 		for _, ctx := range []context.Context{ctx, t.Context()} {
 			go func() {
-				turn, err := b.Enter(ctx, Reader{Group: "G"})
+				turn, err := b.Acquire(ctx, Reader{Group: "G"})
 				if err == nil {
-					turn.Leave()
-					turn.Leave()
+					turn.Release()
+					turn.Release()
 				}
 				ended <- err
 			}()
@@ -255,8 +255,8 @@ func TestACancelledReaderThatGetsATurnGivesItBack(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		for range 100 { // select takes either case
-			if turn, err := b.Enter(ctx, Reader{Group: "G"}); err == nil {
-				turn.Leave()
+			if turn, err := b.Acquire(ctx, Reader{Group: "G"}); err == nil {
+				turn.Release()
 			}
 		}
 	})
@@ -266,7 +266,7 @@ func TestALongReaderIsPaced(t *testing.T) {
 	bubble(t, func(t *testing.T, b *Budget) {
 		b.SetRate(8 * mib)
 		began, turn := time.Now(), enter(t, b, Reader{Group: Server})
-		defer turn.Leave()
+		defer turn.Release()
 		for range 80 * 16 {
 			b.Charge(mib / 16)
 			require.NoError(t, turn.Pace(t.Context()))

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// Patience is how long a consumer's request waits for a rate limit. It is shorter than the request timeout of every client.
-	Patience = 2 * time.Second
+	// MaxWait is how long a consumer's request waits for a rate limit. It is shorter than the request timeout of every client.
+	MaxWait = 2 * time.Second
 
 	// A permit is expected to read what its limits allow in permitTime, and at most maxAllowance.
 	permitTime   = 125 * time.Millisecond
@@ -46,8 +46,8 @@ type Reader struct {
 	Mode  Mode
 }
 
-// Turn is the permission for one goroutine to read the disk.
-type Turn struct {
+// Permit is the permission for one goroutine to read the disk.
+type Permit struct {
 	budget  *Budget
 	account *account
 	mode    Mode
@@ -60,11 +60,11 @@ type Turn struct {
 	bytesAtStart int64 // the account's bytes when the permit was granted
 }
 
-// Enter waits for a permit to read the disk. The caller must release the permit.
-func (b *Budget) Enter(ctx context.Context, r Reader) (*Turn, error) {
+// Acquire waits for a permit to read the disk. The caller must release the permit.
+func (b *Budget) Acquire(ctx context.Context, r Reader) (*Permit, error) {
 	b.mu.Lock()
 	now := time.Now()
-	t := &Turn{budget: b, account: b.account(r.Group, now), mode: r.Mode, granted: make(chan struct{}, 1)}
+	t := &Permit{budget: b, account: b.account(r.Group, now), mode: r.Mode, granted: make(chan struct{}, 1)}
 	b.setRate(&t.account.limit, now, r.Limit)
 	t.enqueue(now)
 	b.mu.Unlock()
@@ -75,7 +75,7 @@ func (b *Budget) Enter(ctx context.Context, r Reader) (*Turn, error) {
 }
 
 // enqueue adds the permit to its account's waiters. REQUIRES: mu.
-func (t *Turn) enqueue(now time.Time) {
+func (t *Permit) enqueue(now time.Time) {
 	b, a := t.budget, t.account
 	if len(a.waiters) == 0 {
 		b.waiting = append(b.waiting, a)
@@ -89,7 +89,7 @@ func (t *Turn) enqueue(now time.Time) {
 }
 
 // dequeue ends the wait. REQUIRES: mu.
-func (t *Turn) dequeue(now time.Time) {
+func (t *Permit) dequeue(now time.Time) {
 	b, a := t.budget, t.account
 	a.delays.record(t.since, now, b.limits(a))
 	if a.waiters = remove(a.waiters, t); len(a.waiters) == 0 {
@@ -102,10 +102,10 @@ func remove[T comparable](list []T, one T) []T {
 	return slices.Delete(list, i, i+1)
 }
 
-func (t *Turn) await(ctx context.Context) error {
+func (t *Permit) await(ctx context.Context) error {
 	var impatient <-chan time.Time
 	if t.mode == Poll && len(t.granted) == 0 {
-		tick := time.NewTicker(Patience)
+		tick := time.NewTicker(MaxWait)
 		defer tick.Stop()
 		impatient = tick.C
 	}
@@ -114,7 +114,7 @@ func (t *Turn) await(ctx context.Context) error {
 		case <-t.granted:
 			return nil
 		case <-ctx.Done():
-			t.Leave()
+			t.Release()
 			return context.Cause(ctx)
 		case <-impatient:
 			if t.giveUp() {
@@ -125,7 +125,7 @@ func (t *Turn) await(ctx context.Context) error {
 }
 
 // giveUp ends the wait if a limit is in force. Without one the disk is slow, and asking again would not help.
-func (t *Turn) giveUp() bool {
+func (t *Permit) giveUp() bool {
 	b := t.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -139,20 +139,20 @@ func (t *Turn) giveUp() bool {
 func (b *Budget) limits(a *account) bool { return b.node.Rate() > 0 || a.limit.Rate() > 0 }
 
 // Group returns the name of the group that the permit is for.
-func (t *Turn) Group() string { return t.account.name }
+func (t *Permit) Group() string { return t.account.name }
 
-// Ended returns an already released permit of a group. Background work uses such a permit to name the group and to charge its reads.
-func (b *Budget) Ended(group string) *Turn {
+// ReleasedPermit returns an already released permit of a group. Background work uses such a permit to name the group and to charge its reads.
+func (b *Budget) ReleasedPermit(group string) *Permit {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return &Turn{budget: b, account: b.account(group, time.Now())}
+	return &Permit{budget: b, account: b.account(group, time.Now())}
 }
 
 // Allowance returns how many bytes the permit's owner may read ahead.
-func (t *Turn) Allowance() int64 { return t.allowance }
+func (t *Permit) Allowance() int64 { return t.allowance }
 
 // Charge accounts for bytes that were read from the disk under the permit.
-func (t *Turn) Charge(bytes int64) {
+func (t *Permit) Charge(bytes int64) {
 	b := t.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -166,7 +166,7 @@ func (t *Turn) Charge(bytes int64) {
 }
 
 // Pace throttles long reads: once the account has used up the permit's allowance, Pace waits for a new permit.
-func (t *Turn) Pace(ctx context.Context) error {
+func (t *Permit) Pace(ctx context.Context) error {
 	b := t.budget
 	b.mu.Lock()
 	if t.active && t.account.bytes-t.bytesAtStart < t.allowance {
@@ -182,8 +182,8 @@ func (t *Turn) Pace(ctx context.Context) error {
 	return t.await(ctx)
 }
 
-// Leave releases the permit. It may be called more than once.
-func (t *Turn) Leave() {
+// Release releases the permit. It may be called more than once.
+func (t *Permit) Release() {
 	b := t.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -197,7 +197,7 @@ func (t *Turn) Leave() {
 }
 
 // release frees the slot. REQUIRES: mu.
-func (t *Turn) release(now time.Time) {
+func (t *Permit) release(now time.Time) {
 	t.budget.debit(t.account, now, -t.reserved)
 	t.active, t.reserved = false, 0
 	t.account.running--
@@ -259,7 +259,7 @@ func (b *Budget) minServedOfReaders(now time.Time) int64 {
 }
 
 // grant activates a waiting permit. REQUIRES: mu.
-func (b *Budget) grant(t *Turn, now time.Time) {
+func (b *Budget) grant(t *Permit, now time.Time) {
 	a := t.account
 	t.dequeue(now)
 	t.allowance = maxAllowance

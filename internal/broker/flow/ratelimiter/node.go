@@ -87,8 +87,8 @@ func (n *Node) Reserve(bytes int) bool {
 // Release undoes Reserve.
 func (n *Node) Release(bytes int) { n.delayedBytes.Add(-int64(bytes)) }
 
-// HeldBytes returns the memory that is reserved for delayed sends.
-func (n *Node) HeldBytes() int64 { return n.delayedBytes.Load() }
+// DelayedBytes returns the memory that is reserved for delayed sends.
+func (n *Node) DelayedBytes() int64 { return n.delayedBytes.Load() }
 
 // Step returns the current degradation step.
 func (n *Node) Step() int { return int(n.step.Load()) }

@@ -37,8 +37,8 @@ type Pass struct {
 	userLimiter    *limiter
 }
 
-// In returns a Pass that applies the rate limits within tx.
-func (s *Service) In(tx *store.Tx) *Pass {
+// NewPass returns a Pass that applies the rate limits within tx.
+func (s *Service) NewPass(tx *store.Tx) *Pass {
 	return &Pass{Service: s, tx: tx, targets: map[string]*target{}}
 }
 

@@ -94,8 +94,8 @@ func (s *Set) Delivered(r Reader, d Delivery) {
 	}
 }
 
-// Hold registers a blocked request's waiter, so that Wake notifies the waiter until it leaves the list.
-func (s *Set) Hold(w *waiters.Waiter) { s.blocked.Park(w) }
+// AddBlocked registers a blocked request's waiter, so that Wake notifies the waiter until it leaves the list.
+func (s *Set) AddBlocked(w *waiters.Waiter) { s.blocked.Park(w) }
 
 // Wake makes all blocked requests check the gates again.
 func (s *Set) Wake() { s.blocked.NotifyAll() }

@@ -31,14 +31,14 @@ type request struct {
 }
 
 // fetch returns a part of an object from the cache or the bucket. permit is nil for the server's own reads.
-func (r *Reader) fetch(permit *diskbudget.Turn, o *entry.Object, at, size int64) (*part, error) {
+func (r *Reader) fetch(permit *diskbudget.Permit, o *entry.Object, at, size int64) (*part, error) {
 	key, group := partKey{o.Name, at}, diskbudget.Server
 	if p, ok := r.cache.fetched.Get(key); ok {
 		return p, nil
 	}
 	if permit != nil {
 		group = permit.Group()
-		permit.Leave()
+		permit.Release()
 	} else if err := r.outage(); err != nil { // a list of queues would wait for each of them
 		return nil, err
 	}
@@ -88,11 +88,11 @@ func (r *Reader) read(group string, key partKey, o *entry.Object, size int64) (*
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, requestTime)
 	defer cancel()
-	permit, err := r.cache.requests.Enter(ctx, diskbudget.Reader{Group: group})
+	permit, err := r.cache.requests.Acquire(ctx, diskbudget.Reader{Group: group})
 	if err != nil {
 		return nil, err
 	}
-	defer permit.Leave()
+	defer permit.Release()
 	p := &part{bytes: make([]byte, size)}
 	r.Requests.Add(1)
 	if err := bucket.ReadAt(ctx, o.Name, p.bytes, key.at); err != nil {

@@ -63,7 +63,7 @@ func (r *Reader) Close() {
 }
 
 // Entries fills dst with consecutive index entries of a queue, from the first that the archive has at or behind an offset. It returns 0 if there is none.
-func (r *Reader) Entries(permit *diskbudget.Turn, topic string, id int32, from message.QueueOffset, dst []queue.Entry) (n int, err error) {
+func (r *Reader) Entries(permit *diskbudget.Permit, topic string, id int32, from message.QueueOffset, dst []queue.Entry) (n int, err error) {
 	s := r.view.Of(topic)
 	for archived := s.Queue(id); n < len(dst); {
 		if from = max(from, archived.From); from >= archived.End {
@@ -96,7 +96,7 @@ func (r *Reader) needsMoreEntries(entries []queue.Entry) bool {
 }
 
 // messagesFrom returns the messages of the block that has an offset, or else the next one, from that offset on.
-func (r *Reader) messagesFrom(permit *diskbudget.Turn, s *archive.Series, id int32, offset message.QueueOffset) (object.Messages, error) {
+func (r *Reader) messagesFrom(permit *diskbudget.Permit, s *archive.Series, id int32, offset message.QueueOffset) (object.Messages, error) {
 	b, ok := r.cache.expanded.Find(func(_ partKey, b *block) bool {
 		return b.reader == r && b.series == s.ID && b.queue == id && b.messages[0].Offset <= offset && offset <= b.messages[len(b.messages)-1].Offset
 	})
@@ -115,7 +115,7 @@ func (r *Reader) messagesFrom(permit *diskbudget.Turn, s *archive.Series, id int
 }
 
 // locate finds the block that has an offset of a queue, or else the next one. The object is nil if there is none.
-func (r *Reader) locate(permit *diskbudget.Turn, s *archive.Series, id int32, offset message.QueueOffset) (o *entry.Object, t *object.Table, i int, err error) {
+func (r *Reader) locate(permit *diskbudget.Permit, s *archive.Series, id int32, offset message.QueueOffset) (o *entry.Object, t *object.Table, i int, err error) {
 	if _, o, err = r.view.Search(s, s.Live, func(o *entry.Object) bool { return archive.EndOf(o, id) > offset }); err != nil || o == nil {
 		return nil, nil, 0, err
 	}
@@ -128,7 +128,7 @@ func (r *Reader) locate(permit *diskbudget.Turn, s *archive.Series, id int32, of
 	return o, t, i, nil
 }
 
-func (r *Reader) table(permit *diskbudget.Turn, o *entry.Object) (*object.Table, error) {
+func (r *Reader) table(permit *diskbudget.Permit, o *entry.Object) (*object.Table, error) {
 	p, err := r.fetch(permit, o, o.Bytes-o.TableBytes, o.TableBytes)
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func chunkOf(t *object.Table, i int) (first, last int) {
 }
 
 // chunk returns the stored bytes from a block on.
-func (r *Reader) chunk(permit *diskbudget.Turn, o *entry.Object, t *object.Table, i int) ([]byte, error) {
+func (r *Reader) chunk(permit *diskbudget.Permit, o *entry.Object, t *object.Table, i int) ([]byte, error) {
 	first, last := chunkOf(t, i)
 	at := t.Blocks[first].At
 	p, err := r.fetch(permit, o, at, t.Blocks[last].Part.End()-at)
@@ -162,7 +162,7 @@ func (r *Reader) chunk(permit *diskbudget.Turn, o *entry.Object, t *object.Table
 }
 
 // block decompresses a block, and charges the block's size to the permit.
-func (r *Reader) block(permit *diskbudget.Turn, s *archive.Series, o *entry.Object, t *object.Table, i int) (object.Messages, error) {
+func (r *Reader) block(permit *diskbudget.Permit, s *archive.Series, o *entry.Object, t *object.Table, i int) (object.Messages, error) {
 	b := &t.Blocks[i]
 	key := partKey{o.Name, b.At}
 	if cached, ok := r.cache.expanded.Get(key); ok && cached.reader == r {
@@ -195,7 +195,7 @@ func (r *Reader) readAhead(group string, s *archive.Series, id int32, offset mes
 	r.ahead.Add(1)
 	r.work.Go(func() {
 		defer r.ahead.Add(-1)
-		permit := r.cache.requests.Ended(group)
+		permit := r.cache.requests.ReleasedPermit(group)
 		if o, t, i, err := r.locate(permit, s, id, offset); err == nil && o != nil {
 			_, _ = r.chunk(permit, o, t, i) // the reader that needs it gets the error
 		}
@@ -229,7 +229,7 @@ func (r *Reader) cached(pos message.Position) (list object.Messages, series uint
 }
 
 // Record returns the record at a position, which must not be changed. If the archive has none there, the error is [commitlog.ErrDropped].
-func (r *Reader) Record(permit *diskbudget.Turn, pos message.Position) ([]byte, error) {
+func (r *Reader) Record(permit *diskbudget.Permit, pos message.Position) ([]byte, error) {
 	all := slices.DeleteFunc(r.view.All(), func(s *archive.Series) bool { return s.Deleted || s.First == s.Next || s.Last < pos })
 	list, id := r.cached(pos)
 	if list == nil {
@@ -258,7 +258,7 @@ func (r *Reader) Record(permit *diskbudget.Turn, pos message.Position) ([]byte, 
 }
 
 // messagesAt returns the messages of a series' block from the one at a position on; none if the series has no message there.
-func (r *Reader) messagesAt(permit *diskbudget.Turn, s *archive.Series, pos message.Position) (object.Messages, error) {
+func (r *Reader) messagesAt(permit *diskbudget.Permit, s *archive.Series, pos message.Position) (object.Messages, error) {
 	_, o, err := r.view.Search(s, s.First, func(o *entry.Object) bool { return o.Last >= pos }) // expired ones too: a lease may outlast its message
 	if err != nil || o == nil || o.First > pos {
 		return nil, err

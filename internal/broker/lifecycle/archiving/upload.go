@@ -155,11 +155,11 @@ func (u *uploader) build(ctx context.Context, b *backlog, end message.Position) 
 
 // addWindow adds the messages of all queues before a position, within the budget of disk reads.
 func (u *uploader) addWindow(ctx context.Context, w *object.Writer, b *backlog, end message.Position) error {
-	permit, err := u.store.ServerTurn(ctx)
+	permit, err := u.store.ServerPermit(ctx)
 	if err != nil {
 		return err
 	}
-	defer permit.Leave()
+	defer permit.Release()
 	for i := range b.cursors {
 		for c := &b.cursors[i]; len(c.entries) > 0 && c.entries[0].Position < end; {
 			n, bytes := 0, 0
@@ -179,7 +179,7 @@ func (u *uploader) addWindow(ctx context.Context, w *object.Writer, b *backlog, 
 }
 
 // addRecords refuses a damaged record: the log's scrub, or another replica, may still mend it.
-func (u *uploader) addRecords(permit *diskbudget.Turn, w *object.Writer, q *queue.Queue, entries []queue.Entry) (err error) {
+func (u *uploader) addRecords(permit *diskbudget.Permit, w *object.Writer, q *queue.Queue, entries []queue.Entry) (err error) {
 	if u.records, err = u.store.AppendRecordsIn(permit, u.records[:0], entries, false); err != nil {
 		return err
 	}

@@ -236,7 +236,7 @@ func (c *compaction) each(ctx context.Context, from, to message.QueueOffset, f f
 		if err != nil {
 			return err
 		}
-		if err := c.service.store.AwaitServerTurn(ctx); err != nil {
+		if err := c.service.store.AwaitServerPermit(ctx); err != nil {
 			return err
 		}
 		rest := raw

@@ -62,11 +62,11 @@ func (s *Service) paceCompression(ctx context.Context, bytes int) error {
 			return ctx.Err()
 		}
 	}
-	permit, err := s.store.ServerTurn(ctx)
+	permit, err := s.store.ServerPermit(ctx)
 	if err != nil {
 		return err
 	}
-	defer permit.Leave()
+	defer permit.Release()
 	permit.Charge(int64(bytes))
 	return ctx.Err()
 }

@@ -47,7 +47,7 @@ func (u diskUse) above(share float64) int64 {
 
 // WatchDisk refuses sends while the disk is fuller than it may be, and returns its use.
 func (s *Service) WatchDisk() (u diskUse) {
-	u.used, u.free, u.known = s.store.Shard.Room()
+	u.used, u.free, u.known = s.store.Shard.DiskSpace()
 	c, use := s.store.Config(), u.share()
 	s.diskFull.Store(use > c.DiskStopUse)
 	why := s.followersFull()

@@ -78,7 +78,7 @@ func (s *Service) expiredOf(ctx context.Context, t *queue.Topic, ages *clock.Mom
 		if w.Low >= w.High {
 			continue
 		}
-		if err := s.store.AwaitServerTurn(ctx); err != nil {
+		if err := s.store.AwaitServerPermit(ctx); err != nil {
 			return found, err
 		}
 		young, err := w.Young(ages, keep)

@@ -93,7 +93,7 @@ func (r *rig) send(topic string, id int32, key, body string) sending.Sent {
 }
 
 func (r *rig) checkpoint() {
-	r.do(&entry.Note{})
+	r.do(&entry.AuditRecord{})
 	r.store.Shard.CheckpointNow()
 	synctest.Wait()
 }

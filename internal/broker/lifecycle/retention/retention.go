@@ -126,7 +126,7 @@ func (r *retention) warnClockJump() {
 	case jumped && since != r.jumped:
 		r.jumped = since
 		r.s.store.Log.Warn("the clock has jumped: no message is given up by the new time until that has held for a while. See whether the machine's clock is right, and its time server",
-			"by", time.Duration(by)*time.Millisecond, "has_to_hold", clock.AgeHold)
+			"by", time.Duration(by)*time.Millisecond, "has_to_hold", clock.AgeTrustDelay)
 	case !jumped && r.jumped != 0:
 		r.jumped = 0
 		r.s.store.Log.Info("the clock is steady again, and messages are given up by it")
@@ -134,7 +134,7 @@ func (r *retention) warnClockJump() {
 		segments := r.s.store.Shard.Log().Segments()
 		if len(segments) > 1 && segments[0].LastTime != 0 && segments[0].LastTime < r.s.store.Now()-keep.Milliseconds() {
 			r.waited = true
-			r.s.store.Log.Info("messages older than retention-time are given up when the clock has been steady for a while", "has_to_hold", clock.AgeHold)
+			r.s.store.Log.Info("messages older than retention-time are given up when the clock has been steady for a while", "has_to_hold", clock.AgeTrustDelay)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func (s *Service) RetainedUse() sample.Retained {
 		r.Bytes = c.RetainedBytes()
 	}
 	if r.Bytes > 0 {
-		used, free, _ := s.store.Shard.Room()
+		used, free, _ := s.store.Shard.DiskSpace()
 		r.Limit = int64(c.RetainedMaxUse * float64(used+free))
 	}
 	return r

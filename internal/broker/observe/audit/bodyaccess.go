@@ -17,9 +17,9 @@ const (
 	maxNamedMessages = 100
 )
 
-// Look returns the audit entry for a caller who has read message bodies of a topic. messages has names from [MessageName]. An empty list
+// BodyAccess returns the audit entry for a caller who has read message bodies of a topic. messages has names from [MessageName]. An empty list
 // means that the caller is reading the topic continuously.
-func Look(topic string, messages []string) Change {
+func BodyAccess(topic string, messages []string) Change {
 	look := Change{Action: "read messages", Kind: "topic", Name: topic}
 	if len(messages) > 0 {
 		look.After = map[string]any{"count": len(messages), "messages": messages[:min(len(messages), maxNamedMessages)]}
@@ -36,9 +36,9 @@ type readerKey struct {
 	from                    netip.Addr
 }
 
-// LookIsDue reports whether a caller who keeps reading a topic has to be audited now. If so, it is due again after a minute. It does not
+// ReadAuditIsDue reports whether a caller who keeps reading a topic has to be audited now. If so, it is due again after a minute. It does not
 // block.
-func (t *Trail) LookIsDue(c *clients.Caller, topic string) bool {
+func (t *Trail) ReadAuditIsDue(c *clients.Caller, topic string) bool {
 	who, now := readerKey{c.User, c.Token, c.Key, topic, c.Addr.Addr()}, time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -48,7 +48,7 @@ func New(st *store.Store, r *records.Store, clusterFormat func() int) *Trail {
 // nothing was changed. Without records, the change has already happened, and Record acts like [Trail.RecordCompleted].
 func (t *Trail) Record(ctx context.Context, c *clients.Caller, change Change, with ...records.Change) error {
 	if len(with) == 0 {
-		t.Note(ctx, c, change)
+		t.RecordCompleted(ctx, c, change)
 		return nil
 	}
 	e := t.entry(c, change)
@@ -62,9 +62,9 @@ func (t *Trail) Record(ctx context.Context, c *clients.Caller, change Change, wi
 	return nil
 }
 
-// Note audits a change that has already happened. An event that cannot be stored now is stored with the next event. A caller with neither
+// RecordCompleted audits a change that has already happened. An event that cannot be stored now is stored with the next event. A caller with neither
 // address nor user is the server itself, and is not audited.
-func (t *Trail) Note(ctx context.Context, c *clients.Caller, change Change) {
+func (t *Trail) RecordCompleted(ctx context.Context, c *clients.Caller, change Change) {
 	if !c.Addr.IsValid() && c.User == "" {
 		return
 	}
@@ -78,19 +78,19 @@ func (t *Trail) Note(ctx context.Context, c *clients.Caller, change Change) {
 
 // Do calls f, which may fill in the change, and audits the change if f succeeds.
 func (t *Trail) Do(ctx context.Context, c *clients.Caller, change *Change, f func(context.Context) error) error {
-	ctx, cancel := t.Outlast(ctx)
+	ctx, cancel := t.WithGracePeriod(ctx)
 	defer cancel()
 	if err := f(ctx); err != nil {
 		return err
 	}
-	t.Note(ctx, c, *change)
+	t.RecordCompleted(ctx, c, *change)
 	return nil
 }
 
 // Watch reads an object's state now and again when done is called, and audits any difference. state returns nil if the object does not
 // exist. The caller must make the change with the returned context.
 func (t *Trail) Watch(ctx context.Context, c *clients.Caller, kind, name string, state func() any) (_ context.Context, done func()) {
-	ctx, cancel := t.Outlast(ctx)
+	ctx, cancel := t.WithGracePeriod(ctx)
 	before := state()
 	return ctx, func() {
 		defer cancel()
@@ -103,7 +103,7 @@ func (t *Trail) Watch(ctx context.Context, c *clients.Caller, kind, name string,
 		case change.After == nil:
 			change.Action = "delete"
 		}
-		t.Note(ctx, c, change)
+		t.RecordCompleted(ctx, c, change)
 	}
 }
 
@@ -113,8 +113,8 @@ func (t *Trail) stored() bool {
 	return t.store.Policy().Audited() || t.clusterFormat != nil && t.clusterFormat() >= logentry.KindPutRecord.Format()
 }
 
-// Outlast returns a context that ends a grace period after ctx if events are written to the log, and otherwise ctx itself.
-func (t *Trail) Outlast(ctx context.Context) (context.Context, context.CancelFunc) {
+// WithGracePeriod returns a context that ends a grace period after ctx if events are written to the log, and otherwise ctx itself.
+func (t *Trail) WithGracePeriod(ctx context.Context) (context.Context, context.CancelFunc) {
 	if !t.stored() {
 		return ctx, func() {}
 	}

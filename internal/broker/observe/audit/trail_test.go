@@ -33,8 +33,8 @@ func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
 			}
 		}
 	}
-	trail.Note(ctx, ada, Change{Name: "a"})
-	trail.Note(ctx, &clients.Caller{Identity: admission.ServerIdentity()}, Change{Name: "the server's own"})
+	trail.RecordCompleted(ctx, ada, Change{Name: "a"})
+	trail.RecordCompleted(ctx, &clients.Caller{Identity: admission.ServerIdentity()}, Change{Name: "the server's own"})
 	require.Equal(t, "a", names(trail))
 	require.Zero(t, events.Len(trail.records))
 
@@ -48,7 +48,7 @@ func TestTheTrailIsStoredOnceThereAreUsersAndIsBounded(t *testing.T) {
 
 	huge := strings.Repeat(`"<ä`, 100_000)
 	for i := range 4 {
-		trail.Note(ctx, ada, Change{Name: fmt.Sprint(i), Before: huge, After: huge})
+		trail.RecordCompleted(ctx, ada, Change{Name: fmt.Sprint(i), Before: huge, After: huge})
 	}
 	require.Equal(t, "3210c", names(New(st, trail.records, nil)))
 	list, _ := trail.List(Query{Name: "2"})
@@ -79,7 +79,7 @@ func TestASingleEventHasItsWholeStates(t *testing.T) {
 			require.Equal(t, `"ada@example.com"`, e.Personal)
 		}
 	}
-	trail.Note(ctx, ada, change)
+	trail.RecordCompleted(ctx, ada, change)
 	check(trail)
 	require.NoError(t, trail.Record(ctx, ada, change, records.Table[admission.Policy](admission.Policies).Put("access", admission.Policy{Secured: true})))
 	check(New(st, trail.records, nil))
@@ -92,7 +92,7 @@ func TestASingleEventHasItsWholeStates(t *testing.T) {
 	e, _ := trail.Get(list[1].ID, true)
 	require.Equal(t, list[1], e, "without its first part, an event stays cut")
 	for range 5 {
-		trail.Note(ctx, ada, Change{Name: "small"})
+		trail.RecordCompleted(ctx, ada, Change{Name: "small"})
 	}
 	require.Zero(t, parts.Len(trail.records), "details go with their events")
 	_, found := trail.Get(list[0].ID, true)
@@ -105,9 +105,9 @@ func TestAClusterStoresTheTrailUnlessThatRaisesItsFormat(t *testing.T) {
 	conf.MaxAuditEvents = 5
 	st.Configure(conf)
 	trail := New(st, records.New(st), func() int { return format })
-	trail.Note(t.Context(), ada, Change{Name: "a"})
+	trail.RecordCompleted(t.Context(), ada, Change{Name: "a"})
 	require.Zero(t, events.Len(trail.records))
 	format = 5
-	trail.Note(t.Context(), ada, Change{Name: "b"})
+	trail.RecordCompleted(t.Context(), ada, Change{Name: "b"})
 	require.Equal(t, 2, events.Len(trail.records))
 }

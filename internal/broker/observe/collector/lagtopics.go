@@ -105,7 +105,7 @@ func (l LagTopics) InShard(group string, members []clients.Member) []string {
 func (l LagTopics) pulled(group, topic string) bool {
 	if t := l.Store.Queues.Topic([]byte(topic)); t != nil {
 		for _, q := range t.Queues {
-			if l.Pulling.Holder(group, topic, q.ID()) != "" {
+			if l.Pulling.CurrentReader(group, topic, q.ID()) != "" {
 				return true
 			}
 		}

@@ -174,7 +174,7 @@ func (s *Sampler) count(ctx context.Context, periodic bool) *sample.Reading {
 
 // readRateLimits fills in the delays caused by rate limits, breakers and degradation.
 func (s *Sampler) readRateLimits(r *sample.Replica) {
-	r.Degradation, r.HeldBytes = s.src.Node.Degradation(), s.src.Node.HeldBytes()
+	r.Degradation, r.HeldBytes = s.src.Node.Degradation(), s.src.Node.DelayedBytes()
 	if s.leads() {
 		r.Slowed, r.Breakers, r.DiskDelays = s.src.Throttle.Slowed(), s.src.Breakers.Tripped(), s.diskDelays()
 	}

@@ -50,7 +50,7 @@ func TestPairsBeyondTheLimitAreNotMetered(t *testing.T) {
 
 func counterOf(m *Meters) Gets {
 	tx := m.store.Begin()
-	defer tx.Pause()
+	defer tx.Unlock()
 	return m.Gets(tx)
 }
 

@@ -14,11 +14,11 @@ import (
 // QueryAll is Query for an ID or key in several topics. It calls visit with the newest q.Max messages that allowed accepts, the newest first, until visit
 // returns false. The index hashes topic and key together, so each topic costs one lookup.
 func (s *Service) QueryAll(ctx context.Context, q *Query, topics []string, allowed, visit func(*message.Record) bool) error {
-	permit, err := s.store.ServerTurn(ctx)
+	permit, err := s.store.ServerPermit(ctx)
 	if err != nil {
 		return err
 	}
-	defer permit.Leave()
+	defer permit.Release()
 	found, err := s.findInAll(ctx, permit, q.withTimes(), topics, allowed)
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func (s *Service) QueryAll(ctx context.Context, q *Query, topics []string, allow
 }
 
 // findInAll returns the positions in ascending order.
-func (s *Service) findInAll(ctx context.Context, permit *diskbudget.Turn, q *Query, topics []string, allowed func(*message.Record) bool) (found []message.Position, err error) {
+func (s *Service) findInAll(ctx context.Context, permit *diskbudget.Permit, q *Query, topics []string, allowed func(*message.Record) bool) (found []message.Position, err error) {
 	s.store.Shard.RLock()
 	index := s.keys.Search()
 	s.store.Shard.RUnlock()

@@ -12,7 +12,7 @@ import (
 
 // findID returns the positions of a topic's messages with a unique key. If there are none, it tries delayed messages for the topic, and
 // then treats the ID as an offset ID. The form of an ID proves nothing, because some clients create keys that look like offset IDs.
-func (s *Service) findID(ctx context.Context, permit *diskbudget.Turn, q *Query, index *key.Search) ([]message.Position, error) {
+func (s *Service) findID(ctx context.Context, permit *diskbudget.Permit, q *Query, index *key.Search) ([]message.Position, error) {
 	for _, in := range []string{q.Topic, message.TopicTimer, message.TopicSchedule} {
 		if found, err := s.findKey(ctx, permit, q, in, index); err != nil || len(found) > 0 {
 			return found, err

@@ -68,11 +68,11 @@ type Result struct {
 
 // Query finds messages by a key or tag. It reads the disk, within the disk read budget. An empty result is not an error.
 func (s *Service) Query(ctx context.Context, q *Query) (res Result, err error) {
-	permit, err := s.store.ServerTurn(ctx)
+	permit, err := s.store.ServerPermit(ctx)
 	if err != nil {
 		return Result{}, err
 	}
-	defer permit.Leave()
+	defer permit.Release()
 	s.store.Shard.RLock()
 	search := s.keys.Search()
 	res.LastTime, res.LastPosition = s.keys.Last()
@@ -114,7 +114,7 @@ const queryBytes = 8 << 20
 
 // findKey returns the positions of the newest messages with the key in a topic. It fails if ctx ends before all candidates were examined,
 // because the result would be incomplete.
-func (s *Service) findKey(ctx context.Context, permit *diskbudget.Turn, q *Query, in string, index *key.Search) (found []message.Position, err error) {
+func (s *Service) findKey(ctx context.Context, permit *diskbudget.Permit, q *Query, in string, index *key.Search) (found []message.Position, err error) {
 	var ended error
 	err = index.Each(key.Topic([]byte(in)).Of(q.indexed()), q.Begin, q.End, func(pos message.Position) bool {
 		if slices.Contains(found, pos) { // two words of a message may have one hash
@@ -166,7 +166,7 @@ const tagScan = 1 << 20
 
 // findTag returns the positions of the newest messages that have the tag. There is no index of tags: the index of the topic's queues is
 // read backwards.
-func (s *Service) findTag(ctx context.Context, permit *diskbudget.Turn, q *Query) (found []message.Position, err error) {
+func (s *Service) findTag(ctx context.Context, permit *diskbudget.Permit, q *Query) (found []message.Position, err error) {
 	s.store.Shard.RLock()
 	var ends []message.QueueOffset
 	var queues []*queue.Queue
@@ -188,7 +188,7 @@ func (s *Service) findTag(ctx context.Context, permit *diskbudget.Turn, q *Query
 	return found[max(len(found)-q.Max, 0):], nil
 }
 
-func (s *Service) findTagIn(ctx context.Context, permit *diskbudget.Turn, q *Query, in *queue.Queue, end message.QueueOffset) (found []message.Position, err error) {
+func (s *Service) findTagIn(ctx context.Context, permit *diskbudget.Permit, q *Query, in *queue.Queue, end message.QueueOffset) (found []message.Position, err error) {
 	tag := message.TagHash([]byte(q.Key))
 	least := max(in.Min(), end-tagScan)
 	var entries [1024]queue.Entry

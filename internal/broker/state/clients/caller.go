@@ -62,8 +62,8 @@ func (c *Caller) connection() *Caller {
 // Client returns the client that the caller's last heartbeat named, or nil before the first heartbeat.
 func (c *Caller) Client() *Client { return c.connection().client.Load() }
 
-// NoteOffsets records that the caller's connection has read or committed the offsets of a group, which broadcast members do not need to do.
-func (c *Caller) NoteOffsets() {
+// RecordOffsetUse records that the caller's connection has read or committed the offsets of a group, which broadcast members do not need to do.
+func (c *Caller) RecordOffsetUse() {
 	if !c.UsesOffsets() {
 		c.connection().usesOffsets.Store(true)
 	}

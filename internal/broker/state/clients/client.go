@@ -66,8 +66,8 @@ func (c *Client) Identity() *Identity {
 // Traits returns the traits of the client's protocol.
 func (c *Client) Traits() *admission.Traits { return c.Identity().Traits() }
 
-// IsAlso reports whether two connections are known to be one process. A gRPC client has a random ID, and a connection to each of its endpoints.
-func (c *Client) IsAlso(other *Client) bool {
+// IsSameProcess reports whether two connections are known to be one process. A gRPC client has a random ID, and a connection to each of its endpoints.
+func (c *Client) IsSameProcess(other *Client) bool {
 	return c.ID == other.ID && c.Traits().SpreadsCalls && other.Traits().SpreadsCalls
 }
 

@@ -40,7 +40,7 @@ func (t *Table) Conflicts(group string) (list []Conflict) {
 	var twins, broadcasters []string
 	subgroups := map[string][]Member{}
 	for i, m := range members {
-		if i > 0 && members[i-1].Client.ID == m.Client.ID && !m.Client.IsAlso(members[i-1].Client) {
+		if i > 0 && members[i-1].Client.ID == m.Client.ID && !m.Client.IsSameProcess(members[i-1].Client) {
 			twins = append(twins, fmt.Sprintf("%s is at %s and at %s", m.Client.ID, members[i-1].Client.Peer.Addr(), m.Client.Peer.Addr()))
 		}
 		if m.Consumer.Model == Broadcasting {

@@ -22,8 +22,8 @@ func (t *Table) Puller(group, topic string, popMode bool) (m Member, found bool)
 	return m, false
 }
 
-// NoteDivides records that a member divides the queues of a group itself, as it does when it asks for its partners. c may be nil.
-func (t *Table) NoteDivides(c *Client, group string) {
+// RecordDividesQueues records that a member divides the queues of a group itself, as it does when it asks for its partners. c may be nil.
+func (t *Table) RecordDividesQueues(c *Client, group string) {
 	if c == nil {
 		return
 	}

@@ -27,7 +27,7 @@ func (o *Origins) Check(q GroupQueue, topicID uint64) (known, former bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	storedID, known := o.ids[q]
-	return known, known && entry.Remade(storedID, topicID)
+	return known, known && entry.Recreated(storedID, topicID)
 }
 
 // Set records that the client's offset in a queue belongs to the topic with an ID.

@@ -34,8 +34,8 @@ func (t *Table) UsesKafka(group string) bool {
 	return committed
 }
 
-// NoteKafkaCommit records a commit of a Kafka consumer for a group that exists.
-func (t *Table) NoteKafkaCommit(group string) {
+// RecordKafkaCommit records a commit of a Kafka consumer for a group that exists.
+func (t *Table) RecordKafkaCommit(group string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	put(&t.kafkaCommitted, group)

@@ -68,7 +68,7 @@ func TestTheRosterAgreesWithTheMembers(t *testing.T) {
 		var want conflictInputs
 		subgroups := map[string]int{}
 		for _, m := range members {
-			want.twins = want.twins || slices.ContainsFunc(members, func(o Member) bool { return o != m && o.Client.ID == m.Client.ID && !o.Client.IsAlso(m.Client) })
+			want.twins = want.twins || slices.ContainsFunc(members, func(o Member) bool { return o != m && o.Client.ID == m.Client.ID && !o.Client.IsSameProcess(m.Client) })
 			want.mixed = want.mixed || m.Consumer.Model != members[0].Consumer.Model
 			if m.Consumer.subgroup != "" {
 				subgroups[m.Consumer.subgroup]++

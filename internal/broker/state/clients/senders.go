@@ -58,8 +58,8 @@ func NewSenders(st *store.Store, t *Table) *Senders {
 	}
 }
 
-// BringsHalf records that a half message has arrived from a caller, which may be nil, and returns the sender's identifier.
-func (s *Senders) BringsHalf(c *Caller) txn.Sender {
+// RecordHalfMessage records that a half message has arrived from a caller, which may be nil, and returns the sender's identifier.
+func (s *Senders) RecordHalfMessage(c *Caller) txn.Sender {
 	if c == nil || c.Peer == nil {
 		return 0
 	}
@@ -171,9 +171,9 @@ func NewAskable(clients []*Client) Askable {
 	return a
 }
 
-// Whom chooses the producer to ask at time now (ms) about a half message that came from an address, and counts the check in o. It returns
+// ProducerToCheck chooses the producer to ask at time now (ms) about a half message that came from an address, and counts the check in o. It returns
 // nil if the sender still has one check interval to reconnect, or if no other producer may be asked.
-func (s *Senders) Whom(o *txn.Open, born netip.AddrPort, group Askable, now int64) Peer {
+func (s *Senders) ProducerToCheck(o *txn.Open, born netip.AddrPort, group Askable, now int64) Peer {
 	interval := s.store.Config().TransactionInterval.Milliseconds()
 	conn, missed := s.find(o, born)
 	if conn != nil && o.Sender == 0 {

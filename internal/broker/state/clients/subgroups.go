@@ -79,7 +79,7 @@ func (c *Consumer) subgroupName() string {
 		return ""
 	}
 	sum := sha256.Sum256([]byte(strings.Join(c.subscriptionKeys(), "\x00")))
-	return store.MemberName(c.Group, fmt.Sprintf("%s%x", store.SubgroupMark, sum[:8]))
+	return store.MemberName(c.Group, fmt.Sprintf("%s%x", store.SubgroupPrefix, sum[:8]))
 }
 
 // Subgroup is the name of the member's subgroup, also while its group is not split; "" if it divides no queues.
@@ -172,7 +172,7 @@ func (t *Table) resumeGroups() {
 	defer t.start.Store(s)
 	for _, name := range t.store.Offsets.Groups() {
 		s.groups[name] = true
-		if group, rest, ok := store.SplitMember(name); ok && strings.HasPrefix(rest, store.SubgroupMark) {
+		if group, rest, ok := store.SplitMember(name); ok && strings.HasPrefix(rest, store.SubgroupPrefix) {
 			t.splits[group] = &Split{append(t.splits[group].All(), Subgroup{Name: name, left: time.Now()})}
 		}
 	}

@@ -109,7 +109,7 @@ func (s *Store) write(ctx context.Context, sync bool, changes []Change) error {
 	tx.Begin(&shard.Batch{Sync: sync, Done: func(*shard.Batch) { <-s.writing }})
 	for _, c := range changes {
 		if c.expect != nil && *c.expect != s.version(&c.put) {
-			tx.Pause()
+			tx.Unlock()
 			<-s.writing
 			return ErrConflict
 		}

@@ -74,7 +74,7 @@ func (t *Transfer) Full(bytes int) bool {
 // Fill calls add with the state lock held. add puts messages into the entry, and must not block.
 func (t *Transfer) Fill(add func() error) error {
 	t.Tx.Begin(t.Tx.Batch)
-	defer t.Tx.Pause()
+	defer t.Tx.Unlock()
 	return add()
 }
 

@@ -15,8 +15,8 @@ import (
 // offset at the beginning of each added queue. Pulls, pops and the lag then need no special case. The offsets come first, so a failure in between
 // loses nothing: the change is repeated, and a commit never moves an offset back.
 
-// SubgroupMark begins the member part of a subgroup's name. Part of the on-disk format.
-const SubgroupMark = "subscription-"
+// SubgroupPrefix begins the member part of a subgroup's name. Part of the on-disk format.
+const SubgroupPrefix = "subscription-"
 
 // ReadQueues is how many queues of a topic consumers read in this shard.
 func (s *Store) ReadQueues(t *entry.Topic) int32 {
@@ -42,7 +42,7 @@ func (s *Store) Consumers(topics []string) map[string][]string {
 
 func isSubgroup(name string) bool {
 	_, member, _ := SplitMember(name)
-	return strings.HasPrefix(member, SubgroupMark)
+	return strings.HasPrefix(member, SubgroupPrefix)
 }
 
 // startAddedQueues writes the start offsets for the queues that commands are about to add.

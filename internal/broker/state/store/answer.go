@@ -22,11 +22,11 @@ type Answer struct {
 	Lends    bool // ranges of files
 	Overflow bool // properties in front of a body, see [overflow.Split]
 
-	Loans []PlacedLoan // the result; their receiver has to close them
+	Loans []IndexedLoan // the result; their receiver has to close them
 }
 
-// PlacedLoan is a borrowed file range, with the index in the response's bytes at which the range is inserted.
-type PlacedLoan struct {
+// IndexedLoan is a borrowed file range, with the index in the response's bytes at which the range is inserted.
+type IndexedLoan struct {
 	*commitlog.Loan
 	At int
 }
@@ -109,7 +109,7 @@ func (a *Answer) appendRun(log *commitlog.Log, dst []byte, run commitlog.Run, si
 	}
 	if a.Lends && run.Bytes-size >= minLoan {
 		if loan := log.Lend(run.Position+message.Position(size), run.Bytes-size); loan != nil {
-			a.Loans, run.Bytes = append(a.Loans, PlacedLoan{loan, len(dst) + size}), size
+			a.Loans, run.Bytes = append(a.Loans, IndexedLoan{loan, len(dst) + size}), size
 		}
 	}
 	if run.Bytes == 0 {

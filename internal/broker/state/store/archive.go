@@ -23,7 +23,7 @@ func (s *Store) linkArchive(series *archive.Series) {
 }
 
 // ReadStored is [queue.Stored.Read], or ReadAhead if ahead is set, for a queue that may begin in the archive. permit may be nil.
-func (s *Store) ReadStored(permit *diskbudget.Turn, stored queue.Stored, from message.QueueOffset, dst []queue.Entry, ahead bool) (n int, err error) {
+func (s *Store) ReadStored(permit *diskbudget.Permit, stored queue.Stored, from message.QueueOffset, dst []queue.Entry, ahead bool) (n int, err error) {
 	for q := stored.Queue(); ; {
 		if indexed := q.Indexed(); from < indexed && q.Archived() {
 			if n, err = s.Archived.Entries(permit, q.Topic().Name, q.ID(), from, dst); n > 0 || err != nil {
@@ -43,7 +43,7 @@ func (s *Store) ReadStored(permit *diskbudget.Turn, stored queue.Stored, from me
 }
 
 // readDropped appends the record of an entry whose segment is deleted.
-func (s *Store) readDropped(permit *diskbudget.Turn, dst []byte, e queue.Entry) ([]byte, error) {
+func (s *Store) readDropped(permit *diskbudget.Permit, dst []byte, e queue.Entry) ([]byte, error) {
 	out, err := s.Shard.ReadKept(dst, e.Position)
 	if !errors.Is(err, commitlog.ErrDropped) {
 		if permit != nil {

@@ -89,7 +89,7 @@ func (tx *Tx) Limits() admission.Limiter {
 // Refund gives the rate limits back what [Tx.AdmitSend] has charged for a load that is not stored. It takes the state lock.
 func (s *Store) Refund(id *admission.Identity, load *admission.Load) {
 	tx := s.Begin()
-	defer tx.Pause()
+	defer tx.Unlock()
 	tx.Limits().Refund(id.User, *load)
 }
 

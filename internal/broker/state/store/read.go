@@ -21,7 +21,7 @@ func (s *Store) AppendRecords(dst []byte, entries []queue.Entry, hot bool) ([]by
 }
 
 // AppendRecordsIn is like AppendRecords, but charges the disk reads to permit, unless that is nil.
-func (s *Store) AppendRecordsIn(permit *diskbudget.Turn, dst []byte, entries []queue.Entry, hot bool) ([]byte, error) {
+func (s *Store) AppendRecordsIn(permit *diskbudget.Permit, dst []byte, entries []queue.Entry, hot bool) ([]byte, error) {
 	start := len(dst)
 	log := s.Shard.Log()
 	dst, ok := gather(log, dst, entries)
@@ -76,7 +76,7 @@ func gather(log *commitlog.Log, dst []byte, entries []queue.Entry) (out []byte, 
 const serverReadAhead = 128 << 10
 
 // fetch reads the pages of records, and charges the budget with what has come from the disk.
-func (s *Store) fetch(permit *diskbudget.Turn, entries []queue.Entry) {
+func (s *Store) fetch(permit *diskbudget.Permit, entries []queue.Entry) {
 	at := func(i int) (message.Position, int) { return entries[i].Position, int(entries[i].Size) }
 	if permit == nil {
 		s.Budget.Charge(s.Shard.Log().Fetch(len(entries), at, serverReadAhead))
@@ -153,7 +153,7 @@ func (s *Store) Entries(in *queue.Queue, from message.QueueOffset, dst []queue.E
 }
 
 // EntriesIn is like Entries, for a reader that has a disk read permit.
-func (s *Store) EntriesIn(permit *diskbudget.Turn, in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
+func (s *Store) EntriesIn(permit *diskbudget.Permit, in *queue.Queue, from message.QueueOffset, dst []queue.Entry) ([]queue.Entry, error) {
 	for {
 		s.Shard.RLock()
 		n, err := in.Read(from, dst)

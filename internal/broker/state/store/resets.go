@@ -66,9 +66,9 @@ func (s *Store) Resetting(group, topic string) bool {
 	return s.resets.inFlight[Pair{group, topic}] > 0
 }
 
-// HoldResets blocks resets of a group's offsets in a topic until release is called, after the batch is done. It returns nil if a reset is
+// BlockResets blocks resets of a group's offsets in a topic until release is called, after the batch is done. It returns nil if a reset is
 // in progress.
-func (tx *Tx) HoldResets(group, topic string) (release func()) {
+func (tx *Tx) BlockResets(group, topic string) (release func()) {
 	r, pair := &tx.store.resets, Pair{group, topic}
 	r.mu.Lock()
 	defer r.mu.Unlock()

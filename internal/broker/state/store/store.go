@@ -166,9 +166,9 @@ func (s *Store) Submit(ctx context.Context, batch *shard.Batch) error {
 	return s.Shard.Do(ctx, batch)
 }
 
-// Landed must be called from the Done callback of a batch that a Tx has filled. If the batch failed, the offsets that were announced before
+// BatchCompleted must be called from the Done callback of a batch that a Tx has filled. If the batch failed, the offsets that were announced before
 // they were stored are forgotten.
-func (s *Store) Landed(batch *shard.Batch) {
+func (s *Store) BatchCompleted(batch *shard.Batch) {
 	if batch.Err != nil && len(batch.Commands) > 0 {
 		s.commitsMayHaveFailed.Store(true)
 	}

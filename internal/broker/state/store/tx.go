@@ -59,7 +59,7 @@ func (s *Store) NewTx() *Tx { return &Tx{store: s, known: map[string]*Topic{}} }
 // Begin begins a new Tx with a new batch.
 func (s *Store) Begin() *Tx {
 	tx := s.NewTx()
-	tx.Begin(&shard.Batch{Done: s.Landed})
+	tx.Begin(&shard.Batch{Done: s.BatchCompleted})
 	return tx
 }
 
@@ -80,8 +80,8 @@ func (tx *Tx) Begin(batch *shard.Batch) {
 	}
 }
 
-// Pause releases the state lock and leaves the batch unchanged, for a later Begin or to be dropped.
-func (tx *Tx) Pause() { tx.store.Shard.RUnlock() }
+// Unlock releases the state lock and leaves the batch unchanged, for a later Begin or to be dropped.
+func (tx *Tx) Unlock() { tx.store.Shard.RUnlock() }
 
 // Finish releases the state lock and returns the batch, which the caller must submit unless it is empty.
 func (tx *Tx) Finish() *shard.Batch {
@@ -89,7 +89,7 @@ func (tx *Tx) Finish() *shard.Batch {
 	if tx.store.Replicated() && !tx.Batch.Empty() {
 		tx.Batch.Term = cmp.Or(tx.Batch.Term, tx.Term, noTerm)
 	}
-	tx.Pause()
+	tx.Unlock()
 	return tx.Batch
 }
 

@@ -17,8 +17,8 @@ import (
 // maxRetryPause is the longest time between two tries.
 const maxRetryPause = time.Minute
 
-// WhereToLook is the command that messages about damaged data recommend to the operator.
-const WhereToLook = "metaq doctor"
+// DoctorCommand is the command that messages about damaged data recommend to the operator.
+const DoctorCommand = "metaq doctor"
 
 // Backoff schedules the retries of messages that could not be read or stored elsewhere. It belongs to one goroutine.
 type Backoff map[message.Position]*retrySchedule
@@ -58,8 +58,8 @@ func (u Backoff) Tidy() {
 	}
 }
 
-// Whole reads and verifies a record that is about to be copied, so that a damaged body cannot become a message that looks intact.
-func (s *Store) Whole(e queue.Entry) (message.Record, error) {
+// VerifiedRecord reads and verifies a record that is about to be copied, so that a damaged body cannot become a message that looks intact.
+func (s *Store) VerifiedRecord(e queue.Entry) (message.Record, error) {
 	r, err := s.Record(e)
 	if err == nil {
 		err = r.CheckBody()
@@ -83,8 +83,8 @@ func unreadableError(at message.Position, err error) error {
 	return refusal.New(refusal.Unavailable, "the disk of the broker cannot read the message at %d now: it is kept, try again (%v)", at, err)
 }
 
-// ConcernsAll reports whether an error affects the whole shard, and not just one message.
-func ConcernsAll(err error) bool {
+// AffectsShard reports whether an error affects the whole shard, and not just one message.
+func AffectsShard(err error) bool {
 	for _, of := range []error{shard.ErrStopped, shard.ErrNotLeader, shard.ErrFull, shard.ErrBusy, shard.ErrLost, commitlog.ErrClosed} {
 		if errors.Is(err, of) {
 			return true

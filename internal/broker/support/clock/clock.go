@@ -14,7 +14,7 @@ const (
 	clockStep = 90 * time.Second
 	// clockTrustDelay is how long a new time has to last before scheduled work follows it. AgeTrustDelay is the same for deleting data by age.
 	clockTrustDelay = 3 * time.Second
-	AgeHold         = time.Hour
+	AgeTrustDelay   = time.Hour
 	// clockDrift is how far the two clocks may drift apart before the difference is recorded.
 	clockDrift = 100 * time.Millisecond
 )
@@ -29,7 +29,7 @@ type Clock struct {
 
 // New returns a clock that reads now or ms if one is given, and otherwise the machine's clock.
 func New(now func() time.Time, ms func() int64) *Clock {
-	c := &Clock{time: timeline{trustDelay: clockTrustDelay.Milliseconds()}, settled: timeline{trustDelay: AgeHold.Milliseconds()}}
+	c := &Clock{time: timeline{trustDelay: clockTrustDelay.Milliseconds()}, settled: timeline{trustDelay: AgeTrustDelay.Milliseconds()}}
 	switch {
 	case ms != nil:
 		c.read = func() (wall, real int64) { return ms(), time.Since(epoch).Milliseconds() }

@@ -83,11 +83,11 @@ func TestNothingIsOldByAClockThatWasNotRightForAnHour(t *testing.T) {
 	two, c := newTwoClocks()
 	c.settled.offset.Store(&clockOffset{ahead: unsettled, doubt: true}) // as at the start
 	require.Negative(t, c.Old())
-	two.pass(AgeHold - time.Millisecond)
+	two.pass(AgeTrustDelay - time.Millisecond)
 	require.Negative(t, c.Old())
 	two.wall -= 2 * hour // a step back is a step, too
 	require.Negative(t, c.Old())
-	two.pass(AgeHold)
+	two.pass(AgeTrustDelay)
 	require.Equal(t, two.wall, c.Old())
 
 	begin := two.wall

@@ -12,18 +12,18 @@ type ShardSettings struct {
 	RetentionBytes int64
 	CompactionLag  time.Duration
 	DiskMaxUse     float64
-	Hold           *Hold
+	Hold           *WriteBlock
 }
 
-// Hold describes which sends a shard blocks during an import or its own removal. A nil value blocks none.
-type Hold struct {
+// WriteBlock describes which sends a shard blocks during an import or its own removal. A nil value blocks none.
+type WriteBlock struct {
 	All      bool // also the broker's own: the queues must stay equal to the source's
 	Topics   []string
 	Removing int64 // ms since 1970 at which the shard's removal began; 0 for an import
 }
 
 // RemovalAge is how long the shard's removal has been going on at a time in ms since 1970; 0 if the shard stays.
-func (h *Hold) RemovalAge(now int64) time.Duration {
+func (h *WriteBlock) RemovalAge(now int64) time.Duration {
 	if !h.Removes() {
 		return 0
 	}
@@ -31,10 +31,10 @@ func (h *Hold) RemovalAge(now int64) time.Duration {
 }
 
 // Removes reports whether the shard is being removed.
-func (h *Hold) Removes() bool { return h != nil && h.Removing != 0 }
+func (h *WriteBlock) Removes() bool { return h != nil && h.Removing != 0 }
 
 // Covers reports whether clients' sends to a topic are refused. "*" among the topics stands for all.
-func (h *Hold) Covers(topic string) bool {
+func (h *WriteBlock) Covers(topic string) bool {
 	return h != nil && (h.All || slices.Contains(h.Topics, topic) || slices.Contains(h.Topics, "*"))
 }
 

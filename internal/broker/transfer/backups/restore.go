@@ -11,9 +11,9 @@ import (
 // Restores has one record, under Key, in a cluster that comes from a backup. Part of the on-disk format.
 const Restores = records.Table[health.Restore]("restores")
 
-// HoldFormat is the data format of a restored folder in which an import is blocked. An older release would let the copy take the original's
+// BlockedImportFormat is the data format of a restored folder in which an import is blocked. An older release would let the copy take the original's
 // clients.
-const HoldFormat = 13
+const BlockedImportFormat = 13
 
 // Restored returns the restore that a cluster comes from; nil if there was none.
 func Restored(control *records.Store) *health.Restore {
@@ -25,7 +25,7 @@ func Restored(control *records.Store) *health.Restore {
 
 // CheckReleased refuses a step of an import that is blocked because the cluster is a restored copy.
 func CheckReleased(control *records.Store, shard string, begun time.Time) error {
-	if !Restored(control).Holds(shard, begun) {
+	if !Restored(control).BlocksImport(shard, begun) {
 		return nil
 	}
 	return &refusal.Error{

@@ -44,7 +44,7 @@ func (s *Service) enter(ctx context.Context) (context.Context, *records.Transfer
 }
 
 // sizeOf is an upper bound of what a record and the commands for it add to an entry.
-func sizeOf(rec *message.Record) int { return len(rec.Body) + 2*sending.RecordRoom }
+func sizeOf(rec *message.Record) int { return len(rec.Body) + 2*sending.RecordOverhead }
 
 // parse yields the records of a source as they are stored here, each in the same variable. After an error it ends.
 func parse(raw []byte) iter.Seq2[*message.Record, error] {

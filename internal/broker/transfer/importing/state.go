@@ -62,12 +62,12 @@ type Import struct {
 	Progress Progress  `json:"progress"`
 }
 
-// Hold returns the requests that the shard currently blocks because of the import, or nil if it blocks none.
-func (i *Import) Hold() *config.Hold {
+// Blocked returns the requests that the shard currently blocks because of the import, or nil if it blocks none.
+func (i *Import) Blocked() *config.WriteBlock {
 	if i.Phase.Serves() && len(i.Held) == 0 {
 		return nil
 	}
-	return &config.Hold{All: !i.Phase.Serves(), Topics: i.Held}
+	return &config.WriteBlock{All: !i.Phase.Serves(), Topics: i.Held}
 }
 
 // Silence returns how long the importer has reported no progress. It is 0 once the importer is no longer needed.

@@ -97,14 +97,14 @@ func (m *Message) parseCommand(b []byte) (rest []byte, err error) {
 	return b[end:], err
 }
 
-// Place returns the message's origin in the former log, as the progress of a salvage that ends with the message. The count and the time are
+// Origin returns the message's origin in the former log, as the progress of a salvage that ends with the message. The count and the time are
 // not set.
-func (m *Message) Place() takeover.Salvaged {
+func (m *Message) Origin() takeover.Salvaged {
 	return takeover.Salvaged{Entry: m.Entry, Record: m.Number}
 }
 
 // After reports whether the message follows those that are salvaged.
-func (m *Message) After(s takeover.Salvaged) bool { return m.Place().After(s) }
+func (m *Message) After(s takeover.Salvaged) bool { return m.Origin().After(s) }
 
 // IsHalf reports whether the record waited for its producer's decision.
 func (m *Message) IsHalf() bool { return string(m.Record.Topic) == message.TopicHalf }

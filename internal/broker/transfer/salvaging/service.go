@@ -197,7 +197,7 @@ func (w *writer) followSpool(m *Message, c *entry.PutRecord) (delivered bool, _ 
 }
 
 func (w *writer) store(ctx context.Context, m *Message) error {
-	if w.transfer.Full(len(m.Record.Body) + 2*sending.RecordRoom) {
+	if w.transfer.Full(len(m.Record.Body) + 2*sending.RecordOverhead) {
 		if err := w.flush(ctx); err != nil {
 			return err
 		}

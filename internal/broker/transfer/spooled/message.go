@@ -102,7 +102,7 @@ func (s *Service) topicID(name []byte) uint64 {
 
 // topicRecreated reports whether this shard's topic is another one than that for which a message was kept.
 func (s *Service) topicRecreated(m *decoded) bool {
-	return m.TopicID != nil && entry.Remade(*m.TopicID, s.topicID(m.Topic))
+	return m.TopicID != nil && entry.Recreated(*m.TopicID, s.topicID(m.Topic))
 }
 
 // Keeper is the interface through which protocol handlers use a node's spool. Its methods do not block.

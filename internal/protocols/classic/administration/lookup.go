@@ -50,7 +50,7 @@ func viewMessage(ctx context.Context, r *request) *protocol.Command {
 	}
 	raw, err := r.admin().Record(message.Position(h.Offset))
 	if err == nil {
-		err = r.admin().Show(ctx, raw)
+		err = r.admin().AuthorizeBodies(ctx, raw)
 	}
 	if err != nil {
 		return r.fail(err)

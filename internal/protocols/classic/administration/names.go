@@ -42,7 +42,7 @@ func changeNames(ctx context.Context, r *request) *protocol.Command {
 	}
 	a := ns.Serve(r.s, r.Command)
 	if change.Action != "" && a != nil && a.Code == protocol.RespSuccess && r.b.Leader().Here {
-		trail.Note(ctx, r.caller, change)
+		trail.RecordCompleted(ctx, r.caller, change)
 	}
 	return a
 }

@@ -40,7 +40,7 @@ func queryMessage(ctx context.Context, r *request) *protocol.Command {
 	}
 	res, err := r.admin().Query(ctx, &q)
 	if err == nil {
-		err = r.admin().Show(ctx, res.Records)
+		err = r.admin().AuthorizeBodies(ctx, res.Records)
 	}
 	if err != nil {
 		return r.fail(err)

@@ -55,7 +55,7 @@ func (r *request) replyWithRemark(remark string, err error) *protocol.Command {
 
 func addRemark(a *protocol.Command, remark string) {
 	a.Remark = remark
-	a.Ext.Set(protocol.FieldNote, remark)
+	a.Ext.Set(protocol.FieldRemark, remark)
 }
 
 func askControl(ctx context.Context, r *request) *protocol.Command {
@@ -77,7 +77,7 @@ func (s *Service) ServeShared(ctx context.Context, by *broker.Caller, frame []by
 		return nil, refusal.New(refusal.Unsupported, "request type %d is not for the control shard: run the same release of metaq everywhere", c.Code)
 	}
 	a := s.Serve(ctx, nil, by, c)
-	if codes.Bounces(a) {
+	if codes.IsNotLeader(a) {
 		return nil, refusal.ErrFollower
 	}
 	return a.Append(nil), nil

@@ -72,7 +72,7 @@ func consumerConnections(_ context.Context, r *request) *protocol.Command {
 		return r.Reply(protocol.RespConsumerNotOnline, "the consumer group["+h.ConsumerGroup+"] not online")
 	}
 	body := protocol.ConsumerConnection{SubscriptionTable: map[string]protocol.SubscriptionData{}}
-	for _, m := range slices.CompactFunc(members, func(a, b clients.Member) bool { return a.Client.IsAlso(b.Client) }) {
+	for _, m := range slices.CompactFunc(members, func(a, b clients.Member) bool { return a.Client.IsSameProcess(b.Client) }) {
 		body.ConnectionSet = append(body.ConnectionSet, connection(m.Client))
 		body.ConsumeFromWhere = protocol.ConsumeFromWhere(m.Consumer.From)
 		body.ConsumeType = protocol.ConsumeType(m.Consumer.Type)

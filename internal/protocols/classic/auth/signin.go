@@ -78,7 +78,7 @@ func (in *SignIn) proves(state *admission.State, accessKey []byte) bool {
 
 // delay makes the session serve the current request again after admission.GuessDelay.
 func (in *SignIn) delay(s *remoting.Session) {
-	s.Hold()
+	s.Block()
 	if in.delayed {
 		return
 	}

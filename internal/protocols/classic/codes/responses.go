@@ -69,7 +69,7 @@ func Failure(b *broker.Broker, request *protocol.Command, err error) *protocol.C
 	return Refusal(request, Outcome(b.Refusal, err))
 }
 
-// Bounces reports whether an answer is a not-leader refusal: the node no longer leads, and has changed nothing.
-func Bounces(a *protocol.Command) bool {
+// IsNotLeader reports whether an answer is a not-leader refusal: the node no longer leads, and has changed nothing.
+func IsNotLeader(a *protocol.Command) bool {
 	return a.Code != protocol.RespSuccess && a.Ext.Text(protocol.FieldDetail) == protocol.DetailNoLeader
 }

@@ -98,7 +98,7 @@ func (p *proxy) serve(c *protocol.Command) {
 	switch {
 	case p.full():
 		p.blocked = true
-		p.s.Hold()
+		p.s.Block()
 		return
 	case codes.Has(c.Code, codes.Registers):
 		p.direct().Serve(c)
@@ -136,7 +136,7 @@ func abandoned(s *remoting.Session, code int32, oneWay bool) bool {
 }
 
 func (p *proxy) full() bool {
-	return p.bytes > minKept && (p.bytes > maxKept || p.s.Anonymous() || int64(p.w.kept) > p.w.node.memory.RoomForCopies())
+	return p.bytes > minKept && (p.bytes > maxKept || p.s.Anonymous() || int64(p.w.kept) > p.w.node.memory.CapacityForCopies())
 }
 
 // keep copies the request that is being served.
@@ -168,7 +168,7 @@ func (p *proxy) enqueue(r *pending) {
 
 // Verdict is what an answer means to the proxy.
 type Verdict struct {
-	Bounce   bool               // a not-leader refusal: see [codes.Bounces]
+	Bounce   bool               // a not-leader refusal: see [codes.IsNotLeader]
 	stopping bool               // another node has stopped before it knew the outcome
 	Stored   []message.Position // of a send's messages
 }

@@ -322,7 +322,7 @@ func (h *upstream) deliver(ctx context.Context, answers []upstreamAnswer, bytes 
 	p, done := h.p, make(chan struct{})
 	var give func()
 	give = func() {
-		if p.upstream == h && !p.s.Room(bytes) {
+		if p.upstream == h && !p.s.ReserveOutput(bytes) {
 			p.s.Later(give)
 			return
 		}

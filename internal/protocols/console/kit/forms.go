@@ -53,8 +53,8 @@ func (k *Kit) Optional(name string) *int32 {
 	return new(int32(n))
 }
 
-// Whole parses a field as an integer, and returns 0 if the field is empty.
-func (k *Kit) Whole(name string) int64 {
+// IntOrZero parses a field as an integer, and returns 0 if the field is empty.
+func (k *Kit) IntOrZero(name string) int64 {
 	if n := k.Optional(name); n != nil {
 		return int64(*n)
 	}
@@ -86,8 +86,8 @@ func (k *Kit) On(name string) bool {
 	return yes != nil && *yes
 }
 
-// Place reads a field with a position in a queue. Besides the formats of the use cases, it accepts times as pages display them.
-func (k *Kit) Place(name string) string {
+// QueuePosition reads a field with a position in a queue. Besides the formats of the use cases, it accepts times as pages display them.
+func (k *Kit) QueuePosition(name string) string {
 	for _, layout := range []string{stampLayout, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
 		if t, err := time.ParseInLocation(layout, strings.Replace(k.Param(name), " UTC", " +00:00", 1), time.Local); err == nil {
 			return t.Format(time.RFC3339)
@@ -96,7 +96,7 @@ func (k *Kit) Place(name string) string {
 	return k.Param(name)
 }
 
-func (k *Kit) PlaceHint() string {
+func (k *Kit) QueuePositionHint() string {
 	return k.T("Enter earliest, latest, an offset, an age such as 90m, or a time such as %s. A time is read in the server's zone, %s.",
 		k.now().Local().Format("2006-01-02 15:04"), k.Zone())
 }
@@ -138,7 +138,7 @@ func (k *Kit) PairsField(label Phrase, name string, preset map[string]string) ui
 	for _, key := range slices.Sorted(maps.Keys(preset)) {
 		lines = append(lines, key+"="+preset[key])
 	}
-	return k.Field(label, name, strings.Join(lines, "\n")).As("textarea").Hinting(k.T("One name=value on each line."))
+	return k.Field(label, name, strings.Join(lines, "\n")).As("textarea").WithHint(k.T("One name=value on each line."))
 }
 
 // Password returns a password field, which is never prefilled.

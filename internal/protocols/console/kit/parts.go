@@ -66,7 +66,7 @@ func (k *Kit) YesNo(yes bool) ui.Cell {
 	return Text(k.T("No"))
 }
 
-func (k *Kit) When(t time.Time) ui.Cell { return Text(k.Relative(t)).Noting(Stamp(t)) }
+func (k *Kit) When(t time.Time) ui.Cell { return Text(k.Relative(t)).WithNote(Stamp(t)) }
 
 func (k *Kit) Age(millis int64) ui.Cell { return Figure(k.Duration(float64(millis) / 1000)) }
 

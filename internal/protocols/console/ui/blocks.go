@@ -137,8 +137,8 @@ func (c Cell) Blank() bool {
 // Wide reports whether the cell needs the whole width of a small screen.
 func (c Cell) Wide() bool { return len(c.Text) > 18 || len(c.Note) > 30 }
 
-// Noting returns the cell with a second line of text.
-func (c Cell) Noting(note string) Cell {
+// WithNote returns the cell with a second line of text.
+func (c Cell) WithNote(note string) Cell {
 	c.Note = note
 	return c
 }
@@ -215,8 +215,8 @@ func (f Field) Needed() Field {
 	return f
 }
 
-// Hinting returns the field with a help text.
-func (f Field) Hinting(hint string) Field {
+// WithHint returns the field with a help text.
+func (f Field) WithHint(hint string) Field {
 	f.Hint = hint
 	return f
 }

@@ -32,8 +32,8 @@ type Backend interface {
 	Shards(protocolType string, metadata []byte) TopicShards
 	// Watch returns a function that reports whether Shards may have another result than at the time of this call.
 	Watch() (changed func() bool)
-	// Held reports whether an operator has paused the delivery to a group.
-	Held(group string) bool
+	// Paused reports whether an operator has paused the delivery to a group.
+	Paused(group string) bool
 }
 
 // Presence is a member's registration at the shards.

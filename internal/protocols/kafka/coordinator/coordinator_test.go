@@ -61,7 +61,7 @@ func (r *rig) Watch() func() bool {
 	return func() bool { return fmt.Sprint(r.shards) != before }
 }
 
-func (r *rig) Held(string) bool { return r.paused.Load() }
+func (r *rig) Paused(string) bool { return r.paused.Load() }
 
 type presence struct{ r *rig }
 

@@ -24,7 +24,7 @@ var standardAssignors = []string{"range", "roundrobin", "sticky", "cooperative-s
 var emptyAssignment = make([]byte, 2+4+4)
 
 func (g *group) isPaused() bool {
-	return g.protocolType == ConsumerProtocol && g.c.backend.Held(g.name)
+	return g.protocolType == ConsumerProtocol && g.c.backend.Paused(g.name)
 }
 
 // followPause begins a rebalance if the group was paused or resumed since its last assignment.

@@ -55,7 +55,7 @@ func (w *Window) firstOf(alike []Alike, b *shard.Batch, key []byte, a *shard.Adm
 		}
 		if m.Batch != nil {
 			if location, _, ok := w.match(m.Batch.Record(int(m.Msg)), key); ok {
-				oldest, first = m.Number, shard.Substitute{Place: location, Batch: m.Batch, Msg: m.Msg}
+				oldest, first = m.Number, shard.Substitute{Location: location, Batch: m.Batch, Msg: m.Msg}
 			}
 			continue
 		}
@@ -68,7 +68,7 @@ func (w *Window) firstOf(alike []Alike, b *shard.Batch, key []byte, a *shard.Adm
 			continue
 		}
 		if location, ok := w.matchLive(record, key, a.Now()); ok {
-			oldest, first = m.Number, shard.Substitute{Place: location}
+			oldest, first = m.Number, shard.Substitute{Location: location}
 		}
 	}
 	return first, oldest < math.MaxInt64, false

@@ -60,18 +60,18 @@ func (o *origin) counts(r *message.Record) bool {
 }
 
 // match reports whether a record was sent to the window's topic with a key, what its sender is told, and its store time (ms).
-func (w *Window) match(record, key []byte) (location shard.Place, stamp int64, ok bool) {
+func (w *Window) match(record, key []byte) (location shard.Location, stamp int64, ok bool) {
 	var r message.Record
 	if _, err := r.Parse(record); err != nil {
 		return location, 0, false
 	}
 	o := originOf(&r)
 	has, _ := message.Property(r.Properties, w.settings.Property)
-	return shard.Place{Position: r.Position, Offset: r.QueueOffset, Queue: o.queueID}, r.StoreTime, string(o.topic) == w.topic && bytes.Equal(has, key)
+	return shard.Location{Position: r.Position, Offset: r.QueueOffset, Queue: o.queueID}, r.StoreTime, string(o.topic) == w.topic && bytes.Equal(has, key)
 }
 
 // matchLive is match for a stored record, which must also still be in the window at now (ms).
-func (w *Window) matchLive(record, key []byte, now int64) (shard.Place, bool) {
+func (w *Window) matchLive(record, key []byte, now int64) (shard.Location, bool) {
 	location, stamp, ok := w.match(record, key)
 	return location, ok && !w.over(location.Position, stamp, now)
 }

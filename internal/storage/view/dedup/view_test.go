@@ -268,7 +268,7 @@ func TestWhatCounts(t *testing.T) {
 			if name == "delayed" || name == "timed" {
 				queue = 5
 			}
-			require.Equal(t, shard.Place{Position: 99, Offset: 7, Queue: queue}, first)
+			require.Equal(t, shard.Location{Position: 99, Offset: 7, Queue: queue}, first)
 			_, ok = w.matchLive(c.record, []byte("k"), 1000+60_000)
 			require.False(t, ok, "it was too long ago")
 			_, ok = w.matchLive(c.record, []byte("l"), 1000)

@@ -11,9 +11,9 @@ func (v *View) Reset() {
 	*v = *New(v.log)
 }
 
-// Lost implements shard.Loser: the messages of a run that is lost are not found by their keys.
+// Lost implements shard.LossReporter: the messages of a run that is lost are not found by their keys.
 func (v *View) Lost() error { return v.lost }
 
-var _ shard.Loser = (*View)(nil)
+var _ shard.LossReporter = (*View)(nil)
 
 var _ shard.Restorer = (*View)(nil)

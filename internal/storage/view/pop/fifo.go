@@ -144,7 +144,7 @@ func (f *FIFO) lease(c *entry.PopFIFO) bool {
 		// A repeat ends the receipts of the lost answer, so that giving them back cannot take the messages from the client.
 		*l = lease{
 			queue: q, base: off, all: 1, left: 1, first: c.Time, popped: c.Time, due: c.Time + c.Invisible, single: true, fresh: true,
-			locations: entry.AppendPlace(l.locations[:0], entry.Place{}, m.Place),
+			locations: entry.AppendLocation(l.locations[:0], entry.Location{}, m.Place),
 		}
 		l.enterHeap(&q.view.due)
 		q.markDirty()

@@ -45,7 +45,7 @@ func (q *queue) loadMessageGroup(r *reader) {
 	attempt := string(r.bytes())
 	for n := r.num(); n > 0 && !r.bad; n-- {
 		at.Offset += message.QueueOffset(r.num())
-		at.Place = entry.Place{Position: at.Place.Position + message.Position(r.num()), Size: int32(r.num())}
+		at.Place = entry.Location{Position: at.Place.Position + message.Position(r.num()), Size: int32(r.num())}
 		m := &Queued{Queued: at, Attempts: int32(r.num()), Filter: uint32(r.num())}
 		if r.bad = r.bad || q.fifo.find(m.Offset) != nil; !r.bad {
 			q.enqueue(m, attempt)
@@ -61,7 +61,7 @@ func (f *FIFO) eachWaiting(out func(all, left uint64, locations []byte)) {
 	var locations []byte
 	for _, m := range f.messages {
 		if !m.leased {
-			locations = entry.AppendPlace(locations[:0], entry.Place{}, m.Place)
+			locations = entry.AppendLocation(locations[:0], entry.Location{}, m.Place)
 			out(1, 1, locations)
 		}
 	}

@@ -20,7 +20,7 @@ const none = message.Position(math.MaxInt64)
 // take records that messages of a topic are popped, so that their segments are needed. The first location is the lowest. Archived or
 // retained messages need no segment.
 func (v *View) take(topic, locations []byte) {
-	first, rest := (entry.Place{}).Next(locations)
+	first, rest := (entry.Location{}).Next(locations)
 	if rest == nil || first.Position >= v.taken {
 		return
 	}
@@ -30,7 +30,7 @@ func (v *View) take(topic, locations []byte) {
 	v.taken = min(v.taken, first.Position)
 }
 
-// Taken implements [shard.Taker].
+// Taken implements [shard.LatePinner].
 func (v *View) Taken() message.Position { return min(v.taken, v.writing) }
 
 // foldDrop records the position before which the log is about to be deleted. Only pops in flight, and pops of queues that are not trimmed
@@ -51,17 +51,17 @@ func (q *queue) keptBefore() message.Position { return max(q.view.dropped, q.sto
 func (q *queue) recordStored() {
 	q.storedEnd = 0
 	q.eachOut(func(all, left uint64, locations []byte) {
-		each(all, left, locations, func(p entry.Place) { q.storedEnd = max(q.storedEnd, p.Position+1) })
+		each(all, left, locations, func(p entry.Location) { q.storedEnd = max(q.storedEnd, p.Position+1) })
 	})
 }
 
 // gone records that a group no longer has some messages, so that their kept records can be released.
 func (q *queue) gone(all, b uint64, locations []byte) {
 	before := q.keptBefore()
-	if first, rest := (entry.Place{}).Next(locations); rest == nil || first.Position >= before {
+	if first, rest := (entry.Location{}).Next(locations); rest == nil || first.Position >= before {
 		return
 	}
-	each(all, b, locations, func(p entry.Place) {
+	each(all, b, locations, func(p entry.Location) {
 		if p.Position < before {
 			q.view.over = append(q.view.over, p.Position)
 		}
@@ -107,14 +107,14 @@ func (v *View) unneeded() map[message.Position]struct{} {
 		return nil
 	}
 	v.eachOut(func(all, left uint64, locations []byte) {
-		if first, _ := (entry.Place{}).Next(locations); first.Position < v.dropped {
-			each(all, left, locations, func(p entry.Place) { delete(over, p.Position) })
+		if first, _ := (entry.Location{}).Next(locations); first.Position < v.dropped {
+			each(all, left, locations, func(p entry.Location) { delete(over, p.Position) })
 		}
 	})
 	return over
 }
 
-// Needed implements [shard.Holder].
+// Needed implements [shard.Pinner].
 func (v *View) Needed(s kv.Reader, from, to message.Position, f func(message.Position, int32) error) (next message.Position, err error) {
 	var bad error
 	err = s.Scan([]byte{prefix, queueKey}, []byte{prefix, queueKey + 1}, func(_, b []byte) bool {
@@ -123,7 +123,7 @@ func (v *View) Needed(s kv.Reader, from, to message.Position, f func(message.Pos
 			return false
 		}
 		one.eachOut(func(all, left uint64, locations []byte) {
-			each(all, left, locations, func(p entry.Place) {
+			each(all, left, locations, func(p entry.Location) {
 				if bad == nil && from <= p.Position && p.Position < to {
 					bad = f(p.Position, p.Size)
 				}
@@ -137,7 +137,7 @@ func (v *View) Needed(s kv.Reader, from, to message.Position, f func(message.Pos
 	return to, err // whatever the log has may be popped later
 }
 
-var _ shard.Taker = (*View)(nil)
+var _ shard.LatePinner = (*View)(nil)
 
 func (v *View) loadDropped(s *kv.Store) error {
 	return s.Get([]byte{prefix, droppedKey}, func(b []byte) error {

@@ -13,7 +13,7 @@ type lease struct {
 	all, left     uint64 // bit i: base+i was given; is still out
 	first, popped int64  // receipts say a time from the one to the other, in ms
 	due           int64  // ms
-	locations     []byte // the encoded locations of all messages, see entry.AppendPlace
+	locations     []byte // the encoded locations of all messages, see entry.AppendLocation
 	single        bool   // one message that was hidden anew
 	fresh         bool   // one message of a message group that was not hidden anew
 	ended         bool   // its time is over: nothing acknowledges it any more
@@ -44,14 +44,14 @@ func (l *lease) has(off message.QueueOffset) bool {
 }
 
 // location returns the log location of the message at base+i, or the zero value if the log's data was invalid.
-func (l *lease) location(i int) (at entry.Place) {
-	each(l.all, 1<<i, l.locations, func(p entry.Place) { at = p })
+func (l *lease) location(i int) (at entry.Location) {
+	each(l.all, 1<<i, l.locations, func(p entry.Location) { at = p })
 	return at
 }
 
 // each calls f with the location of each message of all whose bit is set in b.
-func each(all, b uint64, locations []byte, f func(entry.Place)) {
-	for p := (entry.Place{}); all != 0 && b != 0; all &= all - 1 {
+func each(all, b uint64, locations []byte, f func(entry.Location)) {
+	for p := (entry.Location{}); all != 0 && b != 0; all &= all - 1 {
 		if p, locations = p.Next(locations); locations == nil {
 			return // the log said something impossible
 		}

@@ -24,19 +24,19 @@ func (v *View) refuse(t *table, queue int32, time int64, from message.QueueOffse
 // Refused is what did not count of the entry that was folded last. It is for the Done of that entry's batches.
 func (v *View) Refused() []Refusal { return v.refused }
 
-// Held is the state of a popped message's lease.
-type Held byte
+// LeaseState is the state of a popped message's lease.
+type LeaseState byte
 
 // What may have become of it.
 const (
-	NotHeld   Held = iota // it is not out: acknowledged, returned long ago, or never popped
-	HeldOut               // the group has it
-	HeldEnded             // its time is over, and it comes again
-	HeldOther             // another pop gave it: the receipt is not the one
+	LeaseNone       LeaseState = iota // it is not out: acknowledged, returned long ago, or never popped
+	LeaseActive                       // the group has it
+	LeaseExpired                      // its time is over, and it comes again
+	LeaseOfOtherPop                   // another pop gave it: the receipt is not the one
 )
 
-// Held returns the state of the lease that a receipt refers to. time is the pop time in the receipt.
-func (v *View) Held(group, topic []byte, queue int32, off message.QueueOffset, time int64) Held {
+// LeaseState returns the state of the lease that a receipt refers to. time is the pop time in the receipt.
+func (v *View) LeaseState(group, topic []byte, queue int32, off message.QueueOffset, time int64) LeaseState {
 	var l *lease
 	var o *ordered
 	if q := v.find(group, topic).queue(queue); q != nil {
@@ -44,15 +44,15 @@ func (v *View) Held(group, topic []byte, queue int32, off message.QueueOffset, t
 	}
 	switch {
 	case l != nil && l.ended:
-		return HeldEnded
+		return LeaseExpired
 	case l != nil && l.named(time), o.has(off) && o.first <= time && time <= o.popped:
-		return HeldOut
+		return LeaseActive
 	case l != nil, o.has(off):
-		return HeldOther
+		return LeaseOfOtherPop
 	case v.FIFO(group, topic, queue).Waits(off), v.returned.among(group, topic, queue, off, 1, time) != 0:
-		return HeldEnded
+		return LeaseExpired
 	}
-	return NotHeld
+	return LeaseNone
 }
 
 // Has gives those of some messages that the group has by the receipt of a pop at a time; bit i is the message at base+i.
@@ -104,11 +104,11 @@ type Ended struct {
 	Group, Topic string
 	Queue        int32
 	Offset       message.QueueOffset
-	Place        entry.Place // of its record
-	Popped       int64       // ms, when it was popped first
-	Uncounted    bool        // the next delivery counts no attempt
-	Queued       bool        // it belongs to the list of a message group
-	Attempts     int32       // see [Queued]
+	Place        entry.Location // of its record
+	Popped       int64          // ms, when it was popped first
+	Uncounted    bool           // the next delivery counts no attempt
+	Queued       bool           // it belongs to the list of a message group
+	Attempts     int32          // see [Queued]
 }
 
 // message describes the message at base+i.
@@ -157,8 +157,8 @@ func (v *View) InOrder(group, topic []byte, queue int32) (o InOrder, ok bool) {
 	return InOrder{r.base, r.next, r.left, r.end(), r.attempt, r.count, r.popped, r.uncounted}, true
 }
 
-// Places appends the record locations of the unacknowledged messages of an ordered pop.
-func (v *View) Places(dst []entry.Place, group, topic []byte, queue int32) []entry.Place {
+// Locations appends the record locations of the unacknowledged messages of an ordered pop.
+func (v *View) Locations(dst []entry.Location, group, topic []byte, queue int32) []entry.Location {
 	q := v.find(group, topic).queue(queue)
 	if q == nil || q.order == nil {
 		return dst

@@ -161,7 +161,7 @@ func (q *queue) hide(l *lease, c *entry.HidePop) {
 		one := q.view.lease()
 		i := int(c.Offset - l.base)
 		one.queue, one.base, one.all, one.left, one.first, one.popped, one.single = q, c.Offset, 1, 1, l.first, l.popped, true
-		one.locations = entry.AppendPlace(one.locations[:0], entry.Place{}, l.location(i))
+		one.locations = entry.AppendLocation(one.locations[:0], entry.Location{}, l.location(i))
 		q.take(l, 1<<i)
 		q.tidy()
 		if q.singles == nil {

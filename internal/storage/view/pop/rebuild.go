@@ -42,7 +42,7 @@ func (v *View) Truncate(end message.Position) {
 // behind gives the bits of the messages that lie at a position or behind it.
 func behind(pos message.Position, all uint64, locations []byte) uint64 {
 	rest := all
-	each(all, all, locations, func(p entry.Place) {
+	each(all, all, locations, func(p entry.Location) {
 		if p.Position < pos { // these come first
 			rest &= rest - 1
 		}

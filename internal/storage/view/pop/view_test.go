@@ -65,17 +65,17 @@ func (r *rig) reload() {
 }
 
 // place is where the model says that a message lies.
-func place(queue int32, off message.QueueOffset) entry.Place {
-	return entry.Place{Position: message.Position(1000*int64(off+1) + int64(queue)), Size: int32(100 + off/3)}
+func place(queue int32, off message.QueueOffset) entry.Location {
+	return entry.Location{Position: message.Position(1000*int64(off+1) + int64(queue)), Size: int32(100 + off/3)}
 }
 
 // popped is an item for messages from an offset on.
 func popped(queue int32, from, base message.QueueOffset, b uint64, next message.QueueOffset) entry.Popped {
 	p := entry.Popped{Queue: queue, From: from, Next: next, Base: base, Bits: b}
-	last := entry.Place{}
+	last := entry.Location{}
 	for ; b != 0; b &= b - 1 {
 		at := place(queue, base+message.QueueOffset(bits.TrailingZeros64(b)))
-		p.Places = entry.AppendPlace(p.Places, last, at)
+		p.Places = entry.AppendLocation(p.Places, last, at)
 		last = at
 	}
 	return p
@@ -209,13 +209,13 @@ func (m *model) check() {
 	of := [2]int{}
 	for k, h := range m.out {
 		of[k.queue]++
-		want := HeldOut
+		want := LeaseActive
 		if h.ended {
-			ended[k], want = true, HeldEnded
+			ended[k], want = true, LeaseExpired
 		} else if !some || h.due < next {
 			next, some = h.due, true
 		}
-		require.Equal(m.t, want, m.view.Held([]byte("G"), []byte("T"), k.queue, k.off, h.popped), "%+v %+v", k, h)
+		require.Equal(m.t, want, m.view.LeaseState([]byte("G"), []byte("T"), k.queue, k.off, h.popped), "%+v %+v", k, h)
 	}
 	require.Equal(m.t, len(m.out), m.view.Len())
 	due, ok := m.view.Next()
@@ -288,7 +288,7 @@ func TestInOrder(t *testing.T) {
 	o, ok := r.view.InOrder([]byte("G"), []byte("T"), 1)
 	require.True(t, ok)
 	require.Equal(t, InOrder{Base: 5, Next: 9, Left: 0b1001, Until: 1160, Attempt: "a", Time: 1060}, o)
-	require.Equal(t, []entry.Place{place(1, 5), place(1, 8)}, r.view.Places(nil, []byte("G"), []byte("T"), 1))
+	require.Equal(t, []entry.Location{place(1, 5), place(1, 8)}, r.view.Locations(nil, []byte("G"), []byte("T"), 1))
 
 	r.fold(&entry.HidePop{Group: "G", Topic: "T", Queue: 1, Offset: 8, Was: 1060, Time: 1060, Invisible: 500})
 	require.Empty(t, r.view.Refused())
@@ -417,7 +417,7 @@ func FuzzLoad(f *testing.F) {
 			return
 		}
 		v.Ended(nil, 100)
-		v.Places(nil, []byte("G"), []byte("T"), 0)
+		v.Locations(nil, []byte("G"), []byte("T"), 0)
 		v.unneeded()
 		q.fifo.Leased([]byte("a"))
 		q.fifo.rewind(0)

@@ -56,7 +56,7 @@ func (v *View) retain(at shard.At, c *entry.RetainTopic) {
 // owns reports whether the store may have retained records of the topic. REQUIRES: the state lock, shared.
 func (t *Topic) owns() bool { return t.kind == dense && t.retainedAt > 0 }
 
-// Taken implements shard.Taker: the last checkpoint does not know of a topic that is retained since.
+// Taken implements shard.LatePinner: the last checkpoint does not know of a topic that is retained since.
 func (f *Records) Taken() message.Position { return min(f.v.taken, f.v.writing) }
 
 // RetainsSince implements shard.Retainer.

@@ -25,7 +25,7 @@ type Agenda struct {
 	view  *View
 	state State
 	next  order
-	until Place // everything pending before is in next, or was taken off
+	until SortKey // everything pending before is in next, or was taken off
 	clock func() int64
 	now   int64     // ms
 	seen  time.Time // when the clock said so
@@ -54,7 +54,7 @@ func (a *Agenda) Clear() {
 	a.state.RLock()
 	a.view.news = news{}
 	a.state.RUnlock()
-	a.next, a.until, a.recalled = nil, Place{}, map[message.Position]struct{}{}
+	a.next, a.until, a.recalled = nil, SortKey{}, map[message.Position]struct{}{}
 }
 
 // At finds what there is to do at the time of a clock, in ms. It may read the disk, and asks the clock again then.
@@ -134,7 +134,7 @@ func (a *Agenda) look() error {
 	return nil
 }
 
-func (a *Agenda) setUntil(p Place) {
+func (a *Agenda) setUntil(p SortKey) {
 	a.state.RLock()
 	a.view.news.until = p
 	a.state.RUnlock()
@@ -144,11 +144,11 @@ func (a *Agenda) setUntil(p Place) {
 // trim forgets the messages that come last in delivery order.
 func (a *Agenda) trim() {
 	all := a.next
-	slices.SortFunc(all, func(p, q item) int { return p.Place.compare(q.Place) })
+	slices.SortFunc(all, func(p, q item) int { return p.SortKey.compare(q.SortKey) })
 	for _, it := range all[a.low:] {
 		delete(a.recalled, it.Position)
 	}
-	a.setUntil(all[a.low].Place)
+	a.setUntil(all[a.low].SortKey)
 	a.next = make(order, 0, a.high)
 	for _, it := range all[:a.low] {
 		a.next.push(it)
@@ -194,7 +194,7 @@ func (a *Agenda) Put(list []Parked, at int64) {
 }
 
 // Recalled says that a message is not pending any more, although it was not taken.
-func (a *Agenda) Recalled(p Place) {
+func (a *Agenda) Recalled(p SortKey) {
 	if p.before(a.until) {
 		a.recalled[p.Position] = struct{}{}
 	}

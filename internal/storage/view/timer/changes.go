@@ -3,7 +3,7 @@ package timer
 // changes are what happened to the view in a stretch of the log.
 type changes struct {
 	made list[Parked] // in the order of the log
-	done list[Place]
+	done list[SortKey]
 }
 
 // chunk is how many items lie together.

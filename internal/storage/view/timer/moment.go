@@ -20,12 +20,12 @@ func (v *View) Now() *Moment { return &Moment{store: v.store.Snapshot(), young: 
 func (m *Moment) Close() error { return m.store.Close() }
 
 // From returns about limit pending messages, or all that remain, in delivery order and beginning at from. next is where to continue.
-func (m *Moment) From(from Place, limit int) (list []Parked, next Place, err error) {
+func (m *Moment) From(from SortKey, limit int) (list []Parked, next SortKey, err error) {
 	next = end
 	stored := 0
 	err = scan(m.store.Reader, from, func(p Parked) bool {
 		if stored == limit {
-			next = p.Place
+			next = p.SortKey
 			return false
 		}
 		stored++
@@ -36,23 +36,23 @@ func (m *Moment) From(from Place, limit int) (list []Parked, next Place, err err
 		return nil, from, err
 	}
 	// What a checkpoint is just writing may be in the store already.
-	within := func(p Place) bool { return !p.before(from) && p.before(next) }
+	within := func(p SortKey) bool { return !p.before(from) && p.before(next) }
 	for _, c := range []*changes{&m.old, &m.young} {
 		c.made.each(func(p *Parked) {
-			if within(p.Place) {
+			if within(p.SortKey) {
 				list = append(list, *p)
 			}
 		})
 	}
 	over := map[message.Position]struct{}{}
 	for _, c := range []*changes{&m.old, &m.young} {
-		c.done.each(func(p *Place) {
+		c.done.each(func(p *SortKey) {
 			if within(*p) {
 				over[p.Position] = struct{}{}
 			}
 		})
 	}
-	slices.SortFunc(list, func(p, q Parked) int { return p.compare(q.Place) })
+	slices.SortFunc(list, func(p, q Parked) int { return p.compare(q.SortKey) })
 	list = slices.Compact(list)
 	if len(over) > 0 {
 		list = slices.DeleteFunc(list, func(p Parked) bool { _, ok := over[p.Position]; return ok })
@@ -61,9 +61,9 @@ func (m *Moment) From(from Place, limit int) (list []Parked, next Place, err err
 }
 
 // Pending returns the pending messages that have one of the given keys.
-func (m *Moment) Pending(keys []Place) (map[Place]Parked, error) {
-	found := map[Place]Parked{}
-	asked := make(map[Place]struct{}, len(keys))
+func (m *Moment) Pending(keys []SortKey) (map[SortKey]Parked, error) {
+	found := map[SortKey]Parked{}
+	asked := make(map[SortKey]struct{}, len(keys))
 	for _, p := range keys {
 		asked[p] = struct{}{}
 		err := m.store.Get(p.key(), func(b []byte) (err error) {
@@ -76,13 +76,13 @@ func (m *Moment) Pending(keys []Place) (map[Place]Parked, error) {
 	}
 	for _, c := range []*changes{&m.old, &m.young} {
 		c.made.each(func(p *Parked) {
-			if _, ok := asked[p.Place]; ok {
-				found[p.Place] = *p
+			if _, ok := asked[p.SortKey]; ok {
+				found[p.SortKey] = *p
 			}
 		})
 	}
 	for _, c := range []*changes{&m.old, &m.young} {
-		c.done.each(func(p *Place) {
+		c.done.each(func(p *SortKey) {
 			if _, ok := asked[*p]; ok {
 				delete(found, *p)
 			}

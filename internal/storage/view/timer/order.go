@@ -9,7 +9,7 @@ type item struct {
 }
 
 func (it *item) compare(o *item) int {
-	return cmp.Or(cmp.Compare(it.at, o.at), it.Place.compare(o.Place))
+	return cmp.Or(cmp.Compare(it.at, o.at), it.SortKey.compare(o.SortKey))
 }
 
 // order is a heap of items.

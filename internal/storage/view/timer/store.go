@@ -20,7 +20,7 @@ const (
 
 var countKey = []byte{prefix}
 
-func (p Place) key() []byte {
+func (p SortKey) key() []byte {
 	k := make([]byte, 0, keySize)
 	k = binary.BigEndian.AppendUint64(append(k, prefix), uint64(p.Due))
 	return binary.BigEndian.AppendUint64(k, uint64(p.Position))
@@ -37,13 +37,13 @@ func parse(k, b []byte) (Parked, error) {
 	}
 	be := binary.BigEndian
 	return Parked{
-		Place: Place{Due: int64(be.Uint64(k[1:])), Position: message.Position(be.Uint64(k[9:]))},
-		Size:  int32(be.Uint32(b)), Delay: be.Uint32(b[4:]),
+		SortKey: SortKey{Due: int64(be.Uint64(k[1:])), Position: message.Position(be.Uint64(k[9:]))},
+		Size:    int32(be.Uint32(b)), Delay: be.Uint32(b[4:]),
 	}, nil
 }
 
 // scan calls f with the stored messages in delivery order, beginning at from, until f returns false.
-func scan(s kv.Reader, from Place, f func(Parked) bool) error {
+func scan(s kv.Reader, from SortKey, f func(Parked) bool) error {
 	var bad error
 	err := s.Scan(from.key(), []byte{prefix + 1}, func(k, b []byte) bool {
 		var p Parked
@@ -76,7 +76,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	v.old, v.young = c, changes{}
 	return func(b *kv.Batch) {
 		over := map[message.Position]int64{}
-		c.done.each(func(p *Place) { over[p.Position] = p.Due })
+		c.done.each(func(p *SortKey) { over[p.Position] = p.Due })
 		c.made.each(func(p *Parked) {
 			if _, ok := over[p.Position]; ok { // the store need not know
 				delete(over, p.Position)
@@ -86,7 +86,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 			b.Set(p.key(), p.value())
 		})
 		for pos, due := range over {
-			b.Delete(Place{Due: due, Position: pos}.key())
+			b.Delete(SortKey{Due: due, Position: pos}.key())
 			b.Release(pos)
 		}
 		b.Set(countKey, binary.BigEndian.AppendUint64(nil, uint64(n)))
@@ -96,7 +96,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 // Needed implements shard.Pinner.
 func (v *View) Needed(s kv.Reader, from, to message.Position, f func(message.Position, int32) error) (next message.Position, err error) {
 	next = -1
-	bad := scan(s, Place{}, func(p Parked) bool {
+	bad := scan(s, SortKey{}, func(p Parked) bool {
 		switch {
 		case p.Position >= from && p.Position < to:
 			err = f(p.Position, p.Size)

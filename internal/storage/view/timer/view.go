@@ -13,27 +13,27 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Place is the sort key of a delayed message in delivery order: the due time, then the log position.
-type Place struct {
+// SortKey is the sort key of a delayed message in delivery order: the due time, then the log position.
+type SortKey struct {
 	Due      int64 // ms
 	Position message.Position
 }
 
 // end sorts after every message.
-var end = Place{Due: math.MaxInt64, Position: math.MaxInt64}
+var end = SortKey{Due: math.MaxInt64, Position: math.MaxInt64}
 
 // Last reports whether p is the end of the delivery order, which no message can reach.
-func (p Place) Last() bool { return p == end }
+func (p SortKey) Last() bool { return p == end }
 
-func (p Place) before(q Place) bool { return p.compare(q) < 0 }
+func (p SortKey) before(q SortKey) bool { return p.compare(q) < 0 }
 
-func (p Place) compare(q Place) int {
+func (p SortKey) compare(q SortKey) int {
 	return cmp.Or(cmp.Compare(p.Due, q.Due), cmp.Compare(p.Position, q.Position))
 }
 
 // Parked is a message that waits for its time.
 type Parked struct {
-	Place
+	SortKey
 	Size int32
 	// Delay is for how long it was to wait, in ms, if that is what it asked for; 0: it asked for a moment.
 	Delay uint32
@@ -62,7 +62,7 @@ func (v *View) RecalledLately(parked message.Position) bool {
 // news is what folding tells the agenda. The agenda changes it too, with the state lock held shared: it is the only reader
 // that does.
 type news struct {
-	until  Place // the agenda wants to know what is to be delivered before
+	until  SortKey // the agenda wants to know what is to be delivered before
 	parked []Parked
 	wake   int64 // and to be woken for what is due before
 }
@@ -89,7 +89,7 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 	if err := d.ParseBody(c.Body); err != nil {
 		return err
 	}
-	v.young.done.add(Place{Due: d.Due, Position: d.Parked})
+	v.young.done.add(SortKey{Due: d.Due, Position: d.Parked})
 	v.n--
 	if d.Outcome == entry.Recalled {
 		v.recalled = append(v.recalled[max(len(v.recalled)+1-maxRecalled, 0):], d.Parked)
@@ -111,7 +111,7 @@ func (v *View) FoldRecord(at shard.At, r *shard.Record) (bool, error) {
 	if !ok {
 		return true, nil // not parked by us: there is no telling when it would be due
 	}
-	p := Parked{Place: Place{Due: due, Position: at.Position}, Size: at.Size}
+	p := Parked{SortKey: SortKey{Due: due, Position: at.Position}, Size: at.Size}
 	if delay := due - at.Time; (relative || string(r.Topic) == message.TopicSchedule) && delay > 0 && delay <= math.MaxUint32 {
 		p.Delay = uint32(delay)
 	}

@@ -28,7 +28,7 @@ func (v *View) park(t testing.TB, pos message.Position, due int64) {
 	require.True(t, counts)
 }
 
-func (v *View) finish(t testing.TB, p Place) {
+func (v *View) finish(t testing.TB, p SortKey) {
 	t.Helper()
 	c := &entry.TimerDone{Parked: p.Position, Due: p.Due}
 	require.NoError(t, v.FoldCommand(shard.At{}, entry.Raw{Kind: c.Kind(), Body: c.AppendBody(nil)}))
@@ -37,20 +37,20 @@ func (v *View) finish(t testing.TB, p Place) {
 // at is a clock that stands.
 func at(now int64) func() int64 { return func() int64 { return now } }
 
-func keys(ps []Parked) []Place {
-	out := []Place{}
+func keys(ps []Parked) []SortKey {
+	out := []SortKey{}
 	for _, p := range ps {
-		out = append(out, p.Place)
+		out = append(out, p.SortKey)
 	}
 	return out
 }
 
 // pending is everything that is pending, found in steps.
-func (v *View) pending(t testing.TB, limit int) []Place {
+func (v *View) pending(t testing.TB, limit int) []SortKey {
 	t.Helper()
-	out := []Place{}
+	out := []SortKey{}
 	m := v.Now()
-	for at := (Place{}); at != end; {
+	for at := (SortKey{}); at != end; {
 		list, next, err := m.From(at, limit)
 		require.NoError(t, err)
 		at, out = next, append(out, keys(list)...)
@@ -103,7 +103,7 @@ func TestOnlyWhatIsParkedIsPending(t *testing.T) {
 	_, err = shard.FoldBytes(v, shard.At{Position: 7}, record(message.TopicSchedule, "TIMER_OUT_MS\x015\x02"))
 	require.NoError(t, err)
 	require.Equal(t, 1, v.Len())
-	require.Equal(t, []Place{{5, 7}}, v.pending(t, 10))
+	require.Equal(t, []SortKey{{5, 7}}, v.pending(t, 10))
 }
 
 // Parking and finishing at random, with checkpoints during which folding goes on, and restarts: what is pending is what a
@@ -123,11 +123,11 @@ type player struct {
 	a       *Agenda
 	pos     message.Position
 	now     int64
-	pending []Place // in order
+	pending []SortKey // in order
 }
 
 func play(t *testing.T, rng *rand.Rand) {
-	p := &player{t: t, rng: rng, store: openStore(t), pending: []Place{}}
+	p := &player{t: t, rng: rng, store: openStore(t), pending: []SortKey{}}
 	p.v = load(t, p.store)
 	p.lead()
 	for range 400 {
@@ -152,14 +152,14 @@ func (p *player) lead() {
 
 func (p *player) park() {
 	p.pos++
-	one := Place{p.now + int64(p.rng.IntN(100)), p.pos}
+	one := SortKey{p.now + int64(p.rng.IntN(100)), p.pos}
 	p.v.park(p.t, one.Position, one.Due)
-	i, _ := slices.BinarySearchFunc(p.pending, one, Place.compare)
+	i, _ := slices.BinarySearchFunc(p.pending, one, SortKey.compare)
 	p.pending = slices.Insert(p.pending, i, one)
 }
 
-func (p *player) end(one Place) {
-	i, found := slices.BinarySearchFunc(p.pending, one, Place.compare)
+func (p *player) end(one SortKey) {
+	i, found := slices.BinarySearchFunc(p.pending, one, SortKey.compare)
 	require.True(p.t, found, "%v ended before", one)
 	p.pending = slices.Delete(p.pending, i, i+1)
 	p.v.finish(p.t, one)
@@ -169,7 +169,7 @@ func (p *player) end(one Place) {
 func (p *player) deliver(n int) {
 	require.NoError(p.t, p.a.At(at(p.now)))
 	taken := p.a.Take(nil, n, 1<<30)
-	want := []Place{}
+	want := []SortKey{}
 	for _, one := range p.pending[:min(n, len(p.pending))] {
 		if one.Due <= p.now {
 			want = append(want, one)
@@ -182,7 +182,7 @@ func (p *player) deliver(n int) {
 			p.a.Put([]Parked{one}, one.Due)
 			continue
 		}
-		p.end(one.Place)
+		p.end(one.SortKey)
 	}
 }
 
@@ -222,16 +222,16 @@ func (p *player) step() {
 func (p *player) look() {
 	m := p.v.Now()
 	defer func() { require.NoError(p.t, m.Close()) }()
-	asked := []Place{{3, 1 << 40}}
+	asked := []SortKey{{3, 1 << 40}}
 	for range min(5, len(p.pending)) {
 		one := p.pending[p.rng.IntN(len(p.pending))]
-		asked = append(asked, one, Place{one.Due + 1, one.Position})
+		asked = append(asked, one, SortKey{one.Due + 1, one.Position})
 	}
 	found, err := m.Pending(asked)
 	require.NoError(p.t, err)
 	for _, one := range asked {
 		_, is := found[one]
-		_, want := slices.BinarySearchFunc(p.pending, one, Place.compare)
+		_, want := slices.BinarySearchFunc(p.pending, one, SortKey.compare)
 		require.Equal(p.t, want, is)
 	}
 }
@@ -269,7 +269,7 @@ func TestADamagedStoreIsAnError(t *testing.T) {
 	s := openStore(t)
 	save(t, s, func(b *kv.Batch) { b.Set([]byte("dshort"), nil) })
 	m := load(t, s).Now()
-	_, _, err := m.From(Place{}, 5)
+	_, _, err := m.From(SortKey{}, 5)
 	require.ErrorContains(t, err, "timer view")
 	require.NoError(t, m.Close())
 	save(t, s, func(b *kv.Batch) { b.Set([]byte("d"), []byte("1")) })
@@ -293,7 +293,7 @@ func TestC203AClockThatIsSet(t *testing.T) {
 		require.NoError(t, a.At(at(now)))
 		var out []message.Position
 		for _, p := range a.Take(nil, 10, 1<<20) {
-			v.finish(t, p.Place)
+			v.finish(t, p.SortKey)
 			out = append(out, p.Position)
 		}
 		return out
@@ -365,7 +365,7 @@ func BenchmarkAgenda(b *testing.B) {
 	v := load(b, s)
 	const n = 1 << 20
 	for i := range n {
-		v.young.made.add(Parked{Place: Place{int64(i * 7919 % n), message.Position(i)}, Size: 100, Delay: 0})
+		v.young.made.add(Parked{SortKey: SortKey{int64(i * 7919 % n), message.Position(i)}, Size: 100, Delay: 0})
 	}
 	v.n = n
 	checkpoint(b, s, v)

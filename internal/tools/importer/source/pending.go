@@ -62,8 +62,8 @@ func (b *Broker) Delayed(ctx context.Context) (*Delayed, error) {
 	return d, err
 }
 
-// Look begins a round by recording the broker's current state.
-func (d *Delayed) Look(ctx context.Context) (err error) {
+// BeginRound begins a round by recording the broker's current state.
+func (d *Delayed) BeginRound(ctx context.Context) (err error) {
 	b := d.b
 	delivered, err := ask[struct {
 		Offsets map[int32]int64 `json:"offsetTable"` // by level
