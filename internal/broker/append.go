@@ -151,11 +151,11 @@ func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) erro
 func (l *Loop) writableTopic(q *QueueRef) (*store.Topic, error) {
 	tx := l.pass.tx
 	t, err := q.find(tx)
-	if err != nil || tx.Config.Hold.Covers(q.Topic) { // the send reports why writes are blocked
+	if err != nil || tx.Config.WriteBlock.Covers(q.Topic) { // the send reports why writes are blocked
 		return t, err
 	}
 	permission := tx.Config.Permission
-	if tx.Config.Hold.Removes() { // other producers are leaving the shard
+	if tx.Config.WriteBlock.Removes() { // other producers are leaving the shard
 		if t.Config.Order {
 			return nil, refusal.New(refusal.Unavailable, "%s is being removed: the partition takes messages again on another shard", tx.Config.Name)
 		}

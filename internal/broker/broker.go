@@ -260,7 +260,7 @@ func (b *Broker) assemble(o *Options) {
 	st.Gates.Add(b.throttle)
 	st.Limiter = func(tx *store.Tx) admission.Limiter { return b.throttle.NewPass(tx) }
 	b.sending = sending.New(st, reg, b.Clients.Locks, b.senders, m, b.timers, b.txns, b.windows)
-	b.sending.Held = b.Breakers.Blocks
+	b.sending.Blocked = b.Breakers.Blocks
 	b.Spooled = spooled.New(st, reg, b.Records, b.sending, m)
 	b.letters = letters.NewLedger(st, b.Records)
 	b.retries = retries.New(st, reg, b.Clients, b.sending, m, b.letters, b.Breakers)

@@ -22,7 +22,7 @@ func TestALargeResultWaitsForTheCallersMemory(t *testing.T) {
 		other, own := p.near.Memory().Begin(t.Context(), netip.Addr{}, nil), p.near.Memory().Begin(t.Context(), netip.Addr{}, nil)
 		other.Add(memory.DefaultLimit / 2)
 		time.AfterFunc(time.Second, func() {
-			if reservation := p.far.Memory().Stats().Held; reservation != size {
+			if reservation := p.far.Memory().Stats().Reserved; reservation != size {
 				t.Errorf("the leader holds %d bytes", reservation)
 			}
 			other.Release()
@@ -34,6 +34,6 @@ func TestALargeResultWaitsForTheCallersMemory(t *testing.T) {
 		require.Equal(t, time.Second, time.Since(began))
 		require.InDelta(t, resultCopies*size, own.Bytes(), 100)
 		synctest.Wait()
-		require.Zero(t, p.far.Memory().Stats().Held)
+		require.Zero(t, p.far.Memory().Stats().Reserved)
 	})
 }

@@ -80,7 +80,7 @@ func (n *Server) applyRestrictions(c *broker.Config) {
 	maps.Copy(perShard, c.PerShard)
 	for shard, restriction := range *restrictions {
 		s := c.SettingsOf(shard)
-		s.Hold = restriction
+		s.WriteBlock = restriction
 		if restriction.All {
 			s.Permission = 0
 		} else if restriction.Removes() {

@@ -34,7 +34,7 @@ func backUpAndRestore(a *actor) {
 	e := a.operation("")
 	if !a.complete(e, func() error {
 		if !backups.known {
-			backups.Archive = &archive.Archive{Place: objectstore.Folder(vfs.NewMem(), "backups")}
+			backups.Archive = &archive.Archive{Store: objectstore.Folder(vfs.NewMem(), "backups")}
 		}
 		_, err := backups.Create(a.ctx, archive.NewServer(anyNodeAPI{a}, 0, callTime))
 		return err

@@ -37,7 +37,7 @@ type Budget struct {
 
 // Stats is a snapshot of a budget's usage and counters.
 type Stats struct {
-	Limit, Held, Waiting        int64
+	Limit, Reserved, Waiting    int64
 	Waits, Refused, Interrupted int64 // so far
 }
 
@@ -83,9 +83,9 @@ func (b *Budget) Stats() Stats {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s := b.stats
-	s.Limit, s.Held, s.Waiting = b.limit.Load(), b.copies.Load(), b.waiting.Load()
+	s.Limit, s.Reserved, s.Waiting = b.limit.Load(), b.copies.Load(), b.waiting.Load()
 	for _, c := range b.clients {
-		s.Held += c.used
+		s.Reserved += c.used
 	}
 	return s
 }

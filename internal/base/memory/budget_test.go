@@ -51,7 +51,7 @@ func TestClientGetsHalfAndTheOneThatHoldsLeastGoesNext(t *testing.T) {
 	require.False(t, flood.Load())
 	b.SetLimit(200 * mib)
 	require.True(t, flood.Load())
-	require.Equal(t, Stats{Limit: 200 * mib, Held: 125 * mib, Waits: 2}, b.Stats())
+	require.Equal(t, Stats{Limit: 200 * mib, Reserved: 125 * mib, Waits: 2}, b.Stats())
 }
 
 func TestRequestLargerThanTheBudgetLeavesRoomForOthers(t *testing.T) {
@@ -90,7 +90,7 @@ func TestRequestWaitsBeforeItIsRefused(t *testing.T) {
 		defer cancel()
 		b.Begin(ctx, address(1), nil).TakeAnyway(ctx, mib)
 		require.Equal(t, MaxWait+time.Minute, time.Since(began))
-		require.EqualValues(t, 2*mib, b.Stats().Held)
+		require.EqualValues(t, 2*mib, b.Stats().Reserved)
 
 		for range minQueue {
 			asking(t, b, 1, 1)
@@ -132,7 +132,7 @@ func TestGrowingRequestsAllEndWithinTheBound(t *testing.T) {
 					if err := h.Take(h, step); err != nil {
 						t.Error(err)
 					}
-					if held := b.Stats().Held; held > limit+2*steps*step {
+					if held := b.Stats().Reserved; held > limit+2*steps*step {
 						t.Errorf("%d bytes are held", held)
 					}
 					<-time.After(rand.N(time.Millisecond))
@@ -140,7 +140,7 @@ func TestGrowingRequestsAllEndWithinTheBound(t *testing.T) {
 			})
 		}
 		running.Wait()
-		require.Zero(t, b.Stats().Held)
+		require.Zero(t, b.Stats().Reserved)
 		require.Empty(t, b.clients)
 	})
 }
@@ -151,12 +151,12 @@ func TestPartsAndLateGoroutinesLeakNothing(t *testing.T) {
 	ctx, release := Part(context.WithoutCancel(h))
 	From(ctx).Add(2 * mib)
 	release()
-	require.EqualValues(t, mib, b.Stats().Held)
+	require.EqualValues(t, mib, b.Stats().Reserved)
 	From(ctx).Add(2 * mib)
 	h.Release()
 	From(ctx).Add(2 * mib)
 	release()
-	require.Zero(t, b.Stats().Held)
+	require.Zero(t, b.Stats().Reserved)
 	require.Empty(t, b.clients)
 }
 
@@ -166,7 +166,7 @@ func TestMeteredWorkHoldsNothingWhileItWaits(t *testing.T) {
 		other, h := holding(t, b, 1, 7), b.Begin(t.Context(), address(1), nil)
 		go func() {
 			synctest.Wait()
-			if held := b.Stats().Held; held != 7*mib {
+			if held := b.Stats().Reserved; held != 7*mib {
 				t.Errorf("%d bytes are held", held)
 			}
 			other.Release()

@@ -158,7 +158,7 @@ func (a *Admin) spreadQueues(topic, home string, configs map[string]entry.Topic,
 	}
 	first := int(crc32.ChecksumIEEE([]byte(topic)) % uint32(len(shards)))
 	open := slices.DeleteFunc(slices.Concat(shards[first:], shards[:first]), func(shard string) bool {
-		return a.f.Registry.CheckRemoved(topic, shard) != nil || a.f.Store.Config().SettingsOf(shard).Hold.Covers(topic)
+		return a.f.Registry.CheckRemoved(topic, shard) != nil || a.f.Store.Config().SettingsOf(shard).WriteBlock.Covers(topic)
 	})
 	if home != "" || len(open) == 0 {
 		open = []string{cmp.Or(home, shards[0])}

@@ -154,7 +154,7 @@ func (c *conn) write(to broker.Reply, a *protocol.Command) {
 	switch {
 	case a == nil || to.OneWay:
 	case c.link != nil:
-		c.link.Put(to, a.Append(c.buffer(to)), proxy.Verdict{Bounce: codes.IsNotLeader(a)})
+		c.link.Put(to, a.Append(c.buffer(to)), proxy.Verdict{NotLeader: codes.IsNotLeader(a)})
 	default:
 		c.put(to, a.Append(c.buffer(to)))
 	}

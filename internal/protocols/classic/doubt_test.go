@@ -214,7 +214,7 @@ func TestSendsInDoubtAreStoredOnceAndInOrder(t *testing.T) {
 					c.requireTrue(f.r, append(answers, f.land()...))
 					c.requireTrue(idle.r, idle.land())
 					synctest.Wait()
-					require.Zero(t, via.door.opts.Proxy.Memory.Stats().Held)
+					require.Zero(t, via.door.opts.Proxy.Memory.Stats().Reserved)
 				})
 			})
 		}

@@ -279,7 +279,7 @@ func TestSendsInFlightAreStoredOnceAndInOrder(t *testing.T) {
 				require.Len(t, c.bodies("New"), 1)
 				synctest.Wait()
 				for _, n := range c.nodes {
-					require.Zero(t, n.door.opts.Proxy.Memory.Stats().Held)
+					require.Zero(t, n.door.opts.Proxy.Memory.Stats().Reserved)
 				}
 			})
 		})
@@ -328,7 +328,7 @@ func TestRequestsThatWaitForALeaderAreBounded(t *testing.T) {
 		}
 		synctest.Wait()
 		const minKept = 64 << 10 // a connection may always keep this much
-		require.InDelta(t, maxAllKept+minKept, n.door.opts.Proxy.Memory.Stats().Held, 10_000)
+		require.InDelta(t, maxAllKept+minKept, n.door.opts.Proxy.Memory.Stats().Reserved, 10_000)
 		n.cut(false)
 		for _, a := range answers {
 			r.succeeds(a)

@@ -172,7 +172,7 @@ func TestLimitsNameThemselves(t *testing.T) {
 		require.Equal(t, 413, w.Code)
 		require.Contains(t, w.Body.String(), `"limit":"307200","setting":"max-message-bytes"`)
 	}
-	require.Eventually(t, func() bool { return r.api.opts.Router.Memory().Stats().Held == 0 }, time.Minute, time.Millisecond)
+	require.Eventually(t, func() bool { return r.api.opts.Router.Memory().Stats().Reserved == 0 }, time.Minute, time.Millisecond)
 
 	c := *r.b.Config()
 	c.MaxTopics = 1

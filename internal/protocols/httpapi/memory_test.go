@@ -37,7 +37,7 @@ func (r *rig) awaitMemory(reserved, waiting int64) {
 	r.t.Helper()
 	require.Eventually(r.t, func() bool {
 		s := r.api.opts.Router.Memory().Stats()
-		return (reserved < 0 || s.Held == reserved) && s.Waiting == waiting
+		return (reserved < 0 || s.Reserved == reserved) && s.Waiting == waiting
 	}, time.Minute, time.Millisecond)
 }
 

@@ -207,7 +207,7 @@ func TestAShardThatIsBeingRemovedRefusesNoSendForGood(t *testing.T) {
 		}
 	})
 	for _, s := range r.servers {
-		untilEqual(t, true, func() bool { return s.Broker().Config().SettingsOf("broker-b").Hold.Removes() })
+		untilEqual(t, true, func() bool { return s.Broker().Config().SettingsOf("broker-b").WriteBlock.Removes() })
 	}
 	untilEqual(t, code.None, send)
 	require.NoError(t, r.api(http.MethodPatch, "/settings", map[string]string{"shard-drain-time": "1s"}, nil))

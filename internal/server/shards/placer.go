@@ -42,7 +42,7 @@ func takingTopics(l placement.Layout, c *config.Config) (open []string) {
 		shards = shards[1:]
 	}
 	for _, s := range shards {
-		if own := c.SettingsOf(s.Name); !s.Removal.Begun() && own.Hold == nil && own.Permission&config.PermWrite != 0 {
+		if own := c.SettingsOf(s.Name); !s.Removal.Begun() && own.WriteBlock == nil && own.Permission&config.PermWrite != 0 {
 			open = append(open, s.Name)
 		}
 	}

@@ -20,7 +20,7 @@ func (n *Node) ensureSpace(end message.Position) error {
 func (n *Node) store(write func() error) error {
 	return n.withoutLock(func() error {
 		for {
-			if err := write(); err == nil || n.opts.AwaitRoom == nil || !commitlog.Temporary(err) || !n.opts.AwaitRoom(err) {
+			if err := write(); err == nil || n.opts.AwaitSpace == nil || !commitlog.Temporary(err) || !n.opts.AwaitSpace(err) {
 				return err
 			}
 		}

@@ -26,7 +26,7 @@ func TestAFollowerWithAFullDiskVotesAndCatchesUpLater(t *testing.T) {
 
 func TestAWriteThatFindsNoRoomIsRepeated(t *testing.T) {
 	c, waits := newTrio(t), 0
-	c.nodes[1].opts.AwaitRoom = func(error) bool {
+	c.nodes[1].opts.AwaitSpace = func(error) bool {
 		if waits++; waits%3 == 0 {
 			c.full[1].Store(nil)
 		}

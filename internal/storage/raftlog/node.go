@@ -63,7 +63,7 @@ type Options struct {
 	// Boot is the same in two processes only if all that the first has written is still there, synced or not; "" when that is not known.
 	Boot string
 	// AwaitRoom, if set, waits after a full disk has refused a write, and reports whether to try again.
-	AwaitRoom func(cause error) bool
+	AwaitSpace func(cause error) bool
 	// ElectionTicks is the shortest election timeout, in calls of Tick; 10 when zero.
 	ElectionTicks int
 	// NoCheckQuorum leaves out pre-vote and the leader's lease, for tests that decide by themselves who campaigns and when.

@@ -90,7 +90,7 @@ func (s *Shard) Receive(messages ...raftlog.Message) {
 	})
 }
 
-// waitForSpace implements [raftlog.Options.AwaitRoom]. It gives up when the shard stops.
+// waitForSpace implements [raftlog.Options.AwaitSpace]. It gives up when the shard stops.
 func (s *Shard) waitForSpace(cause error) bool {
 	_ = s.recordFull(cause, 0)
 	time.Sleep(tickTime)

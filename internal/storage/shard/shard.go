@@ -311,7 +311,7 @@ func (s *Shard) openNode(at kv.Applied, apply func(raftlog.Entry) error) (rec co
 		ro.Boot = bootOf(o.Dir)
 	}
 	if !s.alone() && !o.Manual {
-		ro.AwaitRoom = s.waitForSpace
+		ro.AwaitSpace = s.waitForSpace
 	}
 	if o.Manual && o.ElectionTicks == 0 {
 		ro.ElectionTicks, ro.NoCheckQuorum = 1<<20, true

@@ -44,7 +44,7 @@ var (
 
 // Archive is the set of backups in one location, such as a folder or a bucket.
 type Archive struct {
-	Place objectstore.Store
+	Store objectstore.Store
 	// Progress is told how many bytes of how many are done, by any goroutine. It may be nil.
 	Progress func(done, total int64)
 
@@ -63,7 +63,7 @@ func (a *Archive) advance(done, total int64) {
 
 // IDs lists the complete backups, oldest first.
 func (a *Archive) IDs(ctx context.Context) (ids []string, err error) {
-	files, err := a.Place.List(ctx, manifestsDir)
+	files, err := a.Store.List(ctx, manifestsDir)
 	for _, f := range files {
 		id := strings.TrimSuffix(strings.TrimPrefix(f.Name, manifestsDir+"/"), ".json")
 		if _, err := time.Parse(idLayout, id); err == nil && f.Name == manifestName(id) {
@@ -75,7 +75,7 @@ func (a *Archive) IDs(ctx context.Context) (ids []string, err error) {
 
 // objectSizes returns the sizes of the objects in the backup location, by name.
 func (a *Archive) objectSizes(ctx context.Context) (map[string]int64, error) {
-	files, err := a.Place.List(ctx, objectsDir)
+	files, err := a.Store.List(ctx, objectsDir)
 	sizes := map[string]int64{}
 	for _, f := range files {
 		sizes[f.Name] = f.Size
@@ -90,19 +90,19 @@ func (a *Archive) someIDs(ctx context.Context) ([]string, error) {
 		return ids, err
 	}
 	if a.Unfinished(ctx) != nil {
-		return nil, fmt.Errorf("%s has only an unfinished backup: `metaq backup create` goes on with it", a.Place)
+		return nil, fmt.Errorf("%s has only an unfinished backup: `metaq backup create` goes on with it", a.Store)
 	}
-	return nil, fmt.Errorf("%s has no backup: name the place that `metaq backup create --to` was given", a.Place)
+	return nil, fmt.Errorf("%s has no backup: name the place that `metaq backup create --to` was given", a.Store)
 }
 
 // Read reads the manifest of a complete backup.
 func (a *Archive) Read(ctx context.Context, id string) (*Manifest, error) {
 	b, err := []byte(nil), fs.ErrNotExist
 	if _, invalid := time.Parse(idLayout, id); invalid == nil {
-		b, err = a.Place.Get(ctx, manifestName(id), maxManifestBytes)
+		b, err = a.Store.Get(ctx, manifestName(id), maxManifestBytes)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s has no backup %q: see `metaq backup list`", a.Place, id)
+		return nil, fmt.Errorf("%s has no backup %q: see `metaq backup list`", a.Store, id)
 	}
 	if err != nil {
 		return nil, damagedIfLarge(manifestName(id), err)
@@ -127,7 +127,7 @@ func damagedIfLarge(name string, err error) error {
 
 // Unfinished returns the manifest of an interrupted backup, or nil if there is no readable one.
 func (a *Archive) Unfinished(ctx context.Context) *Manifest {
-	b, err := a.Place.Get(ctx, unfinishedName, maxManifestBytes)
+	b, err := a.Store.Get(ctx, unfinishedName, maxManifestBytes)
 	if err != nil {
 		return nil
 	}
@@ -140,7 +140,7 @@ func (a *Archive) get(ctx context.Context, o Object) ([]byte, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	packed, err := a.Place.Get(ctx, o.name(), o.Bytes+o.Bytes/128+1024) // more than compression can add
+	packed, err := a.Store.Get(ctx, o.name(), o.Bytes+o.Bytes/128+1024) // more than compression can add
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: %s is missing", ErrDamaged, o.name())
 	}

@@ -106,8 +106,8 @@ func TestTheRateIsKept(t *testing.T) {
 }
 
 func TestOversizedObjectsAreDamage(t *testing.T) {
-	a, o := Archive{Place: objectstore.Folder(vfs.NewMem(), "root")}, Object{SHA256: sum(nil), Bytes: 10}
-	require.NoError(t, a.Place.Put(t.Context(), o.name(), make([]byte, 2000)))
+	a, o := Archive{Store: objectstore.Folder(vfs.NewMem(), "root")}, Object{SHA256: sum(nil), Bytes: 10}
+	require.NoError(t, a.Store.Put(t.Context(), o.name(), make([]byte, 2000)))
 	_, err := a.get(t.Context(), o)
 	require.ErrorIs(t, err, ErrDamaged)
 	require.ErrorContains(t, err, "more than 1034 bytes")

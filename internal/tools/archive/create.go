@@ -77,11 +77,11 @@ func (c *creation) inherit(ctx context.Context, cut backup.Cut) error {
 	}
 	if last != nil && last.Series != cut.Series {
 		return fmt.Errorf("%s has the backups of another cluster (%s, last on %s): give each cluster a folder or prefix of its own",
-			c.Place, last.Cluster, last.Time.Format(time.RFC3339))
+			c.Store, last.Cluster, last.Time.Format(time.RFC3339))
 	}
 	if last != nil && !cut.Copy.IsZero() && last.Time.After(cut.Copy) && !last.Copy.Equal(cut.Copy) {
 		return fmt.Errorf("the server is a restored copy, and its original has made a backup in %s since, on %s: give the copy a place of its own. "+
-			"If it replaces the original, run `metaq backup release`", c.Place, last.Time.Format(time.RFC3339))
+			"If it replaces the original, run `metaq backup release`", c.Store, last.Time.Format(time.RFC3339))
 	}
 	c.Manifest = new(Manifest)
 	if last != nil {
@@ -259,7 +259,7 @@ func (c *creation) add(ctx context.Context, s *Shard, p Part) error {
 		return err
 	}
 	c.saveAt = c.Copied + saveRatio*int64(len(b))
-	return c.Place.Put(ctx, unfinishedName, b)
+	return c.Store.Put(ctx, unfinishedName, b)
 }
 
 // put stores an object, unless the backup location already has it.
@@ -270,7 +270,7 @@ func (c *creation) put(ctx context.Context, content []byte) (Object, error) {
 	known := c.stored[o.name()] == o.Stored
 	c.mu.Unlock()
 	if !known {
-		if err := c.Place.Put(ctx, o.name(), packed); err != nil {
+		if err := c.Store.Put(ctx, o.name(), packed); err != nil {
 			return o, err
 		}
 	}
@@ -291,14 +291,14 @@ func (c *creation) finish(ctx context.Context) error {
 	}
 	b, err := c.encode()
 	if err == nil {
-		err = c.Place.Put(ctx, manifestName(c.ID()), b)
+		err = c.Store.Put(ctx, manifestName(c.ID()), b)
 	}
 	if err != nil {
 		return err
 	}
-	_ = c.Place.Delete(ctx, unfinishedName) // the keys may not delete, and a file older than a manifest is ignored
+	_ = c.Store.Delete(ctx, unfinishedName) // the keys may not delete, and a file older than a manifest is ignored
 	bytes, _ := c.Size()
-	if err := c.server.report(ctx, backups.Backup{ID: c.ID(), Time: c.cutTime, Place: c.Place.String(), Bytes: bytes}); err != nil {
+	if err := c.server.report(ctx, backups.Backup{ID: c.ID(), Time: c.cutTime, Place: c.Store.String(), Bytes: bytes}); err != nil {
 		return fmt.Errorf("backup %s is complete, but the server has not noted it: %w", c.ID(), err)
 	}
 	return nil

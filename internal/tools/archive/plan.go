@@ -190,4 +190,4 @@ func (s *Source) Frames(ctx context.Context, from message.Position, write func(p
 }
 
 // Location returns the location of the backup.
-func (p *Plan) Location() string { return p.archive.Place.String() }
+func (p *Plan) Location() string { return p.archive.Store.String() }

@@ -30,16 +30,16 @@ func (a *Archive) Prune(ctx context.Context, before time.Time) (deleted int, err
 	}
 	a.Unfinished(ctx).flagObjects(needed, true)
 	for i, id := range ids[:deleted] {
-		if err := a.Place.Delete(ctx, manifestName(id)); err != nil {
+		if err := a.Store.Delete(ctx, manifestName(id)); err != nil {
 			return i, err
 		}
 	}
-	files, err := a.Place.List(ctx, objectsDir)
+	files, err := a.Store.List(ctx, objectsDir)
 	for _, f := range files {
 		sha, _, _ := strings.Cut(strings.TrimPrefix(f.Name, objectsDir+"/"), ".") // a folder may have parts of interrupted writes
 		need, known := needed[f.Name]
 		if orphan := !known && digest.MatchString(sha) && time.Since(f.Modified) > minUnusedAge; err == nil && (orphan || known && !need) {
-			err = a.Place.Delete(ctx, f.Name)
+			err = a.Store.Delete(ctx, f.Name)
 		}
 	}
 	return deleted, err

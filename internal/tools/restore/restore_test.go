@@ -84,7 +84,7 @@ func TestALaterBackupCopiesOnlyWhatIsNewAndOldOnesCanGo(t *testing.T) {
 	r.send("orders", "three")
 	r.dropOld() // faster than backups are made
 	last := r.backUp(p)
-	deleted, err := (&archive.Archive{Place: p}).Prune(t.Context(), time.Now().Add(time.Hour))
+	deleted, err := (&archive.Archive{Store: p}).Prune(t.Context(), time.Now().Add(time.Hour))
 	require.NoError(t, err)
 	require.Equal(t, 2, deleted)
 	files, err := p.List(t.Context(), "objects")
@@ -112,7 +112,7 @@ func TestTheLastBackupIsTheNewestAlsoAfterAClockWasAhead(t *testing.T) {
 	t.Parallel()
 	r, p := start(t, vfs.NewMem()), newPlace()
 	r.send("orders", "one")
-	_, err := (&archive.Archive{Place: p}).Create(t.Context(), archive.NewServer(clockAhead{r.api}, 0, time.Minute))
+	_, err := (&archive.Archive{Store: p}).Create(t.Context(), archive.NewServer(clockAhead{r.api}, 0, time.Minute))
 	require.ErrorContains(t, err, "is complete, but the server has not noted it")
 	r.send("orders", "two")
 	_, err = r.tryBackup(p)
@@ -146,7 +146,7 @@ func TestABaseFromALeaderWithALongerLogDoesNotDamageTheBackup(t *testing.T) {
 		r.dropOld()
 	}
 	r.send("orders", "one")
-	_, err := (&archive.Archive{Place: p}).Create(t.Context(), archive.NewServer(api, 0, time.Minute))
+	_, err := (&archive.Archive{Store: p}).Create(t.Context(), archive.NewServer(api, 0, time.Minute))
 	require.NoError(t, err)
 	require.Zero(t, api.base.Len())
 	require.Empty(t, problems(t, p))
@@ -276,7 +276,7 @@ func TestDamageIsFoundRefusedAndMended(t *testing.T) {
 		return func() { require.NoError(t, p.Put(ctx, name, good)) }
 	}
 	restore := func(at time.Time) error {
-		plan, err := (&archive.Archive{Place: p}).Plan(ctx, made.ID(), at)
+		plan, err := (&archive.Archive{Store: p}).Plan(ctx, made.ID(), at)
 		if err == nil {
 			_, err = Run(ctx, plan, Options{Folder: folder})
 		}
@@ -343,7 +343,7 @@ func TestARestoreToATimePrefersAWholeBackup(t *testing.T) {
 	require.NoError(t, p.Delete(t.Context(), "objects/"+first.Shards[0].Log[0].SHA256))
 	r.send("orders", "two")
 	r.backUp(p)
-	plan, err := (&archive.Archive{Place: p}).Plan(t.Context(), "", at)
+	plan, err := (&archive.Archive{Store: p}).Plan(t.Context(), "", at)
 	require.NoError(t, err)
 	require.Equal(t, []string{first.ID()}, plan.Damaged)
 	require.Equal(t, []string{"one"}, restored(t, p, at).bodies("orders"))

@@ -84,7 +84,7 @@ func (r *running) bodies(topic string) (bodies []string) {
 }
 
 func (r *running) tryBackup(p objectstore.Store) (archive.Created, error) {
-	return (&archive.Archive{Place: p}).Create(r.t.Context(), archive.NewServer(r.api, 0, time.Minute))
+	return (&archive.Archive{Store: p}).Create(r.t.Context(), archive.NewServer(r.api, 0, time.Minute))
 }
 
 func (r *running) backUp(p objectstore.Store) archive.Created {
@@ -107,7 +107,7 @@ func moment() time.Time {
 func newPlace() objectstore.Store { return objectstore.Folder(vfs.NewMem(), "place") }
 
 func restoreTo(ctx context.Context, disk vfs.FS, p objectstore.Store, id string, at time.Time) error {
-	plan, err := (&archive.Archive{Place: p}).Plan(ctx, id, at)
+	plan, err := (&archive.Archive{Store: p}).Plan(ctx, id, at)
 	if err == nil {
 		_, err = Run(ctx, plan, Options{Folder: "data", Disk: disk})
 	}
@@ -124,7 +124,7 @@ func restored(t *testing.T, p objectstore.Store, at time.Time) *running {
 // problems verifies all backups.
 func problems(t *testing.T, p objectstore.Store) (all []string) {
 	t.Helper()
-	verdicts, err := (&archive.Archive{Place: p}).Verify(t.Context())
+	verdicts, err := (&archive.Archive{Store: p}).Verify(t.Context())
 	require.NoError(t, err)
 	for _, v := range verdicts {
 		for _, problem := range v.Problems {

@@ -16,7 +16,7 @@ func TestLargeFramesWaitForMemory(t *testing.T) {
 		ts := start(t, d, Options{Memory: budget})
 		slow := ts.dial()
 		slow.Write(request(codeEcho, 1, make([]byte, size))[:size/2])
-		eventually(t, func() bool { return budget.Stats().Held > 2*size }, "the unfinished frame has its memory")
+		eventually(t, func() bool { return budget.Stats().Reserved > 2*size }, "the unfinished frame has its memory")
 
 		results := make(chan error, calls)
 		for range calls {
@@ -35,6 +35,6 @@ func TestLargeFramesWaitForMemory(t *testing.T) {
 		for range calls {
 			require.NoError(t, <-results)
 		}
-		eventually(t, func() bool { return budget.Stats().Held == 0 && ts.srv.reserved.Load() == 0 }, "all is given back")
+		eventually(t, func() bool { return budget.Stats().Reserved == 0 && ts.srv.reserved.Load() == 0 }, "all is given back")
 	})
 }

@@ -66,7 +66,7 @@ var pendingOp = DefineRead("topic-pending", func(ctx context.Context, s Shard, r
 		return nil, err
 	}
 	t, there := s.Topic(r.Topic)
-	if writeBlock := s.Config().Hold; !there || writeBlock.Covers(r.Topic) && !writeBlock.Removes() { // the source of an import still has the messages
+	if writeBlock := s.Config().WriteBlock; !there || writeBlock.Covers(r.Topic) && !writeBlock.Removes() { // the source of an import still has the messages
 		return nil, nil
 	}
 	p := pendingCount{Shard: s, topic: t, cut: r.Cuts[s.Name], groups: r.Groups}

@@ -12,7 +12,7 @@ func memoryFamilies() []family {
 		}}
 	}
 	return []family{
-		of("metaq_request_memory_bytes", gauge, "Memory that large requests hold.", func(s memory.Stats) int64 { return s.Held }),
+		of("metaq_request_memory_bytes", gauge, "Memory that large requests hold.", func(s memory.Stats) int64 { return s.Reserved }),
 		of("metaq_request_memory_limit_bytes", gauge, "The value of request-memory-bytes in force.", func(s memory.Stats) int64 { return s.Limit }),
 		of("metaq_request_memory_waiting", gauge, "Requests that wait for memory.", func(s memory.Stats) int64 { return s.Waiting }),
 		of("metaq_request_memory_waits_total", counter, "Times that a request has waited for memory.", func(s memory.Stats) int64 { return s.Waits }),

@@ -7,7 +7,7 @@ func removalFamilies() []family {
 		heading: aboutLog, name: "metaq_shard_removal_seconds", kind: gauge, shard: true,
 		help: "Time since the removal of the shard began; 0 if the shard stays.",
 		value: func(s *scrape) float64 {
-			return s.broker.Config().Hold.RemovalAge(s.broker.Records.Now().UnixMilli()).Seconds()
+			return s.broker.Config().WriteBlock.RemovalAge(s.broker.Records.Now().UnixMilli()).Seconds()
 		},
 	}, {
 		heading: aboutLog, name: "metaq_topic_resize_seconds", kind: gauge, shard: true,

@@ -48,7 +48,7 @@ func (c *contents) inheritance() (changes []records.Change) {
 }
 
 var contentsOp = manage.DefineRead("list-remaining", func(ctx context.Context, s manage.Shard, _ struct{}) (c contents, err error) {
-	c.Closed = s.Config().Hold.Covers("*")
+	c.Closed = s.Config().WriteBlock.Covers("*")
 	if _, err := s.Fence(ctx); err != nil { // all sends that were acknowledged are in the views
 		return c, err
 	}

@@ -38,7 +38,7 @@ func locationFlag(cmd *cobra.Command, name, doing string) func(run func(context.
 			return cli.Usagef("--%s: %w", name, err)
 		}
 		line, shown := cli.NewStatusLine(cmd), time.Now()
-		a := &archive.Archive{Place: p, Progress: func(done, total int64) {
+		a := &archive.Archive{Store: p, Progress: func(done, total int64) {
 			switch since := time.Since(shown); {
 			case line.Live() && since > livePeriod:
 				line.Set("%s %s %s of %s", doing, cli.Bar(float64(done)/float64(max(total, 1))), cli.Size(done), cli.Size(total))

@@ -217,7 +217,7 @@ func (n *round) pop(f *feed) error {
 	case err != nil:
 		n.table.release(f, false, 0)
 		return err
-	case got.Held: // a breaker learns of the failures in other feeds only if the round goes on
+	case got.IsBlocked: // a breaker learns of the failures in other feeds only if the round goes on
 		n.full, n.result.blockedFor, n.blocked = !n.pass.BreakerBlocks(g), got.MaxWait(time.Hour), append(n.blocked, f)
 	case got.Idle() && got.Blocked != 0: // a probe passes over retries
 		n.table.release(f, false, got.MaxWait(time.Hour))

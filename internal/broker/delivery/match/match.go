@@ -39,15 +39,15 @@ type Scan struct {
 	Start  message.Position
 	Rivals []*filter.Filter // other members' filters; the scan stops before a message that only they match
 	// Claim, if set, makes the final decision on each message that matches the filter.
-	Claim func(off message.QueueOffset, props []byte) Verdict
-	Held  bool // set when the scan has stopped before a message that is left to another consumer
+	Claim       func(off message.QueueOffset, props []byte) Verdict
+	LeftToOther bool // set when the scan has stopped before a message that is left to another consumer
 }
 
 // Picker selects the messages for the answers to pulls and pops. It belongs to the owner of a Tx.
 type Picker struct {
 	Entries []queue.Entry      // the result of the last selection
 	Scanned int                // bytes that filters have looked at; the owner sets it to 0 for each pass
-	Turn    *diskbudget.Permit // charged for the disk reads of filters; nil: the server is charged
+	Permit  *diskbudget.Permit // charged for the disk reads of filters; nil: the server is charged
 
 	store   *store.Store
 	tx      *store.Tx
@@ -231,7 +231,7 @@ func (c *chosen) match(run []int, hot bool) (end int, err error) {
 	for _, i := range run {
 		p.run = append(p.run, c.found[i])
 	}
-	p.scratch, err = p.store.AppendRecordsIn(p.Turn, p.scratch[:0], p.run, hot)
+	p.scratch, err = p.store.AppendRecordsIn(p.Permit, p.scratch[:0], p.run, hot)
 	if err != nil {
 		return run[0], err
 	}
@@ -247,7 +247,7 @@ func (c *chosen) match(run []int, hot bool) (end int, err error) {
 		wanted := q.Filter.MatchProperties(r.Properties)
 		if split {
 			v := q.decide(c.found[i].Offset, r.Properties, wanted)
-			if q.Held, wanted = v == StopBefore, v == Deliver; q.Held {
+			if q.LeftToOther, wanted = v == StopBefore, v == Deliver; q.LeftToOther {
 				return i, nil
 			}
 		}

@@ -65,14 +65,14 @@ func (s *Service) AwaitDiskPermit(ctx context.Context, r *Request) error {
 func (s *Service) beginCold(permit *diskbudget.Permit) *Pass {
 	tx := s.store.Begin()
 	picker := match.NewPicker(s.store, tx)
-	picker.Turn = permit
+	picker.Permit = permit
 	return s.In(tx, picker)
 }
 
 // storeCold writes the result of a pass that has read the disk. It releases the disk permit first, so that a shard that cannot commit does
 // not block the reads of other shards.
 func (p *Pass) storeCold(ctx context.Context, commands ...entry.Command) error {
-	p.picker.Turn.Release()
+	p.picker.Permit.Release()
 	return p.store.Do(ctx, commands...)
 }
 
@@ -173,6 +173,6 @@ func (p *Pass) chooseAhead(look *coldPop, r *Request) (*prefetched, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.next, a.entries, a.stoppedForRival = next, p.picker.Entries, look.scan.Held
+	a.next, a.entries, a.stoppedForRival = next, p.picker.Entries, look.scan.LeftToOther
 	return a, nil
 }

@@ -12,11 +12,11 @@ import (
 // and repeated requests always pass, because they take nothing new.
 func (p *Pass) passesGates(q *attempt) bool {
 	if q.asked || q.Only == Peek {
-		return !q.got.Held
+		return !q.got.IsBlocked
 	}
 	q.asked = true
 	grant := q.admitted.Allow(p.asReader(q), q.max)
-	if q.got.Held = grant.Wait > 0; q.got.Held {
+	if q.got.IsBlocked = grant.Wait > 0; q.got.IsBlocked {
 		q.blockedUntil(q.got.Time + grant.Wait.Milliseconds())
 		return false
 	}

@@ -401,7 +401,7 @@ func (p *Pass) pick(q *attempt, from *queue.Queue, c *cursor, start message.Queu
 	if next, err = p.picker.Pick(&p.scan); err != nil {
 		return start, err
 	}
-	q.stoppedForRival = p.scan.Held
+	q.stoppedForRival = p.scan.LeftToOther
 	first := message.QueueOffset(-1)
 	for _, e := range p.picker.Entries {
 		if first < 0 {

@@ -24,7 +24,7 @@ type Popped struct {
 	More            bool  // some of them were not looked at, so it makes no sense to wait
 	Full            bool  // messages are left, but the group has reached its limit of leases in a queue (max-popped)
 	Crowded         bool  // the pop could not wait, because max-waiters is reached
-	Held            bool  // a read gate blocks the group; it is asked again at Blocked
+	IsBlocked       bool  // a read gate blocks the group; it is asked again at Blocked
 	Blocked         int64 // ms, when the first blocked queue may have messages again; 0: none is blocked
 
 	takes   bool

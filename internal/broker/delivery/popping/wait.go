@@ -61,12 +61,12 @@ func (p *Pass) Park(w *Waiting, r *Request, got *Popped) {
 
 // UpdateBlocked records whether a read gate blocks a pop that continues to wait after an idle answer.
 func (p *Pass) UpdateBlocked(w *Waiting, got *Popped) {
-	if got.Held == w.blocked.Load() {
+	if got.IsBlocked == w.blocked.Load() {
 		return
 	}
-	w.blocked.Store(got.Held)
+	w.blocked.Store(got.IsBlocked)
 	w.atGates.Leave()
-	if got.Held {
+	if got.IsBlocked {
 		w.atGates.Notify = w.Notify
 		p.store.Gates.AddBlocked(&w.atGates)
 	}

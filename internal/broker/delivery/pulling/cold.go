@@ -28,7 +28,7 @@ func (s *Service) Pull(ctx context.Context, admitted admission.AdmittedRead, r *
 		return nil, err
 	}
 	p := s.begin()
-	p.cold, p.picker.Turn = true, permit
+	p.cold, p.picker.Permit = true, permit
 	index, err := p.beginCold(admitted, r)
 	if err != nil || index == nil {
 		return &p.answer, err
@@ -83,7 +83,7 @@ func (p *Pass) beginCold(admitted admission.AdmittedRead, r *Request) (*coldInde
 func (p *Pass) chooseCold(index *coldIndex) error {
 	q, a, found := &p.looked, &p.answer, index.found
 	if index.cold {
-		n, err := p.store.ReadStored(p.picker.Turn, index.stored, q.Offset, found[:cap(found)], true)
+		n, err := p.store.ReadStored(p.picker.Permit, index.stored, q.Offset, found[:cap(found)], true)
 		if err != nil {
 			return err
 		}
@@ -116,7 +116,7 @@ func (p *Pass) readCold() (err error) {
 		q.setRemoved(&a.Result)
 		return nil
 	}
-	a.records, err = p.store.AppendRecordsIn(p.picker.Turn, make([]byte, 0, a.Bytes()), entries, false)
+	a.records, err = p.store.AppendRecordsIn(p.picker.Permit, make([]byte, 0, a.Bytes()), entries, false)
 	if errors.Is(err, commitlog.ErrDropped) && q.Queue.OutlivesLog() {
 		q.setRemoved(&a.Result)
 		return nil

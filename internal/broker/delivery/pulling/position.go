@@ -57,7 +57,7 @@ func (p *Pass) position(q *pull, r *Request) (res Result, moved bool) {
 	}
 	o, t := q.key(), p.offsets(q)
 	q.denied = p.locks.Denies(o.group, o.topic, o.queue, q.client)
-	q.cursor, q.share, q.Claim, q.Held = nil, nil, nil, false
+	q.cursor, q.share, q.Claim, q.LeftToOther = nil, nil, nil, false
 	if q.denied {
 		return res, false
 	}
@@ -151,7 +151,7 @@ func (p *Pass) positionMember(q *pull, r *Request, t *offset.Table) (res Result,
 		p.recordPull(q, r, &f)
 	}
 	if h != nil && q.balances() && g.contested(h, q.Offset) { // a consumer that chooses its own queues gets what it asks for
-		q.share, q.Claim, q.Held, q.locked = h, q.claim, h.waits(q.Offset), p.locks.Holds(o.group, o.topic, o.queue, q.client)
+		q.share, q.Claim, q.LeftToOther, q.locked = h, q.claim, h.waits(q.Offset), p.locks.Holds(o.group, o.topic, o.queue, q.client)
 	}
 	return res, false
 }

@@ -230,7 +230,7 @@ func (p *Pass) findMessages(q *pull) (*Pulled, error) {
 
 // hasMessages reports whether there are messages for the pull from its offset on. If not, it sets the status in res.
 func (q *pull) hasMessages(res *Result) bool {
-	if q.denied || q.stale || q.Held {
+	if q.denied || q.stale || q.LeftToOther {
 		res.Status = OffsetOverflowOne
 		return false
 	}

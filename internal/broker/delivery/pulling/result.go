@@ -64,7 +64,7 @@ func (a *Pulled) picked(next message.QueueOffset) {
 		q.cursor.advance(next)
 	}
 	switch a.Next, a.Count = next, len(a.pass.picker.Entries); {
-	case a.pull.Held && next == a.pull.Offset:
+	case a.pull.LeftToOther && next == a.pull.Offset:
 		a.Status = OffsetOverflowOne
 	case a.Count == 0:
 		a.Status = NoMatchedMessage

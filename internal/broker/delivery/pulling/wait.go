@@ -26,7 +26,7 @@ func (p *Pass) Park(w *Waiting, r *Request) {
 	w.pull.Offset = p.answer.Next
 	w.subscribed, w.byTag, w.version = !r.HasExpression, filter.IsTag(r.ExpressionType), r.SubVersion
 	p.park(w)
-	if w.pull.Held { // unlike a new message, the awaited commit may have come before the pull was parked
+	if w.pull.LeftToOther { // unlike a new message, the awaited commit may have come before the pull was parked
 		w.Notify()
 	}
 }

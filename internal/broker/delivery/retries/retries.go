@@ -82,7 +82,7 @@ func (s *Service) SendBack(ctx context.Context, r *Request) error {
 	if !ok {
 		return refusal.Missing(refusal.GroupNotFound, "subscription group not exist, %s", r.Group)
 	}
-	if conf.Permission&config.PermWrite == 0 && !conf.Hold.Removes() { // consumers must be able to finish a shard that is removed
+	if conf.Permission&config.PermWrite == 0 && !conf.WriteBlock.Removes() { // consumers must be able to finish a shard that is removed
 		return refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", conf.Name)
 	}
 	if clients.RetriesByMember(&g) && r.Joined == nil { // as just after a change of leader; no member would get the retry

@@ -66,7 +66,7 @@ func (p *Pass) load(name []byte) *destination {
 	}
 	d := &destination{
 		name: []byte(t.Name), owner: string(admission.OwnerTopic(name)), topic: t, queues: p.store.Queues.Topic(name), keys: key.Topic(name), window: p.windows.Of(name),
-		needsExtraChecks: t.Name[0] == '%' || sendForbidden(t.Name) || p.elsewhere(t) || p.tx.Config.Hold.Covers(t.Name), lights: message.HasLights(t.Name), rules: rulesOf(t),
+		needsExtraChecks: t.Name[0] == '%' || sendForbidden(t.Name) || p.elsewhere(t) || p.tx.Config.WriteBlock.Covers(t.Name), lights: message.HasLights(t.Name), rules: rulesOf(t),
 	}
 	d.hasRules = d.rules != rules{}
 	refusesSome := d.rules != rules{kind: d.rules.kind} || d.rules.kind != "" && p.tx.Config.CheckTypes
@@ -102,7 +102,7 @@ func (p *Pass) destination(r *Request) (*destination, error) {
 			return p.retryDestination(r, d, group)
 		}
 	}
-	if p.tx.Config.Permission&config.PermWrite == 0 && d.topic.Order && !r.internal && !(r.Drains && p.tx.Config.Hold.Removes()) {
+	if p.tx.Config.Permission&config.PermWrite == 0 && d.topic.Order && !r.internal && !(r.Drains && p.tx.Config.WriteBlock.Removes()) {
 		return nil, refusal.New(refusal.NoPermission, "the broker[%s] sending message is forbidden", p.tx.Config.Name)
 	}
 	return d, nil
@@ -193,7 +193,7 @@ func (p *Pass) checkRestrictions(r *Request, d *destination) error {
 
 // checkWriteBlock refuses a request for a topic while the shard is being removed or imported.
 func (p *Pass) checkWriteBlock(r *Request, topic string) error {
-	switch h := p.tx.Config.Hold; {
+	switch h := p.tx.Config.WriteBlock; {
 	case !h.Covers(topic), r.internal && !h.All, r.Drains && h.Removes():
 		return nil
 	case h.Removes():
@@ -249,7 +249,7 @@ func (s *Service) deadLetterReason(r *Request, g *entry.Group) string {
 		limit = r.MaxReconsume
 	}
 	switch {
-	case r.Reconsumed > limit && (s.Held == nil || !s.Held(g)):
+	case r.Reconsumed > limit && (s.Blocked == nil || !s.Blocked(g)):
 		return MaxAttempts
 	case s.locks.Held(g.Name):
 		return GivenUp

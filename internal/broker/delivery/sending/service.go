@@ -25,8 +25,8 @@ import (
 
 // Service stores messages.
 type Service struct {
-	// Held reports whether a circuit breaker blocks a group, whose failures then make no dead letter. It may be nil.
-	Held func(*entry.Group) bool
+	// Blocked reports whether a circuit breaker blocks a group, whose failures then make no dead letter. It may be nil.
+	Blocked func(*entry.Group) bool
 
 	store    *store.Store
 	registry *registry.Registry

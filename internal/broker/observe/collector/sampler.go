@@ -107,7 +107,7 @@ func (s *Sampler) Health() sample.Replica {
 		Shard: st.Config().Name, Leads: s.leads(), DiskUse: st.Shard.DiskUse(), LogBytes: int64(log.Tail() - log.Start()),
 		Applied: int64(st.Shard.Applied()), DamagedBytes: log.DamagedBytes(), Unreadable: st.Shard.Stats.Unreadable.Load(),
 	}
-	r.Removing = st.Config().Hold.RemovalAge(st.Now())
+	r.Removing = st.Config().WriteBlock.RemovalAge(st.Now())
 	r.DiskSize, r.DiskFree = st.Shard.DiskSize()
 	if err := st.Shard.WhyFull(); err != nil {
 		r.DiskFull = refusal.Of(err).Text

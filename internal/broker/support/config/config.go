@@ -77,7 +77,7 @@ type Config struct {
 	Shards        func() []string         // the names of all shards of the cluster; nil: there is only this one
 	Others        OtherShards             // nil: there are no other shards
 
-	Hold *WriteBlock
+	WriteBlock *WriteBlock
 
 	Archive        Bucket               // nil: there is none
 	ArchiveOwner   string               // the folder of this cluster's objects

@@ -12,7 +12,7 @@ type ShardSettings struct {
 	RetentionBytes int64
 	CompactionLag  time.Duration
 	DiskMaxUse     float64
-	Hold           *WriteBlock
+	WriteBlock     *WriteBlock
 }
 
 // WriteBlock describes which sends a shard blocks during an import or its own removal. A nil value blocks none.
@@ -46,13 +46,13 @@ func (c *Config) SettingsOf(shard string) ShardSettings {
 	if s, ok := c.PerShard[""]; ok {
 		return s
 	}
-	return ShardSettings{c.Permission, c.RetentionTime, c.RetentionBytes, c.CompactionLag, c.DiskMaxUse, c.Hold}
+	return ShardSettings{c.Permission, c.RetentionTime, c.RetentionBytes, c.CompactionLag, c.DiskMaxUse, c.WriteBlock}
 }
 
 // Of returns the configuration of any shard of the cluster.
 func (c *Config) Of(shard string) Config {
 	own, s := *c, c.SettingsOf(shard)
 	own.Name, own.Permission, own.RetentionTime, own.RetentionBytes = shard, s.Permission, s.RetentionTime, s.RetentionBytes
-	own.CompactionLag, own.DiskMaxUse, own.Hold = s.CompactionLag, s.DiskMaxUse, s.Hold
+	own.CompactionLag, own.DiskMaxUse, own.WriteBlock = s.CompactionLag, s.DiskMaxUse, s.WriteBlock
 	return own
 }

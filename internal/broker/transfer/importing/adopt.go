@@ -33,7 +33,7 @@ func (s *Service) Adopt(ctx context.Context, raw []byte, host netip.AddrPort) (A
 		return Adopted{}, err
 	}
 	defer transfer.End()
-	if h := s.Store.Config().Hold; !s.sealed() || h != nil && h.All {
+	if h := s.Store.Config().WriteBlock; !s.sealed() || h != nil && h.All {
 		return Adopted{}, refusal.New(refusal.Unavailable, "shard %s is not switched yet", s.Store.Config().Name)
 	}
 	var all, doubtful []*message.Record

@@ -88,7 +88,7 @@ func Seals(c *entry.PutRecord) bool {
 
 // checkCopying refuses a change that only a copy may make.
 func (s *Service) checkCopying() error {
-	if h := s.Store.Config().Hold; h == nil || !h.All || s.sealed() {
+	if h := s.Store.Config().WriteBlock; h == nil || !h.All || s.sealed() {
 		return refusal.New(refusal.Conflict, "shard %s is not being copied any more, or not yet", s.Store.Config().Name)
 	}
 	return nil

@@ -91,7 +91,7 @@ func (s *Service) checkWritable() error {
 	if why := s.src.Store.Refusing.Load(); why != nil {
 		return why
 	}
-	if c := s.src.Store.Config(); c.Hold != nil && c.Hold.All {
+	if c := s.src.Store.Config(); c.WriteBlock != nil && c.WriteBlock.All {
 		return refusal.New(refusal.Conflict, "shard %s is being imported, and takes no other messages: switch or abandon the import first", c.Name)
 	}
 	return nil

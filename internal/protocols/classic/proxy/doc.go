@@ -37,6 +37,6 @@
 //
 // # Without a leader
 //
-// A request waits for a leader for [Options.Hold], and is then refused. Available topics are the exception: the proxy gives their sends to
+// A request waits for a leader for [Options.MaxWait], and is then refused. Available topics are the exception: the proxy gives their sends to
 // the node's spool, if no leader can have received them, and answers their route requests from the node's own replica.
 package proxy

@@ -54,7 +54,7 @@ func (l *Link) Closed() bool { return l.p.local != l }
 func (l *Link) Put(to broker.Reply, buffer []byte, v Verdict) {
 	p := l.p
 	if to.Detached {
-		own := Verdict{Bounce: v.Bounce, Stored: slices.Clone(v.Stored)}
+		own := Verdict{NotLeader: v.NotLeader, Stored: slices.Clone(v.Stored)}
 		p.s.Run(func() {
 			if p.local == l && p.answered(to.ID, own) {
 				p.s.Out = append(p.s.Out, buffer...)

@@ -31,8 +31,8 @@ type Options struct {
 	// RefreshRoute reports whether a topic is available, and then brings the name server's route up to this node's replica. It is set for
 	// the control shard.
 	RefreshRoute func(topic string) bool
-	// Hold is how long a request waits for a leader, for the answer of one that was replaced, or for the next to settle it; 2 s when zero.
-	Hold time.Duration
+	// MaxWait is how long a request waits for a leader, for the answer of one that was replaced, or for the next to settle it; 2 s when zero.
+	MaxWait time.Duration
 }
 
 // Node is what all proxies of one shard's port on one node share.
@@ -56,7 +56,7 @@ type Node struct {
 func Start(ctx context.Context, b *broker.Broker, log *slog.Logger, o Options) *Node {
 	n := &Node{
 		ctx: ctx, b: b, log: log, opts: o,
-		leaderWait: cmp.Or(o.Hold, defaultLeaderWait), memory: cmp.Or(o.Memory, memory.New(memory.DefaultLimit)), proxies: map[*proxy]struct{}{},
+		leaderWait: cmp.Or(o.MaxWait, defaultLeaderWait), memory: cmp.Or(o.Memory, memory.New(memory.DefaultLimit)), proxies: map[*proxy]struct{}{},
 	}
 	if o.Leader == nil {
 		n.opts.Leader = b.Leader

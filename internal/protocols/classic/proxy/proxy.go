@@ -168,9 +168,9 @@ func (p *proxy) enqueue(r *pending) {
 
 // Verdict is what an answer means to the proxy.
 type Verdict struct {
-	Bounce   bool               // a not-leader refusal: see [codes.IsNotLeader]
-	stopping bool               // another node has stopped before it knew the outcome
-	Stored   []message.Position // of a send's messages
+	NotLeader bool               // a not-leader refusal: see [codes.IsNotLeader]
+	stopping  bool               // another node has stopped before it knew the outcome
+	Stored    []message.Position // of a send's messages
 }
 
 // answered takes an answer of the leader, and says whether it is for the client.
@@ -178,11 +178,11 @@ func (p *proxy) answered(opaque int32, v Verdict) (final bool) {
 	switch r := p.sent.take(opaque); {
 	case r == nil:
 		return false
-	case v.Bounce && r.notLeaderRefusals < maxNotLeaderRetries:
+	case v.NotLeader && r.notLeaderRefusals < maxNotLeaderRetries:
 		r.notLeaderRefusals++
 		p.enqueue(r)
 		p.markLeaderUnusable()
-	case v.Bounce && r.inDoubt, v.stopping && r.isSend():
+	case v.NotLeader && r.inDoubt, v.stopping && r.isSend():
 		p.requeue(r)
 		p.markLeaderUnusable()
 	default:

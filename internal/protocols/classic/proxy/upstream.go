@@ -264,7 +264,7 @@ type upstreamAnswer struct {
 func verdictOf(a *protocol.Command, buffer *[]message.Position) Verdict {
 	if a.Code != protocol.RespSuccess {
 		detail := a.Ext.Text(protocol.FieldDetail)
-		return Verdict{Bounce: detail == protocol.DetailNoLeader, stopping: detail == protocol.DetailStopping}
+		return Verdict{NotLeader: detail == protocol.DetailNoLeader, stopping: detail == protocol.DetailStopping}
 	}
 	ids, _ := a.Ext.Get("msgId")
 	first := len(*buffer)
