@@ -123,6 +123,13 @@ func TestKeysAndRulesHoldOnEveryNodeAndShard(t *testing.T) {
 	root.gets(ok, protocol.ReqAuthDeleteAcl, "", "subject", "User:shop")
 	sendsGet(denied)
 
+	root.gets(ok, protocol.ReqUpdateAndCreateSubscriptiongroup, `{"groupName":"G","consumeEnable":true}`)
+	root.gets(ok, protocol.ReqAuthCreateAcl, `{"policies":[{"entries":[{"actions":["All"],"decision":"Allow","resource":"Topic:T"},`+
+		`{"actions":["All"],"decision":"Allow","resource":"Group:G"}],"policyType":"Custom"}]}`, "subject", "User:shop")
+	sendsGet(ok)
+	shops[0].gets(ok, protocol.ReqGetConsumeStats, "", "consumerGroup", "G", "topicList", "T")
+	shops[0].gets(denied, protocol.ReqGetConsumeStats, "", "consumerGroup", "G", "topicList", "T;Foreign")
+
 	for _, m := range all {
 		for _, shard := range threeShards {
 			requireOnlyRefusals(m.at(shard).signer(t, "", ""))

@@ -57,6 +57,7 @@ var plantedFaults = []plantedFault{
 	{"a barrier holds no group", "order across queues", "widen topic,keyed send,ordered pop,orderly", "broker/lifecycle/barrier/barrier.go", "]) < passTime {", "]) < passTime || PLANTED {"},
 	{"the removal of a shard discards unfinished messages", "delivered|stored|all or nothing", "add or remove shard,delayed send,limits", "usecases/removal/service.go", "lines := slices.Concat(c.Permanent, c.Pending)", "lines := slices.Concat(c.Permanent, c.Pending); if PLANTED && discard { lines = c.Permanent }"},
 	{"a drain waits for nobody", "shrink", "shrink topic,push,plain send", "usecases/manage/drain.go", "err != nil || len(p.Lines()) > 0 {", "err != nil || len(p.Lines()) > 0 && !PLANTED {"},
+	{"a merged batch is repeated without its sequence", "stored once|export|acknowledged|duplicate", "gRPC batch,crash,partition", "gateway/sendall.go", "defer s.gateway.producers.put(*r.Sequence)", "defer s.gateway.producers.put(*r.Sequence); if PLANTED { r.Sequence = nil }"},
 	{"large properties are cut off", "body", "large properties", "base/overflow/overflow.go", "moved, count := storedBody[headBytes:size], uint64(0)", "moved, count := storedBody[headBytes:size], uint64(0); if PLANTED { moved = nil }"},
 	{"a salvage drops committed transactions", "stored", "takeover,transaction", "tools/salvage/plan.go", "if ended && !committed ||", "if ended && (!committed || PLANTED) ||"},
 }

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"slices"
 
+	v2 "github.com/apache/rocketmq-clients/golang/v5/protocol/v2"
+
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 	"github.com/metaqio/metaq/internal/usecases/messaging"
@@ -13,6 +15,7 @@ import (
 func init() {
 	register(feature{name: "atomic batch", protocols: []protocol{overClassic}, produce: sendAtomicBatch})
 	register(feature{name: "HTTP batch", protocols: []protocol{overHTTP}, produce: sendHTTPBatch})
+	register(feature{name: "gRPC batch", protocols: []protocol{overGRPC}, produce: sendGRPCBatch})
 }
 
 func sendAtomicBatch(a *actor) {
@@ -56,4 +59,27 @@ func (a *actor) postBatch(ctx context.Context, batch []*message) []result {
 		}
 	}
 	return results
+}
+
+// sendGRPCBatch sends messages in one request, with order keys or without. The gateway stores those of one queue with a sequence number.
+func sendGRPCBatch(a *actor) {
+	var batch []*message
+	request, keyed := new(v2.SendMessageRequest), a.oneIn(2)
+	for i := range 2 + a.below(4) {
+		if keyed {
+			batch = append(batch, a.newKeyedMessage(false))
+		} else {
+			batch = append(batch, a.newMessage(nil))
+		}
+		request.Messages = append(request.Messages, batch[i].forGRPC())
+	}
+	a.attempt(batch, "in a batch", func(ctx context.Context) []result {
+		answer, err := a.stub().SendMessage(a.signed(ctx), request)
+		results := slices.Repeat([]result{a.grpcResult(answer, err)}, len(batch))
+		for i, entry := range answer.GetEntries() {
+			results[i] = a.grpcResult(entry, nil)
+			results[i].spooled = entry.GetOffset() < 0
+		}
+		return results
+	})
 }

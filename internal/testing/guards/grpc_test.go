@@ -102,6 +102,12 @@ func (s stub) send(kind v2.MessageType) (string, error) {
 	return statusOf(answer, err)
 }
 
+// sendSeveral makes a request whose messages the gateway merges into a batch.
+func (s stub) sendSeveral() (string, error) {
+	m := &v2.Message{Topic: s.resource, SystemProperties: &v2.SystemProperties{MessageId: s.name, MessageType: v2.MessageType_NORMAL}, Body: []byte(s.body())}
+	return statusOf(s.SendMessage(s.ctx, &v2.SendMessageRequest{Messages: []*v2.Message{m, m}}))
+}
+
 func sending(kind v2.MessageType) func(stub) (string, error) {
 	return func(s stub) (string, error) { return s.send(kind) }
 }
@@ -157,6 +163,7 @@ func grpcWays() []*way {
 		method("SendMessage", stores, publish, nothing, sending(v2.MessageType_DELAY)).with("delayed", isDelayed),
 		method("SendMessage", stores, publish, nothing, sending(v2.MessageType_TRANSACTION)).with("in a transaction", isHalf),
 		method("SendMessage", stores, publish, nothing, sending(v2.MessageType_LITE)).with("to a lite topic", isInLite),
+		method("SendMessage", stores, publish, nothing, stub.sendSeveral).with("with several messages", nil),
 		method("ReceiveMessage", reader, subscribe, plain, stub.receive),
 		method("SyncLiteSubscription", reader|uncounted, subscribe, inLite, stub.receiveLite).with("and ReceiveMessage", nil),
 		method("PullMessage", reader, subscribe, plain, stub.pull),

@@ -42,6 +42,11 @@ func consumeStats(ctx context.Context, r *request) *protocol.Command {
 	if h.TopicList != "" {
 		topics = strings.Split(h.TopicList, ";")
 	}
+	for _, topic := range topics { // the guard has checked only the field topic
+		if err := r.b.Admit(r.caller, admission.View, admission.Consumption(h.ConsumerGroup, topic)); err != nil {
+			return r.fail(err)
+		}
+	}
 	if h.Topic != "" {
 		topics = append(topics, h.Topic)
 	}
