@@ -17,33 +17,33 @@ import (
 type assignedQueue struct {
 	m        *member
 	location group.Queue
-	queue    Queue                      // as the application knows it
-	sub      *protocol.SubscriptionData // nil for all
-	fetched  *fetch.Queue[Delivery]     // stopped when nothing new may begin
-	began    int64                      // the offset at which the queue was taken
+	queue    Queue                      // the queue's public name, without the namespace
+	sub      *protocol.SubscriptionData // the subscription's filter; nil accepts all messages
+	fetched  *fetch.Queue[Delivery]     // the prefetch buffer; once it is stopped, no new handler starts
+	began    int64                      // the offset at which this member started consuming the queue
 
 	ctx             context.Context //nolint:containedctx // ends when the queue is lost
 	cancel          context.CancelFunc
-	runningHandlers atomic.Int64  // handlers that run
-	idle            chan struct{} // gets a value when the last one ends after the stop
-	lock            group.Lock    // of an ordered group
-	late            atomic.Bool   // likewise: nobody waits for its handlers, so the last one lets it go
+	runningHandlers atomic.Int64  // number of handler calls in progress
+	idle            chan struct{} // signaled when the last handler returns after the queue was stopped
+	lock            group.Lock    // the broker's lock on the queue; used only with Ordered
+	late            atomic.Bool   // the ordered queue was given up: its last handler must commit and unlock it
 
-	committing chan struct{}                // a lock, held during a commit; guards the next two fields
-	sealed     bool                         // nothing is committed any more
-	saved      int                          // the epoch of the last commit; −1 if it is not known whether that has arrived
-	committed  atomic.Int64                 // what the store of the progress had when we last heard, or −1
-	heardOver  atomic.Pointer[cluster.Link] // the connection of that moment, if there was one
-	ceded      atomic.Bool                  // the queue has gone to another member
+	committing chan struct{}                // a mutex that is held during a commit; guards the next two fields
+	sealed     bool                         // the final commit has been attempted, so it must not be repeated
+	saved      int                          // the fetch epoch (each seek starts one) of the last commit; -1 if that commit failed
+	committed  atomic.Int64                 // the last offset known to be in the offset store, or -1
+	heardOver  atomic.Pointer[cluster.Link] // the broker connection when the committed offset was recorded, or nil
+	ceded      atomic.Bool                  // a rebalance or Assign has taken the queue from this member
 
 	mu    sync.Mutex
-	busy  bool          // ordered: somebody handles it, or will
-	grown chan struct{} // wakes the goroutine that collects for a BatchHandler; nil until there is one
+	busy  bool          // a worker is handling this ordered queue, or is scheduled to
+	grown chan struct{} // wakes the goroutine that collects batches for a BatchHandler; nil until that goroutine starts
 
-	// Only the member's goroutine uses the following.
-	oldest int64 // the first message that was not done when we last looked, and since when
-	since  time.Time
-	told   bool // that it is stuck
+	// The following fields detect stuck handlers. Only the member's goroutine uses them.
+	oldest int64     // offset of the oldest unfinished message at the last check
+	since  time.Time // when that message was first seen to be the oldest
+	told   bool      // the warning about the oldest message has been logged
 }
 
 func newAssignedQueue(m *member, location group.Queue) *assignedQueue {
@@ -73,7 +73,7 @@ func (l *assignedQueue) begin(ctx context.Context) error {
 	return err
 }
 
-// start returns the start offset: from the application (FromOwn), or else from the member's origin.
+// start returns the start offset: the application's (FromOwn), else the committed offset, else the configured start position.
 func (l *assignedQueue) start(ctx context.Context) (int64, error) {
 	if own := l.m.o.start.own; own != nil {
 		at, known, err := own(ctx, l.queue)
@@ -110,7 +110,7 @@ func (l *assignedQueue) watch(now time.Time) {
 		"message", s.Pending.ID(), "queue", l.queue, "offset", s.Position, "for", now.Sub(l.since))
 }
 
-// enter reports whether a handler may begin, and counts it until exit.
+// enter reports whether a handler may start. If so, the handler counts as running until the matching call of exit.
 func (l *assignedQueue) enter() bool {
 	l.runningHandlers.Add(1)
 	if l.fetched.Stopped() || l.m.stopped.Load() {
@@ -120,6 +120,8 @@ func (l *assignedQueue) enter() bool {
 	return true
 }
 
+// exit records that a handler has returned. The last handler of a stopped queue wakes leave, or releases the queue if leave no longer
+// waits.
 func (l *assignedQueue) exit() {
 	if l.runningHandlers.Add(-1) == 0 && l.fetched.Stopped() {
 		signal(l.idle)
@@ -142,7 +144,7 @@ func (l *assignedQueue) leave() error {
 			continue
 		case <-grace.C:
 		case <-l.m.grace.Done():
-			l.cancel() // the commit may take long
+			l.cancel() // cancel the handlers now, because the commit below may be slow
 		}
 		l.m.c.o.log.Warn("handlers did not finish in time; what they have in hand comes again", "queue", l.queue, "handlers", l.runningHandlers.Load())
 		break

@@ -24,7 +24,7 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 	defer p.gate.Depart()
 	var messages []protocol.XAMessage
 	var sends []*pendingSend
-	defer func() { abandon(sends, err) }() // which tells the observers of a success too
+	defer func() { abandon(sends, err) }() // also reports a success to the observers
 	for i, m := range ms {
 		pc, err := p.prepare(ctx, m, prepareMode{})
 		if err != nil {
@@ -46,6 +46,7 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 	return nil
 }
 
+// checkAtomic validates the arguments of AckAndSend.
 func (r *Receiver) checkAtomic(p *Producer, ds []*Delivery) error {
 	if err := r.check(ds); err != nil {
 		return err
@@ -61,9 +62,10 @@ func (r *Receiver) checkAtomic(p *Producer, ds []*Delivery) error {
 	return nil
 }
 
-// Transform receives messages until ctx ends, and for each sends what f returns, exactly once: see [Receiver.AckAndSend]. f may be called again for
-// a message whose results were not stored. If f fails, or the server refuses its results, the message comes again after the server's usual
-// pauses, or as with [Receiver.Fail]. Call Transform from several goroutines for more throughput. It returns the error of [Receiver.Receive], or errors.ErrUnsupported.
+// Transform receives messages until ctx ends, calls f with each, and sends f's results exactly once: see [Receiver.AckAndSend]. f may be
+// called again for a message whose results were not stored. If f fails, or the server refuses the results, the message is redelivered as
+// after [Receiver.Fail]. Call Transform from several goroutines for more throughput. Transform returns the error of [Receiver.Receive], or
+// errors.ErrUnsupported.
 func (r *Receiver) Transform(ctx context.Context, p *Producer, f func(context.Context, *Delivery) ([]*Message, error)) error {
 	for {
 		ds, err := r.Receive(ctx, 1)
@@ -80,7 +82,7 @@ func (r *Receiver) Transform(ctx context.Context, p *Producer, f func(context.Co
 			continue
 		}
 		r.m.c.o.log.Warn("a message is not transformed, and comes again", "message", ds[0].ID(), "attempt", ds[0].Attempt, "error", err)
-		if r.Fail(ctx, ds[0], err) != nil { // it comes again when its time is over
+		if r.Fail(ctx, ds[0], err) != nil { // the message is redelivered when its lease expires
 			r.pop.End(ds[0].lease, err)
 		}
 	}

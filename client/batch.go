@@ -24,7 +24,8 @@ type pulled struct {
 	assigned *assignedQueue
 }
 
-// Parse implements fetch.Reader. It leaves out the messages that only had the hash of a wanted tag, and the retries of other broadcast members.
+// Parse implements fetch.Reader: it decodes records into msgs. It drops messages whose tag matched the subscription only by a hash
+// collision, and retries that belong to other members of a broadcast group.
 func (l *assignedQueue) Parse(msgs []Delivery, records *packed.Stream) ([]Delivery, error) {
 	kept := 0
 	retries, dead := l.location.Retries(), message.IsDLQTopic(l.location.Key.Topic)
@@ -44,24 +45,24 @@ func (l *assignedQueue) Parse(msgs []Delivery, records *packed.Stream) ([]Delive
 		case retries:
 			d.Topic = l.m.c.o.ns.Unwrap(cmp.Or(d.Property(retry.PropertyReadFrom), d.Property(message.PropertyRetryTopic), l.location.Key.Topic))
 		case dead:
-			d.Attempt = 1 // the others were those of the group that gave it up
+			d.Attempt = 1 // the earlier attempts belong to the group that dead-lettered the message
 		}
 		kept++
 	}
 	return msgs[:kept], nil
 }
 
-// Deliver implements fetch.Reader.
+// Deliver implements fetch.Reader: it passes a fetched batch to the member's workers or Puller.
 func (l *assignedQueue) Deliver(b *batch) {
 	l.m.stats.received.Add(int64(len(b.Messages)))
 	l.m.sink.add(l, b)
 }
 
-// Owns implements fetch.Reader: it reports whether this member has the lock of an ordered queue.
+// Owns implements fetch.Reader: it reports whether this member has the lock of an ordered queue. It is always true for an unordered queue.
 func (l *assignedQueue) Owns() bool { return !l.m.o.ordered || l.lock.Held(time.Now()) }
 
-// Committed implements fetch.Reader.
+// Committed implements fetch.Reader: it returns the last known committed offset, or the start offset if that is greater.
 func (l *assignedQueue) Committed() int64 { return max(l.committed.Load(), l.began) }
 
-// Moved implements fetch.Reader: the new offset has to be committed.
+// Moved implements fetch.Reader: after a seek or an offset reset, it asks the member to commit the new offset.
 func (l *assignedQueue) Moved() { signal(l.m.jumped) }

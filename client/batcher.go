@@ -6,12 +6,13 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 )
 
-// batcher feeds a BatchHandler. Each queue that has had messages has a goroutine which collects them, across pulls.
+// batcher calls a BatchHandler. Each queue gets a goroutine with its first message, which collects batches across pulls.
 type batcher struct {
 	c     *Consumer
 	slots chan struct{} // semaphore that limits running handlers
 }
 
+// add implements sink: it wakes the queue's collecting goroutine, and starts that goroutine if necessary.
 func (w *batcher) add(l *assignedQueue, _ *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -25,7 +26,7 @@ func (w *batcher) add(l *assignedQueue, _ *batch) {
 // run handles the messages of a queue until the queue is no longer assigned.
 func (w *batcher) run(l *assignedQueue) {
 	for l.awaitBatch() && w.enter(l) {
-		items := l.fetched.Take(l.m.o.batch) // only now: more may have come while all workers were busy
+		items := l.fetched.Take(l.m.o.batch) // taken after the wait for a worker, so that the batch includes later arrivals
 		if !l.m.o.ordered {
 			l.m.tag.Go(func() { w.anyOrder(l, items) })
 			continue
@@ -52,12 +53,13 @@ func (w *batcher) enter(l *assignedQueue) bool {
 	return false
 }
 
+// exit records that a handler has returned, and frees the worker slot that enter took.
 func (w *batcher) exit(l *assignedQueue) {
 	l.exit()
 	<-w.slots
 }
 
-// anyOrder handles a batch of an unordered queue, and undoes enter.
+// anyOrder handles a batch of an unordered queue, and then frees the caller's worker slot.
 func (w *batcher) anyOrder(l *assignedQueue, items []item) {
 	defer w.exit(l)
 	for len(items) > 0 {
@@ -68,13 +70,14 @@ func (w *batcher) anyOrder(l *assignedQueue, items []item) {
 	}
 }
 
-// inOrder handles a batch of an ordered queue, and undoes enter. It returns the unfinished messages when their next attempt is due.
+// inOrder handles a batch of an ordered queue, and then frees the caller's worker slot. It returns the unfinished messages when their next
+// attempt is due.
 func (w *batcher) inOrder(l *assignedQueue, items []item) []item {
 	var wait time.Duration
 	defer func() {
 		w.exit(l)
 		if wait > 0 {
-			period.Sleep(l.ctx, wait) // enter looks whether the queue is over
+			period.Sleep(l.ctx, wait) // the next call of enter notices if the queue was stopped meanwhile
 		}
 	}()
 	if len(items) == 0 || l.fetched.IsStale(items[0].Batch) {
@@ -83,7 +86,7 @@ func (w *batcher) inOrder(l *assignedQueue, items []item) []item {
 	done := 0
 	for n, err := range w.consume(l, items) {
 		it, goOn := items[n], false
-		if n > done { // behind one that comes again
+		if n > done { // an earlier message will be retried, so this one is redelivered too
 			if err != nil {
 				w.c.m.stats.failed.Add(1)
 				it.Message().Attempt++
@@ -95,7 +98,8 @@ func (w *batcher) inOrder(l *assignedQueue, items []item) []item {
 	return items[done:]
 }
 
-// consume returns the results for a non-empty prefix of items. The messages before an unreadable body are handled without that message.
+// consume calls the handler, and returns the results for a non-empty prefix of items. The prefix ends before the first message whose body
+// cannot be read. If that is the first item, its read error is the only result.
 func (w *batcher) consume(l *assignedQueue, items []item) []error {
 	ds, observers := make([]*Delivery, 0, len(items)), make([]func(error), 0, len(items))
 	for _, it := range items {

@@ -26,11 +26,11 @@ type Client struct {
 	links  *cluster.Links
 	routes *cluster.Routes
 
-	ctx     context.Context //nolint:containedctx // the client's own life
-	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
+	ctx     context.Context //nolint:containedctx // canceled when the client is closed
+	grace   context.Context //nolint:containedctx // canceled when the deadline of Shutdown has passed
 	abort   context.CancelFunc
 	running sync.WaitGroup
-	reuses  atomic.Bool // a Puller has had the option ReuseMemory
+	reuses  atomic.Bool // a Puller was created with ReuseMemory, so response buffers come from a pool
 
 	mu        sync.Mutex
 	producers map[string]*Producer
@@ -38,13 +38,14 @@ type Client struct {
 	retained  map[retainedQueue]*assignedQueue // ordered queues that were given up but still have running handlers
 	replies   replies
 	tracer    *tracer       // nil without WithTrace
-	admin     *admin.Client // nil until somebody wants it
-	past      Stats         // of those that are closed
-	closing   bool          // no group is joined any more
-	closed    bool          // the handlers have ended: nothing is made any more
+	admin     *admin.Client // nil until the first successful call of Admin
+	past      Stats         // totals of the producers and consumers that are already closed
+	closing   bool          // Close has begun: no new consumer may be created
+	closed    bool          // all consumers are closed: no new producer or admin client may be created
 }
 
-// answerMemory allocates a large answer. Memory that can be reused has a rounded size, which would be a waste without ReuseMemory.
+// answerMemory allocates the buffer for a large response. It uses the buffer pool only with ReuseMemory, because pooled buffers have
+// rounded-up sizes, which waste memory unless the buffers are returned.
 func (c *Client) answerMemory(size int) []byte {
 	if c.reuses.Load() {
 		return buffers.Get(size)
@@ -98,7 +99,7 @@ func (c *Client) SetCredentials(accessKey, secretKey string) {
 		c.admin.SetCredentials(accessKey, secretKey)
 	}
 	if c.links.HasGroups() {
-		c.links.GroupsChanged() // servers keep the key of the last heartbeat
+		c.links.GroupsChanged() // send a new heartbeat, because servers remember the key of the last one
 	}
 }
 
@@ -122,12 +123,12 @@ func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 	}
 	kept, err := c.keepAdmin(made)
 	if kept != made {
-		_ = made.Close() // it has no error to give
+		_ = made.Close() // Close of an admin client never fails
 	}
 	return kept, err
 }
 
-// keepAdmin returns the client's admin client, and stores made as that client if there is none.
+// keepAdmin returns the cached admin client. If there is none, it first caches made, which may be nil.
 func (c *Client) keepAdmin(made *admin.Client) (*admin.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -168,7 +169,7 @@ func (c *Client) Close() error {
 	closing.Wait()
 	c.tracer.close()
 	if admin != nil {
-		_ = admin.Close() // it has no error to give
+		_ = admin.Close() // Close of an admin client never fails
 	}
 	c.routes.Close()
 	c.running.Wait()

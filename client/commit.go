@@ -7,8 +7,8 @@ import (
 	"github.com/metaqio/metaq/client/internal/cluster"
 )
 
-// Servers treat a lower offset as a seek backwards. So the commits of a queue are serialized, each uses the current offset, and a member
-// that gives up a queue first checks whether another member has committed since.
+// Servers treat the commit of a lower offset as a seek backwards. So the commits of a queue are serialized, each uses the current offset,
+// and a member that gives up a queue first checks whether another member has committed since.
 
 // commit commits the offsets of all assigned queues.
 func (m *member) commit(ctx context.Context) {
@@ -16,7 +16,7 @@ func (m *member) commit(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		try, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout) // not cut short by Close, whose commit could overtake it
+		try, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout) // not canceled by Close, whose commit could then overtake this one
 		err := l.commit(try)
 		cancel()
 		if err != nil && !l.fetched.Stopped() {
@@ -53,7 +53,7 @@ func (l *assignedQueue) commitLast() error {
 	return l.save(ctx, true)
 }
 
-// save commits the current offset, unless it is already stored. The caller holds committing.
+// save commits the current offset, unless it is already stored. last marks the queue's final commit. The caller holds the commit lock.
 func (l *assignedQueue) save(ctx context.Context, last bool) error {
 	s := l.fetched.State()
 	at, known, due := s.Position, l.committed.Load(), l.saved != s.Epoch
@@ -62,35 +62,36 @@ func (l *assignedQueue) save(ctx context.Context, last bool) error {
 		return nil
 	case l.fetched.Stopped() && !last, !l.Owns():
 		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
-	case last && !l.m.o.ordered && (ceded || !due): // a seek before Close counts in any case
+	case last && !l.m.o.ordered && (ceded || !due): // a seek just before Close is committed without this check
 		theirs, err := l.m.progress.Get(ctx, l.location, false)
 		if err != nil {
 			return fmt.Errorf("commit %v: %w", l.queue, err)
 		}
-		if theirs != known && theirs > at || ceded && 0 <= theirs && theirs < known { // somebody is further, or has gone back
+		if theirs != known && theirs > at || ceded && 0 <= theirs && theirs < known { // another member is ahead, or has sought backwards
 			return nil
 		}
 	}
-	over := l.location.Broker.Conn() // afterwards it may be the next one already
+	over := l.location.Broker.Conn() // read first: the connection may be replaced during the commit
 	stored, err := l.m.progress.Commit(ctx, l.location, at)
 	if err != nil {
 		l.saved = -1
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
-	if stored { // otherwise the next commit repeats the offset, also if no further message comes
+	if stored { // otherwise the next commit sends the offset again, even if no new message arrives
 		l.recordCommitted(at, over)
 		l.saved = s.Epoch
 	}
 	return nil
 }
 
+// recordCommitted remembers a committed offset and the broker connection that was in use at the time.
 func (l *assignedQueue) recordCommitted(at int64, over *cluster.Link) {
 	l.committed.Store(at)
 	l.heardOver.Store(over)
 }
 
-// reconnected reports whether the broker may have lost the committed offset in a power cut or failover. An idle queue would otherwise never
-// commit it again.
+// reconnected reports whether the broker connection has changed since the committed offset was recorded. The broker may then have lost the
+// offset in a power cut or failover, so even an idle queue must commit again.
 func (l *assignedQueue) reconnected() bool {
 	now := l.location.Broker.Conn()
 	return l.committed.Load() >= 0 && now != nil && now != l.heardOver.Load()

@@ -12,7 +12,7 @@ import (
 type Consumer struct {
 	m         *member
 	handle    Handler
-	handleAll BatchHandler // or nil
+	handleAll BatchHandler // nil unless created by BatchConsumer
 }
 
 // Consumer joins a group and starts consuming in the background; see [Consumer.Ready]. It succeeds even if no server is reachable. It waits
@@ -24,7 +24,7 @@ func (c *Client) Consumer(group string, handle Handler, opts ...ConsumerOption) 
 // BatchConsumer is [Client.Consumer] for a handler that takes several messages at a time: see [BatchSize].
 func (c *Client) BatchConsumer(group string, handle BatchHandler, opts ...ConsumerOption) (*Consumer, error) {
 	k := &Consumer{handleAll: handle}
-	if handle != nil { // for a single message that an administrator sends
+	if handle != nil { // used when an administrator asks this consumer to handle one message directly
 		k.handle = func(ctx context.Context, d *Delivery) error { return handle.results(ctx, []*Delivery{d})[0] }
 	}
 	return c.consumer(group, k, append(slices.Clip(opts), func(o *consumerOptions) { o.batched = true }))
@@ -90,7 +90,7 @@ func (k *Consumer) consume(l *assignedQueue, d *Delivery) error {
 	return k.observed(l.ctx, d)
 }
 
-// open makes a message ready for its handler. An error counts as the handler's.
+// open restores a message's original body before the handler is called. The caller treats an error as a failure of the handler.
 func (k *Consumer) open(l *assignedQueue, d *Delivery) error {
 	err := d.open(l.ctx, k.m.c)
 	if errors.Is(err, ErrNoBody) {
@@ -99,7 +99,7 @@ func (k *Consumer) open(l *assignedQueue, d *Delivery) error {
 	return err
 }
 
-// logFailure logs why a message failed.
+// logFailure counts a failed message and logs the cause. A request to retry later that has no cause is not logged.
 func (k *Consumer) logFailure(d *Delivery, err error) {
 	k.m.stats.failed.Add(1)
 	if p, ok := errors.AsType[*retryLaterError](err); ok && p.cause == nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// named gives an option a name, by which the tables below refer to it.
+// named wraps an option so that its name is recorded when it is applied. The validation tables below refer to options by these names.
 func named(name string, set ConsumerOption) ConsumerOption {
 	return func(o *consumerOptions) {
 		o.given = append(o.given, name)
@@ -31,7 +31,7 @@ var readers = map[protocol.ConsumeType]struct {
 	}},
 }
 
-// conflicts are pairs of options that cannot both be obeyed.
+// conflicts lists the pairs of options that cannot be used together, each with the reason.
 var conflicts = []struct{ a, b, why string }{
 	{"Ordered", "Broadcast", "every member gets every queue, so nobody can own one"},
 	{"BalanceBy", "Broadcast", "every member gets every queue"},
@@ -63,7 +63,7 @@ func (o *consumerOptions) check(kind protocol.ConsumeType) error {
 		}
 	}
 	for _, name := range [...]string{"ProgressFile", "ProgressOnServer"} {
-		if has(name) && !o.broadcast && len(o.subs) > 0 { // queues that were assigned go to nobody else
+		if has(name) && !o.broadcast && len(o.subs) > 0 { // a Puller without subscriptions shares no queues
 			errs = append(errs, invalid("%s needs Broadcast: members that share queues have to share their progress", name))
 		}
 	}
@@ -95,7 +95,7 @@ func (m *member) checkServerProgress() error {
 	for topic := range m.subs {
 		r, err := m.c.routes.Get(ctx, topic)
 		if err != nil {
-			continue // each queue asks before it begins
+			continue // the check is repeated when each queue starts
 		}
 		for _, p := range slices.Concat(r.Read, r.Write) {
 			if err := m.checkBrokerProgress(ctx, p.Broker); errors.Is(err, ErrInvalid) {

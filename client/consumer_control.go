@@ -19,6 +19,7 @@ func (m *member) close() error {
 	return m.left
 }
 
+// queues returns the member's assigned queues, sorted by topic, broker and ID.
 func (m *member) queues() []Queue {
 	assignedQueues := m.all()
 	queues := make([]Queue, len(assignedQueues))
@@ -31,6 +32,7 @@ func (m *member) queues() []Queue {
 	return queues
 }
 
+// pause stops or resumes fetching for all queues of the member.
 func (m *member) pause(paused bool) {
 	m.fetcher.SetPaused(paused)
 	for _, l := range m.all() {
@@ -56,7 +58,7 @@ func (m *member) seek(q Queue, offset int64) error {
 	if err != nil {
 		return err
 	}
-	if offset > l.fetched.State().Next { // a broker that does not answer now corrects the next pull
+	if offset > l.fetched.State().Next { // if this check fails, the broker corrects an invalid offset at the next pull
 		if end, err := l.location.End(m.ctx); err == nil && offset > end {
 			return invalid("Seek: offset %d is beyond the end of %v, which is %d", offset, q, end)
 		}

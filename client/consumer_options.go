@@ -38,7 +38,7 @@ type consumerOptions struct {
 	grace          time.Duration
 	invisible      time.Duration
 	renew          time.Duration
-	given          []string // the names of options that do not go with everything
+	given          []string // names of the applied options that check must validate
 	errs           []error
 }
 
@@ -85,7 +85,7 @@ func ProgressOnServer() ConsumerOption {
 	return named("ProgressOnServer", func(o *consumerOptions) { o.progressServer = true })
 }
 
-// start says where a group without committed offsets begins.
+// start is the configured start position of a consumer: see FromFirst, FromLast, FromTime and FromOwn.
 type start struct {
 	at   origin.From
 	time time.Time
@@ -193,7 +193,7 @@ func ReuseMemory() ConsumerOption {
 }
 
 // StuckAfter sets how long a handler may run before one warning with the message ID is logged. The handler is not interrupted. Default: 15
-// min.
+// minutes.
 func StuckAfter(d time.Duration) ConsumerOption {
 	return named("StuckAfter", func(o *consumerOptions) { o.stuck = positive(&o.errs, "StuckAfter", d) })
 }

@@ -25,10 +25,9 @@ const noQueue = protocol.RespInvalidParameter
 
 // deliver sends pc until it is stored, may not be retried, or times out. tried is the number of earlier attempts.
 //
-// All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait: see
-// start.
+// All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait.
 func (p *Producer) deliver(ctx context.Context, pc *pendingSend, tried int) (Sent, error) {
-	var cause error // of the last attempt that ctx did not cut short
+	var cause error // the error of the last attempt that ctx did not interrupt
 	for away := false; ; p.stats.retried.Add(1) {
 		sent, err := p.attempt(ctx, pc)
 		if err == nil {
@@ -42,7 +41,7 @@ func (p *Producer) deliver(ctx context.Context, pc *pendingSend, tried int) (Sen
 		wait, before := retryDelay(err, tried), away
 		if away = p.shouldAwaitServer(ctx, pc, err); !away {
 			tried++
-		} else if before { // not the first time: another broker may be there
+		} else if before { // the first retry is quick, because another broker may be available; later ones wait
 			wait = cluster.Redial / 2
 		}
 		if !p.isRetryable(err) || tried > p.o.retries || !p.pause(ctx, wait) {
@@ -70,7 +69,7 @@ func (p *Producer) fail(pc *pendingSend, cause error) error {
 	return fmt.Errorf("send to %s: %w", pc.m.Topic, cause)
 }
 
-// pause waits between two attempts, and reports whether the next one is still wanted.
+// pause waits between two attempts. It returns false if ctx has ended or the producer has been aborted.
 func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -80,8 +79,8 @@ func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil && p.grace.Err() == nil
 }
 
-// deliverAndStay is deliver for a call that continues until depart. It frees the send's in-flight capacity early, because the call may wait
-// for other sends.
+// deliverAndStay is deliver for a call that has more to do after the send, such as a request or a transaction. It frees the send's
+// in-flight capacity on return, because the call may wait for other sends. Close still waits for the call.
 func (p *Producer) deliverAndStay(ctx context.Context, pc *pendingSend) (Sent, error) {
 	defer p.gate.Stay(&pc.reservation)
 	return p.deliver(ctx, pc, 0)
@@ -96,10 +95,11 @@ func (p *Producer) shouldAwaitServer(ctx context.Context, pc *pendingSend, err e
 	case p.overdue(pc):
 		return false
 	}
-	return len(p.c.routes.All()) > 0 // else the address may be wrong, which is better said at once
+	return len(p.c.routes.All()) > 0 // if no broker was ever found, the address may be wrong, so fail at once
 }
 
-// overdue reports whether Close has waited long enough for a send. Close does not wait for a distant deadline.
+// overdue reports whether the producer is closing and the send is older than SendLimit. This keeps Close from waiting for a distant
+// deadline.
 func (p *Producer) overdue(pc *pendingSend) bool {
 	return p.gate.IsClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit
 }
@@ -112,7 +112,7 @@ func (p *Producer) isRetryable(err error) bool {
 	return !errors.Is(err, ErrClosed) && !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrNoTopic) && p.c.ctx.Err() == nil
 }
 
-// maxRetryAfter bounds the wait that a server asks for: the next attempt may go to another shard, with a limit of its own.
+// maxRetryAfter caps the retry delay that a server asks for, because the next attempt may go to another shard with its own rate limit.
 const maxRetryAfter = time.Second
 
 // retryDelay returns the delay before the next attempt. For busy servers it grows with each attempt, with jitter so that clients do not all
@@ -157,7 +157,7 @@ func (p *Producer) attempt(ctx context.Context, pc *pendingSend) (Sent, error) {
 	return pc.sent, pc.err
 }
 
-// unanswered records that a request was sent and got no response.
+// unanswered records that a request was sent and got no response, so the message may have been stored. It returns the attempt's error.
 func (p *Producer) unanswered(pc *pendingSend, err error) error {
 	pc.probe, pc.maybeStored = true, true
 	pc.to.FailsOver(err)
@@ -215,12 +215,12 @@ func (p *Producer) parseResponse(pc *pendingSend, answer *protocol.Command) (Sen
 	}, nil
 }
 
-// start begins the first attempt of a send, without waiting for the response. A send that cannot leave at once is passed to a goroutine, or
-// to its sequence if it has a fixed queue.
+// start begins the first attempt of a send, without waiting for the response. A send that cannot be written at once is passed to a
+// goroutine. If the send has a fixed queue, it waits in that broker's ordered sequence instead.
 func (p *Producer) start(ctx context.Context, pc *pendingSend) {
 	pc.ctx = ctx
 	anywhere := p.o.pick == nil && pc.m.OrderKey == ""
-	if anywhere && p.merge(pc, "") { // first, because only a message that begins a batch advances the round-robin index
+	if anywhere && p.merge(pc, "") { // before a queue is chosen: joining a batch must not advance the round-robin index
 		return
 	}
 	err := p.choose(ctx, pc, pc.began)
@@ -244,7 +244,8 @@ func (p *Producer) start(ctx context.Context, pc *pendingSend) {
 	}
 }
 
-// awaitRoute repeats choose while no name server responds. The caller waits, because a send without a queue has no sequence to wait in.
+// awaitRoute retries choosing a queue while no name server responds. It blocks the caller to preserve the order of sends, because a send
+// cannot join an ordered sequence before its queue is known.
 func (p *Producer) awaitRoute(ctx context.Context, pc *pendingSend, err error) error {
 	ctx, cancel := p.limited(ctx)
 	defer cancel()
@@ -310,7 +311,7 @@ func (p *Producer) finish(pc *pendingSend, sent Sent, err error) {
 	p.gate.CallBack(&pc.reservation)
 }
 
-// conclude records the result of a send.
+// conclude records the result of a send, and calls the send's internal completion hook, if any.
 func (pc *pendingSend) conclude(sent Sent, err error) {
 	pc.sent, pc.err = sent, err
 	if pc.notify != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// parseDelivery reads a single record.
+// parseDelivery decodes one stored record into a Delivery.
 func parseDelivery(b []byte) (*Delivery, error) {
 	var r message.Record
 	if _, err := r.Parse(b); err != nil {
@@ -53,7 +53,7 @@ type panicked struct {
 
 func (p *panicked) Error() string { return fmt.Sprintf("panic: %v\n%s", p.value, p.stack) }
 
-// guarded calls fn and makes an error of its panic.
+// guarded calls fn, and returns a panic in fn as an error.
 func guarded(fn func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {

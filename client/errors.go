@@ -31,7 +31,7 @@ var (
 	ErrRefused = cluster.ErrRefused
 	// ErrBusy means that a server is overloaded, or that a rate limit has refused a send.
 	ErrBusy = errors.New("server is busy")
-	// ErrDenied means that the credentials, or the permissions of a topic, group or broker, do not allow it.
+	// ErrDenied means that the credentials, or the permissions of a topic, group or broker, do not allow the operation.
 	ErrDenied = errors.New("permission denied")
 	// ErrNoGroup means that the consumer group does not exist, and that the servers do not create it automatically.
 	ErrNoGroup = errors.New("group does not exist")
@@ -51,7 +51,7 @@ var (
 	// ErrExpired means that the [Invisible] time of a received message has passed. The message will be redelivered, or already was. Apache
 	// RocketMQ does not report this, and responds with success.
 	ErrExpired = errors.New("the time for the message is over")
-	// ErrNoReply means that nobody has answered a request in time.
+	// ErrNoReply means that no consumer has replied to [Producer.Request] in time.
 	ErrNoReply = errors.New("no reply came in time")
 )
 
@@ -65,7 +65,7 @@ type ServerError struct {
 	// RetryAfter is how long to wait until a MetaQ rate limit would admit the request, or 0 if the server did not say.
 	RetryAfter time.Duration
 
-	detail error // see cluster.Detail
+	detail error // the more specific error that the response's detail field names, or nil
 }
 
 // Error returns a message with the response code, the remark and the server's address.
@@ -73,21 +73,22 @@ func (e *ServerError) Error() string {
 	return fmt.Sprintf("%s answers %s with %s (%d): %s", e.Server, e.Request, e.Name, e.Code, e.Remark)
 }
 
-// Is makes e match [ErrRefused], and the error of this package that its code stands for.
+// Is reports whether target is [ErrRefused], or the error of this package that corresponds to e's response code.
 func (e *ServerError) Is(target error) bool {
-	if target == ErrTooLarge { // which has no code of its own
+	if target == ErrTooLarge { // no response code means "too large", so check the remark
 		return e.Code == protocol.RespMessageIllegal && (strings.Contains(e.Remark, "bytes") || strings.Contains(e.Remark, "length"))
 	}
 	return target == ErrRefused || target == cluster.Code(e.Code) || errors.Is(e.cause(), target) || errors.Is(e.detail, target)
 }
 
+// cause returns the sentinel error that corresponds to the response code.
 func (e *ServerError) cause() error {
 	switch e.Code {
 	case protocol.RespTopicNotExist:
 		return ErrNoTopic
 	case protocol.RespSubscriptionGroupNotExist:
 		return ErrNoGroup
-	case protocol.RespNoMessage: // which is about receipts
+	case protocol.RespNoMessage: // the server's response to an expired receipt handle
 		return ErrExpired
 	case protocol.RespNoPermission:
 		return ErrDenied
@@ -112,9 +113,10 @@ func (e *ServerError) cause() error {
 	return ErrRefused
 }
 
+// serverError converts a server's error response into a *ServerError.
 func serverError(request int32, server string, answer *protocol.Command) error {
 	text, _ := answer.Ext.Get(protocol.FieldRetryAfter)
-	ms, _ := strconv.ParseInt(string(text), 10, 64) // 0 without the field
+	ms, _ := strconv.ParseInt(string(text), 10, 64) // 0 if the field is missing
 	return &ServerError{
 		Request: protocol.ReqName(request), Server: server, Code: int(answer.Code), Name: protocol.RespName(answer.Code), Remark: answer.Remark,
 		RetryAfter: time.Duration(ms) * time.Millisecond, detail: cluster.Detail(answer),

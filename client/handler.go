@@ -17,7 +17,7 @@ type Middleware func(next Handler) Handler
 func Chain(handle Handler, middleware ...Middleware) Handler {
 	for _, around := range slices.Backward(middleware) {
 		if handle == nil || around == nil {
-			return nil // which Consumer refuses
+			return nil // Client.Consumer rejects a nil handler
 		}
 		handle = around(handle)
 	}
@@ -28,7 +28,7 @@ func Chain(handle Handler, middleware ...Middleware) Handler {
 // message that cannot be decoded becomes a dead letter at once, because a retry would fail too.
 func Typed[T any](decode func(body []byte, into any) error, handle func(ctx context.Context, d *Delivery, body T) error) Handler {
 	if decode == nil || handle == nil {
-		return nil // which Consumer refuses
+		return nil // Client.Consumer rejects a nil handler
 	}
 	return func(ctx context.Context, d *Delivery) error {
 		var body T
@@ -53,7 +53,7 @@ func (e BatchError) Error() string { return fmt.Sprintf("%d messages of a batch 
 // results calls h and returns the result for each message.
 func (h BatchHandler) results(ctx context.Context, ds []*Delivery) []error {
 	err := guarded(func() error { return h(ctx, slices.Clone(ds)) })
-	if some, ok := err.(BatchError); ok { //nolint:errorlint // what is wrapped around it may be about all of them
+	if some, ok := err.(BatchError); ok { //nolint:errorlint // an error that wraps a BatchError may concern the whole batch
 		results, found := make([]error, len(ds)), 0
 		for i, d := range ds {
 			if results[i], ok = some[d]; ok {

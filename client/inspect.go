@@ -39,7 +39,7 @@ func (c *Client) handleInspection(conn *remoting.Client, cmd *protocol.Command) 
 	return reply
 }
 
-// runningInfo is what mqadmin consumerStatus shows.
+// runningInfo returns the member's state as "mqadmin consumerStatus" shows it. If stack is set, it includes all goroutine stacks.
 func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 	info := &protocol.ConsumerRunningInfo{Properties: map[string]string{
 		"PROP_CONSUMEORDERLY": strconv.FormatBool(m.o.ordered), "PROP_CONSUME_TYPE": string(m.kind), "PROP_THREADPOOL_CORE_SIZE": strconv.Itoa(m.o.workers),
@@ -67,7 +67,7 @@ func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 	return info
 }
 
-// queueInfo is a queue in the running information.
+// queueInfo is the state of one queue in a ConsumerRunningInfo response.
 type queueInfo struct {
 	CachedMsgCount     int   `json:"cachedMsgCount"`
 	CachedMsgMaxOffset int64 `json:"cachedMsgMaxOffset"`
@@ -78,7 +78,8 @@ type queueInfo struct {
 	Locked             bool  `json:"locked"`
 }
 
-// consumeNow has a message consumed outside of its queue, and answers when that is done.
+// consumeNow calls the handler with the message in an administrator's request, in the background, and replies with the result. No offset
+// changes.
 func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 	opaque := cmd.Opaque
 	reply := cmd.Reply(protocol.RespSuccess, "")
@@ -111,7 +112,7 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 		}
 		if err != nil {
 			result.ConsumeResult, result.Remark = "CR_LATER", err.Error()
-			if _, ok := err.(*panicked); ok { //nolint:errorlint // only our own
+			if _, ok := err.(*panicked); ok { //nolint:errorlint // only a panic that this package has recovered counts
 				result.ConsumeResult = "CR_THROW_EXCEPTION"
 			}
 		}

@@ -18,6 +18,7 @@ import (
 // TopicBodies is the topic that stores oversized message bodies, split into pieces. See [LargeBodies].
 const TopicBodies = "METAQ_BODIES"
 
+// propertyApart is the property that marks a message whose body is stored separately. Its value is the size of the stored body.
 const propertyApart = largebody.Property
 
 // BodyStore stores large bodies outside the servers. See [WithBodyStore], and package client/bodies for folders and S3. The client never
@@ -47,7 +48,7 @@ func (p *Producer) fitBody(ctx context.Context, pc *pendingSend) error {
 	if err != nil {
 		return err
 	}
-	if len(pc.props) > message.MaxProperties { // they are stored with the body
+	if len(pc.props) > message.MaxProperties { // oversized properties are stored in the body, so they count against its limit
 		if len(pc.props) > limit {
 			return tooLarge("Message.Properties: %d bytes are more than the %d that the servers take (setting maxMessageSize there)", len(pc.props), limit)
 		}
@@ -72,7 +73,7 @@ func (p *Producer) fitBody(ctx context.Context, pc *pendingSend) error {
 
 // putApart stores the body separately and replaces it in the message with a reference.
 func (p *Producer) putApart(ctx context.Context, pc *pendingSend) error {
-	if pc.sysFlag == 0 { // batches have plain members, so it may not be compressed yet
+	if pc.sysFlag == 0 { // the body may still be uncompressed, as in a batch
 		var err error
 		if pc.body, pc.sysFlag, err = compress.Pack(pc.body, compressions[p.o.compression]); err != nil {
 			return err
@@ -112,7 +113,7 @@ func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]la
 			errs <- err
 			<-free
 		}
-		free <- struct{}{} // every one that was started ends
+		free <- struct{}{} // cannot block forever, because every started send completes
 		if err := p.enter(ctx, pc); err != nil {
 			errs <- err
 			<-free

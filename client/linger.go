@@ -15,7 +15,7 @@ func (p *Producer) collect(ctx context.Context, pc *pendingSend) {
 	if byID := cluster.IsByID(ctx); byID || p.o.pick != nil || pc.m.OrderKey != "" {
 		r, err := p.c.routes.Get(ctx, pc.topic)
 		if err != nil || len(r.Write) == 0 {
-			p.start(ctx, pc) // which tries again, or fails with a good reason
+			p.start(ctx, pc) // start looks up the route again, or fails with a precise error
 			return
 		}
 		pc.at = p.fixed(pc.m, r, byID)
@@ -30,7 +30,7 @@ func (p *Producer) sendCollected(parts []*pendingSend) {
 	if len(parts) > 1 {
 		pc = p.newBatch(parts)
 	}
-	p.start(context.Background(), pc) // messages of several callers: none of their contexts counts
+	p.start(context.Background(), pc) // the batch may have several callers, so none of their contexts applies
 }
 
 // splits reports whether a failed batch should be resent message by message, because the error concerns one message or the total size and

@@ -39,13 +39,13 @@ func (m *member) keepLocks() {
 				if !l.Owns() {
 					m.lose(l)
 				}
-				l.fetched.Pull() // it does not while the lock is in doubt
+				l.fetched.Pull() // fetching stops while the lock is unconfirmed, so resume it
 			}
 		}
 	}
 }
 
-// lose gives up a queue whose lock is gone.
+// lose gives up an ordered queue whose lock has been lost, and cancels its handler's context.
 func (m *member) lose(l *assignedQueue) {
 	m.mu.Lock()
 	mine := m.assignedQueues[l.location.Key] == l

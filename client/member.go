@@ -25,44 +25,44 @@ import (
 type member struct {
 	c     *Client
 	o     consumerOptions
-	group string // as the servers know it
+	group string // the group name, including the namespace
 	owner interface{ Close() error }
 	sink  sink
 	kind  protocol.ConsumeType
-	find  func(context.Context) error           // what is ours to consume: share, unless nobody owns queues
-	subs  map[string]*protocol.SubscriptionData // by topic, as the servers know it
+	find  func(context.Context) error           // finds what to consume: rebalance, or a Receiver's broker lookup
+	subs  map[string]*protocol.SubscriptionData // keyed by topic name, including the namespace
 
-	remote   *group.Member // asks the brokers
+	remote   *group.Member // sends the member's requests to the brokers
 	progress *progress.Store
 	origin   *origin.Origin
 	retries  *retry.Sender
 	fetcher  *fetch.Fetcher[Delivery]
 
-	ctx     context.Context //nolint:containedctx // the member's own life
+	ctx     context.Context //nolint:containedctx // canceled when the member starts to leave the group
 	cancel  context.CancelFunc
-	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
+	grace   context.Context //nolint:containedctx // canceled when the deadline of Shutdown has passed, or the member has left
 	abort   context.CancelFunc
 	running sync.WaitGroup
-	wake    chan struct{} // the queues have to be shared anew
-	jumped  chan struct{} // a queue goes on elsewhere, which has to be committed
-	vetted  sync.Map      // brokers that were asked whether they keep the progress of each member, and whether they do
-	stopped atomic.Bool   // Close was called: no handler begins
-	tag     stacktag.Tag  // marks the goroutines that Close waits for, and that call the application
+	wake    chan struct{} // signals that a rebalance is needed
+	jumped  chan struct{} // signals that a seek or reset has moved a queue's offset, which must be committed
+	vetted  sync.Map      // *cluster.Broker to bool: whether the broker stores progress for each broadcast member
+	stopped atomic.Bool   // Close was called, so no new handler starts
+	tag     stacktag.Tag  // marks the goroutines that call the application, so that Close can detect a call from a handler
 	stats   consumerStats
 	joined  time.Time
 	leaving sync.Once
-	left    error // of leaving
-	alone   bool  // the group had no other member at the last check; only the rebalancing goroutine uses this and waited
-	waited  bool  // for others to finish
+	left    error // the result of leaving the group, which every Close returns
+	alone   bool  // the group had no other member at the last check; used only by the rebalancing goroutine
+	waited  bool  // this rebalance has already waited for the queues' previous owners; used only by the rebalancing goroutine
 
-	over         chan struct{} // closed when no queue is retained any more
+	over         chan struct{} // closed when the member has left and retains no queue for a running handler
 	leavePending bool          // guarded by the client's mu: leave the group when no queue is retained any more
 
 	mu             sync.Mutex
 	assignedQueues map[protocol.MessageQueue]*assignedQueue // nil when the member has left
-	parting        map[protocol.MessageQueue]*assignedQueue // given away, and not committed for the last time yet
-	assigned       chan struct{}                            // closed after the first rebalance
-	problem        error                                    // why they could not be, the last time
+	parting        map[protocol.MessageQueue]*assignedQueue // revoked queues whose final commit is pending
+	assigned       chan struct{}                            // closed after the first successful rebalance
+	problem        error                                    // the error of the last rebalance, or nil
 }
 
 // sink receives the pulled batches of a member.
@@ -113,7 +113,7 @@ func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []Consum
 	return m, nil
 }
 
-// assemble makes the parts of m from its options.
+// assemble creates the member's components, such as the offset store and the fetcher, from its options.
 func (m *member) assemble() (err error) {
 	c, o := m.c, &m.o
 	m.remote = &group.Member{Links: c.links, Routes: c.routes, ClientID: c.id, Group: m.group, Namespace: c.o.ns, Timeout: c.o.timeout, Log: c.o.log}
@@ -143,7 +143,8 @@ func (m *member) subscribeRetries() {
 	}
 }
 
-// join registers m and starts rebalancing. Everything sent after it returns comes after m's origin.
+// join registers m and starts rebalancing. It first waits for the queues' end offsets to be recorded where needed (FromLast), so that the
+// member misses no message that is sent after join returns.
 func (m *member) join() error {
 	marked := make(chan struct{})
 	err := m.register(func() {
@@ -157,7 +158,7 @@ func (m *member) join() error {
 	return err
 }
 
-// register makes m one of the client's members, and starts its goroutine.
+// register adds m to the client's members, and runs life on the member's goroutine.
 func (m *member) register(life func()) error {
 	c := m.c
 	c.mu.Lock()
@@ -198,7 +199,7 @@ const (
 	shareLater = 2 * time.Second
 )
 
-// run rebalances, renews locks and commits until the member leaves.
+// run rebalances and commits periodically until the member leaves.
 func (m *member) run() {
 	commit := time.NewTicker(m.o.commit)
 	defer commit.Stop()
@@ -240,7 +241,7 @@ func (m *member) run() {
 	}
 }
 
-// found wakes the callers that wait until there is something to consume from.
+// found marks the member as ready, which wakes the callers of ready.
 func (m *member) found() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -249,7 +250,7 @@ func (m *member) found() {
 	}
 }
 
-// checkQueues does the periodic checks of each queue.
+// checkQueues warns about stuck handlers, and commits the offsets unless ManualCommit is set.
 func (m *member) checkQueues() {
 	if m.kind == protocol.ConsumePassively {
 		for _, l := range m.all() {
@@ -270,7 +271,7 @@ func isClosed(ch chan struct{}) bool {
 	}
 }
 
-// requestRebalance requests a rebalance.
+// requestRebalance wakes the member's goroutine to rebalance, without waiting for the result.
 func (m *member) requestRebalance() { signal(m.wake) }
 
 // signal wakes the current or next receiver of a channel of capacity one, without blocking.
@@ -281,9 +282,9 @@ func signal(ch chan<- struct{}) {
 	}
 }
 
-// ready waits for the first rebalance.
+// ready waits for the first successful rebalance.
 func (m *member) ready(ctx context.Context) error {
-	if m.ctx.Err() != nil { // the select would choose by chance, and a closed receiver could take a message
+	if m.ctx.Err() != nil { // checked first: select picks at random, so a closed Receiver could still get a message
 		return fmt.Errorf("consumer: %w", ErrClosed)
 	}
 	select {
@@ -350,7 +351,7 @@ func (m *member) leave() error {
 		delete(m.c.members, m.group)
 	}
 	m.c.past.addMember(m)
-	m.leavePending = len(m.retainedQueues()) > 0 // else others would begin with what a handler is still at work on
+	m.leavePending = len(m.retainedQueues()) > 0 // stay in the group, or others would take a queue whose handler still runs
 	late := m.leavePending
 	m.c.mu.Unlock()
 	if !late {

@@ -10,23 +10,24 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// mergedSend is a message in a merged batch. The first message has a pendingSend, which chose the queue and connection; most others have
-// none.
+// mergedSend is one asynchronous send in a batch that the producer has merged automatically. The batch's first message has a pendingSend,
+// which chose the queue and connection; most others have none.
 type mergedSend struct {
 	pc   *pendingSend
-	ctx  context.Context //nolint:containedctx // for its retries
+	ctx  context.Context //nolint:containedctx // used if the message is retried alone
 	done func(Sent, error)
-	at   int // index+1 of the queue that a retry has to go to, or 0
+	at   int // 1 + the index of the fixed queue that a retry must use, or 0 for any queue
 }
 
+// target returns the topic and broker of the send's current attempt.
 func (pc *pendingSend) target() merge.Target {
 	return merge.Target{Topic: pc.topic, Broker: pc.to.Name}
 }
 
-// join adds a message to a waiting batch without allocating a pendingSend. It does so only if that needs no waiting and no other code has
-// to see the message.
+// join tries to add a message to a waiting batch without allocating a pendingSend, and reports whether it did. It fails if the send would
+// have to wait, or if the message needs compression, a queue selector, tracing or observers.
 func (p *Producer) join(ctx context.Context, m *Message, done func(Sent, error)) bool {
-	if !p.merger.Busy() || m == nil || len(m.Body) >= p.joinBelow || m.checkContent() != nil { // a batch has a valid topic
+	if !p.merger.Busy() || m == nil || len(m.Body) >= p.joinBelow || m.checkContent() != nil { // the batch's topic is already validated
 		return false
 	}
 	var properties [256]byte
@@ -56,7 +57,8 @@ func (p *Producer) joinLimit() int {
 	return min(merge.MaxMessageBytes, p.o.compressAt)
 }
 
-// merge offers a send to the merger. If the broker's name and a connection are known, the send may begin a new batch.
+// merge offers a send to the merger, and reports whether the merger took it. If broker is not empty, the send may begin a new batch; the
+// send must then have a connection to that broker.
 func (p *Producer) merge(pc *pendingSend, broker string) bool {
 	if !pc.crowded || p.linger != nil || pc.sysFlag&message.FlagTransactionMask != 0 {
 		return false
@@ -91,7 +93,7 @@ func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
 	}
 }
 
-// finishMerged takes the answer to a merged batch.
+// finishMerged handles the response to a merged batch. After a failure, it retries or fails each message separately.
 func (p *Producer) finishMerged(batch *pendingSend, answer *protocol.Command, err error) {
 	defer batch.sequence.answered()
 	if batch.sent, err = batch.outcome(answer, err); err == nil {
@@ -101,7 +103,7 @@ func (p *Producer) finishMerged(batch *pendingSend, answer *protocol.Command, er
 		return
 	}
 	parts := p.separate(batch)
-	if cluster.Answered(err, protocol.RespMessageIllegal, noQueue) { // the topic has changed, or the server has
+	if cluster.Answered(err, protocol.RespMessageIllegal, noQueue) { // the topic or server has changed: stop merging for them
 		p.merger.Learn(batch.target(), 0)
 		p.startSingly(batch, parts)
 	} else {
@@ -151,7 +153,7 @@ func (p *Producer) separate(batch *pendingSend) (parts []*pendingSend) {
 	return parts
 }
 
-// callNextMerged is CallNext for a merged batch that is stored.
+// callNextMerged runs the callback of the next message in a stored merged batch. It returns false if no message is left.
 func (pc *pendingSend) callNextMerged() bool {
 	i, id, offsetID := pc.merged.Next()
 	if i < 0 {

@@ -25,21 +25,22 @@ type Message struct {
 	OrderKey string
 	// Properties are application-defined attributes, which SQL filters can test.
 	Properties map[string]string
-	// Delay, postpones delivery, with millisecond precision, if it is positive. Servers before RocketMQ 5 support only DelayLevel.
+	// Delay, if positive, postpones delivery, with millisecond precision. Servers before RocketMQ 5 support only DelayLevel.
 	Delay time.Duration
 	// DeliverAt, if set, is when the message becomes visible.
 	DeliverAt time.Time
-	// DelayLevel, selects a delay from the server's list, if it is positive. By default, 1 is a second, 3 ten seconds, 5 a minute and 18
+	// DelayLevel, if positive, selects a delay from the server's list. By default, 1 is a second, 3 ten seconds, 5 a minute and 18
 	// two hours.
 	DelayLevel int
 	// Flag is an application-defined number that is passed to consumers unchanged.
 	Flag int32
-	// ID, is the message's unique ID. If it is empty, the client generates one for each send. A MetaQ topic with the attribute dedup stores
+	// ID is the message's unique ID. If it is empty, the client generates one for each send. A MetaQ topic with the attribute dedup stores
 	// a message only once if it is resent with the same ID. An ID must not contain spaces; message.NewUniqueKey generates one.
 	ID string
 }
 
-// reservedProperties lists the properties that correspond to a field of Message, or that only the client may set.
+// reservedProperties maps each property that applications must not set directly to the Message field that sets it, or to "" if only the
+// client sets it.
 var reservedProperties = map[string]string{
 	message.PropertyTags: "Tag", message.PropertyKeys: "Keys", message.PropertyShardingKey: "OrderKey", message.PropertyDelayLevel: "DelayLevel",
 	message.PropertyTimerDelayMs: "Delay", message.PropertyTimerDelaySec: "Delay", message.PropertyTimerDeliverMs: "DeliverAt",
@@ -122,7 +123,7 @@ func (m *Message) checkDelay() error {
 
 func (m *Message) delayed() bool { return m.Delay != 0 || m.DelayLevel != 0 || !m.DeliverAt.IsZero() }
 
-// appendProperties appends the properties string of m, except its unique id.
+// appendProperties appends the encoded properties of m to dst, except the unique ID.
 func (m *Message) appendProperties(dst []byte) []byte {
 	if m.Tag != "" {
 		dst = message.AppendProperty(dst, message.PropertyTags, m.Tag)
@@ -133,7 +134,7 @@ func (m *Message) appendProperties(dst []byte) []byte {
 	if m.OrderKey != "" {
 		dst = message.AppendProperty(dst, message.PropertyShardingKey, m.OrderKey)
 	}
-	if len(m.Properties) > 0 { // ranging over none takes time
+	if len(m.Properties) > 0 { // even ranging over an empty map costs time
 		for name, value := range m.Properties {
 			dst = message.AppendProperty(dst, name, value)
 		}
@@ -186,12 +187,12 @@ type Delivery struct {
 
 	props    []byte
 	sysFlag  int32
-	retried  int32 // as the stored record says
-	position int64 // in the broker's log
-	born     int64 // ms
-	stored   int64
+	retried  int32      // the retry count in the stored record
+	position int64      // byte position of the record in the broker's log
+	born     int64      // send time, in Unix milliseconds
+	stored   int64      // store time, in Unix milliseconds
 	raw      []byte     // the stored form of a compressed or separately stored Body; set once the body is decoded
-	lease    *pop.Lease // of a Receiver
+	lease    *pop.Lease // set only for messages from a Receiver
 }
 
 // String describes the message and its location, for logs. It includes the size of the body, but not the content.
