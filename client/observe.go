@@ -31,7 +31,7 @@ func WithObserver(o Observer) Option {
 	}
 }
 
-// watch notifies the observers that a message is about to be sent.
+// watch notifies the observers that a message is about to be sent, and collects the callbacks that want the result of the send.
 func (pc *pendingSend) watch(ctx context.Context, p *Producer) {
 	for _, o := range p.c.o.observers {
 		if done := o.Sending(ctx, p.o.group, pc.m, pc.set); done != nil {
@@ -44,14 +44,14 @@ func (pc *pendingSend) watch(ctx context.Context, p *Producer) {
 	}
 }
 
-// tell reports the result of the send to the observers.
+// tell reports the result of the send to the observers and the tracer.
 func (pc *pendingSend) tell() {
 	for _, done := range pc.watching {
 		done(pc.sent, pc.err)
 	}
 }
 
-// observed calls the handler, with observers around it.
+// observed calls the handler, and notifies the observers before and after the call. A panic of the handler becomes an error.
 func (k *Consumer) observed(ctx context.Context, d *Delivery) error {
 	ctx, done := k.m.watched(ctx, d)
 	err := guarded(func() error { return k.handle(ctx, d) })

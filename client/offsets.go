@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// all returns the queues assigned to the member.
+// all returns a snapshot of the queues that are assigned to the member.
 func (m *member) all() []*assignedQueue {
 	m.mu.Lock()
 	defer m.mu.Unlock()

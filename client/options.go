@@ -19,6 +19,7 @@ import (
 // Option configures a [Client].
 type Option func(*options)
 
+// options contains the settings of a Client. errs collects the errors of invalid options, which New returns.
 type options struct {
 	log       *slog.Logger
 	tls       *tls.Config
@@ -35,8 +36,8 @@ type options struct {
 	errs      []error
 }
 
-// WithLogger sets the logger. Problems from which the client recovers are logged as warnings, and everything else at debug level. Default:
-// slog.Default().
+// WithLogger sets the logger. The client logs problems as warnings or errors, reassigned queues and offset resets at info level, and
+// details at debug level. A nil logger discards everything. Default: slog.Default().
 func WithLogger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
 
 // WithTLS encrypts all connections.
@@ -108,5 +109,5 @@ func newOptions(opts []Option) options {
 	return o
 }
 
-// clients numbers the clients of a process: their ids differ. Nothing else is shared between them.
+// clients counts the clients that this process has created, so that each gets a different default name.
 var clients atomic.Int64

@@ -7,7 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 )
 
-// orderly has each queue handled by one worker at a time, in order.
+// orderly passes the messages of ordered queues to the handler. Each queue has at most one worker, which preserves the order.
 type orderly struct {
 	c     *Consumer
 	slots chan struct{} // semaphore that limits running handlers
@@ -15,7 +15,7 @@ type orderly struct {
 
 func (o *orderly) add(l *assignedQueue, _ *batch) { o.schedule(l) }
 
-// schedule starts a worker for a queue, unless one is running.
+// schedule starts a worker for a queue that has unfinished messages, unless the queue is stopped or already has a worker.
 func (o *orderly) schedule(l *assignedQueue) {
 	l.mu.Lock()
 	begin := !l.busy && l.fetched.Oldest().Batch != nil && !l.fetched.Stopped()
@@ -28,7 +28,7 @@ func (o *orderly) schedule(l *assignedQueue) {
 	}
 }
 
-// first returns the oldest unfinished message.
+// first returns the oldest unfinished message. If there is none, it clears the queue's busy flag, and the calling worker must exit.
 func (l *assignedQueue) first() item {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,7 +39,7 @@ func (l *assignedQueue) first() item {
 	return it
 }
 
-// work handles the buffered messages of a queue until it has to wait.
+// work handles the buffered messages of a queue in order. If a message must be retried, work returns, and a timer starts a new worker.
 func (o *orderly) work(l *assignedQueue) {
 	for it := l.first(); it.Batch != nil; it = l.first() {
 		wait, goOn := o.one(l, it)
@@ -58,7 +58,7 @@ func (o *orderly) work(l *assignedQueue) {
 	}
 }
 
-// confirmOwnership waits until the ownership of the queue's lock is certain, and reports whether the member has it.
+// confirmOwnership waits until the member is sure to own the queue's lock. It returns false if the queue's context ends first.
 func (l *assignedQueue) confirmOwnership() bool {
 	for !l.Owns() {
 		if !period.Sleep(l.ctx, minSuspend) {
@@ -68,14 +68,14 @@ func (l *assignedQueue) confirmOwnership() bool {
 	return true
 }
 
-// How long an ordered queue waits after a failure. The values are those of RocketMQ's clients.
+// The default, shortest and longest pause of an ordered queue after a handler fails. RocketMQ's clients use the same values.
 const (
 	suspend    = time.Second
 	minSuspend = 10 * time.Millisecond
 	maxSuspend = 30 * time.Second
 )
 
-// one handles one message. It returns how long the queue must then wait, or that the queue has been stopped.
+// one passes one message to the handler. wait is the pause before the queue continues. goOn is false if the queue has been stopped.
 func (o *orderly) one(l *assignedQueue, it item) (wait time.Duration, goOn bool) {
 	select {
 	case o.slots <- struct{}{}:
@@ -91,17 +91,17 @@ func (o *orderly) one(l *assignedQueue, it item) (wait time.Duration, goOn bool)
 		return 0, true
 	}
 	if !l.Owns() {
-		return minSuspend, true // it is being renewed, or the queue lost
+		return minSuspend, true // the lock has expired; wait until it is renewed or the queue is given up
 	}
 	return o.c.settleInOrder(l, it, o.c.consume(l, it.Message()))
 }
 
-// settleInOrder acts on a handler's result. It returns the wait before the next attempt, 0 if the message is finished, or that the queue
-// has been stopped.
+// settleInOrder acts on the handler's result for a message of an ordered queue. wait is the pause before the next attempt, or 0 if the
+// message is finished. goOn is false if the queue has been lost or stopped.
 func (k *Consumer) settleInOrder(l *assignedQueue, it item, err error) (wait time.Duration, goOn bool) {
 	d := it.Message()
 	if !l.confirmOwnership() {
-		return 0, false // somebody else may have the queue: it is for them to say what becomes of the message
+		return 0, false // another member may own the queue now, and will handle the message again
 	}
 	if err == nil {
 		k.m.stats.consumed.Add(1)

@@ -19,55 +19,55 @@ import (
 
 // pendingSend is an encoded message or batch, with the state of its send across all attempts.
 type pendingSend struct {
-	m            *Message // of a batch, the first
-	group        string   // of the producer, as the servers know it
-	topic        string   // the same
+	m            *Message // the message; for a batch, its first message
+	group        string   // producer group, with the namespace prefix
+	topic        string   // topic name, with the namespace prefix
 	id           string
 	props        []byte
 	body         []byte
 	sysFlag      int32
-	born         int64
-	count        int64 // messages
+	born         int64 // creation time in Unix milliseconds
+	count        int64 // number of messages
 	batch        bool
-	at           int                   // index+1 of the queue that it has to go to, or 0
-	to           cluster.QueueLocation // that was tried last; of the first attempt, nowhere
+	at           int                   // index+1 of the queue that the send must use, or 0 if any queue will do
+	to           cluster.QueueLocation // queue of the latest attempt; zero before the first attempt
 	createsTopic bool                  // the topic does not exist yet
-	greet        bool                  // the server has to know our group first, for it will ask something
-	code         int32                 // of the request, if it is none of the usual ones
-	probe        bool                  // a connection has failed: the next one has to answer before it gets the message
-	maybeStored  bool                  // an attempt that has failed may have stored it
-	piece        bool                  // of a large body: its message has not left yet
-	crowded      bool                  // it is asynchronous, and has entered beside many others
+	greet        bool                  // the server needs a heartbeat first, so that it can send transaction checks or replies
+	code         int32                 // request code, or 0 for an ordinary send or batch
+	probe        bool                  // an attempt got no response, so a new connection must first answer a heartbeat
+	maybeStored  bool                  // a failed attempt may have stored the message
+	piece        bool                  // the send is one piece of a large body, whose message has not been sent yet
+	crowded      bool                  // the send is asynchronous and began among many others, so it may be merged
 	done         func(Sent, error)     // the application's callback
-	notify       func(Sent, error)     // ours, which waits for nothing
-	own          Message               // m, after detach
-	buffer       []byte                // for the body, after detach
-	parts        []*pendingSend        // of a batch
+	notify       func(Sent, error)     // internal result callback; must not block
+	own          Message               // copy of the caller's message, made by detach
+	buffer       []byte                // copy of the caller's body, made by detach
+	parts        []*pendingSend        // for a batch, the sends of its messages
 
 	reservation inflight.Send
 	merged      *merge.Batch[mergedSend] // used instead of parts for a merged batch
 
 	// The following fields are for an asynchronous send with a fixed queue.
 	sequence *sequence
-	number   int64     // in the sequence
+	number   int64     // position in the sequence
 	tried    int       // attempts that count against Retries
-	alone    bool      // nothing else of the sequence may be under way with its next attempt
+	alone    bool      // the next attempt must be the only request of the sequence in flight
 	until    time.Time // the SendLimit deadline, counted from when the send first waited in its sequence
 
-	watching []func(Sent, error) // observers
-	sent     Sent                // what became of it
+	watching []func(Sent, error) // result callbacks of the observers and the tracer
+	sent     Sent                // result of the send, if err is nil
 	err      error
 
 	p      *Producer
-	began  time.Time      // the attempt
-	link   *cluster.Link  // of the attempt
-	signed cluster.Signed // of the attempt
+	began  time.Time      // start of the current attempt
+	link   *cluster.Link  // connection of the current attempt
+	signed cluster.Signed // signature of the current attempt
 	ctx    context.Context
-	answer func(*protocol.Command, error) // answered, made once
-	judge  func(*protocol.Command)        // sets sent and err, made once
+	answer func(*protocol.Command, error) // the method value of answered, cached to avoid an allocation
+	judge  func(*protocol.Command)        // parses a response into sent and err; cached to avoid an allocation
 }
 
-// set adds a property.
+// set adds a property to the encoded message. An invalid name or value is ignored.
 func (pc *pendingSend) set(name, value string) {
 	if message.ValidProperty(name, value) {
 		pc.props = message.AppendProperty(pc.props, name, value)
@@ -87,11 +87,11 @@ func (pc *pendingSend) detach() {
 	m, p := pc.m, pc.p
 	pc.own, pc.m = *m, &pc.own
 	pc.own.Body, pc.own.Keys, pc.own.Properties = nil, nil, nil
-	if len(m.Body) > 0 && &pc.body[0] == &m.Body[0] { // neither compressed nor kept apart
+	if len(m.Body) > 0 && &pc.body[0] == &m.Body[0] { // the body is still the caller's: neither compressed nor stored separately
 		pc.buffer = append(pc.buffer, m.Body...)
 		pc.body, pc.own.Body = pc.buffer, pc.buffer
 	}
-	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 { // nobody else looks at the rest
+	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 { // only these three read the other fields later
 		pc.own.Keys, pc.own.Properties = slices.Clone(m.Keys), maps.Clone(m.Properties)
 		if pc.own.Body == nil {
 			pc.own.Body = slices.Clone(m.Body)
@@ -99,9 +99,10 @@ func (pc *pendingSend) detach() {
 	}
 }
 
+// detached reports whether the send has its own copy of the message; see detach.
 func (pc *pendingSend) detached() bool { return pc.m == &pc.own }
 
-// dropBody lets go of a body that is not sent again.
+// dropBody drops the references to a body that will not be sent again, so that its memory can be freed before the callback runs.
 func (pc *pendingSend) dropBody() {
 	pc.body = nil
 	if cap(pc.buffer) > maxKeptBody {
@@ -164,13 +165,14 @@ func (pc *pendingSend) CallNext() bool {
 // Release implements inflight.Callbacks.
 func (pc *pendingSend) Release() { pc.p.reuse(pc) }
 
-// largeBody is the body size from which a warning is logged, once for each topic. The log is shared, so large bodies slow down all topics.
+// largeBody is the body size from which the producer logs a warning, once for each topic. Topics share the server's commit log, so large
+// bodies slow down all of them.
 const largeBody = 16 << 10
 
-// prepareMode says how a message is prepared.
+// prepareMode contains the options of Producer.prepare.
 type prepareMode struct {
-	batched  bool // members of batches are not compressed
-	detached bool // the call may return before the message has arrived
+	batched  bool // the message will be part of a batch, so its body is not compressed
+	detached bool // the call may return before the send ends, so the message is copied
 }
 
 // prepare validates m and encodes it for sending.
@@ -214,7 +216,7 @@ func (p *Producer) admit(ctx context.Context, m *Message, how prepareMode) (*pen
 	return pc, p.enter(ctx, pc)
 }
 
-// enter reserves in-flight capacity for a send.
+// enter reserves in-flight capacity for a send. If that fails, it reports the error to the observers.
 func (p *Producer) enter(ctx context.Context, pc *pendingSend) error {
 	pc.reservation.Bytes, pc.reservation.Messages = pc.size(), pc.count
 	before, waited, err := p.gate.Enter(ctx, &pc.reservation, pc.detached())
@@ -235,7 +237,7 @@ func (p *Producer) release(pc *pendingSend) {
 	p.reuse(pc)
 }
 
-// depart is release for a send whose capacity deliverAndStay has already freed.
+// depart ends a send whose in-flight capacity is already free. It lets Close proceed, notifies the observers, and recycles pc.
 func (p *Producer) depart(pc *pendingSend) {
 	p.gate.Depart()
 	pc.tell()
@@ -266,7 +268,7 @@ func (p *Producer) batchOf(first *pendingSend, count int64, body []byte) *pendin
 	return batch
 }
 
-// spread derives each message's result from that of its batch, whose offsets are consecutive.
+// spread sets the result of each message in a batch from the batch's result. The messages have consecutive offsets.
 func (pc *pendingSend) spread() {
 	ids := pc.sent.OffsetID
 	for i, part := range pc.parts {
@@ -279,7 +281,7 @@ func (pc *pendingSend) spread() {
 	}
 }
 
-// AppendRequest implements remoting.Request: the frame of a send to pc.to.
+// AppendRequest implements remoting.Request. It appends the whole frame of the send request.
 func (pc *pendingSend) AppendRequest(dst []byte, opaque, flag int32) []byte {
 	return append(pc.appendHeader(dst, opaque, flag), pc.body...)
 }
@@ -290,7 +292,8 @@ func (pc *pendingSend) AppendHead(dst []byte, opaque, flag int32) ([]byte, remot
 	case len(pc.body) < remoting.MinBorrowed:
 	case pc.merged != nil:
 		return pc.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: pc.body, Return: pc.merged.Lend()}
-	case pc.batch, pc.sysFlag&message.FlagCompressed != 0, cap(pc.buffer) > maxKeptBody && &pc.buffer[:1][0] == &pc.body[0]: // none of these is reused
+	case pc.batch, pc.sysFlag&message.FlagCompressed != 0, cap(pc.buffer) > maxKeptBody && &pc.buffer[:1][0] == &pc.body[0]:
+		// The producer owns these bodies and never reuses their memory, so the connection need not return them.
 		return pc.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: pc.body}
 	}
 	return pc.AppendRequest(dst, opaque, flag), remoting.Borrowed{}
@@ -333,7 +336,7 @@ func (pc *pendingSend) appendFields(dst []byte) []byte {
 	return protocol.AppendField(dst, "n", pc.to.Name)
 }
 
-// request makes the request for an attempt to send pc to pc.to.
+// request signs pc for its current attempt, and returns pc as the request to write.
 func (p *Producer) request(pc *pendingSend) remoting.Request {
 	pc.signed = p.c.o.access.SignFields(pc.appendFields, pc.body)
 	return pc

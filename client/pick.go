@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/orderkey"
 )
 
-// choose selects the queue for the attempt that begins now.
+// choose selects the queue for the next attempt of a send, and stores it in pc.to.
 func (p *Producer) choose(ctx context.Context, pc *pendingSend, now time.Time) error {
 	r, err := p.c.routes.Get(ctx, pc.topic)
 	if err != nil {

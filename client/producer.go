@@ -21,23 +21,23 @@ import (
 type Producer struct {
 	c      *Client
 	o      producerOptions
-	group  string // as the servers know it
+	group  string // producer group, with the namespace prefix
 	gate   *inflight.Gate
 	picker *cluster.Picker
 	linger *linger.Collector[*pendingSend] // nil without option Linger
 	merger *merge.Merger[mergedSend]
-	large  sync.Map  // topics with large messages that were warned of
-	unused sync.Pool // of pendingSend; reuse saves half of what an asynchronous send would allocate
+	large  sync.Map  // set of topics for which the warning about large messages has been logged
+	unused sync.Pool // pool of *pendingSend; halves the allocations of an asynchronous send
 	stats  producerStats
 
-	joinBelow int // see joinLimit
+	joinBelow int // only smaller bodies may join a merged batch without a pendingSend of their own
 	sequences sequences
 
 	running transactions
-	oneWay  atomic.Bool           // messages may still wait to be written
-	unheard atomic.Pointer[error] // the first failure without a callback since the last Flush
+	oneWay  atomic.Bool           // SendOneWay has been used, so Flush and Close need a round trip to the brokers
+	unheard atomic.Pointer[error] // first error of a send without a callback since the last Flush
 	closing sync.Once
-	grace   context.Context //nolint:containedctx // ends when Shutdown waits no longer
+	grace   context.Context //nolint:containedctx // canceled when Shutdown stops waiting
 	abort   context.CancelFunc
 }
 
@@ -61,7 +61,7 @@ func (c *Client) Producer(opts ...ProducerOption) (*Producer, error) {
 	return p, nil
 }
 
-// newProducer makes a producer that servers are not told of.
+// newProducer creates a producer without registering it with the client, so heartbeats do not announce it.
 func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 	p := &Producer{c: c, o: newProducerOptions(opts)}
 	if err := errors.Join(p.o.errs...); err != nil {
@@ -98,15 +98,15 @@ func (p *Producer) close() {
 		p.c.past.addProducer(p)
 	}
 	p.c.mu.Unlock()
-	// Brokers must now check this producer's transactions with other producers. A response also proves that the broker has read the earlier
-	// one-way messages.
+	// Unregister, so that brokers send transaction checks to other producers of the group. The response also proves that the broker has read
+	// the earlier one-way messages.
 	if p.o.check != nil || p.oneWay.Load() {
 		p.c.routes.Unregister(&protocol.UnregisterClientRequest{ClientID: p.c.id, ProducerGroup: p.group})
 	}
 	p.c.links.GroupsChanged()
 }
 
-// limited is ctx with a deadline.
+// limited returns ctx if it has a deadline, and otherwise a context that ends after the SendLimit.
 func (p *Producer) limited(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
@@ -130,7 +130,7 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
 	return p.deliver(ctx, pc, 0)
 }
 
-// lingers reports whether m waits to be batched with others.
+// lingers reports whether the option Linger applies to m, so that m must wait to be batched with other messages.
 func (p *Producer) lingers(m *Message) bool { return p.linger != nil && m != nil && !m.delayed() }
 
 // sendTogether sends a message as part of a linger batch and waits for its result.
@@ -182,6 +182,7 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, er
 	p.start(ctx, pc)
 }
 
+// logFailure is the callback of asynchronous sends that have none. It logs an error, and saves the first one for Flush.
 func (p *Producer) logFailure(_ Sent, err error) {
 	if err != nil {
 		p.unheard.CompareAndSwap(nil, new(err))
@@ -241,7 +242,7 @@ func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error)
 	return p.sendAll(ctx, p.newBatch(sends))
 }
 
-// sendAll sends a batch and waits for the answer.
+// sendAll sends a batch, waits for the response, and returns the result of each message.
 func (p *Producer) sendAll(ctx context.Context, batch *pendingSend) ([]Sent, error) {
 	err := p.enter(ctx, batch)
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 // ProducerOption configures a [Producer].
 type ProducerOption func(*producerOptions)
 
+// producerOptions contains the settings of a Producer. errs collects the errors of invalid options.
 type producerOptions struct {
 	group       string
 	retries     int
@@ -22,7 +23,7 @@ type producerOptions struct {
 	maxMessages int64
 	fail        bool
 	large       bool
-	apartAt     int // bodies of so many bytes are kept apart, or 0 for what the servers do not take
+	apartAt     int // body size from which bodies are stored separately; 0 means only above the servers' limit
 	linger      time.Duration
 	batchBytes  int
 	check       func(ctx context.Context, half *Delivery) Decision

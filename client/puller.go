@@ -18,9 +18,9 @@ type Puller struct {
 	m *member
 
 	mu      sync.Mutex
-	ready   []pulled // with messages that were not handed out
+	ready   []pulled // fetched batches with messages that Poll has not returned yet
 	arrived chan struct{}
-	out     []span // what was handed out and is not done yet
+	out     []span // messages that Poll has returned and that do not count as consumed yet
 }
 
 // span is a range of messages in a batch. It refers to the batch and not to offsets, because after a seek or reset the same offsets are
@@ -85,12 +85,12 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 	return nil
 }
 
-// routeOf returns a route that has a queue.
+// routeOf returns the route of q's topic, or ErrNoQueue if q is not among the topic's readable queues.
 func (p *Puller) routeOf(ctx context.Context, q Queue) (*cluster.Route, error) {
 	c := p.m.c
 	r, err := c.routes.Get(ctx, c.o.ns.Wrap(q.Topic))
 	if err == nil && !r.Reads(q.Broker, q.ID) {
-		r, err = c.routes.Fresh(ctx, r.Topic) // it may be new
+		r, err = c.routes.Fresh(ctx, r.Topic) // the queue may be newer than the cached route
 	}
 	if err == nil && !r.Reads(q.Broker, q.ID) {
 		err = fmt.Errorf("%w: %s has no queue %d to read at broker %s", ErrNoQueue, q.Topic, q.ID, q.Broker)
@@ -150,8 +150,8 @@ func (p *Puller) take(spans []span, n int) (_ []span, count int) {
 	return spans, count
 }
 
-// hand returns the messages with their original bodies. Messages whose body is lost are omitted. If a body is temporarily unreadable, all
-// are fetched again.
+// hand restores the original bodies of the messages in spans, and records the spans as returned by Poll. Messages whose body is lost are
+// omitted. If a body is temporarily unreadable, it returns an error, and all the messages are fetched again.
 func (p *Puller) hand(ctx context.Context, spans []span, count int) ([]*Delivery, error) {
 	whole := make([]*Delivery, 0, count)
 	for _, s := range spans {
@@ -175,9 +175,9 @@ func (p *Puller) hand(ctx context.Context, spans []span, count int) ([]*Delivery
 	return whole, nil
 }
 
-// giveBack rewinds messages that were taken from the buffer but not returned to the application.
+// giveBack rewinds the queues of spans, so that messages which were taken from the buffer but not returned by Poll are fetched again.
 func giveBack(spans []span) {
-	for _, s := range spans { // the first of a queue makes its others stale
+	for _, s := range spans { // rewinding a queue's first span makes its later spans stale, so those have no effect
 		s.assigned.fetched.Rewind(s.batch, s.from)
 	}
 }
@@ -219,9 +219,9 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.out = slices.DeleteFunc(p.out, func(s span) bool {
-		// A lost queue may still make its last commit, which must not pass messages that the caller wants again.
+		// A reassigned queue may still make its final commit, which must not include messages that the caller wants to read again.
 		wanted := errors.Is(err, ErrLost) && s.assigned.queue == q && s.Messages[s.to-1].Offset >= offset
-		return wanted || s.assigned.fetched.IsStale(s.batch) // otherwise a puller that never commits would keep them for ever
+		return wanted || s.assigned.fetched.IsStale(s.batch) // a puller that never commits would otherwise keep stale spans forever
 	})
 	return err
 }

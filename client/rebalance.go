@@ -29,7 +29,7 @@ func (m *member) rebalance(ctx context.Context) error {
 		fresh[r] = m.unknown(mine)
 		count += len(fresh[r])
 	}
-	m.fetcher.SetOwned(len(m.all()) + count) // before the first new one fills its buffer
+	m.fetcher.SetOwned(len(m.all()) + count) // divide the buffer limit before the first new queue starts fetching
 	for r, queues := range fresh {
 		missing = append(missing, m.take(ctx, r, queues))
 	}
@@ -46,7 +46,7 @@ func (m *member) rebalanceTopic(ctx context.Context, topic string) (*cluster.Rou
 		return nil, nil, err
 	}
 	if len(r.Read) == 0 {
-		m.c.routes.MarkStale(r.Topic) // somebody may make it now
+		m.c.routes.MarkStale(r.Topic) // the topic may be created at any moment
 		return nil, nil, fmt.Errorf("consume %s: %w", m.c.o.ns.Unwrap(r.Topic), ErrNoQueue)
 	}
 	queues := queuesOf(topic, r.Read)
@@ -57,11 +57,11 @@ func (m *member) rebalanceTopic(ctx context.Context, topic string) (*cluster.Rou
 	return r, queues, err
 }
 
-// mine selects the member's queues from those of a topic.
+// mine returns the member's share of a topic's queues, as assigned by a broker or computed from the group's member list.
 func (m *member) mine(ctx context.Context, r *cluster.Route, queues []Queue) ([]Queue, error) {
 	var problems []error
 	var last *cluster.Broker
-	for _, p := range r.Read { // brokers do not see each other's members at once: the first that answers counts
+	for _, p := range r.Read { // brokers may briefly disagree about the members, so use the first broker that responds
 		if p.Broker == last {
 			continue
 		}
@@ -79,7 +79,7 @@ func (m *member) mine(ctx context.Context, r *cluster.Route, queues []Queue) ([]
 	return nil, errors.Join(problems...)
 }
 
-// greetAll ensures that all brokers of a topic know the member's subscription.
+// greetAll ensures that every broker of a topic has received a heartbeat with the member's subscription.
 func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
 	var last *cluster.Broker
 	var problems []error
@@ -93,7 +93,7 @@ func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
 	return errors.Join(problems...)
 }
 
-// members applies the Balance strategy to the list of members from a broker.
+// members fetches the group's member list from a broker, and returns the queues that the Balance strategy assigns to this member.
 func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
 	ids, err := m.remote.Members(ctx, b)
 	if err != nil {
@@ -134,7 +134,7 @@ func (m *member) giveAway(topic string, mine []Queue) {
 	for key, l := range m.assignedQueues {
 		if key.Topic == topic && !slices.ContainsFunc(mine, func(q Queue) bool { return queueKey(q) == key }) {
 			lost = append(lost, l)
-			l.fetched.Stop() // an application that can no longer seek must not get later messages either
+			l.fetched.Stop() // Seek fails for this queue from now on, so no further message of it may be delivered
 			l.ceded.Store(true)
 			m.parting[key] = l
 			delete(m.assignedQueues, key)
@@ -157,7 +157,7 @@ func (m *member) giveAway(topic string, mine []Queue) {
 	}
 }
 
-// unknown returns the assigned queues that have not been started yet.
+// unknown returns the queues in mine that the member is not consuming yet.
 func (m *member) unknown(mine []Queue) []Queue {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -168,9 +168,10 @@ func (m *member) unknown(mine []Queue) []Queue {
 // Servers notify all members at the same time. Ordered queues use locks instead, and need no wait.
 const handOverTime = 200 * time.Millisecond
 
-// handOver waits for the previous owners of queues, once for each rebalance.
+// handOver gives the previous owners of newly assigned queues time to commit. It waits at most once in each rebalance.
 func (m *member) handOver(ctx context.Context) error {
-	if len(m.subs) == 0 || m.waited || m.alone || m.o.ordered || m.o.broadcast { // subs first: a member with manually assigned queues does not rebalance, so the other fields do not apply
+	// Test subs first: Puller.Assign calls this method outside the rebalancing goroutine, which alone may read the fields after it.
+	if len(m.subs) == 0 || m.waited || m.alone || m.o.ordered || m.o.broadcast {
 		return nil
 	}
 	m.waited = true
@@ -192,10 +193,11 @@ func (m *member) take(ctx context.Context, r *cluster.Route, mine []Queue) error
 	return errors.Join(problems...)
 }
 
+// takeQueue starts consuming one newly assigned queue.
 func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error {
 	key := queueKey(q)
 	switch {
-	case q.Topic != r.Topic || !r.Reads(q.Broker, q.ID): // a rule of the application may say anything
+	case q.Topic != r.Topic || !r.Reads(q.Broker, q.ID): // a custom Balance strategy may return a queue that does not exist
 		return ErrNoQueue
 	case m.isRetained(key):
 		return errors.New("its last handler is still at work")
@@ -203,7 +205,7 @@ func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error
 	m.mu.Lock()
 	before := m.parting[key]
 	m.mu.Unlock()
-	if before != nil && !m.o.ordered { // the queue is assigned again: the old state must not commit after the new one
+	if before != nil && !m.o.ordered { // the queue has come back, and its old assignment must not commit after the new one
 		if err := before.commitLast(); err != nil {
 			m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", before.queue, "error", err)
 		}
@@ -214,7 +216,7 @@ func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error
 	if m.assignedQueues == nil {
 		err = ErrClosed
 	}
-	if err == nil && m.assignedQueues[key] == nil { // a queue that is named twice is read once
+	if err == nil && m.assignedQueues[key] == nil { // a queue that is listed twice is consumed only once
 		m.assignedQueues[key] = l
 	} else {
 		l.end()

@@ -73,8 +73,9 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Delivery, error) {
 	}
 }
 
-// open restores the original bodies. A message whose body is temporarily unreadable is redelivered later, as after a handler's failure; its
-// error is returned if no other message is left. A message whose body is lost is redelivered until the server gives up.
+// open converts leases to deliveries with their original bodies. A message whose body is temporarily unreadable is omitted and redelivered
+// later, as after a handler's failure; its error is returned if no other message is left. A message whose body is lost is omitted too, and
+// is redelivered until the server gives up.
 func (r *Receiver) open(ctx context.Context, leases []*pop.Lease) ([]*Delivery, error) {
 	ds, whole := make([]Delivery, len(leases)), make([]*Delivery, 0, len(leases))
 	var problem error
@@ -100,7 +101,7 @@ func (r *Receiver) open(ctx context.Context, leases []*pop.Lease) ([]*Delivery, 
 	return nil, problem
 }
 
-// hand records that messages were handed to the application.
+// hand counts the messages that Receive is about to return, notifies the observers, and starts tracking the leases. It returns got.
 func (r *Receiver) hand(ctx context.Context, got []*Delivery) []*Delivery {
 	r.m.stats.received.Add(int64(len(got)))
 	for _, d := range got {
@@ -110,7 +111,7 @@ func (r *Receiver) hand(ctx context.Context, got []*Delivery) []*Delivery {
 	return got
 }
 
-// leasesOf returns the leases of messages. It is inlined, so that those of one pop need no allocation.
+// leasesOf returns the leases of messages. The function is inlined, so a result of up to pop.MaxMessages leases can stay on the stack.
 func leasesOf(ds []*Delivery) []*pop.Lease {
 	leases := make([]*pop.Lease, 0, pop.MaxMessages)
 	for _, d := range ds {
@@ -150,7 +151,7 @@ func (r *Receiver) Fail(ctx context.Context, m *Delivery, cause error) error {
 		report.After = failure.GiveUp
 	}
 	if level <= 0 {
-		level = m.Attempt + 2 // as the server chooses for a Consumer
+		level = m.Attempt + 2 // the delay level that the server would choose for a Consumer
 	}
 	pause := retry.Levels[min(level, len(retry.Levels))-1]
 	if report.After > 0 {
@@ -168,6 +169,7 @@ func (r *Receiver) Extend(ctx context.Context, m *Delivery, d time.Duration) err
 	return r.change(ctx, m, d, failure.Report{})
 }
 
+// change makes a message invisible for d from now, and passes the failure report, which may be empty, to the server.
 func (r *Receiver) change(ctx context.Context, m *Delivery, d time.Duration, report failure.Report) error {
 	if d < 0 {
 		return invalid("%v is less than 0", d)
@@ -181,7 +183,7 @@ func (r *Receiver) change(ctx context.Context, m *Delivery, d time.Duration, rep
 	return nil
 }
 
-// check verifies that the messages came from this receiver.
+// check returns an error if the receiver is closed, or if one of the messages did not come from this receiver.
 func (r *Receiver) check(ds []*Delivery) error {
 	if r.m.ctx.Err() != nil {
 		return fmt.Errorf("receiver: %w", ErrClosed)

@@ -12,12 +12,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// replies are the requests that wait for a reply, by their correlation ids.
+// replies contains a channel for each Request call that waits for a reply, by correlation ID.
 type replies struct {
 	mu sync.Mutex
 	by map[string]chan *Delivery
 }
 
+// expect registers a correlation ID, and returns the channel that will receive its reply.
 func (r *replies) expect(id string) chan *Delivery {
 	ch := make(chan *Delivery, 1)
 	r.mu.Lock()
@@ -29,6 +30,7 @@ func (r *replies) expect(id string) chan *Delivery {
 	return ch
 }
 
+// take removes and returns the channel of a correlation ID, or nil if no call waits for that ID.
 func (r *replies) take(id string) chan *Delivery {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -49,7 +51,7 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	deadline, _ := ctx.Deadline()
 	pc.greet = true
 	correlation := pc.id
-	if m.ID != "" { // another request may have the same
+	if m.ID != "" { // an ID that the caller chose may not be unique
 		correlation = message.NewUniqueKey()
 	}
 	pc.props = message.AppendProperty(pc.props, message.PropertyCorrelationID, correlation)
@@ -64,7 +66,7 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	if _, err := p.deliverAndStay(ctx, pc); err != nil {
 		return nil, err
 	}
-	defer pc.link.Expect()() // the reply is a request of the server
+	defer pc.link.Expect()() // the server pushes the reply as a request on this connection
 	select {
 	case <-p.grace.Done():
 		return nil, fmt.Errorf("request %s to %s: %w: %w", pc.id, m.Topic, ErrNoReply, ErrClosed)
@@ -104,14 +106,15 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 		pc.err = err
 		p.release(pc)
 	}()
-	b := p.c.routes.Broker(request.Broker) // the broker that knows the requester
+	b := p.c.routes.Broker(request.Broker) // the requester is connected to the broker that stored the request
 	if b == nil {
 		return fmt.Errorf("reply to %s: %w: broker %s is not there", request.ID(), ErrNoQueue, request.Broker)
 	}
 	pc.to = cluster.QueueLocation{Broker: b, ID: 0}
-	for { // a second copy does no harm: nobody waits for it
+	for { // retrying is safe, because the requester ignores a duplicate reply
 		err = b.Repeat(ctx, pc.reply)
-		if !cluster.Answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) { // otherwise the requester may not have found the new leader yet
+		// Just after a leader change, a system error may only mean that the requester has not connected to the new leader yet.
+		if !cluster.Answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) {
 			break
 		}
 	}
@@ -121,7 +124,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	return err
 }
 
-// reply sends a reply once.
+// reply makes one attempt to send pc, a reply message, on the connection k.
 func (pc *pendingSend) reply(ctx context.Context, k *cluster.Link) error {
 	answer, err := k.Call(ctx, pc.p.request(pc))
 	if err == nil && answer.Code != protocol.RespSuccess {

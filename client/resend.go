@@ -14,7 +14,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// historyProperties lists the other properties that describe a message's past deliveries, and must not be copied into a new message.
+// historyProperties lists properties that describe how a message was stored and delivered. Delivery.Message does not copy them.
 var historyProperties = []string{
 	message.PropertyRetryTopic, message.PropertyOriginMessageID, message.PropertyReconsumeTime, message.PropertyMaxReconsumeTimes,
 	message.PropertyMinOffset, message.PropertyMaxOffset, message.PropertyConsumeStartTime, message.PropertyRegion, message.PropertyTraceOn,
@@ -63,6 +63,7 @@ func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
 	return nil
 }
 
+// resend asks the broker that stores the dead letter d to redeliver it. topic is the dead-letter topic, with the namespace prefix.
 func (c *Client) resend(ctx context.Context, topic string, d *Delivery) error {
 	b, err := c.routes.Of(ctx, topic, d.Broker)
 	if err != nil {
@@ -72,7 +73,7 @@ func (c *Client) resend(ctx context.Context, topic string, d *Delivery) error {
 	if err != nil {
 		return err
 	}
-	if d.Attempt > 1 { // a retry of ours, which lies elsewhere
+	if d.Attempt > 1 { // d is a retry copy at another log position, so look up the dead letter itself
 		answer, err := c.links.Ask(ctx, k, protocol.ReqQueryMessage, &protocol.QueryMessageRequest{
 			Topic: topic, Key: d.ID(), MaxNum: 1, EndTimestamp: math.MaxInt64, UniqueKeyQuery: true,
 		}, nil)

@@ -12,7 +12,7 @@ type retainedQueue struct {
 	key   protocol.MessageQueue
 }
 
-// retain keeps an ordered queue that is no longer assigned reserved for its running handler, until releaseRetained.
+// retain reserves an ordered queue for its running handler after the queue's assignment has ended. releaseRetained undoes it.
 func (m *member) retain(l *assignedQueue) {
 	if !m.o.ordered {
 		return
@@ -46,7 +46,7 @@ func (m *member) releaseRetained(l *assignedQueue) {
 	if l.runningHandlers.Load() > 0 {
 		return
 	}
-	m.remote.Unlock(&l.lock) // first: afterwards we may begin with the queue again
+	m.remote.Unlock(&l.lock) // unlock first: once the entry is deleted, this client may lock the queue again
 	c, id := m.c, retainedQueue{m.group, l.location.Key}
 	c.mu.Lock()
 	if c.retained[id] == l {
@@ -69,7 +69,7 @@ func (m *member) releaseRetained(l *assignedQueue) {
 	}
 }
 
-// finish commits the result of the last handler that outlived the grace period, and releases the queue.
+// finish commits and releases a retained queue when the last handler that outlived the grace period has returned.
 func (l *assignedQueue) finish() {
 	if err := l.commitLast(); err != nil {
 		l.m.c.o.log.Warn("cannot commit what a late handler has done: it comes again", "queue", l.queue, "error", err)

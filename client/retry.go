@@ -8,10 +8,10 @@ import (
 	"github.com/metaqio/metaq/internal/base/failure"
 )
 
-// retryLaterError is an error of a handler that says when to try again.
+// retryLaterError is a handler's error that requests redelivery after a delay.
 type retryLaterError struct {
 	after time.Duration
-	exact bool  // not rounded to a delay level
+	exact bool  // the delay is not rounded to a delay level
 	cause error // may be nil
 }
 
@@ -38,10 +38,11 @@ func RetryAt(t time.Time, cause error) error { return RetryAfter(time.Until(t), 
 // levels, and is at most two hours. An ordered queue is blocked meanwhile; see [Suspend].
 func Later(d time.Duration) error { return &retryLaterError{after: d} }
 
-// Suspend returns an error with which the handler of an ordered queue pauses the queue for d. The same message is then delivered again.
+// Suspend returns an error with which the handler of an ordered queue pauses the queue for d, limited to between 10 ms and 30 s. The same
+// message is then delivered again.
 func Suspend(d time.Duration) error { return &retryLaterError{after: d} }
 
-// permanentError is an error of a handler that says not to try again.
+// permanentError is a handler's error that makes the message a dead letter without further retries.
 type permanentError struct{ error }
 
 func (h permanentError) Unwrap() error { return h.error }
@@ -54,8 +55,8 @@ func DeadLetter(err error) error {
 	return permanentError{err}
 }
 
-// levelOf is the level with which a message is sent back after an error of its handler: 0 lets the server decide by the attempts, −1 makes it
-// a dead letter.
+// levelOf returns the delay level for the retry after a handler's error. Level 0 lets the server choose by the number of attempts, and -1
+// makes the message a dead letter.
 func levelOf(err error) int32 {
 	if _, ok := errors.AsType[permanentError](err); ok {
 		return -1
@@ -67,7 +68,7 @@ func levelOf(err error) int32 {
 	return retry.Level(p.after)
 }
 
-// reportOf is what the server is told about an error of a handler.
+// reportOf converts a handler's error to the report for the server, which has the error text and any exact retry delay.
 func reportOf(err error) (r failure.Report) {
 	p, isPostponed := errors.AsType[*retryLaterError](err)
 	if !isPostponed || p.cause != nil {

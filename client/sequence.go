@@ -23,42 +23,43 @@ import (
 type sequence struct {
 	p *Producer
 
-	sending sync.Mutex // held while a request is numbered and given to its connection; guards the following two
-	next    int64
-	retired bool // it is no longer in the producer's table
+	sending sync.Mutex // held while a request is numbered and passed to its connection; guards the next two fields
+	next    int64      // number of the next message
+	retired bool       // the sequence was idle and has been removed from the producer's table
 
-	mu       sync.Mutex    // guards the following
-	quiet    sync.Cond     // underWay has become 0
-	link     *cluster.Link // of the requests under way
+	mu       sync.Mutex    // guards the fields below
+	quiet    sync.Cond     // signaled when no request is in flight any more
+	link     *cluster.Link // connection of the requests in flight
 	underWay int
-	blocked  []*blockedSend // by number
+	blocked  []*blockedSend // sends that wait for drain, sorted by number
 	expired  int            // how many of the blocked sends have expired
-	stalled  bool           // drain runs
-	failed   bool           // a request has come back since drain took the oldest
+	stalled  bool           // the drain goroutine is running, and new sends must be blocked
+	failed   bool           // a send was blocked after drain last began to release sends, so no more may be released
 	stored   bool           // drain has delivered a message, so the topic exists
 }
 
-// blockedSend is a send that waits in a stalled sequence. The caller that gets true from keep owns it; if keep returns false, it has
-// expired.
+// blockedSend is a send that waits in a stalled sequence. If stopExpiry returns true, its caller owns the send; otherwise the send has
+// already expired.
 type blockedSend struct {
 	pc      *pendingSend
 	number  int64
 	alone   bool
 	expired bool
-	ctx     context.Context //nolint:containedctx // ends the wait
+	ctx     context.Context //nolint:containedctx // the send expires when this context ends
 	cancel  context.CancelFunc
 	keep    func() bool
 }
 
-// sequences contains a producer's sequences.
+// sequences is a producer's table of sequences, one for each pair of a topic and a broker.
 type sequences struct {
 	mu sync.RWMutex // guards by
 	by map[merge.Target]*sequence
 }
 
-// maxSequences is the number of sequences from which idle ones are dropped.
+// maxSequences is the table size at which a producer removes its idle sequences.
 const maxSequences = 1 << 14
 
+// errBlocked is the cause of failure for a blocked send that is given up and has no error from an earlier attempt.
 var errBlocked = fmt.Errorf("%w: the message has waited for a connection, or for earlier ones whose order it keeps", ErrUnavailable)
 
 // sequenceOf returns the sequence of a topic at a broker, with its sending lock held.
@@ -93,7 +94,7 @@ func (p *Producer) addSequence(to merge.Target) *sequence {
 	return s
 }
 
-// retire ends a sequence if it is idle.
+// retire marks the sequence as retired if it is idle, and reports whether it did.
 func (s *sequence) retire() bool {
 	if !s.sending.TryLock() {
 		return false
@@ -115,7 +116,7 @@ func (p *Producer) transmit(pc *pendingSend, answer func(*protocol.Command, erro
 	s := p.sequenceOf(pc.target())
 	defer s.sending.Unlock()
 	pc.sequence, pc.number = s, s.next
-	s.next += pc.count // each message of a batch has a number of its own if they are separated
+	s.next += pc.count // reserve a number for each message, in case the batch is split later
 	switch {
 	case s.depart(pc, false):
 		pc.link.Go(p.request(pc), answer)
@@ -131,14 +132,15 @@ func (p *Producer) transmit(pc *pendingSend, answer func(*protocol.Command, erro
 	return false
 }
 
-// depart counts a send as in flight, if its connection keeps it behind all earlier sends. released means that the send was blocked before.
+// depart reports whether pc can be written now without overtaking an earlier send, and if so counts pc as in flight. released means that
+// the send was blocked before.
 func (s *sequence) depart(pc *pendingSend, released bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.stalled && !released, s.failed, pc.link == nil, s.underWay > 0 && pc.link != s.link:
 		return false
-	case pc.createsTopic && !s.stored: // a server stores in any order the sends that wait for their topic
+	case pc.createsTopic && !s.stored: // sends that wait for the creation of their topic may be stored in any order
 		return false
 	}
 	s.link = pc.link
@@ -146,7 +148,7 @@ func (s *sequence) depart(pc *pendingSend, released bool) bool {
 	return true
 }
 
-// answered ends the in-flight count that depart began. A failed send must be blocked again first. s may be nil.
+// answered records that a request is no longer in flight. A send that will be retried must be blocked again first. s may be nil.
 func (s *sequence) answered() {
 	if s == nil {
 		return
@@ -179,6 +181,7 @@ func (s *sequence) block(pc *pendingSend) {
 	}
 }
 
+// expire fails a blocked send whose context has ended. Expired entries are removed in bulk, once they are more than half of the list.
 func (s *sequence) expire(h *blockedSend) {
 	s.mu.Lock()
 	h.expired = true
@@ -195,7 +198,7 @@ func (s *sequence) giveUp(h *blockedSend, why error) {
 	s.p.finish(h.pc, Sent{}, s.p.fail(h.pc, fmt.Errorf("%w: %w", why, cmp.Or(h.pc.err, errBlocked))))
 }
 
-// drain runs until no send is blocked.
+// drain delivers the oldest blocked send with retries and then releases the others, and repeats this until no send is blocked.
 func (s *sequence) drain() {
 	p := s.p
 	for failing, done := false, false; !done; done = s.release() {

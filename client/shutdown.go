@@ -34,8 +34,8 @@ func (p *Puller) Shutdown(ctx context.Context) error { return shutdown(ctx, p.Cl
 // Shutdown is [Receiver.Close], but waits for the servers only until ctx ends.
 func (r *Receiver) Shutdown(ctx context.Context) error { return shutdown(ctx, r.Close, r.m.abort) }
 
-// detach reports whether the caller is a handler of one of the members, which cannot wait for its own end. The members then begin no more handlers,
-// and finish runs in the background.
+// detach reports whether the caller is a handler of one of the members. A handler cannot wait for its own end, so in that case the members
+// stop starting handlers, and finish runs in the background.
 func (c *Client) detach(finish func() error, members ...*member) bool {
 	tag := stacktag.Current()
 	if !slices.ContainsFunc(members, func(m *member) bool { return m.tag == tag }) {
@@ -52,7 +52,8 @@ func (c *Client) detach(finish func() error, members ...*member) bool {
 	return true
 }
 
-// shutdownFor is shutdown for what has handlers. Called by one of them, it keeps only the deadline of ctx, which is often cancelled on return.
+// shutdownFor is like shutdown, but is safe to call from a handler of one of the members. It then returns nil at once, and continues in the
+// background with only the deadline of ctx, because a handler often cancels ctx when it returns.
 func (c *Client) shutdownFor(ctx context.Context, members []*member, gently func() error, measures ...func()) error {
 	if c.detach(func() error {
 		deadline, ok := ctx.Deadline()
@@ -68,10 +69,10 @@ func (c *Client) shutdownFor(ctx context.Context, members []*member, gently func
 	return shutdown(ctx, gently, measures...)
 }
 
-// windDown is the time for last commits and callbacks after a deadline: the process may end when Shutdown returns.
+// windDown is how long shutdown waits for final commits and callbacks after each abort step, since the process may exit right afterwards.
 const windDown = 100 * time.Millisecond
 
-// shutdown waits for the graceful close. When ctx ends, it applies the increasingly forceful measures in order.
+// shutdown runs the graceful close and waits for it. If ctx ends first, it calls the increasingly forceful abort steps in order.
 func shutdown(ctx context.Context, gently func() error, measures ...func()) error {
 	done := make(chan error, 1)
 	go func() { done <- gently() }()

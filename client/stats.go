@@ -6,7 +6,7 @@ type producerStats struct{ sent, failed, retried atomic.Int64 }
 
 type consumerStats struct{ received, consumed, failed, stuck atomic.Int64 }
 
-// count counts the outcome of a message.
+// count counts a message as consumed if err is nil, and as failed otherwise.
 func (s *consumerStats) count(err error) {
 	if err == nil {
 		s.consumed.Add(1)
@@ -18,7 +18,7 @@ func (s *consumerStats) count(err error) {
 // Stats contains the totals of all producers and consumers of a client since its creation, for export to a metrics system.
 type Stats struct {
 	Sent     int64 // messages that a server has stored
-	Unsent   int64 // messages whose send failed for good
+	Unsent   int64 // messages whose send failed and will not be retried
 	Resent   int64 // send attempts that were retries
 	InFlight int64 // messages that are being sent now
 	Received int64 // messages that were fetched

@@ -17,6 +17,7 @@ type tracer struct {
 	topic string
 }
 
+// beginTrace creates the client's tracer if WithTrace is set.
 func (c *Client) beginTrace() error {
 	if c.o.trace == "" {
 		return nil
@@ -30,6 +31,7 @@ func (c *Client) beginTrace() error {
 	return err
 }
 
+// send sends a batch of encoded trace events in the background.
 func (t *tracer) send(body []byte, keys []string) {
 	m := &Message{Topic: t.topic, Body: body, Keys: keys}
 	t.p.c.running.Go(func() { // the traced call must not wait for the route of the trace topic
@@ -41,7 +43,7 @@ func (t *tracer) send(body []byte, keys []string) {
 	})
 }
 
-// close sends the rest and waits for it.
+// close sends the buffered trace events, waits for the result, and closes the tracer's producer. t may be nil.
 func (t *tracer) close() {
 	if t == nil {
 		return
@@ -77,11 +79,12 @@ func (t *tracer) sent(p *Producer, pc *pendingSend, s Sent, err error, start tim
 	t.Sent(pc.traced(host, kind), len(pc.m.Body), start, s.OffsetID, err == nil)
 }
 
+// traced returns the description of the message for a trace event.
 func (pc *pendingSend) traced(host string, kind int) trace.Message {
 	return trace.Message{Group: pc.p.o.group, Topic: pc.m.Topic, ID: pc.id, Tag: pc.m.Tag, Keys: pc.m.Keys, Host: host, Kind: kind}
 }
 
-// ended traces the decision of a transaction.
+// ended traces the commit or rollback of a transaction. t may be nil.
 func (t *tracer) ended(half *pendingSend, d Decision) {
 	if t != nil {
 		t.Ended(half.traced(half.to.Address(), trace.Half), d != Rollback)

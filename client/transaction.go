@@ -25,14 +25,14 @@ const (
 // decisions maps each Decision to its flag in END_TRANSACTION.
 var decisions = map[Decision]int32{Undecided: 0, Commit: message.FlagTransactionCommit, Rollback: message.FlagTransactionRollback}
 
-// ErrUndecided, means that the outcome of a local transaction is not known yet, so the server will ask later. It may be wrapped.
+// ErrUndecided means that the outcome of a local transaction is not known yet, so the server will ask later. It may be wrapped.
 var ErrUndecided = errors.New("undecided")
 
 // ErrCommitRefused means that the local transaction succeeded, but the server refused to commit the message, usually because the message
 // was rolled back or abandoned meanwhile. The error also wraps a [ServerError] with the reason. Do not repeat the local transaction.
 var ErrCommitRefused = errors.New("the local transaction has succeeded, but the server refuses to commit its message")
 
-// transactions counts, by the ids of their messages, the transactions whose outcome cannot be looked up yet.
+// transactions counts a producer's running transactions by message ID. A server that checks one of them gets the answer Undecided.
 type transactions struct {
 	mu sync.Mutex
 	by map[string]int
@@ -84,7 +84,7 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 		return Sent{}, err
 	}
 	defer p.depart(half)
-	p.running.add(half.id, 1) // now: the server may ask before its answer is here
+	p.running.add(half.id, 1) // before the send, because the server's check may arrive before its response
 	defer p.running.add(half.id, -1)
 	sent, err := p.deliverAndStay(send, half)
 	if err != nil {
@@ -104,7 +104,8 @@ func (p *Producer) decide(ctx context.Context, half *pendingSend, sent Sent, res
 	}
 	err := p.end(ctx, half, sent, decision)
 	_, answered := errors.AsType[*ServerError](err)
-	switch refused := answered && !cluster.Transient(err); { // after a passing failure the decision may be stored, and otherwise the server asks
+	// A transient error is not a refusal: either the decision was stored anyway, or the server will ask for it.
+	switch refused := answered && !cluster.Transient(err); {
 	case refused && decision == Commit:
 		half.err = fmt.Errorf("message %s: %w: %w", half.id, ErrCommitRefused, err)
 		return half.err
@@ -116,13 +117,14 @@ func (p *Producer) decide(ctx context.Context, half *pendingSend, sent Sent, res
 	return result
 }
 
-// end tells the broker that has the half message what was decided.
+// end sends the commit or rollback to the broker that stores the half message.
 func (p *Producer) end(ctx context.Context, half *pendingSend, sent Sent, d Decision) error {
 	_, position, err := message.ParseOffsetID(sent.OffsetID)
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), half.to.RequestTimeout()) // what was decided is told, even if nobody waits any more
+	// Send the decision even if the caller's context has ended.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), half.to.RequestTimeout())
 	defer cancel()
 	p.c.tracer.ended(half, d)
 	_, err = half.to.Call(ctx, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
@@ -135,7 +137,7 @@ func (p *Producer) end(ctx context.Context, half *pendingSend, sent Sent, d Deci
 	return nil
 }
 
-// checkTransaction answers a server that asks what became of a half message.
+// checkTransaction handles a server's request for the outcome of a transaction, by passing it to the producer of the message's group.
 func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) {
 	var h protocol.CheckTransactionStateRequest
 	half, err := parseDelivery(append([]byte(nil), cmd.Body...))
@@ -151,7 +153,7 @@ func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) 
 	p := c.producers[group]
 	c.mu.Unlock()
 	if p == nil || p.o.check == nil {
-		return // another member of the group may know
+		return // the server will ask again, perhaps another producer of the group
 	}
 	half.Topic = c.o.ns.Unwrap(half.Property(message.PropertyRealTopic))
 	if half.Topic == "" {
@@ -160,7 +162,8 @@ func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) 
 	go p.answerCheck(conn, half, h)
 }
 
-// check determines the outcome of a transaction.
+// check calls the CheckTransactions function for a half message. It returns Undecided if the local transaction is still running, the
+// producer is closed, or the check fails.
 func (p *Producer) check(half *Delivery) Decision {
 	if p.running.has(half.ID()) || !p.gate.Visit() {
 		return Undecided
@@ -177,6 +180,7 @@ func (p *Producer) check(half *Delivery) Decision {
 	return decision
 }
 
+// answerCheck determines the outcome of a transaction, and sends it to the server that asked.
 func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol.CheckTransactionStateRequest) {
 	decision := p.check(half)
 	cmd := p.c.links.Request(protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
@@ -209,7 +213,7 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 		return err
 	})
 	switch {
-	case maybeStored && errors.Is(err, cluster.ErrRecalled): // by the attempt that got no answer
+	case maybeStored && errors.Is(err, cluster.ErrRecalled): // an earlier attempt that got no response has recalled the message
 		return nil
 	case maybeStored && err != nil:
 		return fmt.Errorf("%w: %w", ErrUncertain, err)

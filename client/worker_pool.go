@@ -6,7 +6,7 @@ import "sync"
 type workerPool struct {
 	c       *Consumer
 	mu      sync.Mutex
-	ready   []pulled // with messages that nobody has begun with
+	ready   []pulled // fetched batches with messages that no worker has taken yet
 	workers int
 }
 
@@ -25,7 +25,7 @@ func (w *workerPool) startWorker() {
 	}
 }
 
-// front returns the oldest batch with unhandled messages. If there is none, the calling worker must exit.
+// front returns the oldest batch with messages that no worker has taken. If there is none, the calling worker must exit.
 func (w *workerPool) front() (_ pulled, found bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -33,7 +33,7 @@ func (w *workerPool) front() (_ pulled, found bool) {
 		b := w.ready[0]
 		if n := b.Untaken(); n > 0 {
 			if len(w.ready) > 1 || n > 1 {
-				w.startWorker() // one calls the next, as long as there is work
+				w.startWorker() // each worker starts another one while more messages are waiting
 			}
 			return b, true
 		}
@@ -52,10 +52,10 @@ func (w *workerPool) work() {
 	}
 }
 
-// one handles one message.
+// one passes one message to the handler and acts on the result, unless the queue has been stopped or the message is stale.
 func (w *workerPool) one(l *assignedQueue, it item) {
 	if !l.enter() {
-		return // whoever has the queue now gets it
+		return // the queue's next owner will get the message
 	}
 	defer l.exit()
 	if l.fetched.IsStale(it.Batch) {
