@@ -19,7 +19,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// freeAddress is on a loopback address of its own, so that nobody takes the port meanwhile.
+// freeAddress returns a free port on a random loopback address, so that no other test takes the port before it is used.
 func freeAddress(t *testing.T) string {
 	ln, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.N(250), rand.N(250), 1+rand.N(250)))
 	require.NoError(t, err)
@@ -27,7 +27,7 @@ func freeAddress(t *testing.T) string {
 	return ln.Addr().String()
 }
 
-// newCluster gives the options of three nodes.
+// newCluster returns the options for the three nodes of a cluster.
 func newCluster(t *testing.T) (all []metaq.Options) {
 	join := []string{freeAddress(t), freeAddress(t), freeAddress(t)}
 	for _, addr := range join {
@@ -50,7 +50,7 @@ func startTogether(t *testing.T, all []metaq.Options) []*metaq.Embedded {
 	return nodes
 }
 
-// sendToEachShard requires that three shards have leaders.
+// sendToEachShard sends a message to each of the three shards, which succeeds only if each shard has a leader.
 func sendToEachShard(t *testing.T, join []string) {
 	c, err := client.New(strings.Join(join, ";"))
 	require.NoError(t, err)
@@ -70,7 +70,7 @@ func TestANewClusterSurvivesAStopAtOnceAndRestartsInTurn(t *testing.T) {
 	t.Parallel()
 	all := newCluster(t)
 	nodes := startTogether(t, all)
-	require.NoError(t, nodes[0].Close()) // each leads a shard
+	require.NoError(t, nodes[0].Close()) // each node leads one shard
 	sendToEachShard(t, all[0].Join)
 
 	require.NoError(t, errors.Join(nodes[1].Close(), nodes[2].Close()))
@@ -111,5 +111,5 @@ func TestAContextEndsTheWaitForOtherNodes(t *testing.T) {
 	_, err = metaq.Start(ctx, o)
 	require.ErrorIs(t, err, context.Canceled)
 	o.Join = nil
-	start(t, o) // port and folder are free
+	start(t, o) // the port and the folder have been released
 }

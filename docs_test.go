@@ -32,7 +32,7 @@ func runProgram(t *testing.T, source string) {
 	source = strings.ReplaceAll(source, server, `"`+metaqtest.Start(t).Addr()+`"`)
 	require.NoError(t, os.WriteFile(file, []byte(source), 0o600))
 	run := exec.CommandContext(t.Context(), "go", "run", file)
-	run.Env = append(os.Environ(), "CGO_ENABLED=0") // these packages are compiled already, but for the race detector
+	run.Env = append(os.Environ(), "CGO_ENABLED=0") // reuses the build cache, unless the tests run with the race detector
 	out, err := run.CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	require.Equal(t, want[1], strings.TrimSpace(string(out)))

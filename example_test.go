@@ -24,7 +24,7 @@ func Example() {
 	}
 	defer b.Close()
 
-	// Clients connect to b.Addr(). So does whoever looks at it: every port speaks HTTP too.
+	// Clients connect to b.Addr(). The same port also serves HTTP, for health checks and metrics.
 	answer, err := http.Get("http://" + b.Addr() + "/readyz")
 	if err != nil {
 		log.Fatal(err)
@@ -35,7 +35,7 @@ func Example() {
 	// Output: 200 OK
 }
 
-// Three brokers that survive the loss of one. Usually each runs in a process of its own.
+// A cluster of three brokers survives the loss of one. Usually each broker runs in its own process.
 func ExampleStart_cluster() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()

@@ -12,10 +12,10 @@ import (
 	"github.com/metaqio/metaq/client"
 )
 
-// Only a real folder has a data format, which the first large property raises.
+// The first large property raises the data format version. Only a data folder on a real disk has such a version.
 func TestTheFirstLargePropertyKeepsTheOrderOfAsynchronousSends(t *testing.T) {
 	b := start(t, metaq.Options{Dir: t.TempDir()})
-	require.Equal(t, "0", next(t, b))
+	require.Equal(t, "0", sendAndGetOffset(t, b))
 	c, err := client.New(b.Addr(), client.WithTimeout(time.Minute))
 	require.NoError(t, err)
 	defer c.Close()

@@ -38,7 +38,7 @@ type Embedded struct {
 	addr string
 	stop context.CancelFunc
 	done chan struct{}
-	err  error // why it ended; set before done is closed
+	err  error // the error that stopped the broker, or nil; set before done is closed
 }
 
 // Start starts a broker. When it returns, the data is recovered, and the broker serves clients until ctx ends or Close is called.
@@ -59,7 +59,7 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	}
 	running, stop := context.WithCancel(ctx)
 	b := &Embedded{addr: node.Address(), stop: stop, done: make(chan struct{})}
-	go func() { // Close waits for it
+	go func() { // Close waits for this goroutine
 		defer close(b.done)
 		defer stop()
 		b.err = run(running, node, o)
@@ -74,7 +74,7 @@ func Start(ctx context.Context, o Options) (*Embedded, error) {
 	return b, nil
 }
 
-// run serves and closes a node, and opens it anew whenever it needs a snapshot or takes part in a takeover.
+// run runs a node until it stops, and closes it. A node that stops to install a snapshot or to take part in a takeover is reopened.
 func run(ctx context.Context, node *server.Server, o Options) error {
 	for {
 		again, err := node.CloseAfter(node.Run(ctx))
@@ -89,6 +89,7 @@ func run(ctx context.Context, node *server.Server, o Options) error {
 	}
 }
 
+// open validates the options, listens on o.Addr and opens the server's data folder.
 func open(ctx context.Context, o Options) (*server.Server, error) {
 	if o.Dir == "" {
 		return nil, errors.New("a data folder is needed (Options.Dir)")

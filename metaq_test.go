@@ -28,8 +28,8 @@ func start(t *testing.T, o metaq.Options) *metaq.Embedded {
 	return b
 }
 
-// next sends a message and gives its offset.
-func next(t *testing.T, b *metaq.Embedded) string {
+// sendAndGetOffset sends a message and returns its queue offset.
+func sendAndGetOffset(t *testing.T, b *metaq.Embedded) string {
 	t.Helper()
 	c, err := remoting.Dial(t.Context(), b.Addr(), remoting.ClientOptions{Timeout: time.Minute})
 	require.NoError(t, err)
@@ -47,13 +47,13 @@ func next(t *testing.T, b *metaq.Embedded) string {
 func TestTheDataStays(t *testing.T) {
 	o := metaq.Options{Dir: filepath.Join(t.TempDir(), "new", "queue")}
 	b := start(t, o)
-	require.Equal(t, "0", next(t, b))
+	require.Equal(t, "0", sendAndGetOffset(t, b))
 	require.NoError(t, b.Close())
 	require.NoError(t, b.Close())
 	o.Addr = b.Addr()
 	b = start(t, o)
 	require.Equal(t, o.Addr, b.Addr())
-	require.Equal(t, "1", next(t, b))
+	require.Equal(t, "1", sendAndGetOffset(t, b))
 }
 
 func TestErrors(t *testing.T) {
@@ -86,11 +86,11 @@ func TestItEndsWithItsContext(t *testing.T) {
 	o := metaq.Options{Dir: t.TempDir()}
 	b, err := metaq.Start(ctx, o)
 	require.NoError(t, err)
-	next(t, b)
+	sendAndGetOffset(t, b)
 	cancel()
 	<-b.Done()
 	require.NoError(t, b.Close())
-	require.Equal(t, "1", next(t, start(t, o)))
+	require.Equal(t, "1", sendAndGetOffset(t, start(t, o)))
 }
 
 func TestEveryPortSpeaksHTTP(t *testing.T) {

@@ -6,19 +6,18 @@ import "encoding/binary"
 // batch corrupts its queue.
 const MaxBatch = 32767
 
-// batchFixed is a batch member without body and properties: size, magic, CRC,
-// flag, body length, properties length.
-const batchFixed = 4 + 4 + 4 + 4 + 4 + 2
+// batchMemberOverhead is the size of a batch member's fixed fields: size, magic, CRC, flag, body length and properties length.
+const batchMemberOverhead = 4 + 4 + 4 + 4 + 4 + 2
 
-// longProperties stands for the length of properties above MaxProperties, which are the rest of their member.
-const longProperties = -1
+// longPropertiesMarker replaces the length of properties that exceed MaxProperties. Such properties extend to the end of their member.
+const longPropertiesMarker = -1
 
 // A BatchReader iterates over the messages in the body of a batch send, without copying. It ignores each member's magic number and CRC,
 // because clients write zeros there.
 type BatchReader struct {
-	rest []byte
-	n    int
-	err  error
+	rest  []byte
+	count int
+	err   error
 }
 
 // NewBatchReader returns a reader for the body of a batch send.
@@ -30,17 +29,17 @@ func (r *BatchReader) Next() (flag int32, body, props []byte, ok bool) {
 	if len(r.rest) == 0 || r.err != nil {
 		return 0, nil, nil, false
 	}
-	if r.n == MaxBatch {
-		r.err = &LimitError{What: "batch members", Actual: r.n + 1, Limit: MaxBatch}
+	if r.count == MaxBatch {
+		r.err = &LimitError{What: "batch members", Actual: r.count + 1, Limit: MaxBatch}
 		return 0, nil, nil, false
 	}
 	b := r.rest
-	if len(b) < batchFixed {
-		return r.fail("available bytes", int64(len(b)), batchFixed, ErrShort)
+	if len(b) < batchMemberOverhead {
+		return r.fail("available bytes", int64(len(b)), batchMemberOverhead, ErrShort)
 	}
 	size := int64(int32(binary.BigEndian.Uint32(b)))
-	if size < batchFixed {
-		return r.fail("size", size, batchFixed, ErrMalformed)
+	if size < batchMemberOverhead {
+		return r.fail("size", size, batchMemberOverhead, ErrMalformed)
 	}
 	if size > int64(len(b)) {
 		return r.fail("size", size, int64(len(b)), ErrShort)
@@ -48,15 +47,15 @@ func (r *BatchReader) Next() (flag int32, body, props []byte, ok bool) {
 	b, r.rest = b[:size:size], b[size:]
 	flag = int32(binary.BigEndian.Uint32(b[12:]))
 	n := int64(int32(binary.BigEndian.Uint32(b[16:])))
-	if n < 0 || n > size-batchFixed {
-		return r.fail("body length", n, size-batchFixed, ErrMalformed)
+	if n < 0 || n > size-batchMemberOverhead {
+		return r.fail("body length", n, size-batchMemberOverhead, ErrMalformed)
 	}
 	body, b = b[20:20+n:20+n], b[20+n:]
 	n, props = int64(int16(binary.BigEndian.Uint16(b))), b[2:]
-	if n != int64(len(props)) && (n != longProperties || len(props) <= MaxProperties) {
+	if n != int64(len(props)) && (n != longPropertiesMarker || len(props) <= MaxProperties) {
 		return r.fail("properties length", n, int64(len(props)), ErrMalformed)
 	}
-	r.n++
+	r.count++
 	return flag, body, props, true
 }
 
@@ -66,7 +65,7 @@ func (r *BatchReader) fail(field string, actual, limit int64, kind error) (int32
 }
 
 // Len returns the number of messages that Next has returned.
-func (r *BatchReader) Len() int { return r.n }
+func (r *BatchReader) Len() int { return r.count }
 
 // Err returns the error that stopped the iteration: a [*FormatError], a [*LimitError] for more than [MaxBatch] members, or nil.
 func (r *BatchReader) Err() error { return r.err }
@@ -76,9 +75,9 @@ func (r *BatchReader) Err() error { return r.err }
 func AppendBatchMember(dst []byte, flag int32, body, props []byte) []byte {
 	length := len(props)
 	if length > MaxProperties {
-		length = longProperties
+		length = longPropertiesMarker
 	}
-	dst = binary.BigEndian.AppendUint32(dst, uint32(batchFixed+len(body)+len(props)))
+	dst = binary.BigEndian.AppendUint32(dst, uint32(batchMemberOverhead+len(body)+len(props)))
 	dst = append(dst, 0, 0, 0, 0, 0, 0, 0, 0)
 	dst = binary.BigEndian.AppendUint32(dst, uint32(flag))
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(body)))

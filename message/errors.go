@@ -16,13 +16,12 @@ var (
 	ErrBadName = errors.New("invalid name")
 )
 
-// A FormatError tells which field of an encoded record or batch member is wrong.
-// It matches [ErrShort] or [ErrMalformed].
+// A FormatError reports which field of an encoded record, batch member or offset ID is invalid. It matches [ErrShort] or [ErrMalformed].
 type FormatError struct {
 	What   string // "record", "batch member", "offset id"
 	Field  string // as named in the layout, e.g. "body length"
 	Actual int64  // the value found
-	Limit  int64  // the largest (or only) valid value
+	Limit  int64  // the bound that Actual violates, or the expected value
 	Kind   error  // ErrShort or ErrMalformed
 }
 
@@ -51,7 +50,7 @@ func (e *LimitError) Unwrap() error { return ErrTooLarge }
 
 // A NameError tells why a topic or group name is refused. It matches [ErrBadName].
 type NameError struct {
-	Kind  string // "topic" or "group"
+	Kind  string // "topic", "group" or "light queue"
 	Name  string
 	Why   string
 	Limit int // the allowed length when the name is too long, else 0

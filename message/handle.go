@@ -13,12 +13,12 @@ type RecallHandle struct {
 	Topic, Broker string
 	Due           int64 // delivery time, in ms since 1970
 	Key           string
-	Position      Position // log position of the waiting record, or −1 if the handle has none
+	Position      Position // log position of the delayed message, or −1 if the handle has none
 }
 
 const (
-	handleVersion = "v1"
-	handleWords   = 5
+	handleVersion   = "v1"
+	minHandleFields = 5
 )
 
 // AppendRecallHandle appends the text form of a handle. at is the record's log position, or negative if that is unknown.
@@ -34,26 +34,26 @@ func AppendRecallHandle(dst []byte, topic []byte, broker string, due int64, key 
 	return base64.URLEncoding.AppendEncode(dst, b)
 }
 
-var errHandle = errors.New("it is not what the answer to a send had")
+var errInvalidHandle = errors.New("it is not what the answer to a send had")
 
 // ParseRecallHandle parses the text form of a MetaQ or RocketMQ handle.
 func ParseRecallHandle(text string) (h RecallHandle, err error) {
 	raw, err := base64.URLEncoding.DecodeString(text)
 	if err != nil {
-		return h, errHandle
+		return h, errInvalidHandle
 	}
 	words := strings.Split(string(raw), " ")
-	if len(words) < handleWords || words[0] != handleVersion || words[1] == "" || words[4] == "" {
-		return h, errHandle
+	if len(words) < minHandleFields || words[0] != handleVersion || words[1] == "" || words[4] == "" {
+		return h, errInvalidHandle
 	}
 	h = RecallHandle{Topic: words[1], Broker: words[2], Key: words[4], Position: -1}
 	if h.Due, err = strconv.ParseInt(words[3], 10, 64); err != nil {
-		return h, errHandle
+		return h, errInvalidHandle
 	}
-	if len(words) > handleWords {
-		at, err := strconv.ParseInt(words[handleWords], 10, 64)
+	if len(words) > minHandleFields {
+		at, err := strconv.ParseInt(words[minHandleFields], 10, 64)
 		if err != nil || at < 0 {
-			return h, errHandle
+			return h, errInvalidHandle
 		}
 		h.Position = Position(at)
 	}

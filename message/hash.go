@@ -2,10 +2,9 @@ package message
 
 import "unicode/utf8"
 
-// TagHash is Java's String.hashCode of a tag given in UTF-8: h = 31·h + unit over
-// its UTF-16 units, in 32 bits. It is the tagsCode of a queue's index (there it is
-// sign-extended to 64 bits) and the value in the codeSet of a subscription. The
-// hash of the empty tag is 0, which is also the code of a message without a tag.
+// TagHash returns Java's String.hashCode of a UTF-8 tag: h = 31·h + unit over its UTF-16 code units, in 32 bits. RocketMQ uses the hash as
+// the tagsCode in a queue's index (sign-extended to 64 bits) and in the codeSet of a subscription. The hash of the empty tag is 0, which is
+// also the code of a message without a tag.
 func TagHash(tag []byte) int32 {
 	var h int32
 	for i, c := range tag {
@@ -17,9 +16,8 @@ func TagHash(tag []byte) int32 {
 	return h
 }
 
-// tagHashUnicode goes on from h, rune by rune. Code points above U+FFFF count as
-// the two surrogates that Java keeps for them; a byte that is no UTF-8 counts as
-// U+FFFD, which is what Java's decoder makes of it.
+// tagHashUnicode continues the hash h over a tag that is not pure ASCII. As in Java, a code point above U+FFFF counts as a surrogate pair,
+// and a byte that is invalid UTF-8 counts as U+FFFD.
 func tagHashUnicode(h int32, tag []byte) int32 {
 	for len(tag) > 0 {
 		r, n := utf8.DecodeRune(tag)

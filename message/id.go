@@ -13,9 +13,9 @@ import (
 
 const (
 	upperHex      = "0123456789ABCDEF"
-	offsetIDv4    = 32 // characters
-	offsetIDv6    = 56
-	uniqueKeySize = 16 // bytes
+	offsetIDLenV4 = 32 // length in characters of an offset ID with an IPv4 address
+	offsetIDLenV6 = 56 // length in characters of an offset ID with an IPv6 address
+	uniqueKeySize = 16 // length in bytes of a unique key, before hex encoding
 )
 
 func appendHex(dst, b []byte) []byte {
@@ -34,17 +34,16 @@ func AppendOffsetID(dst []byte, host netip.AddrPort, p Position) []byte {
 	return appendHex(dst, b)
 }
 
-// ParseOffsetID reads an id made by [AppendOffsetID], in either case of letters.
-// The error is a [*FormatError].
+// ParseOffsetID parses an ID made by [AppendOffsetID], in upper or lower case. The error is a [*FormatError].
 func ParseOffsetID(s string) (netip.AddrPort, Position, error) {
-	if len(s) != offsetIDv4 && len(s) != offsetIDv6 {
-		return netip.AddrPort{}, 0, idError("characters", int64(len(s)), offsetIDv4)
+	if len(s) != offsetIDLenV4 && len(s) != offsetIDLenV6 {
+		return netip.AddrPort{}, 0, idError("characters", int64(len(s)), offsetIDLenV4)
 	}
 	b, err := hex.DecodeString(s)
 	if err != nil {
 		return netip.AddrPort{}, 0, idError("hex digits", 0, int64(len(s)))
 	}
-	host, rest, err := parseHost(b, len(s) == offsetIDv6)
+	host, rest, err := parseHost(b, len(s) == offsetIDLenV6)
 	if err != nil {
 		return netip.AddrPort{}, 0, idError("port", int64(binary.BigEndian.Uint32(b[len(b)-12:])), math.MaxUint16)
 	}
@@ -59,25 +58,24 @@ func idError(field string, actual, limit int64) error {
 	return &FormatError{What: "offset id", Field: field, Actual: actual, Limit: limit, Kind: ErrMalformed}
 }
 
-// A keySource makes unique keys. RocketMQ's layout is address, process id, class
-// loader hash, milliseconds since the month began (local time), counter. Tools use
-// the time to find a message, nobody uses the rest: address and hash are random
-// here, because containers share both their addresses and their process ids.
+// A keySource generates unique keys in RocketMQ's layout: address, process ID, class loader hash, milliseconds since the start of the month
+// (local time), counter. Tools use only the time, to find a message. The address and the hash are random here, because containers often
+// have the same addresses and process IDs.
 type keySource struct {
-	last  atomic.Uint64 // ms since 1970 << 16 | counter of the newest key
+	last  atomic.Uint64 // stamp of the newest key: (ms since 1970) << 16 | counter
 	month atomic.Pointer[month]
 	host  [4]byte
 	pid   uint16
 	salt  uint32
 }
 
-// A month is the span of time in which keys count from the same start.
+// A month is a calendar month in local time. The time in a key is relative to the start of its month.
 type month struct {
 	start, end uint64 // ms since 1970
-	number     uint32 // parts the keys of one month from those of another
+	number     uint32 // added to the salt, so that keys of different months differ
 }
 
-var keys = newKeySource()
+var processKeys = newKeySource()
 
 func newKeySource() *keySource {
 	var b [8]byte
@@ -85,8 +83,8 @@ func newKeySource() *keySource {
 	return &keySource{host: [4]byte(b[:4]), pid: uint16(os.Getpid()), salt: binary.BigEndian.Uint32(b[4:])}
 }
 
-// next returns the first of n times and counters that no call before had, also when the clock stands
-// still or goes back: then time runs ahead of the clock.
+// next reserves n consecutive stamps (time and counter) and returns the first. Stamps never repeat: if the clock stops or goes back, they
+// run ahead of the clock.
 func (k *keySource) next(nowMs, n uint64) uint64 {
 	for {
 		last := k.last.Load()
@@ -97,6 +95,7 @@ func (k *keySource) next(nowMs, n uint64) uint64 {
 	}
 }
 
+// monthOf returns the month that contains a time in ms since 1970. The last result is cached.
 func (k *keySource) monthOf(ms uint64) *month {
 	if m := k.month.Load(); m != nil && ms >= m.start && ms < m.end {
 		return m
@@ -116,6 +115,7 @@ func (k *keySource) append(dst []byte, now time.Time) []byte {
 	return k.format(dst, k.next(uint64(now.UnixMilli()), 1))
 }
 
+// format appends the key for the stamp v, in hex.
 func (k *keySource) format(dst []byte, v uint64) []byte {
 	ms := v >> 16
 	m := k.monthOf(ms)
@@ -128,9 +128,9 @@ func (k *keySource) format(dst []byte, v uint64) []byte {
 	return appendHex(dst, b[:])
 }
 
-// AppendUniqueKey appends a new unique message id, 32 upper-case hex digits. Keys
-// of one process never repeat, whatever its clock does.
-func AppendUniqueKey(dst []byte) []byte { return keys.append(dst, time.Now()) }
+// AppendUniqueKey appends a new unique message ID of 32 upper-case hex digits. Keys of one process never repeat, even if its clock goes
+// back.
+func AppendUniqueKey(dst []byte) []byte { return processKeys.append(dst, time.Now()) }
 
 // NewUniqueKey returns a new unique message ID; see [AppendUniqueKey].
 func NewUniqueKey() string {
@@ -138,8 +138,8 @@ func NewUniqueKey() string {
 	return string(AppendUniqueKey(buf[:0]))
 }
 
-// A KeySequence makes keys as [AppendUniqueKey] does, but reads the clock once for 64 of them, so it is for a burst of messages. The zero value is
-// ready for use by one goroutine at a time. A sequence that has been used must not be copied.
+// A KeySequence generates keys like [AppendUniqueKey], but reads the clock only once per 64 keys, which suits bursts of messages. The zero
+// value is ready for use by one goroutine at a time. A sequence that has been used must not be copied.
 type KeySequence struct {
 	next, end uint64
 	last      [2 * uniqueKeySize]byte
@@ -150,13 +150,13 @@ func (s *KeySequence) Append(dst []byte) []byte {
 	const reserved = 64
 	fresh := s.next == s.end
 	if fresh {
-		s.next = keys.next(uint64(time.Now().UnixMilli()), reserved)
+		s.next = processKeys.next(uint64(time.Now().UnixMilli()), reserved)
 		s.end = s.next + reserved
 	}
 	v := s.next
 	s.next++
 	if fresh || v%256 == 0 { // otherwise only the last two digits change
-		keys.format(s.last[:0], v)
+		processKeys.format(s.last[:0], v)
 	}
 	return append(append(dst, s.last[:len(s.last)-2]...), upperHex[v>>4&15], upperHex[v&15])
 }

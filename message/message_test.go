@@ -27,7 +27,7 @@ func TestTagHash(t *testing.T) {
 	} {
 		require.Equal(t, want, TagHash([]byte(tag)), "%q", tag)
 	}
-	// 31^n overflows; by the definition, in 32 bits.
+	// The hash of a long tag overflows, and must wrap around in 32 bits.
 	var h int32
 	for range 100 {
 		h = 31*h + 'z'
@@ -279,7 +279,7 @@ func TestASequenceMakesKeysThatNobodyElseGets(t *testing.T) {
 			require.False(t, seen[key], key)
 			seen[key] = true
 		}
-		require.Equal(t, keys.format(nil, a.next-1)[:30], a.last[:30])
+		require.Equal(t, processKeys.format(nil, a.next-1)[:30], a.last[:30])
 	}
 }
 

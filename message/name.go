@@ -20,14 +20,14 @@ const (
 
 // Topics with a special purpose.
 const (
-	TopicAutoCreate       = "TBW102" // the template for topics that are created by their first send
-	TopicSchedule         = "SCHEDULE_TOPIC_XXXX"
-	TopicTimer            = "rmq_sys_wheel_timer"
-	TopicHalf             = "RMQ_SYS_TRANS_HALF_TOPIC"
+	TopicAutoCreate       = "TBW102"                   // the template for topics that are created by their first send
+	TopicSchedule         = "SCHEDULE_TOPIC_XXXX"      // messages that wait for their delay level
+	TopicTimer            = "rmq_sys_wheel_timer"      // messages that wait for their delivery time
+	TopicHalf             = "RMQ_SYS_TRANS_HALF_TOPIC" // half messages of transactions
 	TopicHalfOp           = "RMQ_SYS_TRANS_OP_HALF_TOPIC"
 	TopicTrace            = "RMQ_SYS_TRACE_TOPIC"
-	TopicTransactionStale = "TRANS_CHECK_MAX_TIME_TOPIC"
-	TopicUndelivered      = "TIMER_UNDELIVERED_TOPIC" // delayed messages whose topics are gone
+	TopicTransactionStale = "TRANS_CHECK_MAX_TIME_TOPIC" // half messages whose transaction checks were given up
+	TopicUndelivered      = "TIMER_UNDELIVERED_TOPIC" // delayed messages that cannot be delivered, e.g. to a deleted topic
 	TopicSelfTest         = "SELF_TEST_TOPIC"
 	TopicOffsetMoved      = "OFFSET_MOVED_EVENT"
 	TopicBenchmark        = "BenchmarkTest"
@@ -36,8 +36,8 @@ const (
 	topicRocksHalfOp      = "RMQ_SYS_ROCKSDB_TRANS_OP_HALF_TOPIC"
 )
 
-// nameByte is true for each byte that is allowed in a topic or group name.
-var nameByte = func() (t [256]bool) {
+// allowedInName is true for each byte that is allowed in a topic or group name.
+var allowedInName = func() (t [256]bool) {
 	for _, c := range []byte("%|_-0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ") {
 		t[c] = true
 	}
@@ -54,8 +54,8 @@ func ValidTopic(name string) error {
 	return validName("topic", name, limit)
 }
 
-// ValidGroup checks the name of a producer or consumer group: 1 to 120 characters
-// of the alphabet of topics. The error is a [*NameError].
+// ValidGroup checks the name of a producer or consumer group: 1 to 120 letters, digits or the characters % | _ -. The error is a
+// [*NameError].
 func ValidGroup(name string) error { return validName("group", name, MaxGroup) }
 
 func validName(kind, name string, limit int) error {
@@ -66,7 +66,7 @@ func validName(kind, name string, limit int) error {
 		return &NameError{Kind: kind, Name: name, Why: "is too long", Limit: limit}
 	}
 	for i := range len(name) {
-		if !nameByte[name[i]] {
+		if !allowedInName[name[i]] {
 			return &NameError{Kind: kind, Name: name, Why: "has a character other than % | _ - letters and digits"}
 		}
 	}
@@ -94,14 +94,14 @@ func IsRetryTopic(topic string) bool { return strings.HasPrefix(topic, RetryPref
 // IsDLQTopic reports whether a topic is a dead-letter topic.
 func IsDLQTopic(topic string) bool { return strings.HasPrefix(topic, DLQPrefix) }
 
-// GroupOfRetryTopic gives what follows the prefix of a retry topic: the group, or
-// for the retry topic of a pop consumer the group joined with the topic.
+// GroupOfRetryTopic returns a retry topic's name without RetryPrefix. That is the group or, for the retry topic of a pop consumer, the
+// group joined with the original topic.
 func GroupOfRetryTopic(topic string) (group string, ok bool) {
 	return strings.CutPrefix(topic, RetryPrefix)
 }
 
-// IsSystemTopic reports whether a topic belongs to the broker by its name alone. The
-// topics named after a cluster or a broker cannot be told from the name.
+// IsSystemTopic reports whether topic is a reserved name of the broker's own topics. It does not recognize the system topics that are named
+// after a cluster or a broker.
 func IsSystemTopic(topic string) bool {
 	switch topic {
 	case TopicAutoCreate, TopicSchedule, TopicBenchmark, TopicHalf, TopicTrace, TopicHalfOp, TopicTransactionStale,

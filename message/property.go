@@ -6,9 +6,8 @@ import (
 	"slices"
 )
 
-// A properties string is a run of name, 0x01, value, 0x02. The last 0x02 may be
-// missing. When a name occurs twice the later one counts, as in Java, which reads
-// them into a map. Entries without a name, a value or a 0x01 do not count.
+// Separators in a properties string, which is a sequence of entries: name, 0x01, value, 0x02. The last 0x02 may be missing. If a name
+// occurs twice, the later entry wins, as in Java clients. Entries without a name, a value or a 0x01 are ignored.
 const (
 	nameEnd  = 0x01
 	valueEnd = 0x02
@@ -18,57 +17,57 @@ const (
 // is a signed 16-bit number in a record.
 const MaxProperties = 32767
 
-// Names of well-known properties. Applications may set only those marked "by the user".
+// Names of well-known properties. Those marked "by the user" are set by the application that sends the message.
 const (
-	PropertyKeys                = "KEYS"              // by the user: index keys, separated by a space
-	PropertyTags                = "TAGS"              // by the user: the tag
-	PropertyWait                = "WAIT"              // "false" = do not wait for flush and replication
-	PropertyDelayLevel          = "DELAY"             // delay level 1…18 as text
-	PropertyRetryTopic          = "RETRY_TOPIC"       // original topic of a retried message or dead letter
-	PropertyRealTopic           = "REAL_TOPIC"        // the destination topic, while the message waits in a system topic
-	PropertyRealQueueID         = "REAL_QID"          // the queue ID in that destination topic
-	PropertyHalf                = "TRAN_MSG"          // "true" = half message of a transaction
-	PropertyProducerGroup       = "PGROUP"            // group to ask about a transaction
-	PropertyUniqueKey           = "UNIQ_KEY"          // unique message id
-	PropertyUniqueKeyExtension  = "EXTEND_UNIQ_INFO"  // extension of the unique id
-	PropertyMinOffset           = "MIN_OFFSET"        // set by the client when it pulls
-	PropertyMaxOffset           = "MAX_OFFSET"        // set by the client when it pulls
-	PropertyOriginMessageID     = "ORIGIN_MESSAGE_ID" // offset id of the first attempt
-	PropertyReconsumeTime       = "RECONSUME_TIME"    // attempts, when the client itself re-sends
-	PropertyMaxReconsumeTimes   = "MAX_RECONSUME_TIMES"
-	PropertyConsumeStartTime    = "CONSUME_START_TIME"             // local to the client
-	PropertyRegion              = "MSG_REGION"                     // put into every singly sent message by the broker
-	PropertyTraceOn             = "TRACE_ON"                       // whether tracing is on; put into every singly sent message by the broker
-	PropertyCluster             = "CLUSTER"                        // the cluster's name, which says where to send a reply; added by the broker
-	PropertyInnerNum            = "INNER_NUM"                      // messages in an inner batch
-	PropertyInnerBase           = "INNER_BASE"                     // base offset of an inner batch
-	PropertyCheckImmunityTime   = "CHECK_IMMUNITY_TIME_IN_SECONDS" // by the user: no transaction check earlier
-	PropertyPreparedQueueOffset = "TRAN_PREPARED_QUEUE_OFFSET"     // first half-queue offset of a half message
-	PropertyTransactionID       = "__transactionId__"
-	PropertyTransactionChecks   = "TRANSACTION_CHECK_TIMES"
+	PropertyKeys                = "KEYS"                           // by the user: index keys, separated by a space
+	PropertyTags                = "TAGS"                           // by the user: the tag
+	PropertyWait                = "WAIT"                           // "false" = do not wait for flush and replication
+	PropertyDelayLevel          = "DELAY"                          // delay level 1…18 as text
+	PropertyRetryTopic          = "RETRY_TOPIC"                    // original topic of a retried message or dead letter
+	PropertyRealTopic           = "REAL_TOPIC"                     // the destination topic, while the message waits in a system topic
+	PropertyRealQueueID         = "REAL_QID"                       // the queue ID in that destination topic
+	PropertyHalf                = "TRAN_MSG"                       // "true" = half message of a transaction
+	PropertyProducerGroup       = "PGROUP"                         // the producer group that the broker asks for a transaction's outcome
+	PropertyUniqueKey           = "UNIQ_KEY"                       // unique message id
+	PropertyUniqueKeyExtension  = "EXTEND_UNIQ_INFO"               // extension of the unique id
+	PropertyMinOffset           = "MIN_OFFSET"                     // the queue's minimum offset; added by the client after a pull
+	PropertyMaxOffset           = "MAX_OFFSET"                     // the queue's maximum offset; added by the client after a pull
+	PropertyOriginMessageID     = "ORIGIN_MESSAGE_ID"              // the ID under which a retried message was first stored
+	PropertyReconsumeTime       = "RECONSUME_TIME"                 // the retry count, when the client itself sends the retry
+	PropertyMaxReconsumeTimes   = "MAX_RECONSUME_TIMES"            // the retry limit, when the client itself sends the retry
+	PropertyConsumeStartTime    = "CONSUME_START_TIME"             // when consumption began; used only inside the client
+	PropertyRegion              = "MSG_REGION"                     // the broker's region; added to each message that is not in a batch
+	PropertyTraceOn             = "TRACE_ON"                       // whether tracing is on; added to each message that is not in a batch
+	PropertyCluster             = "CLUSTER"                        // the cluster's name, for routing replies; added by the broker
+	PropertyInnerNum            = "INNER_NUM"                      // number of messages in a batch that is stored as one record
+	PropertyInnerBase           = "INNER_BASE"                     // first queue offset of a batch that is stored as one record
+	PropertyCheckImmunityTime   = "CHECK_IMMUNITY_TIME_IN_SECONDS" // by the user: seconds before the first transaction check
+	PropertyPreparedQueueOffset = "TRAN_PREPARED_QUEUE_OFFSET"     // a half message's original offset in the half topic
+	PropertyTransactionID       = "__transactionId__"              // the transaction's ID
+	PropertyTransactionChecks   = "TRANSACTION_CHECK_TIMES"        // number of transaction checks so far
 	PropertyInstanceID          = "INSTANCE_ID"
-	PropertyCorrelationID       = "CORRELATION_ID"  // request-reply
+	PropertyCorrelationID       = "CORRELATION_ID"  // request-reply: matches a reply to its request
 	PropertyReplyToClient       = "REPLY_TO_CLIENT" // request-reply: client id of the requester
 	PropertyTTL                 = "TTL"             // request-reply: timeout in ms
 	PropertyMessageType         = "MSG_TYPE"        // "reply" for replies
-	PropertyArriveTime          = "ARRIVE_TIME"
-	PropertyPushReplyTime       = "PUSH_REPLY_TIME"
-	PropertyPopReceipt          = "POP_CK" // receipt of a popped message; the broker removes a producer's
+	PropertyArriveTime          = "ARRIVE_TIME"     // request-reply: when the reply reached the requester
+	PropertyPushReplyTime       = "PUSH_REPLY_TIME" // request-reply: when the broker forwarded the reply
+	PropertyPopReceipt          = "POP_CK"          // receipt handle of a popped message; the broker removes one set by a producer
 	PropertyPopReceiptOffset    = "POP_CK_OFFSET"
-	PropertyFirstPopTime        = "1ST_POP_TIME"
-	PropertyOriginGroup         = "ORIGIN_GROUP" // the consumer group of a message that was moved to a pop retry topic
-	PropertyShardingKey         = "__SHARDINGKEY"
-	PropertyPriority            = "_SYS_MSG_PRIORITY_" // by the user: a priority from 0 up, which selects the queue with that number
-	PropertyLiteTopic           = "__LITE_TOPIC"       // by the user: the light queue of the topic
+	PropertyFirstPopTime        = "1ST_POP_TIME"       // when the message was first popped, in ms since 1970
+	PropertyOriginGroup         = "ORIGIN_GROUP"       // the consumer group of a message that was moved to a pop retry topic
+	PropertyShardingKey         = "__SHARDINGKEY"      // the order key: messages with the same key keep their order
+	PropertyPriority            = "_SYS_MSG_PRIORITY_" // by the user: a priority from 0 up, which is used as the queue ID
+	PropertyLiteTopic           = "__LITE_TOPIC"       // by the user: the lite topic, a light queue within the topic
 	PropertyForwardQueueID      = "PROPERTY_FORWARD_QUEUE_ID"
 	PropertyRedirect            = "REDIRECT"
-	PropertyMultiDispatch       = "INNER_MULTI_DISPATCH" // by the user: light queues, comma separated
-	PropertyMultiQueueOffset    = "INNER_MULTI_QUEUE_OFFSET"
+	PropertyMultiDispatch       = "INNER_MULTI_DISPATCH"     // by the user: light queues, comma separated
+	PropertyMultiQueueOffset    = "INNER_MULTI_QUEUE_OFFSET" // the message's offset in each of its light queues
 	PropertyTraceContext        = "TRACE_CONTEXT"
 	PropertyTimerDelaySec       = "TIMER_DELAY_SEC"  // by the user: delay in seconds; takes precedence over the next two
 	PropertyTimerDelayMs        = "TIMER_DELAY_MS"   // by the user: delay in ms; takes precedence over the next
 	PropertyTimerDeliverMs      = "TIMER_DELIVER_MS" // by the user: delivery time in ms since 1970
-	PropertyTimerOutMs          = "TIMER_OUT_MS"     // computed delivery time of a waiting message
+	PropertyTimerOutMs          = "TIMER_OUT_MS"     // computed delivery time of a delayed message
 	PropertyTimerEnqueueMs      = "TIMER_ENQUEUE_MS"
 	PropertyTimerDequeueMs      = "TIMER_DEQUEUE_MS"
 	PropertyTimerRollTimes      = "TIMER_ROLL_TIMES"
@@ -90,8 +89,7 @@ const (
 	PropertyGroupSysFlag        = "__RMQ.TRANSIENT.GROUP_SYS_FLAG"
 )
 
-// Property finds a property in a properties string. value aliases props; it is
-// never empty when ok.
+// Property returns the value of the named property in a properties string. value aliases props, and is never empty if ok is true.
 func Property(props []byte, name string) (value []byte, ok bool) {
 	n := len(name)
 	if n == 0 {
@@ -154,8 +152,7 @@ func AppendPropertyAt[V string | []byte](dst []byte, start int, name string, val
 	return append(dst, valueEnd)
 }
 
-// ValidProperty reports whether a name and a value can be an entry: both not empty
-// and free of the two separators.
+// ValidProperty reports whether name and value can be stored as a property: both are non-empty and contain neither 0x01 nor 0x02.
 func ValidProperty(name, value string) bool {
 	return name != "" && value != "" && !hasSeparator(name) && !hasSeparator(value)
 }
@@ -172,22 +169,23 @@ func hasSeparator(s string) bool {
 // AppendWithout appends props to dst, omitting the entries with the given names.
 func AppendWithout(dst, props []byte, names ...string) []byte {
 	dst = slices.Grow(dst, len(props))
-	kept := 0 // where what is to be appended next begins
+	keptFrom := 0 // start of the entries that are kept but not yet appended
 	for at := 0; at < len(props); {
 		next := len(props)
 		if end := bytes.IndexByte(props[at:], valueEnd); end >= 0 {
 			next = at + end + 1
 		}
-		if isNamed(props[at:next], names) {
-			dst = append(dst, props[kept:at]...)
-			kept = next
+		if hasAnyName(props[at:next], names) {
+			dst = append(dst, props[keptFrom:at]...)
+			keptFrom = next
 		}
 		at = next
 	}
-	return append(dst, props[kept:]...)
+	return append(dst, props[keptFrom:]...)
 }
 
-func isNamed(entry []byte, names []string) bool {
+// hasAnyName reports whether a property entry has one of the names.
+func hasAnyName(entry []byte, names []string) bool {
 	for _, name := range names {
 		if len(entry) > len(name) && entry[len(name)] == nameEnd && string(entry[:len(name)]) == name {
 			return true

@@ -15,8 +15,8 @@ type Position int64
 // A QueueOffset is the number of a message in its queue.
 type QueueOffset int64
 
-// Magic numbers of a record. Version 2 has a two-byte topic length; clients before
-// 5.0 do not know it, so it is used only for topics that need it.
+// Magic numbers of a record. Version 2 has a two-byte topic length. RocketMQ clients before 5.0 cannot read version 2, so it is used only
+// for topic names longer than 127 bytes.
 const (
 	MagicV1 = 0xDAA320A7
 	MagicV2 = 0xDAA320AB
@@ -30,28 +30,28 @@ const (
 )
 
 const (
-	crcAt        = 8
-	sysFlagAt    = 36
-	bornHostAt   = 48
-	fixedSize    = 91 // of a V1 record with two IPv4 hosts, without body, topic and properties
-	lengthsSize  = 7  // of that: the lengths of the three
-	hostExtra    = 12 // an IPv6 host is longer by this
-	hostMask     = FlagBornHostV6 | FlagStoreHostV6
-	maxTopicV1   = 127
-	storeTimeV4  = 56
-	storeTimeV6  = 68
-	minHeadBytes = 8 // total size and magic
+	// Byte offsets (…At) and sizes of the parts of an encoded record.
+	crcAt          = 8
+	sysFlagAt      = 36
+	bornHostAt     = 48
+	fixedSize      = 91 // size of a V1 record with two IPv4 hosts, without body, topic and properties
+	lengthsSize    = 7  // the part of fixedSize that has the lengths of body, topic and properties
+	ipv6ExtraBytes = 12 // additional bytes of an IPv6 address over an IPv4 address
+	ipv6HostFlags  = FlagBornHostV6 | FlagStoreHostV6
+	maxTopicV1     = 127
+	storeTimeAtV4  = 56 // offset of the store time if the born host is IPv4
+	storeTimeAtV6  = 68 // offset of the store time if the born host is IPv6
+	minHeadBytes   = 8  // size of the first two fields: total size and magic
 )
 
-// A Record is a message as it is stored. In a parsed record the slices alias the
-// bytes it was parsed from.
+// A Record is a stored message. In a parsed record, the slices alias the parsed bytes.
 type Record struct {
 	Topic, Body, Properties []byte
 	QueueID                 int32
 	Flag                    int32 // application-defined; the broker does not interpret it
 	SysFlag                 int32 // Flag… bits; the encoder itself sets FlagBornHostV6 and FlagStoreHostV6
 	ReconsumeTimes          int32
-	BodyCRC                 uint32 // CRC-32 (IEEE) of Body without its top bit; computed by the encoder
+	BodyCRC                 uint32 // CRC-32 (IEEE) of Body, with the top bit cleared; computed by the encoder
 	QueueOffset             QueueOffset
 	Position                Position
 	BornTime, StoreTime     int64 // ms since 1970
@@ -96,7 +96,7 @@ func BeginRecord(dst []byte, r *Record) []byte {
 		panic("message: begin record: topic or body does not fit a record")
 	}
 	born, store := r.BornHost.Addr().Unmap(), r.StoreHost.Addr().Unmap()
-	sysFlag := uint32(r.SysFlag) &^ hostMask
+	sysFlag := uint32(r.SysFlag) &^ ipv6HostFlags
 	if born.Is6() {
 		sysFlag |= FlagBornHostV6
 	}
@@ -108,11 +108,11 @@ func BeginRecord(dst []byte, r *Record) []byte {
 		magic = MagicV2
 	}
 	be := binary.BigEndian
-	const headBytes = 48 // up to the first host
+	const headBytes = 48 // size of the fields before the born host
 	sum, at := bodyCRC(r.Body), len(dst)
 	dst = slices.Grow(dst, headBytes)[:at+headBytes]
 	head := (*[headBytes]byte)(dst[at:])
-	be.PutUint32(head[0:], 0) // the total size, see EndRecord
+	be.PutUint32(head[0:], 0) // placeholder for the total size, which EndRecord fills in
 	be.PutUint32(head[4:], magic)
 	be.PutUint32(head[8:], sum)
 	be.PutUint32(head[12:], uint32(r.QueueID))
@@ -134,7 +134,7 @@ func BeginRecord(dst []byte, r *Record) []byte {
 		dst = be.AppendUint16(dst, uint16(len(r.Topic)))
 	}
 	dst = append(dst, r.Topic...)
-	return append(dst, 0, 0) // the properties' length, see EndRecord
+	return append(dst, 0, 0) // placeholder for the properties' length, which EndRecord fills in
 }
 
 // EndRecord completes the record that begins at dst[start] and whose properties begin at dst[props]. If the properties exceed
@@ -172,9 +172,9 @@ func bodyCRC(body []byte) uint32 { return crc32.ChecksumIEEE(body) & 0x7FFFFFFF 
 // StoreTimeAt returns the byte offset of the store time in an encoded record. The offset depends on whether the born host is IPv4 or IPv6.
 func StoreTimeAt(rec []byte) int {
 	if rec[sysFlagAt+3]&FlagBornHostV6 != 0 {
-		return storeTimeV6
+		return storeTimeAtV6
 	}
-	return storeTimeV4
+	return storeTimeAtV4
 }
 
 // Patch writes the queue offset, log position and store time into an encoded record. They are known only when the record is appended to the
@@ -253,10 +253,10 @@ func (r *Record) ParseIndexed(b []byte) (n int, err error) {
 func lengthsAt(rec []byte) int {
 	at := fixedSize - lengthsSize
 	if rec[sysFlagAt+3]&FlagBornHostV6 != 0 {
-		at += hostExtra
+		at += ipv6ExtraBytes
 	}
 	if rec[sysFlagAt+3]&FlagStoreHostV6 != 0 {
-		at += hostExtra
+		at += ipv6ExtraBytes
 	}
 	return at
 }

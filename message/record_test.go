@@ -95,8 +95,8 @@ func TestRecordAddresses(t *testing.T) {
 		{"both", v6, v6, FlagBornHostV6 | FlagStoreHostV6, 115, 68},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			// The bits of the input are wrong on purpose.
-			r := Record{SysFlag: FlagCompressed | hostMask&^c.flag, BornHost: c.born, StoreHost: c.store, StoreTime: 7}
+			// The IPv6 bits of the input's sysFlag are wrong on purpose: the encoder must ignore them.
+			r := Record{SysFlag: FlagCompressed | ipv6HostFlags&^c.flag, BornHost: c.born, StoreHost: c.store, StoreTime: 7}
 			b := AppendRecord(nil, &r)
 			require.Len(t, b, c.size)
 			require.Equal(t, c.timeAt, StoreTimeAt(b))
@@ -208,8 +208,8 @@ func FuzzRecordParse(f *testing.F) {
 		if _, err := again.Parse(again2); err != nil {
 			t.Fatalf("parse again: %v", err)
 		}
-		r.BodyCRC = again.BodyCRC // a body is not checked by Parse
-		r.SysFlag = r.SysFlag&^hostMask | again.SysFlag&hostMask
+		r.BodyCRC = again.BodyCRC // Parse does not verify the body's CRC
+		r.SysFlag = r.SysFlag&^ipv6HostFlags | again.SysFlag&ipv6HostFlags
 		require.Equal(t, r, again)
 	})
 }

@@ -40,7 +40,7 @@ type recorded struct {
 	} `json:"batch"`
 }
 
-// readRecorded gives what an unmodified broker and unmodified clients wrote.
+// readRecorded returns the records and batches that were captured from an unmodified RocketMQ broker and its clients.
 func readRecorded(t *testing.T) (all []recorded) {
 	f, err := os.Open("testdata/recorded.jsonl")
 	require.NoError(t, err)

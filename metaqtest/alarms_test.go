@@ -22,10 +22,10 @@ func TestAlarmsCoverAllShardsAndOutliveTheirLeader(t *testing.T) {
 	t.Parallel()
 	var up atomic.Bool
 	var told sync.Map
-	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	hook := httptest.NewServer(http.HandlerFunc(func(fc http.ResponseWriter, r *http.Request) {
 		var m notify.Message
 		if json.NewDecoder(r.Body).Decode(&m) != nil || !up.Load() {
-			w.WriteHeader(http.StatusServiceUnavailable)
+			fc.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
 		for _, a := range m.Alarms {
@@ -39,7 +39,7 @@ func TestAlarmsCoverAllShardsAndOutliveTheirLeader(t *testing.T) {
 	await := func(what string, done func() bool) {
 		require.Eventually(t, done, 2*time.Minute, 10*time.Millisecond, what)
 	}
-	post := func(path string, body any) { // the lead may move at any time
+	post := func(path string, body any) { // retries, because leadership may move at any time
 		await(path, func() bool { return api.Do(t.Context(), http.MethodPost, path, body, nil) == nil })
 	}
 	awaitTold := func(what string) {
@@ -48,7 +48,7 @@ func TestAlarmsCoverAllShardsAndOutliveTheirLeader(t *testing.T) {
 	type object = map[string]any
 	c.CreateTopic("T", 1)
 	post("/receivers", alarm.Receiver{Name: "ops", Channel: notify.Webhook, Address: hook.URL})
-	post("/alarm-rules", alarm.Rule{Kind: alarm.NoConsumer, Threshold: 2}) // which no shard exceeds alone
+	post("/alarm-rules", alarm.Rule{Kind: alarm.NoConsumer, Threshold: 2}) // no single shard exceeds this threshold
 	post("/alarm-rules", alarm.Rule{Kind: alarm.NodeDown})
 	await("the group", func() bool {
 		api.Do(t.Context(), http.MethodPost, "/groups", object{"name": "G"}, nil)

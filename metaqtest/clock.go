@@ -7,18 +7,18 @@ import (
 
 // clock is real time plus the total of all advances, unless it is stopped.
 type clock struct {
-	mu    sync.Mutex
-	ahead time.Duration
-	stood time.Time // the time at which it was stopped; zero when it runs
+	mu        sync.Mutex
+	ahead     time.Duration // total of all advances
+	stoppedAt time.Time     // the real time at which the clock was stopped; zero while it runs
 }
 
-func (c *clock) stop() { c.stood = time.Now() }
+func (c *clock) stop() { c.stoppedAt = time.Now() }
 
 func (c *clock) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.stood.IsZero() {
-		return c.stood.Add(c.ahead)
+	if !c.stoppedAt.IsZero() {
+		return c.stoppedAt.Add(c.ahead)
 	}
 	return time.Now().Add(c.ahead)
 }

@@ -16,10 +16,10 @@ import (
 // leads everything. Elections take about a second of real time, and the methods wait for them. The concurrency rules are those of [Server].
 type Cluster struct {
 	t       TB
-	config  *Server // what the options have set; it does not run
-	faults  faults
+	config  *Server // stores the values of the options; this server is never started
+	faults  faultSet
 	nodes   []*Node
-	cluster testcluster.Cluster // the same nodes
+	cluster testcluster.Cluster // the underlying test cluster, in the same order as nodes
 }
 
 // StartCluster starts a cluster that is stopped when the test ends, and waits until it is healthy. Any error fails the test.
@@ -28,11 +28,11 @@ func StartCluster(t TB, options ...Option) *Cluster {
 	c := &Cluster{t: t, config: configure(t, options)}
 	t.Cleanup(c.Close)
 	for range 3 {
-		g, err := openGate(anyPort, &c.faults)
+		p, err := openPort(anyPort, &c.faults)
 		if err != nil {
 			t.Fatalf("metaqtest: %v", err)
 		}
-		n := &Node{c: c, node: testcluster.NewNodeAt(prefixed{t}, g.ln.Addr().String()), gates: []*gate{g}, disk: vfs.NewCrashableMem()}
+		n := &Node{c: c, node: testcluster.NewNodeAt(prefixedTB{t}, p.ln.Addr().String()), ports: []*stablePort{p}, disk: vfs.NewCrashableMem()}
 		c.nodes, c.cluster = append(c.nodes, n), append(c.cluster, n.node)
 	}
 	for _, n := range c.nodes {
@@ -42,7 +42,7 @@ func StartCluster(t TB, options ...Option) *Cluster {
 	return c
 }
 
-// Close stops all nodes for good and frees their ports. It may be called more than once; a test need not call it.
+// Close stops all nodes permanently and frees their ports. It may be called more than once; a test need not call it.
 func (c *Cluster) Close() {
 	for _, n := range c.nodes {
 		n.close()
@@ -120,7 +120,7 @@ func (c *Cluster) Send(m Message) {
 func (c *Cluster) Messages(topic string) (all []Message) {
 	c.t.Helper()
 	c.atLeaders("read topic "+topic, func(_ context.Context, l testcluster.Leader) error {
-		found, err := messages(l.Broker, topic)
+		found, err := readTopic(l.Broker, topic)
 		all = append(all, found...)
 		return err
 	})
@@ -140,7 +140,7 @@ func (c *Cluster) WaitLag(group, topic string, messages int) {
 	})
 }
 
-// Advance is [Server.Advance] for all nodes. It does not hasten elections.
+// Advance is [Server.Advance] for all nodes. It does not speed up elections.
 func (c *Cluster) Advance(d time.Duration) {
 	c.t.Helper()
 	c.config.clock.advance(d)
@@ -154,7 +154,8 @@ func (c *Cluster) Advance(d time.Duration) {
 	})
 }
 
-// atLeader calls f with the leader of a shard, and again if that has lost the lead and changed nothing. Other errors fail the test.
+// atLeader calls f with the leader of a shard, and retries if that node lost leadership without changing anything. Other errors fail the
+// test.
 func (c *Cluster) atLeader(shard, action string, f func(context.Context, testcluster.Leader) error) {
 	c.t.Helper()
 	if err := c.cluster.AtLeader(shard, f); err != nil {
@@ -162,6 +163,7 @@ func (c *Cluster) atLeader(shard, action string, f func(context.Context, testclu
 	}
 }
 
+// atLeaders calls atLeader for each shard.
 func (c *Cluster) atLeaders(action string, f func(context.Context, testcluster.Leader) error) {
 	c.t.Helper()
 	for _, shard := range c.Shards() {
@@ -169,15 +171,15 @@ func (c *Cluster) atLeaders(action string, f func(context.Context, testcluster.L
 	}
 }
 
-// prefixed names this package in the failures that a node reports.
-type prefixed struct{ TB }
+// prefixedTB is a TB that adds "metaqtest: " to failure messages.
+type prefixedTB struct{ TB }
 
-func (p prefixed) Errorf(format string, args ...any) {
+func (p prefixedTB) Errorf(format string, args ...any) {
 	p.Helper()
 	p.TB.Errorf("metaqtest: "+format, args...)
 }
 
-func (p prefixed) Fatalf(format string, args ...any) {
+func (p prefixedTB) Fatalf(format string, args ...any) {
 	p.Helper()
 	p.TB.Fatalf("metaqtest: "+format, args...)
 }

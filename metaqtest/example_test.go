@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/metaqtest"
 )
 
-// A message that waits for two hours is there at once.
+// Advancing the clock delivers a message with a two-hour delay at once.
 func ExampleServer_Advance() {
 	srv := metaqtest.New() // in a test: metaqtest.Start(t)
 	defer srv.Close()
@@ -24,7 +24,7 @@ func ExampleServer_Advance() {
 	// 1
 }
 
-// What was acknowledged is there after a crash.
+// Acknowledged messages survive a crash.
 func ExampleServer_Kill() {
 	srv := metaqtest.New() // in a test: metaqtest.Start(t)
 	defer srv.Close()
@@ -36,7 +36,7 @@ func ExampleServer_Kill() {
 	// Output: paid
 }
 
-// A server that is in trouble for a moment: the client tries again by itself, and the shop does not notice.
+// The server fails briefly. The client retries by itself, so the application sees no error.
 func ExampleServer_Inject() {
 	srv := metaqtest.New() // in a test: metaqtest.Start(t)
 	defer srv.Close()
@@ -55,7 +55,7 @@ func ExampleServer_Inject() {
 	// Output: <nil> 1 2
 }
 
-// A test waits until everything is consumed, and not for some time.
+// A test waits until all messages are consumed, instead of sleeping for a fixed time.
 func ExampleServer_WaitLag() {
 	srv := metaqtest.New() // in a test: metaqtest.Start(t)
 	defer srv.Close()
@@ -80,11 +80,11 @@ func ExampleServer_WaitLag() {
 	// Output: 3
 }
 
-// The node that has taken an order is killed: the shop sends the next one without an error, and both are there.
+// The leader is killed after it has stored one message. The next send succeeds, and both messages are stored.
 func ExampleCluster() {
 	nodes := metaqtest.NewCluster() // in a test: metaqtest.StartCluster(t)
 	defer nodes.Close()
-	nodes.CreateTopic("orders", 1, "dedup=unique-key") // a send that got no answer is repeated
+	nodes.CreateTopic("orders", 1, "dedup=unique-key") // deduplicates, because a send without a response is repeated
 	c, err := client.New(nodes.Addr())
 	if err != nil {
 		log.Panic(err)

@@ -8,10 +8,10 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// A Request is a kind of request: one of the following, or any other code of the classic protocol.
+// A Request selects the requests that a [Fault] affects: one of the constants below, or any other request code of the classic protocol.
 type Request int
 
-// Kinds of requests. The first constant matches every request.
+// Kinds of requests. AnyRequest matches every request.
 const (
 	AnyRequest Request = 0
 	Send       Request = protocol.ReqSendMessageV2        // a send, in any of the forms that clients use
@@ -22,7 +22,7 @@ const (
 	Route      Request = protocol.ReqGetRouteinfoByTopic // a topic route query to the name server
 )
 
-// kindOf is the kind of request that a code stands for.
+// kindOf maps a request code to its Request. All variants of a send map to Send, and all variants of a pull to Pull.
 func kindOf(code int32) Request {
 	switch code {
 	case protocol.ReqSendMessage, protocol.ReqSendBatchMessage:
@@ -49,27 +49,28 @@ type Fault struct {
 	Reset bool
 }
 
-func (f Fault) answers() bool { return f.Code != 0 || f.Remark != "" }
+// replacesResponse reports whether the fault supplies the response itself, so that the server does not get the request.
+func (f Fault) replacesResponse() bool { return f.Code != 0 || f.Remark != "" }
 
 // activeFault is an injected Fault with its remaining count.
 type activeFault struct {
 	Fault
-	left int // -1: no end
+	remaining int // number of requests still to affect; -1 means unlimited
 }
 
 // Inject applies f to requests until remove is called. If several faults match a request, the one injected first applies.
-func (s *Server) Inject(f Fault) (remove func()) { return s.gate.faults.inject(f) }
+func (s *Server) Inject(f Fault) (remove func()) { return s.port.faults.inject(f) }
 
-// faults contains the injected faults of a server or a cluster.
-type faults struct {
+// faultSet contains the injected faults of a server or a cluster.
+type faultSet struct {
 	mu     sync.Mutex
 	active []*activeFault
 }
 
-func (all *faults) inject(f Fault) (remove func()) {
-	a := &activeFault{Fault: f, left: f.Times}
+func (all *faultSet) inject(f Fault) (remove func()) {
+	a := &activeFault{Fault: f, remaining: f.Times}
 	if f.Times == 0 {
-		a.left = -1
+		a.remaining = -1
 	}
 	all.mu.Lock()
 	defer all.mu.Unlock()
@@ -81,14 +82,15 @@ func (all *faults) inject(f Fault) (remove func()) {
 	}
 }
 
-// of returns the fault that applies to a request, or nil.
-func (all *faults) of(code int32) *Fault {
+// match returns the first fault that applies to a request code, or nil, and counts the request against the fault's Times.
+func (all *faultSet) match(code int32) *Fault {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, a := range all.active {
-		if a.left != 0 && (a.Request == AnyRequest || a.Request == kindOf(code)) {
-			if code != protocol.ReqPullQueues || a.Code == 0 { // the Go client repeats a refused joint pull for each queue, and reports only those
-				a.left = max(a.left-1, -1)
+		if a.remaining != 0 && (a.Request == AnyRequest || a.Request == kindOf(code)) {
+			// A refused multi-queue pull is not counted: the Go client repeats it for each queue, and reports only those errors.
+			if code != protocol.ReqPullQueues || a.Code == 0 {
+				a.remaining = max(a.remaining-1, -1)
 			}
 			return &a.Fault
 		}

@@ -18,13 +18,13 @@ func TestRefusedWithACode(t *testing.T) {
 	c := dial(t, srv)
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Times: 2, Code: 2, Remark: "too busy"})
 	for range 2 {
-		a, err := try(t, c, "orders", "no")
+		a, err := trySend(t, c, "orders", "no")
 		require.NoError(t, err)
 		require.Equal(t, []any{int32(2), "too busy"}, []any{a.Code, a.Remark})
 	}
 	send(t, c, "orders", "yes")
 	remove := srv.Inject(metaqtest.Fault{Code: 1})
-	a, err := try(t, c, "orders", "no")
+	a, err := trySend(t, c, "orders", "no")
 	require.NoError(t, err)
 	require.Equal(t, int32(1), a.Code)
 	remove()
@@ -46,12 +46,12 @@ func TestARefusedJointPullDoesNotUseUpAFault(t *testing.T) {
 
 func TestAnswersAreLost(t *testing.T) {
 	srv := metaqtest.Start(t)
-	srv.CreateTopic("orders", 1) // else the first message waits for that
+	srv.CreateTopic("orders", 1) // otherwise the first send waits for the topic's creation
 	c := dial(t, srv)
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Times: 1, Lose: true})
 	lost := make(chan struct{})
-	c.Go(sending("orders", "lost"), func(*protocol.Command, error) { close(lost) })
-	send(t, c, "orders", "next") // in order, so the first was answered before
+	c.Go(sendRequest("orders", "lost"), func(*protocol.Command, error) { close(lost) })
+	send(t, c, "orders", "next") // responses are in order, so the server has already answered the first send
 	require.Equal(t, []string{"lost", "next"}, bodies(srv, "orders"))
 	select {
 	case <-lost:
@@ -60,7 +60,7 @@ func TestAnswersAreLost(t *testing.T) {
 	}
 
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Times: 1, Reset: true})
-	_, err := try(t, c, "orders", "reset")
+	_, err := trySend(t, c, "orders", "reset")
 	require.Error(t, err)
 	<-c.Done()
 	require.Equal(t, []string{"lost", "next", "reset"}, bodies(srv, "orders"))
@@ -74,14 +74,14 @@ func TestAnswersAreLate(t *testing.T) {
 	srv.Inject(metaqtest.Fault{Request: metaqtest.Send, Times: 1, Delay: 50 * time.Millisecond})
 	late := make(chan time.Time, 1)
 	began := time.Now()
-	c.Go(sending("orders", "late"), func(*protocol.Command, error) { late <- time.Now() })
+	c.Go(sendRequest("orders", "late"), func(*protocol.Command, error) { late <- time.Now() })
 	send(t, c, "orders", "next")
 	require.Len(t, bodies(srv, "orders"), 2)
 	require.GreaterOrEqual(t, (<-late).Sub(began), 50*time.Millisecond)
 }
 
-// beat is a heartbeat of a producer.
-func beat(t *testing.T, c *remoting.Client, group string) {
+// heartbeat sends a producer's heartbeat.
+func heartbeat(t *testing.T, c *remoting.Client, group string) {
 	t.Helper()
 	body := protocol.AppendJSON(nil, &protocol.HeartbeatData{ClientID: "c1", ProducerDataSet: []protocol.ProducerData{{GroupName: group}}})
 	a, err := c.Call(t.Context(), &protocol.Command{Code: protocol.ReqHeartBeat, Version: protocol.ServerVersion, Body: body})
@@ -103,8 +103,8 @@ func TestAdvanceChecksTransactions(t *testing.T) {
 	})
 	require.NoError(t, err)
 	defer func() { c.Close(); <-c.Done() }()
-	beat(t, c, "P")
-	cmd := sending("orders", "half", message.PropertyHalf, "true", message.PropertyProducerGroup, "P", message.PropertyUniqueKey, "K")
+	heartbeat(t, c, "P")
+	cmd := sendRequest("orders", "half", message.PropertyHalf, "true", message.PropertyProducerGroup, "P", message.PropertyUniqueKey, "K")
 	cmd.Ext.Set("sysFlag", "4")
 	a, err := c.Call(t.Context(), cmd)
 	require.NoError(t, err)

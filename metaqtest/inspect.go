@@ -16,11 +16,11 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// patience is how long the methods of a Server wait for something that must come.
-const patience = 20 * time.Second
+// waitTimeout is how long the methods of a Server wait for a condition before they fail the test.
+const waitTimeout = 20 * time.Second
 
-// look is the interval at which a wait polls its condition.
-const look = time.Millisecond
+// pollInterval is the interval at which waitUntil checks its condition.
+const pollInterval = time.Millisecond
 
 // A Message is a stored message.
 type Message struct {
@@ -35,7 +35,7 @@ type Message struct {
 	Reconsumed  int               // how often a consumer has sent it back for a retry
 	Born        time.Time         // send time, by the producer's clock
 	Stored      time.Time         // store time, by the server's clock
-	Transaction bool              // it was sent in a transaction, which was committed
+	Transaction bool              // the message was sent in a transaction, which was committed
 }
 
 // CreateTopic creates a topic with the given number of queues, or adds queues to an existing topic; it never removes any. Each attribute
@@ -92,14 +92,14 @@ func send(ctx context.Context, b *broker.Broker, host string, now time.Time, m M
 // and finally in "%DLQ%" + group.
 func (s *Server) Messages(topic string) []Message {
 	s.t.Helper()
-	all, err := messages(s.broker(), topic)
+	all, err := readTopic(s.broker(), topic)
 	if err != nil {
 		s.t.Fatalf("metaqtest: read topic %s: %v", topic, err)
 	}
 	return all
 }
 
-func messages(b *broker.Broker, topic string) (all []Message, _ error) {
+func readTopic(b *broker.Broker, topic string) (all []Message, _ error) {
 	t, _ := b.Topic(topic)
 	for queue := range max(t.ReadQueues, t.WriteQueues) {
 		for next := int64(0); ; {
@@ -112,7 +112,7 @@ func messages(b *broker.Broker, topic string) (all []Message, _ error) {
 				if err != nil {
 					return nil, err
 				}
-				all = append(all, parse(raw))
+				all = append(all, parseRecord(raw))
 			}
 			next = max(next, int64(p.Min)) + int64(len(p.Entries))
 			if len(p.Entries) == 0 {
@@ -123,8 +123,8 @@ func messages(b *broker.Broker, topic string) (all []Message, _ error) {
 	return all, nil
 }
 
-// parse decodes a stored record that the broker has already validated.
-func parse(raw []byte) Message {
+// parseRecord decodes a stored record that the broker has already validated.
+func parseRecord(raw []byte) Message {
 	var r message.Record
 	if _, err := r.Parse(raw); err != nil {
 		panic("metaqtest: " + err.Error())
@@ -154,7 +154,7 @@ func (s *Server) WaitLag(group, topic string, messages int) {
 func waitLag(t TB, group, topic string, messages int, measure func() (int, error)) {
 	t.Helper()
 	lag := -1
-	ok := wait(func() bool {
+	ok := waitUntil(func() bool {
 		now, err := measure()
 		if err == nil {
 			lag = now
@@ -179,35 +179,35 @@ func lagOf(b *broker.Broker, group, topic string) (lag int, _ error) {
 func (s *Server) Advance(d time.Duration) {
 	s.t.Helper()
 	s.clock.advance(d)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := s.broker().ClockSet(ctx); err != nil {
 		s.t.Fatalf("metaqtest: what is due does not happen: %v", err)
 	}
 }
 
-// wait waits until something is so; false when that takes too long.
-func wait(is func() bool) bool {
-	limit := time.Now().Add(patience)
-	for !is() {
+// waitUntil polls until condition returns true. It returns false if that takes longer than waitTimeout.
+func waitUntil(condition func() bool) bool {
+	limit := time.Now().Add(waitTimeout)
+	for !condition() {
 		if time.Now().After(limit) {
 			return false
 		}
-		time.Sleep(look)
+		time.Sleep(pollInterval)
 	}
 	return true
 }
 
 // DropConnections resets all connections of clients. They may connect again at once.
-func (s *Server) DropConnections() { s.gate.drop() }
+func (s *Server) DropConnections() { s.port.resetConns() }
 
 // RefuseConnections resets every new connection until it is called with false. Existing connections stay open; see
 // [Server.DropConnections].
 func (s *Server) RefuseConnections(refuse bool) {
-	s.gate.mu.Lock()
-	defer s.gate.mu.Unlock()
-	s.gate.refuses = refuse
+	s.port.mu.Lock()
+	defer s.port.mu.Unlock()
+	s.port.refusing = refuse
 }
 
-// caller is how the log names the test.
+// caller is the identity under which this package makes administrative calls to the broker.
 var caller = &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "metaqtest"}}

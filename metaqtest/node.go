@@ -18,16 +18,16 @@ type Node struct {
 	c    *Cluster
 	node *testcluster.Node
 
-	lifecycleMu sync.Mutex // held while it is stopped or started; guards the following
-	boots       int        // power cuts so far
+	lifecycleMu sync.Mutex // held while the node is being stopped or started; guards the following
+	powerCuts   int        // number of power cuts so far, used as the boot ID
 	disk        *vfs.MemFS
-	killed      *atomic.Bool // of the last process, which then gets no port
+	killed      *atomic.Bool // set when the latest run of the node is killed, so that this run cannot listen again
 
-	mu    sync.Mutex // guards gates
-	gates []*gate    // one for each shard
+	mu    sync.Mutex    // guards ports
+	ports []*stablePort // one for each shard
 }
 
-// Addr is the node's address, host:port. A client that is given only this one cannot fail over.
+// Addr returns the node's host:port. A client that is given only this address cannot fail over.
 func (n *Node) Addr() string { return n.node.Addr() }
 
 // Stop stops the node gracefully, as SIGTERM does, after transferring leadership of its shards. The node stays down until [Node.Restart].
@@ -37,13 +37,13 @@ func (n *Node) Stop() {
 	n.node.Stop()
 }
 
-// Kill ends the node at once, as kill -9 does. Unlike a [Server] it stays down, until [Node.Restart].
+// Kill stops the node at once, as kill -9 does. Unlike a [Server], the node stays down until [Node.Restart].
 func (n *Node) Kill() { n.crash(100, false) }
 
 // Vanish simulates a power cut. The node loses unsynced data and does not close its connections, so clients just get no responses.
 func (n *Node) Vanish() { n.crash(0, true) }
 
-// Restart starts the node again, after a Stop if it runs. It catches up in the background: see [Cluster.WaitHealthy].
+// Restart starts the node again, and first stops it if it is running. The node catches up in the background; see [Cluster.WaitHealthy].
 func (n *Node) Restart() {
 	n.c.t.Helper()
 	n.lifecycleMu.Lock()
@@ -62,56 +62,58 @@ func (n *Node) start() {
 	n.c.t.Helper()
 	config, killed := n.c.config, new(atomic.Bool)
 	n.killed = killed
-	n.eachGate(func(g *gate) { g.silence(false) })
+	n.eachPort(func(p *stablePort) { p.setSilent(false) })
 	n.node.Start(context.Background(), testcluster.Config{Settings: config.settings, Join: n.c.cluster, Configure: func(o *server.Options) {
-		o.Disk, o.Boot, o.NoLoop, o.Now, o.Log = n.disk, strconv.Itoa(n.boots), true, config.clock.now, config.log.With("node", n.Addr())
+		o.Disk, o.Boot, o.NoLoop, o.Now, o.Log = n.disk, strconv.Itoa(n.powerCuts), true, config.clock.now, config.log.With("node", n.Addr())
 		o.Listen = func(_, address string) (net.Listener, error) { return n.listen(killed, address) }
 	}})
 }
 
-// listen gives a process a port that the node has, or takes a new one.
+// listen returns a listener on address for one run of the node. It reuses the node's port with that address, or opens a new one.
 func (n *Node) listen(killed *atomic.Bool, address string) (net.Listener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if killed.Load() {
 		return nil, net.ErrClosed
 	}
-	for _, g := range n.gates {
-		if g.ln.Addr().String() == address {
-			return g.open(), nil
+	for _, p := range n.ports {
+		if p.ln.Addr().String() == address {
+			return p.newListener(), nil
 		}
 	}
-	g, err := openGate(address, &n.c.faults)
+	p, err := openPort(address, &n.c.faults)
 	if err != nil {
 		return nil, err
 	}
-	n.gates = append(n.gates, g)
-	return g.open(), nil
+	n.ports = append(n.ports, p)
+	return p.newListener(), nil
 }
 
-func (n *Node) eachGate(f func(*gate)) {
+func (n *Node) eachPort(f func(*stablePort)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, g := range n.gates {
-		f(g)
+	for _, p := range n.ports {
+		f(p)
 	}
 }
 
-// crash continues with a copy of the disk that has only part of the unsynced data. The old process shuts down on the old disk.
+// crash kills the node and replaces its disk with a copy that keeps the given percentage of the unsynced data. The killed server shuts down
+// on the old disk. If silent is set, clients do not see their connections close.
 func (n *Node) crash(percent int, silent bool) {
 	n.lifecycleMu.Lock()
 	defer n.lifecycleMu.Unlock()
 	n.node.Kill(func() {
 		n.killed.Store(true)
-		n.eachGate(func(g *gate) { g.silence(silent); g.cut() }) // first: nobody may hear of what is not on the copy
-		n.disk = crashed(n.disk, percent)
+		// Disconnect before copying, so that no client gets an acknowledgement for data that the copy lacks.
+		n.eachPort(func(p *stablePort) { p.setSilent(silent); p.disconnect() })
+		n.disk = diskAfterCrash(n.disk, percent)
 		if percent < 100 {
-			n.boots++
+			n.powerCuts++
 		}
 	})
 }
 
 func (n *Node) close() {
 	n.crash(0, false)
-	n.eachGate((*gate).close)
+	n.eachPort((*stablePort).close)
 }

@@ -29,12 +29,12 @@ type Server struct {
 	settings map[string]string
 	log      *slog.Logger
 	clock    clock
-	gate     *gate
+	port     *stablePort
 
-	mu    sync.Mutex // guards the following: the server that runs now
-	disk  *vfs.MemFS
-	node  *server.Server
-	cease func() error
+	mu      sync.Mutex // guards the following fields, which describe the running server
+	disk    *vfs.MemFS
+	node    *server.Server
+	stopRun func() error // cancels node.Run and returns its error
 }
 
 // An Option changes how a server, or each node of a cluster, is started.
@@ -54,7 +54,7 @@ func Start(t TB, options ...Option) *Server {
 	t.Helper()
 	s := configure(t, options)
 	var err error
-	if s.gate, err = openGate(anyPort, new(faults)); err != nil {
+	if s.port, err = openPort(anyPort, new(faultSet)); err != nil {
 		t.Fatalf("metaqtest: %v", err)
 	}
 	t.Cleanup(s.Close)
@@ -64,10 +64,10 @@ func Start(t TB, options ...Option) *Server {
 	return s
 }
 
-// configure returns a server that has no port yet.
+// configure returns a server with the options applied. The server has no port yet and is not started.
 func configure(t TB, options []Option) *Server {
 	s := &Server{t: t, disk: vfs.NewCrashableMem(), settings: map[string]string{
-		// A disk of memory has no past to keep, and nothing on it is worth waiting for.
+		// Syncing an in-memory disk is not worth waiting for. The long retention keeps messages when a test advances the clock.
 		"data": "/", "durability": "async", "segment-bytes": "16MiB", "retention-time": "87600h",
 	}}
 	s.log = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -77,41 +77,41 @@ func configure(t TB, options []Option) *Server {
 	return s
 }
 
-// Close stops the server for good and frees its port. It may be called more than once; a test need not call it.
+// Close stops the server permanently and frees its port. It may be called more than once; a test need not call it.
 func (s *Server) Close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stop()
-	s.gate.close()
+	s.port.close()
 }
 
 // Addr returns the host:port of the server, which is both name server and broker.
-func (s *Server) Addr() string { return s.gate.ln.Addr().String() }
+func (s *Server) Addr() string { return s.port.ln.Addr().String() }
 
-// start starts a server on the disk. REQUIRES: mu is held, nothing runs.
+// start starts the server on s.disk. REQUIRES: mu is held, and the server is not running.
 func (s *Server) start() {
 	s.t.Helper()
 	settings, err := server.Settings(s.settings)
 	if err != nil {
 		s.t.Fatalf("metaqtest: %v", err)
 	}
-	s.node, err = server.Open(server.Options{Settings: settings, Disk: s.disk, Listener: s.gate.open(), NoLoop: true, Now: s.clock.now, Log: s.log})
+	s.node, err = server.Open(server.Options{Settings: settings, Disk: s.disk, Listener: s.port.newListener(), NoLoop: true, Now: s.clock.now, Log: s.log})
 	if err != nil {
 		s.t.Fatalf("metaqtest: start: %v", err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.node.Run(ctx) }()
-	s.cease = func() error { cancel(); return <-ended }
+	s.stopRun = func() error { cancel(); return <-ended }
 }
 
-// stop stops what runs, if anything does. REQUIRES: mu is held.
+// stop stops the server if it is running. REQUIRES: mu is held.
 func (s *Server) stop() {
 	s.t.Helper()
 	if s.node == nil {
 		return
 	}
-	if err := s.cease(); err != nil {
+	if err := s.stopRun(); err != nil {
 		s.t.Errorf("metaqtest: the server has failed: %v", err)
 	}
 	if err := s.node.Close(); err != nil {
@@ -129,8 +129,8 @@ func (s *Server) Restart() {
 	s.start()
 }
 
-// Kill ends the server at once, as kill -9 does, and starts it again with the same address and data. Requests under way get no answer, and may
-// have been carried out or not.
+// Kill stops the server at once, as kill -9 does, and starts it again with the same address and data. Requests in flight get no response,
+// and may or may not have been executed.
 func (s *Server) Kill() {
 	s.t.Helper()
 	s.crash(100)
@@ -143,24 +143,24 @@ func (s *Server) CutPower() {
 	s.crash(0)
 }
 
-// crash continues with a disk that has only part of the unsynced data.
+// crash restarts the server on a copy of its disk that keeps the given percentage of the unsynced data.
 func (s *Server) crash(percent int) {
 	s.t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.gate.cut() // first: nobody may hear of what is not on the copy
-	after := crashed(s.disk, percent)
+	s.port.disconnect() // before copying, so that no client gets an acknowledgement for data that the copy lacks
+	after := diskAfterCrash(s.disk, percent)
 	s.stop()
 	s.disk = after
 	s.start()
 }
 
-// crashed is a copy of a disk with a part of what was not synced.
-func crashed(disk *vfs.MemFS, percent int) *vfs.MemFS {
+// diskAfterCrash returns a copy of a disk that keeps the given percentage of the unsynced data.
+func diskAfterCrash(disk *vfs.MemFS, percent int) *vfs.MemFS {
 	return disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rand.New(rand.NewPCG(1, 1))})
 }
 
-// broker is that of the server that runs now.
+// broker returns the broker of the running server.
 func (s *Server) broker() *broker.Broker {
 	s.mu.Lock()
 	defer s.mu.Unlock()

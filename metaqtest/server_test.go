@@ -27,8 +27,8 @@ func dial(t *testing.T, srv *metaqtest.Server) *remoting.Client {
 	return c
 }
 
-// sending is the request that sends a message.
-func sending(topic, body string, properties ...string) *protocol.Command {
+// sendRequest returns the request that sends a message.
+func sendRequest(topic, body string, properties ...string) *protocol.Command {
 	cmd := &protocol.Command{Code: protocol.ReqSendMessage, Version: protocol.ServerVersion, Body: []byte(body)}
 	var props []byte
 	for i := 0; i < len(properties); i += 2 {
@@ -42,21 +42,21 @@ func sending(topic, body string, properties ...string) *protocol.Command {
 	return cmd
 }
 
-// try sends a message and gives the answer.
-func try(t *testing.T, c *remoting.Client, topic, body string, properties ...string) (*protocol.Command, error) {
+// trySend sends a message and returns the response.
+func trySend(t *testing.T, c *remoting.Client, topic, body string, properties ...string) (*protocol.Command, error) {
 	t.Helper()
-	return c.Call(context.Background(), sending(topic, body, properties...))
+	return c.Call(context.Background(), sendRequest(topic, body, properties...))
 }
 
 // send sends a message that must be stored.
 func send(t *testing.T, c *remoting.Client, topic, body string, properties ...string) {
 	t.Helper()
-	a, err := try(t, c, topic, body, properties...)
+	a, err := trySend(t, c, topic, body, properties...)
 	require.NoError(t, err)
 	require.Equal(t, protocol.RespSuccess, int(a.Code), a.Remark)
 }
 
-// bodies are those of what a topic holds.
+// bodies returns the bodies of a topic's messages.
 func bodies(srv *metaqtest.Server, topic string) (out []string) {
 	for _, m := range srv.Messages(topic) {
 		out = append(out, string(m.Body))
@@ -70,7 +70,7 @@ func TestMessages(t *testing.T) {
 	require.Empty(t, srv.Messages("orders"))
 	require.Empty(t, srv.Messages("none"))
 	c := dial(t, srv)
-	for i := range 1200 { // more than one look
+	for i := range 1200 { // more than Messages reads in one page
 		send(t, c, "orders", fmt.Sprint(i), message.PropertyTags, "new", message.PropertyUniqueKey, "K", "colour", "red")
 	}
 	got := srv.Messages("orders")
@@ -138,8 +138,8 @@ func TestConnections(t *testing.T) {
 	srv.RefuseConnections(true)
 	send(t, c, "orders", "1")
 	other, err := remoting.Dial(t.Context(), srv.Addr(), remoting.ClientOptions{Timeout: time.Minute})
-	if err == nil { // it is reset right after it was made
-		_, err = try(t, other, "orders", "2")
+	if err == nil { // the dial may succeed before the connection is reset
+		_, err = trySend(t, other, "orders", "2")
 		other.Close()
 		<-other.Done()
 	}
@@ -165,20 +165,20 @@ func TestManyServers(t *testing.T) {
 // BenchmarkStart starts and stops a server.
 func BenchmarkStart(b *testing.B) {
 	for b.Loop() {
-		cycle(b)
+		startAndStop(b)
 	}
 }
 
-// A cleaner is a test with an end of its own.
-type cleaner struct {
+// A cleanupRecorder is a TB that collects cleanup functions, so that the caller can run them before the test ends.
+type cleanupRecorder struct {
 	metaqtest.TB
 	cleanups []func()
 }
 
-func (c *cleaner) Cleanup(f func()) { c.cleanups = append(c.cleanups, f) }
+func (c *cleanupRecorder) Cleanup(f func()) { c.cleanups = append(c.cleanups, f) }
 
-func cycle(tb testing.TB) {
-	c := &cleaner{TB: tb}
+func startAndStop(tb testing.TB) {
+	c := &cleanupRecorder{TB: tb}
 	metaqtest.Start(c)
 	for _, f := range slices.Backward(c.cleanups) {
 		f()

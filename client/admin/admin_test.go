@@ -24,7 +24,7 @@ func TestConnect(t *testing.T) {
 	_, s := connected(t, nil)
 	c, err := Connect(t.Context(), "127.0.0.1:1;"+s.addr, Options{})
 	require.NoError(t, err)
-	require.Equal(t, s.addr, c.server)
+	require.Equal(t, s.addr, c.currentServer)
 	require.NoError(t, c.Close())
 	_, err = c.Brokers(t.Context())
 	require.Error(t, err)
@@ -231,7 +231,7 @@ func TestSend(t *testing.T) {
 	require.Equal(t, int64(1), sent[0].Offset)
 	require.Equal(t, "7F000002000051AF0000000000003F29", sent[0].OffsetID)
 	request := s.requests(protocol.ReqSendMessageV2)[0]
-	require.Equal(t, "color=red;KEYS=k1 k2;UNIQ_KEY="+sent[0].ID+";WAIT=true;TAGS=TagA;", shown([]byte(field(request, "i"))))
+	require.Equal(t, "color=red;KEYS=k1 k2;UNIQ_KEY="+sent[0].ID+";WAIT=true;TAGS=TagA;", printableProperties([]byte(field(request, "i"))))
 	require.Equal(t, "hello", string(request.Body))
 	require.Equal(t, "3 TBW102 broker-a", field(request, "e")+" "+field(request, "c")+" "+field(request, "n"))
 

@@ -8,26 +8,27 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// allShards adds to a header that the request is for all shards of a MetaQ cluster.
-type allShards struct{ header }
+// allShardsHeader wraps a header, and marks the request as applying to all shards of a MetaQ cluster.
+type allShardsHeader struct{ header }
 
-func (h allShards) Encode(e *protocol.Ext) {
+func (h allShardsHeader) Encode(e *protocol.Ext) {
 	h.header.Encode(e)
 	e.Set(protocol.FieldShard, protocol.AllShards)
 }
 
-// change sends a request to some brokers. If whole is set, the shards of a MetaQ cluster get it once, as one change for all of them.
-func (c *Client) change(ctx context.Context, what string, brokers []Broker, whole bool, code int32, h header, body []byte) error {
+// applyChange sends a modifying request to each of the brokers. If allShards is set, the shards of a MetaQ cluster instead get one request
+// that changes all of them.
+func (c *Client) applyChange(ctx context.Context, what string, brokers []Broker, allShards bool, code int32, h header, body []byte) error {
 	clusterDone := false
 	for _, b := range brokers {
-		own := h
-		if _, shard := c.locate(b.Addr); shard && whole {
+		brokerHeader := h
+		if _, shard := c.locate(b.Addr); shard && allShards {
 			if clusterDone {
 				continue
 			}
-			own, clusterDone = allShards{h}, true
+			brokerHeader, clusterDone = allShardsHeader{h}, true
 		}
-		answer, err := c.call(ctx, b.Addr, code, own, body)
+		answer, err := c.call(ctx, b.Addr, code, brokerHeader, body)
 		if err != nil {
 			return fmt.Errorf("%s on %s: %w", what, b.Name, err)
 		}
@@ -43,7 +44,7 @@ func (c *Client) reportNotice(answer *protocol.Command) {
 	}
 }
 
-// Shards lists those of the brokers that are shards of a MetaQ cluster. It is empty for a single server and for Apache RocketMQ.
+// Shards lists the brokers that are shards of a MetaQ cluster. The list is empty for a single server and for Apache RocketMQ.
 func (c *Client) Shards(ctx context.Context) ([]Broker, error) {
 	brokers, err := c.Brokers(ctx)
 	return slices.DeleteFunc(slices.Clone(brokers), func(b Broker) bool { _, shard := c.locate(b.Addr); return !shard }), err

@@ -33,10 +33,10 @@ type Options struct {
 	EnforceKey bool
 	// Token is a MetaQ session token or API token, used instead of an access key.
 	Token string
-	// Namespace, is an optional prefix that is added to topic and group names in requests, and removed in results. Lists omit names outside
+	// Namespace is an optional prefix that is added to topic and group names in requests, and removed in results. Lists omit names outside
 	// the namespace, except for system topics and groups. Totals cover all namespaces.
 	Namespace string
-	// Note, is an optional callback for the notice that a MetaQ cluster returns when a change requested of one shard also affects others.
+	// Note is an optional callback for the notice that a MetaQ cluster returns when a change requested of one shard also affects others.
 	Note func(text string)
 }
 
@@ -45,15 +45,15 @@ type Client struct {
 	servers []string
 	o       Options
 	ns      namespace.Name
-	access  protocol.Credentials
+	creds   protocol.Credentials
 
-	mu      sync.Mutex
-	conns   map[string]*remoting.Client
-	retired map[string]*remoting.Client // by address, the last one that was silent
-	server  string                      // of servers, the one that is asked
-	brokers []Broker                    // once they are known, unless some are replicated
-	names   map[string]string           // of replicated brokers, by each address at which they were seen
-	leaders map[string]string           // their last addresses, by name
+	mu            sync.Mutex
+	conns         map[string]*remoting.Client
+	retired       map[string]*remoting.Client // by address, the last connection that timed out; see retire
+	currentServer string                      // the entry of servers that is currently used as the name server
+	brokers       []Broker // cached broker list; nil before the first fetch, or if any broker is replicated
+	brokerNames   map[string]string           // names of replicated brokers, by every address at which they were seen
+	leaderAddrs   map[string]string           // last known leader address of each replicated broker, by name
 }
 
 // Connect connects to a name server or a broker. servers is one host:port, or several separated by semicolons; the first that responds is
@@ -62,12 +62,12 @@ func Connect(ctx context.Context, servers string, o Options) (*Client, error) {
 	if o.Timeout <= 0 {
 		o.Timeout = 5 * time.Second
 	}
-	c := &Client{o: o, access: protocol.Credentials{AccessKey: o.AccessKey, SecretKey: o.SecretKey, SecurityToken: o.Token}, conns: map[string]*remoting.Client{}}
+	c := &Client{o: o, creds: protocol.Credentials{AccessKey: o.AccessKey, SecretKey: o.SecretKey, SecurityToken: o.Token}, conns: map[string]*remoting.Client{}}
 	switch {
 	case o.AccessKey != "" && o.Token != "":
 		return nil, errors.New("AccessKey and Token are two credentials: set one of them")
 	case o.AccessKey != "" && o.EnforceKey:
-		c.access.SecurityToken = protocol.EnforceKey
+		c.creds.SecurityToken = protocol.EnforceKey
 	}
 	c.ns, servers = namespace.Name(o.Namespace), cmp.Or(servers, os.Getenv("NAMESRV_ADDR"))
 	for server := range strings.FieldsFuncSeq(servers, func(r rune) bool { return r == ';' || r == ',' || r == ' ' }) {
@@ -75,10 +75,10 @@ func Connect(ctx context.Context, servers string, o Options) (*Client, error) {
 			c.servers = append(c.servers, server)
 		}
 	}
-	c.names, c.leaders, c.retired = map[string]string{}, map[string]string{}, map[string]*remoting.Client{}
+	c.brokerNames, c.leaderAddrs, c.retired = map[string]string{}, map[string]string{}, map[string]*remoting.Client{}
 	var problems []error
 	for _, server := range c.servers {
-		c.server = server
+		c.currentServer = server
 		_, err := c.conn(ctx, server)
 		if err == nil {
 			return c, nil
@@ -95,13 +95,13 @@ func Connect(ctx context.Context, servers string, o Options) (*Client, error) {
 func (c *Client) SetCredentials(accessKey, secretKey string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.access.AccessKey, c.access.SecretKey = accessKey, secretKey
+	c.creds.AccessKey, c.creds.SecretKey = accessKey, secretKey
 }
 
 func (c *Client) credentials() protocol.Credentials {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.access
+	return c.creds
 }
 
 // Close closes all connections.
@@ -111,18 +111,20 @@ func (c *Client) Close() error {
 	c.conns, c.retired = nil, nil
 	c.mu.Unlock()
 	for _, conn := range conns {
-		hangUp(conn)
+		closeAndWait(conn)
 	}
 	return nil
 }
 
-func hangUp(conn *remoting.Client) {
-	_ = conn.Close() // it has no error to give
+// closeAndWait closes a connection and waits until it has shut down.
+func closeAndWait(conn *remoting.Client) {
+	_ = conn.Close() // Close never fails
 	<-conn.Done()
 }
 
-// retire has the next request to a silent server dial again, because its name may stand for another machine by now. TCP needs minutes to notice that a
-// machine is gone. Other requests may still get their answers, so the connection stays open until the next one is silent too.
+// retire stops using the connection to addr after a timeout, so that the next request dials again. The host name may resolve to another
+// machine by now, and TCP needs minutes to notice a dead peer. Other requests may still get their responses, so the retired connection is
+// closed only when its successor is retired too.
 func (c *Client) retire(addr string) {
 	c.mu.Lock()
 	silent, older := c.conns[addr], c.retired[addr]
@@ -132,28 +134,28 @@ func (c *Client) retire(addr string) {
 	}
 	c.mu.Unlock()
 	if silent != nil && older != nil {
-		hangUp(older)
+		closeAndWait(older)
 	}
 }
 
-// conn returns the connection to a server. Nobody else waits while it is made.
+// conn returns the connection to a server, and dials if there is none. It does not hold the lock while dialing.
 func (c *Client) conn(ctx context.Context, addr string) (*remoting.Client, error) {
-	if known, err := c.keep(addr, nil); known != nil || err != nil {
+	if known, err := c.loadOrStoreConn(addr, nil); known != nil || err != nil {
 		return known, err
 	}
-	made, err := remoting.Dial(ctx, addr, remoting.ClientOptions{Timeout: c.o.Timeout, MaxFrame: maxFrame, TLS: c.o.TLS, Dial: c.o.Dial})
+	dialed, err := remoting.Dial(ctx, addr, remoting.ClientOptions{Timeout: c.o.Timeout, MaxFrame: maxFrame, TLS: c.o.TLS, Dial: c.o.Dial})
 	if err != nil {
 		return nil, err
 	}
-	kept, err := c.keep(addr, made)
-	if kept != made {
-		hangUp(made)
+	kept, err := c.loadOrStoreConn(addr, dialed)
+	if kept != dialed {
+		closeAndWait(dialed)
 	}
 	return kept, err
 }
 
-// keep returns the open connection to a server. If there is none, it stores made as the new one, unless made is nil.
-func (c *Client) keep(addr string, made *remoting.Client) (*remoting.Client, error) {
+// loadOrStoreConn returns the open connection to a server. If there is none, it stores and returns dialed, which may be nil.
+func (c *Client) loadOrStoreConn(addr string, dialed *remoting.Client) (*remoting.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch known := c.conns[addr]; {
@@ -161,55 +163,56 @@ func (c *Client) keep(addr string, made *remoting.Client) (*remoting.Client, err
 		return nil, remoting.ErrClosed
 	case known != nil && known.Err() == nil:
 		return known, nil
-	case made != nil:
-		c.conns[addr] = made
+	case dialed != nil:
+		c.conns[addr] = dialed
 	}
-	return made, nil
+	return dialed, nil
 }
 
-// maxFrame bounds answers: pulls may ask for much.
+// maxFrame is the size limit of a response. It is large because a pull may ask for many messages.
 const maxFrame = 64 << 20
 
 // header is a typed request header.
 type header interface{ Encode(e *protocol.Ext) }
 
-// noHeader is that of requests without one.
+// noHeader is the header of requests that have no header fields.
 type noHeader struct{}
 
 func (noHeader) Encode(*protocol.Ext) {}
 
-// call asks a server. An answer other than SUCCESS, or one of the codes that are also right, is an *Error.
-func (c *Client) call(ctx context.Context, addr string, code int32, h header, body []byte, right ...int32) (*protocol.Command, error) {
-	return c.callFor(ctx, c.o.Timeout, addr, code, h, body, right...)
+// call sends a request and returns the response. A response code other than SUCCESS or one of acceptedCodes is returned as an *Error.
+func (c *Client) call(ctx context.Context, addr string, code int32, h header, body []byte, acceptedCodes ...int32) (*protocol.Command, error) {
+	return c.callWithTimeout(ctx, c.o.Timeout, addr, code, h, body, acceptedCodes...)
 }
 
-// callFor is call with a time to wait.
-func (c *Client) callFor(
-	ctx context.Context, timeout time.Duration, addr string, code int32, h header, body []byte, right ...int32,
+// callWithTimeout is like call, with the given timeout for each attempt.
+func (c *Client) callWithTimeout(
+	ctx context.Context, timeout time.Duration, addr string, code int32, h header, body []byte, acceptedCodes ...int32,
 ) (answer *protocol.Command, err error) {
-	if !repeatable(code) {
-		if addr, err = c.proven(ctx, addr); err != nil {
+	if !isIdempotent(code) {
+		if addr, err = c.confirmLeader(ctx, addr); err != nil {
 			return nil, err
 		}
-		return c.callOnce(ctx, timeout, addr, code, h, body, right...)
+		return c.callOnce(ctx, timeout, addr, code, h, body, acceptedCodes...)
 	}
-	doubt := false // an attempt that failed may have been served
-	err = c.follow(ctx, addr, func(addr string) error {
+	maybeExecuted := false // true once a failed attempt may have been executed by the server
+	err = c.withFailover(ctx, addr, func(addr string) error {
 		if _, err := c.conn(ctx, addr); err != nil {
 			return err
 		}
-		answer, err = c.callOnce(ctx, timeout, addr, code, h, body, right...)
-		if doubt && doneBefore(code, answer, err) {
+		answer, err = c.callOnce(ctx, timeout, addr, code, h, body, acceptedCodes...)
+		if maybeExecuted && alreadyExecuted(code, answer, err) {
 			answer, err = new(protocol.Command), nil
 		}
-		doubt = doubt || detailOf(err) != protocol.DetailNoLeader
+		maybeExecuted = maybeExecuted || detailOf(err) != protocol.DetailNoLeader
 		return err
 	})
 	return answer, err
 }
 
+// callOnce sends a request to exactly the given address, without retries or failover.
 func (c *Client) callOnce(
-	ctx context.Context, timeout time.Duration, addr string, code int32, h header, body []byte, right ...int32,
+	ctx context.Context, timeout time.Duration, addr string, code int32, h header, body []byte, acceptedCodes ...int32,
 ) (*protocol.Command, error) {
 	conn, err := c.conn(ctx, addr)
 	if err != nil {
@@ -218,35 +221,35 @@ func (c *Client) callOnce(
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answer, err := conn.Call(ctx, c.command(code, h, body))
-	if err := checkAnswer(addr, code, answer, err, right); err != nil {
+	if err := checkAnswer(addr, code, answer, err, acceptedCodes); err != nil {
 		return nil, err
 	}
 	return answer, nil
 }
 
-// command makes a signed request.
+// command builds a signed request, with the namespace added to its topic and group names.
 func (c *Client) command(code int32, h header, body []byte) *protocol.Command {
 	cmd := &protocol.Command{Code: code, Language: protocol.LanguageGo, Version: protocol.ServerVersion, Flag: protocol.FlagLargeProperties, Body: body}
 	h.Encode(&cmd.Ext)
-	c.qualify(&cmd.Ext)
+	c.addNamespace(&cmd.Ext)
 	access := c.credentials()
 	access.Sign(cmd)
 	return cmd
 }
 
-// checkAnswer returns the error of a call, or an *Error if the answer is neither SUCCESS nor one of the codes that are also right.
-func checkAnswer(addr string, code int32, answer *protocol.Command, err error, right []int32) error {
+// checkAnswer returns the error of a call, or an *Error if the response code is neither SUCCESS nor one of acceptedCodes.
+func checkAnswer(addr string, code int32, answer *protocol.Command, err error, acceptedCodes []int32) error {
 	if err != nil {
 		return fmt.Errorf("ask %s for %s: %w", addr, protocol.ReqName(code), err)
 	}
-	if answer.Code == protocol.RespSuccess || slices.Contains(right, answer.Code) {
+	if answer.Code == protocol.RespSuccess || slices.Contains(acceptedCodes, answer.Code) {
 		return nil
 	}
 	return &Error{Request: code, Server: addr, Code: answer.Code, Remark: strings.Join(strings.Fields(answer.Remark), " "), detail: answer.Detail()}
 }
 
-// callInto is call for an answer whose body is JSON.
-func (c *Client) callInto(ctx context.Context, addr string, code int32, h header, into any) error {
+// callJSON is like call, and decodes the response's JSON body into the value that into points to.
+func (c *Client) callJSON(ctx context.Context, addr string, code int32, h header, into any) error {
 	answer, err := c.call(ctx, addr, code, h, nil)
 	if err != nil {
 		return err
@@ -254,6 +257,6 @@ func (c *Client) callInto(ctx context.Context, addr string, code int32, h header
 	if err := protocol.ParseJSON(answer.Body, into); err != nil {
 		return fmt.Errorf("read answer of %s to %s: %w", addr, protocol.ReqName(code), err)
 	}
-	c.learn(answer.Replicated(), into)
+	c.recordLeaders(answer.Replicated(), into)
 	return nil
 }

@@ -30,7 +30,7 @@ type RunningQueue struct {
 	Locked       bool  `json:"locked"`
 }
 
-// processQueue is what a client tells of a queue.
+// processQueue is the state of one queue as a consumer reports it (RocketMQ's ProcessQueueInfo).
 type processQueue struct {
 	CachedMsgCount       int64 `json:"cachedMsgCount"`
 	CommitOffset         int64 `json:"commitOffset"`
@@ -65,7 +65,7 @@ func (c *Client) Running(ctx context.Context, group, clientID string, stacks boo
 	return r, nil
 }
 
-// askMember asks for a member by each broker until one of them has it.
+// askMember requests a group member's runtime state through each broker in order, until one succeeds.
 func (c *Client) askMember(ctx context.Context, group, clientID string, stacks bool) (info protocol.ConsumerRunningInfo, err error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -74,8 +74,8 @@ func (c *Client) askMember(ctx context.Context, group, clientID string, stacks b
 	h := &protocol.GetConsumerRunningInfoRequest{ConsumerGroup: group, ClientId: clientID, JstackEnable: stacks}
 	for _, b := range brokers {
 		var answer *protocol.Command
-		if answer, err = c.callFor(ctx, relayTime(c), b.Addr, protocol.ReqGetConsumerRunningInfo, h, nil); err != nil {
-			if answered(err, protocol.RespConsumeMsgTimeout) { // it would be as silent through the others
+		if answer, err = c.callWithTimeout(ctx, relayTimeout(c), b.Addr, protocol.ReqGetConsumerRunningInfo, h, nil); err != nil {
+			if hasResponseCode(err, protocol.RespConsumeMsgTimeout) { // the member would time out through the other brokers too
 				break
 			}
 			continue
@@ -108,9 +108,9 @@ func (c *Client) ConsumeNow(ctx context.Context, group, clientID, id string) (Co
 		return Consumed{}, err
 	}
 	if !slices.ContainsFunc(brokers, func(b Broker) bool { return b.Addr == addr }) && len(brokers) == 1 {
-		addr = brokers[0].Addr // it calls itself otherwise, for other clients
+		addr = brokers[0].Addr // the only broker advertises a different address to other clients
 	}
-	answer, err := c.callFor(ctx, relayTime(c), addr, protocol.ReqConsumeMessageDirectly, &protocol.ConsumeMessageDirectlyRequest{
+	answer, err := c.callWithTimeout(ctx, relayTimeout(c), addr, protocol.ReqConsumeMessageDirectly, &protocol.ConsumeMessageDirectlyRequest{
 		ConsumerGroup: group, ClientId: clientID, MsgId: id,
 	}, nil)
 	if err != nil {
@@ -123,14 +123,14 @@ func (c *Client) ConsumeNow(ctx context.Context, group, clientID, id string) (Co
 	return Consumed{Result: body.ConsumeResult, Remark: body.Remark, Took: body.SpentTimeMills}, nil
 }
 
-// relayTime is how long to wait for the answer of a client behind a broker, which itself waits 10 s.
-func relayTime(c *Client) time.Duration { return c.o.Timeout + 10*time.Second }
+// relayTimeout returns the timeout for a request that a broker relays to a client. The broker itself waits up to 10 s for the client.
+func relayTimeout(c *Client) time.Duration { return c.o.Timeout + 10*time.Second }
 
-// Producer is a producer that is connected.
+// Producer is a connected producer.
 type Producer struct {
 	Group string `json:"group"`
 	Member
-	Seen int64 `json:"seen"` // the last heartbeat, ms since 1970
+	Seen int64 `json:"seen"` // time of the last heartbeat, in ms since 1970
 }
 
 // Producers lists the connected producers of all groups.
@@ -143,7 +143,7 @@ func (c *Client) Producers(ctx context.Context) ([]Producer, error) {
 	found := map[key]*Producer{}
 	for _, b := range brokers {
 		var body protocol.ProducerTableInfo
-		if err := c.callInto(ctx, b.Addr, protocol.ReqGetAllProducerInfo, noHeader{}, &body); err != nil {
+		if err := c.callJSON(ctx, b.Addr, protocol.ReqGetAllProducerInfo, noHeader{}, &body); err != nil {
 			return nil, err
 		}
 		for group, list := range body.Data {

@@ -10,7 +10,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Bits of a permission.
+// Permission bits of a topic.
 const (
 	PermWrite = 2
 	PermRead  = 4
@@ -32,10 +32,10 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 		return known, nil
 	}
 	var info protocol.ClusterInfo
-	err := c.callInto(ctx, anyServer, protocol.ReqGetBrokerClusterInfo, noHeader{}, &info)
+	err := c.callJSON(ctx, anyNameServer, protocol.ReqGetBrokerClusterInfo, noHeader{}, &info)
 	switch {
-	case answered(err, protocol.RespRequestCodeNotSupported):
-		self, err := c.self(ctx)
+	case hasResponseCode(err, protocol.RespRequestCodeNotSupported):
+		self, err := c.standaloneBroker(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +44,7 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 		return nil, err
 	}
 	for name, b := range info.BrokerAddrTable {
-		if addr := master(b.BrokerAddrs); addr != "" {
+		if addr := masterAddr(b.BrokerAddrs); addr != "" {
 			known = append(known, Broker{Cluster: b.Cluster, Name: cmp.Or(b.BrokerName, name), Addr: addr})
 		}
 	}
@@ -53,15 +53,15 @@ func (c *Client) Brokers(ctx context.Context) ([]Broker, error) {
 	}
 	slices.SortFunc(known, func(a, b Broker) int { return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Name, b.Name)) })
 	c.mu.Lock()
-	if len(c.leaders) == 0 {
+	if len(c.leaderAddrs) == 0 {
 		c.brokers = known
 	}
 	c.mu.Unlock()
 	return known, nil
 }
 
-// master is the address of id 0, or of the lowest id there is.
-func master(addrs map[int64]string) string {
+// masterAddr returns the address with the lowest broker ID, which is the master (ID 0) if there is one.
+func masterAddr(addrs map[int64]string) string {
 	lowest := int64(-1)
 	for id := range addrs {
 		if lowest < 0 || id < lowest {
@@ -71,8 +71,8 @@ func master(addrs map[int64]string) string {
 	return addrs[lowest]
 }
 
-// self describes a server that is a broker, but no name server.
-func (c *Client) self(ctx context.Context) (Broker, error) {
+// standaloneBroker describes the connected server, for the case that it is a broker and not a name server.
+func (c *Client) standaloneBroker(ctx context.Context) (Broker, error) {
 	config, err := c.Config(ctx, c.nameServer())
 	if err != nil {
 		return Broker{}, err
@@ -109,9 +109,9 @@ func compareQueues(a, b Queue) int {
 // Route returns the route of a topic. Errors: ErrNotThere.
 func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 	var data protocol.TopicRouteData
-	err := c.callInto(ctx, anyServer, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
-	if answered(err, protocol.RespRequestCodeNotSupported) {
-		return c.ownRoute(ctx, topic)
+	err := c.callJSON(ctx, anyNameServer, protocol.ReqGetRouteinfoByTopic, &protocol.GetRouteinfoRequest{Topic: []byte(topic)}, &data)
+	if hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
+		return c.standaloneRoute(ctx, topic)
 	}
 	if err != nil {
 		return Route{}, err
@@ -119,7 +119,7 @@ func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 	r := Route{Topic: topic}
 	for _, q := range data.QueueDatas {
 		for _, b := range data.BrokerDatas {
-			if addr := master(b.BrokerAddrs); b.BrokerName == q.BrokerName && addr != "" {
+			if addr := masterAddr(b.BrokerAddrs); b.BrokerName == q.BrokerName && addr != "" {
 				r.Brokers = append(r.Brokers, RouteBroker{
 					Broker:     Broker{Cluster: b.Cluster, Name: b.BrokerName, Addr: addr},
 					ReadQueues: q.ReadQueueNums, WriteQueues: q.WriteQueueNums, Perm: q.Perm,
@@ -131,8 +131,8 @@ func (c *Client) Route(ctx context.Context, topic string) (Route, error) {
 	return r, nil
 }
 
-// ownRoute is the route of a server that is a broker and nothing else.
-func (c *Client) ownRoute(ctx context.Context, topic string) (Route, error) {
+// standaloneRoute builds a topic's route from its configuration, for the case that the connected server is not a name server.
+func (c *Client) standaloneRoute(ctx context.Context, topic string) (Route, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
 		return Route{}, err
@@ -177,7 +177,7 @@ func (r Route) appendQueues(dst []Queue, b RouteBroker, n int32) []Queue {
 // Errors: ErrNotThere if there is no template either.
 func (c *Client) SendRoute(ctx context.Context, topic string) (r Route, fresh bool, err error) {
 	r, err = c.Route(ctx, topic)
-	if !answered(err, protocol.RespTopicNotExist) {
+	if !hasResponseCode(err, protocol.RespTopicNotExist) {
 		return r, false, err
 	}
 	template, templateErr := c.Route(ctx, message.TopicAutoCreate)
@@ -193,5 +193,5 @@ func (c *Client) SendRoute(ctx context.Context, topic string) (r Route, fresh bo
 	return template, true, nil
 }
 
-// defaultTopicQueues is how many queues clients ask for when their first message makes a topic.
+// defaultTopicQueues is the number of queues that clients request when their first send creates a topic.
 const defaultTopicQueues = 4

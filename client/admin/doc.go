@@ -6,7 +6,7 @@
 //
 // An error response is returned as an [*Error], which has RocketMQ's response code and the server's remark.
 //
-// The classic protocol cannot list open transactions, so that request uses HTTP, which MetaQ serves on the same ports.
+// The classic protocol cannot list open transactions or delayed messages, so those requests use HTTP, which MetaQ serves on the same ports.
 //
 // A Client keeps only connections and prints nothing. It sends no heartbeats unless [Client.Heartbeat] is called, so the server sees it as
 // neither a producer nor a consumer, and no group rebalances because of it.

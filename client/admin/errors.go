@@ -18,7 +18,7 @@ type Error struct {
 	Code    int32  // response code
 	Remark  string // the server's error text
 
-	detail string // see protocol.FieldDetail
+	detail string // distinguishes errors that have the same code; see protocol.FieldDetail
 }
 
 // Error returns the name and number of the response code, and the remark.
@@ -35,8 +35,8 @@ func (e *Error) Is(target error) bool {
 	return target == ErrNotThere && (e.Code == protocol.RespTopicNotExist || e.Code == protocol.RespSubscriptionGroupNotExist)
 }
 
-// answered reports whether err is an answer with one of the codes.
-func answered(err error, codes ...int32) bool {
+// hasResponseCode reports whether err is an error response with one of the codes.
+func hasResponseCode(err error, codes ...int32) bool {
 	e, ok := errors.AsType[*Error](err)
 	return ok && slices.Contains(codes, e.Code)
 }

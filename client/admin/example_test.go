@@ -10,14 +10,14 @@ import (
 	"github.com/metaqio/metaq/metaqtest"
 )
 
-// check stands for what a program does with its errors.
+// check is a placeholder for the application's error handling.
 func check(err error) {
 	if err != nil {
 		log.Panic(err)
 	}
 }
 
-// A topic of our servers that stores each message once.
+// Create a MetaQ topic that deduplicates messages by their unique key.
 func Example() {
 	srv := metaqtest.New()
 	defer srv.Close()
@@ -38,7 +38,7 @@ func Example() {
 	// Output: broker-a 8 map[dedup:unique-key]
 }
 
-// A group is to read a topic again from the beginning. The plan says what that means; nothing has happened until it is applied.
+// Reset a group to the beginning of a topic. The plan shows the effect, and nothing changes until the plan is applied.
 func ExampleClient_PlanReset() {
 	server := metaqtest.New()
 	defer server.Close()
@@ -62,7 +62,7 @@ func ExampleClient_PlanReset() {
 	// from 3 to 0 replays 3
 }
 
-// Messages are found by what the producer has given them as keys.
+// Find messages by a key that the producer has set.
 func ExampleClient_ByKey() {
 	server := metaqtest.New()
 	defer server.Close()
@@ -82,7 +82,7 @@ func ExampleClient_ByKey() {
 	// Output: order-7
 }
 
-// What waits for its time can be seen, and need not come.
+// List the delayed messages, and cancel one before it is due.
 func ExampleClient_RecallTimer() {
 	server := metaqtest.New()
 	defer server.Close()

@@ -11,23 +11,23 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// anyServer stands for the address of whichever name server answers.
-const anyServer = "the name server"
+// anyNameServer is a placeholder address that resolves to the name server currently in use.
+const anyNameServer = "the name server"
 
 const (
-	// failoverTimeouts is for how many timeouts after its first failure a request follows a change of leaders.
+	// failoverTimeouts is how long a request keeps retrying after its first failure, in multiples of Options.Timeout.
 	failoverTimeouts = 4
-	// failoverPause is between its attempts.
+	// failoverPause is the pause between two attempts of a request.
 	failoverPause = 100 * time.Millisecond
 )
 
-// follow calls ask with a server's current address, and retries while another node may take over from that server.
-func (c *Client) follow(ctx context.Context, addr string, ask func(addr string) error) error {
+// withFailover calls ask with a server's current address, and retries while another node may take over from that server.
+func (c *Client) withFailover(ctx context.Context, addr string, ask func(addr string) error) error {
 	var first time.Time
 	for tries := 1; ; tries++ {
 		at, replicated := c.locate(addr)
 		err := ask(at)
-		if ctx.Err() != nil || !c.away(err) {
+		if ctx.Err() != nil || !c.isUnavailable(err) {
 			return err
 		}
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -36,16 +36,17 @@ func (c *Client) follow(ctx context.Context, addr string, ask func(addr string) 
 		if tries == 1 {
 			first = time.Now()
 		}
-		var patience time.Duration
+		var retryWindow time.Duration
 		if replicated {
-			patience = failoverTimeouts * c.o.Timeout
-		} else if detailOf(err) == protocol.DetailNoLeader { // a minority partition says this soon after a client connects
-			patience = c.o.Timeout
+			retryWindow = failoverTimeouts * c.o.Timeout
+			// A node in a minority partition can refuse a new client before the client has learned that the brokers are replicated.
+		} else if detailOf(err) == protocol.DetailNoLeader {
+			retryWindow = c.o.Timeout
 		}
-		if addr == anyServer || replicated {
-			c.passOver(at)
+		if addr == anyNameServer || replicated {
+			c.rotateNameServer(at)
 		}
-		if untried := addr == anyServer && tries < len(c.servers); !untried && time.Since(first) >= patience {
+		if untried := addr == anyNameServer && tries < len(c.servers); !untried && time.Since(first) >= retryWindow {
 			return err
 		}
 		select {
@@ -53,21 +54,22 @@ func (c *Client) follow(ctx context.Context, addr string, ask func(addr string) 
 		case <-ctx.Done():
 			return errors.Join(ctx.Err(), err)
 		}
-		if addr != anyServer {
-			_, _ = c.Brokers(ctx) // without an answer it stays where it was
+		if addr != anyNameServer {
+			_, _ = c.Brokers(ctx) // refreshes the leaders' addresses; after an error, the old ones are used
 		}
 	}
 }
 
-// proven is the address for a request that must not be repeated: a replicated broker has just answered there.
-func (c *Client) proven(ctx context.Context, addr string) (string, error) {
+// confirmLeader returns the address for a request that must not be repeated. For a replicated broker, it first probes with a harmless
+// request until a leader responds.
+func (c *Client) confirmLeader(ctx context.Context, addr string) (string, error) {
 	if _, replicated := c.locate(addr); !replicated {
 		return addr, nil
 	}
-	err := c.follow(ctx, addr, func(at string) error {
+	err := c.withFailover(ctx, addr, func(at string) error {
 		addr = at
 		_, err := c.callOnce(ctx, c.o.Timeout, at, protocol.ReqGetMaxOffset, &protocol.GetMaxOffsetRequest{Topic: []byte(message.TopicAutoCreate)}, nil)
-		if c.away(err) {
+		if c.isUnavailable(err) {
 			return err
 		}
 		return nil
@@ -75,35 +77,35 @@ func (c *Client) proven(ctx context.Context, addr string) (string, error) {
 	return addr, err
 }
 
-// locate tells where the server is now that once had an address, and whether it is one of a cluster.
+// locate returns the current address of the server once seen at addr, and whether that server belongs to a replicated cluster.
 func (c *Client) locate(addr string) (at string, replicated bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if addr == anyServer {
-		return c.server, len(c.leaders) > 0
+	if addr == anyNameServer {
+		return c.currentServer, len(c.leaderAddrs) > 0
 	}
-	if name, ok := c.names[addr]; ok {
-		return c.leaders[name], true
+	if name, ok := c.brokerNames[addr]; ok {
+		return c.leaderAddrs[name], true
 	}
 	return addr, false
 }
 
 func (c *Client) nameServer() string {
-	at, _ := c.locate(anyServer)
+	at, _ := c.locate(anyNameServer)
 	return at
 }
 
-// passOver has the next name server asked, if the present one has failed.
-func (c *Client) passOver(failed string) {
+// rotateNameServer switches to the next name server, if the current one is the one that failed.
+func (c *Client) rotateNameServer(failed string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.server == failed {
-		c.server = c.servers[(slices.Index(c.servers, failed)+1)%len(c.servers)]
+	if c.currentServer == failed {
+		c.currentServer = c.servers[(slices.Index(c.servers, failed)+1)%len(c.servers)]
 	}
 }
 
-// learn records the addresses of replicated brokers from the body of a name server's response.
-func (c *Client) learn(replicated []string, body any) {
+// recordLeaders records the addresses of replicated brokers from the body of a name server's response.
+func (c *Client) recordLeaders(replicated []string, body any) {
 	var brokers []protocol.BrokerData
 	switch body := body.(type) {
 	case *protocol.TopicRouteData:
@@ -114,14 +116,15 @@ func (c *Client) learn(replicated []string, body any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, b := range brokers {
-		if addr := master(b.BrokerAddrs); addr != "" && (slices.Contains(replicated, b.BrokerName) || c.leaders[b.BrokerName] != "") {
-			c.names[addr], c.leaders[b.BrokerName], c.brokers = b.BrokerName, addr, nil
+		if addr := masterAddr(b.BrokerAddrs); addr != "" && (slices.Contains(replicated, b.BrokerName) || c.leaderAddrs[b.BrokerName] != "") {
+			c.brokerNames[addr], c.leaderAddrs[b.BrokerName], c.brokers = b.BrokerName, addr, nil
 		}
 	}
 }
 
-// away reports whether err says that a server does not serve now.
-func (c *Client) away(err error) bool {
+// isUnavailable reports whether err means that the server is unreachable, is stopping or has no leader. Network errors do not count once
+// the Client is closed.
+func (c *Client) isUnavailable(err error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e, refused := errors.AsType[*Error](err); refused {
@@ -130,6 +133,7 @@ func (c *Client) away(err error) bool {
 	return err != nil && c.conns != nil
 }
 
+// detailOf returns the protocol.FieldDetail of an error response, or "".
 func detailOf(err error) string {
 	if e, ok := errors.AsType[*Error](err); ok {
 		return e.detail
@@ -137,8 +141,8 @@ func detailOf(err error) string {
 	return ""
 }
 
-// repeatable reports whether a request does no harm if it is served twice.
-func repeatable(code int32) bool {
+// isIdempotent reports whether a request can safely be executed twice.
+func isIdempotent(code int32) bool {
 	switch code {
 	case protocol.ReqSendMessage, protocol.ReqSendMessageV2, protocol.ReqSendBatchMessage, protocol.ReqResendDeadLetter, protocol.ReqResumeCheckHalfMessage,
 		protocol.ReqConsumeMessageDirectly:
@@ -147,7 +151,7 @@ func repeatable(code int32) bool {
 	return true
 }
 
-// doneBefore reports whether an outcome is that of a request that was served already.
-func doneBefore(code int32, answer *protocol.Command, err error) bool {
+// alreadyExecuted reports whether the result of a retry shows that an earlier attempt of the request was executed.
+func alreadyExecuted(code int32, answer *protocol.Command, err error) bool {
 	return detailOf(err) == protocol.DetailRecalled || err == nil && code == protocol.ReqDeleteOffsets && answer.Code == protocol.RespQueryNotFound
 }

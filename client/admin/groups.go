@@ -33,14 +33,15 @@ type GroupConfig struct {
 	TimeoutMinutes  int32  `json:"consume_timeout_minutes"`
 	// Attributes contains RocketMQ's and MetaQ's group attributes, for example broadcast.progress.
 	Attributes map[string]string `json:"attributes,omitempty"`
-	all        protocol.SubscriptionGroupConfig
+	// original is the configuration as read from the broker, so that PutGroup preserves the settings that GroupConfig does not expose.
+	original protocol.SubscriptionGroupConfig
 }
 
 func fromGroupConfig(broker string, g protocol.SubscriptionGroupConfig) GroupConfig {
 	return GroupConfig{
 		Broker: broker, ConsumeEnable: g.ConsumeEnable, FromMinEnable: g.ConsumeFromMinEnable, BroadcastEnable: g.ConsumeBroadcastEnable,
 		Orderly: g.ConsumeMessageOrderly, RetryQueues: g.RetryQueueNums, RetryMaxTimes: g.RetryMaxTimes,
-		NotifyChanges: g.NotifyConsumerIdsChangedEnable, TimeoutMinutes: g.ConsumeTimeoutMinute, Attributes: g.Attributes, all: g,
+		NotifyChanges: g.NotifyConsumerIdsChangedEnable, TimeoutMinutes: g.ConsumeTimeoutMinute, Attributes: g.Attributes, original: g,
 	}
 }
 
@@ -56,8 +57,8 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 	byName := map[string]*Group{}
 	for _, b := range brokers {
 		var w protocol.SubscriptionGroupWrapper
-		h := question{&protocol.GetAllSubscriptionGroupRequest{}, protocol.FieldIDs}
-		if err := c.callInto(ctx, b.Addr, protocol.ReqGetAllSubscriptiongroupConfig, h, &w); err != nil {
+		h := flaggedHeader{&protocol.GetAllSubscriptionGroupRequest{}, protocol.FieldIDs}
+		if err := c.callJSON(ctx, b.Addr, protocol.ReqGetAllSubscriptiongroupConfig, h, &w); err != nil {
 			return nil, err
 		}
 		for name, config := range w.SubscriptionGroupTable {
@@ -70,7 +71,7 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 				g = &Group{Name: name, System: message.IsSystemGroup(name) || message.IsPredefinedGroup(name)}
 				byName[name] = g
 			}
-			g.ID, config.ID = cmp.Or(g.ID, config.ID), "" // PutGroup sends the configuration back
+			g.ID, config.ID = cmp.Or(g.ID, config.ID), "" // cleared, because PutGroup sends config back to the broker
 			g.Brokers = append(g.Brokers, fromGroupConfig(b.Name, config))
 		}
 	}
@@ -103,7 +104,7 @@ func (c *Client) PutGroup(ctx context.Context, name string, config GroupConfig) 
 	if err != nil {
 		return err
 	}
-	g := config.all
+	g := config.original
 	g.GroupName = c.ns.Wrap(name)
 	g.ConsumeEnable, g.ConsumeFromMinEnable, g.ConsumeBroadcastEnable = config.ConsumeEnable, config.FromMinEnable, config.BroadcastEnable
 	g.ConsumeMessageOrderly, g.RetryQueueNums, g.RetryMaxTimes = config.Orderly, config.RetryQueues, config.RetryMaxTimes
@@ -116,7 +117,7 @@ func (c *Client) PutGroup(ctx context.Context, name string, config GroupConfig) 
 		}
 		g.Attributes[sign+k] = v
 	}
-	return c.change(ctx, "put group "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateSubscriptiongroup, noHeader{}, protocol.AppendJSON(nil, g))
+	return c.applyChange(ctx, "put group "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateSubscriptiongroup, noHeader{}, protocol.AppendJSON(nil, g))
 }
 
 // DeleteGroup deletes a group from all brokers, and also its offsets if cleanOffsets is true. Errors: ErrNotThere.
@@ -134,7 +135,7 @@ func (c *Client) DeleteGroup(ctx context.Context, name string, cleanOffsets bool
 		brokers = append(brokers, named[0])
 	}
 	h := &protocol.DeleteSubscriptionGroupRequest{GroupName: name, CleanOffset: cleanOffsets}
-	return c.change(ctx, "delete group "+name, brokers, true, protocol.ReqDeleteSubscriptiongroup, h, nil)
+	return c.applyChange(ctx, "delete group "+name, brokers, true, protocol.ReqDeleteSubscriptiongroup, h, nil)
 }
 
 // Membership describes the connected members of a group, their subscriptions and their consumption mode.
@@ -142,7 +143,7 @@ type Membership struct {
 	Group         string         `json:"group"`
 	Type          string         `json:"consume_type,omitempty"`
 	Model         string         `json:"message_model,omitempty"`
-	From          string         `json:"consume_from,omitempty"` // where a new group begins
+	From          string         `json:"consume_from,omitempty"` // where a new group starts to consume
 	Members       []Member       `json:"members"`
 	Subscriptions []Subscription `json:"subscriptions"`
 	// Conflicts describes, in sentences, the settings on which members disagree and the effect on their messages. Apache RocketMQ reports
@@ -180,8 +181,8 @@ func (c *Client) Members(ctx context.Context, group string) (Membership, error) 
 	topics := map[string]Subscription{}
 	for _, b := range brokers {
 		var cc protocol.ConsumerConnection
-		err := c.callInto(ctx, b.Addr, protocol.ReqGetConsumerConnectionList, &protocol.GetConsumerConnectionListRequest{ConsumerGroup: group}, &cc)
-		if answered(err, protocol.RespConsumerNotOnline, protocol.RespSubscriptionGroupNotExist) {
+		err := c.callJSON(ctx, b.Addr, protocol.ReqGetConsumerConnectionList, &protocol.GetConsumerConnectionListRequest{ConsumerGroup: group}, &cc)
+		if hasResponseCode(err, protocol.RespConsumerNotOnline, protocol.RespSubscriptionGroupNotExist) {
 			continue
 		}
 		if err != nil {
@@ -191,7 +192,7 @@ func (c *Client) Members(ctx context.Context, group string) (Membership, error) 
 		if m.Conflicts == nil { // all brokers have the same members
 			m.Conflicts = cc.Conflicts
 		}
-		seen := map[string]int{} // processes with the same client id get a line each
+		seen := map[string]int{} // processes with the same client ID are listed separately
 		for _, conn := range cc.ConnectionSet {
 			seen[conn.ClientId]++
 			key := fmt.Sprint(conn.ClientId, "\x00", seen[conn.ClientId])
@@ -221,8 +222,8 @@ type QueueProgress struct {
 	Committed int64 `json:"committed"` // offset of the next message to be consumed
 	Max       int64 `json:"max"`       // offset of the next message to be stored
 	Lag       int64 `json:"lag"`
-	Lost      int64 `json:"lost,omitempty"` // deleted by retention before they were consumed; only Apache RocketMQ counts them as lag
-	InFlight  int64 `json:"in_flight"`      // given to members and not committed
+	Lost      int64 `json:"lost,omitempty"` // messages deleted unconsumed by retention; only Apache RocketMQ counts them as lag
+	InFlight  int64 `json:"in_flight"`      // messages delivered to members but not yet committed
 	Last      int64 `json:"last,omitempty"` // when the last consumed message was stored, ms since 1970
 }
 
@@ -235,8 +236,8 @@ func (c *Client) Progress(ctx context.Context, group string) ([]QueueProgress, e
 	var progress []QueueProgress
 	for _, b := range brokers {
 		var stats protocol.ConsumeStats
-		err := c.callInto(ctx, b.Addr, protocol.ReqGetConsumeStats, &protocol.GetConsumeStatsRequest{ConsumerGroup: group}, &stats)
-		if answered(err, protocol.RespSubscriptionGroupNotExist, protocol.RespTopicNotExist) {
+		err := c.callJSON(ctx, b.Addr, protocol.ReqGetConsumeStats, &protocol.GetConsumeStatsRequest{ConsumerGroup: group}, &stats)
+		if hasResponseCode(err, protocol.RespSubscriptionGroupNotExist, protocol.RespTopicNotExist) {
 			continue
 		}
 		if err != nil {
@@ -246,8 +247,8 @@ func (c *Client) Progress(ctx context.Context, group string) ([]QueueProgress, e
 		for q, o := range stats.OffsetTable {
 			if _, asked := topics[q.Topic]; !asked {
 				var t protocol.TopicStatsTable
-				err := c.callInto(ctx, b.Addr, protocol.ReqGetTopicStatsInfo, &protocol.GetTopicStatsInfoRequest{Topic: q.Topic}, &t)
-				if err != nil && !answered(err, protocol.RespTopicNotExist) {
+				err := c.callJSON(ctx, b.Addr, protocol.ReqGetTopicStatsInfo, &protocol.GetTopicStatsInfoRequest{Topic: q.Topic}, &t)
+				if err != nil && !hasResponseCode(err, protocol.RespTopicNotExist) {
 					return nil, err
 				}
 				topics[q.Topic] = t
@@ -266,7 +267,7 @@ func (c *Client) Progress(ctx context.Context, group string) ([]QueueProgress, e
 	return progress, nil
 }
 
-// compareRetry puts retry topics behind the others.
+// compareRetry sorts retry topics after all other topics.
 func compareRetry(a, b string) int {
 	retry := func(topic string) int {
 		if strings.HasPrefix(topic, message.RetryPrefix) {

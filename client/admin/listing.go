@@ -13,12 +13,11 @@ import (
 	"github.com/metaqio/metaq/internal/base/bounded"
 )
 
-// get asks a broker for a list that the classic protocol has no word for: by HTTP, which is served on the same port. what
-// is the name of its path.
-func (c *Client) get(ctx context.Context, b Broker, what string, query url.Values, into any) (err error) {
-	_ = c.follow(ctx, b.Addr, func(addr string) error {
+// httpGet fetches a JSON list that the classic protocol has no request for, over HTTP on the broker's port. what is the URL path.
+func (c *Client) httpGet(ctx context.Context, b Broker, what string, query url.Values, into any) (err error) {
+	_ = c.withFailover(ctx, b.Addr, func(addr string) error {
 		b.Addr = addr
-		err = c.getOnce(ctx, b, what, query, into)
+		err = c.httpGetOnce(ctx, b, what, query, into)
 		if _, unanswered := errors.AsType[net.Error](err); unanswered {
 			return err
 		}
@@ -27,7 +26,7 @@ func (c *Client) get(ctx context.Context, b Broker, what string, query url.Value
 	return err
 }
 
-func (c *Client) getOnce(ctx context.Context, b Broker, what string, query url.Values, into any) error {
+func (c *Client) httpGetOnce(ctx context.Context, b Broker, what string, query url.Values, into any) error {
 	ctx, cancel := context.WithTimeout(ctx, c.o.Timeout)
 	defer cancel()
 	scheme := "http://"
@@ -39,7 +38,8 @@ func (c *Client) getOnce(ctx context.Context, b Broker, what string, query url.V
 		return fmt.Errorf("ask %s for %s: %w", b.Addr, what, err)
 	}
 	r.Close = true
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: c.o.TLS, DialContext: c.o.Dial}} // no proxy: the address is that of a broker
+	// The transport uses no proxy, because brokers are reached directly.
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: c.o.TLS, DialContext: c.o.Dial}}
 	answer, err := c.doAuthorized(&client, r)
 	if err != nil {
 		return fmt.Errorf("ask %s for %s, which only servers of ours list: %w", b.Addr, what, err)
@@ -51,17 +51,17 @@ func (c *Client) getOnce(ctx context.Context, b Broker, what string, query url.V
 	}
 	if answer.StatusCode != http.StatusOK {
 		var problem struct{ Message string }
-		_ = json.Unmarshal(body, &problem) // what is no JSON says nothing
+		_ = json.Unmarshal(body, &problem) // if the body is not JSON, the HTTP status is reported
 		return fmt.Errorf("%s does not list %s: %s", b.Addr, what, cmp.Or(problem.Message, answer.Status))
 	}
-	if err := bounded.UnmarshalJSON(body, into, maxListed); err != nil {
+	if err := bounded.UnmarshalJSON(body, into, maxListItems); err != nil {
 		return fmt.Errorf("read %s of %s: %w", what, b.Addr, err)
 	}
 	return nil
 }
 
-// doAuthorized makes a request with the client's credential. HTTP carries a secret key as it is, so that is sent only to a server which has
-// answered as one of ours, and needs it.
+// doAuthorized sends an HTTP request with the client's credentials. Basic authentication exposes the secret key, so the first attempt omits
+// the key. A second attempt has the key if the server responded with 401 or 403, or if Options.EnforceKey is set.
 func (c *Client) doAuthorized(client *http.Client, r *http.Request) (*http.Response, error) {
 	if c.o.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.o.Token)
@@ -77,5 +77,5 @@ func (c *Client) doAuthorized(client *http.Client, r *http.Request) (*http.Respo
 	return client.Do(r)
 }
 
-// maxListed bounds the items of a list that a server answers with.
-const maxListed = 1 << 20
+// maxListItems is the maximum number of items in a list that a server returns.
+const maxListItems = 1 << 20

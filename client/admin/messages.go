@@ -60,7 +60,7 @@ type Sent struct {
 	Queue
 	Offset   int64  `json:"offset"`
 	ID       string `json:"id"`                  // unique key
-	OffsetID string `json:"offset_id,omitempty"` // where it is stored
+	OffsetID string `json:"offset_id,omitempty"` // ID that encodes the broker's address and the log position
 	Status   string `json:"status"`              // SUCCESS, or the name of a problem that occurred after the message was stored
 }
 
@@ -85,7 +85,7 @@ func (c *Client) Send(ctx context.Context, q Queue, messages ...Outgoing) ([]Sen
 	return r.sent, fillSent(r.sent, q, answer)
 }
 
-// storedCodes say that a message is stored but not yet safe.
+// storedCodes are the response codes for a message that is stored, but not yet flushed or replicated.
 var storedCodes = []int32{protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable}
 
 // sendRequest is the request for a message or a batch.
@@ -93,7 +93,7 @@ type sendRequest struct {
 	code   int32
 	header header
 	body   []byte
-	sent   []Sent // with only the IDs
+	sent   []Sent // one result per message; only ID is set until the response arrives
 }
 
 func newSendRequest(q Queue, messages []Outgoing) (sendRequest, error) {
@@ -124,7 +124,7 @@ func newSendRequest(q Queue, messages []Outgoing) (sendRequest, error) {
 	return sendRequest{code, shortHeader{&h}, body, sent}, nil
 }
 
-// shortHeader encodes a send by its short names.
+// shortHeader encodes the header of a send with the one-letter field names of version 2.
 type shortHeader struct{ h *protocol.SendMessageRequest }
 
 func (s shortHeader) Encode(e *protocol.Ext) {
@@ -132,6 +132,7 @@ func (s shortHeader) Encode(e *protocol.Ext) {
 	e.SetBool("m", s.h.Batch)
 }
 
+// fillSent completes the results in sent with the queue, offsets and status from the broker's response.
 func fillSent(sent []Sent, q Queue, answer *protocol.Command) error {
 	var r protocol.SendMessageResponse
 	if err := r.Decode(&answer.Ext); err != nil {
@@ -141,7 +142,8 @@ func fillSent(sent []Sent, q Queue, answer *protocol.Command) error {
 	q.ID = r.QueueId
 	for i := range sent {
 		s := &sent[i]
-		if s.Queue, s.Offset, s.Status = q, r.QueueOffset, protocol.RespName(answer.Code); s.Offset >= 0 { // a spooled message has none
+		// The offset is negative for a spooled message, which a node has accepted while the shard has no leader.
+		if s.Queue, s.Offset, s.Status = q, r.QueueOffset, protocol.RespName(answer.Code); s.Offset >= 0 {
 			s.Offset += int64(i)
 		}
 		if i < len(ids) {
@@ -177,7 +179,7 @@ func ToMessage(broker string, r *message.Record) Message {
 	return toMessage(broker, r, new(maxUnpacked))
 }
 
-// maxUnpacked is the size of decompressed bodies after which no further one of an answer is decompressed.
+// maxUnpacked is the budget, in decompressed bytes, for the bodies of one response. Once it is used up, no more bodies are decompressed.
 const maxUnpacked = compress.MaxSize / 2
 
 func toMessage(broker string, r *message.Record, budget *int) Message {
@@ -196,8 +198,8 @@ func toMessage(broker string, r *message.Record, budget *int) Message {
 	return m
 }
 
-// parseMessages reads a run of records. After maxUnpacked bytes it sets *next to the offset of the first message that it leaves out; if next is nil, it
-// leaves the other bodies packed.
+// parseMessages decodes concatenated records. Once maxUnpacked bytes are decompressed, it stops and sets *next to the offset of the first
+// omitted message. If next is nil, it continues and leaves the remaining bodies compressed.
 func (c *Client) parseMessages(broker string, b []byte, next *int64) (messages []Message, err error) {
 	var r message.Record
 	for budget := maxUnpacked; len(b) > 0; {
@@ -255,11 +257,11 @@ func (c *Client) ByID(ctx context.Context, topic, id string) (Message, error) {
 	if err != nil || !ok {
 		return c.byUniqueKey(ctx, topic, id)
 	}
-	m, err := c.at(ctx, b, topic, position)
+	m, err := c.messageAt(ctx, b, topic, position)
 	if topic == "" || err == nil && strings.EqualFold(m.OffsetID, id) {
 		return m, err
 	}
-	keyed, keyErr := c.byUniqueKey(ctx, topic, id) // some clients make keys that read as offset ids
+	keyed, keyErr := c.byUniqueKey(ctx, topic, id) // some clients generate unique keys that look like offset IDs
 	switch {
 	case keyErr == nil:
 		return keyed, nil
@@ -302,8 +304,8 @@ func brokerAt(brokers []Broker, host netip.AddrPort) (Broker, bool) {
 	return Broker{}, false
 }
 
-// at reads the message at a position of a broker's log.
-func (c *Client) at(ctx context.Context, b Broker, topic string, p message.Position) (Message, error) {
+// messageAt reads the message at a position of a broker's log.
+func (c *Client) messageAt(ctx context.Context, b Broker, topic string, p message.Position) (Message, error) {
 	answer, err := c.call(ctx, b.Addr, protocol.ReqViewMessageById, &protocol.ViewMessageRequest{Topic: topic, Offset: int64(p)}, nil)
 	if err != nil {
 		return Message{}, err
@@ -318,7 +320,8 @@ func (c *Client) at(ctx context.Context, b Broker, topic string, p message.Posit
 	return found[0], nil
 }
 
-// ByKey returns the newest messages of a topic with a key, which is matched against their keys or, if unique is true, their unique key.
+// ByKey returns the newest messages of a topic that have the given key, up to n from each broker. If unique is true, key is matched against
+// the messages' unique keys instead of their index keys.
 func (c *Client) ByKey(ctx context.Context, topic, key string, unique bool, n int) ([]Message, error) {
 	r, err := c.Route(ctx, topic)
 	if err != nil {
@@ -341,7 +344,7 @@ func (c *Client) ByKey(ctx context.Context, topic, key string, unique bool, n in
 		}
 		for _, m := range messages {
 			if !slices.ContainsFunc(found, func(o Message) bool { return o.Broker == m.Broker && o.Position == m.Position }) {
-				found = append(found, m) // RocketMQ has it once for each time that the key is among its keys
+				found = append(found, m) // RocketMQ returns a message once per occurrence of the key in its keys
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Requests that only servers of ours know.
+// This file contains requests that only MetaQ servers support.
 
 // Setting is a setting of a broker.
 type Setting struct {
@@ -22,8 +22,8 @@ type Setting struct {
 
 // Settings is like Config, but returns a list sorted by name, with the source of each value and with the settings that only MetaQ has.
 func (c *Client) Settings(ctx context.Context, addr string) (list []Setting, err error) {
-	err = c.callInto(ctx, addr, protocol.ReqDescribeSettings, noHeader{}, &list)
-	if !answered(err, protocol.RespRequestCodeNotSupported) {
+	err = c.callJSON(ctx, addr, protocol.ReqDescribeSettings, noHeader{}, &list)
+	if !hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
 		return list, err
 	}
 	config, err := c.Config(ctx, addr)
@@ -40,17 +40,17 @@ func (c *Client) DeleteOffsets(ctx context.Context, group, topic string) error {
 	if err != nil {
 		return err
 	}
-	none := fmt.Errorf("an offset of group %s in topic %s %w", group, topic, ErrNotThere)
+	errNoOffsets := fmt.Errorf("an offset of group %s in topic %s %w", group, topic, ErrNotThere)
 	for _, b := range r.Brokers {
 		answer, err := c.call(ctx, b.Addr, protocol.ReqDeleteOffsets, &protocol.DeleteOffsetsRequest{Group: group, Topic: topic}, nil, protocol.RespQueryNotFound)
 		if err != nil {
 			return fmt.Errorf("delete offsets on %s: %w", b.Name, err)
 		}
 		if answer.Code == protocol.RespSuccess {
-			none = nil
+			errNoOffsets = nil
 		}
 	}
-	return none
+	return errNoOffsets
 }
 
 // Resend redelivers a dead letter to its own group only, with the same ID, body and properties, and a fresh attempt count. It returns the

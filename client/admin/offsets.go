@@ -44,7 +44,7 @@ func (c *Client) Offsets(ctx context.Context, group, topic string) ([]GroupOffse
 // the group to Offsets, PlanReset and ApplyReset.
 func MemberOf(group, client string) string { return group + "@" + client }
 
-// MembersIn lists the client ids of the members of a group whose progress in a topic is kept by a server.
+// MembersIn lists the client IDs of a group's broadcast members for which the brokers store progress in a topic. See [MemberOf].
 func (c *Client) MembersIn(ctx context.Context, group, topic string) ([]string, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil {
@@ -53,7 +53,7 @@ func (c *Client) MembersIn(ctx context.Context, group, topic string) ([]string, 
 	var ids []string
 	for _, b := range brokers {
 		var all protocol.ConsumerOffsets
-		if err := c.callInto(ctx, b.Addr, protocol.ReqGetAllConsumerOffset, noHeader{}, &all); err != nil {
+		if err := c.callJSON(ctx, b.Addr, protocol.ReqGetAllConsumerOffset, noHeader{}, &all); err != nil {
 			return nil, err
 		}
 		for name := range all.OffsetTable {
@@ -95,7 +95,7 @@ func (c *Client) Bounds(ctx context.Context, q Queue) (first, next int64, err er
 	return low.Offset, high.Offset, nil
 }
 
-// queueAddr is the address of the broker that has a queue.
+// queueAddr returns the address of the broker that has a queue.
 func (c *Client) queueAddr(ctx context.Context, q Queue) (string, error) {
 	if q.addr != "" {
 		return q.addr, nil
@@ -122,8 +122,8 @@ func (c *Client) committed(ctx context.Context, group string, q Queue) (int64, e
 	return h.Offset, err
 }
 
-// OffsetAt returns the offset of the first message of a queue that was stored at a time or later, in ms since 1970; the end of the
-// queue if there is none.
+// OffsetAt returns the offset of a queue's first message that was stored at or after a time, given in ms since 1970. If there is no such
+// message, it returns the end of the queue.
 func (c *Client) OffsetAt(ctx context.Context, q Queue, ms int64) (int64, error) {
 	addr, err := c.queueAddr(ctx, q)
 	if err != nil {
@@ -176,10 +176,11 @@ func (c *Client) Find(ctx context.Context, q Queue, p Place) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return p.within(q, first, next)
+	return p.resolve(q, first, next)
 }
 
-func (p Place) within(q Queue, first, next int64) (int64, error) {
+// resolve returns the offset of p in a queue with the offsets first to next. p must not be a time.
+func (p Place) resolve(q Queue, first, next int64) (int64, error) {
 	switch p.kind {
 	case placeEarliest:
 		return first, nil
@@ -204,7 +205,7 @@ type Reset struct {
 // newReset computes the effect of setting the committed offset to the given one.
 func newReset(o GroupOffset, to int64) Reset {
 	r := Reset{Queue: o.Queue, From: o.Committed, To: to}
-	from, to := max(o.Committed, o.Min), max(to, o.Min) // what retention took is neither replayed nor skipped
+	from, to := max(o.Committed, o.Min), max(to, o.Min) // messages deleted by retention are neither replayed nor skipped
 	switch {
 	case o.Committed == NoOffset:
 		r.Replay, r.Skip = max(o.Max-to, 0), to-from
@@ -228,7 +229,7 @@ func (c *Client) PlanReset(ctx context.Context, group, topic string, to Place) (
 		if to.kind == placeTime {
 			at, err = c.OffsetAt(ctx, o.Queue, to.value)
 		} else {
-			at, err = to.within(o.Queue, o.Min, o.Max)
+			at, err = to.resolve(o.Queue, o.Min, o.Max)
 		}
 		if err != nil {
 			return nil, err
@@ -266,7 +267,7 @@ func (c *Client) ApplyReset(ctx context.Context, group string, plan []Reset) err
 		_, err := c.call(ctx, r.addr, protocol.ReqInvokeBrokerToResetOffset, &protocol.ResetOffsetRequest{
 			Topic: r.Topic, Group: group, QueueId: r.ID, Offset: r.To, IsForce: true,
 		}, nil)
-		if answered(err, protocol.RespRequestCodeNotSupported, protocol.RespConsumerNotOnline, protocol.RespSubscriptionGroupNotExist) {
+		if hasResponseCode(err, protocol.RespRequestCodeNotSupported, protocol.RespConsumerNotOnline, protocol.RespSubscriptionGroupNotExist) {
 			err = c.Commit(ctx, group, r.Queue, r.To)
 		}
 		if err != nil {

@@ -14,7 +14,7 @@ import (
 // ErrPipelineFailed means that a [Pipeline] starts no more sends, because an earlier one has failed.
 var ErrPipelineFailed = errors.New("an earlier send has failed")
 
-// pipelineIdle is the pause after which a pipeline checks that a broker still has the same leader.
+// pipelineIdle is the idle time after which a pipeline checks that a broker still has the same leader.
 const pipelineIdle = time.Second
 
 // Pipeline sends without waiting for the answers to earlier sends. Each queue stores its messages in the order of the calls to Start.
@@ -27,25 +27,25 @@ type Pipeline struct {
 	failed  atomic.Bool
 }
 
-// pipelineBroker is the one connection on which a broker gets its sends.
+// pipelineBroker is a pipeline's state for one broker. All sends to that broker use one connection.
 type pipelineBroker struct {
-	addr    string
-	conn    *remoting.Client
-	used    time.Time
-	pending atomic.Int64
-	asked   bool                   // ordered is known
-	ordered bool                   // the broker stores the sends of a connection in their order
-	last    map[int32]*PendingSend // by queue
+	addr       string
+	conn       *remoting.Client
+	lastUsed   time.Time
+	pending    atomic.Int64
+	orderKnown bool                   // the broker has been asked for the value of ordered
+	ordered    bool                   // the broker stores the sends of a connection in the order of their arrival
+	lastSends  map[int32]*PendingSend // the latest send to each queue, by queue ID
 }
 
-// PendingSend is a send whose request is on its way.
+// PendingSend is a send that a [Pipeline] has started, and whose result may not have arrived yet.
 type PendingSend struct {
 	done chan struct{}
 	sent []Sent
 	err  error
 }
 
-// Done is closed when the send has its answer, or [Options.Timeout] has passed.
+// Done returns a channel that is closed when the response has arrived, or [Options.Timeout] has passed.
 func (s *PendingSend) Done() <-chan struct{} { return s.done }
 
 // Wait returns the result, as [Client.Send] does.
@@ -72,7 +72,7 @@ func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*P
 	}
 	b, err := p.broker(ctx, q)
 	if err == nil {
-		err = p.awaitSendPermit(ctx, b, q)
+		err = p.awaitPreviousSend(ctx, b, q)
 	}
 	switch {
 	case p.failed.Load():
@@ -81,7 +81,7 @@ func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*P
 		return nil, err
 	}
 	s, addr := &PendingSend{done: make(chan struct{})}, b.addr
-	b.last[q.ID], b.used = s, time.Now()
+	b.lastSends[q.ID], b.lastUsed = s, time.Now()
 	b.pending.Add(1)
 	b.conn.Go(p.c.command(r.code, r.header, r.body), func(answer *protocol.Command, err error) {
 		if s.err = checkAnswer(addr, r.code, answer, err, storedCodes); s.err == nil {
@@ -102,37 +102,37 @@ func (p *Pipeline) Start(ctx context.Context, q Queue, messages ...Outgoing) (*P
 func (p *Pipeline) broker(ctx context.Context, q Queue) (*pipelineBroker, error) {
 	b := p.brokers[q.Broker]
 	if b == nil {
-		b = &pipelineBroker{last: map[int32]*PendingSend{}}
+		b = &pipelineBroker{lastSends: map[int32]*PendingSend{}}
 		p.brokers[q.Broker] = b
 	}
-	if b.pending.Load() > 0 || b.conn != nil && b.conn.Err() == nil && time.Since(b.used) < pipelineIdle {
+	if b.pending.Load() > 0 || b.conn != nil && b.conn.Err() == nil && time.Since(b.lastUsed) < pipelineIdle {
 		return b, nil
 	}
 	addr, err := p.c.queueAddr(ctx, q)
 	if err == nil {
-		addr, err = p.c.proven(ctx, addr)
+		addr, err = p.c.confirmLeader(ctx, addr)
 	}
 	if err == nil {
-		b.addr, b.asked = addr, b.asked && addr == b.addr // another node may run an older release
+		b.addr, b.orderKnown = addr, b.orderKnown && addr == b.addr // another node may run an older release
 		b.conn, err = p.c.conn(ctx, b.addr)
 	}
 	return b, err
 }
 
-// awaitSendPermit waits for the last send to a queue, unless the broker keeps the order by itself.
-func (p *Pipeline) awaitSendPermit(ctx context.Context, b *pipelineBroker, q Queue) error {
-	last := b.last[q.ID]
+// awaitPreviousSend waits until the previous send to a queue is complete, unless the broker itself keeps sends in order.
+func (p *Pipeline) awaitPreviousSend(ctx context.Context, b *pipelineBroker, q Queue) error {
+	last := b.lastSends[q.ID]
 	if last == nil {
 		return nil
 	}
-	if !b.asked {
-		request := p.c.command(protocol.ReqGetTopicConfig, question{&protocol.GetTopicConfigRequest{Topic: q.Topic}, protocol.FieldOrdered}, nil)
+	if !b.orderKnown {
+		request := p.c.command(protocol.ReqGetTopicConfig, flaggedHeader{&protocol.GetTopicConfigRequest{Topic: q.Topic}, protocol.FieldOrdered}, nil)
 		answer, err := b.conn.Call(ctx, request)
 		if err != nil {
 			return fmt.Errorf("ask %s for %s: %w", b.addr, protocol.ReqName(request.Code), err)
 		}
 		_, b.ordered = answer.Ext.Get(protocol.FieldOrdered)
-		b.asked = true
+		b.orderKnown = true
 	}
 	if b.ordered {
 		return nil
@@ -145,13 +145,13 @@ func (p *Pipeline) awaitSendPermit(ctx context.Context, b *pipelineBroker, q Que
 	}
 }
 
-// question adds a field to a header, by which a MetaQ server is asked for more than RocketMQ tells.
-type question struct {
+// flaggedHeader wraps a header and sets one extra boolean field, which asks a MetaQ server for information that RocketMQ does not return.
+type flaggedHeader struct {
 	header
 	field string
 }
 
-func (h question) Encode(e *protocol.Ext) {
+func (h flaggedHeader) Encode(e *protocol.Ext) {
 	h.header.Encode(e)
 	e.SetBool(h.field, true)
 }

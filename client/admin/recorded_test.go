@@ -21,7 +21,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// recorded are answers of real servers, by the id of their exchange.
+// recorded returns responses captured from real servers, by exchange ID.
 var recorded = sync.OnceValue(func() map[string][]byte {
 	frames := map[string][]byte{}
 	for _, name := range []string{"mqadmin", "mqadmin-more", "java-query", "java-send", "java-pull", "java-order"} {
@@ -46,18 +46,18 @@ var recorded = sync.OnceValue(func() map[string][]byte {
 		f.Close()
 	}
 	config := protocol.Command{Flag: protocol.FlagResponse, Body: []byte("brokerClusterName=DefaultCluster\nbrokerName=broker-a\n")}
-	frames["config"] = config.Append(nil) // the recorded ones are long
+	frames["config"] = config.Append(nil) // built here, because the captured configurations are long
 	return frames
 })
 
-// recordedAddr is how the recorded broker called itself.
+// recordedAddr is the address that the recorded broker advertised.
 const recordedAddr = "127.0.0.2:20911"
 
-// server answers each code as a recorded server did.
+// server is a fake server that replays a recorded response for each request code.
 type server struct {
 	addr    string
 	mu      sync.Mutex
-	answers map[int32]string // ids of exchanges
+	answers map[int32]string // the exchange ID to replay, by request code
 	asked   []*protocol.Command
 }
 
@@ -89,7 +89,7 @@ func (s *server) Serve(session *remoting.Session, c *protocol.Command) {
 	session.Out = answer.Append(session.Out)
 }
 
-// requests are those of a code.
+// requests returns the received requests that have the given code.
 func (s *server) requests(code int32) (list []*protocol.Command) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -101,13 +101,13 @@ func (s *server) requests(code int32) (list []*protocol.Command) {
 	return list
 }
 
-// field gives an ext field of a request.
+// field returns a header field of a request.
 func field(c *protocol.Command, name string) string {
 	v, _ := c.Ext.Get(name)
 	return string(v)
 }
 
-// connected starts a server with the usual answers and these, and connects to it.
+// connected starts a fake server with the default responses plus the given ones, and connects a Client to it.
 func connected(t *testing.T, answers map[int32]string) (*Client, *server) {
 	t.Helper()
 	s := &server{answers: map[int32]string{
@@ -145,6 +145,6 @@ func names(topics []Topic) (list []string) {
 	return list
 }
 
-func shown(props []byte) string {
+func printableProperties(props []byte) string {
 	return strings.NewReplacer("\x01", "=", "\x02", ";").Replace(string(props))
 }

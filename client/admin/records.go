@@ -13,7 +13,7 @@ type Records struct {
 	Bytes    []byte // concatenated records, for [message.Record.Parse]
 	Next     int64  // offset for the next pull
 	Min, Max int64  // offsets of the oldest message and of the next message to be stored
-	Moved    bool   // the offset is outside of the queue, or the group was reset to Next
+	Moved    bool   // the requested offset is outside the queue, or the group's offset was reset to Next
 }
 
 // Bits of a pull's sysFlag.
@@ -40,7 +40,7 @@ func (c *Client) pull(ctx context.Context, group string, q Queue, offset int64, 
 	if wait > 0 {
 		h.SysFlag |= pullLongPoll
 	}
-	answer, err := c.callFor(ctx, wait+c.o.Timeout, addr, protocol.ReqPullMessage, h, nil,
+	answer, err := c.callWithTimeout(ctx, wait+c.o.Timeout, addr, protocol.ReqPullMessage, h, nil,
 		protocol.RespPullNotFound, protocol.RespPullRetryImmediately, protocol.RespPullOffsetMoved)
 	if err != nil {
 		return Records{}, err
@@ -69,7 +69,8 @@ func (c *Client) Commit(ctx context.Context, group string, q Queue, offset int64
 	return err
 }
 
-// Heartbeat tells the brokers of a route that this client pulls the topic as a member of a group. Brokers forget a member after two minutes.
+// Heartbeat tells the brokers of a route that this client pulls the topic as a member of a group. Brokers forget a member after two minutes
+// without a heartbeat.
 func (c *Client) Heartbeat(ctx context.Context, r Route, group, clientID string) error {
 	body := protocol.AppendJSON(nil, &protocol.HeartbeatData{
 		ClientID: clientID, ProducerDataSet: []protocol.ProducerData{},

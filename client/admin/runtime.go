@@ -11,13 +11,13 @@ import (
 // Runtime returns a broker's runtime statistics (rates, totals and positions) under RocketMQ's names.
 func (c *Client) Runtime(ctx context.Context, addr string) (map[string]string, error) {
 	var t protocol.KVTable
-	if err := c.callInto(ctx, addr, protocol.ReqGetBrokerRuntimeInfo, noHeader{}, &t); err != nil {
+	if err := c.callJSON(ctx, addr, protocol.ReqGetBrokerRuntimeInfo, noHeader{}, &t); err != nil {
 		return nil, err
 	}
 	return t.Table, nil
 }
 
-// Config asks a broker for its settings, by RocketMQ's names.
+// Config returns a broker's settings under RocketMQ's names.
 func (c *Client) Config(ctx context.Context, addr string) (map[string]string, error) {
 	answer, err := c.call(ctx, addr, protocol.ReqGetBrokerConfig, noHeader{}, nil)
 	if err != nil {
@@ -41,7 +41,7 @@ func (c *Client) SetConfigOfAll(ctx context.Context, settings map[string]string)
 	if err != nil {
 		return err
 	}
-	return c.change(ctx, "change settings", brokers, true, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
+	return c.applyChange(ctx, "change settings", brokers, true, protocol.ReqUpdateBrokerConfig, noHeader{}, formatProperties(settings))
 }
 
 func formatProperties(settings map[string]string) []byte {
@@ -53,7 +53,7 @@ func formatProperties(settings map[string]string) []byte {
 	return []byte(strings.Join(lines, ""))
 }
 
-// parseProperties reads what brokers write: one key=value a line, with the backslashes of Java's properties.
+// parseProperties parses a broker's configuration: one key=value per line, with the backslash escapes of Java properties files.
 func parseProperties(text string) map[string]string {
 	settings := map[string]string{}
 	for line := range strings.Lines(text) {

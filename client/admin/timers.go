@@ -14,7 +14,7 @@ import (
 // Timer is a delayed message that is not yet due. Times are in ms since 1970.
 type Timer struct {
 	Broker       string `json:"broker"`
-	Position     int64  `json:"position"` // of the message, in the broker's log
+	Position     int64  `json:"position"` // position of the message in the broker's log
 	Due          int64  `json:"due"`
 	Size         int32  `json:"size"`
 	Topic        string `json:"topic,omitempty"` // the destination topic
@@ -30,7 +30,7 @@ type Timer struct {
 	addr string
 }
 
-// timerPage is what a server answers.
+// timerPage is one page of a server's list of delayed messages.
 type timerPage struct {
 	Pending int     `json:"pending"`
 	Timers  []Timer `json:"timers"`
@@ -38,7 +38,7 @@ type timerPage struct {
 }
 
 func (c *Client) timerPage(ctx context.Context, b Broker, query url.Values) (p timerPage, err error) {
-	err = c.get(ctx, b, "timers", query, &p)
+	err = c.httpGet(ctx, b, "timers", query, &p)
 	p.Timers = slices.DeleteFunc(p.Timers, func(t Timer) bool { return !c.ns.Has(t.Topic) })
 	for i := range p.Timers {
 		t := &p.Timers[i]
@@ -101,7 +101,7 @@ func (c *Client) TimedMessage(ctx context.Context, t Timer) (Message, error) {
 	if t.Level > 0 {
 		topic = message.TopicSchedule
 	}
-	return c.at(ctx, Broker{Name: t.Broker, Addr: t.addr}, topic, message.Position(t.Position))
+	return c.messageAt(ctx, Broker{Name: t.Broker, Addr: t.addr}, topic, message.Position(t.Position))
 }
 
 // RecallTimer cancels a delayed message, so that it is never delivered.

@@ -45,8 +45,8 @@ func fromTopicConfig(broker string, t *protocol.TopicConfig) TopicConfig {
 	}
 }
 
-// add takes what a broker says of the topic.
-func (t *Topic) add(broker string, config *protocol.TopicConfig) {
+// addBroker adds the topic's configuration on one broker.
+func (t *Topic) addBroker(broker string, config *protocol.TopicConfig) {
 	t.ID, t.Brokers = cmp.Or(t.ID, config.ID), append(t.Brokers, fromTopicConfig(broker, config))
 }
 
@@ -67,8 +67,8 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		return t
 	}
 	var names protocol.TopicList
-	err = c.callInto(ctx, anyServer, protocol.ReqGetAllTopicListFromNameserver, noHeader{}, &names)
-	if err != nil && !answered(err, protocol.RespRequestCodeNotSupported) {
+	err = c.callJSON(ctx, anyNameServer, protocol.ReqGetAllTopicListFromNameserver, noHeader{}, &names)
+	if err != nil && !hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
 		return nil, err
 	}
 	for _, name := range names.TopicList {
@@ -78,13 +78,13 @@ func (c *Client) Topics(ctx context.Context) ([]Topic, error) {
 		// System topics are named after each broker and each cluster, and each cluster has a reply topic.
 		system[b.Name], system[b.Cluster], system[message.ReplyTopic(b.Cluster)] = true, true, true
 		var w protocol.TopicConfigWrapper
-		h := question{&protocol.GetAllTopicConfigRequest{}, protocol.FieldIDs}
-		if err := c.callInto(ctx, b.Addr, protocol.ReqGetAllTopicConfig, h, &w); err != nil {
+		h := flaggedHeader{&protocol.GetAllTopicConfigRequest{}, protocol.FieldIDs}
+		if err := c.callJSON(ctx, b.Addr, protocol.ReqGetAllTopicConfig, h, &w); err != nil {
 			return nil, err
 		}
 		for name, config := range w.TopicConfigTable {
 			t := topic(name)
-			t.add(b.Name, &config)
+			t.addBroker(b.Name, &config)
 		}
 	}
 	topics := make([]Topic, 0, len(byName))
@@ -116,13 +116,13 @@ func (c *Client) TopicOn(ctx context.Context, name, broker string) (Topic, error
 			continue
 		}
 		config, err := c.topicConfig(ctx, b.Addr, name)
-		if answered(err, protocol.RespTopicNotExist) {
-			continue // the route is older, or is for a topic that is made on first use
+		if hasResponseCode(err, protocol.RespTopicNotExist) {
+			continue // the route is stale, or belongs to a topic that is created on first use
 		}
 		if err != nil {
 			return Topic{}, err
 		}
-		t.add(b.Name, config)
+		t.addBroker(b.Name, config)
 	}
 	if len(t.Brokers) == 0 {
 		return Topic{}, fmt.Errorf("topic %s %w", name, ErrNotThere)
@@ -132,8 +132,8 @@ func (c *Client) TopicOn(ctx context.Context, name, broker string) (Topic, error
 
 func (c *Client) topicConfig(ctx context.Context, addr, topic string) (*protocol.TopicConfig, error) {
 	var config protocol.TopicConfigAndQueueMapping
-	h := question{&protocol.GetTopicConfigRequest{Topic: topic, Lo: true}, protocol.FieldIDs}
-	if err := c.callInto(ctx, addr, protocol.ReqGetTopicConfig, h, &config); err != nil {
+	h := flaggedHeader{&protocol.GetTopicConfigRequest{Topic: topic, Lo: true}, protocol.FieldIDs}
+	if err := c.callJSON(ctx, addr, protocol.ReqGetTopicConfig, h, &config); err != nil {
 		return nil, err
 	}
 	return &config.TopicConfig, nil
@@ -155,10 +155,10 @@ func (c *Client) PutTopic(ctx context.Context, name string, config TopicConfig) 
 		Perm: config.Perm, TopicFilterType: filter, TopicSysFlag: config.sysFlag, Order: config.Order,
 		Attributes: attributeChanges(config.Attributes), Lo: true,
 	}
-	return c.change(ctx, "put topic "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateTopic, h, nil)
+	return c.applyChange(ctx, "put topic "+name, brokers, config.Broker == "", protocol.ReqUpdateAndCreateTopic, h, nil)
 }
 
-// attributeChanges writes +key=value for each attribute that is set and -key for each that is removed.
+// attributeChanges encodes attributes as a comma-separated list: +key=value to set one, and -key to remove one with an empty value.
 func attributeChanges(attributes map[string]string) string {
 	var changes []string
 	for _, k := range slices.Sorted(maps.Keys(attributes)) {
@@ -171,7 +171,7 @@ func attributeChanges(attributes map[string]string) string {
 	return strings.Join(changes, ",")
 }
 
-// brokersNamed returns the broker of a name, or all if the name is empty.
+// brokersNamed returns the broker with the given name, or all brokers if name is empty.
 func (c *Client) brokersNamed(ctx context.Context, name string) ([]Broker, error) {
 	brokers, err := c.Brokers(ctx)
 	if err != nil || name == "" {
@@ -193,7 +193,7 @@ func (c *Client) DeleteTopic(ctx context.Context, name string) error {
 // DeleteTopicOn deletes a topic with its messages and offsets from the named broker only, or from all brokers if broker is empty. Errors:
 // ErrNotThere.
 func (c *Client) DeleteTopicOn(ctx context.Context, name, broker string) error {
-	if message.IsRetryTopic(name) { // it has a route before it exists
+	if message.IsRetryTopic(name) { // a retry topic has a route even before it exists
 		if _, err := c.Topic(ctx, name); err != nil {
 			return err
 		}
@@ -211,17 +211,17 @@ func (c *Client) DeleteTopicOn(ctx context.Context, name, broker string) error {
 	if len(brokers) == 0 && broker != "" {
 		return fmt.Errorf("topic %s on broker %s %w", name, broker, ErrNotThere)
 	}
-	err = c.change(ctx, "delete topic "+name, brokers, broker == "", protocol.ReqDeleteTopicInBroker, &protocol.DeleteTopicRequest{Topic: name}, nil)
+	err = c.applyChange(ctx, "delete topic "+name, brokers, broker == "", protocol.ReqDeleteTopicInBroker, &protocol.DeleteTopicRequest{Topic: name}, nil)
 	if err != nil || len(brokers) < len(r.Brokers) {
 		return err
 	}
 	return c.DeleteRoute(ctx, name)
 }
 
-// DeleteRoute makes the name server forget a topic that was deleted from its brokers. DeleteTopic does that by itself.
+// DeleteRoute removes a topic's route from the name server, after the topic was deleted from its brokers. DeleteTopic already does so.
 func (c *Client) DeleteRoute(ctx context.Context, name string) error {
-	_, err := c.call(ctx, anyServer, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
-	if answered(err, protocol.RespRequestCodeNotSupported) {
+	_, err := c.call(ctx, anyNameServer, protocol.ReqDeleteTopicInNamesrv, &protocol.DeleteTopicInNamesrvRequest{Topic: name}, nil)
+	if hasResponseCode(err, protocol.RespRequestCodeNotSupported) {
 		return nil
 	}
 	return err
@@ -244,9 +244,9 @@ func (c *Client) TopicStats(ctx context.Context, name string) ([]QueueStats, err
 	var stats []QueueStats
 	for _, b := range r.Brokers {
 		var t protocol.TopicStatsTable
-		err := c.callInto(ctx, b.Addr, protocol.ReqGetTopicStatsInfo, &protocol.GetTopicStatsInfoRequest{Topic: name}, &t)
+		err := c.callJSON(ctx, b.Addr, protocol.ReqGetTopicStatsInfo, &protocol.GetTopicStatsInfoRequest{Topic: name}, &t)
 		if errors.Is(err, ErrNotThere) {
-			continue // the route is older
+			continue // the route is stale
 		}
 		if err != nil {
 			return nil, err

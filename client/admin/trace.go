@@ -15,8 +15,8 @@ import (
 // Kinds of trace events, as clients write them.
 const (
 	TraceSent        = "Pub"            // a producer has sent the message
-	TraceGiven       = "SubBefore"      // a consumer has got it
-	TraceConsumed    = "SubAfter"       // a consumer is done with it
+	TraceGiven       = "SubBefore"      // a consumer has received the message
+	TraceConsumed    = "SubAfter"       // a consumer has finished processing the message
 	TraceTransaction = "EndTransaction" // a producer has committed or rolled back
 	TraceRecalled    = "Recall"         // a producer has recalled a delayed message
 )
@@ -32,7 +32,7 @@ type TraceEvent struct {
 	Success   *bool  `json:"success,omitempty"`
 	Cost      int64  `json:"cost_ms,omitempty"`
 	Retries   int64  `json:"retries,omitempty"` // number of earlier attempts
-	Outcome   string `json:"outcome,omitempty"` // of a consumption: success, timeout, exception, null, failed
+	Outcome   string `json:"outcome,omitempty"` // result of a consumption: success, timeout, exception, null, failed
 	Tag       string `json:"tag,omitempty"`
 	Keys      string `json:"keys,omitempty"`
 	Size      int64  `json:"size,omitempty"`         // body size in bytes
@@ -40,7 +40,7 @@ type TraceEvent struct {
 	StoreHost string `json:"store_host,omitempty"`
 	OffsetID  string `json:"offset_id,omitempty"`
 	Region    string `json:"region,omitempty"`
-	RequestID string `json:"request_id,omitempty"` // joins SubBefore and SubAfter
+	RequestID string `json:"request_id,omitempty"` // links a TraceGiven event to its TraceConsumed event
 	// TransactionID and the following fields are set for the end of a transaction.
 	TransactionID string `json:"transaction_id,omitempty"`
 	State         string `json:"state,omitempty"` // COMMIT_MESSAGE, ROLLBACK_MESSAGE, UNKNOW
@@ -57,7 +57,7 @@ func ParseTrace(body []byte) (events []TraceEvent, bad int) {
 	return events, bad
 }
 
-// traceLimit is how many trace messages of a topic are looked at for one message.
+// traceLimit is the maximum number of trace messages that Trace reads from each broker for one trace topic.
 const traceLimit = 64
 
 // TraceTopics lists the topics to which clients write traces by default.
@@ -85,8 +85,8 @@ func (c *Client) Trace(ctx context.Context, topics []string, id string) ([]Trace
 			return nil, fmt.Errorf("look for traces in %s: %w", topic, err)
 		}
 		for _, m := range messages {
-			of, _ := ParseTrace(m.Body)
-			for _, e := range of {
+			parsed, _ := ParseTrace(m.Body)
+			for _, e := range parsed {
 				if e.MessageID != id {
 					continue
 				}
@@ -103,7 +103,8 @@ func (c *Client) Trace(ctx context.Context, topics []string, id string) ([]Trace
 	return events, nil
 }
 
-// completeTrace gives the end of a consumption what older clients tell only at its beginning: group and time.
+// completeTrace fills in the group, region, retries and time of each TraceConsumed event from its TraceGiven event, because older clients
+// report them only there.
 func completeTrace(events []TraceEvent) {
 	begun := map[string]*TraceEvent{}
 	for i := range events {

@@ -26,7 +26,7 @@ func recordedTraces(t testing.TB) (bodies [][]byte) {
 	return bodies
 }
 
-// trace writes trace data: fields are separated by |, records by a new line.
+// trace builds the body of a trace message from text in which | separates fields and a newline separates records.
 func trace(text string) []byte {
 	return []byte(strings.NewReplacer("|", "\x01", "\n", "\x02").Replace(text))
 }

@@ -16,11 +16,11 @@ type TrackState string
 const (
 	TrackConsumed     TrackState = "consumed"     // the group's offset is beyond the message
 	TrackFiltered     TrackState = "filtered"     // the group's offset is beyond the message, but its filter excludes it
-	TrackPulled       TrackState = "pulled"       // a member has got it, and the group has not committed it
+	TrackPulled       TrackState = "pulled"       // a member has pulled the message, but the group has not committed it
 	TrackNotYet       TrackState = "not-yet"      // no member has pulled the message
-	TrackOffline      TrackState = "offline"      // the group's offset is not beyond it, and no member is connected
+	TrackOffline      TrackState = "offline"      // the message is not consumed, and no member is connected
 	TrackBroadcasting TrackState = "broadcasting" // the group broadcasts, so only its members know their progress
-	TrackUncommitted  TrackState = "uncommitted"  // a Kafka group has not committed it; only MetaQ's HTTP API gives this state
+	TrackUncommitted  TrackState = "uncommitted"  // a Kafka group has not committed the message; only from MetaQ's HTTP API
 )
 
 // Track is the consumption status of a message in one group.
@@ -43,7 +43,7 @@ func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
 	}
 	var list protocol.GroupList
 	h := &protocol.QueryTopicConsumeByWhoRequest{Topic: m.Topic}
-	if err := c.callInto(ctx, brokers[0].Addr, protocol.ReqQueryTopicConsumeByWho, h, &list); err != nil {
+	if err := c.callJSON(ctx, brokers[0].Addr, protocol.ReqQueryTopicConsumeByWho, h, &list); err != nil {
 		return nil, err
 	}
 	slices.Sort(list.GroupList)
@@ -61,7 +61,7 @@ func (c *Client) Track(ctx context.Context, m Message) ([]Track, error) {
 	return tracks, nil
 }
 
-// track tells what became of a message in a group.
+// track returns the consumption status of a message in one group.
 func (c *Client) track(ctx context.Context, b Broker, m *Message, group string) (Track, error) {
 	t := Track{Group: group}
 	members, err := c.Members(ctx, group)
@@ -71,8 +71,8 @@ func (c *Client) track(ctx context.Context, b Broker, m *Message, group string) 
 	t.Members = len(members.Members)
 	var stats protocol.ConsumeStats
 	h := &protocol.GetConsumeStatsRequest{ConsumerGroup: group, Topic: m.Topic}
-	err = c.callInto(ctx, b.Addr, protocol.ReqGetConsumeStats, h, &stats)
-	if err != nil && !answered(err, protocol.RespSubscriptionGroupNotExist, protocol.RespTopicNotExist) {
+	err = c.callJSON(ctx, b.Addr, protocol.ReqGetConsumeStats, h, &stats)
+	if err != nil && !hasResponseCode(err, protocol.RespSubscriptionGroupNotExist, protocol.RespTopicNotExist) {
 		return t, err
 	}
 	for q, o := range stats.OffsetTable {
@@ -84,7 +84,7 @@ func (c *Client) track(ctx context.Context, b Broker, m *Message, group string) 
 	for _, s := range members.Subscriptions {
 		if s.Topic == m.Topic {
 			t.Expression = s.Expression
-			wanted, err = wants(s, m)
+			wanted, err = matchesFilter(s, m)
 			if err != nil {
 				t.Problem = err.Error()
 			}
@@ -94,7 +94,8 @@ func (c *Client) track(ctx context.Context, b Broker, m *Message, group string) 
 	return t, nil
 }
 
-// state decides by offsets first: what was consumed stays so when the members have gone.
+// state derives the TrackState of the message at offset. It checks the committed offset before the member count, so a consumed message
+// stays consumed after all members have disconnected.
 func (t *Track) state(offset int64, wanted, broadcasting bool) TrackState {
 	switch {
 	case broadcasting:
@@ -111,8 +112,8 @@ func (t *Track) state(offset int64, wanted, broadcasting bool) TrackState {
 	return TrackNotYet
 }
 
-// wants says whether a subscription lets a message through.
-func wants(s Subscription, m *Message) (bool, error) {
+// matchesFilter reports whether a message passes a subscription's filter. If the filter is invalid, it returns true and an error.
+func matchesFilter(s Subscription, m *Message) (bool, error) {
 	var p filter.Parser
 	f, err := p.Parse([]byte(s.Type), []byte(s.Expression))
 	if err != nil {

@@ -29,16 +29,16 @@ func TestWhatBecameOfAMessage(t *testing.T) {
 func TestWhoWantsAMessage(t *testing.T) {
 	m := &Message{Properties: map[string]string{"TAGS": "new", "price": "10"}}
 	for expression, want := range map[string]bool{"*": true, "new || paid": true, "paid": false} {
-		got, err := wants(Subscription{Type: "TAG", Expression: expression}, m)
+		got, err := matchesFilter(Subscription{Type: "TAG", Expression: expression}, m)
 		require.NoError(t, err)
 		require.Equal(t, want, got, expression)
 	}
 	for expression, want := range map[string]bool{"price > 3": true, "price > 30": false} {
-		got, err := wants(Subscription{Type: "SQL92", Expression: expression}, m)
+		got, err := matchesFilter(Subscription{Type: "SQL92", Expression: expression}, m)
 		require.NoError(t, err)
 		require.Equal(t, want, got, expression)
 	}
-	got, err := wants(Subscription{Type: "XPATH", Expression: "//a"}, m)
+	got, err := matchesFilter(Subscription{Type: "XPATH", Expression: "//a"}, m)
 	require.Error(t, err)
 	require.True(t, got)
 }

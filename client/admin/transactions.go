@@ -14,7 +14,7 @@ import (
 // Transaction is a half message that is neither committed nor rolled back yet. Times are in ms since 1970.
 type Transaction struct {
 	Broker      string `json:"broker"`
-	Position    int64  `json:"position"` // of the half message, in the broker's log
+	Position    int64  `json:"position"` // position of the half message in the broker's log
 	QueueOffset int64  `json:"queue_offset"`
 	Size        int32  `json:"size"`
 	Group       string `json:"group"`  // the producer group
@@ -33,14 +33,14 @@ type Transaction struct {
 	addr string
 }
 
-// transactionPage is what a server answers.
+// transactionPage is one page of a server's list of open transactions.
 type transactionPage struct {
 	Open         int           `json:"open"`
 	Transactions []Transaction `json:"transactions"`
 	Next         int64         `json:"next"`
 }
 
-// pageSize is how many transactions or delayed messages are asked for at a time.
+// pageSize is the maximum number of transactions or delayed messages that one request asks for.
 const pageSize = 500
 
 // Transactions lists up to limit open transactions of each broker, oldest first. A non-empty group restricts the list to that producer
@@ -51,9 +51,9 @@ func (c *Client) Transactions(ctx context.Context, group string, limit int) (lis
 		return nil, 0, err
 	}
 	for _, b := range brokers {
-		n, left := int64(-1), limit
-		for pages := 0; left > 0 && (n != 0 || pages == 0); pages++ {
-			p, err := c.transactionPage(ctx, b, group, n, min(left, pageSize))
+		after, left := int64(-1), limit
+		for pages := 0; left > 0 && (after != 0 || pages == 0); pages++ {
+			p, err := c.transactionPage(ctx, b, group, after, min(left, pageSize))
 			if err != nil {
 				return nil, 0, err
 			}
@@ -62,7 +62,7 @@ func (c *Client) Transactions(ctx context.Context, group string, limit int) (lis
 			}
 			list = append(list, p.Transactions...)
 			left -= len(p.Transactions)
-			n = p.Next
+			after = p.Next
 		}
 	}
 	return list, open, nil
@@ -73,7 +73,7 @@ func (c *Client) transactionPage(ctx context.Context, b Broker, group string, af
 	if group != "" {
 		query.Set("group", c.ns.Wrap(group))
 	}
-	err = c.get(ctx, b, "transactions", query, &p)
+	err = c.httpGet(ctx, b, "transactions", query, &p)
 	p.Transactions = slices.DeleteFunc(p.Transactions, func(t Transaction) bool { return !c.ns.Has(t.Group) })
 	for i := range p.Transactions {
 		t := &p.Transactions[i]
@@ -104,7 +104,7 @@ func (c *Client) Transaction(ctx context.Context, broker string, position int64)
 
 // HalfMessage reads the half message of a transaction.
 func (c *Client) HalfMessage(ctx context.Context, t Transaction) (Message, error) {
-	return c.at(ctx, Broker{Name: t.Broker, Addr: t.addr}, message.TopicHalf, message.Position(t.Position))
+	return c.messageAt(ctx, Broker{Name: t.Broker, Addr: t.addr}, message.TopicHalf, message.Position(t.Position))
 }
 
 // EndTransaction commits or rolls back a transaction on behalf of its producer.

@@ -33,7 +33,7 @@ func unpack(r *message.Record, budget *int) (body []byte, packed string) {
 	return body, cmp.Or(compressions[r.SysFlag&message.FlagCompressionMask], "unknown")
 }
 
-// splitIDs splits the ids of a batch.
+// splitIDs splits the comma-separated offset IDs in the response to a send.
 func splitIDs(ids string) []string {
 	if ids == "" {
 		return nil
