@@ -27,7 +27,7 @@ const (
 	TopicHalfOp           = "RMQ_SYS_TRANS_OP_HALF_TOPIC"
 	TopicTrace            = "RMQ_SYS_TRACE_TOPIC"
 	TopicTransactionStale = "TRANS_CHECK_MAX_TIME_TOPIC" // half messages whose transaction checks were given up
-	TopicUndelivered      = "TIMER_UNDELIVERED_TOPIC" // delayed messages that cannot be delivered, e.g. to a deleted topic
+	TopicUndelivered      = "TIMER_UNDELIVERED_TOPIC"    // delayed messages that cannot be delivered, e.g. to a deleted topic
 	TopicSelfTest         = "SELF_TEST_TOPIC"
 	TopicOffsetMoved      = "OFFSET_MOVED_EVENT"
 	TopicBenchmark        = "BenchmarkTest"

@@ -51,7 +51,7 @@ type Client struct {
 	conns         map[string]*remoting.Client
 	retired       map[string]*remoting.Client // by address, the last connection that timed out; see retire
 	currentServer string                      // the entry of servers that is currently used as the name server
-	brokers       []Broker // cached broker list; nil before the first fetch, or if any broker is replicated
+	brokers       []Broker                    // cached broker list; nil before the first fetch, or if any broker is replicated
 	brokerNames   map[string]string           // names of replicated brokers, by every address at which they were seen
 	leaderAddrs   map[string]string           // last known leader address of each replicated broker, by name
 }
