@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/client/bodies"
 )
 
-// A folder that producers and consumers share has the films; the servers have messages that say where.
+// Large bodies are stored in a folder that producers and consumers share. The servers store only references to them.
 func ExampleDir() {
 	dir, err := os.MkdirTemp("", "bodies-")
 	check(err)
@@ -50,7 +50,7 @@ func ExampleS3() {
 	// Prints: film <nil>
 }
 
-// Temporary keys are asked for with each request, so they can change.
+// The function is called for each request, so it can return renewed temporary credentials.
 func ExampleNewBucket() {
 	keys := func(context.Context) (bodies.Keys, error) { // ask your cloud's SDK here
 		return bodies.Keys{Access: "access key", Secret: "secret key", Token: "session token"}, nil

@@ -45,9 +45,9 @@ func (f *Folder) Put(_ context.Context, id string, body []byte) (ref string, err
 	return "", errors.Join(fmt.Errorf("store body: %w", err), os.Remove(part.Name()))
 }
 
-// sync makes the names in the folder lasting.
+// sync flushes the folder's entries to disk, so that a renamed file survives a power cut.
 func (f *Folder) sync() error {
-	if runtime.GOOS == "windows" { // it cannot sync a folder
+	if runtime.GOOS == "windows" { // Windows cannot sync a folder
 		return nil
 	}
 	dir, err := os.Open(f.path)
@@ -57,7 +57,7 @@ func (f *Folder) sync() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// Get reads a body.
+// Get reads the body with the reference that [Folder.Put] returned.
 func (f *Folder) Get(_ context.Context, ref string) ([]byte, error) {
 	if !filepath.IsLocal(ref) || filepath.Base(ref) != ref {
 		return nil, fmt.Errorf("body %q: the reference is no file name", ref)

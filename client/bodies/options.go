@@ -21,8 +21,8 @@ type Option func(*options)
 
 type options struct{ s3 minio.Options }
 
-// WithKeys calls get for the credentials of each request, so that temporary ones can be renewed. get should cache them, and its context
-// ends after 30 s. If get fails, the request fails.
+// WithKeys calls get for the credentials of each request, so that temporary credentials can be renewed. get should cache the credentials.
+// The context passed to get ends after 30 s. If get fails, the request fails.
 func WithKeys(get func(context.Context) (Keys, error)) Option {
 	return func(o *options) { o.s3.Creds = credentials.New(keySource(get)) }
 }
@@ -31,7 +31,7 @@ func WithKeys(get func(context.Context) (Keys, error)) Option {
 // system's authorities and obeys HTTPS_PROXY.
 func WithTransport(t http.RoundTripper) Option { return func(o *options) { o.s3.Transport = t } }
 
-// keySource is a credentials.Provider that keeps nothing. If it is nil, there are no keys.
+// keySource is a credentials.Provider that calls the function for each request. A nil keySource makes requests anonymous.
 type keySource func(context.Context) (Keys, error)
 
 func (keySource) IsExpired() bool { return true }
@@ -47,7 +47,8 @@ func (get keySource) RetrieveWithCredContext(cc *credentials.CredContext) (crede
 	if cc != nil && cc.Context != nil {
 		ctx = cc.Context
 	}
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second) // requests share one call, so none of them can end it
+	// Concurrent requests share one call of get, so no request's deadline ends the call. It needs its own timeout.
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	keys, err := get(ctx)
 	switch {

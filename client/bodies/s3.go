@@ -29,11 +29,11 @@ func S3(address, accessKey, secretKey string) (*Bucket, error) {
 // NewBucket returns a store in an existing bucket of S3 or a compatible service. It makes no request. Credentials come only from
 // [WithKeys], never from the environment or a cloud's metadata service.
 //
-// The address is https://host/bucket or https://bucket.host, and requests have the same form, except that Alibaba OSS, Tencent COS and Huawei OBS
-// always get the second. It may have parameters:
+// The address is https://host/bucket (path style) or https://bucket.host (virtual-hosted style). Requests use the same style, except that
+// Alibaba OSS, Tencent COS and Huawei OBS always get the virtual-hosted style. The address may have query parameters:
 //
-//   - style=virtual or style=path sets the form. https://bucket.host needs the first, unless host begins with s3, oss, cos or obs.
-//   - region=NAME is the region to sign for. Without it, an Amazon host tells, or the service is asked once.
+//   - style=virtual or style=path sets the style. https://bucket.host needs style=virtual, unless host begins with s3, oss, cos or obs.
+//   - region=NAME is the region to sign for. By default it is taken from an Amazon host name, or requested once from the service.
 func NewBucket(address string, opts ...Option) (*Bucket, error) {
 	var o options
 	WithKeys(nil)(&o)
@@ -47,13 +47,13 @@ func NewBucket(address string, opts ...Option) (*Bucket, error) {
 	return &Bucket{s3, name}, nil
 }
 
-// plainKey is a name that every service keeps as it is, even one that makes files of objects.
-var plainKey = regexp.MustCompile(`^[\w-][\w.-]{0,254}$`)
+// safeObjectName matches the object names that every service stores unchanged, even a service that keeps objects as files.
+var safeObjectName = regexp.MustCompile(`^[\w-][\w.-]{0,254}$`)
 
 // Put stores a body. The object is named after id if that consists of at most 255 letters, digits, dots, hyphens and underscores, and
 // otherwise after a hash of id.
 func (b *Bucket) Put(ctx context.Context, id string, body []byte) (ref string, err error) {
-	if !plainKey.MatchString(id) {
+	if !safeObjectName.MatchString(id) {
 		id = fmt.Sprintf("%x", sha256.Sum256([]byte(id)))
 	}
 	_, err = b.s3.PutObject(ctx, b.name, id, bytes.NewReader(body), int64(len(body)), bucket.Whole)
@@ -73,7 +73,7 @@ func (b *Bucket) Get(ctx context.Context, ref string) ([]byte, error) {
 }
 
 func (b *Bucket) read(ctx context.Context, ref string) ([]byte, error) {
-	if slices.Contains(strings.Split(ref, "/"), "..") { // a proxy may resolve it
+	if slices.Contains(strings.Split(ref, "/"), "..") { // a proxy may resolve ".." to a path outside the bucket
 		return nil, fmt.Errorf("the reference %q leads out of the bucket", ref)
 	}
 	return bucket.Read(ctx, b.s3, b.name, ref, compress.MaxSize)

@@ -10,20 +10,21 @@ import (
 	"github.com/metaqio/metaq/client/dedup/internal/records"
 )
 
-// claim is one attempt to get the records of a message.
+// claim is one attempt to lease a message's records in the store.
 type claim struct {
 	d       *Dedup
 	names   records.Names
-	holder  string
-	granted []string // the records that the store has granted to this owner
+	holder  string   // unique ID of this attempt, under which the store grants the leases
+	granted []string // names of the records that are currently leased to holder
 }
 
-// take asks for the message, and tells until when it is ours. A lease counts from the question, so after a slow answer it asks again.
-func (c *claim) take(ctx context.Context) (state State, until time.Time, err error) {
+// acquire tries to lease the message, and returns the result and the end of the lease. The lease counts from the start of the request, so
+// acquire repeats a request that has used up half of the lease.
+func (c *claim) acquire(ctx context.Context) (state State, until time.Time, err error) {
 	lease := c.d.o.lease
 	for range 3 {
 		until = time.Now().Add(lease)
-		state, err = c.decide(ctx)
+		state, err = c.claimRecords(ctx)
 		if err != nil || state != Mine || time.Until(until) > lease/2 {
 			return state, until, err
 		}
@@ -34,11 +35,11 @@ func (c *claim) take(ctx context.Context) (state State, until time.Time, err err
 	return Taken, until, fmt.Errorf("the store takes more than %v (option Lease) to answer", lease)
 }
 
-// decide lets the scoped record decide, unless the plain record is done and has no marker. Both may expire between the two questions,
-// so that result has to come twice.
-func (c *claim) decide(ctx context.Context) (State, error) {
+// claimRecords claims the plain record, and then the topic-scoped record, whose state is the result. A plain record that is done and has no
+// marker means Done for all topics. Both records may expire between the two queries, so that case must be seen twice.
+func (c *claim) claimRecords(ctx context.Context) (State, error) {
 	for range 2 {
-		state, err := c.ask(ctx, c.names.Plain)
+		state, err := c.claimRecord(ctx, c.names.Plain)
 		if err != nil || state == Taken || c.names.Scoped == "" {
 			return state, err
 		}
@@ -49,13 +50,14 @@ func (c *claim) decide(ctx context.Context) (State, error) {
 			}
 		}
 		if scoped {
-			return c.ask(ctx, c.names.Scoped)
+			return c.claimRecord(ctx, c.names.Scoped)
 		}
 	}
 	return Done, nil
 }
 
-func (c *claim) ask(ctx context.Context, record string) (State, error) {
+// claimRecord claims one record in the store, and updates c.granted.
+func (c *claim) claimRecord(ctx context.Context, record string) (State, error) {
 	state, err := c.d.store.Claim(ctx, record, c.holder, c.d.o.lease)
 	if err != nil {
 		return Taken, err
@@ -67,7 +69,7 @@ func (c *claim) ask(ctx context.Context, record string) (State, error) {
 	return state, nil
 }
 
-// hasMarker reports whether the marker is done. A claim is the only way to read a Store.
+// hasMarker reports whether the marker record is done. A Store has no read method, so hasMarker claims the record and releases it again.
 func (c *claim) hasMarker(ctx context.Context) (bool, error) {
 	state, err := c.d.store.Claim(ctx, c.names.Marker, c.holder, c.d.o.lease)
 	if err == nil && state == Mine {
@@ -76,7 +78,7 @@ func (c *claim) hasMarker(ctx context.Context) (bool, error) {
 	return state == Done, err
 }
 
-// renew extends the leases, and reports whether the message is still ours.
+// renew extends the leases, and reports whether this claim still has all of them.
 func (c *claim) renew(ctx context.Context) (ours bool, err error) {
 	for _, record := range c.granted {
 		if state, err := c.d.store.Claim(ctx, record, c.holder, c.d.o.lease); err != nil || state != Mine {
@@ -86,16 +88,17 @@ func (c *claim) renew(ctx context.Context) (ours bool, err error) {
 	return true, nil
 }
 
-// recordTimeout limits the time for recording the result of some work in the store.
+// recordTimeout limits the time for marking a message as done in the store, or for releasing its leases.
 const recordTimeout = 10 * time.Second
 
-// finish records the message as done, also if ctx has ended.
+// finish records the message as done, even if ctx has ended.
 func (c *claim) finish(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()
 	order := c.granted
 	if n := c.names; n.Scoped != "" && slices.Contains(c.granted, n.Plain) {
-		order = []string{n.Scoped, n.Marker, n.Plain, n.Marker} // the marker has to exist before the plain record, and to expire after it
+		// The marker is written twice, because it must exist before the plain record and expire after it.
+		order = []string{n.Scoped, n.Marker, n.Plain, n.Marker}
 	}
 	for _, record := range order {
 		if err := c.d.store.Finish(ctx, record, c.holder); err != nil {
@@ -105,7 +108,7 @@ func (c *claim) finish(ctx context.Context) error {
 	return nil
 }
 
-// release gives the records back, also if ctx has ended.
+// release ends the leases without marking the message as done, even if ctx has ended.
 func (c *claim) release(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
 	defer cancel()

@@ -40,7 +40,7 @@ type Dedup struct {
 	name  string
 	store Store
 	o     options
-	done  *recent
+	done  *recentSet // messages that this process has handled recently
 }
 
 // New creates a Dedup. All processes that share the work must use the same name, usually that of the consumer group. Records are named
@@ -53,7 +53,7 @@ func New(name string, s Store, opts ...Option) (*Dedup, error) {
 	case name == "" || s == nil:
 		return nil, fmt.Errorf("dedup: %w: it needs a name and a store", client.ErrInvalid)
 	}
-	return &Dedup{name: name, store: s, o: o, done: newRecent(o.remember)}, nil
+	return &Dedup{name: name, store: s, o: o, done: newRecentSet(o.remember)}, nil
 }
 
 // Handler returns a handler that calls next once for each message. A message is redelivered later if another handler is working on it or
@@ -80,7 +80,7 @@ func (d *Dedup) Handler(next client.Handler) client.Handler {
 // handle calls next if the claim succeeds. It returns nil if the message is done, now or earlier.
 func (d *Dedup) handle(ctx context.Context, next client.Handler, m *client.Delivery, c *claim) error {
 	handled := false
-	defer func() { // also when next panics
+	defer func() { // deferred so that it also runs if next panics
 		if handled {
 			if err := c.finish(ctx); err != nil {
 				d.o.log.Warn("a message was handled, and that could not be noted: if it comes again elsewhere, it is handled again", "message", m.ID(), "error", err)
@@ -89,7 +89,7 @@ func (d *Dedup) handle(ctx context.Context, next client.Handler, m *client.Deliv
 			d.o.log.Warn("a message that was not handled is closed to others until its lease is over", "message", m.ID(), "error", err)
 		}
 	}()
-	state, until, err := c.take(ctx)
+	state, until, err := c.acquire(ctx)
 	switch {
 	case err != nil:
 		return fmt.Errorf("ask whether message %s was handled: %w", m.ID(), err)

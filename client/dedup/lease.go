@@ -11,30 +11,32 @@ type lease struct {
 	d     *Dedup
 	claim *claim
 
-	ctx    context.Context // ends when the work may be another's
+	ctx    context.Context // the handler's context; ends when another handler may have taken over the message
 	cancel context.CancelCauseFunc
-	expiry *time.Timer // ends ctx in time, also while the store does not answer
+	expiry *time.Timer // cancels ctx when the lease expires, even if a renewal is blocked
 
-	renewCtx context.Context // of renewals: a handler that was told to stop may still be at work
-	release  context.CancelFunc
+	renewCtx       context.Context // for renewals; outlives ctx, because a cancelled handler may still be running
+	cancelRenewals context.CancelFunc
 
-	mu      sync.Mutex // is held while the lease is renewed, and guards the following
+	mu      sync.Mutex // held during a renewal; guards renewal
 	renewal *time.Timer
 }
 
 func (d *Dedup) startLease(ctx context.Context, c *claim, until time.Time) *lease {
 	l := &lease{d: d, claim: c}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
-	l.renewCtx, l.release = context.WithCancel(context.WithoutCancel(ctx))
+	l.renewCtx, l.cancelRenewals = context.WithCancel(context.WithoutCancel(ctx))
 	l.expiry = time.AfterFunc(time.Until(until), func() { l.cancel(ErrOvertaken) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.renewal = time.AfterFunc(l.due(until), l.renew)
+	l.renewal = time.AfterFunc(l.renewalDelay(until), l.renew)
 	return l
 }
 
-// due returns the time until a third of the lease with the given end has passed.
-func (l *lease) due(until time.Time) time.Duration { return time.Until(until) - l.d.o.lease/3*2 }
+// renewalDelay returns the time until the next renewal, which is due after a third of the lease. until is the end of the lease.
+func (l *lease) renewalDelay(until time.Time) time.Duration {
+	return time.Until(until) - l.d.o.lease/3*2
+}
 
 func (l *lease) renew() {
 	l.mu.Lock()
@@ -52,13 +54,13 @@ func (l *lease) renew() {
 		}
 		l.expiry.Reset(time.Until(until))
 	}
-	l.renewal.Reset(l.due(until))
+	l.renewal.Reset(l.renewalDelay(until))
 }
 
 // end stops renewing and waits for a running renewal, which could overwrite the result that is recorded next.
 func (l *lease) end() {
 	l.cancel(nil)
-	l.release()
+	l.cancelRenewals()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.renewal.Stop()

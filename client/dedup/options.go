@@ -16,7 +16,7 @@ type options struct {
 	log      *slog.Logger
 	key      func(*client.Delivery) string
 	lease    time.Duration
-	remember int
+	remember int // capacity of the in-memory cache of handled messages
 	errs     []error
 }
 

@@ -2,33 +2,36 @@ package dedup
 
 import "sync"
 
-// recent knows the last things that were put into it: between half as many as it may have, and all.
-type recent struct {
-	mu       sync.Mutex
-	half     int
-	new, old map[string]struct{}
+// recentSet is a bounded set of the most recently added keys. It keeps two generations, each of half its capacity, and drops the old
+// generation when the new one is full.
+type recentSet struct {
+	mu             sync.Mutex
+	generationSize int
+	new, old       map[string]struct{}
 }
 
-func newRecent(most int) *recent { return &recent{half: most / 2, new: map[string]struct{}{}} }
+func newRecentSet(capacity int) *recentSet {
+	return &recentSet{generationSize: capacity / 2, new: map[string]struct{}{}}
+}
 
-func (r *recent) has(key string) bool {
+func (r *recentSet) has(key string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, there := r.new[key]; there {
+	if _, found := r.new[key]; found {
 		return true
 	}
-	_, there := r.old[key]
-	return there
+	_, found := r.old[key]
+	return found
 }
 
-func (r *recent) add(key string) {
-	if r.half == 0 {
+func (r *recentSet) add(key string) {
+	if r.generationSize == 0 {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.new) >= r.half {
-		r.old, r.new = r.new, make(map[string]struct{}, r.half)
+	if len(r.new) >= r.generationSize {
+		r.old, r.new = r.new, make(map[string]struct{}, r.generationSize)
 	}
 	r.new[key] = struct{}{}
 }

@@ -14,26 +14,27 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// text makes s UTF-8, without which an exporter drops its whole batch of spans.
-func text(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
+// validUTF8 replaces invalid UTF-8 in s. One invalid string would make an exporter drop its whole batch of spans.
+func validUTF8(s string) string { return strings.ToValidUTF8(s, "\uFFFD") }
 
-// describe returns the attributes that both spans of a message have. A delay counts from born.
-func (o *Observer) describe(operation attribute.KeyValue, m *client.Message, born time.Time) []attribute.KeyValue {
+// messageAttributes returns the attributes that the producer span and the consumer span of a message share. born is the time of the send,
+// from which a delay counts.
+func (o *Observer) messageAttributes(operation attribute.KeyValue, m *client.Message, born time.Time) []attribute.KeyValue {
 	all := append(make([]attribute.KeyValue, 0, 16),
 		semconv.MessagingSystemRocketMQ, operation, semconv.MessagingOperationName(operation.Value.AsString()),
 		semconv.MessagingRocketMQNamespace(o.namespace), semconv.MessagingDestinationName(m.Topic), semconv.MessagingMessageBodySize(len(m.Body)))
 	if m.Tag != "" {
-		all = append(all, semconv.MessagingRocketMQMessageTag(text(m.Tag)))
+		all = append(all, semconv.MessagingRocketMQMessageTag(validUTF8(m.Tag)))
 	}
 	if len(m.Keys) > 0 {
 		keys := make([]string, len(m.Keys))
 		for i, key := range m.Keys {
-			keys[i] = text(key)
+			keys[i] = validUTF8(key)
 		}
 		all = append(all, semconv.MessagingRocketMQMessageKeys(keys...))
 	}
 	if m.OrderKey != "" {
-		all = append(all, semconv.MessagingRocketMQMessageGroup(text(m.OrderKey)))
+		all = append(all, semconv.MessagingRocketMQMessageGroup(validUTF8(m.OrderKey)))
 	}
 	due := m.DeliverAt
 	if m.Delay > 0 {
@@ -47,7 +48,7 @@ func (o *Observer) describe(operation attribute.KeyValue, m *client.Message, bor
 	case m.OrderKey != "":
 		return append(all, semconv.MessagingRocketMQMessageTypeFifo)
 	}
-	return all // normal, or of a transaction: observers are not told which
+	return all // no message type: an observer cannot tell a normal message from a transactional one
 }
 
 // asSent reconstructs, as far as possible, the message that the producer sent from a delivery.
@@ -59,7 +60,7 @@ func asSent(d *client.Delivery) client.Message {
 		return n
 	}
 	m := client.Message{Topic: d.Topic, Body: d.Body, Tag: d.Tag(), Keys: d.Keys(), OrderKey: d.OrderKey()}
-	if d.Attempt > 1 { // the delay would be that of the retry
+	if d.Attempt > 1 { // the delay properties of a redelivery describe the retry, not the original send
 		return m
 	}
 	if seconds := number(message.PropertyTimerDelaySec); seconds > 0 {
@@ -73,10 +74,10 @@ func asSent(d *client.Delivery) client.Message {
 	return m
 }
 
-// appendLocation adds which message it is and where. Each broker numbers its queues from 0.
+// appendLocation appends the message's ID, queue and broker, if known. The broker is needed because each broker numbers its queues from 0.
 func appendLocation(all []attribute.KeyValue, id string, q client.Queue) []attribute.KeyValue {
 	if id != "" {
-		all = append(all, semconv.MessagingMessageID(text(id)))
+		all = append(all, semconv.MessagingMessageID(validUTF8(id)))
 	}
 	if q.Broker != "" {
 		all = append(all, semconv.MessagingDestinationPartitionID(strconv.Itoa(q.ID)), attribute.String("metaq.broker", q.Broker))
@@ -84,7 +85,7 @@ func appendLocation(all []attribute.KeyValue, id string, q client.Queue) []attri
 	return all
 }
 
-// errorTypes names the errors whose Go type says nothing. The first that fits counts.
+// errorTypes gives the attribute error.type for sentinel errors, whose Go types do not tell them apart. The first match is used.
 var errorTypes = []struct {
 	err  error
 	name string

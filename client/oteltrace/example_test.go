@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/client/oteltrace"
 )
 
-// What a consumer does with a message belongs to the trace of the request that has sent it. The spans go to the provider
+// The consumer's span belongs to the trace of the request that sent the message. The spans go to the provider
 // that the application has given to otel.SetTracerProvider.
 func Example() {
 	c, err := client.New("127.0.0.1:9876", client.WithObserver(oteltrace.New()))

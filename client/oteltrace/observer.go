@@ -16,9 +16,9 @@ import (
 
 // Observer is a [client.Observer] that creates spans.
 type Observer struct {
-	tracer    trace.Tracer
-	carry     propagation.TextMapPropagator
-	namespace string
+	tracer     trace.Tracer
+	propagator propagation.TextMapPropagator
+	namespace  string
 }
 
 // Option configures an [Observer].
@@ -30,7 +30,9 @@ func WithProvider(p trace.TracerProvider) Option {
 }
 
 // WithPropagator sets how trace contexts are encoded in messages. Default: W3C Trace Context and Baggage.
-func WithPropagator(p propagation.TextMapPropagator) Option { return func(o *Observer) { o.carry = p } }
+func WithPropagator(p propagation.TextMapPropagator) Option {
+	return func(o *Observer) { o.propagator = p }
+}
 
 // WithNamespace sets the attribute messaging.rocketmq.namespace. Use the same value as for client.WithNamespace. Default: empty.
 func WithNamespace(ns string) Option { return func(o *Observer) { o.namespace = ns } }
@@ -39,11 +41,11 @@ func tracer(p trace.TracerProvider) trace.Tracer {
 	return p.Tracer("github.com/metaqio/metaq/client/oteltrace", trace.WithSchemaURL(semconv.SchemaURL))
 }
 
-// New makes an observer.
+// New creates an Observer.
 func New(opts ...Option) *Observer {
 	o := &Observer{
-		tracer: tracer(otel.GetTracerProvider()),
-		carry:  propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{}),
+		tracer:     tracer(otel.GetTracerProvider()),
+		propagator: propagation.NewCompositeTextMapPropagator(propagation.TraceContext{}, propagation.Baggage{}),
 	}
 	for _, set := range opts {
 		set(o)
@@ -51,71 +53,72 @@ func New(opts ...Option) *Observer {
 	return o
 }
 
-// outgoing writes a context into a message.
-type outgoing func(name, value string)
+// sendCarrier is a write-only propagation.TextMapCarrier that sets the properties of a message being sent.
+type sendCarrier func(name, value string)
 
-func (set outgoing) Set(name, value string) { set(name, value) }
-func (outgoing) Get(string) string          { return "" }
-func (outgoing) Keys() []string             { return nil }
+func (set sendCarrier) Set(name, value string) { set(name, value) }
+func (sendCarrier) Get(string) string          { return "" }
+func (sendCarrier) Keys() []string             { return nil }
 
-// incoming reads it.
-type incoming struct{ d *client.Delivery }
+// deliveryCarrier is a read-only propagation.TextMapCarrier for the properties of a delivered message.
+type deliveryCarrier struct{ d *client.Delivery }
 
-func (incoming) Set(string, string)        {}
-func (in incoming) Get(name string) string { return in.d.Property(name) }
-func (in incoming) Keys() (names []string) {
+func (deliveryCarrier) Set(string, string)        {}
+func (in deliveryCarrier) Get(name string) string { return in.d.Property(name) }
+func (in deliveryCarrier) Keys() (names []string) {
 	for name := range in.d.Properties() {
 		names = append(names, name)
 	}
 	return names
 }
 
-func end(span trace.Span, err error) {
+func endSpan(span trace.Span, err error) {
 	if err != nil {
 		span.RecordError(err)
 		span.SetAttributes(errorType(err))
-		span.SetStatus(codes.Error, text(err.Error()))
+		span.SetStatus(codes.Error, validUTF8(err.Error()))
 	}
 	span.End()
 }
 
-// creation is the context that a message carries. It is invalid if there is none.
-func (o *Observer) creation(properties propagation.TextMapCarrier) trace.SpanContext {
-	return trace.SpanContextFromContext(o.carry.Extract(context.Background(), properties))
+// carriedContext returns the span context in a message's properties, or an invalid span context if there is none.
+func (o *Observer) carriedContext(properties propagation.TextMapCarrier) trace.SpanContext {
+	return trace.SpanContextFromContext(o.propagator.Extract(context.Background(), properties))
 }
 
-// Sending starts the producer span of a send.
+// Sending starts the producer span of a send. If the message already carries a trace context, that context is kept, and the span is a
+// client span with a link to it.
 func (o *Observer) Sending(ctx context.Context, _ string, m *client.Message, set func(name, value string)) func(client.Sent, error) {
-	kind, own := trace.SpanKindProducer, o.creation(propagation.MapCarrier(m.Properties))
+	kind, carried := trace.SpanKindProducer, o.carriedContext(propagation.MapCarrier(m.Properties))
 	var links []trace.Link
-	if own.IsValid() {
-		kind, links = trace.SpanKindClient, []trace.Link{{SpanContext: own}}
+	if carried.IsValid() {
+		kind, links = trace.SpanKindClient, []trace.Link{{SpanContext: carried}}
 	}
-	about := o.describe(semconv.MessagingOperationTypeSend, m, time.Now())
-	ctx, span := o.tracer.Start(ctx, "send "+m.Topic, trace.WithSpanKind(kind), trace.WithAttributes(about...), trace.WithLinks(links...))
-	if !own.IsValid() {
-		o.carry.Inject(ctx, outgoing(set))
+	attrs := o.messageAttributes(semconv.MessagingOperationTypeSend, m, time.Now())
+	ctx, span := o.tracer.Start(ctx, "send "+m.Topic, trace.WithSpanKind(kind), trace.WithAttributes(attrs...), trace.WithLinks(links...))
+	if !carried.IsValid() {
+		o.propagator.Inject(ctx, sendCarrier(set))
 	}
 	return func(sent client.Sent, err error) {
 		span.SetAttributes(appendLocation(nil, sent.ID, sent.Queue)...)
-		end(span, err)
+		endSpan(span, err)
 	}
 }
 
 // Handling starts the consumer span of a handler call.
 func (o *Observer) Handling(ctx context.Context, group string, d *client.Delivery) (context.Context, func(error)) {
-	around := trace.LinkFromContext(ctx)
-	ctx = o.carry.Extract(ctx, incoming{d})
+	ambient := trace.LinkFromContext(ctx)
+	ctx = o.propagator.Extract(ctx, deliveryCarrier{d})
 	var links []trace.Link
-	if created := trace.LinkFromContext(ctx); !created.SpanContext.Equal(around.SpanContext) {
+	if created := trace.LinkFromContext(ctx); !created.SpanContext.Equal(ambient.SpanContext) {
 		links = append(links, created)
-		if around.SpanContext.IsValid() {
-			links = append(links, around)
+		if ambient.SpanContext.IsValid() {
+			links = append(links, ambient)
 		}
 	}
 	m := asSent(d)
-	about := appendLocation(o.describe(semconv.MessagingOperationTypeProcess, &m, d.Born()), d.ID(), d.Queue)
-	about = append(about, semconv.MessagingConsumerGroupName(group), attribute.Int("metaq.attempt", d.Attempt))
-	ctx, span := o.tracer.Start(ctx, "process "+d.Topic, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(about...), trace.WithLinks(links...))
-	return ctx, func(err error) { end(span, err) }
+	attrs := appendLocation(o.messageAttributes(semconv.MessagingOperationTypeProcess, &m, d.Born()), d.ID(), d.Queue)
+	attrs = append(attrs, semconv.MessagingConsumerGroupName(group), attribute.Int("metaq.attempt", d.Attempt))
+	ctx, span := o.tracer.Start(ctx, "process "+d.Topic, trace.WithSpanKind(trace.SpanKindConsumer), trace.WithAttributes(attrs...), trace.WithLinks(links...))
+	return ctx, func(err error) { endSpan(span, err) }
 }

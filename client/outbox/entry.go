@@ -52,11 +52,11 @@ func Lane(m *client.Message) int64 {
 	return int64(h.Sum64())
 }
 
-// A stored message is a byte for the format, the length of the head as a varint, the head as JSON, and the body.
-const format = 1
+// formatVersion is the first byte of a stored message. The header's length as a varint, the header as JSON, and the body follow.
+const formatVersion = 1
 
-// head is a message without its body. Names are short, for there are many.
-type head struct {
+// header is the stored form of a message without its body. The JSON names are short, because every stored message repeats them.
+type header struct {
 	ID         string            `json:"id"`
 	Topic      string            `json:"topic"`
 	Tag        string            `json:"tag,omitempty"`
@@ -66,14 +66,14 @@ type head struct {
 	DeliverAt  int64             `json:"at,omitempty"` // ms since 1970
 	DelayLevel int               `json:"level,omitempty"`
 	Flag       int32             `json:"flag,omitempty"`
-	Raw        *raw              `json:"raw,omitempty"`
+	Raw        *rawStrings       `json:"raw,omitempty"`
 }
 
 // Encode returns the stored form of a message that has passed [Prepare].
 func Encode(m *client.Message) ([]byte, error) {
-	h := head{
+	h := header{
 		ID: m.ID, Topic: m.Topic, Tag: m.Tag, Keys: m.Keys, OrderKey: m.OrderKey, Properties: m.Properties, DelayLevel: m.DelayLevel, Flag: m.Flag,
-		Raw: rawOf(m),
+		Raw: rawStringsOf(m),
 	}
 	if !m.DeliverAt.IsZero() {
 		h.DeliverAt = m.DeliverAt.UnixMilli()
@@ -83,7 +83,7 @@ func Encode(m *client.Message) ([]byte, error) {
 		return nil, fmt.Errorf("write message down: %w", err)
 	}
 	b := make([]byte, 0, 1+binary.MaxVarintLen32+len(text)+len(m.Body))
-	b = binary.AppendUvarint(append(b, format), uint64(len(text)))
+	b = binary.AppendUvarint(append(b, formatVersion), uint64(len(text)))
 	return append(append(b, text...), m.Body...), nil
 }
 
@@ -92,7 +92,7 @@ var ErrDamaged = errors.New("damaged message")
 
 // Decode decodes the result of [Encode]. The body aliases b.
 func Decode(b []byte) (client.Message, error) {
-	if len(b) == 0 || b[0] != format {
+	if len(b) == 0 || b[0] != formatVersion {
 		return client.Message{}, fmt.Errorf("%w: it is empty, or was written by a newer version", ErrDamaged)
 	}
 	size, n := binary.Uvarint(b[1:])
@@ -100,7 +100,7 @@ func Decode(b []byte) (client.Message, error) {
 		return client.Message{}, fmt.Errorf("%w: it is cut off", ErrDamaged)
 	}
 	b = b[1+n:]
-	var h head
+	var h header
 	if err := json.Unmarshal(b[:size], &h); err != nil {
 		return client.Message{}, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}

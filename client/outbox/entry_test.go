@@ -45,7 +45,7 @@ func FuzzDecode(f *testing.F) {
 	require.NoError(f, err)
 	f.Add(b)
 	f.Add(b[:5])
-	f.Add([]byte{format, 0xff, 0xff, 0xff, 0xff, 0x0f, '{', '}'})
+	f.Add([]byte{formatVersion, 0xff, 0xff, 0xff, 0xff, 0x0f, '{', '}'})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := Decode(b)
 		if err != nil {

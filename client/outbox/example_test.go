@@ -22,7 +22,7 @@ func check(err error) {
 	}
 }
 
-// The service is away, and the order is not lost: it waits in a file.
+// The servers are unreachable, so the order waits in a file until it can be sent.
 func Example() {
 	server := metaqtest.New()
 	defer server.Close()

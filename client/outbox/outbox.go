@@ -14,13 +14,13 @@ import (
 
 // Outbox sends the messages in a [Store]. It is safe for concurrent use.
 type Outbox struct {
-	p      *client.Producer
-	s      Store
-	o      options
-	wake   chan struct{}
-	topics *topics
-	sent   atomic.Int64
-	tries  atomic.Int64
+	p              *client.Producer
+	s              Store
+	o              options
+	wake           chan struct{}
+	topics         *topicTracker
+	sent           atomic.Int64 // number of messages sent from the store
+	failedAttempts atomic.Int64
 }
 
 // New creates an outbox. Stored messages are sent only while [Outbox.Run] runs. The producer may be shared with other code.
@@ -32,7 +32,7 @@ func New(p *client.Producer, s Store, opts ...Option) (*Outbox, error) {
 	if p == nil || s == nil {
 		return nil, fmt.Errorf("outbox: %w: it needs a producer and a store", client.ErrInvalid)
 	}
-	t := &topics{memory: max(2*o.rest, 20*time.Second), states: map[string]*topicState{}}
+	t := &topicTracker{forgetAfter: max(2*o.maxBackoff, 20*time.Second), states: map[string]*topicState{}}
 	return &Outbox{p: p, s: s, o: o, topics: t, wake: make(chan struct{}, 1)}, nil
 }
 
@@ -45,18 +45,18 @@ func (b *Outbox) Wake() {
 }
 
 // Sent returns the total numbers of sent messages and of failed attempts.
-func (b *Outbox) Sent() (messages, failures int64) { return b.sent.Load(), b.tries.Load() }
+func (b *Outbox) Sent() (messages, failures int64) { return b.sent.Load(), b.failedAttempts.Load() }
 
 // Stats returns the size and age of the store's backlog.
 func (b *Outbox) Stats(ctx context.Context) (Stats, error) { return b.s.Stats(ctx) }
 
-// storeTimeout limits how long Send tries to store a message after the caller's context has ended, and how long Run tries to record results
-// after the lease has expired.
+// storeTimeout is how long Send tries to store a message, even if the caller's context has ended. It is also the minimum time for which Run
+// tries to record results, even if the lease has expired.
 const storeTimeout = 10 * time.Second
 
 // Send sends a message now or, if that fails, stores it for later and reports kept. The message is stored without an attempt if earlier
 // messages with the same OrderKey are waiting, or if its topic is known to be unreachable. An error means that the message was neither sent
-// nor stored: it is invalid, or the outbox is full.
+// nor stored: the message is invalid, the outbox is full, or the store has failed.
 func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent, kept bool, err error) {
 	if err := Prepare(m); err != nil {
 		return client.Sent{}, false, err
@@ -67,31 +67,32 @@ func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent,
 			return client.Sent{}, false, fmt.Errorf("send to %s: look into the outbox for earlier messages: %w", m.Topic, err)
 		}
 	}
-	var why error
+	var sendErr error
 	if !wait {
-		if sent, why = b.p.Send(attempt(ctx), m); why == nil {
-			b.topics.update(m.Topic, false, (*topicState).succeed)
+		if sent, sendErr = b.p.Send(sendContext(ctx), m); sendErr == nil {
+			b.topics.update(m.Topic, false, (*topicState).recordSuccess)
 		}
-		if why == nil || isPermanent(why) {
-			return sent, false, why
+		if sendErr == nil || isPermanent(sendErr) {
+			return sent, false, sendErr
 		}
-		if absent(why) {
+		if isOutage(sendErr) {
 			b.topics.update(m.Topic, true, func(s *topicState) { s.outage = true })
 		}
 	}
-	keep, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
+	storeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
 	defer cancel()
-	if err := b.s.Add(keep, m); err != nil {
-		return client.Sent{}, false, errors.Join(why, fmt.Errorf("keep message for %s: %w", m.Topic, err))
+	if err := b.s.Add(storeCtx, m); err != nil {
+		return client.Sent{}, false, errors.Join(sendErr, fmt.Errorf("keep message for %s: %w", m.Topic, err))
 	}
 	b.Wake()
 	return client.Sent{ID: m.ID}, true, nil
 }
 
-// attempt is the context of a send. The outbox does the waiting, and a repeat has to reach the shard that knows the first copy.
-func attempt(ctx context.Context) context.Context { return cluster.ByID(remoting.FailFast(ctx)) }
+// sendContext returns the context for one send. The send fails fast, because the outbox itself waits and retries. The message is routed by
+// its ID, so that a resend reaches the shard that can detect the duplicate.
+func sendContext(ctx context.Context) context.Context { return cluster.ByID(remoting.FailFast(ctx)) }
 
-// isPermanent reports whether a message will never be taken, however often it is sent.
+// isPermanent reports whether err means that no server will ever accept the message, so that a retry is useless.
 func isPermanent(err error) bool {
 	if e, ok := errors.AsType[*client.ServerError](err); ok {
 		return e.Name == "MESSAGE_ILLEGAL"
@@ -99,8 +100,8 @@ func isPermanent(err error) bool {
 	return errors.Is(err, client.ErrInvalid)
 }
 
-// absent reports whether an error says that the service is away, and not that something is wrong with one topic.
-func absent(err error) bool {
+// isOutage reports whether err means that the servers are unreachable, as opposed to a refusal or a problem with one topic.
+func isOutage(err error) bool {
 	_, answered := errors.AsType[*client.ServerError](err)
 	return !answered && !errors.Is(err, client.ErrNoTopic) && !errors.Is(err, client.ErrNoQueue)
 }

@@ -6,28 +6,28 @@ import (
 	"github.com/metaqio/metaq/client"
 )
 
-// raw has the texts of a message once more, as bytes, if one of them is not UTF-8. JSON replaces what is not, which makes different ids the same.
-// Versions that do not know it still read the rest of the head.
-type raw struct {
+// rawStrings is a second copy of a message's strings, as bytes. It is stored only if a string is not valid UTF-8, because JSON replaces
+// invalid bytes and could make different IDs equal. Versions without this field can still read the rest of the header.
+type rawStrings struct {
 	ID         []byte      `json:"id"`
 	OrderKey   []byte      `json:"order,omitempty"`
 	Keys       [][]byte    `json:"keys,omitempty"`
 	Properties [][2][]byte `json:"props,omitempty"`
 }
 
-// rawOf is nil for a message that needs none.
-func rawOf(m *client.Message) *raw {
-	text := utf8.ValidString(m.ID) && utf8.ValidString(m.OrderKey)
+// rawStringsOf returns the strings of m as bytes, or nil if they are all valid UTF-8.
+func rawStringsOf(m *client.Message) *rawStrings {
+	valid := utf8.ValidString(m.ID) && utf8.ValidString(m.OrderKey)
 	for _, key := range m.Keys {
-		text = text && utf8.ValidString(key)
+		valid = valid && utf8.ValidString(key)
 	}
 	for name, value := range m.Properties {
-		text = text && utf8.ValidString(name) && utf8.ValidString(value)
+		valid = valid && utf8.ValidString(name) && utf8.ValidString(value)
 	}
-	if text {
+	if valid {
 		return nil
 	}
-	r := &raw{ID: []byte(m.ID), OrderKey: []byte(m.OrderKey)}
+	r := &rawStrings{ID: []byte(m.ID), OrderKey: []byte(m.OrderKey)}
 	for _, key := range m.Keys {
 		r.Keys = append(r.Keys, []byte(key))
 	}
@@ -37,7 +37,7 @@ func rawOf(m *client.Message) *raw {
 	return r
 }
 
-func (r *raw) restore(m *client.Message) {
+func (r *rawStrings) restore(m *client.Message) {
 	m.ID, m.OrderKey, m.Keys, m.Properties = string(r.ID), string(r.OrderKey), nil, nil
 	for _, key := range r.Keys {
 		m.Keys = append(m.Keys, string(key))

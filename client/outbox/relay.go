@@ -11,30 +11,32 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// soonest is how long it waits after the first failure.
-const soonest = 100 * time.Millisecond
+// minBackoff is the wait after the first failure. It doubles with each further failure.
+const minBackoff = 100 * time.Millisecond
 
-// pause returns how long to wait after the given number of rounds that sent nothing. It is shorter than a lane's backoff, so that other
-// lanes are reached.
+// pause returns how long the relay waits after the given number of consecutive failed passes. The pause is shorter than a lane's backoff,
+// so that the next pass gets to other lanes.
 func (b *Outbox) pause(failures int) time.Duration {
-	return min(soonest<<min(failures, 16), b.o.rest/10)
+	return min(minBackoff<<min(failures, 16), b.o.maxBackoff/10)
 }
 
-// backoff returns how long a lane waits after the given number of failures.
+// backoff returns how long a lane waits after a failed send. attempts counts the message's earlier failures, and failures counts the
+// relay's consecutive failed passes.
 func (b *Outbox) backoff(attempts, failures int) time.Duration {
-	return min(max(soonest<<min(attempts, 16), 4*b.pause(failures)), b.o.rest)
+	return min(max(minBackoff<<min(attempts, 16), 4*b.pause(failures)), b.o.maxBackoff)
 }
 
-// relay is one call of Run.
+// relay is the state of one call of [Outbox.Run], which moves messages from the store to the servers.
 type relay struct {
 	*Outbox
-	failures int // passes in a row
-	sending  sync.WaitGroup
+	failures int            // consecutive passes that failed because of the store or an outage
+	sending  sync.WaitGroup // counts the batches that still have sends in flight
 
 	mu   sync.Mutex
-	late []lateOutcome // of sends that were pending
+	late []lateOutcome // results that arrived after their batch had ended, and are not yet in the store
 }
 
+// lateOutcome is the result of a send that was still pending when its batch ended.
 type lateOutcome struct {
 	Outcome
 	topic string
@@ -44,7 +46,7 @@ type lateOutcome struct {
 // store or in a send is logged, and counts as a failed attempt.
 func (b *Outbox) Run(ctx context.Context) error {
 	r := &relay{Outbox: b}
-	pass := r.oldestFirst
+	pass := r.sendOldest
 	if store, ok := b.s.(Scanner); ok {
 		pass = (&scheduler{relay: r, store: store, oldest: math.MaxInt64}).pass
 	}
@@ -54,9 +56,9 @@ func (b *Outbox) Run(ctx context.Context) error {
 			if ctx.Err() == nil {
 				b.o.log.Warn("the outbox cannot use its store; it tries again", "error", err)
 			}
-			r.restAfterFailure(ctx)
+			r.pauseAfterFailure(ctx)
 		} else if idle > 0 {
-			rest(ctx, idle, b.wake)
+			sleep(ctx, idle, b.wake)
 		}
 	}
 	r.sending.Wait()
@@ -77,26 +79,26 @@ func (b *Outbox) recoverPanic(do func() error) (err error) {
 	return do()
 }
 
-// oldestFirst sends one batch from a store that is not a Scanner. It returns how long there will be no work.
-func (r *relay) oldestFirst(ctx context.Context) (idle time.Duration, err error) {
+// sendOldest sends one batch from a store that is not a Scanner. It returns how long to wait before the next pass.
+func (r *relay) sendOldest(ctx context.Context) (idle time.Duration, err error) {
 	p, err := r.sendBatch(ctx, math.MaxInt64, func(token string) ([]Entry, error) { return r.s.Take(ctx, token, r.o.batch, r.o.lease) })
-	if err == nil && p.away && p.done == 0 {
-		r.restAfterFailure(ctx)
+	if err == nil && p.outage && p.done == 0 {
+		r.pauseAfterFailure(ctx)
 	}
 	if err != nil || p.taken > 0 {
 		return 0, err
 	}
 	r.topics.endSweep(time.Now())
-	return r.o.every, nil
+	return r.o.pollInterval, nil
 }
 
-func (r *relay) restAfterFailure(ctx context.Context) {
-	rest(ctx, r.pause(r.failures), nil)
+func (r *relay) pauseAfterFailure(ctx context.Context) {
+	sleep(ctx, r.pause(r.failures), nil)
 	r.failures++
 }
 
-// rest waits, or until it is woken.
-func rest(ctx context.Context, d time.Duration, wake <-chan struct{}) {
+// sleep waits until d has passed, wake receives a value, or ctx ends.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -106,16 +108,16 @@ func rest(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	}
 }
 
-// passed is the result of sending a batch.
-type passed struct {
-	taken int  // messages
-	done  int  // of them, that will not come again
-	away  bool // the service could not be reached
+// batchResult is the result of sending a batch.
+type batchResult struct {
+	taken  int  // number of messages taken from the store
+	done   int  // number of messages that were sent or permanently refused
+	outage bool // at least one send found the servers unreachable
 }
 
 // sendBatch takes messages from the store, sends them for a limited time, and records the results in the store.
-func (r *relay) sendBatch(ctx context.Context, limit time.Duration, take func(token string) ([]Entry, error)) (p passed, err error) {
-	until := time.Now().Add(r.o.lease / 4 * 3) // behind that others may have what we took
+func (r *relay) sendBatch(ctx context.Context, limit time.Duration, take func(token string) ([]Entry, error)) (p batchResult, err error) {
+	until := time.Now().Add(r.o.lease / 4 * 3) // stop sending well before the lease expires and others can take the messages
 	token := message.NewUniqueKey()
 	entries, err := take(token)
 	if err != nil || len(entries) == 0 {
@@ -127,10 +129,10 @@ func (r *relay) sendBatch(ctx context.Context, limit time.Duration, take func(to
 	b := newBatch(r, entries)
 	b.send(ctx, until, limit)
 	for topic, t := range b.topics {
-		r.topics.update(topic, t.failedFirsts+t.failedRetries > 0, func(s *topicState) { s.record(t.tally) })
+		r.topics.update(topic, t.failedFirstTries+t.failedRetries > 0, func(s *topicState) { s.record(t.tally) })
 	}
-	p.taken, p.away = len(entries), b.away
-	if p.done, err = r.settle(ctx, token, b.outcomes, time.Until(until)+r.o.lease/4); err == nil && (p.done > 0 || !p.away) {
+	p.taken, p.outage = len(entries), b.outage
+	if p.done, err = r.settle(ctx, token, b.outcomes, time.Until(until)+r.o.lease/4); err == nil && (p.done > 0 || !p.outage) {
 		r.failures = 0
 	}
 	return p, err
@@ -151,7 +153,7 @@ func (r *relay) settleLate(ctx context.Context) error {
 		r.topics.update(o.topic, false, func(s *topicState) {
 			s.pending = max(s.pending-1, 0)
 			if o.Sent {
-				s.succeed()
+				s.recordSuccess()
 			}
 		})
 	}
@@ -159,7 +161,8 @@ func (r *relay) settleLate(ctx context.Context) error {
 	return err
 }
 
-// settle writes outcomes, also when the lease is over: that keeps a busy store from having the same messages sent for ever.
+// settle writes outcomes to the store, and returns how many messages were sent or permanently refused. It writes even after the lease has
+// expired; otherwise a slow store would cause the same messages to be resent forever.
 func (r *relay) settle(ctx context.Context, token string, outcomes []Outcome, leaseLeft time.Duration) (done int, err error) {
 	for _, o := range outcomes {
 		if o.Sent {

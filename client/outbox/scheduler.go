@@ -6,44 +6,49 @@ import (
 )
 
 const (
-	margin     = 1000                   // the front cursor stays before the newest numbers, whose transactions may be open
-	searchTime = 100 * time.Millisecond // of the sweep, between two looks at the front
-	restFactor = 9                      // times as long as a sweep has worked without success
+	// frontMargin is how many sequence numbers the front cursor stays behind the newest message. Transactions that add messages in that
+	// range may still be open.
+	frontMargin = 1000
+	// searchTime is how long the sweep may search before the front cursor runs again.
+	searchTime = 100 * time.Millisecond
+	// sweepPauseFactor is the pause after a sweep, as a multiple of the time that the sweep spent without sending anything.
+	sweepPauseFactor = 9
 )
 
-// scheduler chooses the messages of each batch with two cursors, as the Java library does. The front cursor moves past messages that cannot leave,
-// and does not read them again. The sweep walks over those messages now and then: it retries them, probes topics that are down, and finds messages
-// that were committed late. While both cursors have work, each gets half of the time.
+// scheduler chooses the messages of each batch with two cursors, as the Java library does. The front cursor moves past messages that cannot
+// be sent now, and does not read them again. The sweep cursor passes over those messages periodically: it retries them, probes topics that
+// are down, and finds messages that were committed late. While both cursors have work, each gets half of the time.
 type scheduler struct {
 	*relay
 	store Scanner
 
-	oldest    int64
-	front     int64 // 0 if at most a few refused messages are behind the cursor
-	surveyDue time.Time
+	oldest     int64     // the store's lowest sequence number at the last advanceFront
+	front      int64     // the front cursor takes messages after this sequence number; 0 means from the start
+	advanceDue time.Time // when advanceFront next queries the store
 
+	// The sweep runs from sweepDue on, but while the front cursor has work, not before sweepAllowedAt.
 	sweepDue, sweepAllowedAt, sweepBegan time.Time
 
-	sweepEnd  int64 // 0 between sweeps
-	cursor    int64
-	windowEnd int64
-	draining  bool // the last batch of the window has had success
-	wasted    time.Duration
+	sweepEnd    int64         // last sequence number of the current sweep; 0 between sweeps
+	sweepCursor int64         // the sweep continues after this sequence number
+	windowEnd   int64         // last sequence number of the range that the sweep searched last
+	draining    bool          // the last batch made progress, so the next one comes from the same window without a search
+	wasted      time.Duration // time that the current sweep has spent without sending anything
 }
 
-// pass sends a batch for each cursor that has one, and returns how long there will be no work.
+// pass sends a batch for each cursor that has work, and returns how long to wait before the next pass.
 func (s *scheduler) pass(ctx context.Context) (idle time.Duration, err error) {
 	if err := s.settleLate(ctx); err != nil {
 		return 0, err
 	}
-	if err := s.survey(ctx); err != nil {
+	if err := s.advanceFront(ctx); err != nil {
 		return 0, err
 	}
-	f := s.topics.forFront()
+	f := s.topics.frontFilter()
 	f.After = s.front
 	p, err := s.sendFiltered(ctx, f, s.o.batch)
 	if p.taken == 0 {
-		idle = s.o.every
+		idle = s.o.pollInterval
 	}
 	if err != nil || s.front == 0 && s.sweepEnd == 0 && s.topics.empty() {
 		return idle, err
@@ -55,17 +60,18 @@ func (s *scheduler) pass(ctx context.Context) (idle time.Duration, err error) {
 	return min(idle, time.Until(s.sweepDue)), err
 }
 
-func (s *scheduler) sendFiltered(ctx context.Context, f Filter, n int) (passed, error) {
+func (s *scheduler) sendFiltered(ctx context.Context, f Filter, n int) (batchResult, error) {
 	p, err := s.sendBatch(ctx, batchTime, func(token string) ([]Entry, error) { return s.store.TakeFiltered(ctx, token, n, s.o.lease, f) })
 	if p.done < p.taken {
-		s.surveyDue = time.Time{}
+		s.advanceDue = time.Time{}
 	}
 	return p, err
 }
 
-// survey moves the front cursor to the first message that awaits its first attempt, once a second.
-func (s *scheduler) survey(ctx context.Context) error {
-	if time.Now().Before(s.surveyDue) {
+// advanceFront moves the front cursor up to the first message that awaits its first attempt. It does so once a second, and after each batch
+// with unsent messages.
+func (s *scheduler) advanceFront(ctx context.Context) error {
+	if time.Now().Before(s.advanceDue) {
 		return nil
 	}
 	oldest, newest, err := s.store.Bounds(ctx)
@@ -75,11 +81,11 @@ func (s *scheduler) survey(ctx context.Context) error {
 	if newest == 0 {
 		s.topics.reset()
 	}
-	limit := max(newest-margin, 0)
-	if oldest > s.oldest && s.front == 0 && s.topics.empty() { // nothing is stuck
+	limit := max(newest-frontMargin, 0)
+	if oldest > s.oldest && s.front == 0 && s.topics.empty() { // the oldest messages are being sent, so nothing needs to be skipped
 		limit = 0
 	}
-	f := s.topics.forFront()
+	f := s.topics.frontFilter()
 	f.UntriedOnly, f.After, f.UpTo = true, max(s.front, oldest-1), limit
 	for f.After < limit {
 		w, err := s.store.Search(ctx, f)
@@ -94,42 +100,43 @@ func (s *scheduler) survey(ctx context.Context) error {
 	if limit < oldest {
 		limit = 0
 	}
-	s.oldest, s.front, s.surveyDue = oldest, limit, time.Now().Add(time.Second)
+	s.oldest, s.front, s.advanceDue = oldest, limit, time.Now().Add(time.Second)
 	return nil
 }
 
-// sweep continues the sweep until it has sent one batch or its time is over.
+// sweep starts or continues a sweep, until it has sent one batch or has searched for searchTime.
 func (s *scheduler) sweep(ctx context.Context, start time.Time) (err error) {
 	if s.sweepEnd == 0 {
 		end := s.front
-		if f := s.topics.forFront(); len(f.Skip)+len(f.SkipRetries) > 0 {
+		if f := s.topics.frontFilter(); len(f.Skip)+len(f.SkipRetries) > 0 {
 			if _, end, err = s.store.Bounds(ctx); err != nil {
 				return err
 			}
 		}
-		s.sweepEnd, s.sweepBegan, s.cursor, s.wasted = end, start, 0, 0
+		s.sweepEnd, s.sweepBegan, s.sweepCursor, s.wasted = end, start, 0, 0
 	}
-	for searching := true; searching && s.cursor < s.sweepEnd; searching = searching && time.Since(start) < searchTime {
-		if searching, err = s.step(ctx); err != nil {
+	for searching := true; searching && s.sweepCursor < s.sweepEnd; searching = searching && time.Since(start) < searchTime {
+		if searching, err = s.sweepStep(ctx); err != nil {
 			return err
 		}
 	}
 	if !s.draining {
 		s.wasted += time.Since(start)
 	}
-	if s.cursor >= s.sweepEnd {
+	if s.sweepCursor >= s.sweepEnd {
 		s.sweepEnd = 0
 		if !s.topics.endSweep(s.sweepBegan) {
-			s.sweepDue = time.Now().Add(min(max(restFactor*s.wasted, time.Second), s.o.rest))
+			s.sweepDue = time.Now().Add(min(max(sweepPauseFactor*s.wasted, time.Second), s.o.maxBackoff))
 		}
 	}
 	return nil
 }
 
-// step sends a batch of the current window, or else moves behind the window.
-func (s *scheduler) step(ctx context.Context) (moved bool, err error) {
-	f, n := s.topics.forSweep(), s.o.batch
-	f.After, f.UpTo = s.cursor, s.sweepEnd
+// sweepStep sends a batch from the sweep's current window. If the window has nothing to send, sweepStep moves the cursor past the window
+// and returns true.
+func (s *scheduler) sweepStep(ctx context.Context) (moved bool, err error) {
+	f, n := s.topics.sweepFilter(), s.o.batch
+	f.After, f.UpTo = s.sweepCursor, s.sweepEnd
 	if !s.draining {
 		w, err := s.store.Search(ctx, f)
 		if err != nil {
@@ -137,7 +144,7 @@ func (s *scheduler) step(ctx context.Context) (moved bool, err error) {
 		}
 		s.windowEnd = w.End
 		if w.First == 0 {
-			s.cursor = w.End
+			s.sweepCursor = w.End
 			return true, nil
 		}
 		if s.topics.isDown(w.Topic) {
@@ -146,7 +153,7 @@ func (s *scheduler) step(ctx context.Context) (moved bool, err error) {
 	}
 	f.UpTo = s.windowEnd
 	p, err := s.sendFiltered(ctx, f, n)
-	if p.taken == 0 && !s.draining { // others have the lease
+	if p.taken == 0 && !s.draining { // another relay has leased the messages that Search found
 		s.sweepDue = time.Now().Add(searchTime)
 	}
 	s.draining = p.done > 0

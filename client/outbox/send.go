@@ -6,29 +6,30 @@ import (
 	"time"
 )
 
-// grace is how long messages under way may take when Run is told to end. What is cut off is sent again with the next start.
-const grace = time.Second
+// shutdownGrace is how long sends in flight may continue after Run's context ends. Cancelled sends are repeated by the next Run.
+const shutdownGrace = time.Second
 
-// batchTime is how long a batch waits for answers, because other topics need the relay and the lease. Sends begin only in its first half.
+// batchTime is how long a batch waits for answers, so that a slow topic does not keep the relay and the lease from other topics. New sends
+// start only in the first half of this time.
 const batchTime = time.Second
 
 // batch sends the messages of one lease. Lanes (ordering groups) are sent concurrently, each in order.
 type batch struct {
 	r        *relay
-	failures int
+	failures int // the relay's consecutive failures when the batch began
 
 	mu       sync.Mutex // guards the following, which do not change once the batch has ended
 	topics   map[string]*topicBatch
 	inFlight map[*Entry]bool
 	outcomes []Outcome
-	away     bool // the service could not be reached for some message
-	ended    bool
+	outage   bool // at least one send found the servers unreachable
+	ended    bool // the batch no longer waits; later answers go to relay.late
 }
 
 // topicBatch is one topic's part of a batch. Each has its own goroutines, so that no topic waits for another.
 type topicBatch struct {
 	tally
-	ready [][]Entry // the lanes whose first message may leave
+	ready [][]Entry // the remaining messages of each lane whose first message can be sent now
 }
 
 func newBatch(r *relay, entries []Entry) *batch {
@@ -52,11 +53,12 @@ func newBatch(r *relay, entries []Entry) *batch {
 	return b
 }
 
-// send returns after a time limit at the latest. Sends without an answer are pending then, and may take until a deadline.
+// send sends the batch, and returns after limit at the latest. Sends that have no answer by then are reported as pending, and continue in
+// the background until deadline.
 func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duration) {
 	sendCtx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	stop := context.AfterFunc(ctx, func() {
-		t := time.AfterFunc(grace, cancel)
+		t := time.AfterFunc(shutdownGrace, cancel)
 		context.AfterFunc(sendCtx, func() { t.Stop() })
 	})
 	began := time.Now()
@@ -65,12 +67,12 @@ func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duratio
 		for range min(len(t.ready), b.r.o.parallel) {
 			running.Go(func() {
 				for ctx.Err() == nil && sendCtx.Err() == nil && time.Since(began) < limit/2 {
-					lane := b.begin(t)
+					lane := b.nextLane(t)
 					if lane == nil {
 						return
 					}
-					o, away := b.r.one(sendCtx, &lane[0], b.failures)
-					b.answer(t, lane, o, away)
+					o, outage := b.r.sendEntry(sendCtx, &lane[0], b.failures)
+					b.recordOutcome(t, lane, o, outage)
 				}
 			})
 		}
@@ -82,11 +84,12 @@ func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duratio
 		cancel()
 		close(answered)
 	})
-	rest(context.WithoutCancel(ctx), limit, answered)
+	sleep(context.WithoutCancel(ctx), limit, answered)
 	b.end()
 }
 
-func (b *batch) begin(t *topicBatch) (lane []Entry) {
+// nextLane removes a ready lane from t and marks its first message as in flight. It returns nil if no lane is ready or the batch has ended.
+func (b *batch) nextLane(t *topicBatch) (lane []Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.ended && len(t.ready) > 0 {
@@ -96,7 +99,9 @@ func (b *batch) begin(t *topicBatch) (lane []Entry) {
 	return lane
 }
 
-func (b *batch) answer(t *topicBatch, lane []Entry, o Outcome, away bool) {
+// recordOutcome records the result of sending a lane's first message. Unless that message must be retried, the rest of the lane becomes
+// ready.
+func (b *batch) recordOutcome(t *topicBatch, lane []Entry, o Outcome, outage bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.ended {
@@ -107,7 +112,7 @@ func (b *batch) answer(t *topicBatch, lane []Entry, o Outcome, away bool) {
 		return
 	}
 	delete(b.inFlight, &lane[0])
-	b.outcomes, b.away = append(b.outcomes, o), b.away || away
+	b.outcomes, b.outage = append(b.outcomes, o), b.outage || outage
 	if !o.Refused {
 		t.count(&lane[0], o.Sent)
 	}
@@ -116,6 +121,7 @@ func (b *batch) answer(t *topicBatch, lane []Entry, o Outcome, away bool) {
 	}
 }
 
+// end closes the batch. Messages in flight become pending, and lanes that are still ready count as postponed.
 func (b *batch) end() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -134,25 +140,25 @@ func (b *batch) end() {
 	}
 }
 
-// one sends a message, and reports whether the service was away.
-func (b *Outbox) one(ctx context.Context, e *Entry, failures int) (o Outcome, away bool) {
+// sendEntry sends one stored message. It returns the outcome, and whether the servers were unreachable.
+func (b *Outbox) sendEntry(ctx context.Context, e *Entry, failures int) (o Outcome, outage bool) {
 	if e.Message.Topic == "" {
 		b.o.log.Error("a message in the outbox is damaged, and was set aside", "number", e.Seq, "error", e.Problem)
 		return Outcome{Seq: e.Seq, Refused: true, Problem: e.Problem}, false
 	}
 	if !e.Message.DeliverAt.IsZero() && !e.Message.DeliverAt.After(time.Now()) {
-		e.Message.DeliverAt = time.Time{} // it is late already
+		e.Message.DeliverAt = time.Time{} // the delivery time has passed, so send without a delay
 	}
-	err := b.recoverPanic(func() error { _, err := b.p.Send(attempt(ctx), &e.Message); return err })
+	err := b.recoverPanic(func() error { _, err := b.p.Send(sendContext(ctx), &e.Message); return err })
 	if err == nil {
 		return Outcome{Seq: e.Seq, Sent: true}, false
 	}
-	b.tries.Add(1)
+	b.failedAttempts.Add(1)
 	o = Outcome{Seq: e.Seq, Problem: err.Error(), Refused: isPermanent(err), Wait: b.backoff(e.Attempts, failures)}
 	if o.Refused {
 		b.o.log.Error("a message in the outbox will never be taken, and was set aside", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	} else if e.Attempts == 0 {
 		b.o.log.Warn("a message in the outbox cannot be sent yet", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	}
-	return o, absent(err)
+	return o, isOutage(err)
 }

@@ -63,15 +63,17 @@ type Filter struct {
 type Window struct {
 	End   int64  // the last sequence number searched: more than Filter.After, and at most Filter.UpTo
 	First int64  // sequence number of the first message that is due and passes the filter, or 0
-	Topic string // topic of the message First
+	Topic string // topic of the message with the sequence number First
 }
 
 // Outcome is the result of an attempt to send a message.
 type Outcome struct {
 	Seq     int64
-	Sent    bool          // a server has stored the message
-	Refused bool          // the message was refused permanently
-	Pending bool          // no answer has come yet: the lane waits, and a later Settle with another token has the result. Only for a [Scanner].
+	Sent    bool // a server has stored the message
+	Refused bool // the message was refused permanently
+	// Pending means that the send has no answer yet. The lane waits, and a later Settle with another token brings the result. Only a
+	// [Scanner] gets such outcomes.
+	Pending bool
 	Problem string        // why the message was not sent
 	Wait    time.Duration // backoff before the message's lane is retried
 }

@@ -6,44 +6,55 @@ import (
 )
 
 const (
-	downAfter       = 32  // first attempts that fail in a row. Retries do not count: a few keys may fail again and again.
-	retriesPerSweep = 500 // that fail in a row
-	maxPending      = 500
-	slowBelow       = 100 // messages in a batch that has run out of time
-	slowAfter       = 3   // such batches in a row
-	slowPerSweep    = 10
-	backlogFrom     = 200  // messages of one topic in a batch
-	maxTopics       = 5000 // each takes up to four arguments of a statement
+	// downAfter is the number of consecutive failed first attempts after which a topic counts as down. Retries do not count, because a few
+	// order keys may fail again and again on a healthy topic.
+	downAfter = 32
+	// retriesPerSweep is the number of consecutive failed retries after which a sweep stops retrying a topic.
+	retriesPerSweep = 500
+	// maxPending is the number of unanswered sends at which a topic is skipped.
+	maxPending = 500
+	// slowBelow defines a slow batch: one that ran out of time after sending fewer than this many messages of a topic.
+	slowBelow = 100
+	// slowAfter is the number of consecutive slow batches after which the front cursor skips a topic.
+	slowAfter = 3
+	// slowPerSweep is the number of slow batches after which a sweep skips a topic.
+	slowPerSweep = 10
+	// backlogFrom is the number of one topic's messages in a batch from which the topic counts as having a backlog.
+	backlogFrom = 200
+	// maxTopics limits the number of tracked topics, because each adds up to four arguments to an SQL statement.
+	maxTopics = 5000
 )
 
-// topics tracks the topics that have recently failed or been slow, and decides which of their messages the relay's cursors skip.
-type topics struct {
-	memory time.Duration // how long trouble is remembered
+// topicTracker tracks the topics that have recently failed or been slow, and decides which of their messages the scheduler skips.
+type topicTracker struct {
+	forgetAfter time.Duration // how long a topic stays tracked after its last failure
 
 	mu     sync.Mutex
 	states map[string]*topicState
 }
 
+// topicState is the recent history of a topic that has failed or been slow.
 type topicState struct {
-	troubledAt   time.Time
-	outage       bool // a direct send has found no server, and nothing has succeeded since
-	pending      int
-	failedFirsts int
-	slowBatches  int
-	// Set if one sweep does not reach all failed lanes. The next sweeps retry only the lanes that were due then, so that none starves.
-	cycleBegan time.Time
+	lastFailure      time.Time
+	outage           bool // a direct send has found no server, and nothing has succeeded since
+	pending          int  // sends that had no answer when their batch ended, and still have none
+	failedFirstTries int  // consecutive failed first attempts
+	slowBatches      int  // consecutive slow batches
+	// retryCycleStart is set if one sweep cannot retry all failed lanes. The next sweeps retry only the lanes that were due at this time,
+	// so that no lane starves.
+	retryCycleStart time.Time
 
-	// Of the current sweep.
-	probed        bool // the topic is still down
-	failedRetries int
-	slowInSweep   int
+	// The following fields are reset at the end of each sweep.
+	confirmedDown bool // a first attempt has shown that the topic is still down, so this sweep skips it
+	failedRetries int  // consecutive failed retries; jumps to the limit if the topic is down or the batch ran out of time
+	slowInSweep   int  // slow batches in this sweep
 }
 
 // tally counts the results of one topic's messages in a batch. Pending and postponed messages count as failed too.
 type tally struct {
-	sent, sentRetries           int
-	failedFirsts, failedRetries int
-	pending, postponed          int
+	sent, sentRetries               int
+	failedFirstTries, failedRetries int
+	pending, postponed              int // sends without an answer, and lanes still waiting to send, when the batch ended
 }
 
 func (t *tally) count(e *Entry, sent bool) {
@@ -52,29 +63,30 @@ func (t *tally) count(e *Entry, sent bool) {
 		t.sent++
 		t.sentRetries += min(e.Attempts, 1)
 	case e.Attempts == 0:
-		t.failedFirsts++
+		t.failedFirstTries++
 	default:
 		t.failedRetries++
 	}
 }
 
-func (s *topicState) down() bool { return s.failedFirsts >= downAfter }
+func (s *topicState) down() bool { return s.failedFirstTries >= downAfter }
 
-func (s *topicState) succeed() {
+func (s *topicState) recordSuccess() {
 	if s.down() {
-		s.failedRetries, s.cycleBegan = 0, time.Time{}
+		s.failedRetries, s.retryCycleStart = 0, time.Time{}
 	}
-	s.failedFirsts, s.probed, s.outage = 0, false, false
+	s.failedFirstTries, s.confirmedDown, s.outage = 0, false, false
 }
 
+// record updates the state with the topic's results in one batch.
 func (s *topicState) record(t tally) {
 	outOfTime := t.pending+t.postponed > 0
 	s.pending += t.pending
 	if t.sent > 0 {
-		s.succeed()
-	} else if t.failedFirsts > 0 {
-		s.failedFirsts += t.failedFirsts
-		s.probed = s.down()
+		s.recordSuccess()
+	} else if t.failedFirstTries > 0 {
+		s.failedFirstTries += t.failedFirstTries
+		s.confirmedDown = s.down()
 	}
 	switch {
 	case t.sentRetries > 0:
@@ -84,103 +96,107 @@ func (s *topicState) record(t tally) {
 	default:
 		s.failedRetries += t.failedRetries
 	}
-	if s.failedRetries >= retriesPerSweep && s.cycleBegan.IsZero() {
-		s.cycleBegan = time.Now()
+	if s.failedRetries >= retriesPerSweep && s.retryCycleStart.IsZero() {
+		s.retryCycleStart = time.Now()
 	}
 	switch {
-	case outOfTime && t.sent < slowBelow && t.sent+t.failedFirsts > 0:
+	case outOfTime && t.sent < slowBelow && t.sent+t.failedFirstTries > 0:
 		s.slowBatches++
 		s.slowInSweep++
-	case t.failedFirsts >= downAfter && t.sent+t.failedFirsts >= backlogFrom:
-		s.slowBatches++ // a backlog of which a part fails
+	case t.failedFirstTries >= downAfter && t.sent+t.failedFirstTries >= backlogFrom:
+		s.slowBatches++ // a backlog in which many messages fail also counts as slow
 	case t.sent > 0:
 		s.slowBatches = 0
 	}
 }
 
-// update changes the state of a topic. Only trouble gives a topic a state.
-func (t *topics) update(topic string, trouble bool, change func(*topicState)) {
+// update calls change with the state of a topic. An untracked topic gets a state only if failed is true and maxTopics is not reached;
+// otherwise change is not called.
+func (t *topicTracker) update(topic string, failed bool, change func(*topicState)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.states[topic]
 	if s == nil {
-		if !trouble || len(t.states) >= maxTopics {
+		if !failed || len(t.states) >= maxTopics {
 			return
 		}
 		s = &topicState{}
 		t.states[topic] = s
 	}
-	if trouble {
-		s.troubledAt = time.Now()
+	if failed {
+		s.lastFailure = time.Now()
 	}
 	change(s)
 }
 
-func (t *topics) hasOutage(topic string) (outage bool) {
-	t.update(topic, false, func(s *topicState) { outage = s.outage && time.Since(s.troubledAt) < t.memory })
+func (t *topicTracker) hasOutage(topic string) (outage bool) {
+	t.update(topic, false, func(s *topicState) { outage = s.outage && time.Since(s.lastFailure) < t.forgetAfter })
 	return outage
 }
 
-func (t *topics) isDown(topic string) (down bool) {
+func (t *topicTracker) isDown(topic string) (down bool) {
 	t.update(topic, false, func(s *topicState) { down = s.down() })
 	return down
 }
 
-func (t *topics) empty() bool {
+func (t *topicTracker) empty() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.states) == 0
 }
 
-func (t *topics) reset() {
+func (t *topicTracker) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	clear(t.states)
 }
 
-func (t *topics) forFront() (f Filter) {
+// frontFilter returns the filter for the front cursor, which leaves failing and slow topics to the sweep.
+func (t *topicTracker) frontFilter() (f Filter) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for topic, s := range t.states {
 		if s.down() || s.slowBatches >= slowAfter || s.pending >= maxPending {
 			f.Skip = append(f.Skip, topic)
-		} else if !s.cycleBegan.IsZero() {
+		} else if !s.retryCycleStart.IsZero() {
 			f.SkipRetries = append(f.SkipRetries, topic)
 		}
 	}
 	return f
 }
 
-func (t *topics) forSweep() Filter {
+// sweepFilter returns the filter for the sweep, which skips the topics that have used up their attempts in this sweep.
+func (t *topicTracker) sweepFilter() Filter {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f := Filter{Overdue: map[string]time.Duration{}}
 	for topic, s := range t.states {
 		switch {
-		case s.probed || s.slowInSweep >= slowPerSweep || s.pending >= maxPending:
+		case s.confirmedDown || s.slowInSweep >= slowPerSweep || s.pending >= maxPending:
 			f.Skip = append(f.Skip, topic)
 		case s.failedRetries >= retriesPerSweep:
 			f.SkipRetries = append(f.SkipRetries, topic)
-		case !s.cycleBegan.IsZero():
-			f.Overdue[topic] = time.Since(s.cycleBegan)
+		case !s.retryCycleStart.IsZero():
+			f.Overdue[topic] = time.Since(s.retryCycleStart)
 		}
 	}
 	return f
 }
 
-// endSweep gives each topic a new share of attempts, and reports whether a slow topic has used up its last share.
-func (t *topics) endSweep(began time.Time) (more bool) {
+// endSweep resets each topic's limits for the next sweep, and forgets the topics without recent failures. It reports whether a slow topic
+// reached its limit, in which case the next sweep should start at once.
+func (t *topicTracker) endSweep(began time.Time) (more bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for topic, s := range t.states {
-		if s.pending == 0 && began.Sub(s.troubledAt) > t.memory {
+		if s.pending == 0 && began.Sub(s.lastFailure) > t.forgetAfter {
 			delete(t.states, topic)
 		}
 		more = more || s.slowInSweep >= slowPerSweep
 		if s.failedRetries < retriesPerSweep {
-			s.cycleBegan = time.Time{}
+			s.retryCycleStart = time.Time{}
 		}
-		s.probed, s.failedRetries, s.slowInSweep = false, 0, 0
+		s.confirmedDown, s.failedRetries, s.slowInSweep = false, 0, 0
 	}
 	return more
 }

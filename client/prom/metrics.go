@@ -18,7 +18,7 @@ type Metrics struct {
 	clients []*client.Client
 }
 
-// buckets go from half a millisecond to half a minute.
+// buckets are the bounds of the latency histograms, from 0.5 ms to 30 s.
 var buckets = prometheus.ExponentialBucketsRange(0.0005, 30, 12)
 
 // New creates a Metrics.
@@ -40,56 +40,56 @@ func (m *Metrics) Watch(c *client.Client) {
 	m.clients = append(m.clients, c)
 }
 
-func result(err error) string {
+func resultLabel(err error) string {
 	if err != nil {
 		return "error"
 	}
 	return "ok"
 }
 
-// Sending times a send.
+// Sending implements client.Observer, and measures the duration of a send.
 func (m *Metrics) Sending(_ context.Context, _ string, msg *client.Message, _ func(name, value string)) func(client.Sent, error) {
 	start, topic := time.Now(), msg.Topic
 	return func(_ client.Sent, err error) {
-		m.send.WithLabelValues(topic, result(err)).Observe(time.Since(start).Seconds())
+		m.send.WithLabelValues(topic, resultLabel(err)).Observe(time.Since(start).Seconds())
 	}
 }
 
-// Handling times a handler.
+// Handling implements client.Observer, and measures the duration of a handler call.
 func (m *Metrics) Handling(ctx context.Context, group string, d *client.Delivery) (context.Context, func(error)) {
 	start, topic := time.Now(), d.Topic
 	return ctx, func(err error) {
-		m.handle.WithLabelValues(group, topic, result(err)).Observe(time.Since(start).Seconds())
+		m.handle.WithLabelValues(group, topic, resultLabel(err)).Observe(time.Since(start).Seconds())
 	}
 }
 
-// counter is one of the numbers that clients count.
-type counter struct {
-	desc *prometheus.Desc
-	kind prometheus.ValueType
-	of   func(s *client.Stats) int64
+// statMetric is a counter or gauge that exports one field of client.Stats.
+type statMetric struct {
+	desc  *prometheus.Desc
+	kind  prometheus.ValueType
+	value func(s *client.Stats) int64
 }
 
-func count(name, help string, kind prometheus.ValueType, of func(s *client.Stats) int64) counter {
-	return counter{prometheus.NewDesc("metaq_client_"+name, help, nil, nil), kind, of}
+func newStatMetric(name, help string, kind prometheus.ValueType, value func(s *client.Stats) int64) statMetric {
+	return statMetric{prometheus.NewDesc("metaq_client_"+name, help, nil, nil), kind, value}
 }
 
-var counters = []counter{
-	count("sent_messages_total", "Messages that a server has.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Sent }),
-	count("unsent_messages_total", "Messages that were given up.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Unsent }),
-	count("resends_total", "Attempts that were repeated.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Resent }),
-	count("in_flight_messages", "Messages under way now.", prometheus.GaugeValue, func(s *client.Stats) int64 { return s.InFlight }),
-	count("received_messages_total", "Messages that were fetched.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Received }),
-	count("consumed_messages_total", "Messages that are done.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Consumed }),
-	count("failures_total", "Times that a handler failed.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Failed }),
-	count("stuck_handlers_total", "Handlers that took too long.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Stuck }),
+var statMetrics = []statMetric{
+	newStatMetric("sent_messages_total", "Messages that a server has.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Sent }),
+	newStatMetric("unsent_messages_total", "Messages that were given up.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Unsent }),
+	newStatMetric("resends_total", "Attempts that were repeated.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Resent }),
+	newStatMetric("in_flight_messages", "Messages under way now.", prometheus.GaugeValue, func(s *client.Stats) int64 { return s.InFlight }),
+	newStatMetric("received_messages_total", "Messages that were fetched.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Received }),
+	newStatMetric("consumed_messages_total", "Messages that are done.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Consumed }),
+	newStatMetric("failures_total", "Times that a handler failed.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Failed }),
+	newStatMetric("stuck_handlers_total", "Handlers that took too long.", prometheus.CounterValue, func(s *client.Stats) int64 { return s.Stuck }),
 }
 
 // Describe implements prometheus.Collector.
 func (m *Metrics) Describe(ch chan<- *prometheus.Desc) {
 	m.send.Describe(ch)
 	m.handle.Describe(ch)
-	for _, c := range counters {
+	for _, c := range statMetrics {
 		ch <- c.desc
 	}
 }
@@ -104,10 +104,10 @@ func (m *Metrics) Collect(ch chan<- prometheus.Metric) {
 		stats[i] = c.Stats()
 	}
 	m.mu.Unlock()
-	for _, c := range counters {
+	for _, c := range statMetrics {
 		sum := int64(0)
 		for i := range stats {
-			sum += c.of(&stats[i])
+			sum += c.value(&stats[i])
 		}
 		ch <- prometheus.MustNewConstMetric(c.desc, c.kind, float64(sum))
 	}

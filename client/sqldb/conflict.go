@@ -10,24 +10,25 @@ import (
 	"time"
 )
 
-// failure is a kind of error as each database reports it. No driver is imported, so their types are not known here.
-type failure struct {
-	postgres []string // SQLSTATE
+// errorKind describes how each database reports one kind of error. The package imports no driver, so it cannot use the drivers' error
+// types.
+type errorKind struct {
+	postgres []string // SQLSTATE codes
 	mySQL    []string // error numbers
-	sqlite   []string // parts of the text
+	sqlite   []string // substrings of the error message
 }
 
 var (
-	busy         = failure{sqlite: []string{"database is locked", "database table is locked", "database schema is locked"}}
-	aborted      = failure{postgres: []string{"40001", "40P01"}, mySQL: []string{"1213", "1020"}}
-	readOnly     = failure{sqlite: []string{"readonly database"}}
-	exists       = failure{[]string{"42P07", "42701", "42710"}, []string{"1050", "1060", "1061"}, []string{"already exists", "duplicate column name"}}
-	duplicateKey = failure{[]string{"23505"}, []string{"1062"}, []string{"UNIQUE constraint failed"}}
-	noSavepoint  = failure{mySQL: []string{"1305"}}
-	standsAlone  = failure{postgres: []string{"25001"}} // the statement cannot run in a transaction
+	sqliteBusy     = errorKind{sqlite: []string{"database is locked", "database table is locked", "database schema is locked"}}
+	txAborted      = errorKind{postgres: []string{"40001", "40P01"}, mySQL: []string{"1213", "1020"}}
+	readOnly       = errorKind{sqlite: []string{"readonly database"}}
+	alreadyExists  = errorKind{[]string{"42P07", "42701", "42710"}, []string{"1050", "1060", "1061"}, []string{"already exists", "duplicate column name"}}
+	duplicateKey   = errorKind{[]string{"23505"}, []string{"1062"}, []string{"UNIQUE constraint failed"}}
+	noSavepoint    = errorKind{mySQL: []string{"1305"}}
+	notAllowedInTx = errorKind{postgres: []string{"25001"}} // the statement cannot run in a transaction
 )
 
-func (f failure) is(err error) bool {
+func (f errorKind) is(err error) bool {
 	if err == nil {
 		return false
 	}
@@ -44,10 +45,12 @@ func (f failure) is(err error) bool {
 
 // Conflict reports whether a transaction failed only because of concurrent transactions: a deadlock, a serialization failure or a locked
 // SQLite file. The transaction must be rolled back, and may succeed if it is run again.
-func Conflict(err error) bool { return aborted.is(err) || busy.is(err) || errors.Is(err, errMigrating) }
+func Conflict(err error) bool {
+	return txAborted.is(err) || sqliteBusy.is(err) || errors.Is(err, errMigrating)
+}
 
-// patience is how long conflicts are retried, and how long a migration waits for another.
-const patience = time.Minute
+// maxWait is how long conflicts are retried, and how long a migration waits for another migration.
+const maxWait = time.Minute
 
 // Retry calls do, which must run a whole transaction, and repeats it after short random pauses while it fails with a [Conflict]. It stops
 // after a minute or when ctx ends, and returns the last error.
@@ -55,7 +58,7 @@ func Retry(ctx context.Context, do func() error) error {
 	start := time.Now()
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		err := do()
-		if !Conflict(err) || time.Since(start) >= patience {
+		if !Conflict(err) || time.Since(start) >= maxWait {
 			return err
 		}
 		select {

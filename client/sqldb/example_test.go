@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// A package keeps its tables in the application's database. Later versions add statements at the end, and each database gets those that it lacks.
+// A package keeps its tables in the application's database. Later versions append statements, and Migrate applies the missing ones.
 func ExampleMigrate() {
 	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
 	check(err)

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The lock that serializes migrations. All versions must use the same lock.
+// The identifiers of the advisory lock that serializes migrations. All versions must use the same lock.
 const (
 	postgresLock = "7163517"
 	mySQLLock    = "'metaq_schema'"
@@ -17,11 +17,11 @@ const (
 
 var errMigrating = errors.New("it was not given: another session is migrating")
 
-// unlocking bounds how long it takes to give the lock back. Then the connection is closed, which does so too.
-const unlocking = 10 * time.Second
+// unlockTimeout limits the time for releasing the migration lock. After the timeout the connection is closed, which also releases the lock.
+const unlockTimeout = 10 * time.Second
 
-// locked calls do under the migration lock, and then commits or rolls back.
-func (d Dialect) locked(ctx context.Context, c *sql.Conn, do func() error) (err error) {
+// withMigrationLock calls do under the migration lock, and then commits or rolls back.
+func (d Dialect) withMigrationLock(ctx context.Context, c *sql.Conn, do func() error) (err error) {
 	defer func() { d.unlock(ctx, c, err != nil) }()
 	if err := d.lock(ctx, c); err != nil {
 		return fmt.Errorf("lock: %w", err)
@@ -30,42 +30,42 @@ func (d Dialect) locked(ctx context.Context, c *sql.Conn, do func() error) (err 
 		return err
 	}
 	if d == SQLite {
-		return insist(ctx, c, "COMMIT")
+		return retryWhileLocked(ctx, c, "COMMIT")
 	}
 	return run(ctx, c, "COMMIT")
 }
 
-// lock begins a transaction that has the lock, for a proxy may give the session to somebody else afterwards. Only MySQL's belongs to the session,
-// because each change of a table ends the transaction.
+// lock takes the migration lock. With PostgreSQL and SQLite it begins a transaction that owns the lock, because a pooling proxy may pass
+// the session to another client afterwards. With MySQL the session owns the lock, because each schema change ends the transaction.
 func (d Dialect) lock(ctx context.Context, c *sql.Conn) error {
-	ask := func(query string) error {
-		var given sql.NullBool
-		if err := d.Query(ctx, c, into(&given), query); err != nil || given.Bool {
+	tryLock := func(query string) error {
+		var granted sql.NullBool
+		if err := d.Query(ctx, c, scanInto(&granted), query); err != nil || granted.Bool {
 			return err
 		}
 		return errMigrating
 	}
 	switch d {
 	case SQLite:
-		return insist(ctx, c, "BEGIN IMMEDIATE")
+		return retryWhileLocked(ctx, c, "BEGIN IMMEDIATE")
 	case MySQL:
-		return ask(fmt.Sprintf("SELECT GET_LOCK(%s, %d)", mySQLLock, patience/time.Second))
+		return tryLock(fmt.Sprintf("SELECT GET_LOCK(%s, %d)", mySQLLock, maxWait/time.Second))
 	}
-	return Retry(ctx, func() error { // waiting in the server would occupy a connection of the proxy
-		// At a higher level, the snapshot would be older than the lock.
+	return Retry(ctx, func() error { // poll, because waiting in the server would occupy a connection of a pooling proxy
+		// At a higher isolation level, the snapshot would be taken before the lock is acquired.
 		if err := run(ctx, c, "BEGIN ISOLATION LEVEL READ COMMITTED"); err != nil {
 			return err
 		}
-		if err := ask("SELECT pg_try_advisory_xact_lock(" + postgresLock + ")"); err != nil {
+		if err := tryLock("SELECT pg_try_advisory_xact_lock(" + postgresLock + ")"); err != nil {
 			return errors.Join(err, run(ctx, c, "ROLLBACK"))
 		}
 		return nil
 	})
 }
 
-// unlock sees to it that no lock and no transaction goes back into the pool with the connection.
+// unlock makes sure that the connection returns to the pool without the migration lock or an open transaction.
 func (d Dialect) unlock(ctx context.Context, c *sql.Conn, rollBack bool) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlocking)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockTimeout)
 	defer cancel()
 	var statements []string
 	if rollBack {
@@ -74,13 +74,14 @@ func (d Dialect) unlock(ctx context.Context, c *sql.Conn, rollBack bool) {
 	if d == MySQL {
 		statements = append(statements, "SELECT RELEASE_LOCK("+mySQLLock+")")
 	}
-	if run(ctx, c, statements...) != nil && d != SQLite { // which complains when it has rolled back by itself
+	if run(ctx, c, statements...) != nil && d != SQLite { // in SQLite, ROLLBACK fails harmlessly after an automatic rollback
 		discard(c)
 	}
 }
 
-// betweenTransactions runs a statement that PostgreSQL allows in no transaction. The session has the lock meanwhile.
-func betweenTransactions(ctx context.Context, c *sql.Conn, statement string) error {
+// runOutsideTransaction runs a statement that PostgreSQL does not allow in a transaction. It commits the current transaction first and
+// begins another afterwards. In between, the session owns the migration lock.
+func runOutsideTransaction(ctx context.Context, c *sql.Conn, statement string) error {
 	const key = "(" + postgresLock + ")"
 	err := run(ctx, c, "SELECT pg_advisory_lock"+key, "COMMIT", statement, "BEGIN", "SELECT pg_advisory_xact_lock"+key, "SELECT pg_advisory_unlock"+key)
 	if err != nil {
@@ -89,7 +90,7 @@ func betweenTransactions(ctx context.Context, c *sql.Conn, statement string) err
 	return err
 }
 
-// discard ends the session of a connection.
+// discard closes the underlying connection instead of returning it to the pool, which ends the database session.
 func discard(c *sql.Conn) {
-	_ = c.Raw(func(any) error { return driver.ErrBadConn }) // it returns that error
+	_ = c.Raw(func(any) error { return driver.ErrBadConn }) // Raw only returns the same ErrBadConn
 }

@@ -18,7 +18,7 @@ import (
 //
 // Migrate works through a PostgreSQL proxy with transaction pooling, unless a step cannot run in a transaction (CREATE INDEX CONCURRENTLY).
 func Migrate(ctx context.Context, db *sql.DB, d Dialect, name string, steps []string) error {
-	m := migration{d: d, versions: versions, name: name, steps: steps}
+	m := migration{d: d, versionTable: versionTable, name: name, steps: steps}
 	if err := m.run(ctx, db); err != nil {
 		return fmt.Errorf("migrate tables of %s: %w", name, err)
 	}
@@ -29,8 +29,8 @@ func Migrate(ctx context.Context, db *sql.DB, d Dialect, name string, steps []st
 // stored in that schema too. A step counts as done if its table, index, column or rows exist, so manually created tables are adopted. With
 // MySQL, it refuses non-transactional storage engines and sessions without autocommit.
 func MigrateTable(ctx context.Context, db *sql.DB, d Dialect, table string, steps []string) error {
-	schema, name := split(table)
-	m := migration{d: d, versions: schema + versions, name: name, steps: steps, adopt: true}
+	schema, name := splitTableName(table)
+	m := migration{d: d, versionTable: schema + versionTable, name: name, steps: steps, adopt: true}
 	err := Check(db, d, table)
 	if err == nil {
 		err = m.run(ctx, db)
@@ -46,30 +46,30 @@ func MigrateTable(ctx context.Context, db *sql.DB, d Dialect, table string, step
 
 // The table that records the last applied step for each name, and the maximum length of a name.
 const (
-	versions    = "metaq_schema"
-	longestName = 100
+	versionTable  = "metaq_schema"
+	maxNameLength = 100
 )
 
 type migration struct {
-	d        Dialect
-	versions string // that table, with its schema
-	name     string
-	steps    []string
-	adopt    bool // any step may have been applied without being recorded
-	begun    bool // this call has done a step, so the next one was not interrupted
+	d            Dialect
+	versionTable string // name of the version table, including any schema
+	name         string
+	steps        []string
+	adopt        bool // any step may have been applied without being recorded
+	appliedStep  bool // this call has applied a step, so no earlier call was interrupted in the next step
 }
 
 func (m *migration) run(ctx context.Context, db *sql.DB) error {
 	switch {
 	case !m.d.Known():
 		return errors.New(m.d.String())
-	case m.d != SQLite && utf8.RuneCountInString(m.name) > longestName:
-		return fmt.Errorf("the name has more than %d characters", longestName)
+	case m.d != SQLite && utf8.RuneCountInString(m.name) > maxNameLength:
+		return fmt.Errorf("the name has more than %d characters", maxNameLength)
 	}
-	at := 0
-	if m.d.QueryCommitted(ctx, db, into(&at), m.version(), m.name) == nil && at == len(m.steps) {
+	applied := 0
+	if m.d.QueryCommitted(ctx, db, scanInto(&applied), m.versionQuery(), m.name) == nil && applied == len(m.steps) {
 		return nil
-	} // an error says that there is no table yet, or it comes again below
+	} // an error means that the version table does not exist yet, or it will occur again below
 	var c *sql.Conn
 	err := Retry(ctx, func() (err error) { // the pragmas of a new connection may find SQLite's file locked
 		c, err = db.Conn(ctx)
@@ -80,7 +80,7 @@ func (m *migration) run(ctx context.Context, db *sql.DB) error {
 	}
 	defer c.Close()
 	for done := false; !done && err == nil; {
-		err = m.d.locked(ctx, c, func() (err error) {
+		err = m.d.withMigrationLock(ctx, c, func() (err error) {
 			done, err = m.advance(ctx, c)
 			return err
 		})
@@ -88,40 +88,43 @@ func (m *migration) run(ctx context.Context, db *sql.DB) error {
 	return err
 }
 
-// version is the query for the number of the last step.
-func (m *migration) version() string { return "SELECT version FROM " + m.versions + " WHERE name = ?" }
+// versionQuery returns the query for the number of the last applied step.
+func (m *migration) versionQuery() string {
+	return "SELECT version FROM " + m.versionTable + " WHERE name = ?"
+}
 
-// advance does the next step, under the lock. With SQLite, where it takes several to change a table, it does all.
+// advance applies the next step, and reports whether all steps are applied. The caller holds the migration lock. With SQLite, where one
+// change of a table takes several steps, advance applies all remaining steps.
 func (m *migration) advance(ctx context.Context, c *sql.Conn) (done bool, err error) {
-	first := []string{"CREATE TABLE IF NOT EXISTS " + m.versions + " (name VARCHAR(100) PRIMARY KEY, version BIGINT NOT NULL)"}
+	first := []string{"CREATE TABLE IF NOT EXISTS " + m.versionTable + " (name VARCHAR(100) PRIMARY KEY, version BIGINT NOT NULL)"}
 	if m.d == MySQL {
-		first = append(first, "BEGIN") // not earlier: CREATE commits
+		first = append(first, "BEGIN") // only after CREATE TABLE, which commits implicitly
 	}
 	if err := run(ctx, c, first...); err != nil {
 		return false, err
 	}
-	if _, err := m.d.Exec(ctx, c, "{insert new} "+m.versions+" (name, version) VALUES (?, 0) {or leave}", m.name); err != nil {
+	if _, err := m.d.Exec(ctx, c, "{insert new} "+m.versionTable+" (name, version) VALUES (?, 0) {or leave}", m.name); err != nil {
 		return false, err
 	}
-	at := -1
-	switch err := m.d.Query(ctx, c, into(&at), m.version(), m.name); {
+	applied := -1
+	switch err := m.d.Query(ctx, c, scanInto(&applied), m.versionQuery(), m.name); {
 	case err != nil:
 		return false, err
-	case at < 0:
-		return false, fmt.Errorf("table %s cannot hold the name, or has a version below 0 for it", m.versions)
-	case at > len(m.steps):
-		return false, fmt.Errorf("they have version %d, and this program knows %d at most: it is too old for them", at, len(m.steps))
+	case applied < 0:
+		return false, fmt.Errorf("table %s cannot hold the name, or has a version below 0 for it", m.versionTable)
+	case applied > len(m.steps):
+		return false, fmt.Errorf("they have version %d, and this program knows %d at most: it is too old for them", applied, len(m.steps))
 	}
-	for _, step := range m.steps[at:] {
-		at++
+	for _, step := range m.steps[applied:] {
+		applied++
 		if err := m.step(ctx, c, m.d.SQL(step)); err != nil {
-			return false, fmt.Errorf("step %d: %w", at, err)
+			return false, fmt.Errorf("step %d: %w", applied, err)
 		}
-		m.begun = true
+		m.appliedStep = true
 		if m.d != SQLite {
 			break
 		}
 	}
-	_, err = m.d.Exec(ctx, c, "UPDATE "+m.versions+" SET version = ? WHERE name = ?", at, m.name)
-	return at == len(m.steps), err
+	_, err = m.d.Exec(ctx, c, "UPDATE "+m.versionTable+" SET version = ? WHERE name = ?", applied, m.name)
+	return applied == len(m.steps), err
 }

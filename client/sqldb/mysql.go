@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// ErrRolledBack means that MySQL rolled a transaction back, as a rule after a deadlock, and that the function of [Dialect.Within] ignored
-// the error. The statements after that error are rolled back too.
+// ErrRolledBack means that MySQL rolled a transaction back, usually after a deadlock, and that the function passed to [Dialect.Within]
+// ignored the error. The statements after that error are rolled back too.
 var ErrRolledBack = errors.New("the database rolled the transaction back after an error that the function did not return")
 
 // withinMySQL turns autocommit off for the transaction. After a deadlock MySQL would otherwise commit each further statement by itself.
@@ -19,7 +19,7 @@ func withinMySQL(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(t
 		return fmt.Errorf("begin transaction: %w", err)
 	}
 	defer c.Close()
-	ended := false // turning autocommit on would commit a transaction that is still open
+	ended := false // whether the transaction is over; turning autocommit on would commit an open transaction
 	defer func() {
 		if !ended || run(ctx, c, "SET autocommit = 1") != nil {
 			discard(c)
@@ -28,7 +28,7 @@ func withinMySQL(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(t
 	if err := run(ctx, c, "SET autocommit = 0"); err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
 	}
-	// Given ctx, database/sql would roll back in a goroutine for which nobody can wait.
+	// With a cancellable context, database/sql would roll back in a goroutine that this function cannot wait for.
 	tx, err := c.BeginTx(context.WithoutCancel(ctx), opts)
 	if err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
@@ -46,10 +46,11 @@ func withinMySQL(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(t
 	return nil
 }
 
-// detectRollback calls do, and fails if MySQL has rolled the transaction back meanwhile, which COMMIT does not report. A savepoint ends with
-// its transaction. The session's count of rollbacks tells that from the implicit commit of a statement such as CREATE TABLE.
+// detectRollback calls do, and fails if MySQL has rolled the transaction back meanwhile, which COMMIT does not report. It sets a savepoint,
+// which disappears when the transaction ends. The session's rollback counter then distinguishes a rollback from the implicit commit of a
+// statement such as CREATE TABLE.
 func detectRollback(ctx context.Context, tx *sql.Tx, do func(tx *sql.Tx) error) error {
-	before, err := rollbacks(ctx, tx)
+	before, err := rollbackCount(ctx, tx)
 	if err == nil {
 		err = run(ctx, tx, "SAVEPOINT metaq_within")
 	}
@@ -61,7 +62,7 @@ func detectRollback(ctx context.Context, tx *sql.Tx, do func(tx *sql.Tx) error) 
 	}
 	if err = run(ctx, tx, "RELEASE SAVEPOINT metaq_within"); noSavepoint.is(err) {
 		var after string
-		if after, err = rollbacks(ctx, tx); err == nil && (after != before || after == "") {
+		if after, err = rollbackCount(ctx, tx); err == nil && (after != before || after == "") {
 			err = ErrRolledBack
 		}
 	}
@@ -71,8 +72,8 @@ func detectRollback(ctx context.Context, tx *sql.Tx, do func(tx *sql.Tx) error) 
 	return nil
 }
 
-// rollbacks is how many statements and transactions the session has rolled back, or "" if the server does not count them.
-func rollbacks(ctx context.Context, tx *sql.Tx) (count string, err error) {
-	err = MySQL.Query(ctx, tx, into(new(string), &count), "SHOW SESSION STATUS LIKE 'Handler_rollback'")
+// rollbackCount returns how many statements and transactions the session has rolled back, or "" if the server does not count them.
+func rollbackCount(ctx context.Context, tx *sql.Tx) (count string, err error) {
+	err = MySQL.Query(ctx, tx, scanInto(new(string), &count), "SHOW SESSION STATUS LIKE 'Handler_rollback'")
 	return count, err
 }

@@ -16,7 +16,7 @@ type Runner interface {
 // Exec runs a statement, written as for [Dialect.SQL], and returns the number of changed rows. On a *sql.DB, where the statement is a whole
 // transaction, conflicts are retried as by [Retry].
 func (d Dialect) Exec(ctx context.Context, on Runner, statement string, args ...any) (n int64, err error) {
-	err = attempt(ctx, on, statement, func() error {
+	err = retryIfStandalone(ctx, on, statement, func() error {
 		r, err := on.ExecContext(ctx, d.SQL(statement), args...)
 		if err == nil {
 			n, err = r.RowsAffected()
@@ -31,7 +31,7 @@ func (d Dialect) Exec(ctx context.Context, on Runner, statement string, args ...
 func (d Dialect) Query(ctx context.Context, on Runner, row func(scan func(into ...any) error) error, statement string, args ...any) error {
 	var rows *sql.Rows
 	more := false
-	err := attempt(ctx, on, statement, func() (err error) {
+	err := retryIfStandalone(ctx, on, statement, func() (err error) {
 		if rows, err = on.QueryContext(ctx, d.SQL(statement), args...); err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func (d Dialect) Query(ctx context.Context, on Runner, row func(scan func(into .
 	return rows.Err()
 }
 
-// QueryCommitted is [Dialect.Query] that sees only what is committed, also where MySQL's sessions are set to READ UNCOMMITTED.
+// QueryCommitted is like [Dialect.Query], but sees only committed data, even if MySQL's sessions are set to READ UNCOMMITTED.
 func (d Dialect) QueryCommitted(ctx context.Context, db *sql.DB, row func(scan func(into ...any) error) error, statement string, args ...any) error {
 	if d != MySQL {
 		return d.Query(ctx, db, row, statement, args...)
@@ -60,24 +60,25 @@ func (d Dialect) QueryCommitted(ctx context.Context, db *sql.DB, row func(scan f
 	return within(ctx, db, &sql.TxOptions{Isolation: sql.LevelReadCommitted}, func(tx *sql.Tx) error { return d.Query(ctx, tx, row, statement, args...) })
 }
 
-// attempt has do run a statement. A conflict can be retried here only if nothing came before: not in a transaction, nor in a list of statements.
-func attempt(ctx context.Context, on Runner, statement string, do func() error) error {
-	if _, alone := on.(*sql.DB); alone && single(statement) {
+// retryIfStandalone calls do, which runs statement. It retries conflicts only for a single statement outside a transaction, because only
+// then is there no earlier work to repeat.
+func retryIfStandalone(ctx context.Context, on Runner, statement string, do func() error) error {
+	if _, alone := on.(*sql.DB); alone && isSingleStatement(statement) {
 		return Retry(ctx, do)
 	}
 	err := do()
-	if busy.is(err) {
+	if sqliteBusy.is(err) {
 		return fmt.Errorf("%w (use sqldb.Within, or open SQLite with a busy_timeout and _txlock=immediate)", err)
 	}
 	return err
 }
 
-// single reports whether a text surely is one statement.
-func single(statement string) bool {
+// isSingleStatement reports whether the text is certainly one statement, that is, has no semicolon except at its end.
+func isSingleStatement(statement string) bool {
 	return !strings.Contains(strings.TrimRight(statement, "; \t\r\n"), ";")
 }
 
-// run runs statements as they are, until one fails.
+// run executes statements in order, without translating them, and stops at the first error.
 func run(ctx context.Context, on Runner, statements ...string) error {
 	for _, statement := range statements {
 		if _, err := on.ExecContext(ctx, statement); err != nil {
@@ -87,7 +88,7 @@ func run(ctx context.Context, on Runner, statements ...string) error {
 	return nil
 }
 
-// into reads a row.
-func into(values ...any) func(scan func(...any) error) error {
+// scanInto returns a row callback for [Dialect.Query] that scans the row into values.
+func scanInto(values ...any) func(scan func(...any) error) error {
 	return func(scan func(...any) error) error { return scan(values...) }
 }

@@ -35,16 +35,16 @@ func (d Dialect) All(statements []string) []string {
 // CreateIndex returns the statement that creates an index on columns. The index is named after the table, plus suffix. The table's name may
 // have a schema.
 func (d Dialect) CreateIndex(table, suffix, columns string) string {
-	_, index := split(table)
-	if d == SQLite { // it wants the schema with the index, the others with the table
+	_, index := splitTableName(table)
+	if d == SQLite { // SQLite expects the schema in the index name; the other databases expect it in the table name
 		index, table = table, index
 	}
 	return "CREATE INDEX " + index + "_" + suffix + " ON " + table + " (" + columns + ")"
 }
 
 // DeleteByKey returns the statement that deletes n rows (at least one) by their primary key column. The caller may append "AND" and a
-// condition. For MySQL it uses a join, because with a list of keys MySQL scans a small table and waits for every transaction that has a row
-// in it.
+// condition. For MySQL the statement is a join: given an IN list, MySQL scans a small table in full and waits for every transaction that
+// has locked one of its rows.
 func (d Dialect) DeleteByKey(table, column string, n int) string {
 	if d != MySQL {
 		return "DELETE FROM " + table + " WHERE " + column + " IN (" + List(n) + ")"
@@ -53,17 +53,18 @@ func (d Dialect) DeleteByKey(table, column string, n int) string {
 	return "DELETE " + table + " FROM " + keys + " STRAIGHT_JOIN " + table + " FORCE INDEX (PRIMARY) WHERE " + column + " = metaq_key"
 }
 
-// split splits a table name after the dot of its schema, if it has one.
-func split(table string) (schema, name string) {
+// splitTableName splits a table name into its schema, including the final dot, and the rest. schema is empty if there is none.
+func splitTableName(table string) (schema, name string) {
 	at := strings.LastIndexByte(table, '.') + 1
 	return table[:at], table[at:]
 }
 
-// checkMySQL refuses settings with which MySQL answers "success" to a rollback that it does not do, or to a statement that it never commits.
+// checkMySQL rejects the settings with which MySQL silently ignores a rollback (a non-transactional storage engine) or never commits a
+// statement (autocommit off).
 func checkMySQL(ctx context.Context, db *sql.DB, table string) error {
-	schema, name := split(table)
+	schema, name := splitTableName(table)
 	engine, transactions, autocommit := "", true, true
-	err := MySQL.QueryCommitted(ctx, db, into(&engine, &transactions, &autocommit), `SELECT e.engine, e.transactions = 'YES', @@autocommit + 0
+	err := MySQL.QueryCommitted(ctx, db, scanInto(&engine, &transactions, &autocommit), `SELECT e.engine, e.transactions = 'YES', @@autocommit + 0
 FROM information_schema.tables t JOIN information_schema.engines e ON e.engine = t.engine
 WHERE t.table_schema = COALESCE(NULLIF(?, ''), DATABASE()) AND t.table_name = ?`, strings.TrimSuffix(schema, "."), name)
 	switch {

@@ -36,7 +36,8 @@ func (d Dialect) Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) err
 	return d.WithinAt(ctx, db, sql.LevelDefault, do)
 }
 
-// WithinAt is [Dialect.Within] at an isolation level. A level that the driver lacks is an error. SQLite's transactions are always serializable.
+// WithinAt is [Dialect.Within] at an isolation level. A level that the driver does not support is an error. SQLite's transactions are
+// always serializable.
 func (d Dialect) WithinAt(ctx context.Context, db *sql.DB, level sql.IsolationLevel, do func(tx *sql.Tx) error) error {
 	switch d {
 	case SQLite:
@@ -53,7 +54,7 @@ func within(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sq
 	if err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
 	}
-	defer func() { _ = tx.Rollback() }() // after an error or a panic; behind the commit there is nothing to roll back
+	defer func() { _ = tx.Rollback() }() // for errors and panics; does nothing after a commit
 	if err := do(tx); err != nil {
 		return err
 	}
@@ -74,9 +75,9 @@ func withinSQLite(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) er
 	if err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
 	}
-	defer func() { _ = tx.Rollback() }() // as above
-	if err = insist(ctx, tx, "ROLLBACK", "BEGIN IMMEDIATE"); readOnly.is(err) {
-		err = insist(ctx, tx, "BEGIN")
+	defer func() { _ = tx.Rollback() }() // for errors and panics; does nothing after a commit
+	if err = retryWhileLocked(ctx, tx, "ROLLBACK", "BEGIN IMMEDIATE"); readOnly.is(err) {
+		err = retryWhileLocked(ctx, tx, "BEGIN")
 	}
 	if err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
@@ -84,18 +85,18 @@ func withinSQLite(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) er
 	if err := do(tx); err != nil {
 		return err
 	}
-	if err := insist(ctx, tx, "COMMIT"); err != nil {
+	if err := retryWhileLocked(ctx, tx, "COMMIT"); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	if insist(ctx, tx, "BEGIN") == nil {
-		_ = tx.Commit() // an empty one, for the driver to end
+	if retryWhileLocked(ctx, tx, "BEGIN") == nil {
+		_ = tx.Commit() // commits an empty transaction, so that the driver also sees its transaction end
 	}
 	return nil
 }
 
-// insist runs statements that begin or end a transaction of SQLite, each until the file is not locked. None is interrupted, for nobody would know
-// whether it had its effect.
-func insist(ctx context.Context, on Runner, statements ...string) error {
+// retryWhileLocked runs statements that begin or end an SQLite transaction, and retries each while the file is locked. ctx does not
+// interrupt a running statement, because its outcome would then be unknown.
+func retryWhileLocked(ctx context.Context, on Runner, statements ...string) error {
 	for _, statement := range statements {
 		err := Retry(ctx, func() error {
 			if err := ctx.Err(); err != nil {

@@ -20,7 +20,7 @@ import (
 // before later ones, because a later message marks all earlier ones as handled. Run the transaction with [sqldb.Dialect.Within], which
 // detects an ignored MySQL deadlock.
 func (p *Progress) Advance(ctx context.Context, tx *sql.Tx, ms []*client.Delivery) ([]*client.Delivery, error) {
-	at, last := map[client.Queue]int64{}, map[client.Queue]int64{}
+	next, last := map[client.Queue]int64{}, map[client.Queue]int64{}
 	for _, m := range ms {
 		if m.Offset < last[m.Queue] {
 			return nil, fmt.Errorf("%w: messages of %v are out of order: offset %d follows %d", client.ErrInvalid, m.Queue, m.Offset, last[m.Queue])
@@ -31,44 +31,46 @@ func (p *Progress) Advance(ctx context.Context, tx *sql.Tx, ms []*client.Deliver
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.ID, b.ID))
 	})
 	for _, q := range order {
-		from, err := p.move(ctx, tx, q, last[q]+1)
+		from, err := p.raiseOffset(ctx, tx, q, last[q]+1)
 		switch {
-		case sqldb.Conflict(err) && p.d != sqldb.SQLite: // whose lock any writer may have
+		// In SQLite a conflict does not imply another reader of the queue, because any writer locks the whole database.
+		case sqldb.Conflict(err) && p.d != sqldb.SQLite:
 			return nil, fmt.Errorf("%v: %w: %w", q, ErrOvertaken, err)
 		case err != nil:
 			return nil, fmt.Errorf("note offset of %v: %w", q, err)
 		}
-		at[q] = from
+		next[q] = from
 	}
 	fresh := make([]*client.Delivery, 0, len(ms))
 	for _, m := range ms {
-		if m.Offset >= at[m.Queue] {
-			fresh, at[m.Queue] = append(fresh, m), m.Offset+1
+		if m.Offset >= next[m.Queue] {
+			fresh, next[m.Queue] = append(fresh, m), m.Offset+1
 		}
 	}
 	return fresh, nil
 }
 
-// locking is how each dialect ends an INSERT and a SELECT so that the row is locked afterwards, whether it was there or not.
-var locking = [...]struct{ insert, read string }{
+// lockClauses contains each dialect's endings of an INSERT and a SELECT that leave the row locked, whether or not it existed before.
+var lockClauses = [...]struct{ insert, read string }{
 	sqldb.Postgres: {"ON CONFLICT DO NOTHING", " FOR UPDATE"},
-	sqldb.MySQL:    {"ON DUPLICATE KEY UPDATE queue = queue", " FOR UPDATE"}, // INSERT IGNORE takes a shared lock, so two writers would deadlock
-	sqldb.SQLite:   {"ON CONFLICT DO NOTHING", ""},
+	// INSERT IGNORE would take a shared lock, so two writers would deadlock.
+	sqldb.MySQL:  {"ON DUPLICATE KEY UPDATE queue = queue", " FOR UPDATE"},
+	sqldb.SQLite: {"ON CONFLICT DO NOTHING", ""},
 }
 
-// move raises the offset of a queue and returns the previous one. It locks the row before reading it, so that it sees committed data at any
-// isolation level, and SQLite waits for other writers.
-func (p *Progress) move(ctx context.Context, tx *sql.Tx, q client.Queue, to int64) (from int64, err error) {
-	row, lock := p.row(q), locking[p.d]
+// raiseOffset raises the stored offset of a queue and returns the previous offset. It locks the row before reading it, so that the read
+// sees committed data at any isolation level, and so that SQLite waits for other writers.
+func (p *Progress) raiseOffset(ctx context.Context, tx *sql.Tx, q client.Queue, to int64) (from int64, err error) {
+	row, lock := p.rowKey(q), lockClauses[p.d]
 	if _, err := p.d.Exec(ctx, tx, "INSERT INTO "+p.table+" (consumers, topic, broker, queue, following) VALUES (?, ?, ?, ?, 0) "+lock.insert, row...); err != nil {
 		return 0, err
 	}
-	err = tx.QueryRowContext(ctx, p.d.SQL("SELECT following FROM "+p.table+which+lock.read), row...).Scan(&from)
-	if errors.Is(err, sql.ErrNoRows) { // by Forget
+	err = tx.QueryRowContext(ctx, p.d.SQL("SELECT following FROM "+p.table+whereQueue+lock.read), row...).Scan(&from)
+	if errors.Is(err, sql.ErrNoRows) { // a concurrent Forget has deleted the row
 		return 0, ErrOvertaken
 	}
 	if err == nil && from < to {
-		_, err = p.d.Exec(ctx, tx, "UPDATE "+p.table+" SET following = ?"+which, append([]any{to}, row...)...)
+		_, err = p.d.Exec(ctx, tx, "UPDATE "+p.table+" SET following = ?"+whereQueue, append([]any{to}, row...)...)
 	}
 	return from, err
 }

@@ -18,7 +18,7 @@ func check(err error) {
 	}
 }
 
-// A balance, and how far the payments are in it, change in one transaction.
+// One transaction updates a balance and the offset of the payments that it includes.
 func Example() {
 	c, err := client.New("127.0.0.1:9876")
 	check(err)

@@ -28,10 +28,10 @@ type Progress struct {
 // Option configures a [Progress].
 type Option func(*Progress)
 
-// Table names the table, with or without a schema: default metaq_offsets.
+// Table sets the name of the table, with or without a schema. Default: metaq_offsets.
 func Table(name string) Option { return func(p *Progress) { p.table = name } }
 
-// Isolation is the isolation level of the transactions of [Progress.Each]. Default: that of the connection.
+// Isolation sets the isolation level of the transactions of [Progress.Each]. Default: the connection's level.
 func Isolation(level sql.IsolationLevel) Option { return func(p *Progress) { p.level = level } }
 
 // New returns the Progress of a group. [Progress.Migrate] creates its table.
@@ -68,19 +68,19 @@ func (p *Progress) Migrate(ctx context.Context) error {
 	return sqldb.MigrateTable(ctx, p.db, p.d, p.table, steps(p.table))
 }
 
-// which is the condition for the row of a queue.
-const which = " WHERE consumers = ? AND topic = ? AND broker = ? AND queue = ?"
+// whereQueue is the WHERE clause that selects the row of one group and queue. Progress.rowKey returns its arguments.
+const whereQueue = " WHERE consumers = ? AND topic = ? AND broker = ? AND queue = ?"
 
-func (p *Progress) row(q client.Queue) []any {
-	return []any{p.fit(p.group), p.fit(q.Topic), p.fit(q.Broker), q.ID}
+func (p *Progress) rowKey(q client.Queue) []any {
+	return []any{p.storedName(p.group), p.storedName(q.Topic), p.storedName(q.Broker), q.ID}
 }
 
-// longest is how many characters the columns for names can have; four of them still make a key in MySQL. SQLite has no limit.
-const longest = 127
+// maxNameLength is the width of the name columns in characters, chosen so that the primary key fits MySQL's limit. SQLite has no limit.
+const maxNameLength = 127
 
-// fit replaces a name that is too long for its column, or is not valid text, with an equally unique one.
-func (p *Progress) fit(name string) string {
-	if p.d == sqldb.SQLite || utf8.ValidString(name) && utf8.RuneCountInString(name) <= longest {
+// storedName returns name, or a hash of name if it is too long for its column or is not valid UTF-8.
+func (p *Progress) storedName(name string) string {
+	if p.d == sqldb.SQLite || utf8.ValidString(name) && utf8.RuneCountInString(name) <= maxNameLength {
 		return name
 	}
 	return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(name)))
@@ -89,7 +89,7 @@ func (p *Progress) fit(name string) string {
 // Offset returns the offset at which to continue a queue. Pass it to [client.FromOwn].
 func (p *Progress) Offset(ctx context.Context, q client.Queue) (offset int64, known bool, err error) {
 	err = p.d.QueryCommitted(ctx, p.db, func(scan func(...any) error) error { known = true; return scan(&offset) },
-		"SELECT following FROM "+p.table+which, p.row(q)...)
+		"SELECT following FROM "+p.table+whereQueue, p.rowKey(q)...)
 	if err != nil {
 		return 0, false, fmt.Errorf("read offset of %v: %w", q, err)
 	}
@@ -99,14 +99,14 @@ func (p *Progress) Offset(ctx context.Context, q client.Queue) (offset int64, kn
 // Forget deletes the stored offsets of a topic. Call it after a topic was deleted and recreated, because its offsets restart at 0 and would
 // count as handled. To replay a topic, stop the readers, call Forget, and reset the group's offsets on the server.
 func (p *Progress) Forget(ctx context.Context, topic string) error {
-	if _, err := p.d.Exec(ctx, p.db, "DELETE FROM "+p.table+" WHERE consumers = ? AND topic = ?", p.fit(p.group), p.fit(topic)); err != nil {
+	if _, err := p.d.Exec(ctx, p.db, "DELETE FROM "+p.table+" WHERE consumers = ? AND topic = ?", p.storedName(p.group), p.storedName(topic)); err != nil {
 		return fmt.Errorf("forget offsets of %s: %w", topic, err)
 	}
 	return nil
 }
 
 // Each polls for at most n messages, calls do with them in a transaction, and commits it. Conflicts are retried as by [sqldb.Retry]. After
-// an error or a panic, the next call gets the uncommitted messages again. There may be nothing to do if other readers have handled the
+// an error or a panic, the next call gets the uncommitted messages again. do is not called if other readers have already handled all the
 // messages.
 func (p *Progress) Each(ctx context.Context, from *client.Puller, n int, do func(ctx context.Context, tx *sql.Tx, ms []*client.Delivery) error) (err error) {
 	if from == nil || do == nil {
@@ -138,7 +138,7 @@ func (p *Progress) Each(ctx context.Context, from *client.Puller, n int, do func
 	return err
 }
 
-// rewind seeks back so that messages are polled again.
+// rewind seeks each queue back to its first message in ms, so that the messages are polled again.
 func rewind(from *client.Puller, ms []*client.Delivery) (err error) {
 	seen := map[client.Queue]bool{}
 	for _, m := range ms {

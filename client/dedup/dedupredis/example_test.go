@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/client/dedup/dedupredis"
 )
 
-// Who claims some work does it; others see that, and later that it is done. Package dedup does so for each message.
+// The first caller gets the lease. Other callers see the work as taken, and later as done. Package dedup claims each message in this way.
 func ExampleNew() {
 	r := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6379"})
 	defer r.Close()

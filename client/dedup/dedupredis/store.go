@@ -44,10 +44,10 @@ func New(r redis.Scripter, opts ...Option) (*Store, error) {
 	return s, nil
 }
 
-// A key's value is "done", or the lease's owner and length in ms: HOLDER@30000 (earlier versions: HOLDER). If more time remains than that
-// length, the clock was set back, and the lease restarts.
+// The Lua scripts of Claim, Finish and Release. A key's value is "done", or the lease's holder and length in ms: HOLDER@30000 (earlier
+// versions wrote only HOLDER). If more time remains than that length, the clock was set back, and the lease restarts.
 var (
-	claim = redis.NewScript(`
+	claimScript = redis.NewScript(`
 local has = redis.call('GET', KEYS[1])
 if has == 'done' then return 1 end
 local holder, lease = string.match(has or '', '^(.*)@(%d+)$')
@@ -57,8 +57,8 @@ if has and (holder or has) ~= ARGV[1] then
 end
 redis.call('SET', KEYS[1], ARGV[1] .. '@' .. ARGV[2], 'PX', ARGV[2])
 return 0`)
-	finish  = redis.NewScript(`return redis.call('SET', KEYS[1], 'done', 'PX', ARGV[1])`)
-	release = redis.NewScript(`
+	finishScript  = redis.NewScript(`return redis.call('SET', KEYS[1], 'done', 'PX', ARGV[1])`)
+	releaseScript = redis.NewScript(`
 local has = redis.call('GET', KEYS[1])
 if has and has ~= 'done' and (string.match(has, '^(.*)@%d+$') or has) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
 return 0`)
@@ -66,7 +66,7 @@ return 0`)
 
 // Claim implements dedup.Store.
 func (s *Store) Claim(ctx context.Context, work, holder string, lease time.Duration) (dedup.State, error) {
-	n, err := claim.Run(ctx, s.r, []string{s.prefix + work}, holder, max(lease.Milliseconds(), 1)).Int()
+	n, err := claimScript.Run(ctx, s.r, []string{s.prefix + work}, holder, max(lease.Milliseconds(), 1)).Int()
 	if err != nil {
 		return dedup.Taken, fmt.Errorf("ask Redis: %w", err)
 	}
@@ -75,7 +75,7 @@ func (s *Store) Claim(ctx context.Context, work, holder string, lease time.Durat
 
 // Finish implements dedup.Store.
 func (s *Store) Finish(ctx context.Context, work, _ string) error {
-	if err := finish.Run(ctx, s.r, []string{s.prefix + work}, s.keep.Milliseconds()).Err(); err != nil {
+	if err := finishScript.Run(ctx, s.r, []string{s.prefix + work}, s.keep.Milliseconds()).Err(); err != nil {
 		return fmt.Errorf("tell Redis: %w", err)
 	}
 	return nil
@@ -83,7 +83,7 @@ func (s *Store) Finish(ctx context.Context, work, _ string) error {
 
 // Release implements dedup.Store.
 func (s *Store) Release(ctx context.Context, work, holder string) error {
-	if err := release.Run(ctx, s.r, []string{s.prefix + work}, holder).Err(); err != nil {
+	if err := releaseScript.Run(ctx, s.r, []string{s.prefix + work}, holder).Err(); err != nil {
 		return fmt.Errorf("tell Redis: %w", err)
 	}
 	return nil

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// The work and the note that it is done are in one transaction: whatever dies when, a payment counts once.
+// One transaction does the work and records it as done, so a payment counts once even after a crash.
 func ExampleStore_OnceFor() {
 	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
 	check(err)

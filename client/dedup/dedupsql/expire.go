@@ -12,15 +12,15 @@ import (
 
 // Expired rows are deleted in batches: once a second, or with each message while more remain.
 const (
-	cleanRows  = 500
-	cleanEvery = time.Second
-	cleanLimit = time.Minute // for a deletion in the background
+	cleanRows    = 500
+	cleanEvery   = time.Second
+	cleanTimeout = time.Minute // timeout of a deletion in the background
 )
 
 // DeleteExpired deletes all expired rows. Handlers and [Store.OnceFor] do that automatically while messages arrive.
 func (s *Store) DeleteExpired(ctx context.Context) error {
 	for {
-		more, err := s.deleteSome(ctx, s.db)
+		more, err := s.deleteBatch(ctx, s.db)
 		if err != nil {
 			return fmt.Errorf("delete expired rows of %s: %w", s.table, err)
 		}
@@ -30,34 +30,35 @@ func (s *Store) DeleteExpired(ctx context.Context) error {
 	}
 }
 
-// due tells one caller when it is time to delete rows.
-func (s *Store) due(next *atomic.Int64) bool {
-	at, now := next.Load(), time.Since(s.made)
+// cleanupDue reports whether the time in next has come, and if so advances it. Only one of several concurrent callers gets true.
+func (s *Store) cleanupDue(next *atomic.Int64) bool {
+	at, now := next.Load(), time.Since(s.created)
 	return int64(now) >= at && next.CompareAndSwap(at, int64(now+cleanEvery))
 }
 
-// clean deletes some expired rows if that is due.
-func (s *Store) clean(ctx context.Context, on sqldb.Runner) error {
-	if !s.due(&s.cleanAt) {
+// cleanIfDue deletes one batch of expired rows, if a deletion is due.
+func (s *Store) cleanIfDue(ctx context.Context, on sqldb.Runner) error {
+	if !s.cleanupDue(&s.cleanAt) {
 		return nil
 	}
-	more, err := s.deleteSome(ctx, on)
+	more, err := s.deleteBatch(ctx, on)
 	if more {
 		s.cleanAt.Store(0)
 	}
 	return err
 }
 
-// cleanBeside is clean for a caller that has written in a transaction. With SQLite that transaction has the only write lock, and does the work.
-// On a server the work would add locks and a snapshot to it, and a caller that waits for a second connection deadlocks a full pool.
-func (s *Store) cleanBeside(ctx context.Context, tx *sql.Tx) error {
+// cleanDuringTx deletes expired rows for a caller that has written in tx. With SQLite it uses tx, which has the only write lock. With other
+// databases it starts a goroutine: deleting in tx would add locks and a snapshot to tx, and waiting for a second connection would deadlock
+// if the pool is full.
+func (s *Store) cleanDuringTx(ctx context.Context, tx *sql.Tx) error {
 	if s.d == sqldb.SQLite {
-		return s.clean(ctx, tx)
+		return s.cleanIfDue(ctx, tx)
 	}
-	if s.due(&s.backgroundAt) && s.cleaning.CompareAndSwap(false, true) {
+	if s.cleanupDue(&s.backgroundAt) && s.cleaning.CompareAndSwap(false, true) {
 		go func() {
 			defer s.cleaning.Store(false)
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanLimit)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
 			defer cancel()
 			_ = s.DeleteExpired(ctx) // a later message tries again
 		}()
@@ -65,18 +66,20 @@ func (s *Store) cleanBeside(ctx context.Context, tx *sql.Tx) error {
 	return nil
 }
 
-func (s *Store) deleteSome(ctx context.Context, on sqldb.Runner) (more bool, err error) {
-	var old []any // are found first, without locks: MySQL would lock the neighbours too
+// deleteBatch deletes at most cleanRows expired rows, and reports whether more may remain.
+func (s *Store) deleteBatch(ctx context.Context, on sqldb.Runner) (more bool, err error) {
+	// Select the keys first, without locks. A range delete in MySQL would lock neighbouring rows too.
+	var expired []any
 	err = s.d.Query(ctx, on, func(scan func(...any) error) error {
 		var work string
 		err := scan(&work)
-		old = append(old, work)
+		expired = append(expired, work)
 		return err
 	}, "SELECT work FROM "+s.table+" WHERE until <= {now} ORDER BY until LIMIT ?", cleanRows)
-	if err != nil || len(old) == 0 {
+	if err != nil || len(expired) == 0 {
 		return false, err
 	}
-	// The time is looked at again, because the row may have been claimed anew.
-	n, err := s.exec(ctx, on, s.d.DeleteByKey(s.table, "work", len(old))+" AND until <= {now}", old...)
-	return n > 0 && len(old) == cleanRows, err
+	// Check the expiry again, because a row may have been claimed since the query.
+	n, err := s.exec(ctx, on, s.d.DeleteByKey(s.table, "work", len(expired))+" AND until <= {now}", expired...)
+	return n > 0 && len(expired) == cleanRows, err
 }

@@ -10,17 +10,17 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// longest is what the column for keys can have.
-const longest = 255
+// maxKeyLength is the width of the key column, work.
+const maxKeyLength = 255
 
-func hashed(work string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(work))) }
+func hashedKey(work string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(work))) }
 
-// key is the key of the row for some work. A hash stands for what the column cannot tell apart: what is too long, or no text, or ends in a blank,
-// which MySQL ignores.
+// key returns the primary key of the row for work. It is a hash of work if the column cannot store work exactly: if work is too long, is
+// not valid text, or, with MySQL, ends in a space, which MySQL ignores in comparisons.
 func (s *Store) key(ctx context.Context, on sqldb.Runner, work string) (string, error) {
 	switch {
-	case len(work) > longest || strings.ContainsRune(work, 0) || !utf8.ValidString(work):
-		return hashed(work), nil
+	case len(work) > maxKeyLength || strings.ContainsRune(work, 0) || !utf8.ValidString(work):
+		return hashedKey(work), nil
 	case s.d != sqldb.MySQL || !strings.HasSuffix(work, " "):
 		return work, nil
 	}
@@ -29,17 +29,18 @@ func (s *Store) key(ctx context.Context, on sqldb.Runner, work string) (string, 
 	if err == nil && found == work {
 		err = s.rekey(ctx, on, found)
 	}
-	return hashed(work), err
+	return hashedKey(work), err
 }
 
-// rekey moves a row of MySQL to its hash that an earlier version has written with blanks at the end of its key. It is in the way of the key without
-// them. If a key finds any other row than its own or such a one, MySQL has replaced characters.
+// rekey moves a MySQL row whose key ends in spaces, as earlier versions wrote it, to the hash of that key. Otherwise the row would collide
+// with the key without the spaces. found is the key of the row that a lookup returned. If found has no trailing space, MySQL has replaced
+// characters in the key, and rekey fails.
 func (s *Store) rekey(ctx context.Context, on sqldb.Runner, found string) error {
 	if !strings.HasSuffix(found, " ") {
 		return fmt.Errorf("table %s does not keep the key as it is: connect with charset=utf8mb4", s.table)
 	}
 	const exactly = " FROM {t} WHERE work = ? AND CONCAT(work, '.') = ?"
-	_, err := s.exec(ctx, on, "INSERT IGNORE INTO {t} (work, holder, until) SELECT ?, holder, until"+exactly, hashed(found), found, found+".")
+	_, err := s.exec(ctx, on, "INSERT IGNORE INTO {t} (work, holder, until) SELECT ?, holder, until"+exactly, hashedKey(found), found, found+".")
 	if err == nil {
 		_, err = s.exec(ctx, on, "DELETE"+exactly, found, found+".")
 	}

@@ -10,10 +10,10 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// done is the value of the holder column for finished work.
-const done = "done"
+// doneHolder is the value of the holder column for finished work.
+const doneHolder = "done"
 
-// upsert writes a row whether it is there or not, in PostgreSQL and SQLite. Between two statements a claim could come or go.
+// upsert inserts or updates a row in PostgreSQL and SQLite. It is one statement, so that no concurrent claim can come in between.
 const upsert = "INSERT INTO {t} AS was (work, holder, until) VALUES (?, ?, {now} + ?) " +
 	"ON CONFLICT (work) DO UPDATE SET holder = excluded.holder, until = excluded.until"
 
@@ -33,14 +33,14 @@ func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.
 	if first, err = s.recordOnce(ctx, tx, name, m, key); err != nil {
 		return false, err
 	}
-	if err := s.cleanBeside(ctx, tx); err != nil {
+	if err := s.cleanDuringTx(ctx, tx); err != nil {
 		return false, fmt.Errorf("delete expired rows of %s: %w", s.table, err)
 	}
 	return first, nil
 }
 
-// Once is [Store.OnceFor] with a key that counts for all topics: order 1001 and refund 1001 are the same work. It deletes no expired rows;
-// see [Store.DeleteExpired].
+// Once is [Store.OnceFor] with a key that is not scoped by topic: order 1001 and refund 1001 count as the same work. Once deletes no
+// expired rows; see [Store.DeleteExpired].
 func (s *Store) Once(ctx context.Context, tx *sql.Tx, name, key string) (first bool, err error) {
 	return s.recordOnce(ctx, tx, name, &client.Delivery{}, key)
 }
@@ -55,43 +55,44 @@ func (s *Store) recordOnce(ctx context.Context, tx *sql.Tx, name string, m *clie
 	return first, nil
 }
 
-// record writes the records of a message. The lock on the plain record serializes all transactions with the same key.
+// record marks a message's records as done, and reports whether the message is new. The lock on the plain record serializes all
+// transactions with the same key.
 func (s *Store) record(ctx context.Context, tx *sql.Tx, names records.Names) (first bool, err error) {
 	plain, err := s.key(ctx, tx, names.Plain)
 	if err != nil {
 		return false, err
 	}
-	if first, err = s.once(ctx, tx, plain); err != nil || names.Scoped == "" {
+	if first, err = s.markDoneOnce(ctx, tx, plain); err != nil || names.Scoped == "" {
 		return first, err
 	}
 	marker, err := s.key(ctx, tx, names.Marker)
 	if err != nil {
 		return false, err
 	}
-	old := false
+	alreadyDone := false
 	if first {
 		err = s.finish(ctx, tx, marker)
 	} else {
-		old, err = s.unmarked(ctx, tx, plain, marker)
+		alreadyDone, err = s.doneForAllTopics(ctx, tx, plain, marker)
 	}
-	if err != nil || old {
+	if err != nil || alreadyDone {
 		return false, err
 	}
 	scoped, err := s.key(ctx, tx, names.Scoped)
 	if err != nil {
 		return false, err
 	}
-	return s.once(ctx, tx, scoped)
+	return s.markDoneOnce(ctx, tx, scoped)
 }
 
-// unmarked reports whether a plain record that is done counts for all topics. An expired one may have lost its marker, so both are written
-// anew.
-func (s *Store) unmarked(ctx context.Context, tx *sql.Tx, plain, marker string) (bool, error) {
+// doneForAllTopics reports whether a finished plain record applies to all topics, which it does if it has no marker. An expired plain
+// record may merely have lost its marker, so in that case both records are rewritten and the result is false.
+func (s *Store) doneForAllTopics(ctx context.Context, tx *sql.Tx, plain, marker string) (bool, error) {
 	query, marked := "SELECT 1 FROM "+s.table+" WHERE work = ? AND holder = ? AND until > {now}", false
 	if s.d == sqldb.MySQL {
 		query += " FOR UPDATE" // the transaction's snapshot may be older than the marker
 	}
-	if err := s.d.Query(ctx, tx, func(func(...any) error) error { marked = true; return nil }, query, marker, done); err != nil || marked {
+	if err := s.d.Query(ctx, tx, func(func(...any) error) error { marked = true; return nil }, query, marker, doneHolder); err != nil || marked {
 		return false, err
 	}
 	n, err := s.exec(ctx, tx, "UPDATE {t} SET until = {now} + ? WHERE work = ? AND until <= {now}", s.keep.Milliseconds(), plain)
@@ -101,17 +102,19 @@ func (s *Store) unmarked(ctx context.Context, tx *sql.Tx, plain, marker string) 
 	return false, s.finish(ctx, tx, marker)
 }
 
-func (s *Store) once(ctx context.Context, tx *sql.Tx, key string) (first bool, err error) {
+// markDoneOnce marks a row as done in tx, and reports whether the row was not done before.
+func (s *Store) markDoneOnce(ctx context.Context, tx *sql.Tx, key string) (first bool, err error) {
 	keep := s.keep.Milliseconds()
 	if s.d != sqldb.MySQL {
-		n, err := s.exec(ctx, tx, upsert+" WHERE was.holder <> excluded.holder", key, done, keep)
+		n, err := s.exec(ctx, tx, upsert+" WHERE was.holder <> excluded.holder", key, doneHolder, keep)
 		return n > 0, err
 	}
-	// This only locks the row; its row count depends on the connection. INSERT IGNORE takes a shared lock, so two writers would deadlock.
+	// This statement only creates and locks the row; its count of affected rows depends on the connection's settings. INSERT IGNORE would
+	// take a shared lock, so two writers would deadlock.
 	if _, err := s.exec(ctx, tx, "INSERT INTO {t} (work, holder, until) VALUES (?, '', {now} + ?) ON DUPLICATE KEY UPDATE holder = holder", key, keep); err != nil {
 		return false, err
 	}
-	n, err := s.exec(ctx, tx, "UPDATE {t} SET holder = ?, until = {now} + ? WHERE work = ? AND work NOT LIKE '% ' AND holder <> ?", done, keep, key, done)
+	n, err := s.exec(ctx, tx, "UPDATE {t} SET holder = ?, until = {now} + ? WHERE work = ? AND work NOT LIKE '% ' AND holder <> ?", doneHolder, keep, key, doneHolder)
 	if err != nil || n > 0 {
 		return n > 0, err
 	}
@@ -123,7 +126,7 @@ func (s *Store) once(ctx context.Context, tx *sql.Tx, key string) (first bool, e
 	if err := s.rekey(ctx, tx, found); err != nil {
 		return false, err
 	}
-	return s.once(ctx, tx, key)
+	return s.markDoneOnce(ctx, tx, key)
 }
 
 // Finish implements dedup.Store.
@@ -140,6 +143,6 @@ func (s *Store) finish(ctx context.Context, on sqldb.Runner, key string) error {
 	if s.d == sqldb.MySQL {
 		statement = "INSERT INTO {t} (work, holder, until) VALUES (?, ?, {now} + ?) ON DUPLICATE KEY UPDATE holder = VALUES(holder), until = VALUES(until)"
 	}
-	_, err := s.exec(ctx, on, statement, key, done, s.keep.Milliseconds())
+	_, err := s.exec(ctx, on, statement, key, doneHolder, s.keep.Milliseconds())
 	return err
 }

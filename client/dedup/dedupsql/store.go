@@ -18,11 +18,11 @@ type Store struct {
 	db           *sql.DB
 	d            sqldb.Dialect
 	table        string
-	keep         time.Duration
-	made         time.Time
-	cleanAt      atomic.Int64 // when rows are removed next: ns since made, whatever the clock is set to
-	backgroundAt atomic.Int64 // the same for the goroutine that transactions start
-	cleaning     atomic.Bool  // a goroutine is deleting rows
+	keep         time.Duration // how long a handled message is remembered
+	created      time.Time
+	cleanAt      atomic.Int64 // when Claim or, with SQLite, OnceFor next deletes expired rows; monotonic ns since created
+	backgroundAt atomic.Int64 // when OnceFor next starts a goroutine to delete expired rows; monotonic ns since created
+	cleaning     atomic.Bool  // a goroutine is deleting expired rows
 }
 
 var _ dedup.Store = (*Store)(nil)
@@ -30,7 +30,7 @@ var _ dedup.Store = (*Store)(nil)
 // Option configures a [Store].
 type Option func(*Store)
 
-// Table names the table, with or without a schema: default metaq_dedup.
+// Table sets the name of the table, with or without a schema. Default: metaq_dedup.
 func Table(name string) Option { return func(s *Store) { s.table = name } }
 
 // Keep sets how long a handled message is remembered. A message can be redelivered as long as its topic retains it. Default: a week.
@@ -38,7 +38,7 @@ func Keep(d time.Duration) Option { return func(s *Store) { s.keep = d } }
 
 // New creates a store. [Store.Migrate] creates its table.
 func New(db *sql.DB, d sqldb.Dialect, opts ...Option) (*Store, error) {
-	s := &Store{db: db, d: d, table: "metaq_dedup", keep: 7 * 24 * time.Hour, made: time.Now()}
+	s := &Store{db: db, d: d, table: "metaq_dedup", keep: 7 * 24 * time.Hour, created: time.Now()}
 	for _, set := range opts {
 		set(s)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/metaqio/metaq/client/outbox/outboxfile"
 )
 
-// What was added outlives the process.
+// Added messages survive a restart of the process.
 func ExampleOpen() {
 	dir, err := os.MkdirTemp("", "outbox-")
 	check(err)

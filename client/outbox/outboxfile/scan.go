@@ -12,20 +12,20 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 )
 
-// window is how many messages one Search reads.
-const window = 5000
+// searchWindow is how many messages one Search reads.
+const searchWindow = 5000
 
 // Bounds returns the lowest and the highest sequence number, or zeros if the store is empty.
 func (s *Store) Bounds(context.Context) (oldest, newest int64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		c := tx.Bucket(messages).Cursor()
+		c := tx.Bucket(messagesBucket).Cursor()
 		if first, _ := c.First(); first != nil {
 			last, _ := c.Last()
-			oldest, newest = parseNumber(first), parseNumber(last)
+			oldest, newest = decodeInt64(first), decodeInt64(last)
 		} else {
-			clear(s.resume) // of dropped messages
+			clear(s.retryAt) // any remaining retry times belong to dropped messages
 		}
 		return nil
 	})
@@ -38,13 +38,13 @@ func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, err
 	defer s.mu.Unlock()
 	w := outbox.Window{End: f.UpTo}
 	err := s.db.View(func(tx *bbolt.Tx) error {
-		c := tx.Bucket(messages).Cursor()
-		k, _ := c.Seek(number(f.After + 1))
-		for i := 1; i < window && k != nil; i++ {
+		c := tx.Bucket(messagesBucket).Cursor()
+		k, _ := c.Seek(encodeInt64(f.After + 1))
+		for i := 1; i < searchWindow && k != nil; i++ {
 			k, _ = c.Next()
 		}
 		if k != nil {
-			w.End = min(w.End, parseNumber(k))
+			w.End = min(w.End, decodeInt64(k))
 		}
 		f.UpTo = w.End
 		found, err := s.scan(tx, f, 1)
@@ -64,63 +64,64 @@ func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease tim
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if now.Before(s.until) || ctx.Err() != nil {
+	if now.Before(s.leaseEnd) || ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	if err := s.db.View(func(tx *bbolt.Tx) error { taken, err = s.scan(tx, f, n); return err }); err != nil {
 		return nil, fmt.Errorf("read outbox: %w", err)
 	}
 	if len(taken) > 0 {
-		s.token, s.until = token, now.Add(lease)
+		s.token, s.leaseEnd = token, now.Add(lease)
 	}
 	return taken, nil
 }
 
-// scan returns the first n messages that may leave and pass a filter.
+// scan returns the first n messages that can be sent now and pass the filter.
 func (s *Store) scan(tx *bbolt.Tx, f outbox.Filter, n int) (found []outbox.Entry, err error) {
 	now, blocked := time.Now(), map[int64]bool{}
-	c := tx.Bucket(messages).Cursor()
-	for k, v := c.Seek(number(f.After + 1)); k != nil && len(found) < n && (f.UpTo == 0 || parseNumber(k) <= f.UpTo); k, v = c.Next() {
+	c := tx.Bucket(messagesBucket).Cursor()
+	for k, v := c.Seek(encodeInt64(f.After + 1)); k != nil && len(found) < n && (f.UpTo == 0 || decodeInt64(k) <= f.UpTo); k, v = c.Next() {
 		lane, topic := laneOf(v), string(topicOf(v))
 		if blocked[lane] || slices.Contains(f.Skip, topic) {
 			continue
 		}
-		t, err := troubleOf(tx, k)
+		t, err := failureRecordOf(tx, k)
 		if err != nil {
 			return nil, err
 		}
 		if t.Refused {
 			continue
 		}
-		head, err := headOf(tx, lane)
+		head, err := firstInLane(tx, lane)
 		if err != nil {
 			return nil, err
 		}
-		resume, failed := s.resume[lane]
+		resume, failed := s.retryAt[lane]
 		waits := (failed || t.Attempts > 0) && (f.UntriedOnly || slices.Contains(f.SkipRetries, topic) || now.Sub(resume) < f.Overdue[topic])
 		if waits || head != 0 && head <= f.After {
 			blocked[lane] = true
 		} else {
-			found = append(found, entry(k, v, t))
+			found = append(found, decodeEntry(k, v, t))
 		}
 	}
 	return found, nil
 }
 
-// topicOf finds the topic of a stored message without decoding it. Only the ID comes before it, in which JSON escapes each quote.
+// topicOf returns the topic of a stored message without decoding the JSON. The only earlier field is the ID, which cannot contain the
+// search pattern because JSON escapes quotes.
 func topicOf(value []byte) []byte {
 	_, rest, _ := bytes.Cut(value, []byte(`,"topic":"`))
 	topic, _, _ := bytes.Cut(rest, []byte(`"`))
 	return topic
 }
 
-// headOf returns the sequence number of a lane's first unsent message, or 0. Only messages with an OrderKey are indexed by lane.
-func headOf(tx *bbolt.Tx, lane int64) (int64, error) {
-	prefix := number(lane)
-	c := tx.Bucket(lanes).Cursor()
+// firstInLane returns the sequence number of a lane's first unsent message, or 0. Only messages with an OrderKey are indexed by lane.
+func firstInLane(tx *bbolt.Tx, lane int64) (int64, error) {
+	prefix := encodeInt64(lane)
+	c := tx.Bucket(lanesBucket).Cursor()
 	for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, _ = c.Next() {
-		if t, err := troubleOf(tx, k[len(prefix):]); err != nil || !t.Refused {
-			return parseNumber(k[len(prefix):]), err
+		if t, err := failureRecordOf(tx, k[len(prefix):]); err != nil || !t.Refused {
+			return decodeInt64(k[len(prefix):]), err
 		}
 	}
 	return 0, nil

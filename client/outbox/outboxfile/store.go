@@ -15,8 +15,8 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 )
 
-// trouble records the failed attempts to send a message.
-type trouble struct {
+// failureRecord is a value of the troubles bucket. It describes the failed attempts to send a message.
+type failureRecord struct {
 	Attempts int    `json:"attempts"`
 	Refused  bool   `json:"refused,omitempty"`
 	Problem  string `json:"problem"`
@@ -37,30 +37,30 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 		if err != nil {
 			return err
 		}
-		values[i] = slices.Concat(number(time.Now().UnixMilli()), number(outbox.Lane(m)), data)
+		values[i] = slices.Concat(encodeInt64(time.Now().UnixMilli()), encodeInt64(outbox.Lane(m)), data)
 		size += int64(len(values[i]))
 	}
 	err := s.db.Batch(func(tx *bbolt.Tx) error {
-		there, bytes := total(tx, totalCount), total(tx, totalBytes)
-		if there+int64(len(ms)) > int64(s.most) || bytes+size > s.mostSize {
-			return fmt.Errorf("%w: it has %d messages with %d bytes (option Max)", outbox.ErrFull, there, bytes)
+		stored, bytes := readTotal(tx, totalCount), readTotal(tx, totalBytes)
+		if stored+int64(len(ms)) > int64(s.maxMessages) || bytes+size > s.maxBytes {
+			return fmt.Errorf("%w: it has %d messages with %d bytes (option Max)", outbox.ErrFull, stored, bytes)
 		}
-		all := tx.Bucket(messages)
+		all := tx.Bucket(messagesBucket)
 		for i, m := range ms {
 			n, err := all.NextSequence()
 			if err != nil {
 				return err
 			}
-			if err := all.Put(number(int64(n)), values[i]); err != nil {
+			if err := all.Put(encodeInt64(int64(n)), values[i]); err != nil {
 				return err
 			}
 			if m.OrderKey != "" {
-				if err := tx.Bucket(lanes).Put(append(number(outbox.Lane(m)), number(int64(n))...), nil); err != nil {
+				if err := tx.Bucket(lanesBucket).Put(append(encodeInt64(outbox.Lane(m)), encodeInt64(int64(n))...), nil); err != nil {
 					return err
 				}
 			}
 		}
-		return count(tx, len(ms), size)
+		return addToTotals(tx, len(ms), size)
 	})
 	if err != nil {
 		return fmt.Errorf("put into outbox: %w", err)
@@ -69,45 +69,45 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 }
 
 // Waiting reports whether a lane (see outbox.Lane) has unsent messages. Only messages with an OrderKey count.
-func (s *Store) Waiting(ctx context.Context, lane int64) (there bool, err error) {
+func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		head, err := headOf(tx, lane)
-		there = head != 0
+		head, err := firstInLane(tx, lane)
+		waiting = head != 0
 		return err
 	})
-	return there, err
+	return waiting, err
 }
 
-func troubleOf(tx *bbolt.Tx, key []byte) (t trouble, err error) {
-	if b := tx.Bucket(troubles).Get(key); b != nil {
+func failureRecordOf(tx *bbolt.Tx, key []byte) (t failureRecord, err error) {
+	if b := tx.Bucket(troublesBucket).Get(key); b != nil {
 		if err = json.Unmarshal(b, &t); err != nil {
-			err = fmt.Errorf("message %d: what came of its attempts: %w", parseNumber(key), err)
+			err = fmt.Errorf("message %d: what came of its attempts: %w", decodeInt64(key), err)
 		}
 	}
 	return t, err
 }
 
-// A stored value begins with the time at which the message was added, and its lane.
-const valueHead = 16
+// valuePrefixBytes is the length of a stored value's prefix: the time at which the message was added and its lane, 8 bytes each.
+const valuePrefixBytes = 16
 
-// laneOf is the lane of a message as it is stored.
+// laneOf returns the lane (see outbox.Lane) in a stored value, or 0 if the value is too short.
 func laneOf(value []byte) int64 {
-	if len(value) < valueHead {
+	if len(value) < valuePrefixBytes {
 		return 0
 	}
-	return parseNumber(value[8:valueHead])
+	return decodeInt64(value[8:valuePrefixBytes])
 }
 
-// entry reads a message. One that is damaged comes with the reason and without its message.
-func entry(key, value []byte, t trouble) outbox.Entry {
-	e := outbox.Entry{Seq: parseNumber(key), Attempts: t.Attempts, Refused: t.Refused, Problem: t.Problem}
+// decodeEntry decodes a stored message. If the value is damaged, the entry has an empty Message, and Problem gives the reason.
+func decodeEntry(key, value []byte, t failureRecord) outbox.Entry {
+	e := outbox.Entry{Seq: decodeInt64(key), Attempts: t.Attempts, Refused: t.Refused, Problem: t.Problem}
 	damage := outbox.ErrDamaged
-	if len(value) >= valueHead {
-		e.Added = time.UnixMilli(parseNumber(value[:8]))
-		e.Message, damage = outbox.Decode(bytes.Clone(value[valueHead:])) // the file's memory is valid only now
+	if len(value) >= valuePrefixBytes {
+		e.Added = time.UnixMilli(decodeInt64(value[:8]))
+		e.Message, damage = outbox.Decode(bytes.Clone(value[valuePrefixBytes:])) // value is valid only during the transaction
 	}
 	if damage != nil {
 		e.Problem = damage.Error()
@@ -120,34 +120,34 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
-	if now.Before(s.until) || ctx.Err() != nil {
+	if now.Before(s.leaseEnd) || ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	for lane, at := range s.resume {
+	for lane, at := range s.retryAt {
 		if !at.After(now) {
-			delete(s.resume, lane)
+			delete(s.retryAt, lane)
 		}
 	}
 	if !now.Before(s.skippedPrefix.until) {
 		s.skippedPrefix = skippedPrefix{until: now.Add(time.Hour)}
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		c := tx.Bucket(messages).Cursor()
-		for k, v := c.Seek(number(s.skippedPrefix.to + 1)); k != nil && len(taken) < n; k, v = c.Next() {
-			resume, later := s.resume[laneOf(v)]
-			if !later {
-				t, err := troubleOf(tx, k)
+		c := tx.Bucket(messagesBucket).Cursor()
+		for k, v := c.Seek(encodeInt64(s.skippedPrefix.to + 1)); k != nil && len(taken) < n; k, v = c.Next() {
+			resume, backingOff := s.retryAt[laneOf(v)]
+			if !backingOff {
+				t, err := failureRecordOf(tx, k)
 				if err != nil {
 					return err
 				}
 				if !t.Refused {
-					taken = append(taken, entry(k, v, t))
+					taken = append(taken, decodeEntry(k, v, t))
 					continue
 				}
 			}
 			if len(taken) == 0 {
-				s.skippedPrefix.to = parseNumber(k)
-				if later && resume.Before(s.skippedPrefix.until) {
+				s.skippedPrefix.to = decodeInt64(k)
+				if backingOff && resume.Before(s.skippedPrefix.until) {
 					s.skippedPrefix.until = resume
 				}
 			}
@@ -159,7 +159,7 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 		return nil, fmt.Errorf("read outbox: %w", err)
 	}
 	if len(taken) > 0 {
-		s.token, s.until = token, now.Add(lease)
+		s.token, s.leaseEnd = token, now.Add(lease)
 	}
 	return taken, nil
 }
@@ -168,20 +168,20 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcome) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	later := map[int64]time.Time{}
+	retryAt := map[int64]time.Time{}
 	err := s.db.Update(func(tx *bbolt.Tx) error {
 		for _, o := range outcomes {
-			key := number(o.Seq)
-			value := tx.Bucket(messages).Get(key)
+			key := encodeInt64(o.Seq)
+			value := tx.Bucket(messagesBucket).Get(key)
 			if value == nil {
-				continue // dropped meanwhile
+				continue // the message was dropped after it was taken
 			}
 			if o.Pending {
-				later[laneOf(value)] = time.Now().Add(o.Wait)
+				retryAt[laneOf(value)] = time.Now().Add(o.Wait)
 				continue
 			}
-			if _, paused := s.resume[laneOf(value)]; paused {
-				delete(s.resume, laneOf(value))
+			if _, paused := s.retryAt[laneOf(value)]; paused {
+				delete(s.retryAt, laneOf(value))
 				s.skippedPrefix = skippedPrefix{}
 			}
 			if o.Sent {
@@ -190,54 +190,55 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 				}
 				continue
 			}
-			t, err := troubleOf(tx, key)
+			t, err := failureRecordOf(tx, key)
 			if err != nil {
 				return err
 			}
-			text, err := json.Marshal(trouble{Attempts: t.Attempts + 1, Refused: o.Refused, Problem: o.Problem})
+			text, err := json.Marshal(failureRecord{Attempts: t.Attempts + 1, Refused: o.Refused, Problem: o.Problem})
 			if err != nil {
 				return err
 			}
-			if err := tx.Bucket(troubles).Put(key, text); err != nil {
+			if err := tx.Bucket(troublesBucket).Put(key, text); err != nil {
 				return err
 			}
 			if !o.Refused {
-				later[laneOf(value)] = time.Now().Add(o.Wait)
+				retryAt[laneOf(value)] = time.Now().Add(o.Wait)
 			}
 		}
 		return nil
 	})
 	if s.token == token {
-		s.until = time.Time{}
+		s.leaseEnd = time.Time{}
 	}
 	if err != nil {
 		return fmt.Errorf("write outbox: %w", err)
 	}
-	maps.Copy(s.resume, later)
+	maps.Copy(s.retryAt, retryAt)
 	return nil
 }
 
-// remove removes a message and what belongs to it.
+// remove deletes a message with its lane index entry and its failure record, and updates the totals.
 func remove(tx *bbolt.Tx, key, value []byte) error {
 	size := int64(len(value))
-	if err := tx.Bucket(lanes).Delete(append(number(laneOf(value)), key...)); err != nil { // it is there when the message has an OrderKey
+	// Only a message with an OrderKey has a lane index entry. Deleting a missing key is not an error.
+	if err := tx.Bucket(lanesBucket).Delete(append(encodeInt64(laneOf(value)), key...)); err != nil {
 		return err
 	}
-	if err := tx.Bucket(troubles).Delete(key); err != nil {
+	if err := tx.Bucket(troublesBucket).Delete(key); err != nil {
 		return err
 	}
-	if err := tx.Bucket(messages).Delete(key); err != nil {
+	if err := tx.Bucket(messagesBucket).Delete(key); err != nil {
 		return err
 	}
-	return count(tx, -1, -size)
+	return addToTotals(tx, -1, -size)
 }
 
 // Stats returns the size and age of the backlog.
 func (s *Store) Stats(context.Context) (stats outbox.Stats, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		c := tx.Bucket(troubles).Cursor()
+		c := tx.Bucket(troublesBucket).Cursor()
 		for k, _ := c.First(); k != nil; k, _ = c.Next() {
-			t, err := troubleOf(tx, k)
+			t, err := failureRecordOf(tx, k)
 			if err != nil {
 				return err
 			}
@@ -245,17 +246,17 @@ func (s *Store) Stats(context.Context) (stats outbox.Stats, err error) {
 				stats.Refused++
 			}
 		}
-		if stats.Waiting = int(total(tx, totalCount)) - stats.Refused; stats.Waiting == 0 {
+		if stats.Waiting = int(readTotal(tx, totalCount)) - stats.Refused; stats.Waiting == 0 {
 			return nil
 		}
-		c = tx.Bucket(messages).Cursor()
+		c = tx.Bucket(messagesBucket).Cursor()
 		for k, v := c.First(); k != nil; k, v = c.Next() {
-			t, err := troubleOf(tx, k)
+			t, err := failureRecordOf(tx, k)
 			if err != nil {
 				return err
 			}
 			if !t.Refused && len(v) >= 8 {
-				stats.Oldest = time.UnixMilli(parseNumber(v[:8]))
+				stats.Oldest = time.UnixMilli(decodeInt64(v[:8]))
 				return nil
 			}
 		}
@@ -270,13 +271,13 @@ func (s *Store) Stats(context.Context) (stats outbox.Stats, err error) {
 // List returns, in order, at most n messages whose sequence numbers are greater than after.
 func (s *Store) List(_ context.Context, after int64, n int) (list []outbox.Entry, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		c := tx.Bucket(messages).Cursor()
-		for k, v := c.Seek(number(after + 1)); k != nil && len(list) < n; k, v = c.Next() {
-			t, err := troubleOf(tx, k)
+		c := tx.Bucket(messagesBucket).Cursor()
+		for k, v := c.Seek(encodeInt64(after + 1)); k != nil && len(list) < n; k, v = c.Next() {
+			t, err := failureRecordOf(tx, k)
 			if err != nil {
 				return err
 			}
-			list = append(list, entry(k, v, t))
+			list = append(list, decodeEntry(k, v, t))
 		}
 		return nil
 	})
@@ -293,9 +294,9 @@ func (s *Store) Drop(_ context.Context, seqs ...int64) (int, error) {
 
 // Retry makes refused or backed-off messages due again, and returns how many existed.
 func (s *Store) Retry(_ context.Context, seqs ...int64) (int, error) {
-	n, err := s.each("retry messages of outbox", seqs, func(tx *bbolt.Tx, key, _ []byte) error { return tx.Bucket(troubles).Delete(key) })
+	n, err := s.each("retry messages of outbox", seqs, func(tx *bbolt.Tx, key, _ []byte) error { return tx.Bucket(troublesBucket).Delete(key) })
 	s.mu.Lock()
-	clear(s.resume)
+	clear(s.retryAt)
 	s.skippedPrefix = skippedPrefix{}
 	s.mu.Unlock()
 	return n, err
@@ -305,11 +306,11 @@ func (s *Store) Retry(_ context.Context, seqs ...int64) (int, error) {
 func (s *Store) each(what string, seqs []int64, do func(tx *bbolt.Tx, key, value []byte) error) (n int, err error) {
 	err = s.db.Update(func(tx *bbolt.Tx) error {
 		for _, seq := range seqs {
-			value := tx.Bucket(messages).Get(number(seq))
+			value := tx.Bucket(messagesBucket).Get(encodeInt64(seq))
 			if value == nil {
 				continue
 			}
-			if err := do(tx, number(seq), value); err != nil {
+			if err := do(tx, encodeInt64(seq), value); err != nil {
 				return err
 			}
 			n++

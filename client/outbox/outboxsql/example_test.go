@@ -12,7 +12,7 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// An order and the message that tells of it are there both, or neither.
+// An order and its message are committed together, or not at all.
 func ExampleStore_Put() {
 	db, err := sql.Open("sqlite", "file:shop.db?_pragma=busy_timeout(20000)") // import _ "modernc.org/sqlite", or your driver
 	check(err)

@@ -9,29 +9,32 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// terms are expressions about the row m. Each subquery reads one live index entry, however long the lane is and whatever the table's statistics say.
-type terms struct {
-	topic  string
-	resume string // when the lane is due, or 0 if it has not failed
-	head   string // the number of the lane's first row
+// rowExprs contains SQL expressions about the outbox row with the alias m. Each subquery reads one live index entry, regardless of the
+// lane's length and the table's statistics.
+type rowExprs struct {
+	topic  string // the row's topic, in a form that compares case-sensitively
+	resume string // when the row's lane is due again, or 0 if the lane has not failed
+	head   string // sequence number of the first waiting row of the lane
 }
 
 const sameLane = " WHERE b.lane = m.lane AND b.refused = 0"
 
-// For "b.lane = m.lane", PostgreSQL searches the primary key for the head if most rows have one lane.
-var standardTerms = terms{
+// standardExprs are the expressions for PostgreSQL and SQLite. head uses >= because, with "b.lane = m.lane", PostgreSQL scans the primary
+// key if most rows are in one lane.
+var standardExprs = rowExprs{
 	topic:  "m.topic",
 	resume: "(SELECT MAX(b.resume) FROM {t} b" + sameLane + ")",
 	head:   "(SELECT b.seq FROM {t} b WHERE b.lane >= m.lane ORDER BY b.lane, b.refused, b.seq LIMIT 1)",
 }
 
-// loadTerms needs a table that exists. MySQL ignores case, and reads the whole lane for MAX or without a hint. The indexes are found by their
-// columns: a table that was made by hand may have other names for them.
-func (s *Store) loadTerms(ctx context.Context) (*terms, error) {
+// loadExprs returns the expressions for the store's dialect. The table must exist. MySQL needs its own expressions, because it ignores
+// case, and reads a whole lane for MAX or without an index hint. The indexes are identified by their columns, because a manually created
+// table may have other index names.
+func (s *Store) loadExprs(ctx context.Context) (*rowExprs, error) {
 	if s.d != sqldb.MySQL {
-		return &standardTerms, nil
+		return &standardExprs, nil
 	}
-	if known := s.terms.Load(); known != nil {
+	if known := s.exprs.Load(); known != nil {
 		return known, nil
 	}
 	hints, dot := map[string]string{}, strings.LastIndexByte(s.table, '.')
@@ -45,31 +48,31 @@ func (s *Store) loadTerms(ctx context.Context) (*terms, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.terms.Store(&terms{
+	s.exprs.Store(&rowExprs{
 		topic:  "CAST(m.topic AS BINARY)",
 		resume: "(SELECT b.resume FROM {t} b" + hints["lane,refused,resume"] + sameLane + " ORDER BY b.resume DESC LIMIT 1)",
 		head:   "(SELECT b.seq FROM {t} b" + hints["lane,refused,seq"] + sameLane + " ORDER BY b.seq LIMIT 1)",
 	})
-	return s.terms.Load(), nil
+	return s.exprs.Load(), nil
 }
 
-// conditions are a filter in SQL.
+// conditions is an outbox.Filter translated to SQL.
 type conditions struct {
-	row  string // what the row itself tells
-	lane string // the row's lane is due, and does not begin before the filter's range
-	args []any  // of both, in that order
+	row  string // condition on the columns of the row itself
+	lane string // condition that the row's lane is due, and does not begin before the filter's range
+	args []any  // arguments of row, followed by the arguments of lane
 }
 
-// checks says for what a query evaluates conditions.lane.
-type checks int
+// laneCheckMode says whether a query evaluates conditions.lane for each row or once for each lane.
+type laneCheckMode int
 
 const (
-	eachRow checks = iota
+	eachRow laneCheckMode = iota
 	eachLane
 )
 
-func (s *Store) conditions(ctx context.Context, f outbox.Filter, per checks) (c conditions, err error) {
-	t, err := s.loadTerms(ctx)
+func (s *Store) conditions(ctx context.Context, f outbox.Filter, per laneCheckMode) (c conditions, err error) {
+	t, err := s.loadExprs(ctx)
 	if err != nil {
 		return c, err
 	}
@@ -84,8 +87,8 @@ func (s *Store) conditions(ctx context.Context, f outbox.Filter, per checks) (c 
 	if len(f.Skip) > 0 {
 		c.row += " AND " + t.topic + " NOT IN " + c.list(f.Skip)
 	}
-	if f.UntriedOnly || len(f.SkipRetries)+len(f.Overdue) > 0 { // spares the subqueries
-		c.row += " AND m.resume <= " + c.due(t, f)
+	if f.UntriedOnly || len(f.SkipRetries)+len(f.Overdue) > 0 { // a cheap check of the row avoids most subqueries
+		c.row += " AND m.resume <= " + c.dueCutoff(t, f)
 	}
 	if f.After > 0 {
 		head := t.head
@@ -94,19 +97,20 @@ func (s *Store) conditions(ctx context.Context, f outbox.Filter, per checks) (c 
 		}
 		c.lane = "CASE WHEN " + head + " > " + c.bind(f.After) + " THEN " + t.resume + " END"
 	}
-	c.lane += " <= " + c.due(t, f)
+	c.lane += " <= " + c.dueCutoff(t, f)
 	return c, nil
 }
 
-// cachedHead finds the heads of the next window's long lanes only once for a query. Until a vacuum, PostgreSQL reads the index entries of all sent
-// rows of a lane to find its head.
-func (c *conditions) cachedHead(t *terms, f outbox.Filter) string {
-	long := fmt.Sprint("SELECT lane FROM (SELECT lane FROM {t} WHERE seq > ", c.bind(f.After), " ORDER BY seq LIMIT ", window,
+// cachedHead returns an expression like rowExprs.head that looks up the first row of each long lane in the next window only once per query.
+// The lookup is slow in PostgreSQL, which until a vacuum reads the index entries of all sent rows of the lane.
+func (c *conditions) cachedHead(t *rowExprs, f outbox.Filter) string {
+	long := fmt.Sprint("SELECT lane FROM (SELECT lane FROM {t} WHERE seq > ", c.bind(f.After), " ORDER BY seq LIMIT ", searchWindow,
 		") w GROUP BY lane HAVING COUNT(*) > ", longLane)
 	return "COALESCE(((SELECT jsonb_object_agg(m.lane::text, " + t.head + ") FROM (" + long + ") m) ->> m.lane::text)::bigint, " + t.head + ")"
 }
 
-func (c *conditions) due(t *terms, f outbox.Filter) string {
+// dueCutoff returns an SQL expression for the latest retry time with which a lane passes the filter.
+func (c *conditions) dueCutoff(t *rowExprs, f outbox.Filter) string {
 	if f.UntriedOnly {
 		return "0"
 	}

@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	window     = 5000 // the rows that one Search reads
-	longLane   = 10   // a long lane has more rows in a window
-	fewRefused = 1000 // fewer refused rows are not worth a cursor
+	searchWindow      = 5000 // number of rows that one Search reads
+	longLane          = 10   // a lane with more rows than this in one search window counts as long
+	maxIgnoredRefused = 1000 // Bounds ignores fewer leading refused rows than this, because rereading them is cheap
 )
 
 // Bounds returns the lowest and the highest sequence number, or zeros if the store is empty. A few refused messages before the first
 // waiting one do not count.
 func (s *Store) Bounds(ctx context.Context) (oldest, newest int64, err error) {
-	waiting := fmt.Sprint("(SELECT MIN(seq) FROM (SELECT seq, refused FROM {t} ORDER BY seq LIMIT ", fewRefused, ") m WHERE refused = 0)")
-	err = s.committed(ctx, func(scan func(...any) error) error { return scan(&oldest, &newest) },
+	waiting := fmt.Sprint("(SELECT MIN(seq) FROM (SELECT seq, refused FROM {t} ORDER BY seq LIMIT ", maxIgnoredRefused, ") m WHERE refused = 0)")
+	err = s.queryCommitted(ctx, func(scan func(...any) error) error { return scan(&oldest, &newest) },
 		"SELECT COALESCE("+waiting+", (SELECT MIN(seq) FROM {t}), 0), COALESCE((SELECT MAX(seq) FROM {t}), 0)")
 	return oldest, newest, err
 }
@@ -28,8 +28,8 @@ func (s *Store) Bounds(ctx context.Context) (oldest, newest int64, err error) {
 // Search finds the first sendable message among the next 5,000.
 func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, error) {
 	w := outbox.Window{End: f.UpTo}
-	err := s.committed(ctx, func(scan func(...any) error) error { return scan(&w.End) },
-		fmt.Sprint("SELECT seq FROM {t} WHERE seq > ? ORDER BY seq LIMIT 1 OFFSET ", window-1), f.After)
+	err := s.queryCommitted(ctx, func(scan func(...any) error) error { return scan(&w.End) },
+		fmt.Sprint("SELECT seq FROM {t} WHERE seq > ? ORDER BY seq LIMIT 1 OFFSET ", searchWindow-1), f.After)
 	if err != nil {
 		return w, err
 	}
@@ -39,41 +39,41 @@ func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, err
 	if err != nil {
 		return w, err
 	}
-	// The inner LIMIT has the database check each lane only once.
-	lanes := fmt.Sprint("SELECT MIN(m.seq) AS seq, m.lane, m.topic FROM {t} m WHERE ", c.row, " GROUP BY m.lane, m.topic ORDER BY 1 LIMIT ", window)
-	err = s.committed(ctx, func(scan func(...any) error) error { return scan(&w.First, &w.Topic) },
+	// The inner LIMIT makes the database check each lane only once.
+	lanes := fmt.Sprint("SELECT MIN(m.seq) AS seq, m.lane, m.topic FROM {t} m WHERE ", c.row, " GROUP BY m.lane, m.topic ORDER BY 1 LIMIT ", searchWindow)
+	err = s.queryCommitted(ctx, func(scan func(...any) error) error { return scan(&w.First, &w.Topic) },
 		"SELECT m.seq, m.topic FROM ("+lanes+") m WHERE "+c.lane+" ORDER BY m.seq LIMIT 1", c.args...)
 	return w, err
 }
 
-// sighting is where the oldest messages are that may leave.
-type sighting struct {
-	slots  []any
-	first  int64         // the lowest number, or math.MaxInt64
-	filter outbox.Filter // for reading them
+// candidates describes where the oldest sendable messages are.
+type candidates struct {
+	slots  []any         // the slots to lease
+	first  int64         // lowest sequence number found, or math.MaxInt64 if there is none
+	filter outbox.Filter // the filter for reading the messages once their slots are leased
 }
 
-// look finds the slots of the oldest n messages that may leave.
-func (s *Store) look(ctx context.Context, f outbox.Filter, n int) (sighting, error) {
-	seen := sighting{first: math.MaxInt64, filter: f}
+// findCandidates finds the slots of the oldest n messages that can be sent now.
+func (s *Store) findCandidates(ctx context.Context, f outbox.Filter, n int) (candidates, error) {
+	seen := candidates{first: math.MaxInt64, filter: f}
 	c, err := s.conditions(ctx, f, eachRow)
 	if err != nil {
 		return seen, err
 	}
 	var seq, slot int64
-	err = s.committed(ctx, func(scan func(...any) error) error {
+	err = s.queryCommitted(ctx, func(scan func(...any) error) error {
 		if err := scan(&seq, &slot); err != nil {
 			return err
 		}
 		seen.first = min(seen.first, seq)
-		if len(seen.slots) < atOnce && !slices.Contains(seen.slots, any(slot)) {
+		if len(seen.slots) < maxSlotsPerTake && !slices.Contains(seen.slots, any(slot)) {
 			seen.slots = append(seen.slots, slot)
 		}
 		return nil
 	}, "SELECT m.seq, m.slot FROM {t} m JOIN {t}_slots s ON s.slot = m.slot WHERE s.until <= {now} AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?",
 		append(c.args, n)...)
-	if f.After > 0 && f.UpTo == 0 { // a full batch is not worth a search through all rows that cannot leave
-		seen.filter.UpTo = seq + window
+	if f.After > 0 && f.UpTo == 0 { // bound the read, which could otherwise scan all blocked rows to fill its batch
+		seen.filter.UpTo = seq + searchWindow
 	}
 	return seen, err
 }
@@ -82,41 +82,41 @@ func (s *Store) look(ctx context.Context, f outbox.Filter, n int) (sighting, err
 // scan was slow, the prefix is skipped for nine times its duration, to limit the load on the database. Its messages are delayed
 // accordingly.
 type skippedPrefix struct {
-	to    int64 // number of its last message
-	until time.Time
+	to    int64     // sequence number of the prefix's last message
+	until time.Time // when the prefix must be scanned again
 }
 
-// Looks that take less are repeated.
-const slowLook = 10 * time.Millisecond
+// slowScan is the duration from which a scan counts as slow. After a faster scan, no prefix of the table is skipped.
+const slowScan = 10 * time.Millisecond
 
-// lookPastBlind is the look for callers that keep no cursor of their own.
-func (s *Store) lookPastBlind(ctx context.Context, n int) (sighting, error) {
+// findCandidatesAfterPrefix is findCandidates for callers without a cursor of their own. It uses and updates s.skippedPrefix.
+func (s *Store) findCandidatesAfterPrefix(ctx context.Context, n int) (candidates, error) {
 	s.mu.Lock()
 	b := s.skippedPrefix
 	s.mu.Unlock()
 	asked := time.Now()
 	if asked.Before(b.until) {
-		return s.look(ctx, outbox.Filter{After: b.to}, n)
+		return s.findCandidates(ctx, outbox.Filter{After: b.to}, n)
 	}
 	_, newest, err := s.Bounds(ctx)
 	if err != nil {
-		return sighting{}, err
+		return candidates{}, err
 	}
 	start := time.Now()
-	way := start.Sub(asked) // to the database and back: that is no reason to look less often
-	seen, err := s.look(ctx, outbox.Filter{}, n)
+	roundTrip := start.Sub(asked) // network latency is no load on the database, so it does not count as scan time
+	seen, err := s.findCandidates(ctx, outbox.Filter{}, n)
 	if err == nil {
-		s.recordEmptyScan(min(newest, seen.first-1), time.Since(start)-way)
+		s.recordEmptyScan(min(newest, seen.first-1), time.Since(start)-roundTrip)
 	}
 	return seen, err
 }
 
 // recordEmptyScan records that a full scan found nothing to send up to a sequence number, and how long the scan took.
-func (s *Store) recordEmptyScan(nothingTo int64, took time.Duration) {
-	if took < slowLook {
+func (s *Store) recordEmptyScan(upTo int64, took time.Duration) {
+	if took < slowScan {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.skippedPrefix = skippedPrefix{to: nothingTo, until: time.Now().Add(9 * took)}
+	s.skippedPrefix = skippedPrefix{to: upTo, until: time.Now().Add(9 * took)}
 }

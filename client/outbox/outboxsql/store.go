@@ -16,16 +16,16 @@ import (
 
 // Store is an outbox.Store in a database. It is safe for concurrent use.
 type Store struct {
-	db    *sql.DB
-	d     sqldb.Dialect
-	table string
-	most  int
-	clock atomic.Int64 // the database's at the last Take, ms since 1970
-	terms atomic.Pointer[terms]
+	db          *sql.DB
+	d           sqldb.Dialect
+	table       string
+	maxMessages int
+	clock       atomic.Int64             // the database's time at the last Take, in ms since 1970
+	exprs       atomic.Pointer[rowExprs] // cached by loadExprs; only for MySQL
 
-	mu            sync.Mutex // guards the following: an estimate of how much is there
-	counted       time.Time
-	there         int
+	mu            sync.Mutex // guards the following
+	counted       time.Time  // the rows are counted again one second after this time
+	estimatedRows int        // the last count of rows, plus the messages added since
 	skippedPrefix skippedPrefix
 }
 
@@ -34,24 +34,24 @@ var _ outbox.Scanner = (*Store)(nil)
 // Option configures a [Store].
 type Option func(*Store)
 
-// Table names the table, with or without a schema: default metaq_outbox.
+// Table sets the name of the table, with or without a schema. Default: metaq_outbox.
 func Table(name string) Option { return func(s *Store) { s.table = name } }
 
 // MaxMessages limits the number of stored messages. Rows are counted once a second, or less often if that is slow, so the limit may be
 // exceeded slightly. Default: 1,000,000.
-func MaxMessages(n int) Option { return func(s *Store) { s.most = n } }
+func MaxMessages(n int) Option { return func(s *Store) { s.maxMessages = n } }
 
 // New creates a store. [Store.Migrate] creates its tables.
 func New(db *sql.DB, d sqldb.Dialect, opts ...Option) (*Store, error) {
-	s := &Store{db: db, d: d, table: "metaq_outbox", most: 1_000_000}
+	s := &Store{db: db, d: d, table: "metaq_outbox", maxMessages: 1_000_000}
 	for _, set := range opts {
 		set(s)
 	}
 	if err := sqldb.Check(db, d, s.table); err != nil {
 		return nil, fmt.Errorf("outboxsql: %w: %w", client.ErrInvalid, err)
 	}
-	if s.most <= 0 {
-		return nil, fmt.Errorf("outboxsql: %w: option MaxMessages: %d is not more than 0", client.ErrInvalid, s.most)
+	if s.maxMessages <= 0 {
+		return nil, fmt.Errorf("outboxsql: %w: option MaxMessages: %d is not more than 0", client.ErrInvalid, s.maxMessages)
 	}
 	return s, nil
 }
@@ -64,16 +64,17 @@ func (s *Store) query(ctx context.Context, on sqldb.Runner, row func(scan func(.
 	return s.d.Query(ctx, on, row, strings.ReplaceAll(statement, "{t}", s.table), args...)
 }
 
-// committed is a query that sees no message whose transaction may still be rolled back.
-func (s *Store) committed(ctx context.Context, row func(scan func(...any) error) error, statement string, args ...any) error {
+// queryCommitted runs a query that sees only committed rows, so that no message is sent whose transaction may still be rolled back.
+func (s *Store) queryCommitted(ctx context.Context, row func(scan func(...any) error) error, statement string, args ...any) error {
 	return s.d.QueryCommitted(ctx, s.db, row, strings.ReplaceAll(statement, "{t}", s.table), args...)
 }
 
-// within runs a transaction, again after a conflict.
+// within runs do in a transaction, and retries the transaction after a conflict.
 func (s *Store) within(ctx context.Context, do func(tx *sql.Tx) error) error {
 	d := s.d
 	if d == sqldb.MySQL {
-		d = sqldb.Postgres // a plain transaction: do ignores no error, so MySQL's check for a rollback would only cost statements
+		// Use a plain transaction. do never ignores an error, so the check for a MySQL rollback would only add statements.
+		d = sqldb.Postgres
 	}
 	return sqldb.Retry(ctx, func() error { return d.Within(ctx, s.db, do) })
 }
@@ -90,11 +91,11 @@ func (s *Store) Put(ctx context.Context, tx *sql.Tx, ms ...*client.Message) erro
 	return s.put(ctx, tx, ms)
 }
 
-// rowsAtOnce bounds the arguments of one statement.
-const rowsAtOnce = 100
+// rowsPerInsert is the maximum number of rows in one INSERT, which bounds the number of its arguments.
+const rowsPerInsert = 100
 
 func (s *Store) put(ctx context.Context, on sqldb.Runner, ms []*client.Message) error {
-	args := make([]any, 0, 5*min(len(ms), rowsAtOnce))
+	args := make([]any, 0, 5*min(len(ms), rowsPerInsert))
 	for _, m := range ms {
 		if err := outbox.Prepare(m); err != nil {
 			return fmt.Errorf("put into outbox: %w", err)
@@ -105,17 +106,17 @@ func (s *Store) put(ctx context.Context, on sqldb.Runner, ms []*client.Message) 
 	}
 	for len(ms) > 0 {
 		args = args[:0]
-		now := ms[:min(len(ms), rowsAtOnce)]
-		ms = ms[len(now):]
-		for _, m := range now {
+		chunk := ms[:min(len(ms), rowsPerInsert)]
+		ms = ms[len(chunk):]
+		for _, m := range chunk {
 			data, err := outbox.Encode(m)
 			if err != nil {
 				return err
 			}
 			lane := outbox.Lane(m)
-			args = append(args, short(ascii(m.ID), longestID), m.Topic, lane, lane&(slots-1), data)
+			args = append(args, truncate(toASCII(m.ID), maxIDLength), m.Topic, lane, lane&(slots-1), data)
 		}
-		rows := strings.TrimSuffix(strings.Repeat("(?, ?, ?, ?, {now}, ?), ", len(now)), ", ")
+		rows := strings.TrimSuffix(strings.Repeat("(?, ?, ?, ?, {now}, ?), ", len(chunk)), ", ")
 		if _, err := s.exec(ctx, on, "INSERT INTO {t} (id, topic, lane, slot, added, data) VALUES "+rows, args...); err != nil {
 			return fmt.Errorf("put into outbox: %w", err)
 		}
@@ -123,43 +124,45 @@ func (s *Store) put(ctx context.Context, on sqldb.Runner, ms []*client.Message) 
 	return nil
 }
 
-// checkCapacity checks that more messages fit. It counts additions, and occasionally recounts the stored rows.
+// checkCapacity returns outbox.ErrFull if the given number of new messages does not fit. It keeps a running estimate of the number of rows,
+// and occasionally recounts them.
 func (s *Store) checkCapacity(ctx context.Context, on sqldb.Runner, more int) error {
 	s.mu.Lock()
-	old := time.Since(s.counted) > time.Second
-	if old {
-		s.counted = time.Now() // others go on with the old count
+	stale := time.Since(s.counted) > time.Second
+	if stale {
+		s.counted = time.Now() // concurrent callers keep using the old count
 	}
 	s.mu.Unlock()
-	if old {
+	if stale {
 		start := time.Now()
-		there, err := s.count(ctx, on)
+		rows, err := s.count(ctx, on)
 		if err != nil {
 			return err
 		}
 		s.mu.Lock()
-		s.there = there
-		s.counted = start.Add(max(10*time.Since(start)-time.Second, 0)) // a large backlog is counted at most a tenth of the time
+		s.estimatedRows = rows
+		s.counted = start.Add(max(10*time.Since(start)-time.Second, 0)) // spend at most a tenth of the time on counting
 		s.mu.Unlock()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.there+more > s.most {
-		return fmt.Errorf("%w: it has %d messages (option MaxMessages)", outbox.ErrFull, s.there)
+	if s.estimatedRows+more > s.maxMessages {
+		return fmt.Errorf("%w: it has %d messages (option MaxMessages)", outbox.ErrFull, s.estimatedRows)
 	}
-	s.there += more
+	s.estimatedRows += more
 	return nil
 }
 
-// count counts messages, up to as many as there may be.
-func (s *Store) count(ctx context.Context, on sqldb.Runner) (there int, err error) {
-	if s.d == sqldb.SQLite { // it waits for the write lock only if the transaction has not read yet
+// count returns the number of stored messages, but stops counting at the store's limit.
+func (s *Store) count(ctx context.Context, on sqldb.Runner) (rows int, err error) {
+	// Take the write lock before reading, because SQLite waits for that lock only if the transaction has not read yet.
+	if s.d == sqldb.SQLite {
 		if _, err := s.exec(ctx, on, "DELETE FROM {t} WHERE 0 = 1"); err != nil {
 			return 0, err
 		}
 	}
-	err = s.query(ctx, on, func(scan func(...any) error) error { return scan(&there) }, "SELECT COUNT(*) FROM (SELECT 1 AS one FROM {t} LIMIT ?) AS few", s.most)
-	return there, err
+	err = s.query(ctx, on, func(scan func(...any) error) error { return scan(&rows) }, "SELECT COUNT(*) FROM (SELECT 1 AS one FROM {t} LIMIT ?) AS few", s.maxMessages)
+	return rows, err
 }
 
 // Add stores messages in a new transaction.
@@ -168,8 +171,8 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 }
 
 // Waiting reports whether a lane (see outbox.Lane) has unsent messages.
-func (s *Store) Waiting(ctx context.Context, lane int64) (there bool, err error) {
-	err = s.query(ctx, s.db, func(func(...any) error) error { there = true; return nil },
+func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err error) {
+	err = s.query(ctx, s.db, func(func(...any) error) error { waiting = true; return nil },
 		"SELECT 1 FROM {t} WHERE lane = ? AND refused = 0 LIMIT 1", lane)
-	return there, err
+	return waiting, err
 }

@@ -11,24 +11,24 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// atOnce is how many slots one Take leases at most: others shall find some as well.
-const atOnce = 16
+// maxSlotsPerTake is how many slots one Take leases at most, so that other processes find work too.
+const maxSlotsPerTake = 16
 
 // Take leases the slots that contain the oldest messages, and returns messages from those slots.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) ([]outbox.Entry, error) {
-	return s.take(ctx, token, n, lease, func() (sighting, error) { return s.lookPastBlind(ctx, n) })
+	return s.take(ctx, token, n, lease, func() (candidates, error) { return s.findCandidatesAfterPrefix(ctx, n) })
 }
 
 // TakeFiltered is [Store.Take] for the messages that pass a filter.
 func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease time.Duration, f outbox.Filter) ([]outbox.Entry, error) {
-	return s.take(ctx, token, n, lease, func() (sighting, error) { return s.look(ctx, f, min(n, 4*atOnce)) })
+	return s.take(ctx, token, n, lease, func() (candidates, error) { return s.findCandidates(ctx, f, min(n, 4*maxSlotsPerTake)) })
 }
 
-func (s *Store) take(ctx context.Context, token string, n int, lease time.Duration, look func() (sighting, error)) ([]outbox.Entry, error) {
-	if err := s.followClock(ctx, lease); err != nil {
+func (s *Store) take(ctx context.Context, token string, n int, lease time.Duration, find func() (candidates, error)) ([]outbox.Entry, error) {
+	if err := s.handleClockSetback(ctx, lease); err != nil {
 		return nil, fmt.Errorf("look into outbox: %w", err)
 	}
-	seen, err := look()
+	seen, err := find()
 	if err != nil {
 		return nil, fmt.Errorf("look into outbox: %w", err)
 	}
@@ -38,7 +38,7 @@ func (s *Store) take(ctx context.Context, token string, n int, lease time.Durati
 	won, err := s.exec(ctx, s.db, "UPDATE {t}_slots SET holder = ?, until = {now} + ? WHERE until <= {now} AND slot IN ("+sqldb.List(len(seen.slots))+")",
 		append([]any{token, lease.Milliseconds()}, seen.slots...)...)
 	if err != nil || won == 0 {
-		return nil, err // others were faster
+		return nil, err // without an error, other processes have leased the slots first
 	}
 	entries, err := s.readLeased(ctx, token, n, seen.filter)
 	if err != nil || len(entries) == 0 {
@@ -51,7 +51,7 @@ func (s *Store) take(ctx context.Context, token string, n int, lease time.Durati
 // explicitly: with a subquery, PostgreSQL expects few rows and sorts the whole backlog.
 func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Filter) ([]outbox.Entry, error) {
 	var slots []any
-	err := s.committed(ctx, func(scan func(...any) error) error {
+	err := s.queryCommitted(ctx, func(scan func(...any) error) error {
 		var slot int64
 		err := scan(&slot)
 		slots = append(slots, slot)
@@ -67,7 +67,7 @@ func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Fi
 	return s.read(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, c.args, []any{n})...)
 }
 
-// release releases the leased slots, regardless of err.
+// release releases the slots that are leased with token. It returns err if that is not nil, and otherwise its own error.
 func (s *Store) release(ctx context.Context, on sqldb.Runner, token string, err error) error {
 	_, failed := s.exec(ctx, on, "UPDATE {t}_slots SET holder = '', until = 0 WHERE holder = ?", token)
 	if err == nil {
@@ -76,9 +76,9 @@ func (s *Store) release(ctx context.Context, on sqldb.Runner, token string, err 
 	return err
 }
 
-// read reads messages. One that is damaged comes with the reason and without its message.
+// read returns the messages that the where clause selects. A damaged entry has an empty Message, and its Problem gives the reason.
 func (s *Store) read(ctx context.Context, where string, args ...any) (entries []outbox.Entry, err error) {
-	err = s.committed(ctx, func(scan func(...any) error) error {
+	err = s.queryCommitted(ctx, func(scan func(...any) error) error {
 		var e outbox.Entry
 		var added int64
 		var refused int
@@ -102,16 +102,16 @@ func (s *Store) read(ctx context.Context, where string, args ...any) (entries []
 
 // Settle removes the sent messages, records the failures of the others, and releases the slots.
 func (s *Store) Settle(ctx context.Context, token string, outcomes []outbox.Outcome) error {
-	err := s.settle(ctx, token, outcomes, valid)
-	if err != nil && slices.ContainsFunc(outcomes, func(o outbox.Outcome) bool { return ascii(o.Problem) != o.Problem }) {
-		// The table's character set may lack a letter. That must not have the other messages sent again and again.
-		return s.settle(ctx, token, outcomes, ascii)
+	err := s.settle(ctx, token, outcomes, toValidUTF8)
+	if err != nil && slices.ContainsFunc(outcomes, func(o outbox.Outcome) bool { return toASCII(o.Problem) != o.Problem }) {
+		// The table's character set may not support an error text. Retry in ASCII, or the whole batch would be resent forever.
+		return s.settle(ctx, token, outcomes, toASCII)
 	}
 	return err
 }
 
-// settle is Settle with a way to write problems.
-func (s *Store) settle(ctx context.Context, token string, outcomes []outbox.Outcome, write func(string) string) error {
+// settle implements Settle. sanitize converts an error text to the form that is stored in the problem column.
+func (s *Store) settle(ctx context.Context, token string, outcomes []outbox.Outcome, sanitize func(string) string) error {
 	return s.within(ctx, func(tx *sql.Tx) error {
 		var sent []int64
 		for _, o := range outcomes {
@@ -119,7 +119,7 @@ func (s *Store) settle(ctx context.Context, token string, outcomes []outbox.Outc
 				sent = append(sent, o.Seq)
 				continue
 			}
-			if o.Pending { // relays of all versions leave a lane alone while one of its rows waits
+			if o.Pending { // setting resume makes relays of every version skip the lane until the send has its answer
 				if _, err := s.exec(ctx, tx, "UPDATE {t} SET resume = {now} + ? WHERE seq = ?", o.Wait.Milliseconds(), o.Seq); err != nil {
 					return err
 				}
@@ -130,31 +130,31 @@ func (s *Store) settle(ctx context.Context, token string, outcomes []outbox.Outc
 				refused = 1
 			}
 			_, err := s.exec(ctx, tx, "UPDATE {t} SET attempts = attempts + 1, problem = ?, refused = ?, resume = {now} + ? WHERE seq = ?",
-				short(write(o.Problem), longestProblem), refused, o.Wait.Milliseconds(), o.Seq)
+				truncate(sanitize(o.Problem), maxProblemLength), refused, o.Wait.Milliseconds(), o.Seq)
 			if err != nil {
 				return err
 			}
 		}
-		if _, err := s.each(ctx, tx, s.deletion, sent); err != nil {
+		if _, err := s.each(ctx, tx, s.deleteStatement, sent); err != nil {
 			return err
 		}
 		return s.release(ctx, tx, token, nil)
 	})
 }
 
-// deletion is the statement that removes n messages.
-func (s *Store) deletion(n int) string { return s.d.DeleteByKey(s.table, "seq", n) }
+// deleteStatement returns the statement that deletes n messages by sequence number.
+func (s *Store) deleteStatement(n int) string { return s.d.DeleteByKey(s.table, "seq", n) }
 
 // each runs a statement for the messages with the given sequence numbers, and returns how many existed.
 func (s *Store) each(ctx context.Context, on sqldb.Runner, statement func(n int) string, seqs []int64) (all int, err error) {
 	for len(seqs) > 0 {
-		now := seqs[:min(len(seqs), 500)]
-		seqs = seqs[len(now):]
-		args := make([]any, len(now))
-		for i, seq := range now {
+		chunk := seqs[:min(len(seqs), 500)]
+		seqs = seqs[len(chunk):]
+		args := make([]any, len(chunk))
+		for i, seq := range chunk {
 			args[i] = seq
 		}
-		n, err := s.exec(ctx, on, statement(len(now)), args...)
+		n, err := s.exec(ctx, on, statement(len(chunk)), args...)
 		if err != nil {
 			return all, err
 		}
@@ -166,7 +166,7 @@ func (s *Store) each(ctx context.Context, on sqldb.Runner, statement func(n int)
 // Stats returns the size and age of the backlog.
 func (s *Store) Stats(ctx context.Context) (outbox.Stats, error) {
 	var stats outbox.Stats
-	err := s.committed(ctx, func(scan func(...any) error) error {
+	err := s.queryCommitted(ctx, func(scan func(...any) error) error {
 		var refused, n int
 		var oldest int64
 		if err := scan(&refused, &n, &oldest); err != nil {
@@ -192,7 +192,7 @@ func (s *Store) List(ctx context.Context, after int64, n int) ([]outbox.Entry, e
 
 // Drop deletes messages by sequence number, and returns how many existed.
 func (s *Store) Drop(ctx context.Context, seqs ...int64) (int, error) {
-	n, err := s.each(ctx, s.db, s.deletion, seqs)
+	n, err := s.each(ctx, s.db, s.deleteStatement, seqs)
 	if err != nil {
 		return n, fmt.Errorf("drop from outbox: %w", err)
 	}

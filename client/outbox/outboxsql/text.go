@@ -7,24 +7,26 @@ import (
 
 // Maximum lengths of the columns id and problem, which are for human readers. The message itself is in the column data.
 const (
-	longestID      = 255
-	longestProblem = 1000
+	maxIDLength      = 255
+	maxProblemLength = 1000
 )
 
-// short truncates a text to a number of characters.
-func short(text string, most int) string {
-	if len(text) <= most {
+// truncate shortens a text to at most limit characters.
+func truncate(text string, limit int) string {
+	if len(text) <= limit {
 		return text
 	}
 	runes := []rune(text)
-	return string(runes[:min(len(runes), most)])
+	return string(runes[:min(len(runes), limit)])
 }
 
-// valid makes a text one that any database takes which knows Unicode.
-func valid(text string) string { return strings.ToValidUTF8(strings.ReplaceAll(text, "\x00", ""), "?") }
+// toValidUTF8 removes NUL bytes and replaces invalid UTF-8, so that any database with a Unicode character set accepts the text.
+func toValidUTF8(text string) string {
+	return strings.ToValidUTF8(strings.ReplaceAll(text, "\x00", ""), "?")
+}
 
-// ascii makes a text one that fits any character set, with Go's escapes.
-func ascii(text string) string {
+// toASCII replaces NUL and non-ASCII characters with Go escapes, so that the text fits any character set.
+func toASCII(text string) string {
 	if !strings.ContainsFunc(text, func(r rune) bool { return r == 0 || r > '~' }) {
 		return text
 	}

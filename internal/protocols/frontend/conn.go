@@ -27,11 +27,11 @@ type Conn struct {
 	tasks            panics.Tasks
 	input            *bufio.Reader
 
-	signInTimer *time.Timer // closes the connection after SignInTime; may be nil
-	anonymous   atomic.Bool // the client must sign in, and has not yet
-	interrupted atomic.Bool
-	reported    atomic.Bool // a violation has been logged for this connection
-	released    atomic.Bool
+	signInTimer *time.Timer  // closes the connection after SignInTime; may be nil
+	anonymous   atomic.Bool  // the client must sign in, and has not yet
+	interrupted atomic.Bool  // Interrupt has been called
+	reported    atomic.Bool  // a violation has been logged for this connection
+	released    atomic.Bool  // Release has been called
 	unanswered  atomic.Int32 // number of frames that have been read and not yet released
 }
 
@@ -81,12 +81,14 @@ func (c *Conn) run(f func() error) {
 	}
 }
 
+// end cancels the connection's blocking waits and aborts the connection. cause may be nil.
 func (c *Conn) end(cause error) {
 	c.cancelWaits()
 	c.Abort(cause)
 }
 
-// Go calls f in a new goroutine. An error or a panic of f ends the connection. [Listener.Serve] waits for f before it closes the connection.
+// Go calls f in a new goroutine. An error or a panic of f ends the connection. [Listener.Serve] waits for f before it closes the
+// connection.
 func (c *Conn) Go(f func() error) { c.tasks.Go(c.listener.Log, func() { c.run(f) }) }
 
 // WaitContext returns the context for blocking waits, such as long polls. The context ends when the client disconnects or shutdown begins.

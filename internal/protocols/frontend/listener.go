@@ -19,9 +19,9 @@ type Listener struct {
 	protocol Protocol
 
 	anonymous anonymousConns
-	open      atomic.Int64
-	closed    [len(reasonNames)]atomic.Int64
-	panics    atomic.Int64
+	open      atomic.Int64                   // number of open connections
+	closed    [len(reasonNames)]atomic.Int64 // connections closed for a violation, indexed by violationReason
+	panics    atomic.Int64                   // number of recovered panics
 }
 
 // NewListener returns the listener of a protocol. The caller passes new connections to the listener's Put method.
@@ -52,8 +52,8 @@ func (l *Listener) Serve(ctx context.Context, handle func(*Conn) error) {
 	conns.Wait()
 }
 
-// ReportPanic takes the result of recover, and reports whether there was a panic. A panic is logged and counted. The caller must call recover
-// directly in its deferred function.
+// ReportPanic takes the result of recover, and reports whether there was a panic. A panic is logged and counted. The caller must call
+// recover directly in its deferred function.
 func (l *Listener) ReportPanic(recovered any) bool {
 	if recovered == nil {
 		return false

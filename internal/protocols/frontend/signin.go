@@ -86,7 +86,8 @@ func (c *Conn) SignIn(user, key string) broker.Identity {
 	l.ThrottleGuesses(c.waitCtx, id.Addr.Addr(), key == "")
 	if key == "" {
 		id.Failure, id.Claimed = admission.WrongKey, user
-		_ = l.Gateway.Catalog().Admit(&broker.Caller{Identity: id}, admission.Connect, admission.Client.Any()) // Admit records the failed sign-in
+		// Admit records the failed sign-in.
+		_ = l.Gateway.Catalog().Admit(&broker.Caller{Identity: id}, admission.Connect, admission.Client.Any())
 		return id
 	}
 	id.User, id.Key = user, key

@@ -1,5 +1,5 @@
-// Package records names the records by which a store knows a message. The Java libraries use the same names; docs/reference/databases.md
-// describes the format.
+// Package records builds the names under which a deduplication store records a message. The Java libraries use the same names;
+// docs/reference/databases.md describes the format.
 //
 // Main type: [Names]. Goroutines: none. Files: none.
 package records
