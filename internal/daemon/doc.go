@@ -17,17 +17,17 @@
 // # Process
 //
 //   - [NewLogger] writes text on a terminal and JSON elsewhere. [Throttle] limits the rate of frequent warnings.
-//   - [OpenData] locks the data folder, and reads or writes its node file.
-//   - [Listen] opens all ports, and [WriteReady] writes the ready file.
+//   - [OpenData] locks the data folder, and reads or writes the file "node", which identifies the folder.
+//   - [Listen] opens all ports, and [WriteReady] writes the ready file, which tells other programs the addresses of those ports.
 //   - [Signals] starts a graceful stop with a time limit. A second signal ends the process at once.
 //   - [LimitMemory] derives Go's memory limit from the container's limit.
 //   - [QuietScheduler] reduces thread wake-ups in a node of a cluster.
 //   - [Group] starts services in order, and stops them in reverse.
 //
-// With spare-processor, a node gives Go's runtime one processor more than GOMAXPROCS, and a sleeping goroutine occupies that processor
-// while the node is busy. Otherwise the runtime's monitor thread causes half of the node's context switches. An embedded server leaves the
-// runtime alone.
+// With the setting spare-processor, a node gives Go's runtime one processor more than GOMAXPROCS, and a sleeping goroutine occupies that
+// processor while the node is busy. Otherwise the runtime's monitor thread causes half of the node's context switches. An embedded server
+// leaves the runtime alone.
 //
 // Goroutines: one each in Signals and QuietScheduler until their stop functions are called; one for each service while Group.Run runs.
-// Files: writes LOCK and node in the data folder, and the ready file; reads the configuration files.
+// Files: writes "LOCK" and "node" in the data folder, and the ready file; reads the configuration files.
 package daemon

@@ -6,7 +6,9 @@
 // can run any number of nodes. cmd/metaq adds the command line and signal handling. The public packages metaq and metaqtest add an API for
 // other programs and their tests.
 //
-// With the setting join, Open waits until the node belongs to a cluster. Settings that were changed over the network are read from the log.
+// If the setting "join" names other nodes, Open waits until the node belongs to a cluster. Settings that were changed over the network are
+// read from the recovered log.
 //
-// Goroutines: the components' goroutines, while Run runs. Files: the components' files below the data folder, and the ready file.
+// Goroutines: the components' goroutines, while Run runs. Files: the components' files below the data folder, and the ready file, which
+// tells other programs that the node serves, and on which ports.
 package server

@@ -1,3 +1,3 @@
-// Package linger collects a producer's messages into batches for a fixed time, as the option Linger asks. Package merge batches without being asked, and
-// only while the producer is busy.
+// Package linger collects a producer's messages into batches for a fixed time, if the producer has the option Linger. In contrast, package
+// merge needs no option, and batches only while the producer is busy.
 package linger

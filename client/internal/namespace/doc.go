@@ -1,2 +1,3 @@
-// Package namespace translates the names of topics and groups as RocketMQ's clients do: orders is NAMESPACE%orders to the servers.
+// Package namespace adds a namespace to the names of topics and groups, and removes it, as RocketMQ's clients do: the servers know "orders"
+// as "NAMESPACE%orders".
 package namespace

@@ -1,2 +1,3 @@
-// Package receipt reads the receipts (POP_CK) of popped messages, and makes the requests that name them.
+// Package receipt parses the receipts (POP_CK) that identify the leases of received messages, and builds the requests that refer to those
+// leases.
 package receipt

@@ -1,2 +1,3 @@
-// Package retry sends the messages that a consumer has failed to handle back to their broker, which delivers them again later or makes them dead letters.
+// Package retry sends the messages that a consumer has failed to handle back to their broker, which delivers them again later or makes them
+// dead letters.
 package retry

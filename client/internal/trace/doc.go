@@ -1,3 +1,4 @@
-// Package trace collects trace records in the form of RocketMQ's TraceDataEncoder: records that end with the byte 2, of fields separated by the
-// byte 1. Several records travel in one message, whose keys are those of the messages that they are about. Sending is the caller's job.
+// Package trace collects message trace records in the format of RocketMQ's Java class TraceDataEncoder: the byte 1 separates fields, and
+// the byte 2 ends a record. Several records travel in one trace message, whose keys are those of the traced messages. Sending is the
+// caller's job.
 package trace

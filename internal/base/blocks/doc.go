@@ -1,2 +1,3 @@
-// Package blocks compresses independent blocks with zstd, and caches expanded ones within a bound. Old segments and the archive both use it.
+// Package blocks compresses independent blocks with zstd, and keeps decompressed blocks in a cache of limited size. Old log segments and
+// the message archive in object storage both use it.
 package blocks

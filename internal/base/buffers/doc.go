@@ -1,2 +1,3 @@
-// Package buffers reuses large byte slices. Fresh ones cost more than the copies that fill them: they are cleared, faulted in and collected.
+// Package buffers reuses large byte slices. Allocating a new slice costs more than filling it, because its memory must be cleared, paged in
+// and garbage-collected.
 package buffers

@@ -1,2 +1,3 @@
-// Package disk hides the differences between operating systems and file systems: interrupted calls, file locks, free space and open files that are removed.
+// Package disk hides the differences between operating systems and file systems: interrupted calls, file locks, free space and open files
+// that are removed.
 package disk

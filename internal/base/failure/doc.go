@@ -1,2 +1,2 @@
-// Package failure is the format in which a consumer says why it could not process a message, and when it wants the next attempt.
+// Package failure defines the format in which a consumer says why it could not process a message, and when it wants the next attempt.
 package failure

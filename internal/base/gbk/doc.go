@@ -1,2 +1,3 @@
-// Package gbk makes message bodies in GBK readable. Producers on Chinese Windows send it when they use the platform's default character set.
+// Package gbk decodes message bodies in the Chinese character encoding GBK, for display. Producers on Chinese Windows send GBK when they
+// use the platform's default character set.
 package gbk

@@ -1,7 +1,7 @@
 // Package memory shares a node's memory among the requests that need much of it.
 //
-// Each request has a [Reservation], which is also its context. The request reserves bytes from the [Budget] before it allocates them, and waits if
-// none are available. These rules apply:
+// Each request has a [Reservation], which is also its context. The request reserves bytes from the [Budget] before it allocates them, and
+// waits if none are available. These rules apply:
 //
 //   - A request that has reserved at most [Free] bytes is not counted and never waits.
 //   - A client, which is an IP address, gets at most half of the budget. The client with the least reserved memory is served next.
@@ -10,7 +10,7 @@
 //   - While other requests wait, a request whose client has stopped sending or reading is interrupted, and a long poll with reserved memory
 //     ends early.
 //
-// Work that has a permit to read the disk never waits for memory: it stops, waits, and runs again (see [Metered]). A leader asks the
-// calling node for memory before it sends a large result. A send is counted only at the node that has the client's connection, so nodes do
-// not wait for each other.
+// A task that occupies one of the limited slots for disk reads never waits for memory there: it stops, waits, and runs again (see
+// [Metered]). Before a shard's leader sends a large result to another node, it asks that node to reserve the memory. A send is counted only
+// at the node that has the client's connection, so nodes do not wait for each other.
 package memory

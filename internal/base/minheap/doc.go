@@ -1,3 +1,3 @@
 // Package minheap has a typed binary heap. It moves elements exactly as container/heap does, so equal elements leave in the same order.
-// Views rely on that order being deterministic.
+// Replicas that apply the same log rely on that order being deterministic.
 package minheap

@@ -1,4 +1,5 @@
-// Package orderkey maps an order key to a queue, for the Go client, the gateway, transaction branches and the command line.
+// Package orderkey maps an order key, which messages share if they must stay in order, to a queue. The Go client, the server and the
+// command line all use this mapping.
 //
 // The mapping must never change: messages of one key stay in order only while all senders, of every release, choose the same queue.
 package orderkey

@@ -1,3 +1,3 @@
-// Package delivery is the folder of the part of the broker that moves messages between clients and the log: sends, pulls, pops, retries,
-// delayed messages and transactions.
+// Package delivery groups the broker's packages that move messages between clients and the log: sends, pulls, pops (receives with a lease),
+// retries, delayed messages and transactions.
 package delivery

@@ -1,3 +1,2 @@
-// Package flow is the folder of the part of the broker that slows clients down: rate limits, circuit breakers, and the shares of disk
-// reads.
+// Package flow groups the broker's packages that slow clients down: rate limits, circuit breakers, and the fair sharing of disk reads.
 package flow

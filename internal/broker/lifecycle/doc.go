@@ -1,3 +1,3 @@
-// Package lifecycle is the folder of the part of the broker that decides how long messages stay and where: retention, compaction, the
-// archive, and the resizing of topics.
+// Package lifecycle groups the broker's packages that decide how long messages stay and where: retention, compaction, the archive in object
+// storage, and the resizing of topics.
 package lifecycle

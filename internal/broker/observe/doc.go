@@ -1,3 +1,3 @@
-// Package observe is the folder of the part of the broker that reports on a shard without changing its messages: metrics, periodic
-// samples, search, and the audit trail.
+// Package observe groups the broker's packages that report on a shard without changing its messages: metrics, periodic samples, search, and
+// the audit trail.
 package observe

@@ -1,3 +1,3 @@
-// Package state is the folder of the part of the broker that gives the other packages their view of a shard: transactions on the views,
-// small tables, topics made on demand, and connected clients.
+// Package state groups the broker's packages that give access to a shard's state: transactions on its indexes and tables, small typed
+// tables in the log, topics created on demand, and connected clients.
 package state

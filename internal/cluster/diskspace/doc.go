@@ -1,3 +1,3 @@
-// Package diskspace checks a change of the layout against the disks of the nodes that get replicas. It only computes; package cluster collects
-// the [Survey] from the nodes.
+// Package diskspace checks whether the nodes have enough disk space for the replicas that a new placement of shards would give them. It
+// does no I/O; package cluster collects the [Survey] from the nodes.
 package diskspace

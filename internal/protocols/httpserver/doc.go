@@ -1,8 +1,9 @@
 // Package httpserver is a node's HTTP/1 server. It serves metrics, health and readiness probes, an index page and, if enabled, profiles.
 // It also mounts the HTTP API and the console. The package has no messaging logic.
 //
-// Every port of a node accepts HTTP: the classic protocol's server recognises HTTP by the first bytes, and passes the connection to
-// [Server.ServeConn]. The http.Server started by [Server.Run] then serves the connection, with one goroutine for each connection.
+// Every port of a node accepts HTTP: the server of RocketMQ's classic protocol (package remoting) recognises HTTP by the first bytes, and
+// passes the connection to [Server.ServeConn]. The http.Server started by [Server.Run] then serves the connection, with one goroutine for
+// each connection.
 //
 //	/                 the index page
 //	/api/, /console/  handled by Options.API

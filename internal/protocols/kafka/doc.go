@@ -1,6 +1,6 @@
-// Package kafka serves Kafka's protocol through the gateway. Each node is a Kafka broker, and each partition is a queue. The control
-// shard's leader is the controller, and the coordinator of all groups. A node that does not lead a partition answers with a not-leader
-// error, and the client then connects to the leader.
+// Package kafka serves Kafka's protocol through package gateway. Each node is a Kafka broker, and each partition is a queue. The leader of
+// the control shard, which stores the cluster's metadata, is Kafka's controller, and the coordinator of all groups. A node that does not
+// lead a partition answers with a not-leader error, and the client then connects to the leader.
 //
 // A connection's requests are served one at a time, as in Kafka, because the responses must keep their order. The next request is read
 // meanwhile, so that a blocked request ends when the client disconnects.

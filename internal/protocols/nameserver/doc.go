@@ -9,19 +9,19 @@
 // answers the request that made the change, so a route is never older than that answer. Its address is determined for each request, as the
 // address by which the client has reached this process.
 //
-// The KV configuration (the order of ordered topics, and values set by administrators) is in one small file, which is rewritten for each
-// change; a cluster keeps it in the broker's log. The route table lives only in memory, and registrations rebuild it.
+// The KV configuration (the queue lists of ordered topics, and values set by administrators) is in one small file, which is rewritten for
+// each change; a cluster keeps it in the broker's log. The route table lives only in memory, and registrations rebuild it.
 //
 // A [Registrar] registers a local broker with other name servers: at the start, after each change, and every 30 s. It unregisters the
 // broker at the end.
 //
-// Name servers do not know each other, and those of a cluster share only what Options.Share stores. This package has no client sessions, no
-// permissions and no controller.
+// Name servers do not know each other, and those of a cluster share only the changes that Options.Share replicates. This package has no
+// client sessions, no permissions and no counterpart of RocketMQ's controller.
 //
-// Brokers send registrations from several threads, so an older one can overtake a newer one. Each topic therefore remembers its data
-// version, and an older version from the same connection does not replace the topic. Apache's name server takes the last one to arrive, and
-// serves the old settings until the broker's next full registration.
+// Brokers send registrations from several threads, so an older one can overtake a newer one. Each topic therefore remembers the version
+// number of the registration that set it, and an older version from the same connection does not replace the topic. Apache's name server
+// takes the last one to arrive, and serves the old settings until the broker's next full registration.
 //
-// [Server.Run] scans for silent brokers, and notifies replicas when their smallest broker ID changes. [Registrar.Run] has one goroutine for
-// each name server.
+// [Server.Run] scans for silent brokers, and notifies the replicas of a RocketMQ broker when the smallest broker ID among them changes.
+// [Registrar.Run] has one goroutine for each name server.
 package nameserver

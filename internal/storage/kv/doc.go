@@ -1,4 +1,5 @@
-// Package kv keeps the checkpoints of a shard's views in an ordered key-value [Store]: Pebble, without a write-ahead log of its own.
+// Package kv keeps the checkpoints of a shard's views (the indexes and tables computed from its log) in an ordered key-value [Store]:
+// Pebble, without a write-ahead log of its own.
 //
 // Every batch records the log position that it reflects ([Applied]), so after a crash the store corresponds to a prefix of the log. A batch
 // is durable after [Store.Flush]. Readers may run concurrently with writers. The first byte of a key identifies its view; 0 is for the

@@ -8,12 +8,12 @@
 //
 // A node without a network uses raft only for its election, and then commits each entry as soon as the entry is stored.
 //
-// A [Node] has no goroutine of its own: the shard's current log writer drives it. Only the clock and the heartbeats run concurrently with
-// that writer ([Node.Tick], [Node.Hear]).
+// A [Node] has no goroutine of its own: the goroutine that currently writes the shard's log drives the node. Only the clock and the
+// heartbeats run concurrently with that writer ([Node.Tick], [Node.Hear]).
 //
-// A replica is "in doubt" while it may have lost entries that it has confirmed, for example after a power cut with async durability. Until
-// it has caught up, its vote counts only if all voters agree.
+// A replica is "in doubt" while it may have lost entries that it has confirmed, for example after a power cut with async durability
+// (confirmation before the disk sync). Until it has caught up, its vote counts only if all voters agree.
 //
-// The node uses Ready and Advance, not asynchronous storage writes. That allocates less, and a leader still sends its entries before it
-// syncs them.
+// The node uses raft's Ready and Advance, not its asynchronous storage writes. That allocates less, and a leader still sends its entries
+// before it syncs them.
 package raftlog

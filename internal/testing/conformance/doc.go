@@ -3,10 +3,10 @@
 //
 // The tests of a protocol implement [Client] and call [Run]. [RunReplicated] runs the same scenarios on the leader of three replicas, and
 // [RunOnGateway] runs them through a follower in a cluster of three shards. [RunOnOneNode] and [RunThroughFollower] are for protocols that
-// use the gateway and let the server choose the shard.
+// use package gateway and let the server choose the shard.
 //
-// A scenario is a method of suite whose name begins with Test, in the file of its feature. Each scenario sets up and inspects its own
-// broker directly (rig.go), and acts as a client through the protocol server (client.go, requests.go). Scenarios run in parallel, so a
+// A scenario is a method of the type suite whose name begins with Test, in the file of its feature. Each scenario sets up and inspects its
+// own broker directly (rig.go), and acts as a client through the protocol server (client.go, requests.go). Scenarios run in parallel, so a
 // scenario that depends on time stops its clock and advances it explicitly. Codes, fields, encodings and the order of pipelined requests
 // are tested in the package of each protocol.
 package conformance

@@ -1,6 +1,6 @@
 // Package inventory lists the kinds of state that nodes and shards store, and the effect of each operator action on each kind.
 //
-// Three tests keep the list accurate. The first, in this package, fails for a command, table or file that belongs to no kind, and for a
-// kind that lacks the effect of an operation. The second compares the list with the table in docs/reference/disasters.md. The third, in
-// test/cluster, checks each pair of kind and operation on real processes.
+// Three tests keep the list accurate. The first, in this package, fails for a log command, table or file that belongs to no kind, and for a
+// kind for which the effect of an operator action is not listed. The second compares the list with the table in
+// docs/reference/disasters.md. The third, in test/cluster, checks each pair of kind and action on real processes.
 package inventory

@@ -1,5 +1,5 @@
-// Package toy is a complete client protocol for tests, and the example for a new one: JSON objects behind their length.
+// Package toy is a complete client protocol for tests, and the example for a new one: each frame is a length followed by a JSON object.
 //
-// It gets its port, TLS, keys, limits and metrics from one row, server.Register(toy.Protocol). Package conformance plays its scenarios with
-// the toy, and package connections its matrix.
+// One call, server.Register(toy.Protocol), gives the protocol its port, TLS, access keys, limits and metrics. The tests of the packages
+// conformance and connections run against this protocol too.
 package toy

@@ -1,4 +1,4 @@
-// Package bench generates load and measures any server that is compatible with RocketMQ, over the classic protocol or gRPC.
+// Package bench generates load and measures any server that is compatible with RocketMQ, over RocketMQ's classic protocol or gRPC.
 //
 //   - [Produce] sends over several connections. In a closed loop, each response triggers the next send, with a window of requests in
 //     flight. With a fixed schedule, latency counts from the time at which a message was due, so a stalled server is charged for every send
@@ -14,9 +14,9 @@
 // separately (signing.go).
 //
 // With gRPC (grpc*.go), the package uses the generated stubs, with a goroutine for each call in flight. The server chooses the queues, and
-// consumers receive and acknowledge messages. [ServeEcho] is the baseline for gRPC sends.
+// consumers receive and acknowledge messages. [ServeEcho] answers sends without storing them, which measures the cost of gRPC alone.
 //
-// The package does not discover brokers or create topics: the caller passes a [Target], which it can look up with package admin. The
+// The package does not discover brokers or create topics: the caller passes a [Target], which it can look up with package client/admin. The
 // package takes no part in rebalancing, commits every transaction, does not wait for delayed messages, and prints nothing.
 //
 // Goroutines of the classic protocol: one for each connection; a second one with a schedule, or while the socket's send buffer is full; and

@@ -3,7 +3,7 @@
 //   - [Controller] replaces outdated pods only while the cluster can tolerate the loss of a pod, and grows volumes.
 //   - [Upgrade] runs before Helm changes anything. It refuses what would fail halfway, and removes the nodes that a scale-down would stop.
 //   - [Cluster.PrepareStop] delays the stop of a pod until clients have current routes.
-//   - [API.Zone] reads the zone of a machine.
+//   - [API.Zone] reads the availability zone of a Kubernetes node.
 //
 // The package calls the Kubernetes REST API directly, because client-go would double the size of the program.
 package kubernetes

@@ -24,5 +24,7 @@
 //   - park_linux.go: waiting in the runtime's poller, see [Poll.ShareThread].
 //   - offer_linux.go: [Offerer], a write to a net.Conn that never waits.
 //   - direct_linux.go: [Direct], a net.Conn whose system calls bypass the scheduler.
+//   - peek_linux.go: [Peek], which waits for the first byte of a connection and leaves it unread.
+//   - peerclosed_linux.go: [PeerClosed], which reports whether the peer has closed a connection.
 //   - socket_linux.go: reading, writing, closing, and conversion from and to net.Conn.
 package eventloop

@@ -1,5 +1,6 @@
-// Package peertls is mutual TLS between programs that share a secret. Both derive the same Ed25519 key from the secret, and accept only a peer that has
-// this key. The keys of each connection come from an ephemeral exchange, so recorded traffic stays unreadable if the secret becomes known later.
+// Package peertls is mutual TLS between programs that share a secret. Both derive the same Ed25519 key from the secret, and accept only a
+// peer that has this key. The keys of each connection come from an ephemeral exchange, so recorded traffic stays unreadable if the secret
+// becomes known later.
 //
-// [Conn] needs few system calls and can write without waiting, so the load generator uses it too.
+// [Conn] needs few system calls and can write without waiting, so the load generator (package tools/bench) uses it too.
 package peertls

@@ -3,8 +3,9 @@
 //
 //   - [FrameSize] measures the frame at the front of a buffer, [Command.Decode] reads a frame in place, and [Command.Append] writes one.
 //     Both support the JSON and the binary encoding. Decode does not allocate when a Command is reused.
-//   - [Ext] is the list of a command's ext fields. Typed headers, such as [SendMessageRequest], decode from an Ext and encode into one.
-//     Their field names are the wire names with a capital letter (queueId is QueueId), so that a search finds both.
+//   - [Ext] is the list of a command's extFields, the key-value pairs in its header. Typed headers, such as [SendMessageRequest], decode
+//     from an Ext and encode into one. Their field names are the wire names with a capital letter (queueId is QueueId), so that a search
+//     finds both.
 //   - The Req… and Resp… constants are the codes; [ReqName] and [RespName] return their names.
 //   - Bodies, such as [TopicRouteData] or [HeartbeatData], are Go structs. [AppendJSON] writes them in the dialect of the Java library,
 //     which is not always valid JSON (bare numbers and whole objects as keys). [AppendStandardJSON] writes standard JSON, and [ParseJSON]

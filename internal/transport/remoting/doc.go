@@ -1,25 +1,26 @@
-// Package remoting is the transport of the classic protocol: frames, sessions, a server and a client. It does not interpret commands.
+// Package remoting is the transport of RocketMQ's classic protocol: frames, sessions, a server and a client. It does not interpret
+// commands.
 //
 // A [Server] accepts connections on any number of named listeners, detects their protocols by the first bytes, and assigns the classic
-// connections to drivers. A driver reads bytes, decodes commands, gives them to its [Worker], and writes the answers that the worker
-// appends to [Session].Out. One such iteration is called a pass. There are two kinds of driver:
+// connections to drivers. A driver is the loop that serves a connection: it reads bytes, decodes commands, gives them to its [Worker], and
+// writes the answers that the worker appends to [Session].Out. One such iteration is called a pass. There are two kinds of driver:
 //
 //   - An event loop (Linux) serves many connections from one thread. A pass reads each ready connection once into a shared buffer, serves
 //     the frames in place, calls Worker.Flush once, and then writes once to each connection that has answers. A pass that has answered much
 //     ends early, and the remaining connections come first in the next pass. An idle connection has neither a stack nor a buffer.
 //   - A goroutine serves one connection, on other systems and with Options.NoLoop.
 //
-// Both call the same code in the same order, and the same tests run over both. A connection goes to a loop as soon as it is accepted, and
-// its protocol is detected there, so a silent connection costs only a [Session]. HTTP/1 and HTTP/2 connections leave the loop as ordinary
-// connections that replay the bytes already read. A TLS connection leaves the loop only for the handshake.
+// Both kinds of driver call the same code in the same order, and the same tests run over both. A connection goes to a loop as soon as it is
+// accepted, and its protocol is detected there, so a silent connection costs only a [Session]. HTTP/1 and HTTP/2 connections leave the loop
+// as ordinary connections that replay the bytes already read. A TLS connection leaves the loop only for the handshake.
 //
 // Any goroutine can send to a session ([Session.Post], [Session.Notify], [Session.Request]), run a function on its driver ([Session.Run])
-// or close it. These requests go through the driver's mailbox, which wakes the driver once for many items.
+// or close it. These requests go through the driver's mailbox, a queue that wakes the driver once for many items.
 //
 // Every limit is a field of [Options]: frame size, connections, idle time, the minimum rate of an unfinished frame, bytes buffered for
 // unfinished frames, and bytes of unread answers. A peer with too many unread answers is not read until it has read half of them, and is
-// closed if it stalls. Large answers wait until all peers together have read enough ([Session.ReserveOutput]). A peer that sends faster than the
-// disk can store waits too ([Session.Pause]). Log lines that peers can cause are throttled.
+// closed if it stalls. Large answers wait until all peers together have read enough of their pending answers ([Session.ReserveOutput]). A
+// peer that sends faster than the disk can store waits too ([Session.Pause]). Log lines that peers can cause are throttled.
 //
 // On a loop without TLS, parts of an answer may be ranges of files ([Session.PutWithFiles]), which the kernel sends from the page cache.
 //

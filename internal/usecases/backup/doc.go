@@ -1,9 +1,10 @@
 // Package backup is the server side of a backup: it chooses a consistent end position for each shard's log (a [Cut]), and serves the logs'
-// bytes. Package archive stores the backup.
+// bytes. Package tools/archive stores the backup.
 //
-// A backup copies committed frames from each shard's leader. Frames are immutable, so a later backup compares the last frame of an earlier
-// backup and then appends. Views are not copied. Once retention has deleted the start of a log, a backup also copies a base: the small
-// store from which the views are rebuilt (docs/formats/views.md).
+// A backup copies committed frames (encoded log entries) from each shard's leader. Frames are immutable, so a later backup compares the
+// last frame of an earlier backup and then appends. The views (indexes and tables computed from the log) are not copied. Once retention has
+// deleted the start of a log, a backup also copies a base: a small store with the state that the remaining log cannot reproduce
+// (docs/formats/views.md).
 //
 // All logs are cut at the same point in time, without pausing writes. First each leader reports the end of its log and its clock. Then
 // each leader advances its end position to the latest of the reported times.

@@ -1,3 +1,3 @@
-// Package deferred has the use cases of messages that are stored but not yet in their queues: delayed messages, open transactions and XA
-// branches. It lists them across all shards, and lets an operator recall, commit or roll back one in place of its producer.
+// Package deferred administers messages that are stored but not yet in their queues: delayed messages, open transactions and XA branches.
+// It lists them across all shards, and lets an operator recall, commit or roll back one in place of its producer.
 package deferred

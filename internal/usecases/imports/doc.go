@@ -1,6 +1,6 @@
 // Package imports is the server's side of moving a broker of Apache RocketMQ into a shard. It begins an import, takes it through its
-// phases, and finishes or abandons it. The state of an import is a record in the log of the control shard.
+// phases, and finishes or abandons it. The state of an import is a record in the cluster's metadata.
 //
-// Package tools/importer reads the source and sends its messages and offsets. This package admits those requests and passes them to the
-// shard's leader, where package broker/transfer/importing stores them.
+// Package tools/importer reads the RocketMQ broker, and sends its messages and offsets. This package authorizes those requests and passes
+// them to the shard's leader, where package broker/transfer/importing stores them.
 package imports

@@ -1,3 +1,3 @@
 // Package removal removes shards from a cluster. A shard is first taken out of producers' routes, then closed to all sends, and finally
-// dropped when it is drained. The state is stored in the cluster's layout, so any leader of the control shard can continue a removal.
+// dropped when it is drained. The state is stored in the cluster's replicated metadata, so a new leader can continue a removal.
 package removal

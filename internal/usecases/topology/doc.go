@@ -1,7 +1,8 @@
-// Package topology has the use cases that show and change a cluster's nodes, shards and leaders. A use case authorizes and audits an
-// operator's request, and passes the request to package cluster/operator.
+// Package topology shows and changes a cluster's nodes, shards and leaders. It authorizes and audits an operator's request, and passes the
+// request to package cluster/operator.
 //
-// The package also completes a takeover, in which the surviving nodes form a new cluster. The control shard keeps a record of each
-// takeover, and adopts the topics and groups that only other shards have. It also records which nodes of the former cluster have stopped,
-// and which logs have been salvaged.
+// The package also completes a takeover, in which the nodes that survive a disaster form a new cluster. The control shard, which stores the
+// cluster's metadata, keeps a record of each takeover, and adopts the topics and groups that only other shards have. The control shard also
+// records which nodes of the former cluster have stopped, and which of their logs have been salvaged (searched for messages that the new
+// cluster lacks).
 package topology

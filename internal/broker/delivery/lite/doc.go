@@ -1,9 +1,10 @@
-// Package lite serves lite topics. A lite topic is a light queue below a parent topic; clients subscribe to it by name and receive it in
-// order.
+// Package lite serves lite topics. A lite topic is a named queue below a parent topic, and exists only as an index of some of the parent's
+// messages (RocketMQ's "light queue"). Clients subscribe to a lite topic by name, and receive its messages in order.
 //
-// Messages, offsets and deliveries are in the log, as light queues and ordered pops. Subscriptions exist only in the leader's memory, and
-// the gateway replays them to a new leader. Each subscriber has a list of the lite topics that may have messages for it, so a receive
-// examines only those topics.
+// Messages, offsets and the leases of delivered messages are in the log. Subscriptions exist only in the leader's memory; package gateway,
+// on the client's node, sends them again to a new leader. Each subscriber has a list of the lite topics that may have messages for it, so a
+// receive examines only those topics.
 //
-// A new message, an acknowledgement or a timer puts a lite topic on that list. A receive writes one log entry for all that it pops.
+// A new message, an acknowledgement or a timer puts a lite topic on the subscriber's list. A receive writes one log entry for all messages
+// that it leases.
 package lite

@@ -1,23 +1,27 @@
 // Package pulling serves consumers that read a queue from an offset of their choice, and decides which offset commits are accepted.
 //
-// A member's position does not depend on the leader's memory. The log has each queue's offset, whether a reset is pending, and which members have
-// followed the last reset, seek or change of subscriptions. Any other member that is ahead is sent to the offset: it repeats messages and skips none.
-// rules.go is that state machine. It writes to the log when such an event or a new member changes the list, and never for a steady pull or commit.
+// A position is the offset from which a member of a consumer group reads a queue. Its validity does not depend on the leader's memory. The
+// log has each queue's committed offset, whether an offset reset is pending, and the fence: the list of members that have followed the last
+// reset, seek or change of subscriptions. Any other member that is ahead is redirected to the committed offset, so it repeats messages and
+// skips none. rules.go implements these rules. The log is written when such an event or a new member changes the fence, and never for an
+// ordinary pull or commit.
 //
 // An offset that is committed with a pull is visible at once, and joins a log entry within about 5 ms. A pull that has waited, for messages
 // or for the disk, has its permissions and its queue lock checked again before it gets anything.
 //
-// A waiting pull is answered at once, also in a busy topic. One iteration of an event loop already gathers many messages, so a delay would
-// only add latency.
+// A waiting pull is answered as soon as a message arrives, also in a busy topic. One iteration of an event loop already gathers many
+// messages, so a delay would only add latency.
 //
 // # Hazards to a member's position
 //
-// A position is the offset from which a member of a group reads a queue. The first two columns give the order of the checks for a pull,
-// and for a commit that comes without a pull. A pull that has waited repeats 1, 4, 5 and 10. State in memory does not survive a restart
-// or a change of leaders, and that of a connection ends with it.
+// The table lists what can make a member's position wrong, and names the files (without ".go") that guard against it. The first two columns
+// give the order of the checks for a pull, and for a commit that comes without a pull. A pull that has waited repeats checks 1, 4, 5 and
+// 10. State in memory does not survive a restart or a change of leader, and the state of a connection ends with the connection.
 //
 // B marks the checks of broadcast members, each of which reads all queues. Their pulls skip the unmarked checks from 7 on. Their commits
-// take the B checks instead of the others from 4 on. That, and 7 B, applies only if the server stores their progress.
+// take the B checks instead of the others from 4 on. The B checks of commits, and check 7 B of pulls, apply only if the server stores the
+// members' progress. A subgroup consists of the members of a group that have the same subscriptions. A pop is a receive with a lease, for
+// which the server moves the group's offset.
 //
 //	pull  commit  hazard (file)                                        state that guards against it                      stored in
 //	1     2       a newer connection has replaced that of a            the role that heartbeats gave the connection      memory
@@ -47,5 +51,6 @@
 //	-     -       a broadcast member's lag is unknown, because it      the offsets of its last pulls; they serve         connection
 //	              commits nothing (memberprogress)                     reports, and no check
 //
-// Commits of a group with a coordinator, as in Kafka's protocol, pass none of these checks: assigned.go has its own.
+// In Kafka's protocol, a group coordinator decides whose commits count. Such commits skip all these checks, and assigned.go has separate
+// ones.
 package pulling

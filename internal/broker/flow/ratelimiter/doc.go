@@ -1,6 +1,7 @@
 // Package ratelimiter enforces the rate limits of topics, groups and users. It also degrades a node whose sends are slow: the node reduces
 // less important work step by step.
 //
-// A [Service] keeps the token buckets of one shard in the leader's memory. Reads consult the service as a read gate, and sends consult it
-// through a [Pass]. A [Node] has the state that all shards of a node share: the degradation step, and the memory limit for delayed sends.
+// A [Service] keeps the token buckets of one shard in the leader's memory. Consumers' reads consult the service through package readgate.
+// The sends of one event loop iteration consult it through a [Pass]. A [Node] has the state that all shards of a node share: the
+// degradation step, and the memory limit for sends that a rate limit has delayed.
 package ratelimiter

@@ -1,3 +1,3 @@
-// Package backups defines the records in which the control shard stores the status of the cluster's latest backup, and the restore that the
-// cluster was created from.
+// Package backups defines the records in the cluster's metadata that describe the latest backup and, if the cluster was restored from a
+// backup, that restore.
 package backups

@@ -1,7 +1,7 @@
-// Package administration serves the classic requests that may block: the administration of topics, groups, users and settings, the reports
-// that tools show, and the look-ups of client libraries. Package classic admits a request first, and calls [Service.Serve] with a copy of it
-// outside the event loop. table.go names the handler of each request code.
+// Package administration serves the requests of RocketMQ's classic protocol that may block: the administration of topics, groups, users and
+// settings, the reports that tools show, and the look-ups of client libraries. Package classic authorizes a request first, and calls
+// [Service.Serve] with a copy of it outside the event loop. table.go names the handler of each request code.
 //
-// The control shard keeps topics, groups, users and settings for all shards. The service of any other shard therefore forwards the requests
-// with the flag [codes.Shared] to [Service.ServeShared] at the control shard's leader.
+// One shard, the control shard, keeps topics, groups, users and settings for all shards. The service of any other shard therefore forwards
+// the requests with the flag [codes.Shared] to [Service.ServeShared] at the control shard's leader.
 package administration

@@ -1,5 +1,5 @@
-// Package popreceipt formats and parses the receipt of a popped message (POP_CK, extraInfo). Classic clients build it from the answer to a
-// pop:
+// Package popreceipt formats and parses the receipt by which a consumer names a popped (leased) message; RocketMQ calls it POP_CK or
+// extraInfo. Clients of RocketMQ's classic protocol build the receipt from the answer to a pop:
 //
 //	start offset, time of the pop, invisible time, revive queue, kind of topic, broker, queue, offset
 //

@@ -5,6 +5,7 @@
 //	                        ▲                                        │                                   │
 //	                        └──────────── a member joins, changes, leaves or expires ────────────────────┘
 //
-// The coordinator runs at the control shard's leader, for one term. It stores each complete assignment, so the members of a stable group
-// keep their partitions through a change of leader. The coordinator stores no offsets: it only decides whose commits are valid.
+// The coordinator runs at the leader of the control shard (the shard with the cluster's metadata), for one Raft term. The coordinator
+// stores each complete assignment, so the members of a stable group keep their partitions through a change of leader. The coordinator
+// stores no offsets: it only decides whose commits are valid.
 package coordinator

@@ -1,5 +1,6 @@
-// Package branch is the view of XA branches: those that are prepared, those that an operator has decided, and the outcomes of the last ones.
-// A prepared branch has its messages in memory, so its commit needs no part of the log that retention may have deleted.
+// Package branch is the view (state computed from a shard's log) of XA transaction branches: those that are prepared, those that an
+// operator has decided, and the outcomes of the most recently ended ones. A prepared branch has its messages in memory, so its commit needs
+// no part of the log that retention may have deleted.
 //
-// Readers hold the shard's state lock shared; folding holds it exclusively.
+// Readers must hold the shard's state lock for reading. The shard holds that lock for writing while it applies log entries.
 package branch

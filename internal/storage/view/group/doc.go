@@ -1,7 +1,7 @@
-// Package group is the view of the consumer groups' configuration.
+// Package group is the view (state computed from a shard's log) of the consumer groups' configuration.
 //
-// It folds PutGroup and DeleteGroup into a table of package catalog. The table's data version counts the changes, as RocketMQ's name
-// servers and tools expect.
+// It applies the log commands PutGroup and DeleteGroup to a table of package catalog. The table's version number counts the changes, as
+// RocketMQ's name servers and tools expect.
 //
-// Readers hold the shard's state lock shared; folding holds it exclusively.
+// Readers must hold the shard's state lock for reading. The shard holds that lock for writing while it applies log entries.
 package group

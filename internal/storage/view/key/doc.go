@@ -1,6 +1,6 @@
 // Package key is the index that finds messages by key: by the unique key that every message has, and by the words of the KEYS property.
 //
-// An index entry is a hash of topic and key, with the position of the record. Entries since the last checkpoint are in memory, in log
+// An index entry is a hash of topic and key, with the record's position in the log. Entries since the last checkpoint are in memory, in log
 // order. A checkpoint sorts them by hash and writes them to a run, which is an immutable file. Adjacent small runs are merged, and a run is
 // deleted with the part of the log that it covers. The entries of a run take no memory.
 //
@@ -10,6 +10,6 @@
 // The main types are [View] and [Search]. [Hash.Of] computes the hash of a key. The leader gets the hashes with the batch
 // (shard.Batch.Keys); other replicas compute them from the record.
 //
-// The runs are files outside Pebble, whose compactions would rewrite data in hash order again and again. A lookup takes two small reads for
-// each run, so Bloom filters are not worth their memory.
+// The runs are files outside the shard's key-value store (Pebble), whose compactions would rewrite data in hash order again and again. A
+// lookup takes two small reads for each run, so Bloom filters are not worth their memory.
 package key

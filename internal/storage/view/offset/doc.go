@@ -1,11 +1,13 @@
-// Package offset is the view of the consumer groups' offsets. A group's offset in a queue is that of the next message to consume.
+// Package offset is the view (state computed from a shard's log) of the consumer groups' offsets. A group's offset in a queue is that of
+// the next message to consume.
 //
-// The view folds CommitOffsets, which never lowers an offset, and ResetOffsets, which sets any value and names the requester. A reset can
-// be pending: commits are then ignored until the group has moved to the new offset. Each queue may also have a fence, which lists the
-// members whose own positions are valid. The view stores the newest fence without interpreting it.
+// The view applies the log commands CommitOffsets, which never lowers an offset, and ResetOffsets, which sets any value and names the
+// requester. A reset can be pending: commits are then ignored until the group has moved to the new offset. Each queue may also have a
+// fence, which lists the members that may continue from their own read positions instead of the group's offset. The view stores the newest
+// fence without interpreting it.
 //
 // A commit that no client waits for may be written to the log a little later. Such a commit is announced ([Table.Announce]), so that
-// readers get the new offset meanwhile. Announcements do not affect folding.
+// readers get the new offset meanwhile. Announcements do not affect how log entries are applied.
 //
-// Readers hold the shard's state lock shared; folding holds it exclusively.
+// Readers must hold the shard's state lock for reading. The shard holds that lock for writing while it applies log entries.
 package offset

@@ -1,6 +1,6 @@
-// Package override is the view of the settings that administrators have set over the network.
+// Package override is the view (state computed from a shard's log) of the settings that administrators have set over the network.
 //
-// It folds PutOverride and DeleteOverride, and does not know what names and values mean.
+// It applies the log commands PutOverride and DeleteOverride, and does not know what names and values mean.
 //
-// Readers hold the shard's state lock shared; folding holds it exclusively.
+// Readers must hold the shard's state lock for reading. The shard holds that lock for writing while it applies log entries.
 package override

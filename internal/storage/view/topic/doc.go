@@ -1,7 +1,7 @@
-// Package topic is the view of the topics' configuration: queues, permissions and attributes.
+// Package topic is the view (state computed from a shard's log) of the topics' configuration: queues, permissions and attributes.
 //
-// It folds PutTopic and DeleteTopic into a table of package catalog. The table's data version counts the changes, as RocketMQ's name
-// servers and tools expect.
+// It applies the log commands PutTopic and DeleteTopic to a table of package catalog. The table's version number counts the changes, as
+// RocketMQ's name servers and tools expect.
 //
-// Readers hold the shard's state lock shared; folding holds it exclusively.
+// Readers must hold the shard's state lock for reading. The shard holds that lock for writing while it applies log entries.
 package topic

@@ -1,12 +1,14 @@
-// Package txn is the view of transactions: the half messages that are still undecided, and recently decided ones.
+// Package txn is the view (state computed from a shard's log) of transactional messages: those that are still undecided, and recently
+// decided ones.
 //
-// A half message is an ordinary record in the system topic RMQ_SYS_TRANS_HALF_TOPIC, with its destination in its properties. The record is
-// never rewritten. The command CheckTransaction records each check with the producer, and EndTransaction records the decision, in the same
-// entry as the resulting message. The view folds all three. It indexes open transactions by position and, for each producer group, by the
-// time of the next check. The leader's broker sends the checks and abandons transactions; this package does not.
+// An undecided message, called a half message, is an ordinary record in the system topic RMQ_SYS_TRANS_HALF_TOPIC, with its destination in
+// its properties. The record is never rewritten. The command CheckTransaction records each check with the producer, and EndTransaction
+// records the decision, in the same entry as the resulting message. The view applies the record and both commands. It indexes open
+// transactions by log position and, for each producer group, by the time of the next check. The leader's broker sends the checks and
+// abandons transactions; this package does not.
 //
 // Decisions are remembered for a bounded time and number, so that a second decision gets a clear answer. Correctness does not depend on
 // that, because only an open transaction can be committed.
 //
-// Readers hold the shard's state lock shared; folding holds it exclusively.
+// Readers must hold the shard's state lock for reading. The shard holds that lock for writing while it applies log entries.
 package txn
