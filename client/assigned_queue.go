@@ -15,35 +15,35 @@ import (
 
 // assignedQueue is the state of a queue assigned to this member: its handlers, its lock and its commits.
 type assignedQueue struct {
-	m        *member
-	location group.Queue
-	queue    Queue                      // the queue's public name, without the namespace
-	sub      *protocol.SubscriptionData // the subscription's filter; nil accepts all messages
-	fetched  *fetch.Queue[Delivery]     // the prefetch buffer; once it is stopped, no new handler starts
-	began    int64                      // the offset at which this member started consuming the queue
+	m           *member
+	location    group.Queue
+	queue       Queue                      // the queue's public name, without the namespace
+	sub         *protocol.SubscriptionData // the subscription's filter; nil accepts all messages
+	fetched     *fetch.Queue[Delivery]     // the prefetch buffer; once it is stopped, no new handler starts
+	startOffset int64                      // the offset at which this member started consuming the queue
 
-	ctx             context.Context //nolint:containedctx // ends when the queue is lost
-	cancel          context.CancelFunc
-	runningHandlers atomic.Int64  // number of handler calls in progress
-	idle            chan struct{} // signaled when the last handler returns after the queue was stopped
-	lock            group.Lock    // the broker's lock on the queue; used only with Ordered
-	late            atomic.Bool   // the ordered queue was given up: its last handler must commit and unlock it
+	ctx               context.Context //nolint:containedctx // ends when the queue is lost
+	cancel            context.CancelFunc
+	runningHandlers   atomic.Int64  // number of handler calls in progress
+	idle              chan struct{} // signaled when the last handler returns after the queue was stopped
+	lock              group.Lock    // the broker's lock on the queue; used only with Ordered
+	releaseOnLastExit atomic.Bool   // the ordered queue was given up: its last handler must commit and unlock it
 
-	committing chan struct{}                // a mutex that is held during a commit; guards the next two fields
-	sealed     bool                         // the final commit has been attempted, so it must not be repeated
-	saved      int                          // the fetch epoch (each seek starts one) of the last commit; -1 if that commit failed
-	committed  atomic.Int64                 // the last offset known to be in the offset store, or -1
-	heardOver  atomic.Pointer[cluster.Link] // the broker connection when the committed offset was recorded, or nil
-	ceded      atomic.Bool                  // a rebalance or Assign has taken the queue from this member
+	committing      chan struct{}                // a mutex that is held during a commit; guards the next two fields
+	finalCommitDone bool                         // the final commit has been attempted, so it must not be repeated
+	committedEpoch  int                          // the fetch epoch (each seek starts one) of the last commit; -1 if that commit failed
+	committed       atomic.Int64                 // the last offset known to be in the offset store, or -1
+	committedLink   atomic.Pointer[cluster.Link] // the broker connection when the committed offset was recorded, or nil
+	revoked         atomic.Bool                  // a rebalance or Assign has taken the queue from this member
 
-	mu    sync.Mutex
-	busy  bool          // a worker is handling this ordered queue, or is scheduled to
-	grown chan struct{} // wakes the goroutine that collects batches for a BatchHandler; nil until that goroutine starts
+	mu              sync.Mutex
+	busy            bool          // a worker is handling this ordered queue, or is scheduled to
+	messagesArrived chan struct{} // wakes the goroutine that collects batches for a BatchHandler; nil until that goroutine starts
 
 	// The following fields detect stuck handlers. Only the member's goroutine uses them.
-	oldest int64     // offset of the oldest unfinished message at the last check
-	since  time.Time // when that message was first seen to be the oldest
-	told   bool      // the warning about the oldest message has been logged
+	oldestOffset int64     // offset of the oldest unfinished message at the last check
+	oldestSince  time.Time // when that message was first seen to be the oldest
+	warnedStuck  bool      // the warning about the oldest message has been logged
 }
 
 func newAssignedQueue(m *member, location group.Queue) *assignedQueue {
@@ -67,14 +67,14 @@ func (l *assignedQueue) begin(ctx context.Context) error {
 			return fmt.Errorf("it is still locked by another member: %w", ErrLost)
 		}
 	}
-	at, err := l.start(ctx)
-	l.began = at
+	at, err := l.findStartOffset(ctx)
+	l.startOffset = at
 	l.fetched.Begin(at)
 	return err
 }
 
-// start returns the start offset: the application's (FromOwn), else the committed offset, else the configured start position.
-func (l *assignedQueue) start(ctx context.Context) (int64, error) {
+// findStartOffset returns the start offset: the application's (FromOwn), else the committed offset, else the configured start position.
+func (l *assignedQueue) findStartOffset(ctx context.Context) (int64, error) {
 	if own := l.m.o.start.own; own != nil {
 		at, known, err := own(ctx, l.queue)
 		if err == nil && known && at < 0 {
@@ -94,20 +94,20 @@ func (l *assignedQueue) start(ctx context.Context) (int64, error) {
 // markFinished records that a message is finished, whether it was consumed or sent back.
 func (l *assignedQueue) markFinished(it item) { l.fetched.Done(it.Batch, it.Index, it.Index+1) }
 
-// watch logs one warning about a message that stays unfinished for too long and blocks the commits.
-func (l *assignedQueue) watch(now time.Time) {
+// warnIfStuck logs one warning about a message that stays unfinished for too long and blocks the commits.
+func (l *assignedQueue) warnIfStuck(now time.Time) {
 	s := l.fetched.State()
-	if s.Position != l.oldest || s.Pending == nil || l.since.IsZero() {
-		l.oldest, l.since, l.told = s.Position, now, false
+	if s.Position != l.oldestOffset || s.Pending == nil || l.oldestSince.IsZero() {
+		l.oldestOffset, l.oldestSince, l.warnedStuck = s.Position, now, false
 		return
 	}
-	if l.told || now.Sub(l.since) < l.m.o.stuck {
+	if l.warnedStuck || now.Sub(l.oldestSince) < l.m.o.stuckAfter {
 		return
 	}
-	l.told = true
+	l.warnedStuck = true
 	l.m.stats.stuck.Add(1)
 	l.m.c.o.log.Warn("a handler is stuck; what is behind its message is not committed",
-		"message", s.Pending.ID(), "queue", l.queue, "offset", s.Position, "for", now.Sub(l.since))
+		"message", s.Pending.ID(), "queue", l.queue, "offset", s.Position, "for", now.Sub(l.oldestSince))
 }
 
 // enter reports whether a handler may start. If so, the handler counts as running until the matching call of exit.
@@ -125,8 +125,8 @@ func (l *assignedQueue) enter() bool {
 func (l *assignedQueue) exit() {
 	if l.runningHandlers.Add(-1) == 0 && l.fetched.Stopped() {
 		signal(l.idle)
-		if l.late.Load() {
-			l.finish()
+		if l.releaseOnLastExit.Load() {
+			l.commitAndRelease()
 		}
 	}
 }
@@ -135,7 +135,7 @@ func (l *assignedQueue) exit() {
 // have their context canceled, and are not waited for.
 func (l *assignedQueue) leave() error {
 	l.fetched.Stop()
-	defer l.end()
+	defer l.stopAndCancel()
 	grace := time.NewTimer(l.m.o.grace)
 	defer grace.Stop()
 	for l.runningHandlers.Load() > 0 {
@@ -156,8 +156,8 @@ func (l *assignedQueue) leave() error {
 	return err
 }
 
-// end stops fetching and cancels the context of the queue's running handlers.
-func (l *assignedQueue) end() {
+// stopAndCancel stops fetching and cancels the context of the queue's running handlers.
+func (l *assignedQueue) stopAndCancel() {
 	l.fetched.Stop()
 	l.cancel()
 }

@@ -24,7 +24,7 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 	defer p.gate.Depart()
 	var messages []protocol.XAMessage
 	var sends []*pendingSend
-	defer func() { abandon(sends, err) }() // also reports a success to the observers
+	defer func() { failBatchParts(sends, err) }() // also reports a success to the observers
 	for i, m := range ms {
 		pc, err := p.prepare(ctx, m, prepareMode{})
 		if err != nil {
@@ -48,7 +48,7 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 
 // checkAtomic validates the arguments of AckAndSend.
 func (r *Receiver) checkAtomic(p *Producer, ds []*Delivery) error {
-	if err := r.check(ds); err != nil {
+	if err := r.checkOwned(ds); err != nil {
 		return err
 	}
 	if len(ds) == 0 || p == nil || p.c != r.m.c {

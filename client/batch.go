@@ -18,8 +18,8 @@ type (
 	item  = fetch.Item[Delivery]
 )
 
-// pulled is a fetched batch together with its queue.
-type pulled struct {
+// pulledBatch is a fetched batch together with its queue.
+type pulledBatch struct {
 	*batch
 	assigned *assignedQueue
 }
@@ -62,7 +62,7 @@ func (l *assignedQueue) Deliver(b *batch) {
 func (l *assignedQueue) Owns() bool { return !l.m.o.ordered || l.lock.Held(time.Now()) }
 
 // Committed implements fetch.Reader: it returns the last known committed offset, or the start offset if that is greater.
-func (l *assignedQueue) Committed() int64 { return max(l.committed.Load(), l.began) }
+func (l *assignedQueue) Committed() int64 { return max(l.committed.Load(), l.startOffset) }
 
 // Moved implements fetch.Reader: after a seek or an offset reset, it asks the member to commit the new offset.
-func (l *assignedQueue) Moved() { signal(l.m.jumped) }
+func (l *assignedQueue) Moved() { signal(l.m.offsetMoved) }

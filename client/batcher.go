@@ -16,11 +16,11 @@ type batcher struct {
 func (w *batcher) add(l *assignedQueue, _ *batch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.grown == nil {
-		l.grown = make(chan struct{}, 1)
+	if l.messagesArrived == nil {
+		l.messagesArrived = make(chan struct{}, 1)
 		l.m.tag.Go(func() { w.run(l) })
 	}
-	signal(l.grown)
+	signal(l.messagesArrived)
 }
 
 // run handles the messages of a queue until the queue is no longer assigned.
@@ -28,10 +28,10 @@ func (w *batcher) run(l *assignedQueue) {
 	for l.awaitBatch() && w.enter(l) {
 		items := l.fetched.Take(l.m.o.batch) // taken after the wait for a worker, so that the batch includes later arrivals
 		if !l.m.o.ordered {
-			l.m.tag.Go(func() { w.anyOrder(l, items) })
+			l.m.tag.Go(func() { w.handleUnordered(l, items) })
 			continue
 		}
-		for rest := w.inOrder(l, items); len(rest) > 0; rest = w.inOrder(l, rest) {
+		for rest := w.handleOrdered(l, items); len(rest) > 0; rest = w.handleOrdered(l, rest) {
 			if !w.enter(l) {
 				return
 			}
@@ -59,8 +59,8 @@ func (w *batcher) exit(l *assignedQueue) {
 	<-w.slots
 }
 
-// anyOrder handles a batch of an unordered queue, and then frees the caller's worker slot.
-func (w *batcher) anyOrder(l *assignedQueue, items []item) {
+// handleUnordered handles a batch of an unordered queue, and then frees the caller's worker slot.
+func (w *batcher) handleUnordered(l *assignedQueue, items []item) {
 	defer w.exit(l)
 	for len(items) > 0 {
 		for _, err := range w.consume(l, items) {
@@ -70,9 +70,9 @@ func (w *batcher) anyOrder(l *assignedQueue, items []item) {
 	}
 }
 
-// inOrder handles a batch of an ordered queue, and then frees the caller's worker slot. It returns the unfinished messages when their next
+// handleOrdered handles a batch of an ordered queue, and then frees the caller's worker slot. It returns the unfinished messages when their next
 // attempt is due.
-func (w *batcher) inOrder(l *assignedQueue, items []item) []item {
+func (w *batcher) handleOrdered(l *assignedQueue, items []item) []item {
 	var wait time.Duration
 	defer func() {
 		w.exit(l)
@@ -104,16 +104,16 @@ func (w *batcher) consume(l *assignedQueue, items []item) []error {
 	ds, observers := make([]*Delivery, 0, len(items)), make([]func(error), 0, len(items))
 	for _, it := range items {
 		d := it.Message()
-		if err := w.c.open(l, d); err != nil {
+		if err := w.c.restoreBody(l, d); err != nil {
 			if len(ds) == 0 {
 				return []error{err}
 			}
 			break
 		}
-		_, done := l.m.watched(l.ctx, d)
+		_, done := l.m.notifyHandling(l.ctx, d)
 		ds, observers = append(ds, d), append(observers, done)
 	}
-	results := w.c.handleAll.results(l.ctx, ds)
+	results := w.c.handleBatch.results(l.ctx, ds)
 	for i, done := range observers {
 		done(results[i])
 	}
@@ -132,7 +132,7 @@ func (l *assignedQueue) awaitBatch() bool {
 			due = time.After(l.m.o.batchWait)
 		}
 		select {
-		case <-l.grown:
+		case <-l.messagesArrived:
 		case <-due:
 			return true
 		case <-l.ctx.Done():

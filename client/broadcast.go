@@ -27,9 +27,9 @@ func (m *member) rebalanceRetries(ctx context.Context, routes map[*cluster.Route
 			return err
 		}
 		mine = slices.DeleteFunc(queues, func(q Queue) bool { return !m.retries.Retries(m.c.routes.Broker(q.Broker)) })
-		m.fetcher.AddOwned(len(m.unknown(mine)))
-		problems = append(problems, m.take(ctx, r, mine))
+		m.fetcher.AddOwned(len(m.unstartedQueues(mine)))
+		problems = append(problems, m.startQueues(ctx, r, mine))
 	}
-	m.giveAway(topic, mine)
+	m.revokeQueues(topic, mine)
 	return errors.Join(problems...)
 }

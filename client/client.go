@@ -26,28 +26,28 @@ type Client struct {
 	links  *cluster.Links
 	routes *cluster.Routes
 
-	ctx     context.Context //nolint:containedctx // canceled when the client is closed
-	grace   context.Context //nolint:containedctx // canceled when the deadline of Shutdown has passed
-	abort   context.CancelFunc
-	running sync.WaitGroup
-	reuses  atomic.Bool // a Puller was created with ReuseMemory, so response buffers come from a pool
+	ctx            context.Context //nolint:containedctx // canceled when the client is closed
+	grace          context.Context //nolint:containedctx // canceled when the deadline of Shutdown has passed
+	abort          context.CancelFunc
+	running        sync.WaitGroup
+	poolsResponses atomic.Bool // a Puller was created with ReuseMemory, so response buffers come from a pool
 
-	mu        sync.Mutex
-	producers map[string]*Producer
-	members   map[string]*member
-	retained  map[retainedQueue]*assignedQueue // ordered queues that were given up but still have running handlers
-	replies   replies
-	tracer    *tracer       // nil without WithTrace
-	admin     *admin.Client // nil until the first successful call of Admin
-	past      Stats         // totals of the producers and consumers that are already closed
-	closing   bool          // Close has begun: no new consumer may be created
-	closed    bool          // all consumers are closed: no new producer or admin client may be created
+	mu          sync.Mutex
+	producers   map[string]*Producer
+	members     map[string]*member
+	retained    map[retainedQueue]*assignedQueue // ordered queues that were given up but still have running handlers
+	replies     pendingReplies
+	tracer      *tracer       // nil without WithTrace
+	admin       *admin.Client // nil until the first successful call of Admin
+	closedStats Stats         // totals of the producers and consumers that are already closed
+	closing     bool          // Close has begun: no new consumer may be created
+	closed      bool          // all consumers are closed: no new producer or admin client may be created
 }
 
-// answerMemory allocates the buffer for a large response. It uses the buffer pool only with ReuseMemory, because pooled buffers have
+// allocResponse allocates the buffer for a large response. It uses the buffer pool only with ReuseMemory, because pooled buffers have
 // rounded-up sizes, which waste memory unless the buffers are returned.
-func (c *Client) answerMemory(size int) []byte {
-	if c.reuses.Load() {
+func (c *Client) allocResponse(size int) []byte {
+	if c.poolsResponses.Load() {
 		return buffers.Get(size)
 	}
 	return make([]byte, size)
@@ -73,8 +73,8 @@ func New(servers string, opts ...Option) (*Client, error) {
 	}
 	c.id = cluster.LocalAddress(names[0]) + "@" + c.o.name
 	c.links = cluster.NewLinks(cluster.Options{
-		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.handleServerRequest, AnswerMemory: c.answerMemory},
-		Access:        c.o.access, Log: c.o.log, Refusal: serverError, Groups: c.groups,
+		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.handleServerRequest, AnswerMemory: c.allocResponse},
+		Access:        c.o.credentials, Log: c.o.log, Refusal: serverError, Groups: c.heartbeatData,
 	})
 	c.ctx = c.links.Context()
 	c.grace, c.abort = context.WithCancel(c.ctx)
@@ -94,7 +94,7 @@ func (c *Client) ID() string { return c.id }
 func (c *Client) SetCredentials(accessKey, secretKey string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.o.access.Set(accessKey, secretKey)
+	c.o.credentials.Set(accessKey, secretKey)
 	if c.admin != nil {
 		c.admin.SetCredentials(accessKey, secretKey)
 	}
@@ -109,7 +109,7 @@ func (c *Client) Ping(ctx context.Context) error { return c.links.ClosedOr(c.rou
 // Admin returns a client for administering topics, groups, offsets and messages, like RocketMQ's mqadmin. The admin client has its own
 // connections, uses the namespace of c, and is closed with c. Errors: [ErrNoServer].
 func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
-	if known, err := c.keepAdmin(nil); known != nil || err != nil {
+	if known, err := c.cacheAdmin(nil); known != nil || err != nil {
 		return known, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -121,15 +121,15 @@ func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 	if err != nil {
 		return nil, c.links.ClosedOr(fmt.Errorf("%w: %w", ErrNoServer, err))
 	}
-	kept, err := c.keepAdmin(made)
+	kept, err := c.cacheAdmin(made)
 	if kept != made {
 		_ = made.Close() // Close of an admin client never fails
 	}
 	return kept, err
 }
 
-// keepAdmin returns the cached admin client. If there is none, it first caches made, which may be nil.
-func (c *Client) keepAdmin(made *admin.Client) (*admin.Client, error) {
+// cacheAdmin returns the cached admin client. If there is none, it first caches made, which may be nil.
+func (c *Client) cacheAdmin(made *admin.Client) (*admin.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -137,7 +137,7 @@ func (c *Client) keepAdmin(made *admin.Client) (*admin.Client, error) {
 	}
 	if c.admin == nil && made != nil {
 		c.admin = made
-		made.SetCredentials(c.o.access.Get())
+		made.SetCredentials(c.o.credentials.Get())
 	}
 	return c.admin, nil
 }
@@ -150,7 +150,7 @@ func (c *Client) Close() error {
 	c.closing = true
 	c.mu.Unlock()
 	members := c.allMembers()
-	if c.detach(c.Close, members...) {
+	if c.deferCloseIfHandler(c.Close, members...) {
 		return nil
 	}
 	var closing sync.WaitGroup

@@ -12,7 +12,7 @@ import (
 
 // commit commits the offsets of all assigned queues.
 func (m *member) commit(ctx context.Context) {
-	for _, l := range m.all() {
+	for _, l := range m.allAssigned() {
 		if ctx.Err() != nil {
 			return
 		}
@@ -36,7 +36,7 @@ func (l *assignedQueue) commit(ctx context.Context) error {
 	case <-ctx.Done():
 		return fmt.Errorf("commit %v: %w", l.queue, ctx.Err())
 	}
-	return l.save(ctx, false)
+	return l.commitLocked(ctx, false)
 }
 
 // commitLast makes the final commit of a queue that is given up. Only an ordered queue, which stays locked for a late handler, may be
@@ -44,55 +44,55 @@ func (l *assignedQueue) commit(ctx context.Context) error {
 func (l *assignedQueue) commitLast() error {
 	l.committing <- struct{}{}
 	defer func() { <-l.committing }()
-	if l.sealed || l.m.o.manual {
+	if l.finalCommitDone || l.m.o.manualCommit {
 		return nil
 	}
-	l.sealed = !l.m.o.ordered
+	l.finalCommitDone = !l.m.o.ordered
 	ctx, cancel := context.WithTimeout(l.m.c.ctx, l.m.c.o.timeout)
 	defer cancel()
-	return l.save(ctx, true)
+	return l.commitLocked(ctx, true)
 }
 
-// save commits the current offset, unless it is already stored. last marks the queue's final commit. The caller holds the commit lock.
-func (l *assignedQueue) save(ctx context.Context, last bool) error {
+// commitLocked commits the current offset, unless it is already stored. last marks the queue's final commit. The caller holds the commit lock.
+func (l *assignedQueue) commitLocked(ctx context.Context, last bool) error {
 	s := l.fetched.State()
-	at, known, due := s.Position, l.committed.Load(), l.saved != s.Epoch
-	switch ceded := l.ceded.Load(); {
-	case at == known && !due && (last || !l.reconnected()):
+	at, known, needsCommit := s.Position, l.committed.Load(), l.committedEpoch != s.Epoch
+	switch revoked := l.revoked.Load(); {
+	case at == known && !needsCommit && (last || !l.reconnected()):
 		return nil
 	case l.fetched.Stopped() && !last, !l.Owns():
 		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
-	case last && !l.m.o.ordered && (ceded || !due): // a seek just before Close is committed without this check
-		theirs, err := l.m.progress.Get(ctx, l.location, false)
+	case last && !l.m.o.ordered && (revoked || !needsCommit): // a seek just before Close is committed without this check
+		storedOffset, err := l.m.progress.Get(ctx, l.location, false)
 		if err != nil {
 			return fmt.Errorf("commit %v: %w", l.queue, err)
 		}
-		if theirs != known && theirs > at || ceded && 0 <= theirs && theirs < known { // another member is ahead, or has sought backwards
+		if storedOffset != known && storedOffset > at || revoked && 0 <= storedOffset && storedOffset < known { // another member is ahead, or has sought backwards
 			return nil
 		}
 	}
-	over := l.location.Broker.Conn() // read first: the connection may be replaced during the commit
+	link := l.location.Broker.Conn() // read first: the connection may be replaced during the commit
 	stored, err := l.m.progress.Commit(ctx, l.location, at)
 	if err != nil {
-		l.saved = -1
+		l.committedEpoch = -1
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
 	if stored { // otherwise the next commit sends the offset again, even if no new message arrives
-		l.recordCommitted(at, over)
-		l.saved = s.Epoch
+		l.recordCommitted(at, link)
+		l.committedEpoch = s.Epoch
 	}
 	return nil
 }
 
 // recordCommitted remembers a committed offset and the broker connection that was in use at the time.
-func (l *assignedQueue) recordCommitted(at int64, over *cluster.Link) {
+func (l *assignedQueue) recordCommitted(at int64, link *cluster.Link) {
 	l.committed.Store(at)
-	l.heardOver.Store(over)
+	l.committedLink.Store(link)
 }
 
 // reconnected reports whether the broker connection has changed since the committed offset was recorded. The broker may then have lost the
 // offset in a power cut or failover, so even an idle queue must commit again.
 func (l *assignedQueue) reconnected() bool {
 	now := l.location.Broker.Conn()
-	return l.committed.Load() >= 0 && now != nil && now != l.heardOver.Load()
+	return l.committed.Load() >= 0 && now != nil && now != l.committedLink.Load()
 }

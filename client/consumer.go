@@ -10,9 +10,9 @@ import (
 
 // Consumer is a member of a consumer group. It passes the messages of its assigned queues to a handler.
 type Consumer struct {
-	m         *member
-	handle    Handler
-	handleAll BatchHandler // nil unless created by BatchConsumer
+	m           *member
+	handle      Handler
+	handleBatch BatchHandler // nil unless created by BatchConsumer
 }
 
 // Consumer joins a group and starts consuming in the background; see [Consumer.Ready]. It succeeds even if no server is reachable. It waits
@@ -23,7 +23,7 @@ func (c *Client) Consumer(group string, handle Handler, opts ...ConsumerOption) 
 
 // BatchConsumer is [Client.Consumer] for a handler that takes several messages at a time: see [BatchSize].
 func (c *Client) BatchConsumer(group string, handle BatchHandler, opts ...ConsumerOption) (*Consumer, error) {
-	k := &Consumer{handleAll: handle}
+	k := &Consumer{handleBatch: handle}
 	if handle != nil { // used when an administrator asks this consumer to handle one message directly
 		k.handle = func(ctx context.Context, d *Delivery) error { return handle.results(ctx, []*Delivery{d})[0] }
 	}
@@ -46,7 +46,7 @@ func (c *Client) consumer(group string, k *Consumer, opts []ConsumerOption) (*Co
 	case m.o.batched:
 		m.sink = &batcher{c: k, slots: make(chan struct{}, m.o.workers)}
 	case m.o.ordered:
-		m.sink = &orderly{c: k, slots: make(chan struct{}, m.o.workers)}
+		m.sink = &orderedDispatcher{c: k, slots: make(chan struct{}, m.o.workers)}
 	default:
 		m.sink = &workerPool{c: k}
 	}
@@ -84,15 +84,15 @@ func (k *Consumer) Lag(ctx context.Context) (map[Queue]int64, error) { return k.
 
 // consume calls the handler with one message and returns its result.
 func (k *Consumer) consume(l *assignedQueue, d *Delivery) error {
-	if err := k.open(l, d); err != nil {
+	if err := k.restoreBody(l, d); err != nil {
 		return err
 	}
-	return k.observed(l.ctx, d)
+	return k.callHandler(l.ctx, d)
 }
 
-// open restores a message's original body before the handler is called. The caller treats an error as a failure of the handler.
-func (k *Consumer) open(l *assignedQueue, d *Delivery) error {
-	err := d.open(l.ctx, k.m.c)
+// restoreBody restores a message's original body before the handler is called. The caller treats an error as a failure of the handler.
+func (k *Consumer) restoreBody(l *assignedQueue, d *Delivery) error {
+	err := d.restoreBody(l.ctx, k.m.c)
 	if errors.Is(err, ErrNoBody) {
 		return DeadLetter(err)
 	}

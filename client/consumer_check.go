@@ -10,18 +10,18 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// named wraps an option so that its name is recorded when it is applied. The validation tables below refer to options by these names.
-func named(name string, set ConsumerOption) ConsumerOption {
+// namedOption wraps an option so that its name is recorded when it is applied. The validation tables below refer to options by these names.
+func namedOption(name string, set ConsumerOption) ConsumerOption {
 	return func(o *consumerOptions) {
-		o.given = append(o.given, name)
+		o.givenNames = append(o.givenNames, name)
 		set(o)
 	}
 }
 
-// readers lists the kinds of consumers, each with the options that it does not support.
-var readers = map[protocol.ConsumeType]struct {
-	name    string
-	foreign []string
+// consumerKinds lists the kinds of consumers, each with the options that it does not support.
+var consumerKinds = map[protocol.ConsumeType]struct {
+	name        string
+	unsupported []string
 }{
 	protocol.ConsumePassively: {"Consumer", []string{"ManualCommit", "ReuseMemory", "Invisible", "Renew"}},
 	protocol.ConsumeActively:  {"Puller", []string{"Ordered", "BalanceByServer", "MaxAttempts", "Workers", "StuckAfter", "Grace", "Invisible", "Renew"}},
@@ -47,9 +47,9 @@ var conflicts = []struct{ a, b, why string }{
 
 // check returns all errors in the options for a kind of consumer.
 func (o *consumerOptions) check(kind protocol.ConsumeType) error {
-	errs, reader := o.errs, readers[kind]
-	has := func(name string) bool { return slices.Contains(o.given, name) }
-	for _, name := range reader.foreign {
+	errs, reader := o.errs, consumerKinds[kind]
+	has := func(name string) bool { return slices.Contains(o.givenNames, name) }
+	for _, name := range reader.unsupported {
 		if has(name) {
 			errs = append(errs, invalid("%s is no option of a %s", name, reader.name))
 		}
@@ -78,8 +78,8 @@ func (o *consumerOptions) check(kind protocol.ConsumeType) error {
 
 // checkTags rejects likely typos in a tag expression, which would make the group skip the intended messages.
 func checkTags(sub *protocol.SubscriptionData) error {
-	slip := func(tag string) bool { return tag == protocol.SubscribeAll || strings.Contains(tag, "|") }
-	if sub.IsTag() && sub.SubString != protocol.SubscribeAll && (len(sub.TagsSet) == 0 || slices.ContainsFunc(sub.TagsSet, slip)) {
+	isTypo := func(tag string) bool { return tag == protocol.SubscribeAll || strings.Contains(tag, "|") }
+	if sub.IsTag() && sub.SubString != protocol.SubscribeAll && (len(sub.TagsSet) == 0 || slices.ContainsFunc(sub.TagsSet, isTypo)) {
 		return errors.New(`it is neither "*" alone nor tags with "||" between them`)
 	}
 	return nil
@@ -112,7 +112,7 @@ func (m *member) checkBrokerProgress(ctx context.Context, b *cluster.Broker) err
 	if !m.o.progressServer || !m.o.broadcast {
 		return nil
 	}
-	if keeps, _ := m.vetted.Load(b); keeps == true {
+	if keeps, _ := m.progressSupport.Load(b); keeps == true {
 		return nil
 	}
 	progress, err := m.remote.Attribute(ctx, b, "broadcast.progress")
@@ -120,7 +120,7 @@ func (m *member) checkBrokerProgress(ctx context.Context, b *cluster.Broker) err
 		return err
 	}
 	keeps := progress == "server"
-	_, asked := m.vetted.Swap(b, keeps)
+	_, asked := m.progressSupport.Swap(b, keeps)
 	if keeps {
 		return nil
 	}

@@ -11,17 +11,17 @@ import (
 
 // close leaves the group once. Every caller waits for that, except the member's own handlers.
 func (m *member) close() error {
-	if m.c.detach(m.close, m) {
+	if m.c.deferCloseIfHandler(m.close, m) {
 		return nil
 	}
 	m.stopped.Store(true)
-	m.leaving.Do(func() { m.left = m.leave() })
-	return m.left
+	m.leaveOnce.Do(func() { m.leaveErr = m.leave() })
+	return m.leaveErr
 }
 
 // queues returns the member's assigned queues, sorted by topic, broker and ID.
 func (m *member) queues() []Queue {
-	assignedQueues := m.all()
+	assignedQueues := m.allAssigned()
 	queues := make([]Queue, len(assignedQueues))
 	for i, l := range assignedQueues {
 		queues[i] = l.queue
@@ -35,14 +35,14 @@ func (m *member) queues() []Queue {
 // pause stops or resumes fetching for all queues of the member.
 func (m *member) pause(paused bool) {
 	m.fetcher.SetPaused(paused)
-	for _, l := range m.all() {
+	for _, l := range m.allAssigned() {
 		l.fetched.Pull()
 	}
 }
 
 // findAssigned looks up q among the queues assigned to the member.
 func (m *member) findAssigned(q Queue) (*assignedQueue, error) {
-	for _, l := range m.all() {
+	for _, l := range m.allAssigned() {
 		if l.queue == q {
 			return l, nil
 		}
@@ -72,7 +72,7 @@ func (m *member) lag(ctx context.Context) (map[Queue]int64, error) {
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	var problems []error
-	for _, l := range m.all() {
+	for _, l := range m.allAssigned() {
 		asking.Go(func() {
 			end, err := l.location.End(ctx)
 			mu.Lock()

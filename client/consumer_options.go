@@ -14,32 +14,32 @@ import (
 type ConsumerOption func(*consumerOptions)
 
 type consumerOptions struct {
-	subs           []subscription
-	ordered        bool
-	broadcast      bool
-	progressFile   string
-	progressServer bool
-	start          start
-	workers        int
-	attempts       int
-	buffer         int
-	bufferBytes    int64
-	total          int64
-	batched        bool // the member has a BatchHandler
-	batch          int
-	batchWait      time.Duration
-	span           int64
-	balance        Balance
-	byServer       bool
-	commit         time.Duration
-	manual         bool
-	reuses         bool
-	stuck          time.Duration
-	grace          time.Duration
-	invisible      time.Duration
-	renew          time.Duration
-	given          []string // names of the applied options that check must validate
-	errs           []error
+	subs             []subscription
+	ordered          bool
+	broadcast        bool
+	progressFile     string
+	progressServer   bool
+	start            startPosition
+	workers          int
+	attempts         int
+	buffer           int
+	bufferBytes      int64
+	totalBufferBytes int64
+	batched          bool // the member has a BatchHandler
+	batch            int
+	batchWait        time.Duration
+	span             int64
+	balance          Balance
+	byServer         bool
+	commitInterval   time.Duration
+	manualCommit     bool
+	reuseMemory      bool
+	stuckAfter       time.Duration
+	grace            time.Duration
+	invisible        time.Duration
+	renew            time.Duration
+	givenNames       []string // names of the applied options that check must validate
+	errs             []error
 }
 
 type subscription struct{ topic, expression, kind string }
@@ -58,19 +58,19 @@ func SubscribeSQL(topic, condition string) ConsumerOption {
 // Ordered consumes each queue in order, with one handler at a time in the whole group. A [Receiver] gets more messages from a queue only
 // after it has acknowledged the earlier ones.
 func Ordered() ConsumerOption {
-	return named("Ordered", func(o *consumerOptions) { o.ordered = true })
+	return namedOption("Ordered", func(o *consumerOptions) { o.ordered = true })
 }
 
 // Broadcast delivers every message to every member of the group. If the group has the attribute broadcast.retry=member, a failed message is
 // retried by this member only; otherwise it is dropped. A member without stored progress ([ProgressFile], [ProgressOnServer]) starts as
 // with [FromLast] by default.
 func Broadcast() ConsumerOption {
-	return named("Broadcast", func(o *consumerOptions) { o.broadcast = true })
+	return namedOption("Broadcast", func(o *consumerOptions) { o.broadcast = true })
 }
 
 // ProgressFile stores the offsets of a broadcast member in a file, which is replaced atomically. Each member needs its own file.
 func ProgressFile(path string) ConsumerOption {
-	return named("ProgressFile", func(o *consumerOptions) {
+	return namedOption("ProgressFile", func(o *consumerOptions) {
 		if path == "" {
 			o.errs = append(o.errs, invalid("ProgressFile: the path is empty"))
 		}
@@ -82,11 +82,11 @@ func ProgressFile(path string) ConsumerOption {
 // The group needs the attribute broadcast.progress=server, which only MetaQ supports. Without it, creating the consumer fails with
 // [ErrInvalid]. If the missing attribute is detected only later, the consumer reads nothing from that broker, and Ready returns the reason.
 func ProgressOnServer() ConsumerOption {
-	return named("ProgressOnServer", func(o *consumerOptions) { o.progressServer = true })
+	return namedOption("ProgressOnServer", func(o *consumerOptions) { o.progressServer = true })
 }
 
-// start is the configured start position of a consumer: see FromFirst, FromLast, FromTime and FromOwn.
-type start struct {
+// startPosition is the configured start position of a consumer: see FromFirst, FromLast, FromTime and FromOwn.
+type startPosition struct {
 	at   origin.From
 	time time.Time
 	own  func(ctx context.Context, q Queue) (offset int64, known bool, err error)
@@ -94,25 +94,25 @@ type start struct {
 
 // FromFirst makes a new group start at the oldest stored message.
 func FromFirst() ConsumerOption {
-	return named("FromFirst", func(o *consumerOptions) { o.start.at = origin.First })
+	return namedOption("FromFirst", func(o *consumerOptions) { o.start.at = origin.First })
 }
 
 // FromLast makes a new group start with the messages sent after the consumer was created, also in topics and queues that appear later. The
 // constructor asks the brokers for the end offsets, and waits at most as long as [WithTimeout] allows. If that fails, the time of the call
 // is compared with the broker's clock instead.
 func FromLast() ConsumerOption {
-	return named("FromLast", func(o *consumerOptions) { o.start.at = origin.Last })
+	return namedOption("FromLast", func(o *consumerOptions) { o.start.at = origin.Last })
 }
 
 // FromTime makes a new group start with the messages stored at or after t.
 func FromTime(t time.Time) ConsumerOption {
-	return named("FromTime", func(o *consumerOptions) { o.start.at, o.start.time = origin.Time, t })
+	return namedOption("FromTime", func(o *consumerOptions) { o.start.at, o.start.time = origin.Time, t })
 }
 
 // FromOwn calls progress for the start offset whenever a queue is assigned to this member. Use it if the application stores the group's
 // offsets itself, for example in its database. If progress returns known = false, the queue starts as it would without this option.
 func FromOwn(progress func(ctx context.Context, q Queue) (offset int64, known bool, err error)) ConsumerOption {
-	return named("FromOwn", func(o *consumerOptions) {
+	return namedOption("FromOwn", func(o *consumerOptions) {
 		if progress == nil {
 			o.errs = append(o.errs, invalid("FromOwn: the function is nil"))
 		}
@@ -122,13 +122,13 @@ func FromOwn(progress func(ctx context.Context, q Queue) (offset int64, known bo
 
 // Workers sets the maximum number of concurrent handler calls. Default: 20.
 func Workers(n int) ConsumerOption {
-	return named("Workers", func(o *consumerOptions) { o.workers = positive(&o.errs, "Workers", n) })
+	return namedOption("Workers", func(o *consumerOptions) { o.workers = positive(&o.errs, "Workers", n) })
 }
 
 // MaxAttempts sets how many times a message is handled, including the first time, before it becomes a dead letter. Default: the server's
 // setting for the group (17), or unlimited with [Ordered].
 func MaxAttempts(n int) ConsumerOption {
-	return named("MaxAttempts", func(o *consumerOptions) { o.attempts = positive(&o.errs, "MaxAttempts", min(n, math.MaxInt32)) })
+	return namedOption("MaxAttempts", func(o *consumerOptions) { o.attempts = positive(&o.errs, "MaxAttempts", min(n, math.MaxInt32)) })
 }
 
 // Buffer limits prefetching for each queue. Defaults: 4,096 messages, 16 MiB, and a span of 8,192 offsets from the oldest unfinished
@@ -146,13 +146,13 @@ func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 // Each queue gets an equal share, but can still fetch one message that exceeds it. When more queues are assigned, the existing buffers
 // shrink to their new shares as they are consumed.
 func BufferTotal(bytes int64) ConsumerOption {
-	return named("BufferTotal", func(o *consumerOptions) { o.total = positive(&o.errs, "BufferTotal", bytes) })
+	return namedOption("BufferTotal", func(o *consumerOptions) { o.totalBufferBytes = positive(&o.errs, "BufferTotal", bytes) })
 }
 
 // BatchSize sets the maximum number of messages that a [BatchHandler] gets, and how long a smaller batch waits to fill up. Default: 32
 // messages, no wait.
 func BatchSize(messages int, wait time.Duration) ConsumerOption {
-	return named("BatchSize", func(o *consumerOptions) {
+	return namedOption("BatchSize", func(o *consumerOptions) {
 		if wait < 0 {
 			o.errs = append(o.errs, invalid("BatchSize: %v is less than 0", wait))
 		}
@@ -162,7 +162,7 @@ func BatchSize(messages int, wait time.Duration) ConsumerOption {
 
 // BalanceBy sets how queues are divided among the members of the group. All members must use the same strategy. Default: [Average].
 func BalanceBy(b Balance) ConsumerOption {
-	return named("BalanceBy", func(o *consumerOptions) {
+	return namedOption("BalanceBy", func(o *consumerOptions) {
 		if b == nil {
 			o.errs = append(o.errs, invalid("BalanceBy: the rule is nil"))
 		}
@@ -172,36 +172,36 @@ func BalanceBy(b Balance) ConsumerOption {
 
 // BalanceByServer lets the servers assign the queues to the members.
 func BalanceByServer() ConsumerOption {
-	return named("BalanceByServer", func(o *consumerOptions) { o.byServer = true })
+	return namedOption("BalanceByServer", func(o *consumerOptions) { o.byServer = true })
 }
 
 // CommitEvery sets how often offsets are committed. Default: 5 s. Close also commits.
 func CommitEvery(d time.Duration) ConsumerOption {
-	return named("CommitEvery", func(o *consumerOptions) { o.commit = positive(&o.errs, "CommitEvery", d) })
+	return namedOption("CommitEvery", func(o *consumerOptions) { o.commitInterval = positive(&o.errs, "CommitEvery", d) })
 }
 
 // ManualCommit makes a [Puller] commit only when [Puller.Commit] is called.
 func ManualCommit() ConsumerOption {
-	return named("ManualCommit", func(o *consumerOptions) { o.manual = true })
+	return namedOption("ManualCommit", func(o *consumerOptions) { o.manualCommit = true })
 }
 
 // ReuseMemory lets a [Puller] reuse the memory of the messages from [Puller.Poll], including their bodies, once they count as consumed.
 // That happens at the next Poll, Commit or Close, or with [ManualCommit] only at Commit. The caller must copy anything that it needs for
 // longer, and call these methods from one goroutine. This saves most of the garbage collection work.
 func ReuseMemory() ConsumerOption {
-	return named("ReuseMemory", func(o *consumerOptions) { o.reuses = true })
+	return namedOption("ReuseMemory", func(o *consumerOptions) { o.reuseMemory = true })
 }
 
 // StuckAfter sets how long a handler may run before one warning with the message ID is logged. The handler is not interrupted. Default: 15
 // minutes.
 func StuckAfter(d time.Duration) ConsumerOption {
-	return named("StuckAfter", func(o *consumerOptions) { o.stuck = positive(&o.errs, "StuckAfter", d) })
+	return namedOption("StuckAfter", func(o *consumerOptions) { o.stuckAfter = positive(&o.errs, "StuckAfter", d) })
 }
 
 // Grace sets how long running handlers may continue after Close or after their queue is reassigned. Then their contexts are canceled, and
 // their messages are redelivered. Default: 30 s.
 func Grace(d time.Duration) ConsumerOption {
-	return named("Grace", func(o *consumerOptions) {
+	return namedOption("Grace", func(o *consumerOptions) {
 		if d < 0 {
 			o.errs = append(o.errs, invalid("Grace: %v is less than 0", d))
 		}
@@ -212,7 +212,7 @@ func Grace(d time.Duration) ConsumerOption {
 // Invisible sets how long a message that a [Receiver] has received is hidden from the rest of the group. The time must be enough to process
 // all messages that are received together. Default: 30 s.
 func Invisible(d time.Duration) ConsumerOption {
-	return named("Invisible", func(o *consumerOptions) {
+	return namedOption("Invisible", func(o *consumerOptions) {
 		if d < time.Millisecond {
 			o.errs = append(o.errs, invalid("Invisible: %v is less than a millisecond", d))
 		}
@@ -223,13 +223,13 @@ func Invisible(d time.Duration) ConsumerOption {
 // Renew makes a [Receiver] extend a message's [Invisible] time in the background while the application works on the message. Renewal stops
 // limit after the message was received, so that the message is redelivered if the application hangs.
 func Renew(limit time.Duration) ConsumerOption {
-	return named("Renew", func(o *consumerOptions) { o.renew = positive(&o.errs, "Renew", limit) })
+	return namedOption("Renew", func(o *consumerOptions) { o.renew = positive(&o.errs, "Renew", limit) })
 }
 
 func newConsumerOptions(opts []ConsumerOption) consumerOptions {
 	o := consumerOptions{
-		workers: 20, buffer: 4096, bufferBytes: 16 << 20, total: 256 << 20, span: 8192, batch: 32, balance: Average, commit: 5 * time.Second,
-		stuck: 15 * time.Minute, grace: 30 * time.Second, invisible: 30 * time.Second,
+		workers: 20, buffer: 4096, bufferBytes: 16 << 20, totalBufferBytes: 256 << 20, span: 8192, batch: 32, balance: Average, commitInterval: 5 * time.Second,
+		stuckAfter: 15 * time.Minute, grace: 30 * time.Second, invisible: 30 * time.Second,
 	}
 	for _, set := range opts {
 		set(&o)

@@ -20,15 +20,15 @@ var retryableCodes = []int32{
 	protocol.RespNoBuyerId, protocol.RespNotInCurrentUnit, protocol.RespGoAway, protocol.RespFlowControl, protocol.RespNotLeaderForQueue,
 }
 
-// noQueue is the response code for a queue ID that the topic does not have.
-const noQueue = protocol.RespInvalidParameter
+// respNoSuchQueue is the response code for a queue ID that the topic does not have.
+const respNoSuchQueue = protocol.RespInvalidParameter
 
 // deliver sends pc until it is stored, may not be retried, or times out. tried is the number of earlier attempts.
 //
 // All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait.
 func (p *Producer) deliver(ctx context.Context, pc *pendingSend, tried int) (Sent, error) {
 	var cause error // the error of the last attempt that ctx did not interrupt
-	for away := false; ; p.stats.retried.Add(1) {
+	for serverDown := false; ; p.stats.retried.Add(1) {
 		sent, err := p.attempt(ctx, pc)
 		if err == nil {
 			p.stats.sent.Add(pc.count)
@@ -38,18 +38,18 @@ func (p *Producer) deliver(ctx context.Context, pc *pendingSend, tried int) (Sen
 		if cause == nil || ctx.Err() == nil {
 			cause = err
 		}
-		wait, before := retryDelay(err, tried), away
-		if away = p.shouldAwaitServer(ctx, pc, err); !away {
+		wait, wasDown := retryDelay(err, tried), serverDown
+		if serverDown = p.shouldAwaitServer(ctx, pc, err); !serverDown {
 			tried++
-		} else if before { // the first retry is quick, because another broker may be available; later ones wait
+		} else if wasDown { // the first retry is quick, because another broker may be available; later ones wait
 			wait = cluster.Redial / 2
 		}
 		if !p.isRetryable(err) || tried > p.o.retries || !p.pause(ctx, wait) {
 			break
 		}
 	}
-	if over := ctx.Err(); over != nil && !errors.Is(cause, over) {
-		cause = fmt.Errorf("%w: %w", over, cause)
+	if ctxErr := ctx.Err(); ctxErr != nil && !errors.Is(cause, ctxErr) {
+		cause = fmt.Errorf("%w: %w", ctxErr, cause)
 	}
 	pc.err = p.fail(pc, cause)
 	return Sent{}, pc.err
@@ -57,13 +57,13 @@ func (p *Producer) deliver(ctx context.Context, pc *pendingSend, tried int) (Sen
 
 // fail abandons a send and builds the error for its caller.
 func (p *Producer) fail(pc *pendingSend, cause error) error {
-	if !pc.splits(cause) {
+	if !pc.shouldResendSingly(cause) {
 		p.stats.failed.Add(pc.count)
 	}
 	if p.grace.Err() != nil && !errors.Is(cause, ErrClosed) {
 		cause = fmt.Errorf("%w: %w", ErrClosed, cause)
 	}
-	if pc.maybeStored && !pc.piece {
+	if pc.maybeStored && !pc.isBodyPiece {
 		cause = fmt.Errorf("%w: %w", ErrUncertain, cause)
 	}
 	return fmt.Errorf("send to %s: %w", pc.m.Topic, cause)
@@ -79,9 +79,9 @@ func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil && p.grace.Err() == nil
 }
 
-// deliverAndStay is deliver for a call that has more to do after the send, such as a request or a transaction. It frees the send's
+// deliverAndFreeCapacity is deliver for a call that has more to do after the send, such as a request or a transaction. It frees the send's
 // in-flight capacity on return, because the call may wait for other sends. Close still waits for the call.
-func (p *Producer) deliverAndStay(ctx context.Context, pc *pendingSend) (Sent, error) {
+func (p *Producer) deliverAndFreeCapacity(ctx context.Context, pc *pendingSend) (Sent, error) {
 	defer p.gate.Stay(&pc.reservation)
 	return p.deliver(ctx, pc, 0)
 }
@@ -101,13 +101,13 @@ func (p *Producer) shouldAwaitServer(ctx context.Context, pc *pendingSend, err e
 // overdue reports whether the producer is closing and the send is older than SendLimit. This keeps Close from waiting for a distant
 // deadline.
 func (p *Producer) overdue(pc *pendingSend) bool {
-	return p.gate.IsClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.limit
+	return p.gate.IsClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.sendLimit
 }
 
 // isRetryable reports whether a message may be sent again after an error.
 func (p *Producer) isRetryable(err error) bool {
 	if e, ok := errors.AsType[*ServerError](err); ok {
-		return slices.Contains(retryableCodes, int32(e.Code)) || int32(e.Code) == noQueue
+		return slices.Contains(retryableCodes, int32(e.Code)) || int32(e.Code) == respNoSuchQueue
 	}
 	return !errors.Is(err, ErrClosed) && !errors.Is(err, ErrInvalid) && !errors.Is(err, ErrNoTopic) && p.c.ctx.Err() == nil
 }
@@ -133,7 +133,7 @@ func (p *Producer) attempt(ctx context.Context, pc *pendingSend) (Sent, error) {
 	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)
 	defer cancel()
 	pc.link = nil
-	if err := p.choose(ctx, pc, time.Now()); err != nil {
+	if err := p.chooseQueue(ctx, pc, time.Now()); err != nil {
 		return Sent{}, err
 	}
 	k, err := pc.to.SendLink(ctx)
@@ -141,8 +141,8 @@ func (p *Producer) attempt(ctx context.Context, pc *pendingSend) (Sent, error) {
 		p.recordBrokerFailure(pc)
 		return Sent{}, err
 	}
-	if pc.greet || pc.probe {
-		if err := p.c.links.Greet(ctx, k); err != nil && (pc.greet || !errors.Is(err, ErrRefused)) {
+	if pc.needsHeartbeat || pc.needsProbe {
+		if err := p.c.links.Greet(ctx, k); err != nil && (pc.needsHeartbeat || !errors.Is(err, ErrRefused)) {
 			pc.to.FailsOver(err)
 			return Sent{}, err
 		}
@@ -150,16 +150,16 @@ func (p *Producer) attempt(ctx context.Context, pc *pendingSend) (Sent, error) {
 		p.c.links.Sending(k)
 	}
 	p.merger.Flush()
-	pc.began, pc.link = time.Now(), k
-	if err := k.Ask(ctx, p.request(pc), pc.judge); err != nil {
-		return Sent{}, p.unanswered(pc, err)
+	pc.attemptStart, pc.link = time.Now(), k
+	if err := k.Ask(ctx, p.signedRequest(pc), pc.parseResult); err != nil {
+		return Sent{}, p.recordNoResponse(pc, err)
 	}
 	return pc.sent, pc.err
 }
 
-// unanswered records that a request was sent and got no response, so the message may have been stored. It returns the attempt's error.
-func (p *Producer) unanswered(pc *pendingSend, err error) error {
-	pc.probe, pc.maybeStored = true, true
+// recordNoResponse records that a request was sent and got no response, so the message may have been stored. It returns the attempt's error.
+func (p *Producer) recordNoResponse(pc *pendingSend, err error) error {
+	pc.needsProbe, pc.maybeStored = true, true
 	pc.to.FailsOver(err)
 	p.recordBrokerFailure(pc)
 	return cluster.Unanswered(err)
@@ -183,16 +183,16 @@ func (p *Producer) parseResponse(pc *pendingSend, answer *protocol.Command) (Sen
 		if cluster.Answered(err, retryableCodes...) {
 			p.recordBrokerFailure(pc)
 		}
-		if cluster.Answered(err, noQueue) {
+		if cluster.Answered(err, respNoSuchQueue) {
 			p.c.routes.MarkStale(pc.topic)
 		}
 		return Sent{}, err
 	}
 	pc.to.RecordSuccess()
 	if p.o.fastest {
-		pc.to.RecordLatency(time.Since(pc.began))
+		pc.to.RecordLatency(time.Since(pc.attemptStart))
 	}
-	if pc.crowded {
+	if pc.mergeable {
 		p.merger.Learn(pc.target(), protocol.MergeLimit(&answer.Ext))
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
@@ -219,13 +219,13 @@ func (p *Producer) parseResponse(pc *pendingSend, answer *protocol.Command) (Sen
 // goroutine. If the send has a fixed queue, it waits in that broker's ordered sequence instead.
 func (p *Producer) start(ctx context.Context, pc *pendingSend) {
 	pc.ctx = ctx
-	anywhere := p.o.pick == nil && pc.m.OrderKey == ""
-	if anywhere && p.merge(pc, "") { // before a queue is chosen: joining a batch must not advance the round-robin index
+	anyQueue := p.o.pick == nil && pc.m.OrderKey == ""
+	if anyQueue && p.merge(pc, "") { // before a queue is chosen: joining a batch must not advance the round-robin index
 		return
 	}
-	err := p.choose(ctx, pc, pc.began)
+	err := p.chooseQueue(ctx, pc, pc.attemptStart)
 	if err != nil && ctx.Err() == nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, pc, err) {
-		if anywhere {
+		if anyQueue {
 			go p.deliverRemaining(ctx, pc, 0)
 			return
 		}
@@ -236,24 +236,24 @@ func (p *Producer) start(ctx context.Context, pc *pendingSend) {
 		return
 	}
 	switch pc.link = pc.to.SendConn(); {
-	case pc.link == nil && anywhere:
+	case pc.link == nil && anyQueue:
 		go p.deliverRemaining(ctx, pc, 0)
 	case pc.link == nil || !p.merge(pc, pc.to.Name):
 		p.merger.Flush()
-		p.transmit(pc, pc.answer)
+		p.transmit(pc, pc.onResponse)
 	}
 }
 
 // awaitRoute retries choosing a queue while no name server responds. It blocks the caller to preserve the order of sends, because a send
 // cannot join an ordered sequence before its queue is known.
 func (p *Producer) awaitRoute(ctx context.Context, pc *pendingSend, err error) error {
-	ctx, cancel := p.limited(ctx)
+	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	for err != nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, pc, err) && p.pause(ctx, cluster.Redial/2) {
-		err = p.choose(ctx, pc, time.Now())
+		err = p.chooseQueue(ctx, pc, time.Now())
 	}
-	if over := ctx.Err(); err != nil && over != nil && !errors.Is(err, over) {
-		return fmt.Errorf("%w: %w", over, err)
+	if ctxErr := ctx.Err(); err != nil && ctxErr != nil && !errors.Is(err, ctxErr) {
+		return fmt.Errorf("%w: %w", ctxErr, err)
 	}
 	return err
 }
@@ -261,14 +261,14 @@ func (p *Producer) awaitRoute(ctx context.Context, pc *pendingSend, err error) e
 // outcome converts the response or error of the first attempt into a result.
 func (pc *pendingSend) outcome(answer *protocol.Command, err error) (Sent, error) {
 	if err != nil {
-		return Sent{}, pc.p.unanswered(pc, err)
+		return Sent{}, pc.p.recordNoResponse(pc, err)
 	}
 	return pc.p.parseResponse(pc, answer)
 }
 
 // answered handles the response to an asynchronous attempt.
 func (pc *pendingSend) answered(answer *protocol.Command, err error) {
-	defer pc.sequence.answered()
+	defer pc.sequence.endRequest()
 	sent, err := pc.outcome(answer, err)
 	if err != nil {
 		pc.p.retry(pc, err)
@@ -285,7 +285,7 @@ func (p *Producer) retry(pc *pendingSend, err error) {
 			go p.deliverRemaining(pc.ctx, pc, 1)
 			return
 		}
-		if pc.sequence.repeat(pc, err) {
+		if pc.sequence.queueRetry(pc, err) {
 			return
 		}
 	}
@@ -294,7 +294,7 @@ func (p *Producer) retry(pc *pendingSend, err error) {
 
 // deliverRemaining makes the remaining attempts of an asynchronous send.
 func (p *Producer) deliverRemaining(ctx context.Context, pc *pendingSend, tried int) {
-	ctx, cancel := p.limited(ctx)
+	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	sent, err := p.deliver(ctx, pc, tried)
 	p.finish(pc, sent, err)

@@ -33,8 +33,8 @@ func (d *Delivery) fill(r *message.Record) {
 	d.born, d.stored, d.retried = r.BornTime, r.StoreTime, r.ReconsumeTimes
 }
 
-// open restores the original Body by fetching and decompressing it as needed.
-func (d *Delivery) open(ctx context.Context, c *Client) error {
+// restoreBody restores the original Body by fetching and decompressing it as needed.
+func (d *Delivery) restoreBody(ctx context.Context, c *Client) error {
 	if d.raw != nil || largebody.Plain(d.sysFlag, d.props) {
 		return nil
 	}
@@ -45,19 +45,19 @@ func (d *Delivery) open(ctx context.Context, c *Client) error {
 	return err
 }
 
-// panicked is the error for a handler's panic.
-type panicked struct {
+// panicError is the error for a handler's panic.
+type panicError struct {
 	value any
 	stack []byte
 }
 
-func (p *panicked) Error() string { return fmt.Sprintf("panic: %v\n%s", p.value, p.stack) }
+func (p *panicError) Error() string { return fmt.Sprintf("panic: %v\n%s", p.value, p.stack) }
 
-// guarded calls fn, and returns a panic in fn as an error.
-func guarded(fn func() error) (err error) {
+// callRecovering calls fn, and returns a panic in fn as an error.
+func callRecovering(fn func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
-			err = &panicked{v, debug.Stack()}
+			err = &panicError{v, debug.Stack()}
 		}
 	}()
 	return fn()

@@ -78,11 +78,11 @@ func (e *ServerError) Is(target error) bool {
 	if target == ErrTooLarge { // no response code means "too large", so check the remark
 		return e.Code == protocol.RespMessageIllegal && (strings.Contains(e.Remark, "bytes") || strings.Contains(e.Remark, "length"))
 	}
-	return target == ErrRefused || target == cluster.Code(e.Code) || errors.Is(e.cause(), target) || errors.Is(e.detail, target)
+	return target == ErrRefused || target == cluster.Code(e.Code) || errors.Is(e.sentinel(), target) || errors.Is(e.detail, target)
 }
 
-// cause returns the sentinel error that corresponds to the response code.
-func (e *ServerError) cause() error {
+// sentinel returns the sentinel error that corresponds to the response code.
+func (e *ServerError) sentinel() error {
 	switch e.Code {
 	case protocol.RespTopicNotExist:
 		return ErrNoTopic

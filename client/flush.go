@@ -25,11 +25,11 @@ func (p *Producer) Flush(ctx context.Context) error {
 	}
 	var errs []error
 	for _, b := range p.c.routes.All() {
-		if k := b.Conn(); k != nil && p.oneWay.Load() {
+		if k := b.Conn(); k != nil && p.usedOneWay.Load() {
 			errs = append(errs, p.c.links.Ping(ctx, k))
 		}
 	}
-	if err := p.unheard.Swap(nil); err != nil {
+	if err := p.unreportedErr.Swap(nil); err != nil {
 		errs = append(errs, *err)
 	}
 	return errors.Join(errs...)

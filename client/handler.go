@@ -52,7 +52,7 @@ func (e BatchError) Error() string { return fmt.Sprintf("%d messages of a batch 
 
 // results calls h and returns the result for each message.
 func (h BatchHandler) results(ctx context.Context, ds []*Delivery) []error {
-	err := guarded(func() error { return h(ctx, slices.Clone(ds)) })
+	err := callRecovering(func() error { return h(ctx, slices.Clone(ds)) })
 	if some, ok := err.(BatchError); ok { //nolint:errorlint // an error that wraps a BatchError may concern the whole batch
 		results, found := make([]error, len(ds)), 0
 		for i, d := range ds {

@@ -8,8 +8,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// groups returns the client's producer and consumer groups, as the content of a heartbeat.
-func (c *Client) groups() *protocol.HeartbeatData {
+// heartbeatData returns the client's producer and consumer groups, as the content of a heartbeat.
+func (c *Client) heartbeatData() *protocol.HeartbeatData {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	data := &protocol.HeartbeatData{ClientID: c.id, ConsumerDataSet: []protocol.ConsumerData{}, ProducerDataSet: []protocol.ProducerData{}}
@@ -17,7 +17,7 @@ func (c *Client) groups() *protocol.HeartbeatData {
 		data.ProducerDataSet = append(data.ProducerDataSet, protocol.ProducerData{GroupName: group})
 	}
 	for _, m := range c.members {
-		data.ConsumerDataSet = append(data.ConsumerDataSet, m.describe())
+		data.ConsumerDataSet = append(data.ConsumerDataSet, m.heartbeatEntry())
 	}
 	slices.SortFunc(data.ProducerDataSet, func(a, b protocol.ProducerData) int { return cmp.Compare(a.GroupName, b.GroupName) })
 	return data
@@ -31,9 +31,9 @@ func (c *Client) handleServerRequest(conn *remoting.Client, cmd *protocol.Comman
 	case protocol.ReqCheckTransactionState:
 		c.checkTransaction(conn, cmd)
 	case protocol.ReqPushReplyMessageToClient:
-		return c.replied(cmd)
+		return c.handleReply(cmd)
 	case protocol.ReqResetConsumerClientOffset:
-		c.offsetsReset(cmd)
+		c.handleOffsetReset(cmd)
 	case protocol.ReqGetConsumerStatusFromClient, protocol.ReqGetConsumerRunningInfo, protocol.ReqConsumeMessageDirectly:
 		return c.handleInspection(conn, cmd)
 	default:

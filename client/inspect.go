@@ -25,7 +25,7 @@ func (c *Client) handleInspection(conn *remoting.Client, cmd *protocol.Command) 
 	switch cmd.Code {
 	case protocol.ReqGetConsumerStatusFromClient:
 		status := protocol.GetConsumerStatusBody{MessageQueueTable: map[protocol.MessageQueue]int64{}}
-		for _, l := range m.all() {
+		for _, l := range m.allAssigned() {
 			status.MessageQueueTable[l.location.Key] = l.fetched.State().Position
 		}
 		reply.Body = protocol.AppendJSON(nil, &status)
@@ -46,7 +46,7 @@ func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 		"PROP_NAMESERVER_ADDR": m.c.routes.Servers()[0], "PROP_CLIENT_VERSION": "metaq", "PROP_CONSUMER_START_TIMESTAMP": strconv.FormatInt(m.joined.UnixMilli(), 10),
 	}}
 	table := map[protocol.MessageQueue]queueInfo{}
-	for _, l := range m.all() {
+	for _, l := range m.allAssigned() {
 		s := l.fetched.State()
 		q := queueInfo{
 			CachedMsgCount: s.Messages, CachedMsgSizeInMiB: s.Bytes >> 20, CommitOffset: l.committed.Load(), Locked: l.lock.Held(time.Now()), Dropped: l.fetched.Stopped(),
@@ -57,7 +57,7 @@ func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 		table[l.location.Key] = q
 	}
 	info.MqTable = protocol.AppendJSON(nil, table)
-	subs := m.describe().SubscriptionDataSet
+	subs := m.heartbeatEntry().SubscriptionDataSet
 	info.SubscriptionSet = protocol.AppendJSON(nil, subs)
 	info.StatusTable, info.MqPopTable = protocol.Raw("{}"), protocol.Raw("{}")
 	if stack {
@@ -106,13 +106,13 @@ func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
 	m.running.Go(func() {
 		start := time.Now()
 		result := protocol.ConsumeMessageDirectlyResult{AutoCommit: true, Order: m.o.ordered, ConsumeResult: "CR_SUCCESS"}
-		err := d.open(m.ctx, m.c)
+		err := d.restoreBody(m.ctx, m.c)
 		if err == nil {
-			m.tag.Run(func() { err = k.observed(m.ctx, d) })
+			m.tag.Run(func() { err = k.callHandler(m.ctx, d) })
 		}
 		if err != nil {
 			result.ConsumeResult, result.Remark = "CR_LATER", err.Error()
-			if _, ok := err.(*panicked); ok { //nolint:errorlint // only a panic that this package has recovered counts
+			if _, ok := err.(*panicError); ok { //nolint:errorlint // only a panic that this package has recovered counts
 				result.ConsumeResult = "CR_THROW_EXCEPTION"
 			}
 		}

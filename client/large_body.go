@@ -18,8 +18,8 @@ import (
 // TopicBodies is the topic that stores oversized message bodies, split into pieces. See [LargeBodies].
 const TopicBodies = "METAQ_BODIES"
 
-// propertyApart is the property that marks a message whose body is stored separately. Its value is the size of the stored body.
-const propertyApart = largebody.Property
+// propertyExternalBody is the property that marks a message whose body is stored separately. Its value is the size of the stored body.
+const propertyExternalBody = largebody.Property
 
 // BodyStore stores large bodies outside the servers. See [WithBodyStore], and package client/bodies for folders and S3. The client never
 // deletes bodies; the store's operator should delete them after the servers' retention time.
@@ -33,15 +33,15 @@ type BodyStore interface {
 // ErrNoBody means that a message's body is damaged, or missing from external storage. The message becomes a dead letter.
 var ErrNoBody error = largebody.ErrLost
 
-// piecesAtOnce limits the pieces of a body that are in flight, so that each arrives before its timeout even on a slow link.
-const piecesAtOnce = 4
+// maxPiecesInFlight limits the pieces of a body that are in flight, so that each arrives before its timeout even on a slow link.
+const maxPiecesInFlight = 4
 
-// learnFrom is the body size from which each broker is asked, once, for its size limit.
-const learnFrom = 256 << 10
+// sizeLimitQueryThreshold is the body size from which each broker is asked, once, for its size limit.
+const sizeLimitQueryThreshold = 256 << 10
 
 // fitBody checks the body against the servers' size limit, and stores an oversized body separately if LargeBodies is set.
 func (p *Producer) fitBody(ctx context.Context, pc *pendingSend) error {
-	if len(pc.body)+len(pc.props) < learnFrom && (p.o.apartAt == 0 || len(pc.body) < p.o.apartAt) {
+	if len(pc.body)+len(pc.props) < sizeLimitQueryThreshold && (p.o.externalBodyThreshold == 0 || len(pc.body) < p.o.externalBodyThreshold) {
 		return nil
 	}
 	limit, err := p.c.routes.MaxBodySize(ctx, pc.topic)
@@ -55,24 +55,24 @@ func (p *Producer) fitBody(ctx context.Context, pc *pendingSend) error {
 		limit -= len(pc.props)
 	}
 	limit = min(limit, compress.MaxSize)
-	if p.o.apartAt > 0 {
-		limit = min(limit, p.o.apartAt-1)
+	if p.o.externalBodyThreshold > 0 {
+		limit = min(limit, p.o.externalBodyThreshold-1)
 	}
 	if len(pc.body) <= limit {
 		return nil
 	}
-	if !p.o.large {
+	if !p.o.largeBodies {
 		return tooLarge("Message.Body: %d bytes are more than the %d that the servers take (setting maxMessageSize there); the option LargeBodies sends them all the same",
 			len(pc.body), limit)
 	}
 	if len(pc.body) > compress.MaxSize {
 		return tooLarge("Message.Body: %d bytes are more than the %d that can be kept apart", len(pc.body), compress.MaxSize)
 	}
-	return p.putApart(ctx, pc)
+	return p.storeBodySeparately(ctx, pc)
 }
 
-// putApart stores the body separately and replaces it in the message with a reference.
-func (p *Producer) putApart(ctx context.Context, pc *pendingSend) error {
+// storeBodySeparately stores the body separately and replaces it in the message with a reference.
+func (p *Producer) storeBodySeparately(ctx context.Context, pc *pendingSend) error {
 	if pc.sysFlag == 0 { // the body may still be uncompressed, as in a batch
 		var err error
 		if pc.body, pc.sysFlag, err = compress.Pack(pc.body, compressions[p.o.compression]); err != nil {
@@ -93,7 +93,7 @@ func (p *Producer) putApart(ctx context.Context, pc *pendingSend) error {
 		return fmt.Errorf("tell where a body is: %w", err)
 	}
 	pc.sysFlag = 0
-	pc.set(propertyApart, strconv.Itoa(a.Size))
+	pc.setProperty(propertyExternalBody, strconv.Itoa(a.Size))
 	return nil
 }
 
@@ -101,20 +101,20 @@ func (p *Producer) putApart(ctx context.Context, pc *pendingSend) error {
 func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]largebody.Piece, error) {
 	n := (len(body) + largebody.PieceSize - 1) / largebody.PieceSize
 	pieces := make([]largebody.Piece, n)
-	errs, free := make(chan error, n), make(chan struct{}, piecesAtOnce)
+	errs, free := make(chan error, n), make(chan struct{}, maxPiecesInFlight)
 	i := 0
 	for part := range slices.Chunk(body, largebody.PieceSize) {
 		at := &pieces[i]
 		i++
 		pc := p.newPendingSend(&Message{Topic: TopicBodies, Keys: []string{id}, Body: part})
-		pc.piece = true
+		pc.isBodyPiece = true
 		pc.notify = func(s Sent, err error) {
 			*at = largebody.Piece{Broker: s.Queue.Broker, Queue: int32(s.Queue.ID), Offset: s.Offset}
 			errs <- err
 			<-free
 		}
 		free <- struct{}{} // cannot block forever, because every started send completes
-		if err := p.enter(ctx, pc); err != nil {
+		if err := p.reserveCapacity(ctx, pc); err != nil {
 			errs <- err
 			<-free
 			continue

@@ -18,30 +18,30 @@ func (p *Producer) collect(ctx context.Context, pc *pendingSend) {
 			p.start(ctx, pc) // start looks up the route again, or fails with a precise error
 			return
 		}
-		pc.at = p.fixed(pc.m, r, byID)
+		pc.fixedQueue = p.fixedQueueOf(pc.m, r, byID)
 	}
-	p.linger.Add(linger.Key{Topic: pc.topic, Queue: pc.at}, pc, int(pc.size()), pc.reservation.Cohort)
+	p.linger.Add(linger.Key{Topic: pc.topic, Queue: pc.fixedQueue}, pc, int(pc.size()), pc.reservation.Cohort)
 }
 
 // sendCollected sends the messages that were collected for one batch.
 func (p *Producer) sendCollected(parts []*pendingSend) {
 	pc := parts[0]
-	pc.began = time.Now()
+	pc.attemptStart = time.Now()
 	if len(parts) > 1 {
 		pc = p.newBatch(parts)
 	}
 	p.start(context.Background(), pc) // the batch may have several callers, so none of their contexts applies
 }
 
-// splits reports whether a failed batch should be resent message by message, because the error concerns one message or the total size and
+// shouldResendSingly reports whether a failed batch should be resent message by message, because the error concerns one message or the total size and
 // must not fail the others.
-func (pc *pendingSend) splits(err error) bool {
+func (pc *pendingSend) shouldResendSingly(err error) bool {
 	return err != nil && pc.batch && pc.parts[0].detached() && !pc.maybeStored && cluster.Answered(err, protocol.RespMessageIllegal)
 }
 
 // finishParts reports the result of a batch to the senders of its messages.
 func (p *Producer) finishParts(batch *pendingSend) {
-	if batch.splits(batch.err) {
+	if batch.shouldResendSingly(batch.err) {
 		for i, pc := range batch.parts {
 			pc.ctx, pc.sequence, pc.number = batch.ctx, batch.sequence, batch.number+int64(i)
 		}
@@ -49,7 +49,7 @@ func (p *Producer) finishParts(batch *pendingSend) {
 		return
 	}
 	if batch.err == nil {
-		batch.spread()
+		batch.setPartResults()
 	}
 	sends := make([]*inflight.Send, len(batch.parts))
 	for i, pc := range batch.parts {

@@ -7,16 +7,16 @@ import (
 	"github.com/metaqio/metaq/client/internal/group"
 )
 
-// keepLocks renews the locks of all queues until the member has left and no handler runs. A queue whose lock is lost is given up: its
+// renewLocks renews the locks of all queues until the member has left and no handler runs. A queue whose lock is lost is given up: its
 // handler's context is canceled, and the next rebalance starts it again.
-func (m *member) keepLocks() {
+func (m *member) renewLocks() {
 	tick := time.NewTicker(group.LockRenew)
 	defer tick.Stop()
 	for {
 		select {
 		case <-m.c.ctx.Done():
 			return
-		case <-m.over:
+		case <-m.released:
 			return
 		case <-tick.C:
 		}
@@ -24,7 +24,7 @@ func (m *member) keepLocks() {
 		assignedQueues := m.retainedQueues()
 		m.c.mu.Unlock()
 		byBroker := map[*cluster.Broker][]*assignedQueue{}
-		for _, l := range append(assignedQueues, m.all()...) {
+		for _, l := range append(assignedQueues, m.allAssigned()...) {
 			byBroker[l.location.Broker] = append(byBroker[l.location.Broker], l)
 		}
 		for b, assignedQueues := range byBroker {
@@ -37,7 +37,7 @@ func (m *member) keepLocks() {
 			}
 			for _, l := range assignedQueues {
 				if !l.Owns() {
-					m.lose(l)
+					m.handleLostLock(l)
 				}
 				l.fetched.Pull() // fetching stops while the lock is unconfirmed, so resume it
 			}
@@ -45,8 +45,8 @@ func (m *member) keepLocks() {
 	}
 }
 
-// lose gives up an ordered queue whose lock has been lost, and cancels its handler's context.
-func (m *member) lose(l *assignedQueue) {
+// handleLostLock gives up an ordered queue whose lock has been lost, and cancels its handler's context.
+func (m *member) handleLostLock(l *assignedQueue) {
 	m.mu.Lock()
 	mine := m.assignedQueues[l.location.Key] == l
 	if mine {
@@ -54,7 +54,7 @@ func (m *member) lose(l *assignedQueue) {
 		delete(m.assignedQueues, l.location.Key)
 	}
 	m.mu.Unlock()
-	l.end()
+	l.stopAndCancel()
 	if mine {
 		m.c.o.log.Warn("the lock of an ordered queue is lost; what is in hand may come again", "queue", l.queue)
 		m.releaseRetained(l)

@@ -23,14 +23,14 @@ import (
 
 // member is this client's membership in a consumer group: its subscriptions and its assigned queues.
 type member struct {
-	c     *Client
-	o     consumerOptions
-	group string // the group name, including the namespace
-	owner interface{ Close() error }
-	sink  sink
-	kind  protocol.ConsumeType
-	find  func(context.Context) error           // finds what to consume: rebalance, or a Receiver's broker lookup
-	subs  map[string]*protocol.SubscriptionData // keyed by topic name, including the namespace
+	c        *Client
+	o        consumerOptions
+	group    string // the group name, including the namespace
+	owner    interface{ Close() error }
+	sink     sink
+	kind     protocol.ConsumeType
+	discover func(context.Context) error           // finds what to consume: rebalance, or a Receiver's broker lookup
+	subs     map[string]*protocol.SubscriptionData // keyed by topic name, including the namespace
 
 	remote   *group.Member // sends the member's requests to the brokers
 	progress *progress.Store
@@ -38,31 +38,31 @@ type member struct {
 	retries  *retry.Sender
 	fetcher  *fetch.Fetcher[Delivery]
 
-	ctx     context.Context //nolint:containedctx // canceled when the member starts to leave the group
-	cancel  context.CancelFunc
-	grace   context.Context //nolint:containedctx // canceled when the deadline of Shutdown has passed, or the member has left
-	abort   context.CancelFunc
-	running sync.WaitGroup
-	wake    chan struct{} // signals that a rebalance is needed
-	jumped  chan struct{} // signals that a seek or reset has moved a queue's offset, which must be committed
-	vetted  sync.Map      // *cluster.Broker to bool: whether the broker stores progress for each broadcast member
-	stopped atomic.Bool   // Close was called, so no new handler starts
-	tag     stacktag.Tag  // marks the goroutines that call the application, so that Close can detect a call from a handler
-	stats   consumerStats
-	joined  time.Time
-	leaving sync.Once
-	left    error // the result of leaving the group, which every Close returns
-	alone   bool  // the group had no other member at the last check; used only by the rebalancing goroutine
-	waited  bool  // this rebalance has already waited for the queues' previous owners; used only by the rebalancing goroutine
+	ctx               context.Context //nolint:containedctx // canceled when the member starts to leave the group
+	cancel            context.CancelFunc
+	grace             context.Context //nolint:containedctx // canceled when the deadline of Shutdown has passed, or the member has left
+	abort             context.CancelFunc
+	running           sync.WaitGroup
+	rebalanceNeeded   chan struct{} // signals that a rebalance is needed
+	offsetMoved       chan struct{} // signals that a seek or reset has moved a queue's offset, which must be committed
+	progressSupport   sync.Map      // *cluster.Broker to bool: whether the broker stores progress for each broadcast member
+	stopped           atomic.Bool   // Close was called, so no new handler starts
+	tag               stacktag.Tag  // marks the goroutines that call the application, so that Close can detect a call from a handler
+	stats             consumerStats
+	joined            time.Time
+	leaveOnce         sync.Once
+	leaveErr          error // the result of leaving the group, which every Close returns
+	alone             bool  // the group had no other member at the last check; used only by the rebalancing goroutine
+	waitedForHandover bool  // this rebalance has already waited for the queues' previous owners; used only by the rebalancing goroutine
 
-	over         chan struct{} // closed when the member has left and retains no queue for a running handler
+	released     chan struct{} // closed when the member has left and retains no queue for a running handler
 	leavePending bool          // guarded by the client's mu: leave the group when no queue is retained any more
 
 	mu             sync.Mutex
 	assignedQueues map[protocol.MessageQueue]*assignedQueue // nil when the member has left
-	parting        map[protocol.MessageQueue]*assignedQueue // revoked queues whose final commit is pending
+	revokedQueues  map[protocol.MessageQueue]*assignedQueue // revoked queues whose final commit is pending
 	assigned       chan struct{}                            // closed after the first successful rebalance
-	problem        error                                    // the error of the last rebalance, or nil
+	rebalanceErr   error                                    // the error of the last rebalance, or nil
 }
 
 // sink receives the pulled batches of a member.
@@ -80,9 +80,9 @@ func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []Consum
 		return nil, invalid("group: %w", err)
 	}
 	m := &member{
-		c: c, o: o, kind: kind, group: c.o.ns.Wrap(name), subs: map[string]*protocol.SubscriptionData{}, wake: make(chan struct{}, 1),
-		assignedQueues: map[protocol.MessageQueue]*assignedQueue{}, assigned: make(chan struct{}), over: make(chan struct{}), joined: time.Now(),
-		parting: map[protocol.MessageQueue]*assignedQueue{}, jumped: make(chan struct{}, 1), tag: stacktag.New(),
+		c: c, o: o, kind: kind, group: c.o.ns.Wrap(name), subs: map[string]*protocol.SubscriptionData{}, rebalanceNeeded: make(chan struct{}, 1),
+		assignedQueues: map[protocol.MessageQueue]*assignedQueue{}, assigned: make(chan struct{}), released: make(chan struct{}), joined: time.Now(),
+		revokedQueues: map[protocol.MessageQueue]*assignedQueue{}, offsetMoved: make(chan struct{}, 1), tag: stacktag.New(),
 	}
 	now := time.Now().UnixMilli()
 	for _, s := range o.subs {
@@ -108,7 +108,7 @@ func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []Consum
 	if err := m.checkServerProgress(); err != nil {
 		return nil, err
 	}
-	m.find = m.rebalance
+	m.discover = m.rebalance
 	m.ctx, m.cancel = context.WithCancel(context.WithoutCancel(c.ctx))
 	return m, nil
 }
@@ -126,11 +126,11 @@ func (m *member) assemble() (err error) {
 	m.origin = origin.New(m.remote, origin.Options{Progress: m.progress, From: o.start.at, At: o.start.time, Broadcast: o.broadcast, Joined: m.joined})
 	m.retries = &retry.Sender{Member: m.remote, MaxAttempts: o.attempts, Ordered: o.ordered, Broadcast: o.broadcast}
 	m.fetcher = &fetch.Fetcher[Delivery]{
-		Member: m.remote, Offset: func(d *Delivery) int64 { return d.Offset }, Messages: o.buffer, Bytes: o.bufferBytes, Span: o.span, Total: o.total,
-		SendsSubscription: m.kind == protocol.ConsumeActively, Commits: o.progressServer && o.broadcast, Reuses: o.reuses,
+		Member: m.remote, Offset: func(d *Delivery) int64 { return d.Offset }, Messages: o.buffer, Bytes: o.bufferBytes, Span: o.span, Total: o.totalBufferBytes,
+		SendsSubscription: m.kind == protocol.ConsumeActively, Commits: o.progressServer && o.broadcast, Reuses: o.reuseMemory,
 	}
-	if o.reuses {
-		m.c.reuses.Store(true)
+	if o.reuseMemory {
+		m.c.poolsResponses.Store(true)
 	}
 	return nil
 }
@@ -146,14 +146,14 @@ func (m *member) subscribeRetries() {
 // join registers m and starts rebalancing. It first waits for the queues' end offsets to be recorded where needed (FromLast), so that the
 // member misses no message that is sent after join returns.
 func (m *member) join() error {
-	marked := make(chan struct{})
+	offsetsRecorded := make(chan struct{})
 	err := m.register(func() {
 		m.origin.RecordEndOffsets(m.ctx, maps.Keys(m.subs))
-		close(marked)
+		close(offsetsRecorded)
 		m.run()
 	})
 	if err == nil {
-		<-marked
+		<-offsetsRecorded
 	}
 	return err
 }
@@ -174,13 +174,13 @@ func (m *member) register(life func()) error {
 	c.links.GroupsChanged()
 	m.running.Go(func() { m.tag.Run(life) })
 	if m.o.ordered && m.kind == protocol.ConsumePassively {
-		c.running.Go(m.keepLocks)
+		c.running.Go(m.renewLocks)
 	}
 	return nil
 }
 
-// describe returns m's entry in a heartbeat.
-func (m *member) describe() protocol.ConsumerData {
+// heartbeatEntry returns m's entry in a heartbeat.
+func (m *member) heartbeatEntry() protocol.ConsumerData {
 	d := protocol.ConsumerData{
 		GroupName: m.group, ConsumeType: m.kind, MessageModel: m.o.model(), ConsumeFromWhere: protocol.FromLastOffset,
 		SubscriptionDataSet: []protocol.SubscriptionData{},
@@ -194,18 +194,18 @@ func (m *member) describe() protocol.ConsumerData {
 
 // The regular rebalance interval, and the first and longest delays before an incomplete rebalance is retried.
 const (
-	shareEvery = 20 * time.Second
-	shareSoon  = 100 * time.Millisecond
-	shareLater = 2 * time.Second
+	rebalanceInterval = 20 * time.Second
+	minRebalanceRetry = 100 * time.Millisecond
+	maxRebalanceRetry = 2 * time.Second
 )
 
 // run rebalances and commits periodically until the member leaves.
 func (m *member) run() {
-	commit := time.NewTicker(m.o.commit)
+	commit := time.NewTicker(m.o.commitInterval)
 	defer commit.Stop()
-	share := time.NewTimer(0)
-	defer share.Stop()
-	again := shareSoon
+	rebalanceTimer := time.NewTimer(0)
+	defer rebalanceTimer.Stop()
+	retryAfter := minRebalanceRetry
 	for {
 		select {
 		case <-m.ctx.Done():
@@ -213,21 +213,21 @@ func (m *member) run() {
 		case <-commit.C:
 			m.checkQueues()
 			continue
-		case <-m.jumped:
+		case <-m.offsetMoved:
 			m.checkQueues()
 			continue
-		case <-m.wake:
-		case <-share.C:
+		case <-m.rebalanceNeeded:
+		case <-rebalanceTimer.C:
 		}
-		err := m.find(m.ctx)
+		err := m.discover(m.ctx)
 		m.mu.Lock()
-		newlyDenied := errors.Is(err, ErrDenied) && !errors.Is(m.problem, ErrDenied)
-		m.problem = err
+		newlyDenied := errors.Is(err, ErrDenied) && !errors.Is(m.rebalanceErr, ErrDenied)
+		m.rebalanceErr = err
 		m.mu.Unlock()
 		if err == nil {
-			m.found()
-			again = shareSoon
-			share.Reset(shareEvery)
+			m.markReady()
+			retryAfter = minRebalanceRetry
+			rebalanceTimer.Reset(rebalanceInterval)
 			continue
 		}
 		if newlyDenied {
@@ -236,13 +236,13 @@ func (m *member) run() {
 			m.c.o.log.Debug("queues are not all shared yet", "group", m.c.o.ns.Unwrap(m.group), "error", err)
 		}
 		m.c.routes.RepeatDenied()
-		share.Reset(again)
-		again = min(2*again, shareLater)
+		rebalanceTimer.Reset(retryAfter)
+		retryAfter = min(2*retryAfter, maxRebalanceRetry)
 	}
 }
 
-// found marks the member as ready, which wakes the callers of ready.
-func (m *member) found() {
+// markReady marks the member as ready, which wakes the callers of ready.
+func (m *member) markReady() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !isClosed(m.assigned) {
@@ -253,11 +253,11 @@ func (m *member) found() {
 // checkQueues warns about stuck handlers, and commits the offsets unless ManualCommit is set.
 func (m *member) checkQueues() {
 	if m.kind == protocol.ConsumePassively {
-		for _, l := range m.all() {
-			l.watch(time.Now())
+		for _, l := range m.allAssigned() {
+			l.warnIfStuck(time.Now())
 		}
 	}
-	if !m.o.manual {
+	if !m.o.manualCommit {
 		m.commit(m.ctx)
 	}
 }
@@ -272,7 +272,7 @@ func isClosed(ch chan struct{}) bool {
 }
 
 // requestRebalance wakes the member's goroutine to rebalance, without waiting for the result.
-func (m *member) requestRebalance() { signal(m.wake) }
+func (m *member) requestRebalance() { signal(m.rebalanceNeeded) }
 
 // signal wakes the current or next receiver of a channel of capacity one, without blocking.
 func signal(ch chan<- struct{}) {
@@ -295,8 +295,8 @@ func (m *member) ready(ctx context.Context) error {
 	case <-ctx.Done():
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		if m.problem != nil {
-			return fmt.Errorf("group %s has no queues yet: %w: %w", m.c.o.ns.Unwrap(m.group), ctx.Err(), m.problem)
+		if m.rebalanceErr != nil {
+			return fmt.Errorf("group %s has no queues yet: %w: %w", m.c.o.ns.Unwrap(m.group), ctx.Err(), m.rebalanceErr)
 		}
 		return fmt.Errorf("group %s has no queues yet: %w", m.c.o.ns.Unwrap(m.group), ctx.Err())
 	}
@@ -350,12 +350,12 @@ func (m *member) leave() error {
 	if m.c.members[m.group] == m {
 		delete(m.c.members, m.group)
 	}
-	m.c.past.addMember(m)
+	m.c.closedStats.addMember(m)
 	m.leavePending = len(m.retainedQueues()) > 0 // stay in the group, or others would take a queue whose handler still runs
 	late := m.leavePending
 	m.c.mu.Unlock()
 	if !late {
-		close(m.over)
+		close(m.released)
 		m.unregister()
 	}
 	m.c.links.GroupsChanged()

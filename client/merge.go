@@ -24,10 +24,10 @@ func (pc *pendingSend) target() merge.Target {
 	return merge.Target{Topic: pc.topic, Broker: pc.to.Name}
 }
 
-// join tries to add a message to a waiting batch without allocating a pendingSend, and reports whether it did. It fails if the send would
+// tryJoinBatch tries to add a message to a waiting batch without allocating a pendingSend, and reports whether it did. It fails if the send would
 // have to wait, or if the message needs compression, a queue selector, tracing or observers.
-func (p *Producer) join(ctx context.Context, m *Message, done func(Sent, error)) bool {
-	if !p.merger.Busy() || m == nil || len(m.Body) >= p.joinBelow || m.checkContent() != nil { // the batch's topic is already validated
+func (p *Producer) tryJoinBatch(ctx context.Context, m *Message, done func(Sent, error)) bool {
+	if !p.merger.Busy() || m == nil || len(m.Body) >= p.joinSizeLimit || m.checkContent() != nil { // the batch's topic is already validated
 		return false
 	}
 	var properties [256]byte
@@ -38,7 +38,7 @@ func (p *Producer) join(ctx context.Context, m *Message, done func(Sent, error))
 		if r == nil || len(r.Write) == 0 {
 			return false
 		}
-		at = p.fixed(m, r, false)
+		at = p.fixedQueueOf(m, r, false)
 		key.Broker, msg.Queue = r.Write[at-1].Name, r.Write[at-1].ID
 	}
 	return p.gate.EnterIf(int64(msg.Size()+len(key.Topic)), func(c *inflight.Cohort) bool {
@@ -46,27 +46,27 @@ func (p *Producer) join(ctx context.Context, m *Message, done func(Sent, error))
 	})
 }
 
-// joinLimit returns the body size from which a message needs its own pendingSend.
-func (p *Producer) joinLimit() int {
+// joinBatchLimit returns the body size from which a message needs its own pendingSend.
+func (p *Producer) joinBatchLimit() int {
 	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 {
 		return 0
 	}
-	if p.o.apartAt > 0 {
-		return min(merge.MaxMessageBytes, p.o.compressAt, p.o.apartAt)
+	if p.o.externalBodyThreshold > 0 {
+		return min(merge.MaxMessageBytes, p.o.compressThreshold, p.o.externalBodyThreshold)
 	}
-	return min(merge.MaxMessageBytes, p.o.compressAt)
+	return min(merge.MaxMessageBytes, p.o.compressThreshold)
 }
 
 // merge offers a send to the merger, and reports whether the merger took it. If broker is not empty, the send may begin a new batch; the
 // send must then have a connection to that broker.
 func (p *Producer) merge(pc *pendingSend, broker string) bool {
-	if !pc.crowded || p.linger != nil || pc.sysFlag&message.FlagTransactionMask != 0 {
+	if !pc.mergeable || p.linger != nil || pc.sysFlag&message.FlagTransactionMask != 0 {
 		return false
 	}
 	msg := merge.Message{Flag: pc.m.Flag, ID: pc.id, Body: pc.body}
 	_, msg.Properties = merge.CutID(pc.props)
 	key := merge.Key{Topic: pc.topic, SysFlag: pc.sysFlag}
-	if pc.at > 0 {
+	if pc.fixedQueue > 0 {
 		key.Broker, msg.Queue = broker, pc.to.ID
 	}
 	return p.merger.Add(key, pc.reservation.Cohort, broker, &msg, mergedSend{pc: pc})
@@ -83,7 +83,7 @@ func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
 		return
 	}
 	batch := p.batchOf(first, count, b.Body)
-	batch.to, batch.link, batch.crowded, batch.merged, batch.sysFlag = first.to, first.link, true, b, first.sysFlag
+	batch.to, batch.link, batch.mergeable, batch.merged, batch.sysFlag = first.to, first.link, true, b, first.sysFlag
 	if len(b.Queues) > 0 {
 		batch.to.ID = protocol.NoQueue
 	}
@@ -95,30 +95,30 @@ func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
 
 // finishMerged handles the response to a merged batch. After a failure, it retries or fails each message separately.
 func (p *Producer) finishMerged(batch *pendingSend, answer *protocol.Command, err error) {
-	defer batch.sequence.answered()
+	defer batch.sequence.endRequest()
 	if batch.sent, err = batch.outcome(answer, err); err == nil {
 		p.stats.sent.Add(batch.count)
 		batch.merged.Stored(batch.sent.OffsetID)
 		p.gate.CallBack(&batch.reservation)
 		return
 	}
-	parts := p.separate(batch)
-	if cluster.Answered(err, protocol.RespMessageIllegal, noQueue) { // the topic or server has changed: stop merging for them
+	parts := p.splitMerged(batch)
+	if cluster.Answered(err, protocol.RespMessageIllegal, respNoSuchQueue) { // the topic or server has changed: stop merging for them
 		p.merger.Learn(batch.target(), 0)
 		p.startSingly(batch, parts)
 	} else {
 		for _, pc := range parts {
-			pc.to, pc.link, pc.maybeStored, pc.probe = batch.to, batch.link, batch.maybeStored, batch.probe
+			pc.to, pc.link, pc.maybeStored, pc.needsProbe = batch.to, batch.link, batch.maybeStored, batch.needsProbe
 			p.retry(pc, err)
 		}
 	}
-	p.reuse(batch)
+	p.recycle(batch)
 }
 
 // startSingly sends the messages of a refused batch one by one, as if for the first time.
 func (p *Producer) startSingly(batch *pendingSend, parts []*pendingSend) {
 	for _, pc := range parts {
-		pc.crowded = false
+		pc.mergeable = false
 	}
 	if s := batch.sequence; s != nil {
 		for _, pc := range parts {
@@ -133,18 +133,18 @@ func (p *Producer) startSingly(batch *pendingSend, parts []*pendingSend) {
 	}()
 }
 
-// separate splits a merged batch into one pendingSend for each message.
-func (p *Producer) separate(batch *pendingSend) (parts []*pendingSend) {
+// splitMerged splits a merged batch into one pendingSend for each message.
+func (p *Producer) splitMerged(batch *pendingSend) (parts []*pendingSend) {
 	members := message.NewBatchReader(batch.body)
 	for i, s := range batch.merged.Members {
 		flag, body, properties, _ := members.Next()
 		pc := s.pc
 		if pc == nil {
 			id, _ := merge.CutID(properties)
-			pc = p.empty()
-			pc.own, pc.buffer, pc.props = Message{Topic: batch.m.Topic, Flag: flag}, append(pc.buffer, body...), append(pc.props, properties...)
-			pc.m, pc.topic, pc.id, pc.body, pc.count, pc.ctx, pc.done = &pc.own, batch.topic, string(id), pc.buffer, 1, s.ctx, s.done
-			pc.at, pc.born, pc.began = s.at, batch.born, batch.began
+			pc = p.allocSend()
+			pc.messageCopy, pc.bodyBuffer, pc.props = Message{Topic: batch.m.Topic, Flag: flag}, append(pc.bodyBuffer, body...), append(pc.props, properties...)
+			pc.m, pc.topic, pc.id, pc.body, pc.count, pc.ctx, pc.done = &pc.messageCopy, batch.topic, string(id), pc.bodyBuffer, 1, s.ctx, s.done
+			pc.fixedQueue, pc.born, pc.attemptStart = s.at, batch.born, batch.attemptStart
 			pc.reservation.Bytes, pc.reservation.Messages, pc.reservation.Cohort = pc.size(), 1, batch.reservation.Cohort
 		}
 		pc.sequence, pc.number = batch.sequence, batch.number+int64(i)

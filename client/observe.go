@@ -31,51 +31,51 @@ func WithObserver(o Observer) Option {
 	}
 }
 
-// watch notifies the observers that a message is about to be sent, and collects the callbacks that want the result of the send.
-func (pc *pendingSend) watch(ctx context.Context, p *Producer) {
+// notifySending notifies the observers that a message is about to be sent, and collects the callbacks that want the result of the send.
+func (pc *pendingSend) notifySending(ctx context.Context, p *Producer) {
 	for _, o := range p.c.o.observers {
-		if done := o.Sending(ctx, p.o.group, pc.m, pc.set); done != nil {
-			pc.watching = append(pc.watching, done)
+		if done := o.Sending(ctx, p.o.group, pc.m, pc.setProperty); done != nil {
+			pc.resultObservers = append(pc.resultObservers, done)
 		}
 	}
 	if t := p.c.tracer; t != nil {
 		start := time.Now()
-		pc.watching = append(pc.watching, func(sent Sent, err error) { t.sent(p, pc, sent, err, start) })
+		pc.resultObservers = append(pc.resultObservers, func(sent Sent, err error) { t.traceSend(p, pc, sent, err, start) })
 	}
 }
 
-// tell reports the result of the send to the observers and the tracer.
-func (pc *pendingSend) tell() {
-	for _, done := range pc.watching {
+// notifyResult reports the result of the send to the observers and the tracer.
+func (pc *pendingSend) notifyResult() {
+	for _, done := range pc.resultObservers {
 		done(pc.sent, pc.err)
 	}
 }
 
-// observed calls the handler, and notifies the observers before and after the call. A panic of the handler becomes an error.
-func (k *Consumer) observed(ctx context.Context, d *Delivery) error {
-	ctx, done := k.m.watched(ctx, d)
-	err := guarded(func() error { return k.handle(ctx, d) })
+// callHandler calls the handler, and notifies the observers before and after the call. A panic of the handler becomes an error.
+func (k *Consumer) callHandler(ctx context.Context, d *Delivery) error {
+	ctx, done := k.m.notifyHandling(ctx, d)
+	err := callRecovering(func() error { return k.handle(ctx, d) })
 	done(err)
 	return err
 }
 
-// watched notifies the observers that the application gets a message. The caller must call done with the result.
-func (m *member) watched(ctx context.Context, d *Delivery) (inner context.Context, done func(error)) {
+// notifyHandling notifies the observers that the application gets a message. The caller must call done with the result.
+func (m *member) notifyHandling(ctx context.Context, d *Delivery) (inner context.Context, done func(error)) {
 	if len(m.c.o.observers) == 0 && m.c.tracer == nil {
 		return ctx, func(error) {}
 	}
-	var told []func(error)
+	var callbacks []func(error)
 	for _, o := range m.c.o.observers {
 		var fn func(error)
 		if ctx, fn = o.Handling(ctx, m.c.o.ns.Unwrap(m.group), d); fn != nil {
-			told = append(told, fn)
+			callbacks = append(callbacks, fn)
 		}
 	}
 	if t := m.c.tracer; t != nil {
-		told = append(told, t.handling(m, d))
+		callbacks = append(callbacks, t.traceHandling(m, d))
 	}
 	return ctx, func(err error) {
-		for _, fn := range slices.Backward(told) {
+		for _, fn := range slices.Backward(callbacks) {
 			fn(err)
 		}
 	}

@@ -9,15 +9,15 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// all returns a snapshot of the queues that are assigned to the member.
-func (m *member) all() []*assignedQueue {
+// allAssigned returns a snapshot of the queues that are assigned to the member.
+func (m *member) allAssigned() []*assignedQueue {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Collect(maps.Values(m.assignedQueues))
 }
 
-// offsetsReset handles the server's notification that an administrator has reset a group's offsets.
-func (c *Client) offsetsReset(cmd *protocol.Command) {
+// handleOffsetReset handles the server's notification that an administrator has reset a group's offsets.
+func (c *Client) handleOffsetReset(cmd *protocol.Command) {
 	var h protocol.ResetOffsetRequest
 	var body protocol.ResetOffsetBody
 	err := errors.Join(h.Decode(&cmd.Ext), protocol.ParseJSON(cmd.Body, &body))
@@ -29,7 +29,7 @@ func (c *Client) offsetsReset(cmd *protocol.Command) {
 	if m == nil {
 		return
 	}
-	for _, l := range m.all() {
+	for _, l := range m.allAssigned() {
 		if to, ok := body.OffsetTable[l.location.Key]; ok && to != math.MaxInt64 {
 			c.o.log.Info("an administrator has reset the offset of a queue", "queue", l.queue, "to", to)
 			l.fetched.Move(to)

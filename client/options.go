@@ -21,19 +21,19 @@ type Option func(*options)
 
 // options contains the settings of a Client. errs collects the errors of invalid options, which New returns.
 type options struct {
-	log       *slog.Logger
-	tls       *tls.Config
-	dial      func(ctx context.Context, network, addr string) (net.Conn, error)
-	timeout   time.Duration
-	heartbeat time.Duration
-	refresh   time.Duration
-	name      string
-	ns        namespace.Name
-	access    *cluster.Credentials
-	observers []Observer
-	bodies    BodyStore
-	trace     string
-	errs      []error
+	log         *slog.Logger
+	tls         *tls.Config
+	dial        func(ctx context.Context, network, addr string) (net.Conn, error)
+	timeout     time.Duration
+	heartbeat   time.Duration
+	refresh     time.Duration
+	name        string
+	ns          namespace.Name
+	credentials *cluster.Credentials
+	observers   []Observer
+	bodies      BodyStore
+	traceTopic  string
+	errs        []error
 }
 
 // WithLogger sets the logger. The client logs problems as warnings or errors, reassigned queues and offset resets at info level, and
@@ -72,7 +72,7 @@ func WithNamespace(ns string) Option { return func(o *options) { o.ns = namespac
 
 // WithCredentials signs all requests for servers with access control. The access key is the user's name. See also [Client.SetCredentials].
 func WithCredentials(accessKey, secretKey string) Option {
-	return func(o *options) { o.access.Set(accessKey, secretKey) }
+	return func(o *options) { o.credentials.Set(accessKey, secretKey) }
 }
 
 // WithBodyStore stores oversized bodies outside the servers; see [LargeBodies]. Producers and consumers must use the same store.
@@ -81,7 +81,7 @@ func WithBodyStore(s BodyStore) Option { return func(o *options) { o.bodies = s 
 // WithTrace writes message trace events to a topic, in the format of RocketMQ's clients, for mqadmin, the dashboard and `metaq message
 // trace`. An empty topic means RMQ_SYS_TRACE_TOPIC. Events that cannot be written are dropped.
 func WithTrace(topic string) Option {
-	return func(o *options) { o.trace = cmp.Or(topic, message.TopicTrace) }
+	return func(o *options) { o.traceTopic = cmp.Or(topic, message.TopicTrace) }
 }
 
 // positive returns v, and appends an error about the option to errs unless v is positive.
@@ -95,7 +95,7 @@ func positive[T ~int | ~int64](errs *[]error, option string, v T) T {
 func newOptions(opts []Option) options {
 	o := options{
 		log: slog.Default(), dial: (&net.Dialer{}).DialContext, timeout: 3 * time.Second, heartbeat: 30 * time.Second, refresh: 30 * time.Second,
-		name: strconv.Itoa(os.Getpid()) + "-" + strconv.FormatInt(clients.Add(1), 10), access: new(cluster.Credentials),
+		name: strconv.Itoa(os.Getpid()) + "-" + strconv.FormatInt(clientCount.Add(1), 10), credentials: new(cluster.Credentials),
 	}
 	for _, set := range opts {
 		set(&o)
@@ -109,5 +109,5 @@ func newOptions(opts []Option) options {
 	return o
 }
 
-// clients counts the clients that this process has created, so that each gets a different default name.
-var clients atomic.Int64
+// clientCount counts the clients that this process has created, so that each gets a different default name.
+var clientCount atomic.Int64

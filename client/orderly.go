@@ -7,16 +7,16 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 )
 
-// orderly passes the messages of ordered queues to the handler. Each queue has at most one worker, which preserves the order.
-type orderly struct {
+// orderedDispatcher passes the messages of ordered queues to the handler. Each queue has at most one worker, which preserves the order.
+type orderedDispatcher struct {
 	c     *Consumer
 	slots chan struct{} // semaphore that limits running handlers
 }
 
-func (o *orderly) add(l *assignedQueue, _ *batch) { o.schedule(l) }
+func (o *orderedDispatcher) add(l *assignedQueue, _ *batch) { o.schedule(l) }
 
 // schedule starts a worker for a queue that has unfinished messages, unless the queue is stopped or already has a worker.
-func (o *orderly) schedule(l *assignedQueue) {
+func (o *orderedDispatcher) schedule(l *assignedQueue) {
 	l.mu.Lock()
 	begin := !l.busy && l.fetched.Oldest().Batch != nil && !l.fetched.Stopped()
 	if begin {
@@ -28,8 +28,8 @@ func (o *orderly) schedule(l *assignedQueue) {
 	}
 }
 
-// first returns the oldest unfinished message. If there is none, it clears the queue's busy flag, and the calling worker must exit.
-func (l *assignedQueue) first() item {
+// nextInOrder returns the oldest unfinished message. If there is none, it clears the queue's busy flag, and the calling worker must exit.
+func (l *assignedQueue) nextInOrder() item {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	it := l.fetched.Oldest()
@@ -40,9 +40,9 @@ func (l *assignedQueue) first() item {
 }
 
 // work handles the buffered messages of a queue in order. If a message must be retried, work returns, and a timer starts a new worker.
-func (o *orderly) work(l *assignedQueue) {
-	for it := l.first(); it.Batch != nil; it = l.first() {
-		wait, goOn := o.one(l, it)
+func (o *orderedDispatcher) work(l *assignedQueue) {
+	for it := l.nextInOrder(); it.Batch != nil; it = l.nextInOrder() {
+		wait, goOn := o.handleOne(l, it)
 		if !goOn {
 			return
 		}
@@ -70,13 +70,13 @@ func (l *assignedQueue) confirmOwnership() bool {
 
 // The default, shortest and longest pause of an ordered queue after a handler fails. RocketMQ's clients use the same values.
 const (
-	suspend    = time.Second
-	minSuspend = 10 * time.Millisecond
-	maxSuspend = 30 * time.Second
+	defaultSuspend = time.Second
+	minSuspend     = 10 * time.Millisecond
+	maxSuspend     = 30 * time.Second
 )
 
-// one passes one message to the handler. wait is the pause before the queue continues. goOn is false if the queue has been stopped.
-func (o *orderly) one(l *assignedQueue, it item) (wait time.Duration, goOn bool) {
+// handleOne passes one message to the handler. wait is the pause before the queue continues. goOn is false if the queue has been stopped.
+func (o *orderedDispatcher) handleOne(l *assignedQueue, it item) (wait time.Duration, goOn bool) {
 	select {
 	case o.slots <- struct{}{}:
 		defer func() { <-o.slots }()
@@ -109,7 +109,7 @@ func (k *Consumer) settleInOrder(l *assignedQueue, it item, err error) (wait tim
 		return 0, true
 	}
 	k.logFailure(d, err)
-	if most := k.m.o.attempts; levelOf(err) < 0 || most > 0 && d.Attempt >= most {
+	if maxAttempts := k.m.o.attempts; delayLevelOf(err) < 0 || maxAttempts > 0 && d.Attempt >= maxAttempts {
 		if l.sendBack(d, -1, err) != nil {
 			return 0, false
 		}
@@ -117,7 +117,7 @@ func (k *Consumer) settleInOrder(l *assignedQueue, it item, err error) (wait tim
 		return 0, true
 	}
 	d.Attempt++
-	wait = suspend
+	wait = defaultSuspend
 	if p, ok := errors.AsType[*retryLaterError](err); ok {
 		wait = min(max(p.after, minSuspend), maxSuspend)
 	}

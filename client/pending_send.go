@@ -19,56 +19,56 @@ import (
 
 // pendingSend is an encoded message or batch, with the state of its send across all attempts.
 type pendingSend struct {
-	m            *Message // the message; for a batch, its first message
-	group        string   // producer group, with the namespace prefix
-	topic        string   // topic name, with the namespace prefix
-	id           string
-	props        []byte
-	body         []byte
-	sysFlag      int32
-	born         int64 // creation time in Unix milliseconds
-	count        int64 // number of messages
-	batch        bool
-	at           int                   // index+1 of the queue that the send must use, or 0 if any queue will do
-	to           cluster.QueueLocation // queue of the latest attempt; zero before the first attempt
-	createsTopic bool                  // the topic does not exist yet
-	greet        bool                  // the server needs a heartbeat first, so that it can send transaction checks or replies
-	code         int32                 // request code, or 0 for an ordinary send or batch
-	probe        bool                  // an attempt got no response, so a new connection must first answer a heartbeat
-	maybeStored  bool                  // a failed attempt may have stored the message
-	piece        bool                  // the send is one piece of a large body, whose message has not been sent yet
-	crowded      bool                  // the send is asynchronous and began among many others, so it may be merged
-	done         func(Sent, error)     // the application's callback
-	notify       func(Sent, error)     // internal result callback; must not block
-	own          Message               // copy of the caller's message, made by detach
-	buffer       []byte                // copy of the caller's body, made by detach
-	parts        []*pendingSend        // for a batch, the sends of its messages
+	m              *Message // the message; for a batch, its first message
+	group          string   // producer group, with the namespace prefix
+	topic          string   // topic name, with the namespace prefix
+	id             string
+	props          []byte
+	body           []byte
+	sysFlag        int32
+	born           int64 // creation time in Unix milliseconds
+	count          int64 // number of messages
+	batch          bool
+	fixedQueue     int                   // index+1 of the queue that the send must use, or 0 if any queue will do
+	to             cluster.QueueLocation // queue of the latest attempt; zero before the first attempt
+	createsTopic   bool                  // the topic does not exist yet
+	needsHeartbeat bool                  // the server needs a heartbeat first, so that it can send transaction checks or replies
+	code           int32                 // request code, or 0 for an ordinary send or batch
+	needsProbe     bool                  // an attempt got no response, so a new connection must first answer a heartbeat
+	maybeStored    bool                  // a failed attempt may have stored the message
+	isBodyPiece    bool                  // the send is one piece of a large body, whose message has not been sent yet
+	mergeable      bool                  // the send is asynchronous and began among many others, so it may be merged
+	done           func(Sent, error)     // the application's callback
+	notify         func(Sent, error)     // internal result callback; must not block
+	messageCopy    Message               // copy of the caller's message, made by detach
+	bodyBuffer     []byte                // copy of the caller's body, made by detach
+	parts          []*pendingSend        // for a batch, the sends of its messages
 
 	reservation inflight.Send
 	merged      *merge.Batch[mergedSend] // used instead of parts for a merged batch
 
 	// The following fields are for an asynchronous send with a fixed queue.
-	sequence *sequence
-	number   int64     // position in the sequence
-	tried    int       // attempts that count against Retries
-	alone    bool      // the next attempt must be the only request of the sequence in flight
-	until    time.Time // the SendLimit deadline, counted from when the send first waited in its sequence
+	sequence  *sequence
+	number    int64     // position in the sequence
+	attempts  int       // attempts that count against Retries
+	sendAlone bool      // the next attempt must be the only request of the sequence in flight
+	deadline  time.Time // the SendLimit deadline, counted from when the send first waited in its sequence
 
-	watching []func(Sent, error) // result callbacks of the observers and the tracer
-	sent     Sent                // result of the send, if err is nil
-	err      error
+	resultObservers []func(Sent, error) // result callbacks of the observers and the tracer
+	sent            Sent                // result of the send, if err is nil
+	err             error
 
-	p      *Producer
-	began  time.Time      // start of the current attempt
-	link   *cluster.Link  // connection of the current attempt
-	signed cluster.Signed // signature of the current attempt
-	ctx    context.Context
-	answer func(*protocol.Command, error) // the method value of answered, cached to avoid an allocation
-	judge  func(*protocol.Command)        // parses a response into sent and err; cached to avoid an allocation
+	p            *Producer
+	attemptStart time.Time      // start of the current attempt
+	link         *cluster.Link  // connection of the current attempt
+	signed       cluster.Signed // signature of the current attempt
+	ctx          context.Context
+	onResponse   func(*protocol.Command, error) // the method value of answered, cached to avoid an allocation
+	parseResult  func(*protocol.Command)        // parses a response into sent and err; cached to avoid an allocation
 }
 
-// set adds a property to the encoded message. An invalid name or value is ignored.
-func (pc *pendingSend) set(name, value string) {
+// setProperty adds a property to the encoded message. An invalid name or value is ignored.
+func (pc *pendingSend) setProperty(name, value string) {
 	if message.ValidProperty(name, value) {
 		pc.props = message.AppendProperty(pc.props, name, value)
 	}
@@ -78,57 +78,57 @@ func (pc *pendingSend) size() int64 { return int64(len(pc.body) + len(pc.props) 
 
 // The largest property and body buffers that a pooled pendingSend keeps.
 const (
-	maxKept     = 1 << 10
-	maxKeptBody = 16 << 10
+	maxPooledProps = 1 << 10
+	maxPooledBody  = 16 << 10
 )
 
 // detach copies the caller's message and memory, so that the send can outlive its call.
 func (pc *pendingSend) detach() {
 	m, p := pc.m, pc.p
-	pc.own, pc.m = *m, &pc.own
-	pc.own.Body, pc.own.Keys, pc.own.Properties = nil, nil, nil
+	pc.messageCopy, pc.m = *m, &pc.messageCopy
+	pc.messageCopy.Body, pc.messageCopy.Keys, pc.messageCopy.Properties = nil, nil, nil
 	if len(m.Body) > 0 && &pc.body[0] == &m.Body[0] { // the body is still the caller's: neither compressed nor stored separately
-		pc.buffer = append(pc.buffer, m.Body...)
-		pc.body, pc.own.Body = pc.buffer, pc.buffer
+		pc.bodyBuffer = append(pc.bodyBuffer, m.Body...)
+		pc.body, pc.messageCopy.Body = pc.bodyBuffer, pc.bodyBuffer
 	}
 	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 { // only these three read the other fields later
-		pc.own.Keys, pc.own.Properties = slices.Clone(m.Keys), maps.Clone(m.Properties)
-		if pc.own.Body == nil {
-			pc.own.Body = slices.Clone(m.Body)
+		pc.messageCopy.Keys, pc.messageCopy.Properties = slices.Clone(m.Keys), maps.Clone(m.Properties)
+		if pc.messageCopy.Body == nil {
+			pc.messageCopy.Body = slices.Clone(m.Body)
 		}
 	}
 }
 
 // detached reports whether the send has its own copy of the message; see detach.
-func (pc *pendingSend) detached() bool { return pc.m == &pc.own }
+func (pc *pendingSend) detached() bool { return pc.m == &pc.messageCopy }
 
 // dropBody drops the references to a body that will not be sent again, so that its memory can be freed before the callback runs.
 func (pc *pendingSend) dropBody() {
 	pc.body = nil
-	if cap(pc.buffer) > maxKeptBody {
-		pc.buffer = nil
+	if cap(pc.bodyBuffer) > maxPooledBody {
+		pc.bodyBuffer = nil
 	}
-	if len(pc.watching) == 0 {
-		pc.own.Body = nil
+	if len(pc.resultObservers) == 0 {
+		pc.messageCopy.Body = nil
 	}
 }
 
-// empty returns an empty pendingSend, from the pool if possible.
-func (p *Producer) empty() *pendingSend {
-	if pc, ok := p.unused.Get().(*pendingSend); ok {
+// allocSend returns an empty pendingSend, from the pool if possible.
+func (p *Producer) allocSend() *pendingSend {
+	if pc, ok := p.sendPool.Get().(*pendingSend); ok {
 		return pc
 	}
 	pc := &pendingSend{p: p, group: p.group, props: make([]byte, 0, 96)}
-	pc.answer, pc.reservation.Callbacks = pc.answered, pc
-	pc.judge = func(answer *protocol.Command) { pc.sent, pc.err = p.parseResponse(pc, answer) }
+	pc.onResponse, pc.reservation.Callbacks = pc.answered, pc
+	pc.parseResult = func(answer *protocol.Command) { pc.sent, pc.err = p.parseResponse(pc, answer) }
 	return pc
 }
 
 // newPendingSend builds the pendingSend for a validated message.
 func (p *Producer) newPendingSend(m *Message) *pendingSend {
-	pc := p.empty()
-	pc.m, pc.topic, pc.id, pc.body, pc.began, pc.count = m, p.c.o.ns.Wrap(m.Topic), m.ID, m.Body, time.Now(), 1
-	pc.born = pc.began.UnixMilli()
+	pc := p.allocSend()
+	pc.m, pc.topic, pc.id, pc.body, pc.attemptStart, pc.count = m, p.c.o.ns.Wrap(m.Topic), m.ID, m.Body, time.Now(), 1
+	pc.born = pc.attemptStart.UnixMilli()
 	pc.props = m.appendProperties(merge.AppendID(pc.props, m.ID))
 	if pc.id == "" {
 		id, _ := merge.CutID(pc.props)
@@ -137,17 +137,17 @@ func (p *Producer) newPendingSend(m *Message) *pendingSend {
 	return pc
 }
 
-// reuse returns a finished pendingSend to the pool, unless an observer may have kept the function that sets its properties.
-func (p *Producer) reuse(pc *pendingSend) {
+// recycle returns a finished pendingSend to the pool, unless an observer may have kept the function that sets its properties.
+func (p *Producer) recycle(pc *pendingSend) {
 	if pc.merged != nil {
 		p.merger.Reuse(pc.merged)
 	}
-	if len(p.c.o.observers) > 0 || cap(pc.props) > maxKept || cap(pc.buffer) > maxKeptBody {
+	if len(p.c.o.observers) > 0 || cap(pc.props) > maxPooledProps || cap(pc.bodyBuffer) > maxPooledBody {
 		return
 	}
-	*pc = pendingSend{p: p, group: p.group, props: pc.props[:0], buffer: pc.buffer[:0], answer: pc.answer, judge: pc.judge}
+	*pc = pendingSend{p: p, group: p.group, props: pc.props[:0], bodyBuffer: pc.bodyBuffer[:0], onResponse: pc.onResponse, parseResult: pc.parseResult}
 	pc.reservation.Callbacks = pc
-	p.unused.Put(pc)
+	p.sendPool.Put(pc)
 }
 
 // CallNext implements inflight.Callbacks.
@@ -158,16 +158,16 @@ func (pc *pendingSend) CallNext() bool {
 	if pc.done != nil {
 		pc.done(pc.sent, pc.err)
 	}
-	pc.tell()
+	pc.notifyResult()
 	return true
 }
 
 // Release implements inflight.Callbacks.
-func (pc *pendingSend) Release() { pc.p.reuse(pc) }
+func (pc *pendingSend) Release() { pc.p.recycle(pc) }
 
-// largeBody is the body size from which the producer logs a warning, once for each topic. Topics share the server's commit log, so large
+// largeBodyWarnSize is the body size from which the producer logs a warning, once for each topic. Topics share the server's commit log, so large
 // bodies slow down all of them.
-const largeBody = 16 << 10
+const largeBodyWarnSize = 16 << 10
 
 // prepareMode contains the options of Producer.prepare.
 type prepareMode struct {
@@ -181,12 +181,12 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how prepareMode) (*p
 		return nil, err
 	}
 	pc := p.newPendingSend(m)
-	if len(m.Body) >= largeBody {
-		if _, warned := p.large.LoadOrStore(m.Topic, true); !warned {
+	if len(m.Body) >= largeBodyWarnSize {
+		if _, warned := p.warnedLargeTopics.LoadOrStore(m.Topic, true); !warned {
 			p.c.o.log.Warn("large messages slow down everybody who shares the server; this is said once for the topic", "topic", m.Topic, "bytes", len(m.Body))
 		}
 	}
-	if !how.batched && len(m.Body) >= p.o.compressAt {
+	if !how.batched && len(m.Body) >= p.o.compressThreshold {
 		var err error
 		if pc.body, pc.sysFlag, err = compress.Pack(m.Body, compressions[p.o.compression]); err != nil {
 			return nil, err
@@ -198,10 +198,10 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how prepareMode) (*p
 	if how.detached {
 		pc.detach()
 	}
-	pc.watch(ctx, p)
+	pc.notifySending(ctx, p)
 	if len(pc.props) > protocol.MaxSentProperties {
 		pc.err = tooLarge("Message: tag, keys and properties have %d bytes; the limit is %d", len(pc.props), protocol.MaxSentProperties)
-		pc.tell()
+		pc.notifyResult()
 		return nil, pc.err
 	}
 	return pc, nil
@@ -213,19 +213,19 @@ func (p *Producer) admit(ctx context.Context, m *Message, how prepareMode) (*pen
 	if err != nil {
 		return nil, err
 	}
-	return pc, p.enter(ctx, pc)
+	return pc, p.reserveCapacity(ctx, pc)
 }
 
-// enter reserves in-flight capacity for a send. If that fails, it reports the error to the observers.
-func (p *Producer) enter(ctx context.Context, pc *pendingSend) error {
+// reserveCapacity reserves in-flight capacity for a send. If that fails, it reports the error to the observers.
+func (p *Producer) reserveCapacity(ctx context.Context, pc *pendingSend) error {
 	pc.reservation.Bytes, pc.reservation.Messages = pc.size(), pc.count
 	before, waited, err := p.gate.Enter(ctx, &pc.reservation, pc.detached())
-	pc.crowded, pc.err = pc.detached() && (before >= merge.MinInFlight || p.merger.Crowded()), err
+	pc.mergeable, pc.err = pc.detached() && (before >= merge.MinInFlight || p.merger.Crowded()), err
 	if err != nil {
-		pc.tell()
+		pc.notifyResult()
 	}
 	if waited {
-		pc.began = time.Now()
+		pc.attemptStart = time.Now()
 	}
 	return pc.err
 }
@@ -233,15 +233,15 @@ func (p *Producer) enter(ctx context.Context, pc *pendingSend) error {
 // release frees a send's in-flight capacity, notifies the observers, and recycles pc. The caller must not use pc afterwards.
 func (p *Producer) release(pc *pendingSend) {
 	p.gate.Leave(&pc.reservation)
-	pc.tell()
-	p.reuse(pc)
+	pc.notifyResult()
+	p.recycle(pc)
 }
 
-// depart ends a send whose in-flight capacity is already free. It lets Close proceed, notifies the observers, and recycles pc.
-func (p *Producer) depart(pc *pendingSend) {
+// endCall ends a send whose in-flight capacity is already free. It lets Close proceed, notifies the observers, and recycles pc.
+func (p *Producer) endCall(pc *pendingSend) {
 	p.gate.Depart()
-	pc.tell()
-	p.reuse(pc)
+	pc.notifyResult()
+	p.recycle(pc)
 }
 
 // newBatch makes a batch of messages of one topic.
@@ -261,15 +261,15 @@ func (p *Producer) newBatch(parts []*pendingSend) *pendingSend {
 
 // batchOf makes a batch whose members are encoded in body.
 func (p *Producer) batchOf(first *pendingSend, count int64, body []byte) *pendingSend {
-	batch := p.empty()
-	batch.m, batch.topic, batch.id, batch.at, batch.born, batch.began = first.m, first.topic, first.id, first.at, first.born, first.began
+	batch := p.allocSend()
+	batch.m, batch.topic, batch.id, batch.fixedQueue, batch.born, batch.attemptStart = first.m, first.topic, first.id, first.fixedQueue, first.born, first.attemptStart
 	batch.batch, batch.count, batch.body = true, count, body
 	batch.props = message.AppendProperty(batch.props, message.PropertyUniqueKey, first.id)
 	return batch
 }
 
-// spread sets the result of each message in a batch from the batch's result. The messages have consecutive offsets.
-func (pc *pendingSend) spread() {
+// setPartResults sets the result of each message in a batch from the batch's result. The messages have consecutive offsets.
+func (pc *pendingSend) setPartResults() {
 	ids := pc.sent.OffsetID
 	for i, part := range pc.parts {
 		part.sent = pc.sent
@@ -292,7 +292,7 @@ func (pc *pendingSend) AppendHead(dst []byte, opaque, flag int32) ([]byte, remot
 	case len(pc.body) < remoting.MinBorrowed:
 	case pc.merged != nil:
 		return pc.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: pc.body, Return: pc.merged.Lend()}
-	case pc.batch, pc.sysFlag&message.FlagCompressed != 0, cap(pc.buffer) > maxKeptBody && &pc.buffer[:1][0] == &pc.body[0]:
+	case pc.batch, pc.sysFlag&message.FlagCompressed != 0, cap(pc.bodyBuffer) > maxPooledBody && &pc.bodyBuffer[:1][0] == &pc.body[0]:
 		// The producer owns these bodies and never reuses their memory, so the connection need not return them.
 		return pc.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: pc.body}
 	}
@@ -336,8 +336,8 @@ func (pc *pendingSend) appendFields(dst []byte) []byte {
 	return protocol.AppendField(dst, "n", pc.to.Name)
 }
 
-// request signs pc for its current attempt, and returns pc as the request to write.
-func (p *Producer) request(pc *pendingSend) remoting.Request {
-	pc.signed = p.c.o.access.SignFields(pc.appendFields, pc.body)
+// signedRequest signs pc for its current attempt, and returns pc as the request to write.
+func (p *Producer) signedRequest(pc *pendingSend) remoting.Request {
+	pc.signed = p.c.o.credentials.SignFields(pc.appendFields, pc.body)
 	return pc
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/base/orderkey"
 )
 
-// choose selects the queue for the next attempt of a send, and stores it in pc.to.
-func (p *Producer) choose(ctx context.Context, pc *pendingSend, now time.Time) error {
+// chooseQueue selects the queue for the next attempt of a send, and stores it in pc.to.
+func (p *Producer) chooseQueue(ctx context.Context, pc *pendingSend, now time.Time) error {
 	r, err := p.c.routes.Get(ctx, pc.topic)
 	if err != nil {
 		return err
@@ -19,19 +19,19 @@ func (p *Producer) choose(ctx context.Context, pc *pendingSend, now time.Time) e
 		return fmt.Errorf("%w: %s cannot be written to, or its brokers are away", ErrNoQueue, pc.m.Topic)
 	}
 	pc.createsTopic = r.Template
-	if pc.at == 0 {
-		pc.at = p.fixed(pc.m, r, cluster.IsByID(ctx))
+	if pc.fixedQueue == 0 {
+		pc.fixedQueue = p.fixedQueueOf(pc.m, r, cluster.IsByID(ctx))
 	}
-	if pc.at > 0 {
-		pc.to = r.Write[(pc.at-1)%len(r.Write)]
+	if pc.fixedQueue > 0 {
+		pc.to = r.Write[(pc.fixedQueue-1)%len(r.Write)]
 	} else {
 		pc.to = p.picker.Pick(r, pc.to.Broker, now.UnixNano())
 	}
 	return nil
 }
 
-// fixed returns index+1 of the queue to which m must go, or 0 if any queue will do.
-func (p *Producer) fixed(m *Message, r *cluster.Route, byID bool) int {
+// fixedQueueOf returns index+1 of the queue to which m must go, or 0 if any queue will do.
+func (p *Producer) fixedQueueOf(m *Message, r *cluster.Route, byID bool) int {
 	switch {
 	case p.o.pick != nil:
 		at := p.o.pick(m, queuesOf(m.Topic, r.Write))

@@ -19,26 +19,26 @@ import (
 
 // Producer sends messages. It is safe for concurrent use, and one producer is enough for all topics.
 type Producer struct {
-	c      *Client
-	o      producerOptions
-	group  string // producer group, with the namespace prefix
-	gate   *inflight.Gate
-	picker *cluster.Picker
-	linger *linger.Collector[*pendingSend] // nil without option Linger
-	merger *merge.Merger[mergedSend]
-	large  sync.Map  // set of topics for which the warning about large messages has been logged
-	unused sync.Pool // pool of *pendingSend; halves the allocations of an asynchronous send
-	stats  producerStats
+	c                 *Client
+	o                 producerOptions
+	group             string // producer group, with the namespace prefix
+	gate              *inflight.Gate
+	picker            *cluster.Picker
+	linger            *linger.Collector[*pendingSend] // nil without option Linger
+	merger            *merge.Merger[mergedSend]
+	warnedLargeTopics sync.Map  // set of topics for which the warning about large messages has been logged
+	sendPool          sync.Pool // pool of *pendingSend; halves the allocations of an asynchronous send
+	stats             producerStats
 
-	joinBelow int // only smaller bodies may join a merged batch without a pendingSend of their own
-	sequences sequences
+	joinSizeLimit int // only smaller bodies may join a merged batch without a pendingSend of their own
+	sequences     sequences
 
-	running transactions
-	oneWay  atomic.Bool           // SendOneWay has been used, so Flush and Close need a round trip to the brokers
-	unheard atomic.Pointer[error] // first error of a send without a callback since the last Flush
-	closing sync.Once
-	grace   context.Context //nolint:containedctx // canceled when Shutdown stops waiting
-	abort   context.CancelFunc
+	runningTransactions transactions
+	usedOneWay          atomic.Bool           // SendOneWay has been used, so Flush and Close need a round trip to the brokers
+	unreportedErr       atomic.Pointer[error] // first error of a send without a callback since the last Flush
+	closeOnce           sync.Once
+	grace               context.Context //nolint:containedctx // canceled when Shutdown stops waiting
+	abort               context.CancelFunc
 }
 
 // Producer creates a producer. A client can have one producer for each group name.
@@ -71,9 +71,9 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 		return nil, invalid("ProducerGroup: %w", err)
 	}
 	p.group = c.o.ns.Wrap(p.o.group)
-	p.gate = inflight.New(p.o.maxBytes, p.o.maxMessages, p.o.fail, fmt.Errorf("producer: %w", ErrClosed))
-	p.merger, p.joinBelow = merge.New(p.sendMerged), p.joinLimit()
-	p.sequences.by = map[merge.Target]*sequence{}
+	p.gate = inflight.New(p.o.maxBytes, p.o.maxMessages, p.o.failWhenFull, fmt.Errorf("producer: %w", ErrClosed))
+	p.merger, p.joinSizeLimit = merge.New(p.sendMerged), p.joinBatchLimit()
+	p.sequences.byTarget = map[merge.Target]*sequence{}
 	p.grace, p.abort = context.WithCancel(c.grace)
 	p.picker = cluster.NewPicker(p.o.fastest)
 	if p.o.linger > 0 {
@@ -84,7 +84,7 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 
 // Close waits for pending sends, callbacks and local transactions, and closes the producer. Callbacks and local transactions must therefore
 // not call it. Later sends fail with [ErrClosed].
-func (p *Producer) Close() { p.closing.Do(p.close) }
+func (p *Producer) Close() { p.closeOnce.Do(p.close) }
 
 func (p *Producer) close() {
 	if p.linger != nil {
@@ -95,32 +95,32 @@ func (p *Producer) close() {
 	p.c.mu.Lock()
 	if p.c.producers[p.group] == p {
 		delete(p.c.producers, p.group)
-		p.c.past.addProducer(p)
+		p.c.closedStats.addProducer(p)
 	}
 	p.c.mu.Unlock()
 	// Unregister, so that brokers send transaction checks to other producers of the group. The response also proves that the broker has read
 	// the earlier one-way messages.
-	if p.o.check != nil || p.oneWay.Load() {
+	if p.o.check != nil || p.usedOneWay.Load() {
 		p.c.routes.Unregister(&protocol.UnregisterClientRequest{ClientID: p.c.id, ProducerGroup: p.group})
 	}
 	p.c.links.GroupsChanged()
 }
 
-// limited returns ctx if it has a deadline, and otherwise a context that ends after the SendLimit.
-func (p *Producer) limited(ctx context.Context) (context.Context, context.CancelFunc) {
+// withSendLimit returns ctx if it has a deadline, and otherwise a context that ends after the SendLimit.
+func (p *Producer) withSendLimit(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
-	return remoting.Within(ctx, p.o.limit)
+	return remoting.Within(ctx, p.o.sendLimit)
 }
 
 // Send sends a message and waits until the server has stored it. If the error matches [ErrUncertain], the message may have been stored
 // anyway.
 func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
-	ctx, cancel := p.limited(ctx)
+	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	if p.lingers(m) {
-		return p.sendTogether(ctx, m)
+		return p.sendLingering(ctx, m)
 	}
 	pc, err := p.admit(ctx, m, prepareMode{})
 	if err != nil {
@@ -133,8 +133,8 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
 // lingers reports whether the option Linger applies to m, so that m must wait to be batched with other messages.
 func (p *Producer) lingers(m *Message) bool { return p.linger != nil && m != nil && !m.delayed() }
 
-// sendTogether sends a message as part of a linger batch and waits for its result.
-func (p *Producer) sendTogether(ctx context.Context, m *Message) (Sent, error) {
+// sendLingering sends a message as part of a linger batch and waits for its result.
+func (p *Producer) sendLingering(ctx context.Context, m *Message) (Sent, error) {
 	type outcome struct {
 		sent Sent
 		err  error
@@ -166,7 +166,7 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, er
 	if done == nil {
 		done = p.logFailure
 	}
-	if p.join(ctx, m, done) {
+	if p.tryJoinBatch(ctx, m, done) {
 		return
 	}
 	pc, err := p.admit(ctx, m, prepareMode{batched: p.lingers(m), detached: true})
@@ -185,14 +185,14 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, er
 // logFailure is the callback of asynchronous sends that have none. It logs an error, and saves the first one for Flush.
 func (p *Producer) logFailure(_ Sent, err error) {
 	if err != nil {
-		p.unheard.CompareAndSwap(nil, new(err))
+		p.unreportedErr.CompareAndSwap(nil, new(err))
 		p.c.o.log.Warn("a message without a callback was given up", "error", err)
 	}
 }
 
 // SendOneWay sends a message without waiting for a response. An error means that the message cannot have arrived.
 func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
-	ctx, cancel := p.limited(ctx)
+	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	pc, err := p.admit(ctx, m, prepareMode{})
 	if err != nil {
@@ -202,7 +202,7 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 		pc.err = err
 		p.release(pc)
 	}()
-	if err := p.choose(ctx, pc, time.Now()); err != nil {
+	if err := p.chooseQueue(ctx, pc, time.Now()); err != nil {
 		return err
 	}
 	k, err := pc.to.SendLink(ctx)
@@ -210,14 +210,14 @@ func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 		pc.to.RecordFailure(time.Now())
 		return err
 	}
-	p.oneWay.Store(true)
+	p.usedOneWay.Store(true)
 	p.merger.Flush()
-	return cluster.Unanswered(k.Oneway(p.request(pc)))
+	return cluster.Unanswered(k.Oneway(p.signedRequest(pc)))
 }
 
 // SendBatch sends messages of one topic in one request. The server stores all or none. Delayed messages are not allowed.
 func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error) {
-	ctx, cancel := p.limited(ctx)
+	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	if len(ms) == 0 {
 		return nil, nil
@@ -234,39 +234,39 @@ func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error)
 	for i, m := range ms {
 		pc, err := p.prepare(ctx, m, prepareMode{batched: true})
 		if err != nil {
-			abandon(sends, err)
+			failBatchParts(sends, err)
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		sends = append(sends, pc)
 	}
-	return p.sendAll(ctx, p.newBatch(sends))
+	return p.deliverBatch(ctx, p.newBatch(sends))
 }
 
-// sendAll sends a batch, waits for the response, and returns the result of each message.
-func (p *Producer) sendAll(ctx context.Context, batch *pendingSend) ([]Sent, error) {
-	err := p.enter(ctx, batch)
+// deliverBatch sends a batch, waits for the response, and returns the result of each message.
+func (p *Producer) deliverBatch(ctx context.Context, batch *pendingSend) ([]Sent, error) {
+	err := p.reserveCapacity(ctx, batch)
 	if err == nil {
 		defer p.release(batch)
 		_, err = p.deliver(ctx, batch, 0)
 	}
 	if err != nil {
-		abandon(batch.parts, err)
+		failBatchParts(batch.parts, err)
 		return nil, err
 	}
-	batch.spread()
+	batch.setPartResults()
 	all := make([]Sent, len(batch.parts))
 	for i, pc := range batch.parts {
 		all[i] = pc.sent
-		pc.tell()
-		p.reuse(pc)
+		pc.notifyResult()
+		p.recycle(pc)
 	}
 	return all, nil
 }
 
-// abandon tells the observers that the messages of a batch have failed.
-func abandon(parts []*pendingSend, err error) {
+// failBatchParts tells the observers that the messages of a batch have failed.
+func failBatchParts(parts []*pendingSend, err error) {
 	for _, pc := range parts {
 		pc.err = err
-		pc.tell()
+		pc.notifyResult()
 	}
 }

@@ -12,22 +12,22 @@ type ProducerOption func(*producerOptions)
 
 // producerOptions contains the settings of a Producer. errs collects the errors of invalid options.
 type producerOptions struct {
-	group       string
-	retries     int
-	limit       time.Duration
-	pick        Picker
-	fastest     bool
-	compression Compression
-	compressAt  int
-	maxBytes    int64
-	maxMessages int64
-	fail        bool
-	large       bool
-	apartAt     int // body size from which bodies are stored separately; 0 means only above the servers' limit
-	linger      time.Duration
-	batchBytes  int
-	check       func(ctx context.Context, half *Delivery) Decision
-	errs        []error
+	group                 string
+	retries               int
+	sendLimit             time.Duration
+	pick                  Picker
+	fastest               bool
+	compression           Compression
+	compressThreshold     int
+	maxBytes              int64
+	maxMessages           int64
+	failWhenFull          bool
+	largeBodies           bool
+	externalBodyThreshold int // body size from which bodies are stored separately; 0 means only above the servers' limit
+	linger                time.Duration
+	batchBytes            int
+	check                 func(ctx context.Context, half *Delivery) Decision
+	errs                  []error
 }
 
 // ProducerGroup sets the producer's group. Default: "metaq-producer". Servers may ask any member of a group for the outcome of a
@@ -50,7 +50,7 @@ func Retries(n int) ProducerOption {
 // SendLimit limits the total time of a send whose context has no deadline, including retries. Default: 30 s, which outlasts a broker
 // restart.
 func SendLimit(d time.Duration) ProducerOption {
-	return func(o *producerOptions) { o.limit = positive(&o.errs, "SendLimit", d) }
+	return func(o *producerOptions) { o.sendLimit = positive(&o.errs, "SendLimit", d) }
 }
 
 // Picker chooses the queue for a message. It returns an index into queues, which is sorted and not empty.
@@ -73,7 +73,7 @@ func Compress(with Compression, from int) ProducerOption {
 		if from < 0 {
 			o.errs = append(o.errs, invalid("Compress: %d bytes are less than 0", from))
 		}
-		o.compression, o.compressAt = with, from
+		o.compression, o.compressThreshold = with, from
 	}
 }
 
@@ -87,7 +87,7 @@ func LargeBodies(from int) ProducerOption {
 		if from < 0 {
 			o.errs = append(o.errs, invalid("LargeBodies: %d is less than 0", from))
 		}
-		o.large, o.apartAt = true, from
+		o.largeBodies, o.externalBodyThreshold = true, from
 	}
 }
 
@@ -102,7 +102,7 @@ func MaxInFlight(bytes int64, messages int) ProducerOption {
 }
 
 // FailWhenFull makes sends fail with [ErrFull] at the [MaxInFlight] limit, instead of waiting.
-func FailWhenFull() ProducerOption { return func(o *producerOptions) { o.fail = true } }
+func FailWhenFull() ProducerOption { return func(o *producerOptions) { o.failWhenFull = true } }
 
 // Linger batches messages to the same topic. A batch is sent after d, or as soon as it reaches the given size in bytes. This raises
 // throughput and adds latency. With MetaQ, a busy producer merges asynchronous sends even without this option. Delayed and transactional
@@ -124,7 +124,7 @@ func CheckTransactions(check func(ctx context.Context, half *Delivery) Decision)
 
 func newProducerOptions(opts []ProducerOption) producerOptions {
 	o := producerOptions{
-		group: "metaq-producer", retries: 2, limit: 30 * time.Second, compression: ZLIB, compressAt: 4 << 10, maxBytes: 64 << 20, maxMessages: 16 << 10,
+		group: "metaq-producer", retries: 2, sendLimit: 30 * time.Second, compression: ZLIB, compressThreshold: 4 << 10, maxBytes: 64 << 20, maxMessages: 16 << 10,
 	}
 	for _, set := range opts {
 		set(&o)

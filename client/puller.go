@@ -17,16 +17,16 @@ import (
 type Puller struct {
 	m *member
 
-	mu      sync.Mutex
-	ready   []pulled // fetched batches with messages that Poll has not returned yet
-	arrived chan struct{}
-	out     []span // messages that Poll has returned and that do not count as consumed yet
+	mu        sync.Mutex
+	ready     []pulledBatch // fetched batches with messages that Poll has not returned yet
+	arrived   chan struct{}
+	unsettled []span // messages that Poll has returned and that do not count as consumed yet
 }
 
 // span is a range of messages in a batch. It refers to the batch and not to offsets, because after a seek or reset the same offsets are
 // fetched and consumed again.
 type span struct {
-	pulled
+	pulledBatch
 	from, to int
 }
 
@@ -70,15 +70,15 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 		q.Topic, routes[r.Topic] = r.Topic, r
 		byTopic[q.Topic] = append(byTopic[q.Topic], q)
 	}
-	for _, l := range m.all() {
+	for _, l := range m.allAssigned() {
 		if byTopic[l.location.Key.Topic] == nil {
-			m.giveAway(l.location.Key.Topic, nil)
+			m.revokeQueues(l.location.Key.Topic, nil)
 		}
 	}
 	m.fetcher.SetOwned(len(queues))
 	for topic, mine := range byTopic {
-		m.giveAway(topic, mine)
-		if err := m.take(ctx, routes[topic], mine); err != nil {
+		m.revokeQueues(topic, mine)
+		if err := m.startQueues(ctx, routes[topic], mine); err != nil {
 			return err
 		}
 	}
@@ -100,7 +100,7 @@ func (p *Puller) routeOf(ctx context.Context, q Queue) (*cluster.Route, error) {
 
 func (p *Puller) add(l *assignedQueue, b *batch) {
 	p.mu.Lock()
-	p.ready = append(p.ready, pulled{b, l})
+	p.ready = append(p.ready, pulledBatch{b, l})
 	p.mu.Unlock()
 	signal(p.arrived)
 }
@@ -111,12 +111,12 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 	if n <= 0 {
 		return nil, invalid("Poll: %d messages are not more than 0", n)
 	}
-	if !p.m.o.manual {
-		p.settle()
+	if !p.m.o.manualCommit {
+		p.markConsumed()
 	}
 	for {
 		if spans, count := p.take(make([]span, 0, 4), n); count > 0 {
-			if got, err := p.hand(ctx, spans, count); len(got) > 0 || err != nil {
+			if got, err := p.prepareDeliveries(ctx, spans, count); len(got) > 0 || err != nil {
 				return got, err
 			}
 			continue
@@ -144,49 +144,49 @@ func (p *Puller) take(spans []span, n int) (_ []span, count int) {
 				break
 			}
 		}
-		p.ready[0] = pulled{}
+		p.ready[0] = pulledBatch{}
 		p.ready = p.ready[1:]
 	}
 	return spans, count
 }
 
-// hand restores the original bodies of the messages in spans, and records the spans as returned by Poll. Messages whose body is lost are
+// prepareDeliveries restores the original bodies of the messages in spans, and records the spans as returned by Poll. Messages whose body is lost are
 // omitted. If a body is temporarily unreadable, it returns an error, and all the messages are fetched again.
-func (p *Puller) hand(ctx context.Context, spans []span, count int) ([]*Delivery, error) {
-	whole := make([]*Delivery, 0, count)
+func (p *Puller) prepareDeliveries(ctx context.Context, spans []span, count int) ([]*Delivery, error) {
+	deliveries := make([]*Delivery, 0, count)
 	for _, s := range spans {
 		for i := s.from; i < s.to; i++ {
 			d := &s.Messages[i]
-			switch err := d.open(ctx, p.m.c); {
+			switch err := d.restoreBody(ctx, p.m.c); {
 			case err == nil:
-				whole = append(whole, d)
+				deliveries = append(deliveries, d)
 			case errors.Is(err, ErrNoBody):
 				p.m.stats.failed.Add(1)
 				p.m.c.o.log.Error("a message is left out", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "error", err)
 			default:
-				giveBack(spans)
+				rewindSpans(spans)
 				return nil, fmt.Errorf("message %s at %v, offset %d: %w", d.ID(), d.Queue, d.Offset, err)
 			}
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.out = append(p.out, spans...)
-	return whole, nil
+	p.unsettled = append(p.unsettled, spans...)
+	return deliveries, nil
 }
 
-// giveBack rewinds the queues of spans, so that messages which were taken from the buffer but not returned by Poll are fetched again.
-func giveBack(spans []span) {
+// rewindSpans rewinds the queues of spans, so that messages which were taken from the buffer but not returned by Poll are fetched again.
+func rewindSpans(spans []span) {
 	for _, s := range spans { // rewinding a queue's first span makes its later spans stale, so those have no effect
 		s.assigned.fetched.Rewind(s.batch, s.from)
 	}
 }
 
-// settle marks the messages that Poll has returned as consumed, and returns their queues.
-func (p *Puller) settle() (assignedQueues []*assignedQueue) {
+// markConsumed marks the messages that Poll has returned as consumed, and returns their queues.
+func (p *Puller) markConsumed() (assignedQueues []*assignedQueue) {
 	p.mu.Lock()
-	out := p.out
-	p.out = nil
+	out := p.unsettled
+	p.unsettled = nil
 	p.mu.Unlock()
 	for _, s := range out {
 		s.assigned.fetched.Done(s.batch, s.from, s.to)
@@ -201,11 +201,11 @@ func (p *Puller) settle() (assignedQueues []*assignedQueue) {
 // messages will be redelivered, and the other queues are still committed.
 func (p *Puller) Commit(ctx context.Context) error {
 	var errs []error
-	polled := p.settle()
+	polled := p.markConsumed()
 	for _, l := range polled {
 		errs = append(errs, l.commit(ctx))
 	}
-	for _, l := range p.m.all() {
+	for _, l := range p.m.allAssigned() {
 		if !slices.Contains(polled, l) {
 			errs = append(errs, l.commit(ctx))
 		}
@@ -218,7 +218,7 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	err := p.m.seek(q, offset)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.out = slices.DeleteFunc(p.out, func(s span) bool {
+	p.unsettled = slices.DeleteFunc(p.unsettled, func(s span) bool {
 		// A reassigned queue may still make its final commit, which must not include messages that the caller wants to read again.
 		wanted := errors.Is(err, ErrLost) && s.assigned.queue == q && s.Messages[s.to-1].Offset >= offset
 		return wanted || s.assigned.fetched.IsStale(s.batch) // a puller that never commits would otherwise keep stale spans forever
@@ -247,8 +247,8 @@ func (p *Puller) Lag(ctx context.Context) (map[Queue]int64, error) { return p.m.
 
 // Close leaves the group. The messages from the last Poll count as consumed, unless [ManualCommit] is set.
 func (p *Puller) Close() error {
-	if !p.m.o.manual {
-		p.settle()
+	if !p.m.o.manualCommit {
+		p.markConsumed()
 	}
 	return p.m.close()
 }

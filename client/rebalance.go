@@ -17,7 +17,7 @@ import (
 // was missing, and the caller should retry soon.
 func (m *member) rebalance(ctx context.Context) error {
 	var missing []error
-	m.waited = false
+	m.waitedForHandover = false
 	fresh, count := map[*cluster.Route][]Queue{}, 0
 	for topic := range m.subs {
 		r, mine, err := m.rebalanceTopic(ctx, topic)
@@ -25,13 +25,13 @@ func (m *member) rebalance(ctx context.Context) error {
 			missing = append(missing, err)
 			continue
 		}
-		m.giveAway(topic, mine)
-		fresh[r] = m.unknown(mine)
+		m.revokeQueues(topic, mine)
+		fresh[r] = m.unstartedQueues(mine)
 		count += len(fresh[r])
 	}
-	m.fetcher.SetOwned(len(m.all()) + count) // divide the buffer limit before the first new queue starts fetching
+	m.fetcher.SetOwned(len(m.allAssigned()) + count) // divide the buffer limit before the first new queue starts fetching
 	for r, queues := range fresh {
-		missing = append(missing, m.take(ctx, r, queues))
+		missing = append(missing, m.startQueues(ctx, r, queues))
 	}
 	if m.o.broadcast && m.kind == protocol.ConsumePassively && m.subs[message.RetryTopic(m.group)] == nil {
 		missing = append(missing, m.rebalanceRetries(ctx, fresh))
@@ -52,13 +52,13 @@ func (m *member) rebalanceTopic(ctx context.Context, topic string) (*cluster.Rou
 	queues := queuesOf(topic, r.Read)
 	if !m.o.broadcast {
 		m.origin.PinAwaited(ctx, r)
-		queues, err = m.mine(ctx, r, queues)
+		queues, err = m.computeAssignment(ctx, r, queues)
 	}
 	return r, queues, err
 }
 
-// mine returns the member's share of a topic's queues, as assigned by a broker or computed from the group's member list.
-func (m *member) mine(ctx context.Context, r *cluster.Route, queues []Queue) ([]Queue, error) {
+// computeAssignment returns the member's share of a topic's queues, as assigned by a broker or computed from the group's member list.
+func (m *member) computeAssignment(ctx context.Context, r *cluster.Route, queues []Queue) ([]Queue, error) {
 	var problems []error
 	var last *cluster.Broker
 	for _, p := range r.Read { // brokers may briefly disagree about the members, so use the first broker that responds
@@ -66,21 +66,21 @@ func (m *member) mine(ctx context.Context, r *cluster.Route, queues []Queue) ([]
 			continue
 		}
 		last = p.Broker
-		ask := m.members
+		ask := m.assignByStrategy
 		if m.o.byServer && !message.IsRetryTopic(r.Topic) {
-			ask = m.assignment
+			ask = m.assignByBroker
 		}
 		mine, err := ask(ctx, last, r.Topic, queues)
 		if err == nil {
-			return mine, m.greetAll(ctx, r)
+			return mine, m.ensureHeartbeats(ctx, r)
 		}
 		problems = append(problems, err)
 	}
 	return nil, errors.Join(problems...)
 }
 
-// greetAll ensures that every broker of a topic has received a heartbeat with the member's subscription.
-func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
+// ensureHeartbeats ensures that every broker of a topic has received a heartbeat with the member's subscription.
+func (m *member) ensureHeartbeats(ctx context.Context, r *cluster.Route) error {
 	var last *cluster.Broker
 	var problems []error
 	for _, p := range r.Read {
@@ -93,8 +93,8 @@ func (m *member) greetAll(ctx context.Context, r *cluster.Route) error {
 	return errors.Join(problems...)
 }
 
-// members fetches the group's member list from a broker, and returns the queues that the Balance strategy assigns to this member.
-func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
+// assignByStrategy fetches the group's member list from a broker, and returns the queues that the Balance strategy assigns to this member.
+func (m *member) assignByStrategy(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
 	ids, err := m.remote.Members(ctx, b)
 	if err != nil {
 		return nil, err
@@ -106,8 +106,8 @@ func (m *member) members(ctx context.Context, b *cluster.Broker, topic string, q
 	return m.o.balance(m.c.id, ids, queues), nil
 }
 
-// assignment asks a broker which queues are assigned to the member.
-func (m *member) assignment(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
+// assignByBroker asks a broker which queues are assigned to the member.
+func (m *member) assignByBroker(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
 	assigned, err := m.remote.Assignment(ctx, b, topic, m.o.model())
 	return slices.DeleteFunc(slices.Clone(queues), func(q Queue) bool {
 		return !slices.ContainsFunc(assigned, func(a protocol.MessageQueue) bool { return a.BrokerName == q.Broker && int(a.QueueId) == q.ID })
@@ -127,16 +127,16 @@ func queueKey(q Queue) protocol.MessageQueue {
 	return protocol.MessageQueue{Topic: q.Topic, BrokerName: q.Broker, QueueId: int32(q.ID)}
 }
 
-// giveAway gives up the queues of a topic that are no longer assigned to this member.
-func (m *member) giveAway(topic string, mine []Queue) {
+// revokeQueues gives up the queues of a topic that are no longer assigned to this member.
+func (m *member) revokeQueues(topic string, mine []Queue) {
 	var lost []*assignedQueue
 	m.mu.Lock()
 	for key, l := range m.assignedQueues {
 		if key.Topic == topic && !slices.ContainsFunc(mine, func(q Queue) bool { return queueKey(q) == key }) {
 			lost = append(lost, l)
 			l.fetched.Stop() // Seek fails for this queue from now on, so no further message of it may be delivered
-			l.ceded.Store(true)
-			m.parting[key] = l
+			l.revoked.Store(true)
+			m.revokedQueues[key] = l
 			delete(m.assignedQueues, key)
 		}
 	}
@@ -150,51 +150,51 @@ func (m *member) giveAway(topic string, mine []Queue) {
 			}
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			if m.parting[l.location.Key] == l {
-				delete(m.parting, l.location.Key)
+			if m.revokedQueues[l.location.Key] == l {
+				delete(m.revokedQueues, l.location.Key)
 			}
 		})
 	}
 }
 
-// unknown returns the queues in mine that the member is not consuming yet.
-func (m *member) unknown(mine []Queue) []Queue {
+// unstartedQueues returns the queues in mine that the member is not consuming yet.
+func (m *member) unstartedQueues(mine []Queue) []Queue {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(mine), func(q Queue) bool { return m.assignedQueues[queueKey(q)] != nil })
 }
 
-// handOverTime is how long a new owner lets the previous owners finish and commit their queues; uncommitted messages are delivered twice.
+// handoverDelay is how long a new owner lets the previous owners finish and commit their queues; uncommitted messages are delivered twice.
 // Servers notify all members at the same time. Ordered queues use locks instead, and need no wait.
-const handOverTime = 200 * time.Millisecond
+const handoverDelay = 200 * time.Millisecond
 
-// handOver gives the previous owners of newly assigned queues time to commit. It waits at most once in each rebalance.
-func (m *member) handOver(ctx context.Context) error {
+// awaitHandover gives the previous owners of newly assigned queues time to commit. It waits at most once in each rebalance.
+func (m *member) awaitHandover(ctx context.Context) error {
 	// Test subs first: Puller.Assign calls this method outside the rebalancing goroutine, which alone may read the fields after it.
-	if len(m.subs) == 0 || m.waited || m.alone || m.o.ordered || m.o.broadcast {
+	if len(m.subs) == 0 || m.waitedForHandover || m.alone || m.o.ordered || m.o.broadcast {
 		return nil
 	}
-	m.waited = true
-	period.Sleep(ctx, handOverTime)
+	m.waitedForHandover = true
+	period.Sleep(ctx, handoverDelay)
 	return ctx.Err()
 }
 
-// take starts consuming the newly assigned queues.
-func (m *member) take(ctx context.Context, r *cluster.Route, mine []Queue) error {
+// startQueues starts consuming the newly assigned queues.
+func (m *member) startQueues(ctx context.Context, r *cluster.Route, mine []Queue) error {
 	var problems []error
-	for _, q := range m.unknown(mine) {
-		if err := m.handOver(ctx); err != nil {
+	for _, q := range m.unstartedQueues(mine) {
+		if err := m.awaitHandover(ctx); err != nil {
 			return err
 		}
-		if err := m.takeQueue(ctx, r, q); err != nil {
+		if err := m.startQueue(ctx, r, q); err != nil {
 			problems = append(problems, fmt.Errorf("begin with %v: %w", q, err))
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// takeQueue starts consuming one newly assigned queue.
-func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error {
+// startQueue starts consuming one newly assigned queue.
+func (m *member) startQueue(ctx context.Context, r *cluster.Route, q Queue) error {
 	key := queueKey(q)
 	switch {
 	case q.Topic != r.Topic || !r.Reads(q.Broker, q.ID): // a custom Balance strategy may return a queue that does not exist
@@ -203,7 +203,7 @@ func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error
 		return errors.New("its last handler is still at work")
 	}
 	m.mu.Lock()
-	before := m.parting[key]
+	before := m.revokedQueues[key]
 	m.mu.Unlock()
 	if before != nil && !m.o.ordered { // the queue has come back, and its old assignment must not commit after the new one
 		if err := before.commitLast(); err != nil {
@@ -219,7 +219,7 @@ func (m *member) takeQueue(ctx context.Context, r *cluster.Route, q Queue) error
 	if err == nil && m.assignedQueues[key] == nil { // a queue that is listed twice is consumed only once
 		m.assignedQueues[key] = l
 	} else {
-		l.end()
+		l.stopAndCancel()
 	}
 	m.mu.Unlock()
 	l.fetched.Pull()

@@ -39,9 +39,9 @@ func (c *Client) Receiver(group string, opts ...ConsumerOption) (*Receiver, erro
 	}
 	r := &Receiver{m: m, pop: pop.New(m.ctx, m.remote, pop.Options{
 		Subscriptions: m.subs, Ordered: m.o.ordered, FromFirst: m.o.start.at == origin.First, Invisible: m.o.invisible, Renew: m.o.renew, Buffer: m.o.buffer,
-		Found: m.found, Ended: m.stats.count, ErrBusy: ErrBusy, ErrExpired: ErrExpired,
+		Found: m.markReady, Ended: m.stats.count, ErrBusy: ErrBusy, ErrExpired: ErrExpired,
 	})}
-	m.owner, m.find = r, r.pop.Find
+	m.owner, m.discover = r, r.pop.Find
 	if err := m.join(); err != nil {
 		return nil, err
 	}
@@ -67,26 +67,26 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Delivery, error) {
 		if err != nil {
 			return nil, err
 		}
-		if got, err := r.open(ctx, leases); len(got) > 0 || err != nil {
-			return r.hand(ctx, got), err
+		if got, err := r.toDeliveries(ctx, leases); len(got) > 0 || err != nil {
+			return r.trackDeliveries(ctx, got), err
 		}
 	}
 }
 
-// open converts leases to deliveries with their original bodies. A message whose body is temporarily unreadable is omitted and redelivered
+// toDeliveries converts leases to deliveries with their original bodies. A message whose body is temporarily unreadable is omitted and redelivered
 // later, as after a handler's failure; its error is returned if no other message is left. A message whose body is lost is omitted too, and
 // is redelivered until the server gives up.
-func (r *Receiver) open(ctx context.Context, leases []*pop.Lease) ([]*Delivery, error) {
-	ds, whole := make([]Delivery, len(leases)), make([]*Delivery, 0, len(leases))
+func (r *Receiver) toDeliveries(ctx context.Context, leases []*pop.Lease) ([]*Delivery, error) {
+	ds, readable := make([]Delivery, len(leases)), make([]*Delivery, 0, len(leases))
 	var problem error
 	for i, l := range leases {
 		d := &ds[i]
 		d.fill(&l.Record)
 		d.Topic, d.Broker, d.Attempt, d.lease = r.m.c.o.ns.Unwrap(l.Topic()), l.Broker(), l.Attempt, l
-		err := d.open(ctx, r.m.c)
+		err := d.restoreBody(ctx, r.m.c)
 		switch {
 		case err == nil:
-			whole = append(whole, d)
+			readable = append(readable, d)
 		case errors.Is(err, ErrNoBody):
 			r.m.stats.failed.Add(1)
 			r.m.c.o.log.Error("a message is left out", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "error", err)
@@ -95,17 +95,17 @@ func (r *Receiver) open(ctx context.Context, leases []*pop.Lease) ([]*Delivery, 
 			r.pop.GiveBack(l, retry.Levels[min(d.Attempt+1, len(retry.Levels)-1)])
 		}
 	}
-	if len(whole) > 0 {
-		return whole, nil
+	if len(readable) > 0 {
+		return readable, nil
 	}
 	return nil, problem
 }
 
-// hand counts the messages that Receive is about to return, notifies the observers, and starts tracking the leases. It returns got.
-func (r *Receiver) hand(ctx context.Context, got []*Delivery) []*Delivery {
+// trackDeliveries counts the messages that Receive is about to return, notifies the observers, and starts tracking the leases. It returns got.
+func (r *Receiver) trackDeliveries(ctx context.Context, got []*Delivery) []*Delivery {
 	r.m.stats.received.Add(int64(len(got)))
 	for _, d := range got {
-		_, d.lease.Done = r.m.watched(ctx, d)
+		_, d.lease.Done = r.m.notifyHandling(ctx, d)
 	}
 	r.pop.Track(leasesOf(got))
 	return got
@@ -123,7 +123,7 @@ func leasesOf(ds []*Delivery) []*pop.Lease {
 // Ack acknowledges messages, so that they are not redelivered, and waits for the server's confirmation. It is safe to repeat. Errors:
 // [ErrExpired] if the invisibility time of some messages had passed; the others are still acknowledged.
 func (r *Receiver) Ack(ctx context.Context, ds ...*Delivery) error {
-	if err := r.check(ds); err != nil {
+	if err := r.checkOwned(ds); err != nil {
 		return err
 	}
 	return r.pop.Ack(ctx, leasesOf(ds))
@@ -132,7 +132,7 @@ func (r *Receiver) Ack(ctx context.Context, ds ...*Delivery) error {
 // Later postpones a message: it is redelivered as a new attempt after d, or at once if d is 0. Until then it can still be acknowledged.
 // Errors: [ErrExpired].
 func (r *Receiver) Later(ctx context.Context, m *Delivery, d time.Duration) error {
-	err := r.change(ctx, m, d, failure.Report{})
+	err := r.changeInvisibility(ctx, m, d, failure.Report{})
 	if err == nil {
 		r.pop.End(m.lease, Later(d))
 	}
@@ -146,7 +146,7 @@ func (r *Receiver) Fail(ctx context.Context, m *Delivery, cause error) error {
 	if m == nil || cause == nil {
 		return invalid("Fail needs a message and an error")
 	}
-	report, level := reportOf(cause), int(levelOf(cause))
+	report, level := failureReportOf(cause), int(delayLevelOf(cause))
 	if level < 0 {
 		report.After = failure.GiveUp
 	}
@@ -157,7 +157,7 @@ func (r *Receiver) Fail(ctx context.Context, m *Delivery, cause error) error {
 	if report.After > 0 {
 		pause = time.Duration(report.After) * time.Millisecond
 	}
-	err := r.change(ctx, m, pause, report)
+	err := r.changeInvisibility(ctx, m, pause, report)
 	if err == nil {
 		r.pop.End(m.lease, cause)
 	}
@@ -166,15 +166,15 @@ func (r *Receiver) Fail(ctx context.Context, m *Delivery, cause error) error {
 
 // Extend sets the remaining invisibility time of a message to d. [Renew] does this automatically. Errors: [ErrExpired].
 func (r *Receiver) Extend(ctx context.Context, m *Delivery, d time.Duration) error {
-	return r.change(ctx, m, d, failure.Report{})
+	return r.changeInvisibility(ctx, m, d, failure.Report{})
 }
 
-// change makes a message invisible for d from now, and passes the failure report, which may be empty, to the server.
-func (r *Receiver) change(ctx context.Context, m *Delivery, d time.Duration, report failure.Report) error {
+// changeInvisibility makes a message invisible for d from now, and passes the failure report, which may be empty, to the server.
+func (r *Receiver) changeInvisibility(ctx context.Context, m *Delivery, d time.Duration, report failure.Report) error {
 	if d < 0 {
 		return invalid("%v is less than 0", d)
 	}
-	if err := r.check([]*Delivery{m}); err != nil {
+	if err := r.checkOwned([]*Delivery{m}); err != nil {
 		return err
 	}
 	if err := r.pop.Hide(ctx, m.lease, d, report); err != nil {
@@ -183,8 +183,8 @@ func (r *Receiver) change(ctx context.Context, m *Delivery, d time.Duration, rep
 	return nil
 }
 
-// check returns an error if the receiver is closed, or if one of the messages did not come from this receiver.
-func (r *Receiver) check(ds []*Delivery) error {
+// checkOwned returns an error if the receiver is closed, or if one of the messages did not come from this receiver.
+func (r *Receiver) checkOwned(ds []*Delivery) error {
 	if r.m.ctx.Err() != nil {
 		return fmt.Errorf("receiver: %w", ErrClosed)
 	}

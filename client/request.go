@@ -12,44 +12,44 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// replies contains a channel for each Request call that waits for a reply, by correlation ID.
-type replies struct {
-	mu sync.Mutex
-	by map[string]chan *Delivery
+// pendingReplies contains a channel for each Request call that waits for a reply, by correlation ID.
+type pendingReplies struct {
+	mu              sync.Mutex
+	byCorrelationID map[string]chan *Delivery
 }
 
 // expect registers a correlation ID, and returns the channel that will receive its reply.
-func (r *replies) expect(id string) chan *Delivery {
+func (r *pendingReplies) expect(id string) chan *Delivery {
 	ch := make(chan *Delivery, 1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.by == nil {
-		r.by = map[string]chan *Delivery{}
+	if r.byCorrelationID == nil {
+		r.byCorrelationID = map[string]chan *Delivery{}
 	}
-	r.by[id] = ch
+	r.byCorrelationID[id] = ch
 	return ch
 }
 
 // take removes and returns the channel of a correlation ID, or nil if no call waits for that ID.
-func (r *replies) take(id string) chan *Delivery {
+func (r *pendingReplies) take(id string) chan *Delivery {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	ch := r.by[id]
-	delete(r.by, id)
+	ch := r.byCorrelationID[id]
+	delete(r.byCorrelationID, id)
 	return ch
 }
 
 // Request sends a message and waits for its consumer's reply. Errors: [ErrNoReply] if the message was stored but no reply came in time, and
 // the errors of [Producer.Send].
 func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
-	ctx, cancel := p.limited(ctx)
+	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	pc, err := p.prepare(ctx, m, prepareMode{})
 	if err != nil {
 		return nil, err
 	}
 	deadline, _ := ctx.Deadline()
-	pc.greet = true
+	pc.needsHeartbeat = true
 	correlation := pc.id
 	if m.ID != "" { // an ID that the caller chose may not be unique
 		correlation = message.NewUniqueKey()
@@ -57,13 +57,13 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	pc.props = message.AppendProperty(pc.props, message.PropertyCorrelationID, correlation)
 	pc.props = message.AppendProperty(pc.props, message.PropertyReplyToClient, p.c.id)
 	pc.props = message.AppendProperty(pc.props, message.PropertyTTL, strconv.FormatInt(max(time.Until(deadline).Milliseconds(), 1), 10))
-	if err := p.enter(ctx, pc); err != nil {
+	if err := p.reserveCapacity(ctx, pc); err != nil {
 		return nil, err
 	}
 	reply := p.c.replies.expect(correlation)
 	defer p.c.replies.take(correlation)
-	defer p.depart(pc)
-	if _, err := p.deliverAndStay(ctx, pc); err != nil {
+	defer p.endCall(pc)
+	if _, err := p.deliverAndFreeCapacity(ctx, pc); err != nil {
 		return nil, err
 	}
 	defer pc.link.Expect()() // the server pushes the reply as a request on this connection
@@ -71,7 +71,7 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	case <-p.grace.Done():
 		return nil, fmt.Errorf("request %s to %s: %w: %w", pc.id, m.Topic, ErrNoReply, ErrClosed)
 	case d := <-reply:
-		return d, d.open(ctx, p.c)
+		return d, d.restoreBody(ctx, p.c)
 	case <-ctx.Done():
 		return nil, fmt.Errorf("request %s to %s: %w: %w", pc.id, m.Topic, ErrNoReply, ctx.Err())
 	}
@@ -79,7 +79,7 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 
 // Reply answers a message that was sent with [Producer.Request], or as a request by another RocketMQ client. m must have no topic.
 func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (err error) {
-	ctx, cancel := p.limited(ctx)
+	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	if request == nil || m == nil {
 		return invalid("Reply: the request or the message is nil")
@@ -99,7 +99,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 		pc.props = message.AppendProperty(pc.props, name, request.Property(name))
 	}
 	pc.props = message.AppendProperty(pc.props, message.PropertyMessageType, "reply")
-	if err := p.enter(ctx, pc); err != nil {
+	if err := p.reserveCapacity(ctx, pc); err != nil {
 		return err
 	}
 	defer func() {
@@ -112,7 +112,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	}
 	pc.to = cluster.QueueLocation{Broker: b, ID: 0}
 	for { // retrying is safe, because the requester ignores a duplicate reply
-		err = b.Repeat(ctx, pc.reply)
+		err = b.Repeat(ctx, pc.attemptReply)
 		// Just after a leader change, a system error may only mean that the requester has not connected to the new leader yet.
 		if !cluster.Answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) {
 			break
@@ -124,9 +124,9 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	return err
 }
 
-// reply makes one attempt to send pc, a reply message, on the connection k.
-func (pc *pendingSend) reply(ctx context.Context, k *cluster.Link) error {
-	answer, err := k.Call(ctx, pc.p.request(pc))
+// attemptReply makes one attempt to send pc, a reply message, on the connection k.
+func (pc *pendingSend) attemptReply(ctx context.Context, k *cluster.Link) error {
+	answer, err := k.Call(ctx, pc.p.signedRequest(pc))
 	if err == nil && answer.Code != protocol.RespSuccess {
 		return serverError(protocol.ReqSendReplyMessageV2, k.Addr, answer)
 	}
@@ -134,8 +134,8 @@ func (pc *pendingSend) reply(ctx context.Context, k *cluster.Link) error {
 	return cluster.Unanswered(err)
 }
 
-// replied passes a reply, relayed by a server, to the waiting Request call.
-func (c *Client) replied(cmd *protocol.Command) *protocol.Command {
+// handleReply passes a reply, relayed by a server, to the waiting Request call.
+func (c *Client) handleReply(cmd *protocol.Command) *protocol.Command {
 	var h protocol.PushReplyMessageRequest
 	if err := h.Decode(&cmd.Ext); err != nil {
 		return cmd.Reply(protocol.RespSystemError, err.Error())

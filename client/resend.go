@@ -23,7 +23,7 @@ var historyProperties = []string{
 	message.PropertyTimerEnqueueMs, message.PropertyTimerDequeueMs, message.PropertyTimerRollTimes, message.PropertyTimerDelayLevel,
 	message.PropertyDLQOriginTopic, message.PropertyDLQOriginMessageID, message.PropertyDLQReason, message.PropertyDLQTime, message.PropertyDLQClient,
 	message.PropertyDLQAttempts, message.PropertyMultiDispatch, message.PropertyMultiQueueOffset, message.PropertyCRC32, "__STARTDELIVERTIME",
-	retry.PropertyReadFrom, propertyApart, message.PropertyError, message.PropertyErrorKind,
+	retry.PropertyReadFrom, propertyExternalBody, message.PropertyError, message.PropertyErrorKind,
 }
 
 // Message returns a new message with the content that the producer of d sent, for modifying or forwarding. The result shares the body with
@@ -55,7 +55,7 @@ func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
 		return fmt.Errorf("producer: %w", ErrClosed)
 	}
 	defer p.gate.Depart()
-	ctx, cancel := p.limited(ctx)
+	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	if err := p.c.resend(ctx, p.c.o.ns.Wrap(d.Topic), d); err != nil {
 		return fmt.Errorf("resend message %s: %w", d.ID(), err)

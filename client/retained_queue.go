@@ -42,7 +42,7 @@ func (m *member) isRetained(key protocol.MessageQueue) bool {
 // releaseRetained unlocks a retained queue, unless a handler still runs; the last handler to return calls it again. When its last queue is
 // released, a closed member leaves the group.
 func (m *member) releaseRetained(l *assignedQueue) {
-	l.late.Store(true)
+	l.releaseOnLastExit.Store(true)
 	if l.runningHandlers.Load() > 0 {
 		return
 	}
@@ -62,15 +62,15 @@ func (m *member) releaseRetained(l *assignedQueue) {
 		next.requestRebalance()
 	}
 	if last {
-		close(m.over)
+		close(m.released)
 		if next == nil {
 			m.unregister()
 		}
 	}
 }
 
-// finish commits and releases a retained queue when the last handler that outlived the grace period has returned.
-func (l *assignedQueue) finish() {
+// commitAndRelease commits and releases a retained queue when the last handler that outlived the grace period has returned.
+func (l *assignedQueue) commitAndRelease() {
 	if err := l.commitLast(); err != nil {
 		l.m.c.o.log.Warn("cannot commit what a late handler has done: it comes again", "queue", l.queue, "error", err)
 	}

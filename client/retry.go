@@ -55,9 +55,9 @@ func DeadLetter(err error) error {
 	return permanentError{err}
 }
 
-// levelOf returns the delay level for the retry after a handler's error. Level 0 lets the server choose by the number of attempts, and -1
+// delayLevelOf returns the delay level for the retry after a handler's error. Level 0 lets the server choose by the number of attempts, and -1
 // makes the message a dead letter.
-func levelOf(err error) int32 {
+func delayLevelOf(err error) int32 {
 	if _, ok := errors.AsType[permanentError](err); ok {
 		return -1
 	}
@@ -68,8 +68,8 @@ func levelOf(err error) int32 {
 	return retry.Level(p.after)
 }
 
-// reportOf converts a handler's error to the report for the server, which has the error text and any exact retry delay.
-func reportOf(err error) (r failure.Report) {
+// failureReportOf converts a handler's error to the report for the server, which has the error text and any exact retry delay.
+func failureReportOf(err error) (r failure.Report) {
 	p, isPostponed := errors.AsType[*retryLaterError](err)
 	if !isPostponed || p.cause != nil {
 		r.Error = failure.Clean(err.Error())
@@ -85,7 +85,7 @@ func reportOf(err error) (r failure.Report) {
 func (l *assignedQueue) sendBack(d *Delivery, level int32, cause error) error {
 	stored := retry.Message{
 		Body: d.Body, Properties: d.props, Flag: d.Flag, SysFlag: d.sysFlag, Born: d.born, Position: d.position, Retried: d.retried, Attempt: d.Attempt,
-		Report: reportOf(cause),
+		Report: failureReportOf(cause),
 	}
 	if d.raw != nil {
 		stored.Body = d.raw

@@ -27,33 +27,33 @@ type sequence struct {
 	next    int64      // number of the next message
 	retired bool       // the sequence was idle and has been removed from the producer's table
 
-	mu       sync.Mutex    // guards the fields below
-	quiet    sync.Cond     // signaled when no request is in flight any more
-	link     *cluster.Link // connection of the requests in flight
-	underWay int
-	blocked  []*blockedSend // sends that wait for drain, sorted by number
-	expired  int            // how many of the blocked sends have expired
-	stalled  bool           // the drain goroutine is running, and new sends must be blocked
-	failed   bool           // a send was blocked after drain last began to release sends, so no more may be released
-	stored   bool           // drain has delivered a message, so the topic exists
+	mu           sync.Mutex    // guards the fields below
+	idle         sync.Cond     // signaled when no request is in flight any more
+	link         *cluster.Link // connection of the requests in flight
+	inFlight     int
+	blocked      []*blockedSend // sends that wait for drain, sorted by number
+	expired      int            // how many of the blocked sends have expired
+	stalled      bool           // the drain goroutine is running, and new sends must be blocked
+	newlyBlocked bool           // a send was blocked after drain last began to release sends, so no more may be released
+	topicExists  bool           // drain has delivered a message, so the topic exists
 }
 
 // blockedSend is a send that waits in a stalled sequence. If stopExpiry returns true, its caller owns the send; otherwise the send has
 // already expired.
 type blockedSend struct {
-	pc      *pendingSend
-	number  int64
-	alone   bool
-	expired bool
-	ctx     context.Context //nolint:containedctx // the send expires when this context ends
-	cancel  context.CancelFunc
-	keep    func() bool
+	pc         *pendingSend
+	number     int64
+	sendAlone  bool
+	expired    bool
+	ctx        context.Context //nolint:containedctx // the send expires when this context ends
+	cancel     context.CancelFunc
+	stopExpiry func() bool
 }
 
 // sequences is a producer's table of sequences, one for each pair of a topic and a broker.
 type sequences struct {
-	mu sync.RWMutex // guards by
-	by map[merge.Target]*sequence
+	mu       sync.RWMutex // guards by
+	byTarget map[merge.Target]*sequence
 }
 
 // maxSequences is the table size at which a producer removes its idle sequences.
@@ -66,7 +66,7 @@ var errBlocked = fmt.Errorf("%w: the message has waited for a connection, or for
 func (p *Producer) sequenceOf(to merge.Target) *sequence {
 	for {
 		p.sequences.mu.RLock()
-		s := p.sequences.by[to]
+		s := p.sequences.byTarget[to]
 		p.sequences.mu.RUnlock()
 		if s == nil {
 			s = p.addSequence(to)
@@ -83,14 +83,14 @@ func (p *Producer) addSequence(to merge.Target) *sequence {
 	t := &p.sequences
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.by[to] != nil {
-		return t.by[to]
+	if t.byTarget[to] != nil {
+		return t.byTarget[to]
 	}
-	if len(t.by) >= maxSequences {
-		maps.DeleteFunc(t.by, func(_ merge.Target, s *sequence) bool { return s.retire() })
+	if len(t.byTarget) >= maxSequences {
+		maps.DeleteFunc(t.byTarget, func(_ merge.Target, s *sequence) bool { return s.retire() })
 	}
 	s := &sequence{p: p}
-	s.quiet.L, t.by[to] = &s.mu, s
+	s.idle.L, t.byTarget[to] = &s.mu, s
 	return s
 }
 
@@ -102,15 +102,15 @@ func (s *sequence) retire() bool {
 	defer s.sending.Unlock()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.retired = s.underWay == 0 && !s.stalled
+	s.retired = s.inFlight == 0 && !s.stalled
 	return s.retired
 }
 
 // transmit writes the first attempt of a send to pc.link, which may be nil if the send has a fixed queue. If it returns false, the send is
 // blocked in its sequence, and answer is not called.
 func (p *Producer) transmit(pc *pendingSend, answer func(*protocol.Command, error)) bool {
-	if pc.at == 0 {
-		pc.link.Go(p.request(pc), answer)
+	if pc.fixedQueue == 0 {
+		pc.link.Go(p.signedRequest(pc), answer)
 		return true
 	}
 	s := p.sequenceOf(pc.target())
@@ -118,63 +118,63 @@ func (p *Producer) transmit(pc *pendingSend, answer func(*protocol.Command, erro
 	pc.sequence, pc.number = s, s.next
 	s.next += pc.count // reserve a number for each message, in case the batch is split later
 	switch {
-	case s.depart(pc, false):
-		pc.link.Go(p.request(pc), answer)
+	case s.tryBeginRequest(pc, false):
+		pc.link.Go(p.signedRequest(pc), answer)
 		return true
 	case pc.merged != nil:
-		for _, part := range p.separate(pc) {
+		for _, part := range p.splitMerged(pc) {
 			s.block(part)
 		}
-		p.reuse(pc)
+		p.recycle(pc)
 	default:
 		s.block(pc)
 	}
 	return false
 }
 
-// depart reports whether pc can be written now without overtaking an earlier send, and if so counts pc as in flight. released means that
+// tryBeginRequest reports whether pc can be written now without overtaking an earlier send, and if so counts pc as in flight. released means that
 // the send was blocked before.
-func (s *sequence) depart(pc *pendingSend, released bool) bool {
+func (s *sequence) tryBeginRequest(pc *pendingSend, released bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.stalled && !released, s.failed, pc.link == nil, s.underWay > 0 && pc.link != s.link:
+	case s.stalled && !released, s.newlyBlocked, pc.link == nil, s.inFlight > 0 && pc.link != s.link:
 		return false
-	case pc.createsTopic && !s.stored: // sends that wait for the creation of their topic may be stored in any order
+	case pc.createsTopic && !s.topicExists: // sends that wait for the creation of their topic may be stored in any order
 		return false
 	}
 	s.link = pc.link
-	s.underWay++
+	s.inFlight++
 	return true
 }
 
-// answered records that a request is no longer in flight. A send that will be retried must be blocked again first. s may be nil.
-func (s *sequence) answered() {
+// endRequest records that a request is no longer in flight. A send that will be retried must be blocked again first. s may be nil.
+func (s *sequence) endRequest() {
 	if s == nil {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.underWay--; s.underWay == 0 {
+	if s.inFlight--; s.inFlight == 0 {
 		s.link = nil
-		s.quiet.Signal()
+		s.idle.Signal()
 	}
 }
 
 // block queues a send until the earlier ones have been sent, or until its deadline.
 func (s *sequence) block(pc *pendingSend) {
-	h := &blockedSend{pc: pc, number: pc.number, alone: pc.alone, ctx: pc.ctx, cancel: func() {}}
+	h := &blockedSend{pc: pc, number: pc.number, sendAlone: pc.sendAlone, ctx: pc.ctx, cancel: func() {}}
 	if _, ok := pc.ctx.Deadline(); !ok {
-		if pc.until.IsZero() {
-			pc.until = time.Now().Add(s.p.o.limit)
+		if pc.deadline.IsZero() {
+			pc.deadline = time.Now().Add(s.p.o.sendLimit)
 		}
-		h.ctx, h.cancel = context.WithDeadline(pc.ctx, pc.until)
+		h.ctx, h.cancel = context.WithDeadline(pc.ctx, pc.deadline)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h.keep = context.AfterFunc(h.ctx, func() { s.expire(h) })
+	h.stopExpiry = context.AfterFunc(h.ctx, func() { s.expire(h) })
 	at, _ := slices.BinarySearchFunc(s.blocked, h.number, func(h *blockedSend, number int64) int { return cmp.Compare(h.number, number) })
-	s.blocked, s.failed = slices.Insert(s.blocked, at, h), true
+	s.blocked, s.newlyBlocked = slices.Insert(s.blocked, at, h), true
 	if !s.stalled {
 		s.stalled = true
 		go s.drain()
@@ -202,38 +202,38 @@ func (s *sequence) giveUp(h *blockedSend, why error) {
 func (s *sequence) drain() {
 	p := s.p
 	for failing, done := false, false; !done; done = s.release() {
-		switch h := s.oldest(); {
+		switch h := s.awaitOldest(); {
 		case h == nil:
 		case p.grace.Err() != nil, failing && p.overdue(h.pc):
 			s.giveUp(h, ErrClosed)
 		default:
-			sent, err := p.deliver(h.ctx, h.pc, h.pc.tried)
+			sent, err := p.deliver(h.ctx, h.pc, h.pc.attempts)
 			h.cancel()
 			failing = err != nil
 			s.mu.Lock()
-			s.stored = s.stored || !failing
+			s.topicExists = s.topicExists || !failing
 			s.mu.Unlock()
 			p.finish(h.pc, sent, err)
 		}
 	}
 }
 
-// oldest waits until nothing is in flight, then removes and returns the oldest blocked send, or nil if there is none.
-func (s *sequence) oldest() *blockedSend {
+// awaitOldest waits until nothing is in flight, then removes and returns the oldest blocked send, or nil if there is none.
+func (s *sequence) awaitOldest() *blockedSend {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.underWay > 0 {
-		s.quiet.Wait()
+	for s.inFlight > 0 {
+		s.idle.Wait()
 	}
 	return s.take(true)
 }
 
 // take removes and returns the oldest blocked send. One that must be sent alone is returned only if alone is true. The caller holds mu.
 func (s *sequence) take(alone bool) *blockedSend {
-	for len(s.blocked) > 0 && (alone || !s.blocked[0].alone) {
+	for len(s.blocked) > 0 && (alone || !s.blocked[0].sendAlone) {
 		h := s.blocked[0]
 		s.blocked[0], s.blocked = nil, s.blocked[1:]
-		if h.keep() {
+		if h.stopExpiry() {
 			return h
 		}
 	}
@@ -246,39 +246,39 @@ func (s *sequence) release() (done bool) {
 	s.sending.Lock()
 	defer s.sending.Unlock()
 	s.mu.Lock()
-	s.failed = false
+	s.newlyBlocked = false
 	s.mu.Unlock()
 	for {
 		s.mu.Lock()
 		h := s.take(false)
 		if h == nil {
 			done = len(s.blocked) == 0
-			s.stalled, s.failed = !done, !done
+			s.stalled, s.newlyBlocked = !done, !done
 			s.mu.Unlock()
 			return done
 		}
 		s.mu.Unlock()
 		pc := h.pc
-		pc.link, pc.began = nil, time.Now()
-		if s.p.grace.Err() == nil && s.p.choose(h.ctx, pc, pc.began) == nil {
+		pc.link, pc.attemptStart = nil, time.Now()
+		if s.p.grace.Err() == nil && s.p.chooseQueue(h.ctx, pc, pc.attemptStart) == nil {
 			pc.link = pc.to.SendConn()
 		}
 		h.cancel()
-		if !s.depart(pc, true) {
+		if !s.tryBeginRequest(pc, true) {
 			s.block(pc)
 			return false
 		}
-		pc.link.Go(s.p.request(pc), pc.answer)
+		pc.link.Go(s.p.signedRequest(pc), pc.onResponse)
 	}
 }
 
-// repeat queues a failed send for another attempt, and reports whether a retry is allowed.
-func (s *sequence) repeat(pc *pendingSend, err error) bool {
+// queueRetry queues a failed send for another attempt, and reports whether a retry is allowed.
+func (s *sequence) queueRetry(pc *pendingSend, err error) bool {
 	if !s.p.shouldAwaitServer(pc.ctx, pc, err) {
-		pc.tried++
-		pc.alone = errors.Is(err, ErrRefused) && cluster.Transient(err) // of several, the server might again take only some
+		pc.attempts++
+		pc.sendAlone = errors.Is(err, ErrRefused) && cluster.Transient(err) // of several, the server might again take only some
 	}
-	if pc.tried > s.p.o.retries {
+	if pc.attempts > s.p.o.retries {
 		return false
 	}
 	pc.err = err

@@ -13,7 +13,7 @@ import (
 // Shutdown is [Client.Close] with a deadline. If ctx ends first, consumers and producers abort as in their own Shutdown methods, the
 // connections are closed, and the context's error is returned within about 200 ms. Running handlers and callbacks are not waited for.
 func (c *Client) Shutdown(ctx context.Context) error {
-	return c.shutdownFor(ctx, c.allMembers(), c.Close, c.abort, c.routes.Close)
+	return c.shutdownWithHandlers(ctx, c.allMembers(), c.Close, c.abort, c.routes.Close)
 }
 
 // Shutdown is [Producer.Close] with a deadline. If ctx ends first, its error is returned within about 100 ms, and no send is retried: sends
@@ -25,7 +25,7 @@ func (p *Producer) Shutdown(ctx context.Context) error {
 // Shutdown is [Consumer.Close] with a deadline. If ctx ends before the [Grace] period, the handlers' contexts are canceled, finished
 // messages are committed, and the context's error is returned within about 100 ms. Call Close to wait for a commit that takes longer.
 func (k *Consumer) Shutdown(ctx context.Context) error {
-	return k.m.c.shutdownFor(ctx, []*member{k.m}, k.Close, k.m.abort)
+	return k.m.c.shutdownWithHandlers(ctx, []*member{k.m}, k.Close, k.m.abort)
 }
 
 // Shutdown is [Puller.Close], but waits for the servers only until ctx ends.
@@ -34,9 +34,9 @@ func (p *Puller) Shutdown(ctx context.Context) error { return shutdown(ctx, p.Cl
 // Shutdown is [Receiver.Close], but waits for the servers only until ctx ends.
 func (r *Receiver) Shutdown(ctx context.Context) error { return shutdown(ctx, r.Close, r.m.abort) }
 
-// detach reports whether the caller is a handler of one of the members. A handler cannot wait for its own end, so in that case the members
+// deferCloseIfHandler reports whether the caller is a handler of one of the members. A handler cannot wait for its own end, so in that case the members
 // stop starting handlers, and finish runs in the background.
-func (c *Client) detach(finish func() error, members ...*member) bool {
+func (c *Client) deferCloseIfHandler(finish func() error, members ...*member) bool {
 	tag := stacktag.Current()
 	if !slices.ContainsFunc(members, func(m *member) bool { return m.tag == tag }) {
 		return false
@@ -52,43 +52,43 @@ func (c *Client) detach(finish func() error, members ...*member) bool {
 	return true
 }
 
-// shutdownFor is like shutdown, but is safe to call from a handler of one of the members. It then returns nil at once, and continues in the
+// shutdownWithHandlers is like shutdown, but is safe to call from a handler of one of the members. It then returns nil at once, and continues in the
 // background with only the deadline of ctx, because a handler often cancels ctx when it returns.
-func (c *Client) shutdownFor(ctx context.Context, members []*member, gently func() error, measures ...func()) error {
-	if c.detach(func() error {
+func (c *Client) shutdownWithHandlers(ctx context.Context, members []*member, closeGracefully func() error, abortSteps ...func()) error {
+	if c.deferCloseIfHandler(func() error {
 		deadline, ok := ctx.Deadline()
 		if !ok {
-			return gently()
+			return closeGracefully()
 		}
 		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 		defer cancel()
-		return shutdown(ctx, gently, measures...)
+		return shutdown(ctx, closeGracefully, abortSteps...)
 	}, members...) {
 		return nil
 	}
-	return shutdown(ctx, gently, measures...)
+	return shutdown(ctx, closeGracefully, abortSteps...)
 }
 
-// windDown is how long shutdown waits for final commits and callbacks after each abort step, since the process may exit right afterwards.
-const windDown = 100 * time.Millisecond
+// abortStepWait is how long shutdown waits for final commits and callbacks after each abort step, since the process may exit right afterwards.
+const abortStepWait = 100 * time.Millisecond
 
 // shutdown runs the graceful close and waits for it. If ctx ends first, it calls the increasingly forceful abort steps in order.
-func shutdown(ctx context.Context, gently func() error, measures ...func()) error {
+func shutdown(ctx context.Context, closeGracefully func() error, abortSteps ...func()) error {
 	done := make(chan error, 1)
-	go func() { done <- gently() }()
+	go func() { done <- closeGracefully() }()
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
 	}
-	late := fmt.Errorf("shut down: %w", ctx.Err())
-	for _, take := range measures {
-		take()
+	ctxErr := fmt.Errorf("shut down: %w", ctx.Err())
+	for _, abortStep := range abortSteps {
+		abortStep()
 		select {
 		case err := <-done:
-			return errors.Join(late, err)
-		case <-time.After(windDown):
+			return errors.Join(ctxErr, err)
+		case <-time.After(abortStepWait):
 		}
 	}
-	return late
+	return ctxErr
 }

@@ -31,7 +31,7 @@ type Stats struct {
 func (c *Client) Stats() Stats {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s := c.past
+	s := c.closedStats
 	for _, p := range c.producers {
 		s.addProducer(p)
 	}

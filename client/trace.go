@@ -19,14 +19,14 @@ type tracer struct {
 
 // beginTrace creates the client's tracer if WithTrace is set.
 func (c *Client) beginTrace() error {
-	if c.o.trace == "" {
+	if c.o.traceTopic == "" {
 		return nil
 	}
-	if err := message.ValidTopic(c.o.trace); err != nil {
+	if err := message.ValidTopic(c.o.traceTopic); err != nil {
 		return invalid("WithTrace: %w", err)
 	}
 	p, err := c.newProducer(ProducerGroup("metaq-trace"), FailWhenFull())
-	c.tracer = &tracer{p: p, topic: c.o.trace}
+	c.tracer = &tracer{p: p, topic: c.o.traceTopic}
 	c.tracer.Send = c.tracer.send
 	return err
 }
@@ -58,8 +58,8 @@ func (t *tracer) close() {
 	t.p.Close()
 }
 
-// sent traces the result of a send.
-func (t *tracer) sent(p *Producer, pc *pendingSend, s Sent, err error, start time.Time) {
+// traceSend traces the result of a send.
+func (t *tracer) traceSend(p *Producer, pc *pendingSend, s Sent, err error, start time.Time) {
 	if p == t.p || pc.m.Topic == TopicBodies {
 		return
 	}
@@ -76,27 +76,27 @@ func (t *tracer) sent(p *Producer, pc *pendingSend, s Sent, err error, start tim
 	if b := p.c.routes.Broker(s.Queue.Broker); b != nil {
 		host = b.Address()
 	}
-	t.Sent(pc.traced(host, kind), len(pc.m.Body), start, s.OffsetID, err == nil)
+	t.Sent(pc.traceMessage(host, kind), len(pc.m.Body), start, s.OffsetID, err == nil)
 }
 
-// traced returns the description of the message for a trace event.
-func (pc *pendingSend) traced(host string, kind int) trace.Message {
+// traceMessage returns the description of the message for a trace event.
+func (pc *pendingSend) traceMessage(host string, kind int) trace.Message {
 	return trace.Message{Group: pc.p.o.group, Topic: pc.m.Topic, ID: pc.id, Tag: pc.m.Tag, Keys: pc.m.Keys, Host: host, Kind: kind}
 }
 
-// ended traces the commit or rollback of a transaction. t may be nil.
-func (t *tracer) ended(half *pendingSend, d Decision) {
+// traceDecision traces the commit or rollback of a transaction. t may be nil.
+func (t *tracer) traceDecision(half *pendingSend, d Decision) {
 	if t != nil {
-		t.Ended(half.traced(half.to.Address(), trace.Half), d != Rollback)
+		t.Ended(half.traceMessage(half.to.Address(), trace.Half), d != Rollback)
 	}
 }
 
-// handling traces the start of a handler call. The returned function traces its result.
-func (t *tracer) handling(m *member, d *Delivery) func(error) {
+// traceHandling traces the start of a handler call. The returned function traces its result.
+func (t *tracer) traceHandling(m *member, d *Delivery) func(error) {
 	h := t.Begin(m.c.o.ns.Unwrap(m.group), d.ID(), d.Property(message.PropertyKeys), d.Attempt-1)
 	return func(err error) {
 		code := trace.Done
-		if _, thrown := errors.AsType[*panicked](err); thrown {
+		if _, isPanic := errors.AsType[*panicError](err); isPanic {
 			code = trace.Exception
 		} else if err != nil {
 			code = trace.Failed

@@ -34,25 +34,25 @@ var ErrCommitRefused = errors.New("the local transaction has succeeded, but the 
 
 // transactions counts a producer's running transactions by message ID. A server that checks one of them gets the answer Undecided.
 type transactions struct {
-	mu sync.Mutex
-	by map[string]int
+	mu   sync.Mutex
+	byID map[string]int
 }
 
 func (t *transactions) add(id string, n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.by == nil {
-		t.by = map[string]int{}
+	if t.byID == nil {
+		t.byID = map[string]int{}
 	}
-	if t.by[id] += n; t.by[id] == 0 {
-		delete(t.by, id)
+	if t.byID[id] += n; t.byID[id] == 0 {
+		delete(t.byID, id)
 	}
 }
 
 func (t *transactions) has(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.by[id] > 0
+	return t.byID[id] > 0
 }
 
 // SendInTransaction sends a half message, which consumers cannot see yet, and then calls local with the message's ID. local typically runs
@@ -70,7 +70,7 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 	if local == nil {
 		return Sent{}, invalid("SendInTransaction: the local transaction is nil")
 	}
-	send, cancel := p.limited(ctx)
+	send, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	half, err := p.prepare(ctx, m, prepareMode{})
 	if err != nil {
@@ -79,14 +79,14 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 	half.sysFlag |= message.FlagTransactionPrepared
 	half.props = message.AppendProperty(half.props, message.PropertyHalf, "true")
 	half.props = message.AppendProperty(half.props, message.PropertyProducerGroup, p.group)
-	half.greet = true
-	if err := p.enter(send, half); err != nil {
+	half.needsHeartbeat = true
+	if err := p.reserveCapacity(send, half); err != nil {
 		return Sent{}, err
 	}
-	defer p.depart(half)
-	p.running.add(half.id, 1) // before the send, because the server's check may arrive before its response
-	defer p.running.add(half.id, -1)
-	sent, err := p.deliverAndStay(send, half)
+	defer p.endCall(half)
+	p.runningTransactions.add(half.id, 1) // before the send, because the server's check may arrive before its response
+	defer p.runningTransactions.add(half.id, -1)
+	sent, err := p.deliverAndFreeCapacity(send, half)
 	if err != nil {
 		return Sent{}, err
 	}
@@ -102,7 +102,7 @@ func (p *Producer) decide(ctx context.Context, half *pendingSend, sent Sent, res
 	case result != nil:
 		decision = Rollback
 	}
-	err := p.end(ctx, half, sent, decision)
+	err := p.endTransaction(ctx, half, sent, decision)
 	_, answered := errors.AsType[*ServerError](err)
 	// A transient error is not a refusal: either the decision was stored anyway, or the server will ask for it.
 	switch refused := answered && !cluster.Transient(err); {
@@ -117,8 +117,8 @@ func (p *Producer) decide(ctx context.Context, half *pendingSend, sent Sent, res
 	return result
 }
 
-// end sends the commit or rollback to the broker that stores the half message.
-func (p *Producer) end(ctx context.Context, half *pendingSend, sent Sent, d Decision) error {
+// endTransaction sends the commit or rollback to the broker that stores the half message.
+func (p *Producer) endTransaction(ctx context.Context, half *pendingSend, sent Sent, d Decision) error {
 	_, position, err := message.ParseOffsetID(sent.OffsetID)
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
@@ -126,7 +126,7 @@ func (p *Producer) end(ctx context.Context, half *pendingSend, sent Sent, d Deci
 	// Send the decision even if the caller's context has ended.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), half.to.RequestTimeout())
 	defer cancel()
-	p.c.tracer.ended(half, d)
+	p.c.tracer.traceDecision(half, d)
 	_, err = half.to.Call(ctx, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(half.topic), ProducerGroup: p.group, TranStateTableOffset: sent.Offset, CommitLogOffset: int64(position),
 		CommitOrRollback: decisions[d], MsgId: []byte(half.id), TransactionId: []byte(half.id), Bname: []byte(half.to.Name),
@@ -162,17 +162,17 @@ func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) 
 	go p.answerCheck(conn, half, h)
 }
 
-// check calls the CheckTransactions function for a half message. It returns Undecided if the local transaction is still running, the
+// checkOutcome calls the CheckTransactions function for a half message. It returns Undecided if the local transaction is still running, the
 // producer is closed, or the check fails.
-func (p *Producer) check(half *Delivery) Decision {
-	if p.running.has(half.ID()) || !p.gate.Visit() {
+func (p *Producer) checkOutcome(half *Delivery) Decision {
+	if p.runningTransactions.has(half.ID()) || !p.gate.Visit() {
 		return Undecided
 	}
 	defer p.gate.Depart()
 	decision := Undecided
-	err := half.open(p.c.ctx, p.c)
+	err := half.restoreBody(p.c.ctx, p.c)
 	if err == nil {
-		err = guarded(func() error { decision = p.o.check(p.c.ctx, half); return nil })
+		err = callRecovering(func() error { decision = p.o.check(p.c.ctx, half); return nil })
 	}
 	if err != nil {
 		p.c.o.log.Error("the check of a transaction failed; the server will ask again", "message", half.ID(), "error", err)
@@ -182,7 +182,7 @@ func (p *Producer) check(half *Delivery) Decision {
 
 // answerCheck determines the outcome of a transaction, and sends it to the server that asked.
 func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol.CheckTransactionStateRequest) {
-	decision := p.check(half)
+	decision := p.checkOutcome(half)
 	cmd := p.c.links.Request(protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(h.Topic), ProducerGroup: p.group, TranStateTableOffset: h.TranStateTableOffset, CommitLogOffset: h.CommitLogOffset,
 		CommitOrRollback: decisions[decision], FromTransactionCheck: true, MsgId: []byte(half.ID()), TransactionId: []byte(h.TransactionId), Bname: []byte(h.Bname),

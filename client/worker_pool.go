@@ -6,13 +6,13 @@ import "sync"
 type workerPool struct {
 	c       *Consumer
 	mu      sync.Mutex
-	ready   []pulled // fetched batches with messages that no worker has taken yet
+	ready   []pulledBatch // fetched batches with messages that no worker has taken yet
 	workers int
 }
 
 func (w *workerPool) add(l *assignedQueue, b *batch) {
 	w.mu.Lock()
-	w.ready = append(w.ready, pulled{b, l})
+	w.ready = append(w.ready, pulledBatch{b, l})
 	w.startWorker()
 	w.mu.Unlock()
 }
@@ -25,8 +25,8 @@ func (w *workerPool) startWorker() {
 	}
 }
 
-// front returns the oldest batch with messages that no worker has taken. If there is none, the calling worker must exit.
-func (w *workerPool) front() (_ pulled, found bool) {
+// nextBatch returns the oldest batch with messages that no worker has taken. If there is none, the calling worker must exit.
+func (w *workerPool) nextBatch() (_ pulledBatch, found bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.ready) > 0 {
@@ -37,23 +37,23 @@ func (w *workerPool) front() (_ pulled, found bool) {
 			}
 			return b, true
 		}
-		w.ready[0] = pulled{}
+		w.ready[0] = pulledBatch{}
 		w.ready = w.ready[1:]
 	}
 	w.workers--
-	return pulled{}, false
+	return pulledBatch{}, false
 }
 
 func (w *workerPool) work() {
-	for b, found := w.front(); found; b, found = w.front() {
+	for b, found := w.nextBatch(); found; b, found = w.nextBatch() {
 		for i := b.Take(); i < len(b.Messages); i = b.Take() {
-			w.one(b.assigned, item{Batch: b.batch, Index: i})
+			w.handleOne(b.assigned, item{Batch: b.batch, Index: i})
 		}
 	}
 }
 
-// one passes one message to the handler and acts on the result, unless the queue has been stopped or the message is stale.
-func (w *workerPool) one(l *assignedQueue, it item) {
+// handleOne passes one message to the handler and acts on the result, unless the queue has been stopped or the message is stale.
+func (w *workerPool) handleOne(l *assignedQueue, it item) {
 	if !l.enter() {
 		return // the queue's next owner will get the message
 	}
@@ -69,7 +69,7 @@ func (k *Consumer) settle(l *assignedQueue, it item, err error) {
 	if err != nil {
 		d := it.Message()
 		k.logFailure(d, err)
-		if l.sendBack(d, levelOf(err), err) != nil {
+		if l.sendBack(d, delayLevelOf(err), err) != nil {
 			return
 		}
 	}
