@@ -75,9 +75,12 @@ func unescapeProperty(v string) string {
 		c := v[i]
 		if c == '\\' && i+1 < len(v) {
 			i++
-			if c = v[i]; c == 'n' {
+			switch c = v[i]; c {
+			case 'n':
 				c = '\n'
-			} else if c == 't' {
+			case 'r':
+				c = '\r'
+			case 't':
 				c = '\t'
 			}
 		}

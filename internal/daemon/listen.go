@@ -17,9 +17,6 @@ type Listening struct {
 	net.Listener
 }
 
-// External reports whether the listener is one of external-ports.
-func (l Listening) External() bool { return strings.HasSuffix(l.Name, externalSuffix) }
-
 // A ListenerSet contains the open listeners of a process.
 type ListenerSet []Listening
 

@@ -58,6 +58,9 @@ func dedicatedPort(name, help string) Setting {
 // externalSuffix follows the name of a listener in that of its external port.
 const externalSuffix = "-external"
 
+// IsExternal reports whether a listener is one of the setting external-ports.
+func IsExternal(listener string) bool { return strings.HasSuffix(listener, externalSuffix) }
+
 // ExternalPorts are the second ports of listeners, by the name of the listener. If there are any, [Advertise] applies only to their clients.
 type ExternalPorts map[string]int
 

@@ -28,7 +28,7 @@ const (
 type addresses struct {
 	bound      netip.AddrPort // of the broker's listener
 	advertised string         // host:port; "" if nothing is
-	external   []uint16       // the ports of external-ports
+	twoSides   bool           // external-ports is set
 	machine    func() []netip.Addr
 	lookup     func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	log        *slog.Logger
@@ -43,11 +43,7 @@ func (n *Server) findAddresses() {
 	if len(n.listeners) > 0 { // all have the same address
 		a.bound = netip.AddrPortFrom(n.listeners[0].Addr().(*net.TCPAddr).AddrPort().Addr(), uint16(port))
 	}
-	for _, l := range n.listeners {
-		if l.External() {
-			a.external = append(a.external, uint16(n.port(l.Name)))
-		}
-	}
+	a.twoSides = len(n.opts.Settings.ExternalPorts) > 0
 	a.advertised, _ = n.opts.Settings.Advertise.Address(daemon.ListenerBroker, port)
 	a.refresh(context.Background())
 	n.addresses = a
@@ -64,19 +60,19 @@ func (a *addresses) route(reached netip.Addr) string {
 	return netip.AddrPortFrom(reached, a.bound.Port()).String()
 }
 
-// advertisesAt reports whether a client that has connected to an address is told the addresses in the setting advertise.
-func (a *addresses) advertisesAt(local netip.AddrPort) bool {
-	return len(a.external) == 0 || slices.Contains(a.external, local.Port())
+// advertisesAt reports whether the clients of a listener are told the addresses in the setting advertise.
+func (a *addresses) advertisesAt(listener string) bool {
+	return !a.twoSides || daemon.IsExternal(listener)
 }
 
-// routeFor is route for a client that has connected to local.
-func (a *addresses) routeFor(local netip.AddrPort, reached netip.Addr) string {
-	return a.endpointFor(local, cluster.Endpoint{ShardRecord: noderecord.ShardRecord{Port: int(a.bound.Port()), Advertise: a.advertised}}, reached)
+// routeFor is route for a client of a listener.
+func (a *addresses) routeFor(listener string, reached netip.Addr) string {
+	return a.endpointFor(listener, cluster.Endpoint{ShardRecord: noderecord.ShardRecord{Port: int(a.bound.Port()), Advertise: a.advertised}}, reached)
 }
 
-// endpointFor is endpoint for a client that has connected to local.
-func (a *addresses) endpointFor(local netip.AddrPort, e cluster.Endpoint, reached netip.Addr) string {
-	if !a.advertisesAt(local) {
+// endpointFor is endpoint for a client of a listener.
+func (a *addresses) endpointFor(listener string, e cluster.Endpoint, reached netip.Addr) string {
+	if !a.advertisesAt(listener) {
 		e.Advertise = ""
 	}
 	return endpoint(e, reached)

@@ -30,8 +30,10 @@ func (n *Server) openNames(dir string) (err error) {
 		return err
 	}
 	local := n.localShard(n.opts.Settings.Shard)
-	local.Address = func(c nameserver.Conn) string { return n.addresses.routeFor(c.Local(), c.Local().Addr()) }
-	local.ToolAddress = func(c nameserver.Conn) string { return n.addresses.routeFor(c.Local(), n.forTools(c.Local().Addr())) }
+	local.Address = func(c nameserver.Conn) string { return n.addresses.routeFor(c.Listener(), c.Local().Addr()) }
+	local.ToolAddress = func(c nameserver.Conn) string {
+		return n.addresses.routeFor(c.Listener(), n.forTools(c.Local().Addr()))
+	}
 	if len(n.opts.Settings.Nameservers) > 0 {
 		n.registrar, err = nameserver.NewRegistrar(n.registrarOptions(local, n.controlAddress))
 		if err != nil {

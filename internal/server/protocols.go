@@ -126,13 +126,23 @@ func (n *Server) dedicatedPorts() map[string]noderecord.ShardRecord {
 func (n *Server) endpoints(protocol string, local netip.AddrPort) map[uint64]string {
 	if n.cluster == nil {
 		own := cluster.Endpoint{ShardRecord: n.dedicatedPorts()[protocol]}
-		return map[uint64]string{n.broker.Leader().ID: n.addresses.endpointFor(local, own, local.Addr())}
+		return map[uint64]string{n.broker.Leader().ID: n.addresses.endpointFor(n.listenerAt(local), own, local.Addr())}
 	}
 	addresses := map[uint64]string{}
 	for id, e := range n.cluster.Endpoints(protocol) {
-		addresses[id] = n.addresses.endpointFor(local, e, local.Addr())
+		addresses[id] = n.addresses.endpointFor(n.listenerAt(local), e, local.Addr())
 	}
 	return addresses
+}
+
+// listenerAt returns the name of the listener that has a local address, or "" for the port of a shard.
+func (n *Server) listenerAt(local netip.AddrPort) string {
+	for _, l := range n.listeners {
+		if frontend.AddrPort(l.Addr()).Port() == local.Port() {
+			return l.Name
+		}
+	}
+	return ""
 }
 
 // openGRPC creates the gRPC server, which takes connections from all ports.
@@ -143,7 +153,7 @@ func (n *Server) openGRPC(l *frontend.Listener) frontend.Server {
 	if rules := n.opts.Settings.Advertise; rules[daemon.ListenerGRPC] != "" {
 		address, _ := rules.Address(daemon.ListenerGRPC, cmp.Or(n.port(daemon.ListenerGRPC), n.port(daemon.ListenerBroker)))
 		o.Advertise = func(local netip.AddrPort) string {
-			if !n.addresses.advertisesAt(local) {
+			if !n.addresses.advertisesAt(n.listenerAt(local)) {
 				return ""
 			}
 			return address

@@ -65,10 +65,10 @@ func (n *Server) localShard(shard string) nameserver.Local {
 func (n *Server) addRoutes(shard string) {
 	l := n.localShard(shard)
 	l.Address = func(c nameserver.Conn) string {
-		return n.addresses.endpointFor(c.Local(), n.host.Endpoint(shard), c.Local().Addr())
+		return n.addresses.endpointFor(c.Listener(), n.host.Endpoint(shard), c.Local().Addr())
 	}
 	l.ToolAddress = func(c nameserver.Conn) string {
-		return n.addresses.endpointFor(c.Local(), n.host.Endpoint(shard), n.forTools(c.Local().Addr()))
+		return n.addresses.endpointFor(c.Listener(), n.host.Endpoint(shard), n.forTools(c.Local().Addr()))
 	}
 	n.names.AddShard(n.withoutUnusedTemplate(l))
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/metaqio/metaq/internal/transport/protocol"
 	"github.com/metaqio/metaq/internal/transport/remoting"
@@ -17,19 +18,28 @@ func TestClientsOnBothSidesGetAddressesOfTheirSide(t *testing.T) {
 		r := newRig(t, size, map[string]string{"external-ports": "nameserver=0,kafka=0", "advertise": "outside.example,grpc=outside.example:1"})
 		c, _ := r.leader("any", -1)
 		c.create("sides", 3)
-		addresses := r.servers[size-1].Addresses()
-		for host, ports := range map[string][2]string{"127.0.0.1": {"kafka", "broker"}, "outside.example": {"kafka-external", "nameserver-external"}} {
-			brokers := r.dialAt(addresses[ports[0]]).metadata("sides").Brokers
-			require.Len(t, brokers, size)
-			for _, b := range brokers {
-				require.Equal(t, host, b.Host)
-			}
-			names, err := remoting.Dial(t.Context(), addresses[ports[1]], remoting.ClientOptions{Timeout: time.Minute})
-			require.NoError(t, err)
-			answer, err := names.Call(t.Context(), &protocol.Command{Code: protocol.ReqGetBrokerClusterInfo, Language: protocol.LanguageGo})
-			require.NoError(t, err)
-			require.Equal(t, size, strings.Count(string(answer.Body), `"`+host+":"), "%s", answer.Body)
-			names.Close()
+		for _, s := range r.servers { // a follower passes a request for routes on to the leader
+			addresses := s.Addresses()
+			r.requireToldOf("127.0.0.1", addresses["kafka"], addresses["broker"])
+			r.requireToldOf("outside.example", addresses["kafka-external"], addresses["nameserver-external"])
 		}
 	}
+}
+
+// requireToldOf checks the host of each node in Kafka's metadata, and of each shard at the name server.
+func (r *rig) requireToldOf(host, kafka, nameserver string) {
+	var brokers []kmsg.MetadataResponseBroker
+	untilEqual(r.t, len(r.servers), func() int {
+		brokers = r.dialAt(kafka).metadata("sides").Brokers
+		return len(brokers)
+	})
+	for _, b := range brokers {
+		require.Equal(r.t, host, b.Host)
+	}
+	names, err := remoting.Dial(r.t.Context(), nameserver, remoting.ClientOptions{Timeout: time.Minute})
+	require.NoError(r.t, err)
+	defer names.Close()
+	answer, err := names.Call(r.t.Context(), &protocol.Command{Code: protocol.ReqGetBrokerClusterInfo, Language: protocol.LanguageGo})
+	require.NoError(r.t, err)
+	require.Equal(r.t, len(r.servers), strings.Count(string(answer.Body), `"`+host+":"), "%s", answer.Body)
 }

@@ -10,6 +10,7 @@
 //   - go.mod requires what the product does not need, or a test file is outside the modules of go.work;
 //   - a package has no doc.go with a package comment;
 //   - an if statement has an initializer that its condition does not test;
+//   - the broker compares the name of a protocol, or a protocol starts a goroutine without package panics;
 //   - a file of any kind has more than 1 MiB, in the work tree, the index or a commit, unless git ignores it;
 //   - a test calls time.Sleep, or a comment flags unfinished work;
 //   - the API of a public package differs from docs/api.txt (-update rewrites that file);

@@ -42,7 +42,7 @@ var Kinds = []Kind{
 	{"Messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{"KindDropLog", "KindTrimQueues", "KindPutLights", "KindCompact"}},
 	{"Retained messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{"KindRetainTopic"}},
 	{"Archived messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Dropped}, []string{
-		"KindPlanObject", "KindAddObject", "KindExpireObjects", "KindForgetObjects", "KindDisownObjects", "archiving.marks",
+		"KindPlanObject", "KindAddObject", "KindExpireObjects", "KindForgetObjects", "KindDisownObjects", "archiving.ownerRecords",
 	}},
 	{"Timers", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"KindTimerDone"}},
 	{"Half messages", fates{Kept, Blocks, Kept, Kept, Kept, Kept, Kept}, []string{"KindEndTransaction", "KindCheckTransaction"}},

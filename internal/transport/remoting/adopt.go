@@ -1,6 +1,7 @@
 package remoting
 
 import (
+	"cmp"
 	"net"
 	"net/netip"
 )
@@ -23,6 +24,7 @@ func (s *Session) Release() {
 type Adopted struct {
 	net.Conn
 	Remote, Local netip.AddrPort // of its session
+	Listener      string         // of the other server, which has accepted the client; may be empty
 	Attachment    any            // that its session begins with
 }
 
@@ -36,7 +38,7 @@ func (srv *Server) Adopt(conn *Adopted) {
 		return
 	}
 	srv.open.Add(1)
-	srv.wg.Go(func() { srv.serveRoutine(conn, nil, &listener{name: "cluster"}, nil) })
+	srv.wg.Go(func() { srv.serveRoutine(conn, nil, &listener{name: cmp.Or(conn.Listener, "cluster")}, nil) })
 }
 
 // CloseWrite closes our side of the connection, if it has sides.

@@ -77,7 +77,7 @@ func (s *Session) Remote() netip.AddrPort { return s.remote }
 // Local is the address by which the peer reached us, with the same care for IPv4.
 func (s *Session) Local() netip.AddrPort { return s.local }
 
-// Listener is the name that was given to Server.Listen.
+// Listener is the name that was given to Server.Listen. For an adopted session, that is a listener of the other server.
 func (s *Session) Listener() string { return s.listener.name }
 
 // HalfClosed says that the peer has closed its side of the connection: answers may reach it for a moment more, or it may be gone. Nothing

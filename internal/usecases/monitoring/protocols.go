@@ -37,7 +37,7 @@ func protocolFamilies() []family {
 			func(p Protocol, emit func(float64, ...string)) { emit(float64(p.SignInFailures), p.Name) }),
 		unlessClassic("metaq_protocol_connections", "Open connections of each protocol except the classic one.", gauge,
 			func(p Protocol) int64 { return p.Open }),
-		each("metaq_protocol_connections_closed_total", "Connections of those protocols that the server has closed for `plain-text`, `not-signed-in` or `bad-request`.", counter,
+		each("metaq_protocol_connections_closed_total", "Connections of those protocols that the server has closed for a reason: plain-text, not-signed-in or bad-request.", counter,
 			[]string{"protocol", "reason"}, func(p Protocol, emit func(float64, ...string)) {
 				for _, reason := range slices.Sorted(maps.Keys(p.Closed)) {
 					emit(float64(p.Closed[reason]), p.Name, reason)

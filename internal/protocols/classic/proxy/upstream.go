@@ -42,6 +42,8 @@ type greeting struct {
 	Term   uint64         `json:"term"`
 	Remote netip.AddrPort `json:"remote"` // the client
 	Local  netip.AddrPort `json:"local"`  // by which it has reached the follower
+	// Listener is that of the follower. It decides whether routes have the advertised addresses.
+	Listener string `json:"listener,omitempty"`
 
 	InDoubt int  `json:"inDoubt,omitempty"` // how many of the first sends are in doubt
 	Marks   bool `json:"marks,omitempty"`   // the stream carries watermarks instead of requests: see receiveWatermarks
@@ -95,7 +97,7 @@ func (n *Node) Accept(conn net.Conn, srv *remoting.Server) {
 	if own, ok := conn.LocalAddr().(*net.TCPAddr); ok && (!own.IP.IsLoopback() || g.Local.Addr().IsLoopback()) {
 		g.Local = netip.AddrPortFrom(own.AddrPort().Addr().Unmap(), own.AddrPort().Port())
 	}
-	srv.Adopt(&remoting.Adopted{Conn: conn, Remote: g.Remote, Local: g.Local, Attachment: client})
+	srv.Adopt(&remoting.Adopted{Conn: conn, Remote: g.Remote, Local: g.Local, Listener: g.Listener, Attachment: client})
 }
 
 // settle searches the log if a greeting has sends in doubt.
@@ -181,7 +183,9 @@ func (h *upstream) run(ctx context.Context, to broker.Leader, in *inquiry, beat 
 	n, s := h.p.w.node, h.p.s
 	slow := time.AfterFunc(n.leaderWait, h.cancel)
 	defer slow.Stop()
-	g := greeting{Term: to.Term, Remote: s.Remote(), Local: s.Local(), Revokes: true, Identity: new(auth.IdentityOf(s)), Beat: beat}
+	g := greeting{
+		Term: to.Term, Remote: s.Remote(), Local: s.Local(), Listener: s.Listener(), Revokes: true, Identity: new(auth.IdentityOf(s)), Beat: beat,
+	}
 	if in != nil {
 		g.InDoubt = in.sends
 	}
