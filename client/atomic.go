@@ -26,13 +26,13 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 	var sends []*pendingSend
 	defer func() { failBatchParts(sends, err) }() // also reports a success to the observers
 	for i, m := range ms {
-		pc, err := p.prepare(ctx, m, prepareMode{})
+		send, err := p.prepare(ctx, m, prepareMode{})
 		if err != nil {
 			return fmt.Errorf("message %d: %w", i, err)
 		}
-		pc.sent.ID, sends = pc.id, append(sends, pc)
+		send.sent.ID, sends = send.id, append(sends, send)
 		messages = append(messages, protocol.XAMessage{
-			Topic: []byte(pc.topic), Queue: -1, SysFlag: pc.sysFlag, Flag: m.Flag, Born: pc.born, Properties: pc.props, Body: pc.body,
+			Topic: []byte(send.topic), Queue: -1, SysFlag: send.sysFlag, Flag: m.Flag, Born: send.born, Properties: send.props, Body: send.body,
 		})
 	}
 	uncertain, err := r.pop.Commit(ctx, leasesOf(ds), p.group, messages)

@@ -26,20 +26,20 @@ const respNoSuchQueue = protocol.RespInvalidParameter
 // deliver sends pc until it is stored, may not be retried, or times out. tried is the number of earlier attempts.
 //
 // All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait.
-func (p *Producer) deliver(ctx context.Context, pc *pendingSend, tried int) (Sent, error) {
+func (p *Producer) deliver(ctx context.Context, send *pendingSend, tried int) (Sent, error) {
 	var cause error // the error of the last attempt that ctx did not interrupt
 	for serverDown := false; ; p.stats.retried.Add(1) {
-		sent, err := p.attempt(ctx, pc)
+		sent, err := p.attempt(ctx, send)
 		if err == nil {
-			p.stats.sent.Add(pc.count)
-			pc.sent, pc.err = sent, nil
+			p.stats.sent.Add(send.count)
+			send.sent, send.err = sent, nil
 			return sent, nil
 		}
 		if cause == nil || ctx.Err() == nil {
 			cause = err
 		}
 		wait, wasDown := retryDelay(err, tried), serverDown
-		if serverDown = p.shouldAwaitServer(ctx, pc, err); !serverDown {
+		if serverDown = p.shouldAwaitServer(ctx, send, err); !serverDown {
 			tried++
 		} else if wasDown { // the first retry is quick, because another broker may be available; later ones wait
 			wait = cluster.Redial / 2
@@ -51,22 +51,22 @@ func (p *Producer) deliver(ctx context.Context, pc *pendingSend, tried int) (Sen
 	if ctxErr := ctx.Err(); ctxErr != nil && !errors.Is(cause, ctxErr) {
 		cause = fmt.Errorf("%w: %w", ctxErr, cause)
 	}
-	pc.err = p.fail(pc, cause)
-	return Sent{}, pc.err
+	send.err = p.fail(send, cause)
+	return Sent{}, send.err
 }
 
 // fail abandons a send and builds the error for its caller.
-func (p *Producer) fail(pc *pendingSend, cause error) error {
-	if !pc.shouldResendSingly(cause) {
-		p.stats.failed.Add(pc.count)
+func (p *Producer) fail(send *pendingSend, cause error) error {
+	if !send.shouldResendSingly(cause) {
+		p.stats.failed.Add(send.count)
 	}
 	if p.grace.Err() != nil && !errors.Is(cause, ErrClosed) {
 		cause = fmt.Errorf("%w: %w", ErrClosed, cause)
 	}
-	if pc.maybeStored && !pc.isBodyPiece {
+	if send.maybeStored && !send.isBodyPiece {
 		cause = fmt.Errorf("%w: %w", ErrUncertain, cause)
 	}
-	return fmt.Errorf("send to %s: %w", pc.m.Topic, cause)
+	return fmt.Errorf("send to %s: %w", send.m.Topic, cause)
 }
 
 // pause waits between two attempts. It returns false if ctx has ended or the producer has been aborted.
@@ -81,18 +81,18 @@ func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
 
 // deliverAndFreeCapacity is deliver for a call that has more to do after the send, such as a request or a transaction. It frees the send's
 // in-flight capacity on return, because the call may wait for other sends. Close still waits for the call.
-func (p *Producer) deliverAndFreeCapacity(ctx context.Context, pc *pendingSend) (Sent, error) {
-	defer p.gate.Stay(&pc.reservation)
-	return p.deliver(ctx, pc, 0)
+func (p *Producer) deliverAndFreeCapacity(ctx context.Context, send *pendingSend) (Sent, error) {
+	defer p.gate.Stay(&send.reservation)
+	return p.deliver(ctx, send, 0)
 }
 
 // shouldAwaitServer reports whether an attempt failed because a server is unavailable, and the send should wait for that server.
-func (p *Producer) shouldAwaitServer(ctx context.Context, pc *pendingSend, err error) bool {
-	unsent := pc.link == nil && !errors.Is(err, ErrRefused) && !errors.Is(err, ErrNoQueue)
+func (p *Producer) shouldAwaitServer(ctx context.Context, send *pendingSend, err error) bool {
+	unsent := send.link == nil && !errors.Is(err, ErrRefused) && !errors.Is(err, ErrNoQueue)
 	switch {
 	case !unsent && !errors.Is(err, cluster.ErrStopping) && !errors.Is(err, cluster.ErrLeaderless), p.o.retries == 0, remoting.FailsFast(ctx):
 		return false
-	case p.overdue(pc):
+	case p.overdue(send):
 		return false
 	}
 	return len(p.c.routes.All()) > 0 // if no broker was ever found, the address may be wrong, so fail at once
@@ -100,8 +100,8 @@ func (p *Producer) shouldAwaitServer(ctx context.Context, pc *pendingSend, err e
 
 // overdue reports whether the producer is closing and the send is older than SendLimit. This keeps Close from waiting for a distant
 // deadline.
-func (p *Producer) overdue(pc *pendingSend) bool {
-	return p.gate.IsClosed() && time.Since(time.UnixMilli(pc.born)) > p.o.sendLimit
+func (p *Producer) overdue(send *pendingSend) bool {
+	return p.gate.IsClosed() && time.Since(time.UnixMilli(send.born)) > p.o.sendLimit
 }
 
 // isRetryable reports whether a message may be sent again after an error.
@@ -129,128 +129,128 @@ func retryDelay(err error, try int) time.Duration {
 }
 
 // attempt sends pc once and waits for the response. Afterwards pc.link is nil if the request was never written.
-func (p *Producer) attempt(ctx context.Context, pc *pendingSend) (Sent, error) {
+func (p *Producer) attempt(ctx context.Context, send *pendingSend) (Sent, error) {
 	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)
 	defer cancel()
-	pc.link = nil
-	if err := p.chooseQueue(ctx, pc, time.Now()); err != nil {
+	send.link = nil
+	if err := p.chooseQueue(ctx, send, time.Now()); err != nil {
 		return Sent{}, err
 	}
-	k, err := pc.to.SendLink(ctx)
+	k, err := send.to.SendLink(ctx)
 	if err != nil {
-		p.recordBrokerFailure(pc)
+		p.recordBrokerFailure(send)
 		return Sent{}, err
 	}
-	if pc.needsHeartbeat || pc.needsProbe {
-		if err := p.c.links.Greet(ctx, k); err != nil && (pc.needsHeartbeat || !errors.Is(err, ErrRefused)) {
-			pc.to.FailsOver(err)
+	if send.needsHeartbeat || send.needsProbe {
+		if err := p.c.links.Greet(ctx, k); err != nil && (send.needsHeartbeat || !errors.Is(err, ErrRefused)) {
+			send.to.FailsOver(err)
 			return Sent{}, err
 		}
 	} else {
 		p.c.links.Sending(k)
 	}
 	p.merger.Flush()
-	pc.attemptStart, pc.link = time.Now(), k
-	if err := k.Ask(ctx, p.signedRequest(pc), pc.parseResult); err != nil {
-		return Sent{}, p.recordNoResponse(pc, err)
+	send.attemptStart, send.link = time.Now(), k
+	if err := k.Ask(ctx, p.signedRequest(send), send.parseResult); err != nil {
+		return Sent{}, p.recordNoResponse(send, err)
 	}
-	return pc.sent, pc.err
+	return send.sent, send.err
 }
 
 // recordNoResponse records that a request was sent and got no response, so the message may have been stored. It returns the attempt's error.
-func (p *Producer) recordNoResponse(pc *pendingSend, err error) error {
-	pc.needsProbe, pc.maybeStored = true, true
-	pc.to.FailsOver(err)
-	p.recordBrokerFailure(pc)
+func (p *Producer) recordNoResponse(send *pendingSend, err error) error {
+	send.needsProbe, send.maybeStored = true, true
+	send.to.FailsOver(err)
+	p.recordBrokerFailure(send)
 	return cluster.Unanswered(err)
 }
 
 // recordBrokerFailure records that a broker did not respond. The topic's route may have changed as well.
-func (p *Producer) recordBrokerFailure(pc *pendingSend) {
-	pc.to.RecordFailure(time.Now())
-	p.c.routes.RefreshAsync(pc.topic)
+func (p *Producer) recordBrokerFailure(send *pendingSend) {
+	send.to.RecordFailure(time.Now())
+	p.c.routes.RefreshAsync(send.topic)
 }
 
 // parseResponse converts the response to an attempt into a result.
-func (p *Producer) parseResponse(pc *pendingSend, answer *protocol.Command) (Sent, error) {
-	k := pc.link
+func (p *Producer) parseResponse(send *pendingSend, answer *protocol.Command) (Sent, error) {
+	k := send.link
 	switch answer.Code {
 	case protocol.RespSuccess, protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable:
 	default:
 		err := serverError(protocol.ReqSendMessageV2, k.Addr, answer)
-		pc.maybeStored = pc.maybeStored || cluster.MayBeStored(err)
-		pc.to.FailsOver(err)
+		send.maybeStored = send.maybeStored || cluster.MayBeStored(err)
+		send.to.FailsOver(err)
 		if cluster.Answered(err, retryableCodes...) {
-			p.recordBrokerFailure(pc)
+			p.recordBrokerFailure(send)
 		}
 		if cluster.Answered(err, respNoSuchQueue) {
-			p.c.routes.MarkStale(pc.topic)
+			p.c.routes.MarkStale(send.topic)
 		}
 		return Sent{}, err
 	}
-	pc.to.RecordSuccess()
+	send.to.RecordSuccess()
 	if p.o.fastest {
-		pc.to.RecordLatency(time.Since(pc.attemptStart))
+		send.to.RecordLatency(time.Since(send.attemptStart))
 	}
-	if pc.mergeable {
-		p.merger.Learn(pc.target(), protocol.MergeLimit(&answer.Ext))
+	if send.mergeable {
+		p.merger.Learn(send.target(), protocol.MergeLimit(&answer.Ext))
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
-	pc.to.RecordSpool(k, spooled)
-	if pc.createsTopic || spooled { // after a spooled send, another node may know a leader
-		p.c.routes.RefreshAsync(pc.topic)
+	send.to.RecordSpool(k, spooled)
+	if send.createsTopic || spooled { // after a spooled send, another node may know a leader
+		p.c.routes.RefreshAsync(send.topic)
 	}
 	var h protocol.SendMessageResponse
 	err := h.Decode(&answer.Ext)
-	if err == nil && pc.merged != nil {
-		err = pc.merged.ReadOffsets(&answer.Ext)
+	if err == nil && send.merged != nil {
+		err = send.merged.ReadOffsets(&answer.Ext)
 	}
 	if err != nil {
-		pc.maybeStored = true
+		send.maybeStored = true
 		return Sent{}, fmt.Errorf("read answer of %s: %w", k.Addr, err)
 	}
 	return Sent{
-		Spooled: spooled, ID: pc.id, OffsetID: string(h.MsgId), Handle: string(h.RecallHandle), Offset: h.QueueOffset,
-		Queue: Queue{Topic: pc.m.Topic, Broker: pc.to.Name, ID: int(h.QueueId)}, Unsafe: answer.Code != protocol.RespSuccess,
+		Spooled: spooled, ID: send.id, OffsetID: string(h.MsgId), Handle: string(h.RecallHandle), Offset: h.QueueOffset,
+		Queue: Queue{Topic: send.m.Topic, Broker: send.to.Name, ID: int(h.QueueId)}, Unsafe: answer.Code != protocol.RespSuccess,
 	}, nil
 }
 
 // start begins the first attempt of a send, without waiting for the response. A send that cannot be written at once is passed to a
 // goroutine. If the send has a fixed queue, it waits in that broker's ordered sequence instead.
-func (p *Producer) start(ctx context.Context, pc *pendingSend) {
-	pc.ctx = ctx
-	anyQueue := p.o.pick == nil && pc.m.OrderKey == ""
-	if anyQueue && p.merge(pc, "") { // before a queue is chosen: joining a batch must not advance the round-robin index
+func (p *Producer) start(ctx context.Context, send *pendingSend) {
+	send.ctx = ctx
+	anyQueue := p.o.pick == nil && send.m.OrderKey == ""
+	if anyQueue && p.merge(send, "") { // before a queue is chosen: joining a batch must not advance the round-robin index
 		return
 	}
-	err := p.chooseQueue(ctx, pc, pc.attemptStart)
-	if err != nil && ctx.Err() == nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, pc, err) {
+	err := p.chooseQueue(ctx, send, send.attemptStart)
+	if err != nil && ctx.Err() == nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, send, err) {
 		if anyQueue {
-			go p.deliverRemaining(ctx, pc, 0)
+			go p.deliverRemaining(ctx, send, 0)
 			return
 		}
-		err = p.awaitRoute(ctx, pc, err)
+		err = p.awaitRoute(ctx, send, err)
 	}
 	if err != nil {
-		p.finish(pc, Sent{}, p.fail(pc, err))
+		p.finish(send, Sent{}, p.fail(send, err))
 		return
 	}
-	switch pc.link = pc.to.SendConn(); {
-	case pc.link == nil && anyQueue:
-		go p.deliverRemaining(ctx, pc, 0)
-	case pc.link == nil || !p.merge(pc, pc.to.Name):
+	switch send.link = send.to.SendConn(); {
+	case send.link == nil && anyQueue:
+		go p.deliverRemaining(ctx, send, 0)
+	case send.link == nil || !p.merge(send, send.to.Name):
 		p.merger.Flush()
-		p.transmit(pc, pc.onResponse)
+		p.transmit(send, send.onResponse)
 	}
 }
 
 // awaitRoute retries choosing a queue while no name server responds. It blocks the caller to preserve the order of sends, because a send
 // cannot join an ordered sequence before its queue is known.
-func (p *Producer) awaitRoute(ctx context.Context, pc *pendingSend, err error) error {
+func (p *Producer) awaitRoute(ctx context.Context, send *pendingSend, err error) error {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	for err != nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, pc, err) && p.pause(ctx, cluster.Redial/2) {
-		err = p.chooseQueue(ctx, pc, time.Now())
+	for err != nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, send, err) && p.pause(ctx, cluster.Redial/2) {
+		err = p.chooseQueue(ctx, send, time.Now())
 	}
 	if ctxErr := ctx.Err(); err != nil && ctxErr != nil && !errors.Is(err, ctxErr) {
 		return fmt.Errorf("%w: %w", ctxErr, err)
@@ -259,62 +259,62 @@ func (p *Producer) awaitRoute(ctx context.Context, pc *pendingSend, err error) e
 }
 
 // outcome converts the response or error of the first attempt into a result.
-func (pc *pendingSend) outcome(answer *protocol.Command, err error) (Sent, error) {
+func (send *pendingSend) outcome(answer *protocol.Command, err error) (Sent, error) {
 	if err != nil {
-		return Sent{}, pc.p.recordNoResponse(pc, err)
+		return Sent{}, send.p.recordNoResponse(send, err)
 	}
-	return pc.p.parseResponse(pc, answer)
+	return send.p.parseResponse(send, answer)
 }
 
 // answered handles the response to an asynchronous attempt.
-func (pc *pendingSend) answered(answer *protocol.Command, err error) {
-	defer pc.sequence.endRequest()
-	sent, err := pc.outcome(answer, err)
+func (send *pendingSend) answered(answer *protocol.Command, err error) {
+	defer send.sequence.endRequest()
+	sent, err := send.outcome(answer, err)
 	if err != nil {
-		pc.p.retry(pc, err)
+		send.p.retry(send, err)
 		return
 	}
-	pc.p.stats.sent.Add(pc.count)
-	pc.p.finish(pc, sent, nil)
+	send.p.stats.sent.Add(send.count)
+	send.p.finish(send, sent, nil)
 }
 
 // retry continues or abandons an asynchronous send whose first attempt has failed.
-func (p *Producer) retry(pc *pendingSend, err error) {
+func (p *Producer) retry(send *pendingSend, err error) {
 	if p.o.retries > 0 && p.isRetryable(err) && p.grace.Err() == nil {
-		if pc.sequence == nil {
-			go p.deliverRemaining(pc.ctx, pc, 1)
+		if send.sequence == nil {
+			go p.deliverRemaining(send.ctx, send, 1)
 			return
 		}
-		if pc.sequence.queueRetry(pc, err) {
+		if send.sequence.queueRetry(send, err) {
 			return
 		}
 	}
-	p.finish(pc, Sent{}, p.fail(pc, err))
+	p.finish(send, Sent{}, p.fail(send, err))
 }
 
 // deliverRemaining makes the remaining attempts of an asynchronous send.
-func (p *Producer) deliverRemaining(ctx context.Context, pc *pendingSend, tried int) {
+func (p *Producer) deliverRemaining(ctx context.Context, send *pendingSend, tried int) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	sent, err := p.deliver(ctx, pc, tried)
-	p.finish(pc, sent, err)
+	sent, err := p.deliver(ctx, send, tried)
+	p.finish(send, sent, err)
 }
 
 // finish reports the result of an asynchronous send.
-func (p *Producer) finish(pc *pendingSend, sent Sent, err error) {
-	pc.conclude(sent, err)
-	if pc.parts != nil {
-		p.finishParts(pc)
+func (p *Producer) finish(send *pendingSend, sent Sent, err error) {
+	send.conclude(sent, err)
+	if send.parts != nil {
+		p.finishParts(send)
 		return
 	}
-	pc.dropBody()
-	p.gate.CallBack(&pc.reservation)
+	send.dropBody()
+	p.gate.CallBack(&send.reservation)
 }
 
 // conclude records the result of a send, and calls the send's internal completion hook, if any.
-func (pc *pendingSend) conclude(sent Sent, err error) {
-	pc.sent, pc.err = sent, err
-	if pc.notify != nil {
-		pc.notify(sent, err)
+func (send *pendingSend) conclude(sent Sent, err error) {
+	send.sent, send.err = sent, err
+	if send.notify != nil {
+		send.notify(sent, err)
 	}
 }

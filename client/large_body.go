@@ -40,60 +40,60 @@ const maxPiecesInFlight = 4
 const sizeLimitQueryThreshold = 256 << 10
 
 // fitBody checks the body against the servers' size limit, and stores an oversized body separately if LargeBodies is set.
-func (p *Producer) fitBody(ctx context.Context, pc *pendingSend) error {
-	if len(pc.body)+len(pc.props) < sizeLimitQueryThreshold && (p.o.externalBodyThreshold == 0 || len(pc.body) < p.o.externalBodyThreshold) {
+func (p *Producer) fitBody(ctx context.Context, send *pendingSend) error {
+	if len(send.body)+len(send.props) < sizeLimitQueryThreshold && (p.o.externalBodyThreshold == 0 || len(send.body) < p.o.externalBodyThreshold) {
 		return nil
 	}
-	limit, err := p.c.routes.MaxBodySize(ctx, pc.topic)
+	limit, err := p.c.routes.MaxBodySize(ctx, send.topic)
 	if err != nil {
 		return err
 	}
-	if len(pc.props) > message.MaxProperties { // oversized properties are stored in the body, so they count against its limit
-		if len(pc.props) > limit {
-			return tooLarge("Message.Properties: %d bytes are more than the %d that the servers take (setting maxMessageSize there)", len(pc.props), limit)
+	if len(send.props) > message.MaxProperties { // oversized properties are stored in the body, so they count against its limit
+		if len(send.props) > limit {
+			return tooLarge("Message.Properties: %d bytes are more than the %d that the servers take (setting maxMessageSize there)", len(send.props), limit)
 		}
-		limit -= len(pc.props)
+		limit -= len(send.props)
 	}
 	limit = min(limit, compress.MaxSize)
 	if p.o.externalBodyThreshold > 0 {
 		limit = min(limit, p.o.externalBodyThreshold-1)
 	}
-	if len(pc.body) <= limit {
+	if len(send.body) <= limit {
 		return nil
 	}
 	if !p.o.largeBodies {
 		return tooLarge("Message.Body: %d bytes are more than the %d that the servers take (setting maxMessageSize there); the option LargeBodies sends them all the same",
-			len(pc.body), limit)
+			len(send.body), limit)
 	}
-	if len(pc.body) > compress.MaxSize {
-		return tooLarge("Message.Body: %d bytes are more than the %d that can be kept apart", len(pc.body), compress.MaxSize)
+	if len(send.body) > compress.MaxSize {
+		return tooLarge("Message.Body: %d bytes are more than the %d that can be kept apart", len(send.body), compress.MaxSize)
 	}
-	return p.storeBodySeparately(ctx, pc)
+	return p.storeBodySeparately(ctx, send)
 }
 
 // storeBodySeparately stores the body separately and replaces it in the message with a reference.
-func (p *Producer) storeBodySeparately(ctx context.Context, pc *pendingSend) error {
-	if pc.sysFlag == 0 { // the body may still be uncompressed, as in a batch
+func (p *Producer) storeBodySeparately(ctx context.Context, send *pendingSend) error {
+	if send.sysFlag == 0 { // the body may still be uncompressed, as in a batch
 		var err error
-		if pc.body, pc.sysFlag, err = compress.Pack(pc.body, compressions[p.o.compression]); err != nil {
+		if send.body, send.sysFlag, err = compress.Pack(send.body, compressions[p.o.compression]); err != nil {
 			return err
 		}
 	}
-	a := largebody.Reference{ID: pc.id, Size: len(pc.body), Flag: pc.sysFlag}
+	a := largebody.Reference{ID: send.id, Size: len(send.body), Flag: send.sysFlag}
 	var err error
 	if store := p.c.o.bodies; store != nil {
-		a.Ref, err = store.Put(ctx, pc.id, pc.body)
+		a.Ref, err = store.Put(ctx, send.id, send.body)
 	} else {
-		a.Pieces, err = p.sendPieces(ctx, pc.id, pc.body)
+		a.Pieces, err = p.sendPieces(ctx, send.id, send.body)
 	}
 	if err != nil {
 		return fmt.Errorf("store the body of a large message: %w", err)
 	}
-	if pc.body, err = json.Marshal(&a); err != nil {
+	if send.body, err = json.Marshal(&a); err != nil {
 		return fmt.Errorf("tell where a body is: %w", err)
 	}
-	pc.sysFlag = 0
-	pc.setProperty(propertyExternalBody, strconv.Itoa(a.Size))
+	send.sysFlag = 0
+	send.setProperty(propertyExternalBody, strconv.Itoa(a.Size))
 	return nil
 }
 
@@ -106,20 +106,20 @@ func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]la
 	for part := range slices.Chunk(body, largebody.PieceSize) {
 		at := &pieces[i]
 		i++
-		pc := p.newPendingSend(&Message{Topic: TopicBodies, Keys: []string{id}, Body: part})
-		pc.isBodyPiece = true
-		pc.notify = func(s Sent, err error) {
+		send := p.newPendingSend(&Message{Topic: TopicBodies, Keys: []string{id}, Body: part})
+		send.isBodyPiece = true
+		send.notify = func(s Sent, err error) {
 			*at = largebody.Piece{Broker: s.Queue.Broker, Queue: int32(s.Queue.ID), Offset: s.Offset}
 			errs <- err
 			<-free
 		}
 		free <- struct{}{} // cannot block forever, because every started send completes
-		if err := p.reserveCapacity(ctx, pc); err != nil {
+		if err := p.reserveCapacity(ctx, send); err != nil {
 			errs <- err
 			<-free
 			continue
 		}
-		p.start(ctx, pc)
+		p.start(ctx, send)
 	}
 	var all []error
 	for range n {

@@ -11,39 +11,39 @@ import (
 )
 
 // collect makes a send wait to be batched with others; see Linger.
-func (p *Producer) collect(ctx context.Context, pc *pendingSend) {
-	if byID := cluster.IsByID(ctx); byID || p.o.pick != nil || pc.m.OrderKey != "" {
-		r, err := p.c.routes.Get(ctx, pc.topic)
+func (p *Producer) collect(ctx context.Context, send *pendingSend) {
+	if byID := cluster.IsByID(ctx); byID || p.o.pick != nil || send.m.OrderKey != "" {
+		r, err := p.c.routes.Get(ctx, send.topic)
 		if err != nil || len(r.Write) == 0 {
-			p.start(ctx, pc) // start looks up the route again, or fails with a precise error
+			p.start(ctx, send) // start looks up the route again, or fails with a precise error
 			return
 		}
-		pc.fixedQueue = p.fixedQueueOf(pc.m, r, byID)
+		send.fixedQueue = p.fixedQueueOf(send.m, r, byID)
 	}
-	p.linger.Add(linger.Key{Topic: pc.topic, Queue: pc.fixedQueue}, pc, int(pc.size()), pc.reservation.Cohort)
+	p.linger.Add(linger.Key{Topic: send.topic, Queue: send.fixedQueue}, send, int(send.size()), send.reservation.Cohort)
 }
 
 // sendCollected sends the messages that were collected for one batch.
 func (p *Producer) sendCollected(parts []*pendingSend) {
-	pc := parts[0]
-	pc.attemptStart = time.Now()
+	send := parts[0]
+	send.attemptStart = time.Now()
 	if len(parts) > 1 {
-		pc = p.newBatch(parts)
+		send = p.newBatch(parts)
 	}
-	p.start(context.Background(), pc) // the batch may have several callers, so none of their contexts applies
+	p.start(context.Background(), send) // the batch may have several callers, so none of their contexts applies
 }
 
 // shouldResendSingly reports whether a failed batch should be resent message by message, because the error concerns one message or the total size and
 // must not fail the others.
-func (pc *pendingSend) shouldResendSingly(err error) bool {
-	return err != nil && pc.batch && pc.parts[0].detached() && !pc.maybeStored && cluster.Answered(err, protocol.RespMessageIllegal)
+func (send *pendingSend) shouldResendSingly(err error) bool {
+	return err != nil && send.batch && send.parts[0].detached() && !send.maybeStored && cluster.Answered(err, protocol.RespMessageIllegal)
 }
 
 // finishParts reports the result of a batch to the senders of its messages.
 func (p *Producer) finishParts(batch *pendingSend) {
 	if batch.shouldResendSingly(batch.err) {
-		for i, pc := range batch.parts {
-			pc.ctx, pc.sequence, pc.number = batch.ctx, batch.sequence, batch.number+int64(i)
+		for i, send := range batch.parts {
+			send.ctx, send.sequence, send.number = batch.ctx, batch.sequence, batch.number+int64(i)
 		}
 		p.startSingly(batch, batch.parts)
 		return
@@ -52,10 +52,10 @@ func (p *Producer) finishParts(batch *pendingSend) {
 		batch.setPartResults()
 	}
 	sends := make([]*inflight.Send, len(batch.parts))
-	for i, pc := range batch.parts {
-		pc.conclude(pc.sent, batch.err)
-		pc.dropBody()
-		sends[i] = &pc.reservation
+	for i, send := range batch.parts {
+		send.conclude(send.sent, batch.err)
+		send.dropBody()
+		sends[i] = &send.reservation
 	}
 	p.gate.CallBack(sends...)
 }

@@ -13,15 +13,15 @@ import (
 // mergedSend is one asynchronous send in a batch that the producer has merged automatically. The batch's first message has a pendingSend,
 // which chose the queue and connection; most others have none.
 type mergedSend struct {
-	pc   *pendingSend
+	send *pendingSend
 	ctx  context.Context //nolint:containedctx // used if the message is retried alone
 	done func(Sent, error)
 	at   int // 1 + the index of the fixed queue that a retry must use, or 0 for any queue
 }
 
 // target returns the topic and broker of the send's current attempt.
-func (pc *pendingSend) target() merge.Target {
-	return merge.Target{Topic: pc.topic, Broker: pc.to.Name}
+func (send *pendingSend) target() merge.Target {
+	return merge.Target{Topic: send.topic, Broker: send.to.Name}
 }
 
 // tryJoinBatch tries to add a message to a waiting batch without allocating a pendingSend, and reports whether it did. It fails if the send would
@@ -59,22 +59,22 @@ func (p *Producer) joinBatchLimit() int {
 
 // merge offers a send to the merger, and reports whether the merger took it. If broker is not empty, the send may begin a new batch; the
 // send must then have a connection to that broker.
-func (p *Producer) merge(pc *pendingSend, broker string) bool {
-	if !pc.mergeable || p.linger != nil || pc.sysFlag&message.FlagTransactionMask != 0 {
+func (p *Producer) merge(send *pendingSend, broker string) bool {
+	if !send.mergeable || p.linger != nil || send.sysFlag&message.FlagTransactionMask != 0 {
 		return false
 	}
-	msg := merge.Message{Flag: pc.m.Flag, ID: pc.id, Body: pc.body}
-	_, msg.Properties = merge.CutID(pc.props)
-	key := merge.Key{Topic: pc.topic, SysFlag: pc.sysFlag}
-	if pc.fixedQueue > 0 {
-		key.Broker, msg.Queue = broker, pc.to.ID
+	msg := merge.Message{Flag: send.m.Flag, ID: send.id, Body: send.body}
+	_, msg.Properties = merge.CutID(send.props)
+	key := merge.Key{Topic: send.topic, SysFlag: send.sysFlag}
+	if send.fixedQueue > 0 {
+		key.Broker, msg.Queue = broker, send.to.ID
 	}
-	return p.merger.Add(key, pc.reservation.Cohort, broker, &msg, mergedSend{pc: pc})
+	return p.merger.Add(key, send.reservation.Cohort, broker, &msg, mergedSend{send: send})
 }
 
 // sendMerged sends a merged batch once. After a failure, each message is retried alone, with its own context.
 func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
-	first, count := b.Members[0].pc, int64(len(b.Members))
+	first, count := b.Members[0].send, int64(len(b.Members))
 	if count == 1 {
 		p.merger.Reuse(b)
 		if !p.transmit(first, func(answer *protocol.Command, err error) { p.merger.Answered(); first.answered(answer, err) }) {
@@ -107,9 +107,9 @@ func (p *Producer) finishMerged(batch *pendingSend, answer *protocol.Command, er
 		p.merger.Learn(batch.target(), 0)
 		p.startSingly(batch, parts)
 	} else {
-		for _, pc := range parts {
-			pc.to, pc.link, pc.maybeStored, pc.needsProbe = batch.to, batch.link, batch.maybeStored, batch.needsProbe
-			p.retry(pc, err)
+		for _, send := range parts {
+			send.to, send.link, send.maybeStored, send.needsProbe = batch.to, batch.link, batch.maybeStored, batch.needsProbe
+			p.retry(send, err)
 		}
 	}
 	p.recycle(batch)
@@ -117,18 +117,18 @@ func (p *Producer) finishMerged(batch *pendingSend, answer *protocol.Command, er
 
 // startSingly sends the messages of a refused batch one by one, as if for the first time.
 func (p *Producer) startSingly(batch *pendingSend, parts []*pendingSend) {
-	for _, pc := range parts {
-		pc.mergeable = false
+	for _, send := range parts {
+		send.mergeable = false
 	}
 	if s := batch.sequence; s != nil {
-		for _, pc := range parts {
-			s.block(pc)
+		for _, send := range parts {
+			s.block(send)
 		}
 		return
 	}
 	go func() {
-		for _, pc := range parts {
-			p.start(pc.ctx, pc)
+		for _, send := range parts {
+			p.start(send.ctx, send)
 		}
 	}()
 }
@@ -138,40 +138,40 @@ func (p *Producer) splitMerged(batch *pendingSend) (parts []*pendingSend) {
 	members := message.NewBatchReader(batch.body)
 	for i, s := range batch.merged.Members {
 		flag, body, properties, _ := members.Next()
-		pc := s.pc
-		if pc == nil {
+		send := s.send
+		if send == nil {
 			id, _ := merge.CutID(properties)
-			pc = p.allocSend()
-			pc.messageCopy, pc.bodyBuffer, pc.props = Message{Topic: batch.m.Topic, Flag: flag}, append(pc.bodyBuffer, body...), append(pc.props, properties...)
-			pc.m, pc.topic, pc.id, pc.body, pc.count, pc.ctx, pc.done = &pc.messageCopy, batch.topic, string(id), pc.bodyBuffer, 1, s.ctx, s.done
-			pc.fixedQueue, pc.born, pc.attemptStart = s.at, batch.born, batch.attemptStart
-			pc.reservation.Bytes, pc.reservation.Messages, pc.reservation.Cohort = pc.size(), 1, batch.reservation.Cohort
+			send = p.allocSend()
+			send.messageCopy, send.bodyBuffer, send.props = Message{Topic: batch.m.Topic, Flag: flag}, append(send.bodyBuffer, body...), append(send.props, properties...)
+			send.m, send.topic, send.id, send.body, send.count, send.ctx, send.done = &send.messageCopy, batch.topic, string(id), send.bodyBuffer, 1, s.ctx, s.done
+			send.fixedQueue, send.born, send.attemptStart = s.at, batch.born, batch.attemptStart
+			send.reservation.Bytes, send.reservation.Messages, send.reservation.Cohort = send.size(), 1, batch.reservation.Cohort
 		}
-		pc.sequence, pc.number = batch.sequence, batch.number+int64(i)
-		parts = append(parts, pc)
+		send.sequence, send.number = batch.sequence, batch.number+int64(i)
+		parts = append(parts, send)
 	}
 	return parts
 }
 
 // callNextMerged runs the callback of the next message in a stored merged batch. It returns false if no message is left.
-func (pc *pendingSend) callNextMerged() bool {
-	i, id, offsetID := pc.merged.Next()
+func (send *pendingSend) callNextMerged() bool {
+	i, id, offsetID := send.merged.Next()
 	if i < 0 {
 		return false
 	}
-	sent := pc.sent
+	sent := send.sent
 	sent.ID, sent.OffsetID = id, offsetID
-	if len(pc.merged.Queues) > 0 {
-		sent.Queue.ID, sent.Offset = int(pc.merged.Queues[i]), pc.merged.Offsets[i]
+	if len(send.merged.Queues) > 0 {
+		sent.Queue.ID, sent.Offset = int(send.merged.Queues[i]), send.merged.Offsets[i]
 	} else if !sent.Spooled {
 		sent.Offset += int64(i)
 	}
-	if s := &pc.merged.Members[i]; s.pc == nil {
+	if s := &send.merged.Members[i]; s.send == nil {
 		s.done(sent, nil)
 	} else {
-		s.pc.sent = sent
-		s.pc.CallNext()
-		s.pc.Release()
+		s.send.sent = sent
+		s.send.CallNext()
+		s.send.Release()
 	}
 	return true
 }

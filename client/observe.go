@@ -32,22 +32,22 @@ func WithObserver(o Observer) Option {
 }
 
 // notifySending notifies the observers that a message is about to be sent, and collects the callbacks that want the result of the send.
-func (pc *pendingSend) notifySending(ctx context.Context, p *Producer) {
+func (send *pendingSend) notifySending(ctx context.Context, p *Producer) {
 	for _, o := range p.c.o.observers {
-		if done := o.Sending(ctx, p.o.group, pc.m, pc.setProperty); done != nil {
-			pc.resultObservers = append(pc.resultObservers, done)
+		if done := o.Sending(ctx, p.o.group, send.m, send.setProperty); done != nil {
+			send.resultObservers = append(send.resultObservers, done)
 		}
 	}
 	if t := p.c.tracer; t != nil {
 		start := time.Now()
-		pc.resultObservers = append(pc.resultObservers, func(sent Sent, err error) { t.traceSend(p, pc, sent, err, start) })
+		send.resultObservers = append(send.resultObservers, func(sent Sent, err error) { t.traceSend(p, send, sent, err, start) })
 	}
 }
 
 // notifyResult reports the result of the send to the observers and the tracer.
-func (pc *pendingSend) notifyResult() {
-	for _, done := range pc.resultObservers {
-		done(pc.sent, pc.err)
+func (send *pendingSend) notifyResult() {
+	for _, done := range send.resultObservers {
+		done(send.sent, send.err)
 	}
 }
 

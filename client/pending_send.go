@@ -68,13 +68,15 @@ type pendingSend struct {
 }
 
 // setProperty adds a property to the encoded message. An invalid name or value is ignored.
-func (pc *pendingSend) setProperty(name, value string) {
+func (send *pendingSend) setProperty(name, value string) {
 	if message.ValidProperty(name, value) {
-		pc.props = message.AppendProperty(pc.props, name, value)
+		send.props = message.AppendProperty(send.props, name, value)
 	}
 }
 
-func (pc *pendingSend) size() int64 { return int64(len(pc.body) + len(pc.props) + len(pc.topic)) }
+func (send *pendingSend) size() int64 {
+	return int64(len(send.body) + len(send.props) + len(send.topic))
+}
 
 // The largest property and body buffers that a pooled pendingSend keeps.
 const (
@@ -83,87 +85,87 @@ const (
 )
 
 // detach copies the caller's message and memory, so that the send can outlive its call.
-func (pc *pendingSend) detach() {
-	m, p := pc.m, pc.p
-	pc.messageCopy, pc.m = *m, &pc.messageCopy
-	pc.messageCopy.Body, pc.messageCopy.Keys, pc.messageCopy.Properties = nil, nil, nil
-	if len(m.Body) > 0 && &pc.body[0] == &m.Body[0] { // the body is still the caller's: neither compressed nor stored separately
-		pc.bodyBuffer = append(pc.bodyBuffer, m.Body...)
-		pc.body, pc.messageCopy.Body = pc.bodyBuffer, pc.bodyBuffer
+func (send *pendingSend) detach() {
+	m, p := send.m, send.p
+	send.messageCopy, send.m = *m, &send.messageCopy
+	send.messageCopy.Body, send.messageCopy.Keys, send.messageCopy.Properties = nil, nil, nil
+	if len(m.Body) > 0 && &send.body[0] == &m.Body[0] { // the body is still the caller's: neither compressed nor stored separately
+		send.bodyBuffer = append(send.bodyBuffer, m.Body...)
+		send.body, send.messageCopy.Body = send.bodyBuffer, send.bodyBuffer
 	}
 	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 { // only these three read the other fields later
-		pc.messageCopy.Keys, pc.messageCopy.Properties = slices.Clone(m.Keys), maps.Clone(m.Properties)
-		if pc.messageCopy.Body == nil {
-			pc.messageCopy.Body = slices.Clone(m.Body)
+		send.messageCopy.Keys, send.messageCopy.Properties = slices.Clone(m.Keys), maps.Clone(m.Properties)
+		if send.messageCopy.Body == nil {
+			send.messageCopy.Body = slices.Clone(m.Body)
 		}
 	}
 }
 
 // detached reports whether the send has its own copy of the message; see detach.
-func (pc *pendingSend) detached() bool { return pc.m == &pc.messageCopy }
+func (send *pendingSend) detached() bool { return send.m == &send.messageCopy }
 
 // dropBody drops the references to a body that will not be sent again, so that its memory can be freed before the callback runs.
-func (pc *pendingSend) dropBody() {
-	pc.body = nil
-	if cap(pc.bodyBuffer) > maxPooledBody {
-		pc.bodyBuffer = nil
+func (send *pendingSend) dropBody() {
+	send.body = nil
+	if cap(send.bodyBuffer) > maxPooledBody {
+		send.bodyBuffer = nil
 	}
-	if len(pc.resultObservers) == 0 {
-		pc.messageCopy.Body = nil
+	if len(send.resultObservers) == 0 {
+		send.messageCopy.Body = nil
 	}
 }
 
 // allocSend returns an empty pendingSend, from the pool if possible.
 func (p *Producer) allocSend() *pendingSend {
-	if pc, ok := p.sendPool.Get().(*pendingSend); ok {
-		return pc
+	if send, ok := p.sendPool.Get().(*pendingSend); ok {
+		return send
 	}
-	pc := &pendingSend{p: p, group: p.group, props: make([]byte, 0, 96)}
-	pc.onResponse, pc.reservation.Callbacks = pc.answered, pc
-	pc.parseResult = func(answer *protocol.Command) { pc.sent, pc.err = p.parseResponse(pc, answer) }
-	return pc
+	send := &pendingSend{p: p, group: p.group, props: make([]byte, 0, 96)}
+	send.onResponse, send.reservation.Callbacks = send.answered, send
+	send.parseResult = func(answer *protocol.Command) { send.sent, send.err = p.parseResponse(send, answer) }
+	return send
 }
 
 // newPendingSend builds the pendingSend for a validated message.
 func (p *Producer) newPendingSend(m *Message) *pendingSend {
-	pc := p.allocSend()
-	pc.m, pc.topic, pc.id, pc.body, pc.attemptStart, pc.count = m, p.c.o.ns.Wrap(m.Topic), m.ID, m.Body, time.Now(), 1
-	pc.born = pc.attemptStart.UnixMilli()
-	pc.props = m.appendProperties(merge.AppendID(pc.props, m.ID))
-	if pc.id == "" {
-		id, _ := merge.CutID(pc.props)
-		pc.id = string(id)
+	send := p.allocSend()
+	send.m, send.topic, send.id, send.body, send.attemptStart, send.count = m, p.c.o.ns.Wrap(m.Topic), m.ID, m.Body, time.Now(), 1
+	send.born = send.attemptStart.UnixMilli()
+	send.props = m.appendProperties(merge.AppendID(send.props, m.ID))
+	if send.id == "" {
+		id, _ := merge.CutID(send.props)
+		send.id = string(id)
 	}
-	return pc
+	return send
 }
 
 // recycle returns a finished pendingSend to the pool, unless an observer may have kept the function that sets its properties.
-func (p *Producer) recycle(pc *pendingSend) {
-	if pc.merged != nil {
-		p.merger.Reuse(pc.merged)
+func (p *Producer) recycle(send *pendingSend) {
+	if send.merged != nil {
+		p.merger.Reuse(send.merged)
 	}
-	if len(p.c.o.observers) > 0 || cap(pc.props) > maxPooledProps || cap(pc.bodyBuffer) > maxPooledBody {
+	if len(p.c.o.observers) > 0 || cap(send.props) > maxPooledProps || cap(send.bodyBuffer) > maxPooledBody {
 		return
 	}
-	*pc = pendingSend{p: p, group: p.group, props: pc.props[:0], bodyBuffer: pc.bodyBuffer[:0], onResponse: pc.onResponse, parseResult: pc.parseResult}
-	pc.reservation.Callbacks = pc
-	p.sendPool.Put(pc)
+	*send = pendingSend{p: p, group: p.group, props: send.props[:0], bodyBuffer: send.bodyBuffer[:0], onResponse: send.onResponse, parseResult: send.parseResult}
+	send.reservation.Callbacks = send
+	p.sendPool.Put(send)
 }
 
 // CallNext implements inflight.Callbacks.
-func (pc *pendingSend) CallNext() bool {
-	if pc.merged != nil {
-		return pc.callNextMerged()
+func (send *pendingSend) CallNext() bool {
+	if send.merged != nil {
+		return send.callNextMerged()
 	}
-	if pc.done != nil {
-		pc.done(pc.sent, pc.err)
+	if send.done != nil {
+		send.done(send.sent, send.err)
 	}
-	pc.notifyResult()
+	send.notifyResult()
 	return true
 }
 
 // Release implements inflight.Callbacks.
-func (pc *pendingSend) Release() { pc.p.recycle(pc) }
+func (send *pendingSend) Release() { send.p.recycle(send) }
 
 // largeBodyWarnSize is the body size from which the producer logs a warning, once for each topic. Topics share the server's commit log, so large
 // bodies slow down all of them.
@@ -180,7 +182,7 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how prepareMode) (*p
 	if err := m.Check(); err != nil {
 		return nil, err
 	}
-	pc := p.newPendingSend(m)
+	send := p.newPendingSend(m)
 	if len(m.Body) >= largeBodyWarnSize {
 		if _, warned := p.warnedLargeTopics.LoadOrStore(m.Topic, true); !warned {
 			p.c.o.log.Warn("large messages slow down everybody who shares the server; this is said once for the topic", "topic", m.Topic, "bytes", len(m.Body))
@@ -188,71 +190,71 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how prepareMode) (*p
 	}
 	if !how.batched && len(m.Body) >= p.o.compressThreshold {
 		var err error
-		if pc.body, pc.sysFlag, err = compress.Pack(m.Body, compressions[p.o.compression]); err != nil {
+		if send.body, send.sysFlag, err = compress.Pack(m.Body, compressions[p.o.compression]); err != nil {
 			return nil, err
 		}
 	}
-	if err := p.fitBody(ctx, pc); err != nil {
+	if err := p.fitBody(ctx, send); err != nil {
 		return nil, err
 	}
 	if how.detached {
-		pc.detach()
+		send.detach()
 	}
-	pc.notifySending(ctx, p)
-	if len(pc.props) > protocol.MaxSentProperties {
-		pc.err = tooLarge("Message: tag, keys and properties have %d bytes; the limit is %d", len(pc.props), protocol.MaxSentProperties)
-		pc.notifyResult()
-		return nil, pc.err
+	send.notifySending(ctx, p)
+	if len(send.props) > protocol.MaxSentProperties {
+		send.err = tooLarge("Message: tag, keys and properties have %d bytes; the limit is %d", len(send.props), protocol.MaxSentProperties)
+		send.notifyResult()
+		return nil, send.err
 	}
-	return pc, nil
+	return send, nil
 }
 
 // admit prepares m and reserves in-flight capacity for it.
 func (p *Producer) admit(ctx context.Context, m *Message, how prepareMode) (*pendingSend, error) {
-	pc, err := p.prepare(ctx, m, how)
+	send, err := p.prepare(ctx, m, how)
 	if err != nil {
 		return nil, err
 	}
-	return pc, p.reserveCapacity(ctx, pc)
+	return send, p.reserveCapacity(ctx, send)
 }
 
 // reserveCapacity reserves in-flight capacity for a send. If that fails, it reports the error to the observers.
-func (p *Producer) reserveCapacity(ctx context.Context, pc *pendingSend) error {
-	pc.reservation.Bytes, pc.reservation.Messages = pc.size(), pc.count
-	before, waited, err := p.gate.Enter(ctx, &pc.reservation, pc.detached())
-	pc.mergeable, pc.err = pc.detached() && (before >= merge.MinInFlight || p.merger.Crowded()), err
+func (p *Producer) reserveCapacity(ctx context.Context, send *pendingSend) error {
+	send.reservation.Bytes, send.reservation.Messages = send.size(), send.count
+	before, waited, err := p.gate.Enter(ctx, &send.reservation, send.detached())
+	send.mergeable, send.err = send.detached() && (before >= merge.MinInFlight || p.merger.Crowded()), err
 	if err != nil {
-		pc.notifyResult()
+		send.notifyResult()
 	}
 	if waited {
-		pc.attemptStart = time.Now()
+		send.attemptStart = time.Now()
 	}
-	return pc.err
+	return send.err
 }
 
 // release frees a send's in-flight capacity, notifies the observers, and recycles pc. The caller must not use pc afterwards.
-func (p *Producer) release(pc *pendingSend) {
-	p.gate.Leave(&pc.reservation)
-	pc.notifyResult()
-	p.recycle(pc)
+func (p *Producer) release(send *pendingSend) {
+	p.gate.Leave(&send.reservation)
+	send.notifyResult()
+	p.recycle(send)
 }
 
 // endCall ends a send whose in-flight capacity is already free. It lets Close proceed, notifies the observers, and recycles pc.
-func (p *Producer) endCall(pc *pendingSend) {
+func (p *Producer) endCall(send *pendingSend) {
 	p.gate.Depart()
-	pc.notifyResult()
-	p.recycle(pc)
+	send.notifyResult()
+	p.recycle(send)
 }
 
 // newBatch makes a batch of messages of one topic.
 func (p *Producer) newBatch(parts []*pendingSend) *pendingSend {
 	size := 0
-	for _, pc := range parts {
-		size += len(pc.body) + len(pc.props) + merge.MemberBytes
+	for _, send := range parts {
+		size += len(send.body) + len(send.props) + merge.MemberBytes
 	}
 	body := make([]byte, 0, size)
-	for _, pc := range parts {
-		body = message.AppendBatchMember(body, pc.m.Flag, pc.body, pc.props)
+	for _, send := range parts {
+		body = message.AppendBatchMember(body, send.m.Flag, send.body, send.props)
 	}
 	batch := p.batchOf(parts[0], int64(len(parts)), body)
 	batch.parts = parts
@@ -269,11 +271,11 @@ func (p *Producer) batchOf(first *pendingSend, count int64, body []byte) *pendin
 }
 
 // setPartResults sets the result of each message in a batch from the batch's result. The messages have consecutive offsets.
-func (pc *pendingSend) setPartResults() {
-	ids := pc.sent.OffsetID
-	for i, part := range pc.parts {
-		part.sent = pc.sent
-		if !pc.sent.Spooled {
+func (send *pendingSend) setPartResults() {
+	ids := send.sent.OffsetID
+	for i, part := range send.parts {
+		part.sent = send.sent
+		if !send.sent.Spooled {
 			part.sent.Offset += int64(i)
 		}
 		part.sent.ID = part.id
@@ -282,62 +284,62 @@ func (pc *pendingSend) setPartResults() {
 }
 
 // AppendRequest implements remoting.Request. It appends the whole frame of the send request.
-func (pc *pendingSend) AppendRequest(dst []byte, opaque, flag int32) []byte {
-	return append(pc.appendHeader(dst, opaque, flag), pc.body...)
+func (send *pendingSend) AppendRequest(dst []byte, opaque, flag int32) []byte {
+	return append(send.appendHeader(dst, opaque, flag), send.body...)
 }
 
 // AppendHead implements remoting.GatherRequest. It never lends the caller's memory, because a call may end before its frame is written.
-func (pc *pendingSend) AppendHead(dst []byte, opaque, flag int32) ([]byte, remoting.Borrowed) {
+func (send *pendingSend) AppendHead(dst []byte, opaque, flag int32) ([]byte, remoting.Borrowed) {
 	switch {
-	case len(pc.body) < remoting.MinBorrowed:
-	case pc.merged != nil:
-		return pc.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: pc.body, Return: pc.merged.Lend()}
-	case pc.batch, pc.sysFlag&message.FlagCompressed != 0, cap(pc.bodyBuffer) > maxPooledBody && &pc.bodyBuffer[:1][0] == &pc.body[0]:
+	case len(send.body) < remoting.MinBorrowed:
+	case send.merged != nil:
+		return send.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: send.body, Return: send.merged.Lend()}
+	case send.batch, send.sysFlag&message.FlagCompressed != 0, cap(send.bodyBuffer) > maxPooledBody && &send.bodyBuffer[:1][0] == &send.body[0]:
 		// The producer owns these bodies and never reuses their memory, so the connection need not return them.
-		return pc.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: pc.body}
+		return send.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: send.body}
 	}
-	return pc.AppendRequest(dst, opaque, flag), remoting.Borrowed{}
+	return send.AppendRequest(dst, opaque, flag), remoting.Borrowed{}
 }
 
 // appendHeader appends the frame without its body.
-func (pc *pendingSend) appendHeader(dst []byte, opaque, flag int32) []byte {
+func (send *pendingSend) appendHeader(dst []byte, opaque, flag int32) []byte {
 	code := int32(protocol.ReqSendMessageV2)
 	switch {
-	case pc.code != 0:
-		code = pc.code
-	case pc.batch:
+	case send.code != 0:
+		code = send.code
+	case send.batch:
 		code = protocol.ReqSendBatchMessage
 	}
 	at := len(dst)
 	dst = protocol.BeginBinary(dst, code, protocol.LanguageGo, protocol.ServerVersion, opaque, flag|protocol.FlagLargeProperties, "")
-	dst = pc.appendFields(pc.signed.AppendFields(dst))
+	dst = send.appendFields(send.signed.AppendFields(dst))
 	dst = protocol.EndBinary(dst, at)
-	protocol.EndHead(dst, at, len(pc.body))
+	protocol.EndHead(dst, at, len(send.body))
 	return dst
 }
 
 // appendFields appends the header's fields, except for the credentials.
-func (pc *pendingSend) appendFields(dst []byte) []byte {
-	dst = protocol.AppendField(dst, "a", pc.group)
-	dst = protocol.AppendField(dst, "b", pc.topic)
+func (send *pendingSend) appendFields(dst []byte) []byte {
+	dst = protocol.AppendField(dst, "a", send.group)
+	dst = protocol.AppendField(dst, "b", send.topic)
 	dst = protocol.AppendField(dst, "c", message.TopicAutoCreate)
 	dst = protocol.AppendIntField(dst, "d", cluster.DefaultQueues)
-	dst = protocol.AppendIntField(dst, "e", int64(pc.to.ID))
-	dst = protocol.AppendIntField(dst, "f", int64(pc.sysFlag))
-	dst = protocol.AppendIntField(dst, "g", pc.born)
-	dst = protocol.AppendIntField(dst, "h", int64(pc.m.Flag))
-	dst = protocol.AppendField(dst, "i", pc.props)
+	dst = protocol.AppendIntField(dst, "e", int64(send.to.ID))
+	dst = protocol.AppendIntField(dst, "f", int64(send.sysFlag))
+	dst = protocol.AppendIntField(dst, "g", send.born)
+	dst = protocol.AppendIntField(dst, "h", int64(send.m.Flag))
+	dst = protocol.AppendField(dst, "i", send.props)
 	dst = protocol.AppendField(dst, "j", "0")
 	dst = protocol.AppendField(dst, "k", "false")
-	dst = protocol.AppendField(dst, "m", strconv.FormatBool(pc.batch))
-	if pc.merged != nil {
-		dst = pc.merged.AppendFields(dst)
+	dst = protocol.AppendField(dst, "m", strconv.FormatBool(send.batch))
+	if send.merged != nil {
+		dst = send.merged.AppendFields(dst)
 	}
-	return protocol.AppendField(dst, "n", pc.to.Name)
+	return protocol.AppendField(dst, "n", send.to.Name)
 }
 
 // signedRequest signs pc for its current attempt, and returns pc as the request to write.
-func (p *Producer) signedRequest(pc *pendingSend) remoting.Request {
-	pc.signed = p.c.o.credentials.SignFields(pc.appendFields, pc.body)
-	return pc
+func (p *Producer) signedRequest(send *pendingSend) remoting.Request {
+	send.signed = p.c.o.credentials.SignFields(send.appendFields, send.body)
+	return send
 }

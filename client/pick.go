@@ -10,22 +10,22 @@ import (
 )
 
 // chooseQueue selects the queue for the next attempt of a send, and stores it in pc.to.
-func (p *Producer) chooseQueue(ctx context.Context, pc *pendingSend, now time.Time) error {
-	r, err := p.c.routes.Get(ctx, pc.topic)
+func (p *Producer) chooseQueue(ctx context.Context, send *pendingSend, now time.Time) error {
+	r, err := p.c.routes.Get(ctx, send.topic)
 	if err != nil {
 		return err
 	}
 	if len(r.Write) == 0 {
-		return fmt.Errorf("%w: %s cannot be written to, or its brokers are away", ErrNoQueue, pc.m.Topic)
+		return fmt.Errorf("%w: %s cannot be written to, or its brokers are away", ErrNoQueue, send.m.Topic)
 	}
-	pc.createsTopic = r.Template
-	if pc.fixedQueue == 0 {
-		pc.fixedQueue = p.fixedQueueOf(pc.m, r, cluster.IsByID(ctx))
+	send.createsTopic = r.Template
+	if send.fixedQueue == 0 {
+		send.fixedQueue = p.fixedQueueOf(send.m, r, cluster.IsByID(ctx))
 	}
-	if pc.fixedQueue > 0 {
-		pc.to = r.Write[(pc.fixedQueue-1)%len(r.Write)]
+	if send.fixedQueue > 0 {
+		send.to = r.Write[(send.fixedQueue-1)%len(r.Write)]
 	} else {
-		pc.to = p.picker.Pick(r, pc.to.Broker, now.UnixNano())
+		send.to = p.picker.Pick(r, send.to.Broker, now.UnixNano())
 	}
 	return nil
 }

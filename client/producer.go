@@ -122,12 +122,12 @@ func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
 	if p.lingers(m) {
 		return p.sendLingering(ctx, m)
 	}
-	pc, err := p.admit(ctx, m, prepareMode{})
+	send, err := p.admit(ctx, m, prepareMode{})
 	if err != nil {
 		return Sent{}, err
 	}
-	defer p.release(pc)
-	return p.deliver(ctx, pc, 0)
+	defer p.release(send)
+	return p.deliver(ctx, send, 0)
 }
 
 // lingers reports whether the option Linger applies to m, so that m must wait to be batched with other messages.
@@ -139,13 +139,13 @@ func (p *Producer) sendLingering(ctx context.Context, m *Message) (Sent, error) 
 		sent Sent
 		err  error
 	}
-	pc, err := p.admit(ctx, m, prepareMode{batched: true, detached: true})
+	send, err := p.admit(ctx, m, prepareMode{batched: true, detached: true})
 	if err != nil {
 		return Sent{}, err
 	}
 	done := make(chan outcome, 1)
-	pc.notify = func(s Sent, err error) { done <- outcome{s, err} }
-	p.collect(ctx, pc)
+	send.notify = func(s Sent, err error) { done <- outcome{s, err} }
+	p.collect(ctx, send)
 	select {
 	case o := <-done:
 		return o.sent, o.err
@@ -169,17 +169,17 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, er
 	if p.tryJoinBatch(ctx, m, done) {
 		return
 	}
-	pc, err := p.admit(ctx, m, prepareMode{batched: p.lingers(m), detached: true})
+	send, err := p.admit(ctx, m, prepareMode{batched: p.lingers(m), detached: true})
 	if err != nil {
 		done(Sent{}, err)
 		return
 	}
-	pc.done = done
+	send.done = done
 	if p.lingers(m) {
-		p.collect(ctx, pc)
+		p.collect(ctx, send)
 		return
 	}
-	p.start(ctx, pc)
+	p.start(ctx, send)
 }
 
 // logFailure is the callback of asynchronous sends that have none. It logs an error, and saves the first one for Flush.
@@ -194,25 +194,25 @@ func (p *Producer) logFailure(_ Sent, err error) {
 func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	pc, err := p.admit(ctx, m, prepareMode{})
+	send, err := p.admit(ctx, m, prepareMode{})
 	if err != nil {
 		return err
 	}
 	defer func() {
-		pc.err = err
-		p.release(pc)
+		send.err = err
+		p.release(send)
 	}()
-	if err := p.chooseQueue(ctx, pc, time.Now()); err != nil {
+	if err := p.chooseQueue(ctx, send, time.Now()); err != nil {
 		return err
 	}
-	k, err := pc.to.SendLink(ctx)
+	k, err := send.to.SendLink(ctx)
 	if err != nil {
-		pc.to.RecordFailure(time.Now())
+		send.to.RecordFailure(time.Now())
 		return err
 	}
 	p.usedOneWay.Store(true)
 	p.merger.Flush()
-	return cluster.Unanswered(k.Oneway(p.signedRequest(pc)))
+	return cluster.Unanswered(k.Oneway(p.signedRequest(send)))
 }
 
 // SendBatch sends messages of one topic in one request. The server stores all or none. Delayed messages are not allowed.
@@ -232,12 +232,12 @@ func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error)
 	}
 	sends := make([]*pendingSend, 0, len(ms))
 	for i, m := range ms {
-		pc, err := p.prepare(ctx, m, prepareMode{batched: true})
+		send, err := p.prepare(ctx, m, prepareMode{batched: true})
 		if err != nil {
 			failBatchParts(sends, err)
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
-		sends = append(sends, pc)
+		sends = append(sends, send)
 	}
 	return p.deliverBatch(ctx, p.newBatch(sends))
 }
@@ -255,18 +255,18 @@ func (p *Producer) deliverBatch(ctx context.Context, batch *pendingSend) ([]Sent
 	}
 	batch.setPartResults()
 	all := make([]Sent, len(batch.parts))
-	for i, pc := range batch.parts {
-		all[i] = pc.sent
-		pc.notifyResult()
-		p.recycle(pc)
+	for i, send := range batch.parts {
+		all[i] = send.sent
+		send.notifyResult()
+		p.recycle(send)
 	}
 	return all, nil
 }
 
 // failBatchParts tells the observers that the messages of a batch have failed.
 func failBatchParts(parts []*pendingSend, err error) {
-	for _, pc := range parts {
-		pc.err = err
-		pc.notifyResult()
+	for _, send := range parts {
+		send.err = err
+		send.notifyResult()
 	}
 }

@@ -44,36 +44,36 @@ func (r *pendingReplies) take(id string) chan *Delivery {
 func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	pc, err := p.prepare(ctx, m, prepareMode{})
+	send, err := p.prepare(ctx, m, prepareMode{})
 	if err != nil {
 		return nil, err
 	}
 	deadline, _ := ctx.Deadline()
-	pc.needsHeartbeat = true
-	correlation := pc.id
+	send.needsHeartbeat = true
+	correlation := send.id
 	if m.ID != "" { // an ID that the caller chose may not be unique
 		correlation = message.NewUniqueKey()
 	}
-	pc.props = message.AppendProperty(pc.props, message.PropertyCorrelationID, correlation)
-	pc.props = message.AppendProperty(pc.props, message.PropertyReplyToClient, p.c.id)
-	pc.props = message.AppendProperty(pc.props, message.PropertyTTL, strconv.FormatInt(max(time.Until(deadline).Milliseconds(), 1), 10))
-	if err := p.reserveCapacity(ctx, pc); err != nil {
+	send.props = message.AppendProperty(send.props, message.PropertyCorrelationID, correlation)
+	send.props = message.AppendProperty(send.props, message.PropertyReplyToClient, p.c.id)
+	send.props = message.AppendProperty(send.props, message.PropertyTTL, strconv.FormatInt(max(time.Until(deadline).Milliseconds(), 1), 10))
+	if err := p.reserveCapacity(ctx, send); err != nil {
 		return nil, err
 	}
 	reply := p.c.replies.expect(correlation)
 	defer p.c.replies.take(correlation)
-	defer p.endCall(pc)
-	if _, err := p.deliverAndFreeCapacity(ctx, pc); err != nil {
+	defer p.endCall(send)
+	if _, err := p.deliverAndFreeCapacity(ctx, send); err != nil {
 		return nil, err
 	}
-	defer pc.link.Expect()() // the server pushes the reply as a request on this connection
+	defer send.link.Expect()() // the server pushes the reply as a request on this connection
 	select {
 	case <-p.grace.Done():
-		return nil, fmt.Errorf("request %s to %s: %w: %w", pc.id, m.Topic, ErrNoReply, ErrClosed)
+		return nil, fmt.Errorf("request %s to %s: %w: %w", send.id, m.Topic, ErrNoReply, ErrClosed)
 	case d := <-reply:
 		return d, d.restoreBody(ctx, p.c)
 	case <-ctx.Done():
-		return nil, fmt.Errorf("request %s to %s: %w: %w", pc.id, m.Topic, ErrNoReply, ctx.Err())
+		return nil, fmt.Errorf("request %s to %s: %w: %w", send.id, m.Topic, ErrNoReply, ctx.Err())
 	}
 }
 
@@ -90,47 +90,47 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	}
 	reply := *m
 	reply.Topic = message.ReplyTopic(name)
-	pc, err := p.prepare(ctx, &reply, prepareMode{})
+	send, err := p.prepare(ctx, &reply, prepareMode{})
 	if err != nil {
 		return err
 	}
-	pc.code, pc.topic = protocol.ReqSendReplyMessageV2, reply.Topic
+	send.code, send.topic = protocol.ReqSendReplyMessageV2, reply.Topic
 	for _, name := range [...]string{message.PropertyCorrelationID, message.PropertyReplyToClient, message.PropertyTTL} {
-		pc.props = message.AppendProperty(pc.props, name, request.Property(name))
+		send.props = message.AppendProperty(send.props, name, request.Property(name))
 	}
-	pc.props = message.AppendProperty(pc.props, message.PropertyMessageType, "reply")
-	if err := p.reserveCapacity(ctx, pc); err != nil {
+	send.props = message.AppendProperty(send.props, message.PropertyMessageType, "reply")
+	if err := p.reserveCapacity(ctx, send); err != nil {
 		return err
 	}
 	defer func() {
-		pc.err = err
-		p.release(pc)
+		send.err = err
+		p.release(send)
 	}()
 	b := p.c.routes.Broker(request.Broker) // the requester is connected to the broker that stored the request
 	if b == nil {
 		return fmt.Errorf("reply to %s: %w: broker %s is not there", request.ID(), ErrNoQueue, request.Broker)
 	}
-	pc.to = cluster.QueueLocation{Broker: b, ID: 0}
+	send.to = cluster.QueueLocation{Broker: b, ID: 0}
 	for { // retrying is safe, because the requester ignores a duplicate reply
-		err = b.Repeat(ctx, pc.attemptReply)
+		err = b.Repeat(ctx, send.attemptReply)
 		// Just after a leader change, a system error may only mean that the requester has not connected to the new leader yet.
 		if !cluster.Answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) {
 			break
 		}
 	}
-	if err != nil && pc.maybeStored {
+	if err != nil && send.maybeStored {
 		return fmt.Errorf("reply to %s: %w: %w", request.ID(), ErrUncertain, err)
 	}
 	return err
 }
 
 // attemptReply makes one attempt to send pc, a reply message, on the connection k.
-func (pc *pendingSend) attemptReply(ctx context.Context, k *cluster.Link) error {
-	answer, err := k.Call(ctx, pc.p.signedRequest(pc))
+func (send *pendingSend) attemptReply(ctx context.Context, k *cluster.Link) error {
+	answer, err := k.Call(ctx, send.p.signedRequest(send))
 	if err == nil && answer.Code != protocol.RespSuccess {
 		return serverError(protocol.ReqSendReplyMessageV2, k.Addr, answer)
 	}
-	pc.maybeStored = pc.maybeStored || err != nil
+	send.maybeStored = send.maybeStored || err != nil
 	return cluster.Unanswered(err)
 }
 

@@ -41,7 +41,7 @@ type sequence struct {
 // blockedSend is a send that waits in a stalled sequence. If stopExpiry returns true, its caller owns the send; otherwise the send has
 // already expired.
 type blockedSend struct {
-	pc         *pendingSend
+	send       *pendingSend
 	number     int64
 	sendAlone  bool
 	expired    bool
@@ -108,42 +108,42 @@ func (s *sequence) retire() bool {
 
 // transmit writes the first attempt of a send to pc.link, which may be nil if the send has a fixed queue. If it returns false, the send is
 // blocked in its sequence, and answer is not called.
-func (p *Producer) transmit(pc *pendingSend, answer func(*protocol.Command, error)) bool {
-	if pc.fixedQueue == 0 {
-		pc.link.Go(p.signedRequest(pc), answer)
+func (p *Producer) transmit(send *pendingSend, answer func(*protocol.Command, error)) bool {
+	if send.fixedQueue == 0 {
+		send.link.Go(p.signedRequest(send), answer)
 		return true
 	}
-	s := p.sequenceOf(pc.target())
+	s := p.sequenceOf(send.target())
 	defer s.sending.Unlock()
-	pc.sequence, pc.number = s, s.next
-	s.next += pc.count // reserve a number for each message, in case the batch is split later
+	send.sequence, send.number = s, s.next
+	s.next += send.count // reserve a number for each message, in case the batch is split later
 	switch {
-	case s.tryBeginRequest(pc, false):
-		pc.link.Go(p.signedRequest(pc), answer)
+	case s.tryBeginRequest(send, false):
+		send.link.Go(p.signedRequest(send), answer)
 		return true
-	case pc.merged != nil:
-		for _, part := range p.splitMerged(pc) {
+	case send.merged != nil:
+		for _, part := range p.splitMerged(send) {
 			s.block(part)
 		}
-		p.recycle(pc)
+		p.recycle(send)
 	default:
-		s.block(pc)
+		s.block(send)
 	}
 	return false
 }
 
 // tryBeginRequest reports whether pc can be written now without overtaking an earlier send, and if so counts pc as in flight. released means that
 // the send was blocked before.
-func (s *sequence) tryBeginRequest(pc *pendingSend, released bool) bool {
+func (s *sequence) tryBeginRequest(send *pendingSend, released bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.stalled && !released, s.newlyBlocked, pc.link == nil, s.inFlight > 0 && pc.link != s.link:
+	case s.stalled && !released, s.newlyBlocked, send.link == nil, s.inFlight > 0 && send.link != s.link:
 		return false
-	case pc.createsTopic && !s.topicExists: // sends that wait for the creation of their topic may be stored in any order
+	case send.createsTopic && !s.topicExists: // sends that wait for the creation of their topic may be stored in any order
 		return false
 	}
-	s.link = pc.link
+	s.link = send.link
 	s.inFlight++
 	return true
 }
@@ -162,13 +162,13 @@ func (s *sequence) endRequest() {
 }
 
 // block queues a send until the earlier ones have been sent, or until its deadline.
-func (s *sequence) block(pc *pendingSend) {
-	h := &blockedSend{pc: pc, number: pc.number, sendAlone: pc.sendAlone, ctx: pc.ctx, cancel: func() {}}
-	if _, ok := pc.ctx.Deadline(); !ok {
-		if pc.deadline.IsZero() {
-			pc.deadline = time.Now().Add(s.p.o.sendLimit)
+func (s *sequence) block(send *pendingSend) {
+	h := &blockedSend{send: send, number: send.number, sendAlone: send.sendAlone, ctx: send.ctx, cancel: func() {}}
+	if _, ok := send.ctx.Deadline(); !ok {
+		if send.deadline.IsZero() {
+			send.deadline = time.Now().Add(s.p.o.sendLimit)
 		}
-		h.ctx, h.cancel = context.WithDeadline(pc.ctx, pc.deadline)
+		h.ctx, h.cancel = context.WithDeadline(send.ctx, send.deadline)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -195,7 +195,7 @@ func (s *sequence) expire(h *blockedSend) {
 // giveUp fails a blocked send without another attempt.
 func (s *sequence) giveUp(h *blockedSend, why error) {
 	h.cancel()
-	s.p.finish(h.pc, Sent{}, s.p.fail(h.pc, fmt.Errorf("%w: %w", why, cmp.Or(h.pc.err, errBlocked))))
+	s.p.finish(h.send, Sent{}, s.p.fail(h.send, fmt.Errorf("%w: %w", why, cmp.Or(h.send.err, errBlocked))))
 }
 
 // drain delivers the oldest blocked send with retries and then releases the others, and repeats this until no send is blocked.
@@ -204,16 +204,16 @@ func (s *sequence) drain() {
 	for failing, done := false, false; !done; done = s.release() {
 		switch h := s.awaitOldest(); {
 		case h == nil:
-		case p.grace.Err() != nil, failing && p.overdue(h.pc):
+		case p.grace.Err() != nil, failing && p.overdue(h.send):
 			s.giveUp(h, ErrClosed)
 		default:
-			sent, err := p.deliver(h.ctx, h.pc, h.pc.attempts)
+			sent, err := p.deliver(h.ctx, h.send, h.send.attempts)
 			h.cancel()
 			failing = err != nil
 			s.mu.Lock()
 			s.topicExists = s.topicExists || !failing
 			s.mu.Unlock()
-			p.finish(h.pc, sent, err)
+			p.finish(h.send, sent, err)
 		}
 	}
 }
@@ -258,30 +258,30 @@ func (s *sequence) release() (done bool) {
 			return done
 		}
 		s.mu.Unlock()
-		pc := h.pc
-		pc.link, pc.attemptStart = nil, time.Now()
-		if s.p.grace.Err() == nil && s.p.chooseQueue(h.ctx, pc, pc.attemptStart) == nil {
-			pc.link = pc.to.SendConn()
+		send := h.send
+		send.link, send.attemptStart = nil, time.Now()
+		if s.p.grace.Err() == nil && s.p.chooseQueue(h.ctx, send, send.attemptStart) == nil {
+			send.link = send.to.SendConn()
 		}
 		h.cancel()
-		if !s.tryBeginRequest(pc, true) {
-			s.block(pc)
+		if !s.tryBeginRequest(send, true) {
+			s.block(send)
 			return false
 		}
-		pc.link.Go(s.p.signedRequest(pc), pc.onResponse)
+		send.link.Go(s.p.signedRequest(send), send.onResponse)
 	}
 }
 
 // queueRetry queues a failed send for another attempt, and reports whether a retry is allowed.
-func (s *sequence) queueRetry(pc *pendingSend, err error) bool {
-	if !s.p.shouldAwaitServer(pc.ctx, pc, err) {
-		pc.attempts++
-		pc.sendAlone = errors.Is(err, ErrRefused) && cluster.Transient(err) // of several, the server might again take only some
+func (s *sequence) queueRetry(send *pendingSend, err error) bool {
+	if !s.p.shouldAwaitServer(send.ctx, send, err) {
+		send.attempts++
+		send.sendAlone = errors.Is(err, ErrRefused) && cluster.Transient(err) // of several, the server might again take only some
 	}
-	if pc.attempts > s.p.o.retries {
+	if send.attempts > s.p.o.retries {
 		return false
 	}
-	pc.err = err
-	s.block(pc)
+	send.err = err
+	s.block(send)
 	return true
 }

@@ -59,29 +59,29 @@ func (t *tracer) close() {
 }
 
 // traceSend traces the result of a send.
-func (t *tracer) traceSend(p *Producer, pc *pendingSend, s Sent, err error, start time.Time) {
-	if p == t.p || pc.m.Topic == TopicBodies {
+func (t *tracer) traceSend(p *Producer, send *pendingSend, s Sent, err error, start time.Time) {
+	if p == t.p || send.m.Topic == TopicBodies {
 		return
 	}
 	kind := trace.Normal
 	switch {
-	case pc.sysFlag&message.FlagTransactionMask != 0:
+	case send.sysFlag&message.FlagTransactionMask != 0:
 		kind = trace.Half
-	case pc.m.delayed():
+	case send.m.delayed():
 		kind = trace.Delayed
-	case pc.m.OrderKey != "":
+	case send.m.OrderKey != "":
 		kind = trace.Ordered
 	}
 	host := ""
 	if b := p.c.routes.Broker(s.Queue.Broker); b != nil {
 		host = b.Address()
 	}
-	t.Sent(pc.traceMessage(host, kind), len(pc.m.Body), start, s.OffsetID, err == nil)
+	t.Sent(send.traceMessage(host, kind), len(send.m.Body), start, s.OffsetID, err == nil)
 }
 
 // traceMessage returns the description of the message for a trace event.
-func (pc *pendingSend) traceMessage(host string, kind int) trace.Message {
-	return trace.Message{Group: pc.p.o.group, Topic: pc.m.Topic, ID: pc.id, Tag: pc.m.Tag, Keys: pc.m.Keys, Host: host, Kind: kind}
+func (send *pendingSend) traceMessage(host string, kind int) trace.Message {
+	return trace.Message{Group: send.p.o.group, Topic: send.m.Topic, ID: send.id, Tag: send.m.Tag, Keys: send.m.Keys, Host: host, Kind: kind}
 }
 
 // traceDecision traces the commit or rollback of a transaction. t may be nil.
