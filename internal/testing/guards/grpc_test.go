@@ -104,7 +104,7 @@ func (s stub) send(kind v2.MessageType) (string, error) {
 
 // sendSeveral makes a request whose messages the gateway merges into a batch.
 func (s stub) sendSeveral() (string, error) {
-	m := &v2.Message{Topic: s.resource, SystemProperties: &v2.SystemProperties{MessageId: s.name, MessageType: v2.MessageType_NORMAL}, Body: []byte(s.body())}
+	m := &v2.Message{Topic: s.resource, SystemProperties: &v2.SystemProperties{MessageId: s.name, Keys: []string{s.name}, MessageType: v2.MessageType_NORMAL}, Body: []byte(s.body())}
 	return statusOf(s.SendMessage(s.ctx, &v2.SendMessageRequest{Messages: []*v2.Message{m, m}}))
 }
 
