@@ -23,7 +23,7 @@ var retryableCodes = []int32{
 // respNoSuchQueue is the response code for a queue ID that the topic does not have.
 const respNoSuchQueue = protocol.RespInvalidParameter
 
-// deliver sends pc until it is stored, may not be retried, or times out. tried is the number of earlier attempts.
+// deliver repeats a send until it is stored, may not be retried, or times out. tried is the number of earlier attempts.
 //
 // All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait.
 func (p *Producer) deliver(ctx context.Context, send *pendingSend, tried int) (Sent, error) {
@@ -128,7 +128,7 @@ func retryDelay(err error, try int) time.Duration {
 	return wait
 }
 
-// attempt sends pc once and waits for the response. Afterwards pc.link is nil if the request was never written.
+// attempt writes the request of a send once and waits for the response. Afterwards send.link is nil if the request was never written.
 func (p *Producer) attempt(ctx context.Context, send *pendingSend) (Sent, error) {
 	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)
 	defer cancel()

@@ -232,14 +232,14 @@ func (p *Producer) reserveCapacity(ctx context.Context, send *pendingSend) error
 	return send.err
 }
 
-// release frees a send's in-flight capacity, notifies the observers, and recycles pc. The caller must not use pc afterwards.
+// release frees a send's in-flight capacity, notifies the observers, and recycles the send. The caller must not use it afterwards.
 func (p *Producer) release(send *pendingSend) {
 	p.gate.Leave(&send.reservation)
 	send.notifyResult()
 	p.recycle(send)
 }
 
-// endCall ends a send whose in-flight capacity is already free. It lets Close proceed, notifies the observers, and recycles pc.
+// endCall ends a send whose in-flight capacity is already free. It lets Close proceed, notifies the observers, and recycles the send.
 func (p *Producer) endCall(send *pendingSend) {
 	p.gate.Depart()
 	send.notifyResult()
@@ -338,7 +338,7 @@ func (send *pendingSend) appendFields(dst []byte) []byte {
 	return protocol.AppendField(dst, "n", send.to.Name)
 }
 
-// signedRequest signs pc for its current attempt, and returns pc as the request to write.
+// signedRequest signs the current attempt of a send, and returns the request to write.
 func (p *Producer) signedRequest(send *pendingSend) remoting.Request {
 	send.signed = p.c.o.credentials.SignFields(send.appendFields, send.body)
 	return send

@@ -9,7 +9,7 @@ import (
 	"github.com/metaqio/metaq/internal/base/orderkey"
 )
 
-// chooseQueue selects the queue for the next attempt of a send, and stores it in pc.to.
+// chooseQueue selects the queue for the next attempt of a send, and stores it in send.to.
 func (p *Producer) chooseQueue(ctx context.Context, send *pendingSend, now time.Time) error {
 	r, err := p.c.routes.Get(ctx, send.topic)
 	if err != nil {

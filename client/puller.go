@@ -219,7 +219,7 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.unsettled = slices.DeleteFunc(p.unsettled, func(s span) bool {
-		// A reassigned queue may still make its final commit, which must not include messages that the caller wants to read again.
+		// Drop the spans that the caller wants to read again, so that the final commit of a reassigned queue does not skip them.
 		wanted := errors.Is(err, ErrLost) && s.assigned.queue == q && s.Messages[s.to-1].Offset >= offset
 		return wanted || s.assigned.fetched.IsStale(s.batch) // a puller that never commits would otherwise keep stale spans forever
 	})

@@ -124,7 +124,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	return err
 }
 
-// attemptReply makes one attempt to send pc, a reply message, on the connection k.
+// attemptReply makes one attempt to send a reply message on the connection k.
 func (send *pendingSend) attemptReply(ctx context.Context, k *cluster.Link) error {
 	answer, err := k.Call(ctx, send.p.signedRequest(send))
 	if err == nil && answer.Code != protocol.RespSuccess {

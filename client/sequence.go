@@ -106,7 +106,7 @@ func (s *sequence) retire() bool {
 	return s.retired
 }
 
-// transmit writes the first attempt of a send to pc.link, which may be nil if the send has a fixed queue. If it returns false, the send is
+// transmit writes the first attempt of a send to send.link, which may be nil if the send has a fixed queue. If it returns false, the send is
 // blocked in its sequence, and answer is not called.
 func (p *Producer) transmit(send *pendingSend, answer func(*protocol.Command, error)) bool {
 	if send.fixedQueue == 0 {
@@ -132,7 +132,7 @@ func (p *Producer) transmit(send *pendingSend, answer func(*protocol.Command, er
 	return false
 }
 
-// tryBeginRequest reports whether pc can be written now without overtaking an earlier send, and if so counts pc as in flight. released means that
+// tryBeginRequest reports whether a send can be written now without overtaking an earlier one, and if so counts it as in flight. released means that
 // the send was blocked before.
 func (s *sequence) tryBeginRequest(send *pendingSend, released bool) bool {
 	s.mu.Lock()

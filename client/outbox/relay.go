@@ -88,7 +88,7 @@ func (r *relay) sendOldest(ctx context.Context) (idle time.Duration, err error) 
 	if err != nil || p.taken > 0 {
 		return 0, err
 	}
-	r.topics.endSweep(time.Now())
+	r.topics.resetAfterSweep(time.Now())
 	return r.o.pollInterval, nil
 }
 

@@ -125,7 +125,7 @@ func (s *scheduler) sweep(ctx context.Context, start time.Time) (err error) {
 	}
 	if s.sweepCursor >= s.sweepEnd {
 		s.sweepEnd = 0
-		if !s.topics.endSweep(s.sweepBegan) {
+		if !s.topics.resetAfterSweep(s.sweepBegan) {
 			s.sweepDue = time.Now().Add(min(max(sweepPauseFactor*s.wasted, time.Second), s.o.maxBackoff))
 		}
 	}

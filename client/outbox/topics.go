@@ -183,20 +183,20 @@ func (t *topicTracker) sweepFilter() Filter {
 	return f
 }
 
-// endSweep resets each topic's limits for the next sweep, and forgets the topics without recent failures. It reports whether a slow topic
+// resetAfterSweep resets each topic's limits for the next sweep, and forgets the topics without recent failures. It reports whether a slow topic
 // reached its limit, in which case the next sweep should start at once.
-func (t *topicTracker) endSweep(began time.Time) (more bool) {
+func (t *topicTracker) resetAfterSweep(began time.Time) (sweepAgain bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for topic, s := range t.states {
 		if s.pending == 0 && began.Sub(s.lastFailure) > t.forgetAfter {
 			delete(t.states, topic)
 		}
-		more = more || s.slowInSweep >= slowPerSweep
+		sweepAgain = sweepAgain || s.slowInSweep >= slowPerSweep
 		if s.failedRetries < retriesPerSweep {
 			s.retryCycleStart = time.Time{}
 		}
 		s.confirmedDown, s.failedRetries, s.slowInSweep = false, 0, 0
 	}
-	return more
+	return sweepAgain
 }

@@ -50,7 +50,7 @@ func (n *Node) leave() {
 	}
 }
 
-// departureError returns the reason why leave ended Run. A fenced node first notifies all other nodes, because the nodes of its old cluster
+// departureError returns the error of Run after this node has left the cluster. A fenced node first notifies all other nodes, because the nodes of its old cluster
 // may be unable to reach the new cluster.
 func (n *Node) departureError() error {
 	r := n.record.Load()

@@ -50,7 +50,7 @@ type Options struct {
 	// Refusing reports whether the disk is too full for sends, though it may still take the log. It is called only after Attach; nil means
 	// never.
 	Refusing func() bool
-	// Disk reports the disk of the data folder, also before Attach; it may be nil, or return nil.
+	// Disk returns the disk usage of the data folder. It may be called before Attach. It may be nil, or return nil.
 	Disk func() *diskspace.Disk
 	// Audit records a command at the control shard's leader, which may be another node by then. It is called only after Attach; may be nil.
 	Audit func(context.Context, Command) error

@@ -107,8 +107,8 @@ func flushDiskType(v string) (string, error) {
 	return "", fmt.Errorf("%q is neither SYNC_FLUSH nor ASYNC_FLUSH", v)
 }
 
-// cleanForcibly maps "never drop before its time" and leaves the threshold alone otherwise.
-func cleanForcibly(v string) (string, error) {
+// convertCleanForcibly maps "never drop before its time" and leaves the threshold alone otherwise.
+func convertCleanForcibly(v string) (string, error) {
 	on, err := parseBool(v)
 	if err != nil || on {
 		return "", err

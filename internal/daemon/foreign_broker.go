@@ -49,7 +49,7 @@ var brokerConf = slices.Concat(
 		mapsTo("maxLmqConsumeQueueNum", "max-light-queues"),
 		mapsTo("diskSpaceCleanForciblyRatio", "disk-max-use"),
 		mapsTo("diskSpaceWarningLevelRatio", "disk-stop-use"),
-		toConverted("cleanFileForciblyEnable", "disk-max-use", cleanForcibly),
+		toConverted("cleanFileForciblyEnable", "disk-max-use", convertCleanForcibly),
 		toConverted("flushDiskType", "durability", flushDiskType),
 		toConverted("brokerIP1", "advertise", brokerIP),
 		toWithUnit("flushIntervalCommitLog", "sync-interval", time.Millisecond),

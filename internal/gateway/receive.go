@@ -74,8 +74,8 @@ func (s *Session) ReceiveFrom(ctx context.Context, shard string, r *popping.Requ
 	return got, err
 }
 
-// Receive returns messages from one shard, as soon as any shard has some. If only is not empty, only that shard is asked. Full and Crowded
-// are set if no shard has another result. A receive ends without messages when the client leaves the group.
+// Receive returns messages from one shard, as soon as any shard has some. If only is not empty, only that shard is asked. got.Full and
+// got.Crowded report a limit only if no shard could serve the request. A receive ends without messages when the client leaves the group.
 func (s *Session) Receive(ctx context.Context, only string, request *popping.Request) (got broker.Received, err error) {
 	if s.peer == nil {
 		if request.Renew {

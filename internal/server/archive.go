@@ -102,7 +102,7 @@ func (n *Server) archiveOwner() string {
 	return n.opts.Settings.Cluster + "-" + strings.ToLower(cmp.Or(id[:min(len(id), 12)], "0"))
 }
 
-// prepareArchive refuses a value of the setting archive that does not work, or that would leave archived messages unreadable.
+// prepareArchive checks a new address of the archive. It refuses one that is unusable, or that would leave archived messages unreadable.
 func (n *Server) prepareArchive(ctx context.Context, values map[string]string) error {
 	address, changes := values[daemon.Archive]
 	if address == daemon.Unset {

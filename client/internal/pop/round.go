@@ -70,9 +70,9 @@ func (r *Receiver) Find(ctx context.Context) error {
 	return errors.Join(missing...)
 }
 
-// usable returns the sources that may have something, each time another one first, and how long they may be waited for. Those of brokers
+// readySources returns the sources that may have something, each time another one first, and how long they may be waited for. Those of brokers
 // that fail are left alone for a while, unless there are no others.
-func (r *Receiver) usable() ([]*source, time.Duration) {
+func (r *Receiver) readySources() ([]*source, time.Duration) {
 	all := *r.sources.Load()
 	now := time.Now().UnixNano()
 	first := int(r.roundRobin.Add(1))
@@ -97,7 +97,7 @@ func (r *Receiver) round(ctx context.Context, n int) ([]*Lease, error) {
 	r.mu.Lock()
 	news := r.news // first: a source may be found while the others are asked
 	r.mu.Unlock()
-	sources, longPoll := r.usable()
+	sources, longPoll := r.readySources()
 	switch {
 	case len(sources) == 0:
 		return nil, fmt.Errorf("the topics are gone: %w", cluster.ErrNoQueue)

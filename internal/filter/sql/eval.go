@@ -18,7 +18,7 @@ func (n *node) eval(props []byte) value {
 	case opTruth:
 		return n.kids[0].eval(props).truth()
 	case opNot:
-		return n.kids[0].eval(props).opposite()
+		return n.kids[0].eval(props).not()
 	case opAnd:
 		return n.logic(props, false)
 	case opOr:
@@ -67,7 +67,7 @@ func (v value) truth() value {
 	return v
 }
 
-func (v value) opposite() value {
+func (v value) not() value {
 	if v.kind == boolean {
 		return truth(v.bits == 0)
 	}

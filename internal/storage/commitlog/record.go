@@ -88,7 +88,7 @@ func (l *Log) readRecord(dst []byte, pos message.Position, n int, read func([]by
 	return out[:len(dst)+n], nil
 }
 
-// isWhole tells an expanded member from other bytes that look like one.
+// isWhole reports whether the bytes expanded from a packed batch are a valid record with an intact body.
 func isWhole(record []byte) bool {
 	var r message.Record
 	_, err := r.Parse(record)

@@ -62,7 +62,7 @@ type Options struct {
 	RequestedSync func() error
 	// Boot is the same in two processes only if all that the first has written is still there, synced or not; "" when that is not known.
 	Boot string
-	// AwaitRoom, if set, waits after a full disk has refused a write, and reports whether to try again.
+	// AwaitSpace, if set, waits after a full disk has refused a write, and reports whether to try again.
 	AwaitSpace func(cause error) bool
 	// ElectionTicks is the shortest election timeout, in calls of Tick; 10 when zero.
 	ElectionTicks int

@@ -24,7 +24,7 @@ const (
 	keyDigits    = 12 // the counter, in hex
 )
 
-// message numbers are what differs between the messages of a template.
+// sending has the numbers that differ between the messages of a template.
 type sending struct {
 	opaque  int32
 	born    int64 // ms since 1970

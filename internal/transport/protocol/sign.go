@@ -41,8 +41,8 @@ func (c *Credentials) Sign(cmd *Command) {
 // secret. Part of the on-disk format.
 type SigningKey [2 * sha1.Size]byte
 
-// stateMagic begins the state that crypto/sha1 marshals. The chaining value, a block and the number of bytes so far follow.
-const stateMagic = "sha\x01"
+// sha1StateMagic begins the state that crypto/sha1 marshals. The chaining value, a block and the number of bytes so far follow.
+const sha1StateMagic = "sha\x01"
 
 // NewSigningKey derives the key of a secret.
 func NewSigningKey(secret string) (key SigningKey) {
@@ -59,7 +59,7 @@ func NewSigningKey(secret string) (key SigningKey) {
 		h := sha1.New() //nolint:gosec // see the import
 		h.Write(block[:])
 		state, _ := h.(encoding.BinaryMarshaler).MarshalBinary() // never fails
-		copy(key[half*sha1.Size:][:sha1.Size], state[len(stateMagic):])
+		copy(key[half*sha1.Size:][:sha1.Size], state[len(sha1StateMagic):])
 	}
 	return key
 }
@@ -80,7 +80,7 @@ const (
 type Signer struct {
 	hash    hash.Hash
 	restore encoding.BinaryUnmarshaler
-	state   [len(stateMagic) + sha1.Size + sha1.BlockSize + 8]byte
+	state   [len(sha1StateMagic) + sha1.Size + sha1.BlockSize + 8]byte
 	sum     [sha1.Size]byte
 	order   []int
 	content []byte
@@ -173,10 +173,10 @@ func (s *Signer) resume(chainingValue []byte) {
 	if s.hash == nil {
 		s.hash = sha1.New() //nolint:gosec // see the import
 		s.restore = s.hash.(encoding.BinaryUnmarshaler)
-		copy(s.state[:], stateMagic)
+		copy(s.state[:], sha1StateMagic)
 		binary.BigEndian.PutUint64(s.state[len(s.state)-8:], sha1.BlockSize)
 	}
-	copy(s.state[len(stateMagic):], chainingValue)
+	copy(s.state[len(sha1StateMagic):], chainingValue)
 	if err := s.restore.UnmarshalBinary(s.state[:]); err != nil {
 		panic(err) // package hash promises to read its earlier states
 	}

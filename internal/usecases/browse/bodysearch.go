@@ -18,7 +18,7 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Bounds of one request for a search in bodies. Both are checked after each round, in which a shard examines up to maxExamined messages.
+// Bounds of one request for a search in bodies. Both are checked after each round, in which a shard examines up to MaxExamined messages.
 const (
 	defaultSearchBound = 100_000
 	searchTime         = 3 * time.Second

@@ -20,8 +20,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// maxLines bounds each list of a report.
-const maxLines = 20
+// maxReportLines bounds each list of a report.
+const maxReportLines = 20
 
 // contents is what a shard still has.
 type contents struct {
@@ -136,8 +136,8 @@ func pinned(topics []entry.Topic, staying []string, shard string) (lines []strin
 func isWritable(t entry.Topic) bool { return t.WriteQueues > 0 && t.Perm&config.PermWrite != 0 }
 
 func shorten(lines []string) []string {
-	if len(lines) <= maxLines {
+	if len(lines) <= maxReportLines {
 		return lines
 	}
-	return append(lines[:maxLines:maxLines], fmt.Sprintf("and %d more", len(lines)-maxLines))
+	return append(lines[:maxReportLines:maxReportLines], fmt.Sprintf("and %d more", len(lines)-maxReportLines))
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/metaqio/metaq/internal/usecases/archival"
 )
 
-// printPeriod is how often progress is printed where it cannot be shown in one line.
 func newVerify() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "verify [TOPIC]", Short: "Have the server read every object, and name those that are missing or damaged",

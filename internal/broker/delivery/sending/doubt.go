@@ -98,7 +98,7 @@ func (q *inquiries) ask(ctx context.Context, log *commitlog.Log, in *inquiry) (*
 	}
 }
 
-// asStored is an address as it is read from a record.
+// asStored converts an address to the form that a record stores: unmapped, without a zone, and 0.0.0.0 if unset.
 func asStored(a netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(cmp.Or(a.Addr().Unmap().WithZone(""), netip.IPv4Unspecified()), a.Port())
 }

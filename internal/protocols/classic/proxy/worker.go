@@ -29,7 +29,7 @@ func (n *Node) NewWorker(loop *broker.Loop, guard *auth.Guard, handler Handler) 
 	return &Worker{node: n, loop: loop, guard: guard, handler: handler}
 }
 
-// forwarded session is the leader's state for a client whose requests another node forwards. The requests are served in one term only, so
+// forwardedSession is the leader's state for a client whose requests another node forwards. The requests are served in one term only, so
 // that none is stored after an earlier one was refused.
 type forwardedSession struct {
 	term     uint64

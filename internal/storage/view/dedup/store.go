@@ -30,7 +30,7 @@ func blockKey(id uint64, no int64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64([]byte{prefix, kindBlock}, id), uint64(no))
 }
 
-// part of a checkpoint: a window as it is at that moment. Items that are there do not change.
+// saving is the state of one window in a checkpoint. The items that it refers to do not change.
 type saving struct {
 	topic           string
 	row             []byte

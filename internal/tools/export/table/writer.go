@@ -36,8 +36,9 @@ type Writer struct {
 
 	pending    [columns][]parquet.Value
 	properties []property
-	// The uncompressed bytes of all rows, and of those before the pending rows and before the current row group.
-	size, flushed, grouped int64
+	size       int64 // uncompressed bytes of all rows
+	flushed    int64 // size without the pending rows
+	grouped    int64 // size at the start of the current row group
 }
 
 type property struct{ name, value []byte }

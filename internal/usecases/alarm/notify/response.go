@@ -43,11 +43,11 @@ func checkResponse(t Target, r *http.Request, response *http.Response) error {
 	var err error
 	switch {
 	case decoded && code != 0:
-		err = fmt.Errorf("%s answered error %d: %s", r.URL.Host, code, quote(text, t, r))
+		err = fmt.Errorf("%s answered error %d: %s", r.URL.Host, code, redactedExcerpt(text, t, r))
 		rejected = rejected && !concernsReceiver(t.Channel, code, text)
 	case status/100 != 2:
 		err = fmt.Errorf("%s answered %d %s", r.URL.Host, status, http.StatusText(status))
-		if text := quote(string(body), t, r); text != "" && !strings.HasPrefix(text, "<") { // the beginning of an HTML page says nothing
+		if text := redactedExcerpt(string(body), t, r); text != "" && !strings.HasPrefix(text, "<") { // the beginning of an HTML page says nothing
 			err = fmt.Errorf("%w: %s", err, text)
 		}
 	case hasCodes && !decoded:
@@ -92,8 +92,8 @@ func parseRetryAfter(h http.Header) time.Duration {
 	return min(max(until.Sub(now), 0), maxRetryAfter)
 }
 
-// quote shortens an answer to one line, and removes the secret parts of the request, which error pages often repeat.
-func quote(text string, t Target, r *http.Request) string {
+// redactedExcerpt shortens an answer to one line, and removes the secret parts of the request, which error pages often repeat.
+func redactedExcerpt(text string, t Target, r *http.Request) string {
 	const leastSecret, leastToken = 4, 12 // shorter parts of a URL are ordinary words
 	_, credentials, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	secrets := []string{t.Secret, credentials}
