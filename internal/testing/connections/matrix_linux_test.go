@@ -110,7 +110,7 @@ func guessing(c *cell) {
 		c.requireServes()
 		return
 	}
-	require.EqualValues(c, 2*admission.FailureBurst, failures)
+	require.Equal(c, 2*admission.FailureBurst, int(failures))
 	other := rows[admission.Kafka]
 	if c.protocol == admission.Kafka {
 		other = rows[admission.Classic]
@@ -223,9 +223,9 @@ func TestTheToyPublishesAndSubscribes(t *testing.T) {
 			i++
 		}
 	}
-	require.EqualValues(t, 2, c.metric(`metaq_protocol_connections{protocol="toy"}`))
+	require.Equal(t, 2, int(c.metric(`metaq_protocol_connections{protocol="toy"}`)))
 
 	require.Error(t, producer.call(toy.Request{Op: "no such operation"}), "its goroutine panics")
-	require.EqualValues(t, 1, c.metric(`metaq_protocol_panics_total{protocol="toy"}`))
+	require.Equal(t, 1, int(c.metric(`metaq_protocol_panics_total{protocol="toy"}`)))
 	c.requireServes()
 }
