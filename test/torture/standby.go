@@ -26,10 +26,16 @@ func addStandby(a *actor) bool {
 	}
 	s := stateOf[standby](a)
 	s.region, s.actives = map[string]string{east: west, west: east}[status.ActiveRegion], a.cluster.Nodes()
-	for range minNodes {
-		s.nodes = append(s.nodes, a.cluster.AddNode(s.region))
-	}
-	return a.awaitHealth()
+	adder := a.newActor(a.name, featureNamed(resizeName), nil) // a node that joins may move a leader, so the history needs the operation
+	return nil == adder.record(adder.operation("adds the region "+s.region), func() error {
+		for range minNodes {
+			s.nodes = append(s.nodes, a.cluster.AddNode(s.region))
+		}
+		if !a.awaitHealth() {
+			return errPending
+		}
+		return nil
+	})
 }
 
 func switchOver(a *actor) {
