@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -24,6 +25,15 @@ func TestQuantities(t *testing.T) {
 	} {
 		require.InDelta(t, want, text.bytes(), 0, text)
 	}
+}
+
+func TestAStopDoesNotInterruptAnEviction(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { stop() }))
+	defer server.Close()
+	api := &API{url: server.URL, token: func() ([]byte, error) { return nil, nil }, http: server.Client()}
+	require.NoError(t, api.evict(ctx, &pod{}))
+	require.Error(t, ctx.Err())
 }
 
 // podJSON describes a pod by words: old, stopped, unready, terminating.

@@ -133,9 +133,10 @@ func (a *API) deletePod(ctx context.Context, p *pod) error {
 }
 
 // evict deletes a pod if the disruption budget allows it. The API server decides that atomically, also against a drain.
+// The request outlasts ctx: an eviction that is cut off may use up the budget without deleting the pod, which blocks all evictions for two minutes.
 func (a *API) evict(ctx context.Context, p *pod) error {
 	eviction := object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": p.Metadata.Name}, "deleteOptions": p.deleteOptions()}
-	return a.call(ctx, http.MethodPost, a.core("pods/"+p.Metadata.Name+"/eviction"), eviction, nil)
+	return a.call(context.WithoutCancel(ctx), http.MethodPost, a.core("pods/"+p.Metadata.Name+"/eviction"), eviction, nil)
 }
 
 // record adds an event to a set, which `kubectl describe` shows.
