@@ -16,6 +16,7 @@ import (
 
 	"github.com/metaqio/metaq/client"
 	"github.com/metaqio/metaq/internal/broker/observe/sample"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 	"github.com/metaqio/metaq/internal/usecases/limiting"
 	"github.com/metaqio/metaq/metaqtest"
 )
@@ -23,11 +24,7 @@ import (
 // startAtFollower starts three nodes, and aims the commands at one that does not lead the first shard.
 func startAtFollower(t *testing.T) (*live, *metaqtest.Cluster) {
 	c := metaqtest.StartCluster(t, metaqtest.Setting("sample-interval", "1s"))
-	spread := func() bool { // until then, leads move
-		a, b, other := c.Leader("broker-a"), c.Leader("broker-b"), c.Leader("broker-c")
-		return a != b && b != other && other != a
-	}
-	require.Eventually(t, spread, time.Minute, 10*time.Millisecond)
+	testcluster.WaitPreferredLeaders(t, c.Addr(), 3) // a new leader does not know the deliveries of the old one
 	return &live{t: t, server: addressBesides(c, c.Leader("broker-a"))}, c
 }
 

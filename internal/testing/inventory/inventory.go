@@ -63,7 +63,7 @@ type fates = [operations]Fate
 // Configuration lists the state that contains no client data: definitions, permissions, alarms, and the metadata of nodes and the cluster.
 var Configuration = []string{
 	"KindPutTopic", "KindDeleteTopic", "KindPutGroup", "KindDeleteGroup", "KindPopMode", "KindPutSetting", "KindPutOverride", "KindDeleteOverride",
-	"KindNote", "KindPutRecord",
+	"KindAuditRecord", "KindPutRecord",
 	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "topology.takeoverTable", "salvaging.Progress",
 	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers",
 	"node+cluster", "node+former", "node+history", "node+recover", "node+recovered", "node+restoring",
