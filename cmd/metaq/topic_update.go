@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -42,7 +43,7 @@ func newTopicUpdate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			for _, warning := range warnings {
+			for _, warning := range withoutKeptQueues(ctx, c, args[0], warnings) {
 				cli.Done(cmd, "note: %s", warning)
 			}
 			return reportTopic(ctx, cmd, c, args[0], flags.broker, "updated")
@@ -51,8 +52,35 @@ func newTopicUpdate() *cobra.Command {
 	return cmd
 }
 
+// unreadQueues is a warning of the messages in those of a broker's read queues that a change removes.
+type unreadQueues struct {
+	topic, broker string
+	readQueues    int32 // before the change
+	messages      int64
+}
+
+func (u unreadQueues) String() string {
+	return fmt.Sprintf("%d messages lie in queues of %s on %s that are not read any more; --read-queues %d brings them back",
+		u.messages, u.topic, u.broker, u.readQueues)
+}
+
+// withoutKeptQueues drops the warnings for the brokers on which the server has kept the read queues, as it does for Kafka's partitions.
+func withoutKeptQueues(ctx context.Context, c *admin.Client, topic string, warnings []unreadQueues) []unreadQueues {
+	if len(warnings) == 0 {
+		return nil
+	}
+	t, err := c.Topic(ctx, topic)
+	if err != nil { // the change is made, so a needless warning is better than an error
+		return warnings
+	}
+	for _, b := range t.Brokers {
+		warnings = slices.DeleteFunc(warnings, func(u unreadQueues) bool { return u.broker == b.Broker && u.readQueues <= b.ReadQueues })
+	}
+	return warnings
+}
+
 // unreadQueueWarnings returns, for each broker, a warning with the number of messages in queues that a change makes unreadable.
-func unreadQueueWarnings(ctx context.Context, c *admin.Client, topic string, ch manage.TopicChange) (warnings []string, err error) {
+func unreadQueueWarnings(ctx context.Context, c *admin.Client, topic string, ch manage.TopicChange) (warnings []unreadQueues, err error) {
 	read := cmp.Or(ch.ReadQueues, ch.Queues)
 	if read == nil {
 		return nil, nil
@@ -78,7 +106,7 @@ func unreadQueueWarnings(ctx context.Context, c *admin.Client, topic string, ch 
 			}
 		}
 		if n > 0 {
-			warnings = append(warnings, fmt.Sprintf("%d messages lie in queues of %s on %s that are not read any more; --read-queues %d brings them back", n, topic, b.Broker, b.ReadQueues))
+			warnings = append(warnings, unreadQueues{topic, b.Broker, b.ReadQueues, n})
 		}
 	}
 	return warnings, nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/cluster/health"
@@ -83,25 +82,6 @@ func addQueue(a *actor) {
 	}
 	*added++
 	a.complete(a.operation(fmt.Sprint("grows to ", queues)), func() error {
-		err := a.administer(http.MethodPatch, a.topic.path(), manage.TopicChange{Queues: &queues}, nil)
-		if err == nil || !strings.Contains(err.Error(), "partitions that Kafka's clients know") {
-			return err
-		}
-		// The partitions of a removed shard have got further read queues on another shard, which must stay.
-		if read := mostReadQueues(a); read > queues {
-			return a.administer(http.MethodPatch, a.topic.path(), manage.TopicChange{ReadQueues: &read, WriteQueues: &queues}, nil)
-		}
-		return err
+		return a.administer(http.MethodPatch, a.topic.path(), manage.TopicChange{Queues: &queues}, nil)
 	})
-}
-
-// mostReadQueues returns the largest number of read queues that the actor's topic has on a shard, or 0 after an error.
-func mostReadQueues(a *actor) (most int32) {
-	var t manage.Topic
-	if a.administer(http.MethodGet, a.topic.path(), nil, &t) == nil {
-		for _, shard := range t.Shards {
-			most = max(most, t.ConfigOn(shard).ReadQueues)
-		}
-	}
-	return most
 }

@@ -45,3 +45,21 @@ func TestEachPartitionTakesSendsWhileItsTopicIsWritten(t *testing.T) {
 	_, result := c.produce("fewer", 0, numbered(0, 1, "value"))
 	require.Equal(t, code.PolicyViolation, result)
 }
+
+// The partitions of a removed shard are further read queues too.
+func TestMoreWriteQueuesLeaveTheFurtherPartitions(t *testing.T) {
+	r := newRig(t, 1, nil)
+	c := r.dial().create("orders", 5)
+	require.NoError(t, r.api(http.MethodPatch, "/topics/orders", map[string]int{"write_queues": 3}, nil))
+	offset := c.send("orders", 4, numbered(0, 0, "value"))
+
+	var result manage.TopicConfig
+	require.NoError(t, r.api(http.MethodPatch, "/topics/orders", map[string]int{"queues": 4}, &result))
+	require.Equal(t, []int32{5, 4}, []int32{result.ReadQueues, result.WriteQueues})
+	require.Equal(t, "the further read queues stay, because they are partitions that Kafka's clients know", result.Note)
+	require.Equal(t, []string{"value"}, c.fetch("orders", 4, offset).values())
+
+	require.NoError(t, r.api(http.MethodPost, "/topics", map[string]any{"name": "classic", "read_queues": 5, "write_queues": 3}, nil))
+	require.NoError(t, r.api(http.MethodPatch, "/topics/classic", map[string]int{"queues": 4}, &result))
+	require.Equal(t, []int32{4, 4}, []int32{result.ReadQueues, result.WriteQueues})
+}

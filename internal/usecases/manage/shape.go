@@ -216,7 +216,12 @@ var auditDiscardOp = Define("note-discard", func(ctx context.Context, s Shard, i
 // cuts returns what a change takes by fewer read queues, and by a shorter retention of a topic that outlives the log.
 func (ch *TopicChange) cuts(m *Service, t *entry.Topic) (cuts []map[string]shardCut) {
 	if read := cmp.Or(ch.ReadQueues, ch.Queues); read != nil {
-		cuts = append(cuts, m.cutsOf(t, ch.Shard, shardCut{From: *read}))
+		fewer, table := m.cutsOf(t, ch.Shard, shardCut{From: *read}), partitions.Of(m.catalog.Records, t)
+		maps.DeleteFunc(fewer, func(shard string, _ shardCut) bool {
+			own, _ := t.On(shard)
+			return ch.keepsPartitions(&own, table)
+		})
+		cuts = append(cuts, fewer)
 	}
 	text, changes := ch.Attributes[entry.AttributeRetentionTime]
 	keep, before := m.catalog.Config().RetentionTime, entry.RetentionTime(t.Any().Attributes)

@@ -5,10 +5,12 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
+	"github.com/metaqio/metaq/internal/broker/state/partitions"
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -25,7 +27,7 @@ type TopicConfig struct {
 	MultiTag    bool              `json:"multi_tag"`
 	Attributes  map[string]string `json:"attributes,omitempty"`
 	Shards      []string          `json:"shards,omitempty" doc:"In the answer to a change: all shards that have the topic."`
-	Note        string            `json:"note,omitempty" doc:"In the answer to a change: why it is not on exactly the shard that was named."`
+	Note        string            `json:"note,omitempty" doc:"In the answer to a change: where the result differs from the request, and why."`
 }
 
 func topicConfig(t *entry.Topic) TopicConfig {
@@ -34,7 +36,7 @@ func topicConfig(t *entry.Topic) TopicConfig {
 
 // TopicChange is a partial topic configuration, which is applied to the defaults or to the current configuration.
 type TopicChange struct {
-	Queues      *int32            `json:"queues,omitempty" minimum:"1" maximum:"65536" doc:"For reading and writing, in each shard."`
+	Queues      *int32            `json:"queues,omitempty" minimum:"1" maximum:"65536" doc:"For reading and writing, in each shard. Where this adds write queues, further read queues stay if Kafka's clients use the topic."`
 	ReadQueues  *int32            `json:"read_queues,omitempty" minimum:"0" maximum:"65536"`
 	WriteQueues *int32            `json:"write_queues,omitempty" minimum:"0" maximum:"65536"`
 	Readable    *bool             `json:"readable,omitempty"`
@@ -121,16 +123,32 @@ func (m *Service) CreateTopic(ctx context.Context, c *broker.Caller, name string
 }
 
 var updateTopicOp = defineChange("update-topic", func(ctx context.Context, s Shard, in Named[TopicChange]) (TopicConfig, error) {
-	if _, err := s.topicOn(in.Name, in.Request.Shard); err != nil {
+	current, err := s.topicOn(in.Name, in.Request.Shard)
+	if err != nil {
 		return TopicConfig{}, err
 	}
-	return in.Request.store(ctx, s, in.Name, func(old *entry.Topic) (t *entry.Topic, err error) {
-		if old != nil {
-			t, err = in.Request.apply(*old)
+	table, kept := partitions.Of(s.Records, &current), false
+	result, err := in.Request.store(ctx, s, in.Name, func(old *entry.Topic) (t *entry.Topic, err error) {
+		if old == nil {
+			return t, nil
 		}
-		return t, err
+		change := in.Request
+		if change.keepsPartitions(old, table) {
+			change.ReadQueues, kept = &old.ReadQueues, true
+		}
+		return change.apply(*old)
 	})
+	if err == nil && kept {
+		result.Note = strings.TrimPrefix(result.Note+"; the further read queues stay, because they are partitions that Kafka's clients know", "; ")
+	}
+	return result, err
 })
+
+// keepsPartitions reports whether a change leaves a shard more read queues than Queues says. A topic that gets more write queues is growing,
+// so it must not lose the partitions that only Kafka's producers write to, such as those that came from a removed shard.
+func (ch *TopicChange) keepsPartitions(on *entry.Topic, table partitions.Table) bool {
+	return ch.Queues != nil && ch.ReadQueues == nil && on.WriteQueues < *ch.Queues && *ch.Queues < on.ReadQueues && table.Len() > 0
+}
 
 // UpdateTopic changes a topic.
 func (m *Service) UpdateTopic(ctx context.Context, c *broker.Caller, name string, ch TopicChange) (result TopicConfig, _ error) {
