@@ -138,12 +138,27 @@ var copying = &event{start: second(20), end: second(21)}
 // restores checks a backup with the messages of some numbers.
 func restores(whole bool, numbers ...int) act {
 	return func(s *script) {
-		logs := restoredLogs{map[int][]place{}, map[string]bool{shardA: whole}}
+		logs := restoredLogs{map[int][]place{}, map[string]bool{shardA: whole}, nil}
 		for _, number := range numbers {
 			logs.places[number] = s.messages[number].places()
 		}
 		s.inspect = func(c *checker) { c.checkBackup(copying, logs) }
 	}
+}
+
+func keepsForEver(s *script) { s.topic.attributes = map[string]string{"retention.time": "forever"} }
+
+// restoresCatalog restores no log, and a catalog of the archive that begins at a place.
+func restoresCatalog(first place) act {
+	return func(s *script) {
+		s.inspect = func(c *checker) {
+			c.checkBackup(copying, restoredLogs{archived: map[string][]place{s.topic.name: {first}}})
+		}
+	}
+}
+
+func deletesTopic(from, to int) act {
+	return func(s *script) { happens(event{kind: operation, note: "deletes " + s.topic.path()}, from, to)(s) }
 }
 
 // exports checks an export without rows.
@@ -168,6 +183,10 @@ var toolAnomalies = []anomaly{
 	{
 		name: "backup without its first message", rule: "backup", play: both(twoQueues, restores(false, 1)), why: retention, cause: retains,
 		misses: misses{"later": operates(Expires, 22, 23), "the log is whole": both(retains, restores(true, 1)), "an older one is there": both(retains, restores(false, 0))},
+	},
+	{
+		name: "backup without a message that is kept for ever", rule: "backup", play: both(both(lostWrite, keepsForEver), both(retains, restoresCatalog(at(1)))),
+		why: retention, cause: deletesTopic(10, 11), misses: misses{"later": deletesTopic(22, 23), "another queue is archived": restoresCatalog(place{shardA, 1, 0})},
 	},
 	{
 		name: "backup with a salvaged message", rule: "backup", why: retention, cause: loses(shardA, 2, 4), misses: misses{"earlier": loses(shardA, 0, 1)},

@@ -36,6 +36,7 @@ var shapeAnomalies = []anomaly{
 	},
 	{
 		name: "queue that is removed too early", rule: "shrink", feature: shrinkName, play: both(consumedLate, drainedAt(5)),
-		why: announcedLoss, cause: loses(shardA, -10, -5), misses: misses{"later": loses(shardA, 60, 70)},
+		why: announcedLoss, cause: loses(shardA, 0, 2),
+		misses: misses{"earlier": loses(shardA, -10, -5), "later": loses(shardA, 4, 5), "another shard": loses(shardB, 0, 2)},
 	},
 }

@@ -83,7 +83,7 @@ func checkDrained(c *checker, m *message) {
 				continue
 			}
 			deliveries := m.find(delivered, g)
-			if c.breaks("shrink", deliveries == nil || deliveries[0].start > c.topic.drained, announcedLoss.when(c.losses.overlaps(0, c.topic.drained))) {
+			if c.breaks("shrink", deliveries == nil || deliveries[0].start > c.topic.drained, announcedLoss.when(c.displaced(m))) {
 				c.violate("shrink", g, []*message{m}, "the queue of %s was removed before %s had got it", m, g)
 			}
 		}
