@@ -15,11 +15,14 @@ const (
 	LeaderNotAvailable                 Code = 5
 	NotLeaderOrFollower                Code = 6
 	RequestTimedOut                    Code = 7
+	ReplicaNotAvailable                Code = 9
 	MessageTooLarge                    Code = 10
+	OffsetMetadataTooLarge             Code = 12
 	CoordinatorLoadInProgress          Code = 14
 	CoordinatorNotAvailable            Code = 15
 	NotCoordinator                     Code = 16
 	InvalidTopic                       Code = 17
+	RecordListTooLarge                 Code = 18
 	NotEnoughReplicas                  Code = 19
 	InvalidRequiredAcks                Code = 21
 	IllegalGeneration                  Code = 22
@@ -31,6 +34,7 @@ const (
 	TopicAuthorizationFailed           Code = 29
 	GroupAuthorizationFailed           Code = 30
 	ClusterAuthorizationFailed         Code = 31
+	InvalidTimestamp                   Code = 32
 	UnsupportedSASLMechanism           Code = 33
 	IllegalSASLState                   Code = 34
 	UnsupportedVersion                 Code = 35
@@ -45,17 +49,29 @@ const (
 	OutOfOrderSequenceNumber           Code = 45
 	InvalidProducerEpoch               Code = 47
 	TransactionalIDAuthorizationFailed Code = 53
+	SecurityDisabled                   Code = 54
+	LogDirNotFound                     Code = 57
 	SASLAuthenticationFailed           Code = 58
 	ReassignmentInProgress             Code = 60
 	NonEmptyGroup                      Code = 68
 	GroupIDNotFound                    Code = 69
 	FetchSessionIDNotFound             Code = 70
 	UnsupportedCompressionType         Code = 76
+	MemberIDRequired                   Code = 79
 	GroupMaxSizeReached                Code = 81
 	FencedInstanceID                   Code = 82
+	ElectionNotNeeded                  Code = 84
+	NoReassignmentInProgress           Code = 85
 	GroupSubscribedToTopic             Code = 86
 	InvalidRecord                      Code = 87
+	ResourceNotFound                   Code = 91
+	DuplicateResource                  Code = 92
 	UnknownTopicID                     Code = 100
+	FencedMemberEpoch                  Code = 110
+	UnreleasedInstanceID               Code = 111
+	UnsupportedAssignor                Code = 112
+	StaleMemberEpoch                   Code = 113
+	InvalidRegularExpression           Code = 128
 )
 
 func (c Code) Error() string { return "error " + strconv.Itoa(int(c)) + " of Kafka's protocol" }
