@@ -21,16 +21,17 @@ type Conn struct {
 	listener *Listener
 	identity broker.Identity
 
-	// Listener.Serve sets these fields. workCtx ends DrainTime after shutdown begins; waitCtx is described at [Conn.WaitContext].
-	workCtx, waitCtx context.Context
-	cancelWaits      context.CancelFunc
-	tasks            panics.Tasks
-	input            *bufio.Reader
+	// Listener.Serve sets these fields. stopCtx ends when shutdown begins, and workCtx DrainTime later; waitCtx is described at
+	// [Conn.WaitContext].
+	stopCtx, workCtx, waitCtx context.Context
+	cancelWaits               context.CancelFunc
+	tasks                     panics.Tasks
+	input                     *bufio.Reader
 
 	signInTimer *time.Timer  // closes the connection after SignInTime; may be nil
 	anonymous   atomic.Bool  // the client must sign in, and has not yet
 	interrupted atomic.Bool  // Interrupt has been called
-	reported    atomic.Bool  // a violation has been logged for this connection
+	reported    atomic.Bool  // the cause of the connection's end has been logged, or needs no line
 	released    atomic.Bool  // Release has been called
 	unanswered  atomic.Int32 // number of frames that have been read and not yet released
 }
@@ -60,7 +61,7 @@ func (c *Conn) serve(stopping, work context.Context, handle func(*Conn) error) {
 		c.Abort(errPlainText)
 		return
 	}
-	c.workCtx = work
+	c.stopCtx, c.workCtx = stopping, work
 	c.waitCtx, c.cancelWaits = context.WithCancel(stopping)
 	defer context.AfterFunc(stopping, func() { c.SetReadDeadline(time.Now()) })()
 	defer context.AfterFunc(work, c.Interrupt)()
@@ -85,6 +86,7 @@ func (c *Conn) run(f func() error) {
 func (c *Conn) end(cause error) {
 	c.cancelWaits()
 	c.Abort(cause)
+	c.reported.Store(true) // the reads and writes that now fail have not timed out
 }
 
 // Go calls f in a new goroutine. An error or a panic of f ends the connection. [Listener.Serve] waits for f before it closes the

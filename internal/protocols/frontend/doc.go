@@ -9,6 +9,7 @@
 //     has at most 1,024 such anonymous connections; beyond that, the oldest is closed.
 //   - Failed sign-ins are counted per address, over all ports. After too many, each sign-in from that address is delayed.
 //   - A request reserves memory from the node's budget before it is read. Reads and writes have deadlines.
+//   - A violation or a timeout that ends a connection is logged with its cause.
 //   - A panic ends only the connection on which it happened.
 //   - Shutdown cancels blocking waits, such as long polls, at once, and gives other requests 2 s to finish.
 //

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"time"
@@ -75,14 +76,14 @@ func (c *Conn) ReadFrame(framing Framing) (f Frame, err error) {
 	}()
 	head, err := c.awaitHead(framing.HeadBytes)
 	if err != nil {
-		return f, err
+		return f, c.explainTimeout(err, idleTimeout, c.listener.IdleTime())
 	}
 	size, err := framing.Measure(head)
 	switch {
 	case err != nil:
 		return f, BadRequest(err)
 	case size.Bytes > MaxAnonymousBytes+framing.HeadBytes && c.MustSignIn():
-		return f, ErrNotSignedIn
+		return f, fmt.Errorf("%w; its request has %d bytes, the limit is %d", ErrNotSignedIn, size.Bytes, MaxAnonymousBytes)
 	}
 	f = Frame{conn: c, Memory: c.listener.Gateway.Memory().Begin(c.workCtx, c.identity.Addr.Addr(), c)}
 	c.unanswered.Add(1)
@@ -122,7 +123,7 @@ func (c *Conn) reserveAndRead(f *Frame, size FrameSize) error {
 	f.Memory.Transfer(size.Bytes)
 	defer f.Memory.Transferred()
 	_, err := io.ReadFull(c.input, f.Bytes)
-	return err
+	return c.explainTimeout(err, readTimeout, timeToTransfer(size.Bytes))
 }
 
 // WriteFrame writes a frame, with a deadline that depends on the frame's size. reservation is the memory of the request, and may be nil.
@@ -130,12 +131,12 @@ func (c *Conn) reserveAndRead(f *Frame, size FrameSize) error {
 func (c *Conn) WriteFrame(reservation *memory.Reservation, frame []byte) error {
 	c.SetWriteDeadline(time.Now().Add(timeToTransfer(len(frame))))
 	if c.interrupted.Load() { // the new deadline may have replaced the one that Interrupt set
-		return os.ErrDeadlineExceeded
+		return c.explainTimeout(os.ErrDeadlineExceeded, writeTimeout, 0)
 	}
 	reservation.Transfer(len(frame))
 	defer reservation.Transferred()
 	_, err := c.Write(frame)
-	return err
+	return c.explainTimeout(err, writeTimeout, timeToTransfer(len(frame)))
 }
 
 func timeToTransfer(bytes int) time.Duration {

@@ -3,6 +3,7 @@ package frontend
 import (
 	"container/list"
 	"context"
+	"fmt"
 	"net/netip"
 	"sync"
 	"time"
@@ -31,7 +32,7 @@ func (c *Conn) expectSignIn() {
 	if !l.protocol.OwnSignInTime {
 		c.signInTimer = panics.AfterFunc(l.Log, SignInTime, func() {
 			if c.MustSignIn() {
-				c.Abort(ErrNotSignedIn)
+				c.Abort(fmt.Errorf("%w; the time limit is %v", ErrNotSignedIn, SignInTime))
 			}
 		})
 	}
@@ -43,7 +44,7 @@ func (c *Conn) expectSignIn() {
 // evict closes an anonymous connection to admit a newer one. evict avoids Interrupt, because an HTTP handler would take the expired read
 // deadline for a timeout and report the wrong cause.
 func (c *Conn) evict() {
-	c.reportViolation(ErrNotSignedIn)
+	c.reportViolation(fmt.Errorf("%w; it is the oldest of more than %d such connections", ErrNotSignedIn, MaxAnonymousConns))
 	c.SetWriteDeadline(time.Now()) // so that closing a TLS connection does not wait for a write
 	c.Conn.Close()
 }

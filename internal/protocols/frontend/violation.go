@@ -29,8 +29,10 @@ var (
 func BadRequest(cause error) error { return violationError{cause, badRequest} }
 
 // Abort interrupts the connection. If cause is a violation, such as [BadRequest] or [ErrNotSignedIn], Abort also logs and counts it.
+// A timeout is only logged.
 func (c *Conn) Abort(cause error) {
 	c.reportViolation(cause)
+	c.reportTimeout(cause)
 	c.Interrupt()
 }
 
