@@ -8,7 +8,11 @@ import (
 
 // openKafka creates the server of Kafka's protocol. It runs only if its port is open.
 func (n *Server) openKafka(l *frontend.Listener) frontend.Server {
-	o := kafka.Options{Listener: l, Manage: n.manage, Records: n.broker.Records}
+	o := kafka.Options{Listener: l, Manage: n.manage, Records: n.broker.Records, Access: n.access, Borrow: n.Borrow}
+	o.Folder = n.opts.Settings.Data
+	if n.data != nil {
+		o.Folder = n.data.Path
+	}
 	o.Current = func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() }
 	var layouts shards.LayoutCache
 	o.Incarnations = func() map[string]int {

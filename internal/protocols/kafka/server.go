@@ -6,10 +6,12 @@ import (
 	"sync/atomic"
 
 	"github.com/metaqio/metaq/internal/base/panics"
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/state/records"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/kafka/coordinator"
+	"github.com/metaqio/metaq/internal/usecases/access"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
@@ -19,6 +21,10 @@ type Options struct {
 	// Records are those of the control shard, in which the coordinator stores the members of groups.
 	Records *records.Store
 	Manage  *manage.Service
+	Access  *access.Service
+	// Folder is the node's data folder, and Borrow returns the node's replica of a shard, or nil.
+	Folder string
+	Borrow func(shard string) (b *broker.Broker, release func())
 	// Voters returns the nodes that vote in a shard, and those of them that are in sync.
 	Voters func(shard string) (all, inSync []uint64)
 	// Incarnations returns a number for each shard, which differs from that of a removed shard with the same name.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -46,6 +47,18 @@ func (s *Service) Keys(c *broker.Caller, user string) (list []Key, err error) {
 		}
 	})
 	return list, err
+}
+
+// SCRAMMechanisms returns the mechanisms of SCRAM by which each user can sign in. Users without any are left out.
+func (s *Service) SCRAMMechanisms(c *broker.Caller) (map[string][]string, error) {
+	users := map[string][]string{}
+	return users, s.eachPrincipal(c, "", func(name string, p *admission.Principal) {
+		for _, mechanism := range slices.Sorted(maps.Keys(scram.Mechanisms)) {
+			if !p.Disabled && slices.ContainsFunc(p.Keys, func(k admission.Key) bool { return k.SCRAM[mechanism] != nil }) {
+				users[name] = append(users[name], mechanism)
+			}
+		}
+	})
 }
 
 // eachPrincipal calls f for the principal of a user, or of all users for "", if the caller may view them.

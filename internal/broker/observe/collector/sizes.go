@@ -28,6 +28,8 @@ type budget struct {
 	entries    int
 }
 
+var requestBudget = budget{firstReads: 1 << 10, entries: 1 << 18}
+
 // sizes measures the stored bytes of topics. It is safe for concurrent use.
 type sizes struct {
 	store *store.Store
@@ -61,11 +63,17 @@ type queueSize struct {
 
 // measure returns the size of a topic, and reads as much of its index as the budget allows.
 func (z *sizes) measure(t *queue.Topic, b *budget) (size sample.Size) {
+	z.measureQueues(t, b, func(_ int32, part sample.Size) { size.Add(part) })
+	return size
+}
+
+// measureQueues calls f with the size of each queue of a topic that has messages.
+func (z *sizes) measureQueues(t *queue.Topic, b *budget, f func(id int32, size sample.Size)) {
 	z.mu.Lock()
 	defer z.mu.Unlock()
 	z.readStates(t)
 	if len(z.states) == 0 {
-		return size
+		return
 	}
 	known := z.topics[t]
 	if n := int(z.states[len(z.states)-1].queue.ID()) + 1; len(known) < n {
@@ -73,9 +81,8 @@ func (z *sizes) measure(t *queue.Topic, b *budget) (size sample.Size) {
 		z.topics[t] = known
 	}
 	for _, s := range z.states {
-		size.Add(z.measureQueue(&known[s.queue.ID()], s, b))
+		f(s.queue.ID(), z.measureQueue(&known[s.queue.ID()], s, b))
 	}
-	return size
 }
 
 // readStates fills z.states with the queues that have messages.
@@ -188,16 +195,32 @@ type Usage struct {
 
 // Usage measures topics now; that of an unknown topic is zero. It may wait for the disk.
 func (s *Sampler) Usage(topics ...string) []Usage {
-	list, b := make([]Usage, len(topics)), budget{firstReads: 1 << 10, entries: 1 << 18}
+	list, b := make([]Usage, len(topics)), requestBudget
 	for i, name := range topics {
-		s.src.Store.Shard.RLock()
-		t := s.src.Store.Queues.Topic([]byte(name))
-		s.src.Store.Shard.RUnlock()
-		if t != nil {
+		if t := s.queuesOf(name); t != nil {
 			list[i] = Usage{s.sizes.measure(t, &b), s.src.Meters.Warnings(t)}
 		}
 	}
 	return list
+}
+
+// QueueBytes is Usage by the IDs of the queues that have messages. It also works on a follower.
+func (s *Sampler) QueueBytes(topics ...string) []map[int32]int64 {
+	s.sizes.forgetDeleted() // a follower takes no readings, which would do that
+	list, b := make([]map[int32]int64, len(topics)), requestBudget
+	for i, name := range topics {
+		if t := s.queuesOf(name); t != nil {
+			list[i] = map[int32]int64{}
+			s.sizes.measureQueues(t, &b, func(id int32, size sample.Size) { list[i][id] = size.Bytes })
+		}
+	}
+	return list
+}
+
+func (s *Sampler) queuesOf(topic string) *queue.Topic {
+	s.src.Store.Shard.RLock()
+	defer s.src.Store.Shard.RUnlock()
+	return s.src.Store.Queues.Topic([]byte(topic))
 }
 
 // readUsage adds sizes and warnings to the topics of a reading, which are in the order of c.topics.

@@ -53,6 +53,7 @@ const (
 	LogDirNotFound                     Code = 57
 	SASLAuthenticationFailed           Code = 58
 	ReassignmentInProgress             Code = 60
+	DelegationTokenAuthDisabled        Code = 61
 	NonEmptyGroup                      Code = 68
 	GroupIDNotFound                    Code = 69
 	FetchSessionIDNotFound             Code = 70
@@ -67,6 +68,7 @@ const (
 	ResourceNotFound                   Code = 91
 	DuplicateResource                  Code = 92
 	UnknownTopicID                     Code = 100
+	TransactionalIDNotFound            Code = 105
 	FencedMemberEpoch                  Code = 110
 	UnreleasedInstanceID               Code = 111
 	UnsupportedAssignor                Code = 112
