@@ -35,6 +35,7 @@ type connection struct {
 }
 
 // measure returns the size of a frame and the memory that its request needs. It implements [frontend.Framing.Measure].
+// It runs ahead of the request that is being served, so it measures a bare token of SASL like a request.
 func (s *Server) measure(head []byte) (frontend.FrameSize, error) {
 	size, key := int64(binary.BigEndian.Uint32(head)), kmsg.Key(binary.BigEndian.Uint16(head[sizeBytes:]))
 	limit, need := int64(maxRequestBytes), decodedFactor*size

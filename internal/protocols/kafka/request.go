@@ -113,27 +113,42 @@ func (c *call) waitingForGroup(elements int) (context.Context, context.CancelFun
 
 // serve returns the frame of the response, if there is one. After an error the connection ends.
 func (c *call) serve() ([]byte, error) {
+	if c.signIn.underWay() && c.signIn.bareTokens {
+		return c.serveBareToken()
+	}
 	in := wire{rest: c.frame.Bytes[sizeBytes:]}
 	key, version, correlation := kmsg.Key(in.int16()), in.int16(), in.int32()
 	c.clientID = string(in.take(max(int(in.int16()), 0)))
-	a, known := apis[key]
+	a, listed := apis[key]
+	request, offered := key.Request(), listed && a.min <= version && version <= a.max
 	switch {
 	case in.bad:
 		return nil, frontend.BadRequest(errors.New("the head of a request is cut off"))
-	case key == kmsg.ApiVersions && (version < a.min || version > a.max): // the client asks again with a version from the list
+	case key == kmsg.ApiVersions && !offered: // the client asks again with a version from the list
 		response := kmsg.NewPtrApiVersionsResponse()
 		response.ErrorCode, response.ApiKeys = int16(code.UnsupportedVersion), versions()
 		return c.encode(correlation, response), nil
-	case !known || version < a.min || version > a.max:
-		return nil, frontend.BadRequest(fmt.Errorf("version %d of the request %s (%d) is not served", version, key.Name(), key))
+	case !listed && unlisted[key] == nil:
+		return nil, frontend.BadRequest(fmt.Errorf("the request %s (%d) is none that clients send to a broker", key.Name(), key))
+	case version < 0 || version > request.MaxVersion():
+		return nil, frontend.BadRequest(fmt.Errorf("version %d of the request %s is unknown", version, key.Name()))
 	}
-	request := key.Request()
 	request.SetVersion(version)
-	if err := c.decode(request, &in); err != nil {
+	if err := c.decode(request, &in, offered); err != nil {
 		return nil, frontend.BadRequest(fmt.Errorf("read the request %s: %w", key.Name(), err))
 	}
 	response := request.ResponseKind()
-	a.serve(c, request, response)
+	switch {
+	case c.signIn.underWay() && key != kmsg.SASLAuthenticate:
+		c.interruptSignIn(request, response)
+	case offered:
+		a.serve(c, request, response)
+	case listed:
+		c.refuseAll(request, response, refuse(code.UnsupportedVersion, "MetaQ has the versions %d to %d of the request %s, not version %d",
+			a.min, a.max, key.Name(), version))
+	default:
+		c.refuseAll(request, response, unlisted[key])
+	}
 	c.server.counts.count(outcome{key, c.code})
 	if c.silent {
 		return nil, c.closing
@@ -141,13 +156,20 @@ func (c *call) serve() ([]byte, error) {
 	return c.encode(correlation, response), c.closing
 }
 
-func (c *call) decode(request kmsg.Request, in *wire) error {
+func (c *call) decode(request kmsg.Request, in *wire, offered bool) error {
 	in.flexible = request.IsFlexible()
 	if in.skipTags() {
 		return errCutOff
 	}
-	if produce, ok := request.(*kmsg.ProduceRequest); ok {
+	switch produce, ok := request.(*kmsg.ProduceRequest); {
+	case ok && offered:
 		return in.produceRequest(produce, c.memory)
+	case ok && len(in.rest) > maxRequestBytes:
+		return fmt.Errorf("its version %d is not served", produce.Version)
+	case ok: // kmsg reads it, so it needs the memory of any other request
+		if err := c.memory.Take(c.ctx, decodedFactor*int64(len(in.rest))); err != nil {
+			return err
+		}
 	}
 	return request.ReadFrom(in.rest)
 }

@@ -1,8 +1,10 @@
 package kafka
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,14 +20,25 @@ import (
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 )
 
-const plainMechanism = "PLAIN"
+const (
+	plainMechanism = "PLAIN"
+	maxTokenBytes  = 512 << 10 // Kafka's sasl.server.max.receive.size
+)
 
-var errMalformedSASL = refuse(code.SASLAuthenticationFailed, "the message of SASL is malformed, or asks for another user or for channel binding")
+var (
+	errMalformedSASL = refuse(code.SASLAuthenticationFailed,
+		"the message of SASL is malformed, or asks for another user or for channel binding")
+	errNotCurrent  = refuse(code.SASLAuthenticationFailed, "the key is unknown, and this node has not caught up with the control shard")
+	errNoHandshake = refuse(code.IllegalSASLState, "SaslAuthenticate has come without a SaslHandshake")
+	// Kafka lets a connection sign in again only if its session has a lifetime. Here each request checks that the key is still valid.
+	errSignedIn = refuse(code.IllegalSASLState, "the connection has signed in already, and its session does not expire")
+)
 
 // signIn is the state of SASL on a connection.
 type signIn struct {
-	mechanism string
-	done      *broker.Identity
+	mechanism  string
+	bareTokens bool // the handshake had version 0
+	done       *broker.Identity
 
 	// These are set by the first message of SCRAM.
 	user, header, nonce string
@@ -40,42 +53,87 @@ func (c *connection) identity() broker.Identity {
 	return *c.signIn.done
 }
 
+// underWay reports whether the handshake has succeeded, and the sign-in has not ended yet.
+func (s *signIn) underWay() bool { return s.mechanism != "" && s.done == nil }
+
 func (c *call) saslHandshake(in *kmsg.SASLHandshakeRequest, out *kmsg.SASLHandshakeResponse) {
-	out.SupportedMechanisms = append([]string{plainMechanism}, slices.Sorted(maps.Keys(scram.Mechanisms))...)
-	switch {
-	case in.Version == 0: // its tokens have no frames; only Kafka before 1.0 needs that
-		out.ErrorCode = c.fail(ofCluster, code.UnsupportedVersion)
-	case c.signIn.mechanism != "":
-		out.ErrorCode = c.fail(ofCluster, code.IllegalSASLState)
-	case !slices.Contains(out.SupportedMechanisms, in.Mechanism):
-		out.ErrorCode = c.fail(ofCluster, code.UnsupportedSASLMechanism)
-	default:
-		c.signIn.mechanism = in.Mechanism
+	if c.signIn.done != nil {
+		out.ErrorCode, _ = c.refuseSignIn(errSignedIn)
+		return
 	}
+	out.SupportedMechanisms = append([]string{plainMechanism}, slices.Sorted(maps.Keys(scram.Mechanisms))...)
+	if !slices.Contains(out.SupportedMechanisms, in.Mechanism) { // the connection stays, because franz-go tries its next mechanism on it
+		out.ErrorCode, _ = c.refuseSignIn(refuse(code.UnsupportedSASLMechanism, "MetaQ does not have the mechanism %.40q: use one of %s",
+			in.Mechanism, strings.Join(out.SupportedMechanisms, ", ")))
+		return
+	}
+	c.signIn.mechanism, c.signIn.bareTokens = in.Mechanism, in.Version == 0
 }
 
 func (c *call) saslAuthenticate(in *kmsg.SASLAuthenticateRequest, out *kmsg.SASLAuthenticateResponse) {
-	var answer string
 	var err error
-	switch s, text := &c.signIn, string(in.SASLAuthBytes); {
-	case s.mechanism == "" || s.done != nil:
-		err = code.IllegalSASLState
-	case s.mechanism == plainMechanism:
-		err = c.signInPlain(text)
-	case s.transcript == "":
-		answer, err = s.beginSCRAM(text)
+	switch {
+	case c.signIn.done != nil:
+		err = errSignedIn
+	case c.signIn.mechanism == "":
+		err = errNoHandshake
 	default:
-		answer, err = c.finishSCRAM(text)
+		out.SASLAuthBytes, err = c.evaluateToken(in.SASLAuthBytes)
+		c.closing, c.silent = err, errors.Is(err, errNotCurrent) // Java never repeats a refused sign-in, but it does reconnect
 	}
-	if id := c.signIn.done; id != nil && id.Key == "" && !c.server.opts.Current() { // Java never repeats a refused sign-in, but it does reconnect
-		c.silent, c.closing = true, errors.New("the key is unknown, and this node has not caught up with the control shard")
-		return
-	}
-	out.SASLAuthBytes = []byte(answer)
-	out.ErrorCode, out.ErrorMessage = c.explain(ofCluster, err)
+	out.ErrorCode, out.ErrorMessage = c.refuseSignIn(err)
+}
+
+// serveBareToken is serve for a token after version 0 of the handshake. Such a token and its answer have only their size in front, so
+// the end of the connection is the only refusal.
+func (c *call) serveBareToken() ([]byte, error) {
+	answer, err := c.evaluateToken(c.frame.Bytes[sizeBytes:])
+	c.refuseSignIn(err)
+	c.server.counts.count(outcome{kmsg.SASLAuthenticate, c.code})
 	if err != nil {
-		c.closing = errors.New("the sign-in has failed")
+		return nil, err
 	}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...), nil
+}
+
+// interruptSignIn refuses a request that comes in place of a token, and ends the connection.
+func (c *call) interruptSignIn(request kmsg.Request, response kmsg.Response) {
+	c.closing = refuse(code.IllegalSASLState, "the request %s has come in the middle of the sign-in", kmsg.NameForKey(request.Key()))
+	result, text := c.refuseSignIn(c.closing)
+	c.fillRefusal(request, response, result, text)
+}
+
+// refuseSignIn is explain for the requests of SASL, and logs the error. It logs only the names of users who exist, because another name
+// may be a secret in the wrong field.
+func (c *call) refuseSignIn(err error) (int16, *string) {
+	if err != nil {
+		var user string
+		if id := c.signIn.done; id != nil {
+			user = cmp.Or(id.User, id.Claimed, "(unknown)")
+		}
+		c.server.log.Warn("a sign-in of a Kafka client is refused", "remote", c.RemoteAddr().String(), "client", shortText(c.clientID),
+			"mechanism", c.signIn.mechanism, "user", user, "error", err)
+	}
+	return c.explain(ofCluster, err)
+}
+
+// evaluateToken takes the next step of a sign-in that is under way.
+func (c *call) evaluateToken(token []byte) (_ []byte, err error) {
+	var answer string
+	switch s := &c.signIn; {
+	case len(token) > maxTokenBytes:
+		err = refuse(code.SASLAuthenticationFailed, "the message of SASL has %d bytes, the limit is %d", len(token), maxTokenBytes)
+	case s.mechanism == plainMechanism:
+		err = c.signInPlain(string(token))
+	case s.transcript == "":
+		answer, err = s.beginSCRAM(string(token))
+	default:
+		answer, err = c.finishSCRAM(string(token))
+	}
+	if id := c.signIn.done; id != nil && id.Key == "" && !c.server.opts.Current() {
+		return nil, errNotCurrent
+	}
+	return []byte(answer), err
 }
 
 // signInPlain accepts a wrong secret as anonymous unless authentication is required, as the other protocols do.
