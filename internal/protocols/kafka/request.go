@@ -69,6 +69,35 @@ var apis = map[kmsg.Key]api{
 
 	kmsg.SASLHandshake:    served(0, 1, (*call).saslHandshake),
 	kmsg.SASLAuthenticate: served(0, 2, (*call).saslAuthenticate),
+
+	kmsg.DescribeLogDirs:              served(0, 5, (*call).describeLogDirs),
+	kmsg.ListPartitionReassignments:   served(0, 0, (*call).listReassignments),
+	kmsg.AlterPartitionAssignments:    served(0, 1, (*call).alterReassignments),
+	kmsg.ElectLeaders:                 served(0, 2, (*call).electLeaders),
+	kmsg.ListConfigResources:          served(0, 1, (*call).listConfigResources),
+	kmsg.ListTransactions:             served(0, 2, (*call).listTransactions),
+	kmsg.DescribeACLs:                 served(0, 3, (*call).describeACLs),
+	kmsg.CreateACLs:                   {0, 3, (*call).changeACLs},
+	kmsg.DeleteACLs:                   {0, 3, (*call).changeACLs},
+	kmsg.DescribeUserSCRAMCredentials: served(0, 0, (*call).describeSCRAMUsers),
+	kmsg.DescribeClientQuotas:         served(0, 1, (*call).describeQuotas),
+
+	// Only tools send these. They are listed so that a tool shows the text of the refusal; see also unlisted.
+	kmsg.AlterUserSCRAMCredentials: refused(0, errChangeKeys),
+	kmsg.AlterClientQuotas:         refused(1, errChangeQuotas),
+	kmsg.AlterReplicaLogDirs:       refused(2, errMoveFolder),
+	kmsg.DescribeProducers:         refused(0, errProducers),
+	kmsg.DescribeTransactions:      refused(0, errUnknownTransaction),
+	kmsg.CreateDelegationToken:     refused(3, errDelegationTokens),
+	kmsg.RenewDelegationToken:      refused(2, errDelegationTokens),
+	kmsg.ExpireDelegationToken:     refused(2, errDelegationTokens),
+	kmsg.DescribeDelegationToken:   refused(3, errDelegationTokens),
+	kmsg.UpdateFeatures:            refused(2, errFeatures),
+	kmsg.DescribeQuorum:            refused(2, errQuorum),
+	kmsg.AddRaftVoter:              refused(1, errQuorum),
+	kmsg.RemoveRaftVoter:           refused(0, errQuorum),
+	kmsg.UnregisterBroker:          refused(0, errQuorum),
+	kmsg.UnregisterController:      refused(0, errQuorum),
 }
 
 func init() { apis[kmsg.ApiVersions] = served(0, 4, (*call).apiVersions) } // it reads the table

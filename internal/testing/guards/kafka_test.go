@@ -39,6 +39,12 @@ func kafkaNoMessages() (list []string) {
 		kmsg.FindCoordinator, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.OffsetFetch, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.DeleteGroups,
 		kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.DeleteTopics, kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
 		kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat,
+
+		kmsg.DescribeLogDirs, kmsg.AlterReplicaLogDirs, kmsg.ListPartitionReassignments, kmsg.AlterPartitionAssignments, kmsg.ElectLeaders,
+		kmsg.DescribeACLs, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.DescribeUserSCRAMCredentials, kmsg.AlterUserSCRAMCredentials,
+		kmsg.DescribeClientQuotas, kmsg.AlterClientQuotas, kmsg.ListConfigResources, kmsg.ListTransactions, kmsg.DescribeTransactions,
+		kmsg.DescribeProducers, kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken,
+		kmsg.UpdateFeatures, kmsg.DescribeQuorum, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter, kmsg.UnregisterBroker, kmsg.UnregisterController,
 	} {
 		list = append(list, kafkaEntry(key))
 	}
