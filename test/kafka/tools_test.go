@@ -6,11 +6,14 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 )
 
 func TestTools(t *testing.T) {
@@ -25,6 +28,7 @@ func useTools(t *testing.T, server *server) {
 	c := newJava.start(t, server)
 	for name, scenario := range map[string]func(*scene){
 		"topics": topicTool, "configs": configTool, "records": recordTools, "groups": groupTool, "one-offset": deleteOneOffset,
+		"log-dirs": logDirsTool, "placement": placementTools, "transactions": transactionsTool,
 	} {
 		t.Run(name, func(t *testing.T) { scenario(newScene(t, server, newJava, c)) })
 	}
@@ -93,6 +97,46 @@ func recordTools(s *scene) {
 	s.shows(offsets, "--topic NAME --time earliest", "^NAME:0:2$")
 	require.Equal(s, "three", s.tool(console, "--topic NAME --partition 0 --offset earliest --max-messages 1", ""))
 	s.shows(offsets, "--topic NAME --time 1000", "^NAME:0:2$")
+}
+
+func logDirsTool(s *scene) {
+	s.prepare(1)
+	s.tool("ConsoleProducer", "--topic NAME", strings.Repeat("x", 5000)+"\n")
+	s.shows("LogDirsCommand", "--describe --topic-list NAME", `"partition":"NAME-0","size":5\d{3},"offsetLag":0`)
+}
+
+func placementTools(s *scene) {
+	const election = "LeaderElectionCommand"
+	s.prepare(1)
+	s.shows("reassign.ReassignPartitionsCommand", "--list", "^No partition reassignments found.$")
+	s.shows(election, "--election-type preferred --topic NAME --partition 0", "^Valid replica already elected for partitions NAME-0$")
+	s.shows(election, "--election-type unclean --all-topic-partitions", "^$")
+}
+
+func transactionsTool(s *scene) {
+	s.shows("TransactionsCommand", "list", "^TransactionalId Coordinator ProducerId TransactionState$")
+}
+
+// TestToolsWithKeys shows MetaQ's rules, keys and limits with Kafka's tools.
+func TestToolsWithKeys(t *testing.T) {
+	const name, password = "admin", "the-secret-of-the-admin"
+	env := []string{fmt.Sprintf(`METAQ_INITIAL_USER={"username":%q,"password":%q}`, name, password)}
+	server := startMetaQ(t, 1, env, "--require-authentication")
+	api := &apiclient.Client{Address: server.nodes[0].Ready.Addresses["nameserver"], AccessKey: name, SecretKey: password}
+	rules := []map[string]any{{"resource": "Topic:shop.*", "actions": []string{"Pub"}}}
+	eventually(t, func(ctx context.Context) error {
+		return api.Do(ctx, http.MethodPost, "/services", map[string]any{"name": "shop", "secret": password, "rules": rules}, nil)
+	})
+	require.NoError(t, api.Do(t.Context(), http.MethodPatch, "/limits/user/shop", map[string]any{"bytes": 1000}, nil))
+	asAdmin := " --command-config " + writeFile(t, fmt.Sprintf("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n"+
+		"sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q;", name, password))
+
+	s := newScene(t, server, newJava, newJava.start(t, server))
+	s.shows("AclCommand", "--list"+asAdmin,
+		`resourceType=TOPIC, name=shop\., patternType=PREFIXED.*principal=User:shop, host=\*, operation=WRITE, permissionType=ALLOW`)
+	users := s.tool("ConfigCommand", "--describe --entity-type users"+asAdmin, "")
+	require.Regexp(t, `Quota configs for user-principal 'shop' are .*producer_byte_rate=1000`, users)
+	require.Regexp(t, `SCRAM credential configs for user-principal 'shop' are .*SCRAM-SHA-512=iterations=4096`, users)
 }
 
 const groups = "consumer.group.ConsumerGroupCommand"
