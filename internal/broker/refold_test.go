@@ -389,7 +389,7 @@ func dump(t *testing.T, fs vfs.FS, dir string, frames []commitlog.Frame) (out []
 	require.NoError(t, err)
 	trimQueues(t, s)
 	require.NoError(t, s.Scan([]byte{1}, []byte{0xff}, func(k, v []byte) bool {
-		if k[0] != 'k' {
+		if k[0] != 'k' && (k[0] != 'q' || k[1] != 'b') { // bounds of the time index depend on restarts
 			out = append(out, fmt.Sprintf("%q=%x", k, v))
 		}
 		return true

@@ -30,7 +30,7 @@ var (
 type Target interface {
 	// Append indexes a message. It returns false when the target is not what the log
 	// would find under the message's topic and queue any more; the record is then folded by name.
-	Append(off message.QueueOffset, pos message.Position, size, tag int32) bool
+	Append(off message.QueueOffset, pos message.Position, size, tag int32, times Times) bool
 }
 
 // Msg is one message of a batch.

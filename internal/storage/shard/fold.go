@@ -72,7 +72,7 @@ func (s *Shard) foldOwn(e raftlog.Entry, f proposal) error {
 			if m.Size >= commitlog.LargeRecord {
 				s.large.add(at.Position, int(m.Size))
 			}
-			counts := m.Target.Append(m.Offset, at.Position, m.Size, m.Tag)
+			counts := m.Target.Append(m.Offset, at.Position, m.Size, m.Tag, TimesOf(b.Record(i)))
 			if counts && !m.Watched {
 				continue
 			}

@@ -247,7 +247,7 @@ func (s *Shard) foldParsed(f *commitlog.Frame, n *parsedFrame) error {
 		}
 		at.Position, at.Size = f.Position+commitlog.HeaderSize+message.Position(m.at), int32(len(m.record))
 		t := s.opts.Queues.Target(topic, m.queueID)
-		counts := t != nil && t.Append(m.offset, at.Position, at.Size, m.tag)
+		counts := t != nil && t.Append(m.offset, at.Position, at.Size, m.tag, TimesOf(m.record))
 		if !counts || watched {
 			var err error
 			if counts, err = s.foldRecord(at, m.record, counts, s.records); err != nil {

@@ -480,7 +480,8 @@ func dumpViews(fs vfs.FS) (dump []byte, err error) {
 		return nil, err
 	}
 	err = s.Scan([]byte{0}, []byte{0xff}, func(k, v []byte) bool {
-		if k[0] != 'k' { // files of the key index depend on when checkpoints were made: see checkKeys
+		// Files of the key index depend on when checkpoints were made: see checkKeys. Bounds of the time index depend on restarts.
+		if k[0] != 'k' && (k[0] != 'q' || k[1] != 'b') {
 			dump = fmt.Appendf(dump, "%q=%x\n", k, v)
 		}
 		return true

@@ -183,6 +183,7 @@ func (s *Service) replaceSeries(ctx context.Context, r *recovery, known map[stri
 	if err != nil {
 		return err
 	}
+	s.store.Shard.CheckpointNow() // deletes the topic's time index
 	id := s.store.Archive.Of(r.topic).ID
 	for some := range slices.Chunk(r.chain, max(maxRecoveredEnds/(2*len(r.ends)+16), 1)) {
 		commands = commands[:0]

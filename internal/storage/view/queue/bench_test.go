@@ -3,6 +3,7 @@ package queue
 import (
 	"testing"
 
+	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -17,7 +18,7 @@ func BenchmarkAppend(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		off := q.Assign(1)
-		if !q.Append(off, message.Position(off)*200, 200, 7) {
+		if !q.Append(off, message.Position(off)*200, 200, 7, shard.Times{Born: int64(off), Stored: int64(off)}) {
 			b.Fatal("refused")
 		}
 	}

@@ -19,6 +19,7 @@ type change struct {
 	full    []*chunk
 	partial []byte
 	recent  []Entry // of a queue that has no chunks
+	blocks  []block // of the time index
 
 	compaction *compaction // nil unless the topic is compactable
 }
@@ -30,6 +31,7 @@ type delta struct {
 	named    []*Topic
 	rows     []topicRow // of named
 	dropped  []*Topic
+	untimed  []*Topic
 	trimmed  []trimmed
 	changes  []change
 	removals []removal
@@ -39,7 +41,7 @@ type delta struct {
 
 // Checkpoint implements shard.View.
 func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
-	c := &delta{view: v, named: v.named, dropped: v.dropped, removals: v.removals}
+	c := &delta{view: v, named: v.named, dropped: v.dropped, untimed: v.untimed, removals: v.removals}
 	v.mu.Lock()
 	c.trimmed, v.trimmed = v.trimmed, nil
 	v.mu.Unlock()
@@ -60,7 +62,7 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 		}
 	}
 	c.edits, c.horizons = v.edits, v.horizons(c.trimmed)
-	v.dirty, v.named, v.dropped, v.removals, v.edits = v.dirty[:0], nil, nil, nil, nil
+	v.dirty, v.named, v.dropped, v.untimed, v.removals, v.edits = v.dirty[:0], nil, nil, nil, nil, nil
 	v.writing, v.taken = min(v.writing, v.taken), kv.AllPositions
 	c.counter = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, v.nextID), uint64(v.start))
 	for _, t := range c.named {
@@ -101,6 +103,12 @@ func (c *delta) write(b *kv.Batch) {
 		b.Delete(topicKey(t.Name))
 		b.DeleteRange(topicRange(kindMeta, t.id))
 		b.DeleteRange(from, to)
+		if t.kind != light {
+			b.DeleteRange(topicRange(kindBound, t.id))
+		}
+	}
+	for _, t := range c.untimed {
+		b.DeleteRange(topicRange(kindBound, t.id))
 	}
 	for i, t := range c.named {
 		if !slices.Contains(c.dropped, t) {
@@ -111,6 +119,7 @@ func (c *delta) write(b *kv.Batch) {
 		from, to := indexKey(nil, g.q.topic.id, g.q.id, 0), indexKey(nil, g.q.topic.id, g.q.id, g.before)
 		g.q.topic.releaseKept(b, from, to)
 		b.DeleteRange(from, to)
+		g.q.trimBounds(b)
 	}
 	var key, value []byte
 	for i := range c.changes {
@@ -118,7 +127,7 @@ func (c *delta) write(b *kv.Batch) {
 	}
 	for i := range c.removals { // after what was made
 		if r := &c.removals[i]; !slices.Contains(c.dropped, r.q.topic) {
-			key = r.remove(b, key)
+			key = r.removeBounds(b, r.remove(b, key))
 		}
 	}
 	for i := range c.horizons {
@@ -130,6 +139,7 @@ func (c *delta) done() {
 	for i := range c.changes {
 		c.changes[i].q.persisted = c.changes[i].end
 		c.changes[i].q.forget(len(c.changes[i].recent))
+		c.changes[i].q.times.forget(c.changes[i].end)
 	}
 	for i := range c.removals {
 		c.removals[i].q.topic.removals++
@@ -139,7 +149,7 @@ func (c *delta) done() {
 }
 
 func (q *Queue) change() change {
-	c := change{q: q, end: q.end, min: q.Indexed(), recent: slices.Clip(q.recent)}
+	c := change{q: q, end: q.end, min: q.Indexed(), recent: slices.Clip(q.recent), blocks: q.times.pending()}
 	if q.topic.Compactable() {
 		c.compaction = new(q.compacted())
 	}
@@ -175,6 +185,11 @@ func (c *change) write(b *kv.Batch, key, value []byte) ([]byte, []byte) {
 		b.Set(key, c.partial)
 	}
 	key, value = c.writeRecent(b, key, value)
+	for i := range c.blocks {
+		if c.blocks[i].last >= c.q.Min() {
+			c.blocks[i].write(b, c.q)
+		}
+	}
 	key = metaKey(key[:0], t, c.q.id)
 	value = binary.BigEndian.AppendUint64(value[:0], uint64(c.end))
 	value = binary.BigEndian.AppendUint64(value, uint64(c.min))

@@ -5,6 +5,8 @@
 // queues (RocketMQ's index-only queues, which may be very numerous) are stored entry by entry ([Records]); many short light queues would
 // leave chunks half empty. No queue has a file, timer or goroutine of its own.
 //
+// A [TimeIndex] finds messages by their timestamps; times.go explains it.
+//
 // The shard's state lock guards everything unless a comment says otherwise. Reading an entry that is not in memory fails with [ErrCold];
 // [Stored] reads such entries without a lock.
 package queue

@@ -56,6 +56,7 @@ func (q *Queue) leap(off message.QueueOffset, pos message.Position) bool {
 	case q.end == 0:
 		return q.startAt(off)
 	}
+	q.times.since = off // the archive may have the missing messages
 	for ; q.end < off; q.end++ {
 		if !q.put(q.end, pos, 0, 0) {
 			return false
@@ -66,7 +67,7 @@ func (q *Queue) leap(off message.QueueOffset, pos message.Position) bool {
 
 // startAt has a queue without entries begin at an offset.
 func (q *Queue) startAt(off message.QueueOffset) bool {
-	q.end, q.persisted = off, off
+	q.end, q.persisted, q.times.since = off, off, off
 	q.raise(off)
 	return true
 }

@@ -63,7 +63,7 @@ func appendTo(t testing.TB, q *Queue, n int) {
 	for range n {
 		off := q.Assign(1)
 		e := entryAt(q, off)
-		require.True(t, q.Append(off, e.Position, e.Size, e.Tag))
+		require.True(t, q.Append(off, e.Position, e.Size, e.Tag, shard.Times{}))
 	}
 }
 

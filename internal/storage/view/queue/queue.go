@@ -7,6 +7,7 @@ import (
 
 	"github.com/metaqio/metaq/internal/base/waiters"
 	"github.com/metaqio/metaq/internal/storage/kv"
+	"github.com/metaqio/metaq/internal/storage/shard"
 	"github.com/metaqio/metaq/message"
 )
 
@@ -62,6 +63,7 @@ type Queue struct {
 	archived  atomic.Int64 // one more than the smallest offset in the archive; 0 if that has none
 	minFor    atomic.Int64 // start of the log that min was found for
 	bytes     int64        // of the messages that this process has indexed
+	times     timeBounds
 
 	compaction *compaction // nil until the first run, so that other queues stay small
 
@@ -82,7 +84,7 @@ func (q *Queue) End() message.QueueOffset { return q.end }
 func (q *Queue) Bytes() int64 { return q.bytes }
 
 // Append implements shard.Target.
-func (q *Queue) Append(off message.QueueOffset, pos message.Position, size, tag int32) bool {
+func (q *Queue) Append(off message.QueueOffset, pos message.Position, size, tag int32, times shard.Times) bool {
 	if q.topic.gone || off != q.end && !q.leap(off, pos) {
 		return false
 	}
@@ -96,6 +98,10 @@ func (q *Queue) Append(off message.QueueOffset, pos message.Position, size, tag 
 	}
 	q.end = off + 1
 	q.bytes += int64(size)
+	q.times.latest = q.times.latest.Max(times)
+	if uint64(off)%blockOffsets == blockOffsets-1 {
+		q.completeBlocks(off)
+	}
 	if !q.dirty {
 		q.markDirty()
 	}

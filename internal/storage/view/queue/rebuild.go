@@ -24,7 +24,7 @@ func (*View) Lasting() []string {
 // Reset implements shard.Restorer.
 func (v *View) Reset() {
 	v.topics, v.found, v.nextID, v.queues, v.lights, v.start = map[string]*Topic{}, nil, 1, 0, 0, 0
-	v.dirty, v.named, v.dropped, v.removals, v.trimmed, v.broken = nil, nil, nil, nil, nil, nil
+	v.dirty, v.named, v.dropped, v.removals, v.trimmed, v.untimed, v.broken = nil, nil, nil, nil, nil, nil, nil
 	v.lite, v.edits, v.shrunk, v.retainsSince, v.taken, v.writing = liteIndex{}, nil, nil, 0, kv.AllPositions, kv.AllPositions
 }
 
@@ -44,7 +44,7 @@ func (v *View) Refold() {
 			if t.owns() {
 				v.recallFrom[q] = q.Indexed()
 			}
-			q.end, q.persisted, q.compaction = 0, 0, nil
+			q.end, q.persisted, q.compaction, q.times = 0, 0, nil, timeBounds{}
 			q.min.Store(0)
 		}
 	}
@@ -87,7 +87,7 @@ func (f *Records) Recall(at shard.At, r *shard.Record) error {
 	if t == nil || t.kind != newest || r.QueueID < 0 || int(r.QueueID) >= len(t.Queues) {
 		return nil
 	}
-	t.Queues[r.QueueID].Append(r.QueueOffset, at.Position, at.Size, message.TagHash(r.Tags))
+	t.Queues[r.QueueID].Append(r.QueueOffset, at.Position, at.Size, message.TagHash(r.Tags), r.Times())
 	return nil
 }
 

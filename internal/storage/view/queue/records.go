@@ -42,7 +42,7 @@ func (f *Records) FoldRecord(at shard.At, r *shard.Record) (bool, error) {
 		t := f.v.topics[string(name)]
 		off, err := strconv.ParseInt(string(offset), 10, 64)
 		if err == nil && off >= 0 && t != nil && t.kind == light { // else it is deleted, or was when the message came
-			if t.Queues[0].Append(message.QueueOffset(off), at.Position, at.Size, tag) && f.v.lightAppended != nil {
+			if t.Queues[0].Append(message.QueueOffset(off), at.Position, at.Size, tag, r.Times()) && f.v.lightAppended != nil {
 				f.v.lightAppended(t.Name)
 			}
 		}

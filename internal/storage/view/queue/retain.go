@@ -69,7 +69,7 @@ func (f *Records) RecallRetained(owner uint64, at shard.At, r *shard.Record) {
 		return
 	}
 	if q := t.Queues[r.QueueID]; r.QueueOffset >= f.v.recallFrom[q] { // records are released only when all queues have passed them
-		q.Append(r.QueueOffset, at.Position, at.Size, message.TagHash(r.Tags))
+		q.Append(r.QueueOffset, at.Position, at.Size, message.TagHash(r.Tags), r.Times())
 	}
 }
 

@@ -30,6 +30,7 @@ type View struct {
 	arrived  []*Queue // got messages that somebody waits for
 	named    []*Topic // made or grown since the last checkpoint
 	dropped  []*Topic // deleted since the last checkpoint
+	untimed  []*Topic // have lost their time index since the last checkpoint
 	removals []removal
 	edits    map[chunkID]chunkEdit
 	shrunk   []*Topic // may have retained records to release, besides those in trimmed
@@ -91,7 +92,7 @@ func (v *View) Arrived(fn func(*Queue)) {
 func (v *View) Commands() []entry.Kind {
 	return []entry.Kind{
 		entry.KindPutTopic, entry.KindDeleteTopic, entry.KindDropLog, entry.KindTrimQueues, entry.KindPutLights, entry.KindCompact, entry.KindSkipOffsets,
-		entry.KindRetainTopic,
+		entry.KindRetainTopic, entry.KindPlanObject,
 	}
 }
 
@@ -143,6 +144,14 @@ func (v *View) FoldCommand(at shard.At, c entry.Raw) error {
 			return err
 		}
 		v.retain(at, &r)
+	case entry.KindPlanObject:
+		var p entry.PlanObject
+		if err := p.ParseBody(c.Body); err != nil {
+			return err
+		}
+		if p.Restart {
+			v.resetTimes(p.Topic)
+		}
 	case entry.KindPutLights:
 		var p entry.PutLights
 		if err := p.ParseBody(c.Body); err != nil {
@@ -225,7 +234,7 @@ func (v *View) drop(name string) {
 // are there and its offset is the next one.
 func (v *View) FoldRecord(at shard.At, r *shard.Record) (bool, error) {
 	q := v.Target(r.Topic, r.QueueID)
-	return q != nil && q.Append(r.QueueOffset, at.Position, at.Size, message.TagHash(r.Tags)), v.broken
+	return q != nil && q.Append(r.QueueOffset, at.Position, at.Size, message.TagHash(r.Tags), r.Times()), v.broken
 }
 
 // Target implements shard.QueueView.
@@ -293,7 +302,7 @@ func (v *View) Load(s *kv.Store) error {
 			if len(b) >= 32 {
 				q.compaction = parseCompaction(b[16:])
 			}
-			q.persisted = q.end
+			q.persisted, q.times.since = q.end, q.end
 		}
 		return true
 	})

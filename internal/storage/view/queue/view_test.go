@@ -59,12 +59,12 @@ func TestOffsetsAreAssigned(t *testing.T) {
 	q.Rewind(1)
 	q.Rewind(0)
 	require.Equal(t, message.QueueOffset(0), q.Assign(1))
-	require.True(t, q.Append(0, 1, 1, 0))
+	require.True(t, q.Append(0, 1, 1, 0, shard.Times{}))
 	require.Equal(t, message.QueueOffset(1), q.Assign(1))
 	require.Equal(t, message.QueueOffset(2), q.Assign(1))
 	require.Equal(t, message.QueueOffset(1), q.Assign(2), "what another leader never committed is void")
-	require.False(t, q.Append(3, 1, 1, 0), "not the next one")
-	require.False(t, q.Append(0, 1, 1, 0))
+	require.False(t, q.Append(3, 1, 1, 0, shard.Times{}), "not the next one")
+	require.False(t, q.Append(0, 1, 1, 0, shard.Times{}))
 	require.Equal(t, message.QueueOffset(1), q.End())
 }
 
@@ -147,7 +147,7 @@ func TestADamagedIndexIsAnError(t *testing.T) {
 	write(t, s, func(b *kv.Batch) { b.Set(indexKey(nil, 1, 0, 0), []byte("short")) })
 	v = loaded(t, s, 2)
 	q := v.Topic([]byte("T")).Queues[0]
-	require.False(t, q.Append(10, 1, 1, 0))
+	require.False(t, q.Append(10, 1, 1, 0, shard.Times{}))
 	rec := message.AppendRecord(nil, &message.Record{Topic: []byte("T"), QueueOffset: 10})
 	_, err := shard.FoldBytes(v, shard.At{Position: 1}, rec)
 	require.ErrorContains(t, err, "chunk 0 has 2 entries instead of 10")
@@ -169,7 +169,7 @@ func TestADeletedTopicLeavesNothing(t *testing.T) {
 		fold(t, v, &entry.DeleteTopic{Name: "T"})
 		require.True(t, old.Gone())
 		require.Nil(t, v.Topic([]byte("T")))
-		require.False(t, old.Queues[1].Append(600, 1, 1, 0), "who kept a pointer is told")
+		require.False(t, old.Queues[1].Append(600, 1, 1, 0, shard.Times{}), "who kept a pointer is told")
 		if between {
 			checkpoint(t, s, v)
 			require.Nil(t, loaded(t, s, 4).Topic([]byte("T")))
