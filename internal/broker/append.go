@@ -64,6 +64,7 @@ type Appended struct {
 	Offset   message.QueueOffset // of the first message
 	Min      message.QueueOffset // of the queue
 	Throttle time.Duration       // how long the client has to pause
+	Time     int64               `cbor:",omitempty"` // when the batch was stored, in ms; 0 if that is not known any more
 }
 
 var (
@@ -97,7 +98,10 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 			b.answerSend(to, nil, err)
 		}
 	})
-	out.Offset = a.sent.Offset
+	out.Offset, out.Time = a.sent.Offset, a.sent.Time
+	if err == nil && out.Time == 0 && out.Offset >= out.Min { // a repeated batch has the time of its first attempt
+		out.Time = b.Admin(c).StoredAt(r.Topic, r.Queue, out.Offset)
+	}
 	return out, err
 }
 

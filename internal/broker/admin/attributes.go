@@ -35,6 +35,7 @@ type attribute struct {
 var topicAttributes = map[string]attribute{
 	"queue.type":                      {values: []string{"SimpleCQ", "BatchCQ"}, fixed: true},
 	entry.AttributeCleanup:            {values: []string{"DELETE", entry.Compaction}},
+	entry.AttributeTimestampType:      {values: []string{entry.CreateTime, entry.LogAppendTime}},
 	sending.AttributeMessageType:      {values: []string{sending.TypeNormal, sending.TypeFIFO, sending.TypeDelay, sending.TypeTransaction, sending.TypeMixed, sending.TypeUnspecified, sending.TypePriority, sending.TypeLite}},
 	sending.AttributeTagPolicy:        {values: []string{sending.TagsLenient, sending.TagsStrict}},
 	sending.AttributeConsistency:      {values: []string{sending.Strict, sending.Available}},

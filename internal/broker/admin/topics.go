@@ -177,7 +177,7 @@ func (a *Admin) requireRetentionFormat(ctx context.Context, old, row *entry.Topi
 				before = &was
 			}
 		}
-		if a.f.Retention.NeedsFormat(before, &config) {
+		if a.f.Retention.NeedsFormat(before, &config) || config.UsesAppendTime() {
 			return a.f.Store.RequireFormat(ctx, entry.FormatRetention)
 		}
 	}

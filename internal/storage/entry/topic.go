@@ -34,6 +34,17 @@ const (
 // Compacted reports whether the topic keeps the newest message of each key.
 func (t *Topic) Compacted() bool { return t.Attributes[AttributeCleanup] == Compaction }
 
+// AttributeTimestampType says which time Kafka's clients see as the timestamp of a topic's messages: the born time with CreateTime, which is the
+// default, or the store time with LogAppendTime. LogAppendTime needs [FormatRetention], because earlier releases would ignore it.
+const (
+	AttributeTimestampType = "message.timestamp.type"
+	CreateTime             = "CreateTime"
+	LogAppendTime          = "LogAppendTime"
+)
+
+// UsesAppendTime reports whether Kafka's clients see the store times of the topic's messages.
+func (t *Topic) UsesAppendTime() bool { return t.Attributes[AttributeTimestampType] == LogAppendTime }
+
 // Equal reports whether both have the same configuration. The ID is no part of that.
 func (t *Topic) Equal(o *Topic) bool {
 	return t.Name == o.Name && t.ReadQueues == o.ReadQueues && t.WriteQueues == o.WriteQueues && t.Perm == o.Perm &&
