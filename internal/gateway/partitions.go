@@ -12,6 +12,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
 // These operations are for clients that address queues by partition numbers, and whose groups have a coordinator.
@@ -21,16 +22,23 @@ type awaitRequest struct {
 	Wait  time.Duration
 }
 
+type specialRequest struct {
+	Topic string
+	Queue int32
+	Which admin.SpecialOffset
+}
+
 var (
-	partitionsOp = leader.Op[[]string, map[string]partitions.Table]{Name: "partitions", Repeatable: true}
-	topicRowsOp  = leader.Op[[]string, map[string]entry.Topic]{Name: "topic-rows", Repeatable: true}
-	appendOp     = leader.Op[*broker.AppendRequest, broker.Appended]{Name: "append"}
-	fetchOp      = leader.Op[*broker.FetchRequest, []broker.Fetched]{Name: "fetch", Repeatable: true, Large: true}
-	awaitOp      = leader.Op[awaitRequest, none]{Name: "await-messages", Repeatable: true}
-	findBornOp   = leader.Op[Seek, admin.Born]{Name: "find-born", Repeatable: true}
-	setOffsetsOp = leader.Op[*pulling.SetRequest, []*refusal.Error]{Name: "set-offsets", Repeatable: true}
-	offsetsOfOp  = leader.Op[string, []pulling.QueueOffset]{Name: "offsets-of", Repeatable: true}
-	endResetsOp  = leader.Op[string, none]{Name: "end-resets"}
+	partitionsOp  = leader.Op[[]string, map[string]partitions.Table]{Name: "partitions", Repeatable: true}
+	topicRowsOp   = leader.Op[[]string, map[string]entry.Topic]{Name: "topic-rows", Repeatable: true}
+	appendOp      = leader.Op[*broker.AppendRequest, broker.Appended]{Name: "append"}
+	fetchOp       = leader.Op[*broker.FetchRequest, []broker.Fetched]{Name: "fetch", Repeatable: true, Large: true}
+	awaitOp       = leader.Op[awaitRequest, none]{Name: "await-messages", Repeatable: true}
+	findTimeOp    = leader.Op[Seek, queue.Found]{Name: "find-born", Repeatable: true}
+	findSpecialOp = leader.Op[specialRequest, queue.Found]{Name: "find-special", Repeatable: true}
+	setOffsetsOp  = leader.Op[*pulling.SetRequest, []*refusal.Error]{Name: "set-offsets", Repeatable: true}
+	offsetsOfOp   = leader.Op[string, []pulling.QueueOffset]{Name: "offsets-of", Repeatable: true}
+	endResetsOp   = leader.Op[string, none]{Name: "end-resets"}
 )
 
 func (g *Gateway) handlePartitions() {
@@ -54,11 +62,17 @@ func (g *Gateway) handlePartitions() {
 		b.AwaitMessages(ctx, r.Reads, r.Wait)
 		return none{}, nil
 	})
-	handle(g, findBornOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, s Seek) (admin.Born, error) {
+	handle(g, findTimeOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, s Seek) (queue.Found, error) {
 		if err := b.Admit(c, admission.Lookup, admission.Topic.Named(s.Topic)); err != nil {
-			return admin.Born{}, err
+			return queue.Found{}, err
 		}
-		return b.Admin(c).FindBorn(ctx, s.Topic, s.Queue, s.Time)
+		return b.Admin(c).FindTime(ctx, s.Topic, s.Queue, s.Time)
+	})
+	handle(g, findSpecialOp, func(ctx context.Context, b *broker.Broker, c *broker.Caller, r specialRequest) (queue.Found, error) {
+		if err := b.Admit(c, admission.Lookup, admission.Topic.Named(r.Topic)); err != nil {
+			return queue.Found{}, err
+		}
+		return b.Admin(c).FindSpecial(ctx, r.Topic, r.Queue, r.Which)
 	})
 	leader.Handle(g.router, setOffsetsOp, func(ctx context.Context, s leader.Shard, r *pulling.SetRequest) ([]*refusal.Error, error) {
 		c, err := g.callerAt(ctx, s)
@@ -132,9 +146,14 @@ func (s *Session) AwaitMessages(ctx context.Context, shard string, reads []broke
 	return errorOf(poll(ctx, s, awaitOp, shard, wait, false, func(left time.Duration) awaitRequest { return awaitRequest{reads, left} }))
 }
 
-// FindBorn is [admin.Admin.FindBorn] at a shard.
-func (s *Session) FindBorn(ctx context.Context, shard string, seek Seek) (admin.Born, error) {
-	return call(ctx, s, findBornOp, shard, seek)
+// FindTime is [admin.Admin.FindTime] at a shard.
+func (s *Session) FindTime(ctx context.Context, shard string, seek Seek) (queue.Found, error) {
+	return call(ctx, s, findTimeOp, shard, seek)
+}
+
+// FindSpecial is [admin.Admin.FindSpecial] at a shard.
+func (s *Session) FindSpecial(ctx context.Context, shard, topic string, id int32, which admin.SpecialOffset) (queue.Found, error) {
+	return call(ctx, s, findSpecialOp, shard, specialRequest{topic, id, which})
 }
 
 // SetOffsets is [pulling.Service.SetOffsets] at a shard. The request is current until ctx ends or this node loses the lead of the control shard.

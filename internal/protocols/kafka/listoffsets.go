@@ -5,13 +5,26 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/gateway"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
+	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
 // The times by which ListOffsets asks for the ends of a partition.
 const latest, earliest = -1, -2
+
+// specialTimes has the other negative times, each with the first version of ListOffsets that has it. The archive is what Kafka calls tiered storage.
+var specialTimes = map[int64]struct {
+	since  int16
+	offset admin.SpecialOffset
+}{
+	-3: {7, admin.LargestTime},
+	-4: {8, admin.FirstLocal},
+	-5: {9, admin.LastArchived},
+	-6: {11, admin.FirstUnarchived},
+}
 
 func (c *call) listOffsets(in *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsResponse) {
 	ctx, cancel := c.frame.WaitContext() // a search by time may take long
@@ -29,7 +42,7 @@ func (c *call) listOffsets(in *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsRes
 			part, err := extend(&answer.Partitions), errRepeatedPartition
 			part.Partition = p.Partition
 			if mentions[partitionKey{t.Topic, p.Partition}] == 1 {
-				err = c.findOffset(ctx, found, p.Timestamp, part)
+				err = c.findOffset(ctx, found, in.Version, p.Timestamp, part)
 			}
 			part.ErrorCode = c.fail(ofPartition, err)
 		}
@@ -38,23 +51,26 @@ func (c *call) listOffsets(in *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsRes
 
 var errRepeatedPartition = refuse(code.InvalidRequest, "the request names the partition more than once")
 
-func (c *call) findOffset(ctx context.Context, t *topic, ms int64, out *kmsg.ListOffsetsResponseTopicPartition) error {
-	at, err := c.locateHere(t, out.Partition)
-	switch {
-	case err != nil:
-		return err
-	case ms == latest || ms == earliest:
-		offset, err := c.session.Seek(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, End: ms == latest})
-		if err == nil {
-			out.Offset = int64(offset)
-		}
-		return err
-	case ms < 0:
-		return code.UnsupportedVersion
+func (c *call) findOffset(ctx context.Context, t *topic, version int16, ms int64, out *kmsg.ListOffsetsResponseTopicPartition) error {
+	special, isSpecial := specialTimes[ms]
+	if ms < earliest && (!isSpecial || version < special.since) {
+		return refuse(code.UnsupportedVersion, "version %d of ListOffsets does not have the special timestamp %d", version, ms)
 	}
-	born, err := c.session.FindBorn(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, Time: ms})
-	if err == nil && born.Offset >= 0 {
-		out.Offset, out.Timestamp = int64(born.Offset), born.Time
+	at, err := c.locateHere(t, out.Partition)
+	if err != nil {
+		return err
+	}
+	found := queue.Found{Time: -1}
+	switch {
+	case isSpecial:
+		found, err = c.session.FindSpecial(ctx, at.shard, at.Topic, at.Queue, special.offset)
+	case ms < 0:
+		found.Offset, err = c.session.Seek(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, End: ms == latest})
+	default:
+		found, err = c.session.FindTime(ctx, at.shard, gateway.Seek{Topic: at.Topic, Queue: at.Queue, Time: ms})
+	}
+	if err == nil && found.Offset >= 0 {
+		out.Offset, out.Timestamp = int64(found.Offset), found.Time
 	}
 	return err
 }
