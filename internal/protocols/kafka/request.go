@@ -37,7 +37,7 @@ var apis = map[kmsg.Key]api{
 	kmsg.Produce:        served(0, 12, (*call).produce),
 	kmsg.InitProducerID: served(0, 5, (*call).initProducerID),
 	kmsg.Fetch:          served(4, 12, (*call).fetch),
-	kmsg.ListOffsets:    served(1, 6, (*call).listOffsets),
+	kmsg.ListOffsets:    served(1, 11, (*call).listOffsets),
 
 	kmsg.Metadata:        served(0, 12, (*call).metadata),
 	kmsg.DescribeCluster: served(0, 0, (*call).describeCluster),
