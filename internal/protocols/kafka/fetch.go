@@ -38,6 +38,8 @@ type shardFetch struct {
 	shard string
 	reads []broker.QueueRead // each at the offset at which to go on
 	outs  []*kmsg.FetchResponseTopicPartition
+
+	appendTimes []bool // for each read: its topic shows the store times
 }
 
 // fetching is a fetch that collects records.
@@ -48,6 +50,7 @@ type fetching struct {
 	limited        bool // a rate limit has delayed records
 	full           bool // a partition takes no more, which ends the wait for fetch.min.bytes
 	failed         bool // a partition has an error, which ends the wait too
+	appendTime     bool // of the partition that is being added
 	record         batch.Record
 }
 
@@ -104,7 +107,7 @@ func (f *fetching) plan(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 				byShard[at.shard], f.shards = s, append(f.shards, s)
 			}
 			s.reads = append(s.reads, broker.QueueRead{QueueRef: at.QueueRef, Offset: message.QueueOffset(p.FetchOffset), MaxBytes: max(int(p.PartitionMaxBytes), 1)})
-			s.outs = append(s.outs, part)
+			s.outs, s.appendTimes = append(s.outs, part), append(s.appendTimes, found.UsesAppendTime())
 		}
 	}
 }
@@ -117,6 +120,7 @@ func (f *fetching) read(ctx context.Context, s *shardFetch) {
 	for i, out := range s.outs {
 		failure := err
 		if err == nil {
+			f.appendTime = s.appendTimes[i]
 			failure = f.add(ctx, &s.reads[i], &all[i], out)
 			all[i].Buffers.Release()
 		}
@@ -171,7 +175,7 @@ func (f *fetching) withSpace(batches []byte, stored [][]byte) []byte {
 // convert adds records until the batch has so many bytes, and returns the offset at which to go on.
 func (f *fetching) convert(ctx context.Context, e *batch.Encoder, got *broker.Fetched, maxBytes int) (message.QueueOffset, error) {
 	var r message.Record
-	empty := e.Len()
+	empty := e.Total()
 	for _, run := range got.Records {
 		for len(run) > 0 {
 			n, err := r.Parse(run)
@@ -179,13 +183,17 @@ func (f *fetching) convert(ctx context.Context, e *batch.Encoder, got *broker.Fe
 				return 0, err
 			}
 			run = run[n:]
-			if e.Len() > empty && (e.Len() >= maxBytes || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
+			if e.Total() > empty && (e.Total() >= maxBytes || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
 				return r.QueueOffset, nil
 			}
 			if err := f.setRecord(ctx, overflow.Whole(&r)); err != nil {
 				return 0, err
 			}
-			e.Add(r.QueueOffset, r.BornTime, &f.record)
+			if f.appendTime {
+				e.AddAppended(r.QueueOffset, r.StoreTime, &f.record)
+			} else {
+				e.Add(r.QueueOffset, r.BornTime, &f.record)
+			}
 		}
 	}
 	return got.Next, nil

@@ -70,6 +70,9 @@ func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 		p.out.ErrorCode, p.out.ErrorMessage = c.explain(ofPartition, err)
 		if err == nil {
 			p.out.BaseOffset, p.out.LogStartOffset = int64(stored.Offset), int64(stored.Min)
+			if p.topic.UsesAppendTime() && stored.Time != 0 {
+				p.out.LogAppendTime = stored.Time
+			}
 			c.slowDown(stored.Throttle)
 		}
 	})

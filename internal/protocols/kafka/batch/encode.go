@@ -16,6 +16,8 @@ type Encoder struct {
 	head  kmsg.RecordBatch
 	bytes []byte
 	start int // of the batch in bytes
+
+	finished int // bytes of the batches that AddAppended has finished
 }
 
 // NewEncoder begins a batch at an offset, behind the bytes of dst.
@@ -31,6 +33,9 @@ func NewEncoder(dst []byte, first message.QueueOffset) *Encoder {
 
 // Len returns the size of the batch so far, in bytes.
 func (e *Encoder) Len() int { return len(e.bytes) - e.start }
+
+// Total is Len with the batches that [Encoder.AddAppended] has finished.
+func (e *Encoder) Total() int { return e.finished + e.Len() }
 
 // Reaches reports whether a record with the given offset can be added to the batch.
 func (e *Encoder) Reaches(offset message.QueueOffset) bool {
