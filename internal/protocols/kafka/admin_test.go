@@ -35,7 +35,7 @@ func TestASettingIsHonouredRefusedOrReportedTruly(t *testing.T) {
 		"consists of letters":   c.tryCreate("a|b", 1),
 		"at least one":          c.tryCreate("u", 0),
 		"less than compaction":  c.tryCreate("u", 1, "min.compaction.lag.ms", "2000", "max.compaction.lag.ms", "1000"),
-		"always CreateTime":     c.tryCreate("u", 1, "message.timestamp.type", "LogAppendTime"),
+		"or LogAppendTime":      c.tryCreate("u", 1, "message.timestamp.type", "BrokerTime"),
 		"has 1 for all topics":  c.tryCreate("u", 1, "min.insync.replicas", "2"),
 		"setting remote.stor":   c.tryCreate("u", 1, "remote.storage.enable", "true"),
 		"it is a number":        c.tryCreate("u", 1, "retention.ms", "1d"),

@@ -34,7 +34,7 @@ const (
 var attributeOf = map[string]string{
 	cleanupPolicy: entry.AttributeCleanup, retentionMillis: retention.AttributeRetentionTime, retentionBytes: retention.AttributeRetentionBytes,
 	maxMessageBytes: limitconfig.Size, compactionLag: retention.AttributeCompactionLag, maxLag: retention.AttributeMaxLag,
-	deleteRetention: retention.AttributeTombstoneTime,
+	deleteRetention: retention.AttributeTombstoneTime, timestampType: entry.AttributeTimestampType,
 }
 
 // tuning lists the settings that only tune Kafka's files. They are accepted, because frameworks set them, and are not reported.
@@ -66,8 +66,9 @@ func (c *call) topicValues(attributes map[string]string, partitions int32) (valu
 	number := func(n int64) string { return strconv.FormatInt(n, 10) }
 	all := map[string]string{
 		cleanupPolicy: policy.String(), retentionMillis: number(cmp.Or(age.Milliseconds(), -1)), retentionBytes: number(size),
-		maxMessageBytes: number(min(cmp.Or(limitconfig.SizeOf(attributes), math.MaxInt64), int64(conf.MaxMessageBytes))), timestampType: "CreateTime",
-		compactionLag: number(times.Lag.Milliseconds()), maxLag: number(times.MaxLag.Milliseconds()), deleteRetention: number(times.Tombstone.Milliseconds()),
+		maxMessageBytes: number(min(cmp.Or(limitconfig.SizeOf(attributes), math.MaxInt64), int64(conf.MaxMessageBytes))),
+		timestampType:   cmp.Or(attributes[entry.AttributeTimestampType], entry.CreateTime),
+		compactionLag:   number(times.Lag.Milliseconds()), maxLag: number(times.MaxLag.Milliseconds()), deleteRetention: number(times.Tombstone.Milliseconds()),
 		minInSync: number(int64(c.replicationFactor()/2 + 1)),
 	}
 	if times.MaxLag == entry.Forever {
@@ -196,8 +197,14 @@ func (c *call) storedValue(ch *configChange, name string, value *string) (string
 		return "", refuse(code.InvalidConfig, "MetaQ does not have the topic setting %.100s: leave it out", name)
 	case value == nil || *value == defaults[i].value && attributeOf[name] == "":
 		return "", nil
+	case name == timestampType && *value != entry.CreateTime && *value != entry.LogAppendTime:
+		return "", refuse(code.InvalidConfig, "%s is %.50q: it is CreateTime or LogAppendTime", name, *value)
+	case name == timestampType && ch.older != nil && *value == entry.LogAppendTime:
+		return "", refuse(code.InvalidConfig, "%s cannot be %s yet: %v", name, *value, ch.older)
+	case name == timestampType && ch.older != nil:
+		return "", nil
 	case name == timestampType:
-		return "", refuse(code.InvalidConfig, "%s is always CreateTime", name)
+		return *value, nil
 	}
 	n, err := strconv.ParseInt(strings.TrimSpace(*value), 10, 64)
 	server, _ := strconv.ParseInt(defaults[i].value, 10, 64)
