@@ -22,7 +22,7 @@ func TopicAttributes() []AttributeHelp {
 		{Name: "compaction.lag", Help: "Age below which compaction removes no message. Without it, the setting compaction-lag applies."},
 		{Name: "compaction.max.lag", Help: "Age of a message at which its queue is compacted, however little that has grown."},
 		{Name: "tombstone.time", Default: "24h", Help: "For how long a tombstone stays after compaction has removed the values of its key."},
-		{Name: "message.timestamp.type", Default: "CreateTime", Help: "Whose time Kafka's clients see: the producer's, or with LogAppendTime the server's."},
+		{Name: "message.timestamp.type", Default: "CreateTime", Help: "Whether Kafka's clients see the producer's time or the server's."},
 		{Name: "limit.messages", Help: "Messages that producers may send in a second, or in a minute or hour, such as 20/m."},
 		{Name: "limit.bytes", Help: "Bytes that producers may send in a second, such as 10MiB."},
 		{Name: "limit.size", Help: "The largest body, such as 64KiB."},

@@ -8,8 +8,8 @@ import (
 	"github.com/metaqio/metaq/internal/storage/view/queue"
 )
 
-// FindTime finds the first message of a queue whose timestamp is ms or later. The timestamp is the one that Kafka's clients see: the born time, or the
-// store time if the topic says so.
+// FindTime finds the first message of a queue whose timestamp is ms or later. The timestamp is the one that Kafka's clients see: the born
+// time, or the store time if the topic says so.
 func (a *Admin) FindTime(ctx context.Context, topic string, id int32, ms int64) (queue.Found, error) {
 	w, err := a.existingWindow(topic, id)
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 // The times by which ListOffsets asks for the ends of a partition.
 const latest, earliest = -1, -2
 
-// specialTimes has the other negative times, each with the first version of ListOffsets that has it. The archive is what Kafka calls tiered storage.
+// specialTimes has the other negative times, each with the first version of ListOffsets that has it. The archive is what Kafka calls tiered
+// storage.
 var specialTimes = map[int64]struct {
 	since  int16
 	offset admin.SpecialOffset

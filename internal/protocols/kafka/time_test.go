@@ -100,7 +100,8 @@ func TestASearchByTimeBeforeTheStartOfTheLog(t *testing.T) {
 				return nil
 			})
 			c.requireSearches("t", times, 0)
-			if local, last, next := c.findTime("t", -4), c.findTime("t", -5), c.findTime("t", -6); archived {
+			local, last, next := c.findTime("t", -4), c.findTime("t", -5), c.findTime("t", -6)
+			if archived {
 				require.LessOrEqual(t, local.offset, last.offset+1)
 				require.Less(t, last.offset, next.offset)
 			} else {
@@ -159,7 +160,8 @@ func TestLogAppendTime(t *testing.T) {
 		for raw := c.fetch("t", 0, 0).RecordBatches; len(raw) > 0; {
 			var b kmsg.RecordBatch
 			require.NoError(t, b.ReadFrom(raw))
-			heads, raw = append(heads, head{b.Attributes, b.FirstOffset, b.FirstOffset + int64(b.LastOffsetDelta), b.MaxTimestamp}), raw[12+b.Length:]
+			heads = append(heads, head{b.Attributes, b.FirstOffset, b.FirstOffset + int64(b.LastOffsetDelta), b.MaxTimestamp})
+			raw = raw[12+b.Length:]
 		}
 		return heads
 	}

@@ -34,8 +34,8 @@ const (
 // Compacted reports whether the topic keeps the newest message of each key.
 func (t *Topic) Compacted() bool { return t.Attributes[AttributeCleanup] == Compaction }
 
-// AttributeTimestampType says which time Kafka's clients see as the timestamp of a topic's messages: the born time with CreateTime, which is the
-// default, or the store time with LogAppendTime. LogAppendTime needs [FormatRetention], because earlier releases would ignore it.
+// AttributeTimestampType says which time Kafka's clients see as the timestamp of a topic's messages: the born time with CreateTime, which
+// is the default, or the store time with LogAppendTime. LogAppendTime needs [FormatRetention], because earlier releases would ignore it.
 const (
 	AttributeTimestampType = "message.timestamp.type"
 	CreateTime             = "CreateTime"

@@ -138,7 +138,8 @@ func (s *Store) Commit(b *Batch, at Applied) error {
 	return s.commit(b)
 }
 
-// CommitDerived applies b without changing the applied position. It is for data that follow from what the store has already, and that a crash may lose.
+// CommitDerived applies b without changing the applied position. It is for data that follow from what the store has already, and that a
+// crash may lose.
 func (s *Store) CommitDerived(b *Batch) error { return s.commit(b) }
 
 func (s *Store) commit(b *Batch) error {

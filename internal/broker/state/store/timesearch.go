@@ -11,8 +11,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// SearchTime finds a message of a queue by its timestamp, in whatever order the timestamps are. It stays within the disk read budget. If ctx ends
-// first, the next search goes on where this one has stopped.
+// SearchTime finds a message of a queue by its timestamp, in whatever order the timestamps are. It stays within the disk read budget. If
+// ctx ends first, the next search goes on where this one has stopped.
 func (s *Store) SearchTime(ctx context.Context, q *queue.Queue, query queue.TimeQuery) (queue.Found, error) {
 	s.Shard.RLock()
 	index := q.TimeIndex()
@@ -22,7 +22,8 @@ func (s *Store) SearchTime(ctx context.Context, q *queue.Queue, query queue.Time
 	gone := q.Topic().Gone()
 	s.Shard.RUnlock()
 	if gone {
-		return queue.Found{Offset: -1}, cmp.Or[error](index.Discard(), refusal.New(refusal.TopicNotFound, "topic %s was deleted meanwhile", q.Topic().Name))
+		err = refusal.New(refusal.TopicNotFound, "topic %s was deleted meanwhile", q.Topic().Name)
+		return queue.Found{Offset: -1}, cmp.Or(index.Discard(), err)
 	}
 	return found, err
 }

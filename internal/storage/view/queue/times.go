@@ -10,18 +10,22 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// The time index finds messages by timestamps that may come in any order. It divides the offsets of a queue into blocks of 256, these into blocks of
-// 16 blocks, and so on. For a complete block the store may have a bound: no message in the block has a later born time or store time. A search skips
-// every block whose bound is too early, so it reads a few bounds on each level and the messages of a few blocks (timesearch.go).
+// The time index finds messages by timestamps that may come in any order. It divides the offsets of a queue into blocks of 256, these into
+// blocks of 16 blocks, and so on. For a complete block the store may have a bound: no message in the block has a later born time or store
+// time. A search skips every block whose bound is too early, so it reads a few bounds on each level and the messages of a few blocks
+// (timesearch.go).
 //
-// A bound never becomes wrong, because a complete block only loses messages. A bound may be missing or too late, which costs time and not exactness:
+// A bound never becomes wrong, because a complete block only loses messages. A bound may be missing or too late, which costs time and not
+// exactness:
 //
-//   - The view computes the bounds as it folds messages. It stores nothing about incomplete blocks, so the blocks that were incomplete at a start
-//     get no bound. Nor do messages that an earlier release has indexed, or those that only the archive has when the views are rebuilt.
+//   - The view computes the bounds as it folds messages. It stores nothing about incomplete blocks, so the blocks that were incomplete at a
+//     start get no bound. Nor do messages that an earlier release has indexed, or those that only the archive has when the views are
+//     rebuilt.
 //   - Retention and compaction may remove the message from which a bound came.
 //
-// A search that has to look into such a block stores the exact bound, so that work is done once. The bounds therefore differ between replicas, while the
-// results of searches do not. Releases without a time index can use the store: they ignore the bounds, and cannot make one wrong.
+// A search that has to look into such a block stores the exact bound, so that work is done once. The bounds therefore differ between
+// replicas, while the results of searches do not. Releases without a time index can use the store: they ignore the bounds, and cannot make
+// one wrong.
 
 // The shape of the time index. Part of the on-disk format.
 const (
@@ -81,7 +85,8 @@ type upperBounds struct {
 	pending []block                 // complete since the last checkpoint, by last offset and level; only appended to, or replaced
 }
 
-// completeBlocks records the bounds of the blocks that end at an offset. Where a gap has skipped the end of a block, its messages count for the next one.
+// completeBlocks records the bounds of the blocks that end at an offset. Where a gap has skipped the end of a block, its messages count for
+// the next one.
 func (q *Queue) completeBlocks(last message.QueueOffset) {
 	if q.topic.kind == light { // nobody searches them, and they may be very numerous
 		return
@@ -97,11 +102,13 @@ func (q *Queue) completeBlocks(last message.QueueOffset) {
 	t.latest = emptyBound
 	for level := range timeLevels {
 		b, latest := blockAt(level, last), &t.upper.latest[level]
-		if bound = bound.Max(*latest); b.last != last {
+		bound = bound.Max(*latest)
+		if b.last != last {
 			*latest = bound
 			return
 		}
-		if b.bound, *latest = bound, emptyBound; b.first() >= t.since {
+		b.bound, *latest = bound, emptyBound
+		if b.first() >= t.since {
 			t.upper.pending = append(t.upper.pending, b)
 		}
 	}
@@ -144,8 +151,8 @@ func (q *Queue) trimBounds(b *kv.Batch) {
 	}
 }
 
-// removeBounds deletes the bounds of the blocks of level 0 that compaction has changed. Most of these blocks become empty, and retention may never
-// reach them.
+// removeBounds deletes the bounds of the blocks of level 0 that compaction has changed. Most of these blocks become empty, and retention
+// may never reach them.
 func (r *removal) removeBounds(b *kv.Batch, key []byte) []byte {
 	removed := message.QueueOffset(-1)
 	for _, g := range r.gone {

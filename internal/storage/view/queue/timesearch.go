@@ -63,8 +63,8 @@ func (x TimeIndex) Discard() error {
 	return store.CommitDerived(b)
 }
 
-// timeSearch looks for the first message with the highest rank. The rank is the timestamp up to a limit, so with the wanted time as the limit all
-// messages from that time on are equal.
+// timeSearch looks for the first message with the highest rank. The rank is the timestamp up to a limit, so with the wanted time as the
+// limit all messages from that time on are equal.
 type timeSearch struct {
 	TimeIndex
 	reader MessageReader
