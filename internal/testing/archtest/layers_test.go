@@ -59,6 +59,7 @@ var layers = []layerRule{
 	{path: "internal/base/tokenbucket", layer: 0},
 	{path: "internal/base/gbk", layer: 0},
 	{path: "internal/base/names", layer: 0},
+	{path: "internal/base/kafkaconfig", layer: 0},
 	{path: "internal/base/spelling", layer: 0},
 	{path: "internal/base/weaksecret", layer: 0},
 	{path: "internal/base/disk", layer: 0},

@@ -65,6 +65,7 @@ var Configuration = []string{
 	"KindPutTopic", "KindDeleteTopic", "KindPutGroup", "KindDeleteGroup", "KindPopMode", "KindPutSetting", "KindPutOverride", "KindDeleteOverride",
 	"KindAuditRecord", "KindPutRecord",
 	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "topology.takeoverTable", "salvaging.Progress",
+	"admin.refusedTopics",
 	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers",
 	"node+cluster", "node+former", "node+history", "node+recover", "node+recovered", "node+restoring",
 }
