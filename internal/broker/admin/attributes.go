@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/metaqio/metaq/internal/base/kafkaconfig"
 	"github.com/metaqio/metaq/internal/broker/delivery/lite"
 	"github.com/metaqio/metaq/internal/broker/delivery/popping"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
@@ -56,6 +57,25 @@ var topicAttributes = map[string]attribute{
 	limitconfig.Importance: {values: []string{limitconfig.Low, limitconfig.Normal, limitconfig.High}},
 }
 
+// topicAttribute finds an attribute of topics: one of MetaQ's, or one that keeps a setting of Kafka.
+func topicAttribute(name string) (a attribute, known bool) {
+	if kafkaconfig.OfAttribute(name) != nil {
+		return attribute{text: true}, true
+	}
+	a, known = topicAttributes[name]
+	return a, known
+}
+
+// keepsKafkaSettings reports whether a topic has attributes for settings of Kafka, which releases before entry.FormatRetention refuse.
+func keepsKafkaSettings(attributes map[string]string) bool {
+	for name := range attributes {
+		if strings.HasPrefix(name, kafkaconfig.AttributePrefix) {
+			return true
+		}
+	}
+	return false
+}
+
 // unsupportedValues lists attribute values that ask for a kind of storage that this version does not implement.
 var unsupportedValues = map[string]string{"queue.type": "BatchCQ"}
 
@@ -69,7 +89,7 @@ func changeAttributes(old, changes map[string]string, creating bool) (map[string
 			return nil, refusal.New(refusal.Internal, "wrong format key: %s: it begins with + or -", key)
 		}
 		name := key[1:]
-		a, known := topicAttributes[name]
+		a, known := topicAttribute(name)
 		_, twice := changes[otherSign(key)]
 		switch {
 		case twice:
@@ -93,6 +113,11 @@ func changeAttributes(old, changes map[string]string, creating bool) (map[string
 			return nil, refusal.New(refusal.Internal, "attempt to update an unchangeable attribute. key: %s", name)
 		case unsupportedValues[name] == value && value != "":
 			return nil, refusal.New(refusal.Internal, "attribute %s=%s is not supported by this version", name, value)
+		}
+		if setting := kafkaconfig.OfAttribute(name); setting != nil {
+			if _, err := setting.Load(value); err != nil {
+				return nil, refusal.New(refusal.InvalidParameter, "attribute %s%v", kafkaconfig.AttributePrefix, err)
+			}
 		}
 		if out == nil {
 			out = map[string]string{}

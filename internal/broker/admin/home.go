@@ -89,13 +89,11 @@ func (a *Admin) unappliedChanges(old, changes map[string]string) map[string]stri
 		return changes
 	}
 	changes = maps.Clone(changes)
-	for name := range topicAttributes {
+	maps.DeleteFunc(changes, func(key, to string) bool {
+		name := key[min(len(key), 1):]
+		_, known := topicAttribute(name)
 		value, set := old[name]
-		if !set {
-			delete(changes, "-"+name)
-		} else if changes["+"+name] == value {
-			delete(changes, "+"+name)
-		}
-	}
+		return known && (key[0] == '-' && !set || key[0] == '+' && set && to == value)
+	})
 	return changes
 }
