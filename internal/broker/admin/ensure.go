@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
@@ -12,7 +13,11 @@ import (
 // EnsureTopic creates a topic as the caller's first send would. It serves callers that must know the topic's queues before they send.
 func (a *Admin) EnsureTopic(ctx context.Context, name string) (entry.Topic, error) {
 	err := a.f.Store.Admit(&a.caller.Identity, admission.Use, admission.Topic.Named(name))
-	if err == nil {
+	switch {
+	case err != nil:
+	case a.caller.Traits().CountsPartitions && len(a.allShards()) > 1 && a.f.Store.Config().AutoCreateTopics:
+		err = a.ensurePartitioned(ctx, name)
+	default:
 		err = a.f.Registry.FromTemplate(ctx, name, message.TopicAutoCreate, 0, a.caller.Addr)
 	}
 	t, exists := a.f.Store.CatalogTopic(name)
@@ -20,4 +25,22 @@ func (a *Admin) EnsureTopic(ctx context.Context, name string) (entry.Topic, erro
 		err = nil
 	}
 	return t, err
+}
+
+// ensurePartitioned creates a missing topic with default-queues queues in all shards together.
+func (a *Admin) ensurePartitioned(ctx context.Context, name string) error {
+	a.f.Registry.Changing.Lock()
+	defer a.f.Registry.Changing.Unlock()
+	if a.topicRow(name) != nil {
+		return nil
+	}
+	if err := cmp.Or(a.checkTopicName(name), a.f.Registry.CheckRefused(name)); err != nil {
+		return err
+	}
+	count := a.f.Store.Config().DefaultQueues
+	if err := a.setPartitions(ctx, &PartitionRequest{Topic: name, Count: count}); err != nil {
+		return err
+	}
+	a.f.Store.Log.Info("topic created by a send", "topic", name, "partitions", count, "client", a.caller.Addr.String())
+	return nil
 }

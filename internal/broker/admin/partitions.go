@@ -57,6 +57,11 @@ func (a *Admin) SetPartitions(ctx context.Context, r *PartitionRequest) error {
 	}
 	a.f.Registry.Changing.Lock()
 	defer a.f.Registry.Changing.Unlock()
+	return a.setPartitions(ctx, r)
+}
+
+// REQUIRES: Registry.Changing.
+func (a *Admin) setPartitions(ctx context.Context, r *PartitionRequest) error {
 	old, shards := a.topicRow(r.Topic), a.allShards()
 	row, edited, err := a.planPartitions(r, old, shards)
 	if err != nil || r.DryRun {

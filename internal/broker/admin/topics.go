@@ -177,7 +177,7 @@ func (a *Admin) requireRetentionFormat(ctx context.Context, old, row *entry.Topi
 				before = &was
 			}
 		}
-		if a.f.Retention.NeedsFormat(before, &config) {
+		if a.f.Retention.NeedsFormat(before, &config) || keepsKafkaSettings(config.Attributes) {
 			return a.f.Store.RequireFormat(ctx, entry.FormatRetention)
 		}
 	}
@@ -192,6 +192,9 @@ func (a *Admin) storeTopics(ctx context.Context, changes ...*topicChange) error 
 			commands = append(commands, a.clearTopicCommands(c.row.Name)...)
 		}
 		commands = append(commands, &entry.PutTopic{Topic: *c.row, Actor: a.caller.Actor()})
+		if c.old == nil {
+			commands = append(commands, a.refusalDeletion(c.row.Name)...)
+		}
 	}
 	if err := a.storeTogether(ctx, commands); err != nil {
 		return err

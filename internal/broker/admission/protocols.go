@@ -43,6 +43,8 @@ type Traits struct {
 	FollowsFIFOTopics bool
 	// ChecksMessageTypes means that a message must have the type of its topic, whatever check-message-types says.
 	ChecksMessageTypes bool
+	// CountsPartitions means that a topic which is created on first use gets default-queues queues in all shards together, not in each.
+	CountsPartitions bool
 }
 
 type knownProtocol struct {
@@ -54,7 +56,7 @@ type knownProtocol struct {
 var protocols = []knownProtocol{
 	{Classic, Traits{AdministersByAddress: true, ServesTools: true}},
 	{GRPC, Traits{Title: "gRPC", PopsOnly: true, SpreadsCalls: true, FollowsFIFOTopics: true, ChecksMessageTypes: true}},
-	{Kafka, Traits{Title: "Kafka", AdministersByAddress: true, Coordinated: true}},
+	{Kafka, Traits{Title: "Kafka", AdministersByAddress: true, Coordinated: true, CountsPartitions: true}},
 	{HTTP, Traits{RequiresRole: true, Memberless: true}},
 	{Monitoring, Traits{AdministersByAddress: true}},
 	{Server, Traits{Internal: true}},

@@ -24,6 +24,21 @@ func (m *Service) CreatePartitionedTopic(ctx context.Context, c *broker.Caller, 
 	return err
 }
 
+var rememberRefusalsOp = Define("remember-refused-topics", func(ctx context.Context, s Shard, in map[string]string) (struct{}, error) {
+	return struct{}{}, s.admin().RememberRefusals(ctx, in)
+})
+
+// RememberRefusals is [admin.Admin.RememberRefusals] for a caller that may create those topics.
+func (m *Service) RememberRefusals(ctx context.Context, c *broker.Caller, reasons map[string]string) error {
+	for name := range reasons {
+		if err := m.Admit(c, admission.Create, admission.Topic.Named(name)); err != nil {
+			return err
+		}
+	}
+	_, err := rememberRefusalsOp.On(ctx, m, c, m.Control(), reasons)
+	return err
+}
+
 var addPartitionsOp = defineChange("add-partitions", func(ctx context.Context, s Shard, r admin.PartitionRequest) (done struct{}, _ error) {
 	if _, err := s.topicOn(r.Topic, ""); err != nil {
 		return done, err

@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"slices"
@@ -127,7 +128,7 @@ func (reg *Registry) provideTopic(ctx context.Context, t entry.Topic, shard stri
 		t = config
 		t.ReadQueues, t.WriteQueues = max(t.ReadQueues, n), max(t.WriteQueues, n)
 	case !isGroupTopic(t.Name) && !message.IsSystemTopic(t.Name):
-		if err := reg.CheckTopics(t.Name, 0); err != nil {
+		if err := cmp.Or(reg.CheckRefused(t.Name), reg.CheckTopics(t.Name, 0)); err != nil {
 			return err
 		}
 	}

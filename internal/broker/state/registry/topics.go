@@ -1,6 +1,7 @@
 package registry
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -106,7 +107,7 @@ func (reg *Registry) FromTemplate(ctx context.Context, name, like string, wanted
 	if _, ok := reg.store.Topic(name); ok {
 		return nil
 	}
-	if err := reg.CheckTopics(name, 0); err != nil {
+	if err := cmp.Or(reg.CheckRefused(name), reg.CheckTopics(name, 0)); err != nil {
 		return err
 	}
 	reg.store.Log.Info("topic created by a send", "topic", name, "queues", queues, "client", client.String())

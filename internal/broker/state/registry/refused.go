@@ -1,0 +1,31 @@
+package registry
+
+import (
+	"encoding/json"
+	"time"
+
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+)
+
+// RefusedTopics is the control shard's table with a [RefusedTopic] for each name that no send may create. Part of the on-disk format.
+const RefusedTopics = "refused-topics"
+
+// RefusedTopic is a request to create a topic with settings, which was refused. Clients like MirrorMaker send all the same, and a topic
+// with the defaults would then delete what they have asked to keep.
+type RefusedTopic struct {
+	Until  int64  `json:"until"` // ms since 1970
+	Reason string `json:"reason"`
+}
+
+// CheckRefused refuses to create a topic on first use while a refusal of its creation is remembered.
+func (reg *Registry) CheckRefused(name string) error {
+	reg.store.Shard.RLock()
+	row := reg.store.Records.Table(RefusedTopics).Get([]byte(name))
+	reg.store.Shard.RUnlock()
+	var refused RefusedTopic
+	if row == nil || json.Unmarshal([]byte(row.Value), &refused) != nil || refused.Until <= reg.store.Now() {
+		return nil
+	}
+	return refusal.New(refusal.TopicNotFound, "topic[%s] not exist: create it. No send does until %s, because its creation was refused: %s",
+		name, time.UnixMilli(refused.Until).UTC().Format(time.RFC3339), refused.Reason)
+}
