@@ -1,6 +1,7 @@
 package server
 
 import (
+	"github.com/metaqio/metaq/internal/daemon"
 	"github.com/metaqio/metaq/internal/protocols/frontend"
 	"github.com/metaqio/metaq/internal/protocols/kafka"
 	"github.com/metaqio/metaq/internal/server/shards"
@@ -10,6 +11,9 @@ import (
 func (n *Server) openKafka(l *frontend.Listener) frontend.Server {
 	o := kafka.Options{Listener: l, Manage: n.manage, Records: n.broker.Records}
 	o.Current = func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() }
+	if s := n.opts.Settings; s.Durability == daemon.DurabilityAsync {
+		o.SyncInterval = s.SyncInterval
+	}
 	var layouts shards.LayoutCache
 	o.Incarnations = func() map[string]int {
 		layout, all := layouts.Get(n.broker), map[string]int{n.opts.Settings.Shard: 0} // a single server has no layout

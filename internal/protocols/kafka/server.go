@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker/state/records"
@@ -25,6 +26,8 @@ type Options struct {
 	Incarnations func() map[string]int
 	// Current reports whether this node has the latest users and keys.
 	Current func() bool
+	// SyncInterval is the time within which an acknowledged message is on the disk: 0 with sync durability.
+	SyncInterval time.Duration
 }
 
 // Server serves the connections of a node's port for Kafka.

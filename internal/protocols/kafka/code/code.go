@@ -71,6 +71,8 @@ const (
 	UnreleasedInstanceID               Code = 111
 	UnsupportedAssignor                Code = 112
 	StaleMemberEpoch                   Code = 113
+	MismatchedEndpointType             Code = 114
+	UnsupportedEndpointType            Code = 115
 	InvalidRegularExpression           Code = 128
 )
 
