@@ -26,8 +26,8 @@ func TestASettingIsHonouredRefusedOrReportedTruly(t *testing.T) {
 	t.Parallel()
 	c := newRig(t, 1, nil).dial().create("t", 4, "retention.ms", "3600000", "retention.bytes", "1000", "segment.bytes", "1")
 	require.Subset(t, c.settings("t"), map[string]string{"cleanup.policy": "delete", "retention.ms": "3600000", "retention.bytes": "1000"})
-	require.NotContains(t, c.settings("t"), "segment.bytes")
-	require.Subset(t, c.create("log", 1, "cleanup.policy", "compact,delete", "retention.ms", "5").settings("log"), map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "1000"})
+	require.Equal(t, "1", c.settings("t")["segment.bytes"])
+	require.Subset(t, c.create("log", 1, "cleanup.policy", "compact,delete", "retention.ms", "5").settings("log"), map[string]string{"cleanup.policy": "compact,delete", "retention.ms": "5"})
 	require.Equal(t, "259200000", c.create("app-repartition", 1, "retention.ms", "-1", "retention.bytes", "-1").settings("app-repartition")["retention.ms"])
 	for text, refused := range map[string]kmsg.CreateTopicsResponseTopic{
 		"exists already":        c.tryCreate("t", 4),
@@ -35,9 +35,9 @@ func TestASettingIsHonouredRefusedOrReportedTruly(t *testing.T) {
 		"consists of letters":   c.tryCreate("a|b", 1),
 		"at least one":          c.tryCreate("u", 0),
 		"less than compaction":  c.tryCreate("u", 1, "min.compaction.lag.ms", "2000", "max.compaction.lag.ms", "1000"),
-		"always CreateTime":     c.tryCreate("u", 1, "message.timestamp.type", "LogAppendTime"),
-		"has 1 for all topics":  c.tryCreate("u", 1, "min.insync.replicas", "2"),
-		"setting remote.stor":   c.tryCreate("u", 1, "remote.storage.enable", "true"),
+		"one of CreateTime":     c.tryCreate("u", 1, "message.timestamp.type", "BrokerTime"),
+		"set durability":        c.tryCreate("u", 1, "flush.messages", "1"),
+		"has no archive":        c.tryCreate("u", 1, "remote.storage.enable", "true"),
 		"it is a number":        c.tryCreate("u", 1, "retention.ms", "1d"),
 		"is a topic of the ser": c.tryCreate("TBW102", 1),
 	} {
@@ -52,7 +52,7 @@ func TestASettingIsHonouredRefusedOrReportedTruly(t *testing.T) {
 	}
 	for _, ms := range []string{"0", "100"} {
 		require.Zero(t, alter("retention.ms", kmsg.IncrementalAlterConfigOpSet, ms))
-		require.Equal(t, "1000", c.settings("t")["retention.ms"])
+		require.Equal(t, ms, c.settings("t")["retention.ms"])
 	}
 	require.Zero(t, alter("retention.ms", kmsg.IncrementalAlterConfigOpDelete, ""))
 	require.Zero(t, alter("max.message.bytes", kmsg.IncrementalAlterConfigOpSet, "1024"))

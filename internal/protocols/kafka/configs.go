@@ -3,13 +3,25 @@ package kafka
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/kafkaconfig"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
-	"github.com/metaqio/metaq/internal/usecases/manage"
 )
+
+type configSynonym = kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
+
+// configValue is a setting as it is reported.
+type configValue struct {
+	name, value string
+	kind        kafkaconfig.Type
+	source      kmsg.ConfigSource
+	readOnly    bool
+	synonyms    []configSynonym // the value in force comes first
+}
 
 func (c *call) describeConfigs(in *kmsg.DescribeConfigsRequest, out *kmsg.DescribeConfigsResponse) {
 	for _, r := range in.Resources {
@@ -28,107 +40,134 @@ func (c *call) describeConfigs(in *kmsg.DescribeConfigsRequest, out *kmsg.Descri
 				continue
 			}
 			config := extend(&answer.Configs)
-			config.Name, config.Value, config.ReadOnly, config.Source = v.name, &v.value, v.readOnly, v.source
-			config.IsDefault = v.source == kmsg.ConfigSourceDefaultConfig
+			config.Name, config.Value, config.ReadOnly, config.Source = v.name, new(v.value), v.readOnly, v.source
+			config.IsDefault, config.ConfigType = v.source == kmsg.ConfigSourceDefaultConfig, kmsg.ConfigType(v.kind)
 			if in.IncludeSynonyms {
-				config.ConfigSynonyms = []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{{Name: v.name, Value: &v.value, Source: v.source}}
+				config.ConfigSynonyms = v.synonyms
 			}
 		}
 	}
 }
 
 func (c *call) configValues(kind kmsg.ConfigResourceType, name string) ([]configValue, error) {
-	switch kind {
-	case kmsg.ConfigResourceTypeTopic:
+	if kind == kmsg.ConfigResourceTypeTopic {
 		t := c.findTopic(name, admission.Lookup)
-		return c.topicValues(t.Any().Attributes, t.table.Len()), t.err
-	case kmsg.ConfigResourceTypeBroker:
-		if err := c.server.catalog.Admit(c.caller, admission.Lookup, admission.Cluster.Any()); err != nil {
-			return nil, refuse(ofCluster.codeOf(err), "%v", err)
+		if t.err != nil {
+			return nil, t.err
 		}
-		if name == "" { // the dynamic defaults of all brokers
-			return nil, nil
-		}
-		return c.brokerValues(), nil
-	default:
-		return nil, refuse(code.InvalidRequest, "only topics and brokers have settings")
+		return c.topicValues(t.Any().Attributes, t.table.Len()), nil
 	}
+	if err := c.admitConfigResource(kind, name); err != nil || kind != kmsg.ConfigResourceTypeBroker {
+		return nil, err // loggers, groups and subscriptions to metrics have no settings
+	}
+	if name == "" { // the defaults of all brokers, of which Kafka always has this one
+		const source = kmsg.ConfigSourceDynamicDefaultBrokerConfig
+		return []configValue{brokerValue(kafkaconfig.MinInSync, decimal(c.majority()), kafkaconfig.Int, source)}, nil
+	}
+	return c.brokerValues(name), nil
 }
 
-// brokerValues returns the settings that tools and frameworks read.
-func (c *call) brokerValues() []configValue {
-	conf := c.server.catalog.Config()
-	values := []configValue{
-		{name: "auto.create.topics.enable", value: strconv.FormatBool(conf.AutoCreateTopics)},
-		{name: "default.replication.factor", value: strconv.Itoa(int(c.replicationFactor()))},
-		{name: "num.partitions", value: strconv.Itoa(int(conf.DefaultQueues))},
-	}
-	names := map[string]string{
-		cleanupPolicy: "log.cleanup.policy", retentionMillis: "log.retention.ms", maxMessageBytes: "message.max.bytes", timestampType: "log.message.timestamp.type",
-		minInSync: minInSync,
-	}
-	for _, v := range c.topicValues(nil, 1) {
-		if names[v.name] != "" {
-			values = append(values, configValue{name: names[v.name], value: v.value})
+// admitConfigResource checks the name of a resource that is no topic, and that the caller may look at the resource.
+func (c *call) admitConfigResource(kind kmsg.ConfigResourceType, name string) error {
+	on, denied := admission.Cluster.Any(), ofCluster
+	switch kind {
+	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
+		if _, err := strconv.ParseInt(name, 10, 32); err != nil && (name != "" || kind != kmsg.ConfigResourceTypeBroker) {
+			return refuse(code.InvalidRequest, "the ID of a broker is a number, not %.100q", name)
 		}
+	case kmsg.ConfigResourceTypeClientMetrics:
+		if name == "" {
+			return refuse(code.InvalidRequest, "the subscription to metrics has no name")
+		}
+	case kmsg.ConfigResourceTypeGroupConfig:
+		group, err := groupName(name)
+		if err != nil {
+			return refuse(code.InvalidRequest, "%v", err)
+		}
+		on, denied = admission.Group.Named(group), ofGroup
+	default:
+		return refuse(code.InvalidRequest, "there are no resources of the type %d", kind)
 	}
-	for i := range values {
-		values[i].source, values[i].readOnly = kmsg.ConfigSourceStaticBrokerConfig, true
+	if err := c.server.catalog.Admit(c.caller, admission.Lookup, on); err != nil {
+		return refuse(denied.codeOf(err), "%v", err)
+	}
+	return nil
+}
+
+// topicValues returns the settings of a topic. Only those that are set have the topic as their source.
+func (c *call) topicValues(attributes map[string]string, partitions int32) (values []configValue) {
+	t := readConfig(c.server.catalog.Config(), attributes, partitions)
+	for i := range kafkaconfig.Settings {
+		s := &kafkaconfig.Settings[i]
+		usual := c.defaultValue(t, s)
+		v := configValue{name: s.Name, value: usual, kind: s.Type, source: kmsg.ConfigSourceDefaultConfig}
+		if own, set := t.values[s.Name]; set {
+			v.value, v.source = own, kmsg.ConfigSourceDynamicTopicConfig
+			v.synonyms = append(v.synonyms, configSynonym{Name: s.Name, Value: &own, Source: v.source})
+		} else if s.Hidden {
+			continue
+		}
+		if s.Broker != "" {
+			v.synonyms = append(v.synonyms, configSynonym{Name: s.Broker, Value: &usual, Source: kmsg.ConfigSourceDefaultConfig})
+		}
+		values = append(values, v)
 	}
 	return values
 }
 
-// alterConfigs replaces all settings of a topic.
-func (c *call) alterConfigs(in *kmsg.AlterConfigsRequest, out *kmsg.AlterConfigsResponse) {
-	for _, r := range in.Resources {
-		values := map[string]*string{}
-		for name := range attributeOf {
-			values[name] = nil
+// defaultValue returns what applies to a topic that does not have a setting.
+func (c *call) defaultValue(t *topicConfig, s *kafkaconfig.Setting) string {
+	switch s.Name {
+	case kafkaconfig.RetentionMillis:
+		if t.keepsAll {
+			return "-1"
 		}
-		for _, config := range r.Configs {
-			values[config.Name] = config.Value
+		return decimal(t.serverRetention())
+	case kafkaconfig.MaxMessageBytes:
+		return strconv.Itoa(t.server.MaxMessageBytes)
+	case kafkaconfig.MinLag:
+		if limit, set := t.values[kafkaconfig.MaxLag]; set {
+			return decimal(min(t.server.CompactionLag.Milliseconds(), integer(limit)))
 		}
-		answer := extend(&out.Resources)
-		answer.ResourceType, answer.ResourceName = r.ResourceType, r.ResourceName
-		answer.ErrorCode, answer.ErrorMessage = c.explain(ofTopic, c.alter(r.ResourceType, r.ResourceName, values, in.ValidateOnly))
+		return decimal(t.server.CompactionLag.Milliseconds())
+	case kafkaconfig.MinInSync:
+		return decimal(c.majority())
+	case kafkaconfig.TimestampAfter:
+		return kafkaconfig.Unlimited
 	}
+	return s.Default
 }
 
-func (c *call) incrementalAlterConfigs(in *kmsg.IncrementalAlterConfigsRequest, out *kmsg.IncrementalAlterConfigsResponse) {
-	for _, r := range in.Resources {
-		var err error
-		values := map[string]*string{}
-		for _, config := range r.Configs {
-			switch config.Op {
-			case kmsg.IncrementalAlterConfigOpSet:
-				values[config.Name] = config.Value
-			case kmsg.IncrementalAlterConfigOpDelete:
-				values[config.Name] = nil
-			default:
-				err = refuse(code.InvalidConfig, "%.100s can only be set or deleted", config.Name)
-			}
-		}
-		if err == nil {
-			err = c.alter(r.ResourceType, r.ResourceName, values, in.ValidateOnly)
-		}
-		answer := extend(&out.Resources)
-		answer.ResourceType, answer.ResourceName = r.ResourceType, r.ResourceName
-		answer.ErrorCode, answer.ErrorMessage = c.explain(ofTopic, err)
-	}
+func brokerValue(name, value string, kind kafkaconfig.Type, source kmsg.ConfigSource) configValue {
+	return configValue{name, value, kind, source, true, []configSynonym{{Name: name, Value: &value, Source: source}}}
 }
 
-func (c *call) alter(kind kmsg.ConfigResourceType, kafka string, values map[string]*string, dryRun bool) error {
-	if kind != kmsg.ConfigResourceTypeTopic {
-		return refuse(code.InvalidRequest, "only the settings of topics can be changed by Kafka's protocol: use `metaq config set`")
+// brokerValues returns the defaults of topics, and the other settings that tools and frameworks read.
+func (c *call) brokerValues(id string) (values []configValue) {
+	server := c.server.catalog.Config()
+	add := func(name, value string, kind kafkaconfig.Type) {
+		values = append(values, brokerValue(name, value, kind, kmsg.ConfigSourceStaticBrokerConfig))
 	}
-	t := c.findTopic(kafka, admission.Change)
-	if t.err != nil {
-		return t.err
+	plain := readConfig(server, nil, 1)
+	for i := range kafkaconfig.Settings {
+		if s := &kafkaconfig.Settings[i]; s.Broker != "" {
+			add(s.Broker, c.defaultValue(plain, s), s.Type)
+		}
 	}
-	attributes, err := c.attributesOf(&configChange{name: t.Name, partitions: t.table.Len(), values: values, current: t.Any().Attributes})
-	if err != nil || dryRun {
-		return err
+	const hour = 3_600_000
+	age := plain.serverRetention()
+	add("log.retention.ms", decimal(age), kafkaconfig.Long)
+	if age > 0 {
+		age = (age + hour - 1) / hour
 	}
-	_, err = c.server.opts.Manage.UpdateTopic(c.ctx, c.caller, t.Name, manage.TopicChange{Attributes: attributes, Discard: true}) // Kafka asks nothing either
-	return err
+	add("log.retention.hours", decimal(age), kafkaconfig.Int)
+	add("log.cleaner.enable", "true", kafkaconfig.Boolean)
+	add("auto.create.topics.enable", strconv.FormatBool(server.AutoCreateTopics), kafkaconfig.Boolean)
+	add("delete.topic.enable", "true", kafkaconfig.Boolean)
+	add("default.replication.factor", decimal(int64(c.replicationFactor())), kafkaconfig.Int)
+	add("num.partitions", decimal(int64(server.DefaultQueues)), kafkaconfig.Int)
+	add("broker.id", id, kafkaconfig.Int)
+	add("node.id", id, kafkaconfig.Int)
+	slices.SortFunc(values, func(a, b configValue) int { return strings.Compare(a.name, b.name) })
+	return values
 }

@@ -57,7 +57,21 @@ func (c *call) leaderOf(shard string, all brokers) int32 {
 
 func (c *call) control() string { return c.server.catalog.Config().Name }
 
-func (c *call) describeCluster(_ *kmsg.DescribeClusterRequest, out *kmsg.DescribeClusterResponse) {
+// The kinds of endpoints that DescribeCluster can ask for.
+const brokerEndpoint, controllerEndpoint = 1, 2
+
+func (c *call) describeCluster(in *kmsg.DescribeClusterRequest, out *kmsg.DescribeClusterResponse) {
+	if in.EndpointType != brokerEndpoint {
+		result := code.UnsupportedEndpointType
+		if in.EndpointType == controllerEndpoint {
+			result = code.MismatchedEndpointType
+		}
+		out.ErrorCode, out.ErrorMessage = c.explain(ofCluster, refuse(result, "this is the endpoint of a broker: use bootstrap.servers"))
+		return
+	}
+	if in.IncludeClusterAuthorizedOperations {
+		out.ClusterAuthorizedOperations = c.clusterOperations()
+	}
 	all := c.brokers()
 	out.ClusterID, out.ControllerID = c.server.catalog.Config().Cluster, c.leaderOf(c.control(), all)
 	for _, b := range all.sorted() {
@@ -68,6 +82,9 @@ func (c *call) describeCluster(_ *kmsg.DescribeClusterRequest, out *kmsg.Describ
 func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	all := c.brokers()
 	out.Brokers, out.ClusterID, out.ControllerID = all.sorted(), new(c.server.catalog.Config().Cluster), c.leaderOf(c.control(), all)
+	if in.IncludeClusterAuthorizedOperations {
+		out.AuthorizedOperations = c.clusterOperations()
+	}
 	names, unknown := c.requestedTopics(in)
 	for _, id := range unknown {
 		t := extend(&out.Topics)
@@ -88,6 +105,10 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 		described.Topic, described.ErrorCode = &names[i], c.fail(ofMetadata, t.err)
 		if t.err == nil {
 			described.TopicID, described.Partitions = t.id(), describePartitions(t, shards)
+		}
+		described.IsInternal = t.missing() && internalTopic(names[i])
+		if in.IncludeTopicAuthorizedOperations {
+			described.AuthorizedOperations = c.topicOperations(names[i])
 		}
 	}
 }
@@ -131,12 +152,17 @@ func (c *call) visibleTopics() map[[16]byte]string {
 // topicToDescribe creates a missing topic if the caller's first send would.
 func (c *call) topicToDescribe(name string, create bool) *topic {
 	t, catalog := c.admittedTopic(name, admission.Lookup), c.server.catalog
-	if !t.missing() || !create || !catalog.Config().AutoCreateTopics || !catalog.Permits(c.caller, admission.Send, admission.Topic.Named(t.Name)) {
+	create = create && catalog.Config().AutoCreateTopics && !internalTopic(name)
+	if !t.missing() || !create || !catalog.Permits(c.caller, admission.Send, admission.Topic.Named(t.Name)) {
 		return &t
 	}
 	route, err := c.session.Route(c.ctx, t.Name)
 	if err != nil {
-		return &topic{err: err}
+		t.err = err
+		if t.missing() { // the response cannot say why
+			c.server.log.Warn("a topic is not created on first use", "client", shortText(c.clientID), "error", err)
+		}
+		return &t
 	}
 	return &topic{Topic: route.Topic}
 }

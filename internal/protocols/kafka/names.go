@@ -32,6 +32,23 @@ func (c *call) topicName(kafka string) (string, error) {
 	return name, nil
 }
 
+// existingTopicName is topicName for the requests to which Kafka answers that a topic with an invalid name does not exist.
+func (c *call) existingTopicName(kafka string) (string, error) {
+	name, err := c.topicName(kafka)
+	if !legalTopic(kafka) || len(kafka) > message.MaxTopic {
+		err = refuse(code.UnknownTopicOrPartition, "%v", err)
+	}
+	return name, err
+}
+
+// internalTopic reports whether Kafka keeps its own state in a topic. Tools read and trust such a topic, so clients cannot create one here.
+func internalTopic(kafka string) bool {
+	return kafka == "__consumer_offsets" || kafka == "__transaction_state" || kafka == "__share_group_state" || kafka == "__cluster_metadata"
+}
+
+// collisionKey is the same for the stored names that Kafka does not allow side by side, because its metrics have '_' for '.'.
+func collisionKey(name string) string { return strings.ReplaceAll(name, "|", "_") }
+
 // kafkaTopic is the reverse of topicName.
 func kafkaTopic(name string) (kafka string, ok bool) {
 	kafka = names.ShownTopic(name)

@@ -1,17 +1,34 @@
 package kafka
 
 import (
+	"iter"
+	"sync"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/base/kafkaconfig"
 	"github.com/metaqio/metaq/internal/broker/admin"
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
-	"github.com/metaqio/metaq/internal/storage/entry"
 	"github.com/metaqio/metaq/internal/usecases/manage"
 )
 
-var errAssignment = refuse(code.InvalidReplicaAssignment, "MetaQ places partitions on its shards by itself: give their number, and no replicas")
+var errRepeatedTopic = refuse(code.InvalidRequest, "the request names this topic more than once")
+
+// distinct yields the first element with each key, and whether others have that key too.
+func distinct[T any, K comparable](list []T, key func(T) K) iter.Seq2[T, bool] {
+	return func(yield func(T, bool) bool) {
+		times := countBy(list, key)
+		for _, element := range list {
+			n := times[key(element)]
+			delete(times, key(element))
+			if n > 0 && !yield(element, n > 1) {
+				return
+			}
+		}
+	}
+}
 
 // replicationFactor returns the number of voters of a shard.
 func (c *call) replicationFactor() int16 {
@@ -19,65 +36,70 @@ func (c *call) replicationFactor() int16 {
 	return int16(max(len(voters), 1))
 }
 
-func (c *call) createTopics(in *kmsg.CreateTopicsRequest, out *kmsg.CreateTopicsResponse) {
-	for i := range in.Topics {
-		answer := extend(&out.Topics)
-		answer.Topic = in.Topics[i].Topic
-		r, err := c.createTopic(&in.Topics[i], in.ValidateOnly)
-		answer.ErrorCode, answer.ErrorMessage = c.explain(ofTopic, err)
-		if err != nil {
-			continue
-		}
-		created := topic{Topic: entry.Topic{Name: r.Topic, Attributes: r.Attributes}}
-		if row, ok := c.server.catalog.Topic(r.Topic); ok {
-			created.Topic = row
-			answer.TopicID = created.id()
-		}
-		answer.NumPartitions, answer.ReplicationFactor = r.Count, c.replicationFactor()
-		for _, v := range c.topicValues(r.Attributes, r.Count) {
-			answer.Configs = append(answer.Configs, kmsg.CreateTopicsResponseTopicConfig{Name: v.name, Value: &v.value, ReadOnly: v.readOnly, Source: int8(v.source)})
-		}
-	}
-}
-
-func (c *call) createTopic(in *kmsg.CreateTopicsRequestTopic, dryRun bool) (r admin.PartitionRequest, err error) {
-	r = admin.PartitionRequest{Count: in.NumPartitions, DryRun: dryRun}
-	if r.Topic, err = c.topicName(in.Topic); err != nil {
-		return r, err
-	}
-	if r.Count == -1 {
-		r.Count = c.server.catalog.Config().DefaultQueues
-	}
-	switch factor := c.replicationFactor(); {
-	case len(in.ReplicaAssignment) > 0:
-		return r, errAssignment
-	case r.Count < 1:
-		return r, refuse(code.InvalidPartitions, "a topic has at least one partition, not %d", r.Count)
-	case in.ReplicationFactor > factor || in.ReplicationFactor == 0 || in.ReplicationFactor < -1:
-		return r, refuse(code.InvalidReplicationFactor, "the replication factor is %d, and all topics have %d replicas here", in.ReplicationFactor, factor)
-	}
-	values := map[string]*string{}
-	for _, config := range in.Configs {
-		values[config.Name] = config.Value
-	}
-	if r.Attributes, err = c.attributesOf(&configChange{name: r.Topic, partitions: r.Count, values: values, creating: true}); err != nil {
-		return r, err
-	}
-	return r, c.server.opts.Manage.CreatePartitionedTopic(c.ctx, c.caller, r)
-}
+// majority returns the number of replicas that have a message when its send is acknowledged.
+func (c *call) majority() int64 { return int64(c.replicationFactor()/2 + 1) }
 
 func (c *call) createPartitions(in *kmsg.CreatePartitionsRequest, out *kmsg.CreatePartitionsResponse) {
-	for _, t := range in.Topics {
-		name, err := c.topicName(t.Topic)
-		if err == nil && len(t.Assignment) > 0 {
-			err = errAssignment
-		}
-		if err == nil {
-			err = c.server.opts.Manage.AddPartitions(c.ctx, c.caller, admin.PartitionRequest{Topic: name, Count: t.Count, DryRun: in.ValidateOnly})
-		}
-		answer := extend(&out.Topics)
+	catchUp := c.catchUpOnce()
+	for t, repeated := range distinct(in.Topics, func(t kmsg.CreatePartitionsRequestTopic) string { return t.Topic }) {
+		answer, err := extend(&out.Topics), errRepeatedTopic
 		answer.Topic = t.Topic
+		if !repeated {
+			err = c.addPartitions(&t, in.ValidateOnly, catchUp)
+		}
 		answer.ErrorCode, answer.ErrorMessage = c.explain(ofNewPartitions, err)
+	}
+}
+
+func (c *call) addPartitions(in *kmsg.CreatePartitionsRequestTopic, dryRun bool, catchUp func() error) error {
+	name, err := c.existingTopicName(in.Topic)
+	if err == nil {
+		err = c.server.catalog.Admit(c.caller, admission.Change, admission.Topic.Named(name))
+	}
+	if err == nil {
+		err = catchUp()
+	}
+	if err != nil {
+		return err
+	}
+	t := c.findTopic(in.Topic, admission.Change)
+	if t.err != nil {
+		return t.err
+	}
+	if added := int(in.Count) - int(t.table.Len()); in.Assignment != nil && added > 0 {
+		if err := c.checkNewReplicas(in.Assignment, added); err != nil {
+			return err
+		}
+	}
+	err = c.server.opts.Manage.AddPartitions(c.ctx, c.caller, admin.PartitionRequest{Topic: name, Count: in.Count, DryRun: dryRun})
+	if err == nil && !dryRun {
+		c.scaleRetention(t, in.Count)
+	}
+	return err
+}
+
+func (c *call) checkNewReplicas(assignment []kmsg.CreatePartitionsRequestTopicAssignment, added int) error {
+	if len(assignment) != added {
+		return refuse(code.InvalidReplicaAssignment, "the request adds %d partitions, and has replicas for %d", added, len(assignment))
+	}
+	lists := make([][]int32, added)
+	for i, p := range assignment {
+		lists[i] = p.Replicas
+	}
+	return c.checkReplicas(lists)
+}
+
+// scaleRetention keeps retention.bytes, which is for each partition, when a topic has got more partitions. t is the topic as it was.
+func (c *call) scaleRetention(t *topic, partitions int32) {
+	attributes := t.Any().Attributes
+	value, set := readConfig(c.server.catalog.Config(), attributes, t.table.Len()).values[kafkaconfig.RetentionBytes]
+	if !set {
+		return
+	}
+	edit := configEdit{kafkaconfig.RetentionBytes, kmsg.IncrementalAlterConfigOpSet, value}
+	ch := &configChange{topic: t.Name, partitions: partitions, current: attributes, edits: []configEdit{edit}}
+	if err := c.changeConfig(ch, false); err != nil {
+		c.server.log.Warn("the partitions of a topic share the retention.bytes that it had before it grew", "topic", t.Name, "error", err)
 	}
 }
 
@@ -85,16 +107,93 @@ var ofNewPartitions = dialect{code.TopicAuthorizationFailed, code.InvalidConfig,
 	refusal.Conflict: code.ReassignmentInProgress, refusal.InvalidQueue: code.InvalidPartitions,
 }}
 
-func (c *call) deleteTopics(in *kmsg.DeleteTopicsRequest, out *kmsg.DeleteTopicsResponse) {
-	for _, kafka := range in.TopicNames {
-		name, err := c.topicName(kafka)
-		if err == nil {
-			err = c.server.opts.Manage.DeleteTopic(c.ctx, c.caller, name)
+// topicReference is how a request names a topic that is to be deleted.
+type topicReference struct {
+	name  string
+	named bool
+	id    [16]byte
+}
+
+func referencesOf(in *kmsg.DeleteTopicsRequest) (list []topicReference) {
+	for _, name := range in.TopicNames {
+		list = append(list, topicReference{name: name, named: true})
+	}
+	for _, t := range in.Topics {
+		r := topicReference{id: t.TopicID}
+		if t.Topic != nil {
+			r.name, r.named = *t.Topic, true
 		}
+		list = append(list, r)
+	}
+	return list
+}
+
+func (c *call) deleteTopics(in *kmsg.DeleteTopicsRequest, out *kmsg.DeleteTopicsResponse) {
+	list := referencesOf(in)
+	byID := sync.OnceValues(func() (map[[16]byte]string, error) { // an outdated catalog would take a new topic for its predecessor
+		if err := c.server.opts.Manage.CatchUp(c.ctx, c.caller); err != nil {
+			return nil, err
+		}
+		return c.visibleTopics(), nil
+	})
+	errs := make([]error, 0, len(list))
+	times := map[string]int{} // by the name, also where the request has the ID
+	for r, repeated := range distinct(list, func(r topicReference) topicReference { return r }) {
 		answer := extend(&out.Topics)
-		answer.Topic = &kafka
+		name, err := r.resolve(byID)
+		answer.TopicID = r.id
+		if r.named || err == nil {
+			answer.Topic = &name
+		}
+		if err == nil {
+			times[name]++
+		}
+		if repeated {
+			err = errRepeatedTopic
+		}
+		errs = append(errs, err)
+	}
+	for i, err := range errs {
+		answer := &out.Topics[i]
+		if err == nil && times[*answer.Topic] > 1 {
+			err = errRepeatedTopic
+		}
+		if err == nil {
+			err = c.deleteTopic(answer)
+		}
 		answer.ErrorCode, answer.ErrorMessage = c.explain(ofDeletion, err)
 	}
+}
+
+// resolve returns Kafka's name of the topic.
+func (r topicReference) resolve(byID func() (map[[16]byte]string, error)) (string, error) {
+	switch {
+	case r.named == (r.id != [16]byte{}):
+		return r.name, refuse(code.InvalidRequest, "a topic is given either by its name or by its ID")
+	case r.named:
+		return r.name, nil
+	}
+	names, err := byID()
+	name, known := names[r.id]
+	if err == nil && !known {
+		err = code.UnknownTopicID
+	}
+	return name, err
+}
+
+func (c *call) deleteTopic(out *kmsg.DeleteTopicsResponseTopic) error {
+	name, err := c.existingTopicName(*out.Topic)
+	if err != nil {
+		return err
+	}
+	row, exists := c.server.catalog.Topic(name)
+	if err := c.server.opts.Manage.DeleteTopic(c.ctx, c.caller, name); err != nil {
+		return err
+	}
+	if exists {
+		out.TopicID = (&topic{Topic: row}).id()
+	}
+	return nil
 }
 
 var ofDeletion = dialect{code.TopicAuthorizationFailed, code.InvalidRequest, code.RequestTimedOut, nil}

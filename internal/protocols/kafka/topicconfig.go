@@ -1,241 +1,207 @@
 package kafka
 
 import (
-	"cmp"
-	"maps"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
+	"github.com/metaqio/metaq/internal/base/kafkaconfig"
+	"github.com/metaqio/metaq/internal/broker"
 	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/broker/lifecycle/retention"
-	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/storage/entry"
 )
 
-// The settings of a topic that have a true value in MetaQ.
+// A setting that the broker acts on is stored as one of MetaQ's own attributes. If that does not give the setting's value back, or if
+// there is no such attribute, the value is also noted in the attribute kafka.NAME. A note counts only while MetaQ's own attribute agrees
+// with it, so a change by any other way shows.
+
 const (
-	cleanupPolicy   = "cleanup.policy"
-	retentionMillis = "retention.ms"
-	retentionBytes  = "retention.bytes"
-	maxMessageBytes = "max.message.bytes"
-	timestampType   = "message.timestamp.type"
-	compactionLag   = "min.compaction.lag.ms"
-	maxLag          = "max.compaction.lag.ms"
-	deleteRetention = "delete.retention.ms"
-	minInSync       = "min.insync.replicas"
+	attributeTimestampType = "message.timestamp.type"
+	logAppendTime          = "LogAppendTime"
+	cleanupByDeletion      = "DELETE"
 )
 
-// attributeOf has the attribute of each setting that can differ between topics.
-var attributeOf = map[string]string{
-	cleanupPolicy: entry.AttributeCleanup, retentionMillis: retention.AttributeRetentionTime, retentionBytes: retention.AttributeRetentionBytes,
-	maxMessageBytes: limitconfig.Size, compactionLag: retention.AttributeCompactionLag, maxLag: retention.AttributeMaxLag,
-	deleteRetention: retention.AttributeTombstoneTime,
+// A mapping converts between the value of a setting and that of MetaQ's own attribute. An empty result of store stands for no attribute.
+type mapping struct {
+	attribute string
+	store     func(t *topicConfig, value string) string
+	load      func(t *topicConfig, stored string) string
 }
 
-// tuning lists the settings that only tune Kafka's files. They are accepted, because frameworks set them, and are not reported.
-var tuning = strings.Fields(`compression.type compression.gzip.level compression.lz4.level compression.zstd.level file.delete.delay.ms index.interval.bytes
-	message.downconversion.enable message.format.version min.cleanable.dirty.ratio preallocate segment.bytes segment.index.bytes segment.jitter.ms segment.ms
-	unclean.leader.election.enable`)
-
-// configValue is a setting as it is reported.
-type configValue struct {
-	name, value string
-	source      kmsg.ConfigSource
-	readOnly    bool
+// mappings has the settings that have an attribute of MetaQ's own, besides cleanup.policy, on which some of them depend.
+var mappings = map[string]mapping{
+	kafkaconfig.RetentionMillis: {retention.AttributeRetentionTime, storeRetentionTime, loadRetentionTime},
+	kafkaconfig.RetentionBytes:  {retention.AttributeRetentionBytes, storeRetentionBytes, loadRetentionBytes},
+	kafkaconfig.MinLag:          {retention.AttributeCompactionLag, storeDuration, loadDuration},
+	kafkaconfig.MaxLag:          {retention.AttributeMaxLag, storeMaxLag, loadDuration},
+	kafkaconfig.DeleteRetention: {retention.AttributeTombstoneTime, storeDuration, loadDuration},
+	kafkaconfig.MaxMessageBytes: {limitconfig.Size, storeSize, unchanged},
+	kafkaconfig.TimestampType:   {attributeTimestampType, storeTimestampType, unchanged},
 }
 
-// topicValues returns the true settings of a topic.
-func (c *call) topicValues(attributes map[string]string, partitions int32) (values []configValue) {
-	conf, policy := c.server.catalog.Config(), policyOf(attributes)
-	age, size := entry.RetentionTime(attributes), int64(-1)
-	if !policy.compact {
-		age = cmp.Or(age, conf.RetentionTime)
-	}
-	if age == entry.Forever {
-		age = 0
-	}
-	if own, err := strconv.ParseInt(attributes[retention.AttributeRetentionBytes], 10, 64); err == nil {
-		size = own / int64(max(partitions, 1))
-	}
-	times, _ := retention.ParseCompactionTimes(attributes, conf.CompactionLag) // they were checked when they were set
-	number := func(n int64) string { return strconv.FormatInt(n, 10) }
-	all := map[string]string{
-		cleanupPolicy: policy.String(), retentionMillis: number(cmp.Or(age.Milliseconds(), -1)), retentionBytes: number(size),
-		maxMessageBytes: number(min(cmp.Or(limitconfig.SizeOf(attributes), math.MaxInt64), int64(conf.MaxMessageBytes))), timestampType: "CreateTime",
-		compactionLag: number(times.Lag.Milliseconds()), maxLag: number(times.MaxLag.Milliseconds()), deleteRetention: number(times.Tombstone.Milliseconds()),
-		minInSync: number(int64(c.replicationFactor()/2 + 1)),
-	}
-	if times.MaxLag == entry.Forever {
-		all[maxLag] = number(math.MaxInt64)
-	}
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		v := configValue{name, all[name], kmsg.ConfigSourceDefaultConfig, attributeOf[name] == ""}
-		if attributes[attributeOf[name]] != "" {
-			v.source = kmsg.ConfigSourceDynamicTopicConfig
+// topicConfig is a topic as Kafka's clients see it.
+type topicConfig struct {
+	server     *broker.Config
+	partitions int32
+	values     map[string]string // the settings that are set
+
+	// keepsAll says that the topic is only compacted, and has no note of that policy. A retention.ms that it was given may not be stored.
+	keepsAll bool
+}
+
+// readConfig finds the settings of a topic in its attributes.
+func readConfig(server *broker.Config, attributes map[string]string, partitions int32) *topicConfig {
+	t := &topicConfig{server: server, partitions: max(partitions, 1), values: map[string]string{}}
+	for name, stored := range attributes {
+		if s := kafkaconfig.OfAttribute(name); s != nil {
+			if value, err := s.Load(stored); err == nil {
+				t.values[s.Name] = value
+			}
 		}
-		values = append(values, v)
 	}
-	return values
+	t.readPolicy(attributes)
+	for name, m := range mappings {
+		if stored := attributes[m.attribute]; t.attribute(name) != stored {
+			delete(t.values, name)
+			if t.attribute(name) != stored {
+				t.values[name] = m.load(t, stored)
+			}
+		}
+	}
+	return t
 }
 
-// policy is a value of cleanup.policy. A compacted topic also deletes if it has an attribute for its retention.
+// readPolicy sets cleanup.policy. A compacted topic also deletes if it has an attribute for its retention.
+func (t *topicConfig) readPolicy(attributes map[string]string) {
+	cleanup := attributes[entry.AttributeCleanup]
+	limits := attributes[retention.AttributeRetentionTime] + attributes[retention.AttributeRetentionBytes]
+	if _, noted := t.values[kafkaconfig.CleanupPolicy]; noted && t.cleanupAttribute() == cleanup {
+		if p := t.policy(); p.compact && p.delete == (limits != "") || !p.compact && (p.delete || limits == entry.RetentionForever) {
+			return
+		}
+	}
+	switch {
+	case cleanup == "":
+		delete(t.values, kafkaconfig.CleanupPolicy)
+	case cleanup != entry.Compaction:
+		t.values[kafkaconfig.CleanupPolicy] = "delete"
+	case limits != "":
+		t.values[kafkaconfig.CleanupPolicy] = "compact,delete"
+	default:
+		t.values[kafkaconfig.CleanupPolicy], t.keepsAll = "compact", true
+	}
+}
+
+// policy is a value of cleanup.policy. A topic that neither compacts nor deletes keeps all its records.
 type policy struct{ compact, delete bool }
 
-func policyOf(attributes map[string]string) policy {
-	compact := attributes[entry.AttributeCleanup] == entry.Compaction
-	return policy{compact, !compact || attributes[retention.AttributeRetentionTime]+attributes[retention.AttributeRetentionBytes] != ""}
+func (t *topicConfig) policy() policy {
+	value, set := t.values[kafkaconfig.CleanupPolicy]
+	words := kafkaconfig.Elements(value)
+	return policy{slices.Contains(words, "compact"), !set || slices.Contains(words, "delete")}
 }
 
-func (p policy) String() string {
+func (t *topicConfig) cleanupAttribute() string {
 	switch {
-	case p.compact && p.delete:
-		return "compact,delete"
-	case p.compact:
-		return "compact"
+	case t.policy().compact:
+		return entry.Compaction
+	case t.values[kafkaconfig.CleanupPolicy] != "":
+		return cleanupByDeletion
 	}
-	return "delete"
+	return ""
 }
 
-func parsePolicy(value *string) (p policy, _ error) {
-	if value == nil {
-		return policy{delete: true}, nil
+// attribute returns the value that MetaQ's own attribute has for one of the mappings.
+func (t *topicConfig) attribute(name string) string {
+	value, set := t.values[name]
+	if !set && name != kafkaconfig.RetentionMillis { // the policy alone can need a retention time
+		return ""
 	}
-	for word := range strings.SplitSeq(*value, ",") {
-		switch strings.TrimSpace(word) {
-		case "compact":
-			p.compact = true
-		case "delete":
-			p.delete = true
-		default:
-			return p, refuse(code.InvalidConfig, "%s is %.50q: it is delete, compact or both", cleanupPolicy, *value)
-		}
-	}
-	return p, nil
+	return mappings[name].store(t, value)
 }
 
-// configChange is a request to change the settings of a topic.
-type configChange struct {
-	name       string
-	partitions int32
-	values     map[string]*string // nil: the default
-	creating   bool
-	current    map[string]string // the attributes of a topic that exists
-
-	policy policy // after the change
-	// older is why a node cannot follow a topic's own times. Until it is upgraded, what makes a topic keep more than was asked is accepted.
-	older error
+// serverRetention returns the default of retention.ms.
+func (t *topicConfig) serverRetention() int64 {
+	if t.server.RetentionTime <= 0 {
+		return -1
+	}
+	return t.server.RetentionTime.Milliseconds()
 }
 
-// attributesOf returns the attributes that a change sets. For a topic that exists, an empty value removes one.
-func (c *call) attributesOf(ch *configChange) (attributes map[string]string, err error) {
-	attributes, was := map[string]string{}, policyOf(ch.current)
-	ch.policy, ch.older = was, c.server.catalog.CheckFormat(entry.FormatRetention)
-	if value, named := ch.values[cleanupPolicy]; named {
-		if ch.policy, err = parsePolicy(value); err != nil {
-			return nil, err
-		}
-		ch.policy.delete = ch.policy.delete && (ch.older == nil || !ch.policy.compact)
-	}
-	if ch.policy.compact != was.compact {
-		attributes[entry.AttributeCleanup] = map[bool]string{true: entry.Compaction}[ch.policy.compact]
-	}
-	for name, value := range ch.values {
-		stored, err := c.storedValue(ch, name, value)
-		if err != nil {
-			return nil, err
-		}
-		if attribute := attributeOf[name]; attribute != "" && name != cleanupPolicy {
-			attributes[attribute] = stored
-		}
-	}
-	c.completeRetention(ch, attributes)
-	if ch.creating {
-		maps.DeleteFunc(attributes, func(_, value string) bool { return value == "" })
-	}
-	if ch.older != nil && !ch.creating && ch.policy.compact != was.compact {
-		return nil, refuse(code.InvalidConfig, "%s cannot be changed yet: %v", cleanupPolicy, ch.older)
-	}
-	return attributes, nil
+// integer reads a value that is known to be valid.
+func integer(value string) int64 {
+	n, _ := strconv.ParseInt(value, 10, 64)
+	return n
 }
 
-// completeRetention adds the attributes that follow from the policy. A topic that begins to delete keeps the retention.ms that was reported.
-func (c *call) completeRetention(ch *configChange, attributes map[string]string) {
-	const age, size = retention.AttributeRetentionTime, retention.AttributeRetentionBytes
-	own, named := attributes[age]
-	if !named {
-		own = ch.current[age]
-	}
-	switch was := policyOf(ch.current); {
-	case !ch.policy.delete:
-		attributes[age], attributes[size] = "", ""
-	case own != "" || !named && was == ch.policy:
-	case !named && was.compact:
-		attributes[age] = entry.RetentionForever
-	case ch.policy.compact: // without the attribute it would not delete
-		attributes[age] = entry.RetentionForever
-		if server := c.server.catalog.Config().RetentionTime; server > 0 {
-			attributes[age] = server.String()
-		}
-	}
-}
-
-// storedValue checks a setting, and returns the value of its attribute. That is empty where the server's own behaviour is what was asked.
-func (c *call) storedValue(ch *configChange, name string, value *string) (string, error) {
-	if name == cleanupPolicy || slices.Contains(tuning, name) {
-		return "", nil
-	}
-	defaults := c.topicValues(nil, 1)
-	i := slices.IndexFunc(defaults, func(v configValue) bool { return v.name == name })
-	switch {
-	case i < 0:
-		return "", refuse(code.InvalidConfig, "MetaQ does not have the topic setting %.100s: leave it out", name)
-	case value == nil || *value == defaults[i].value && attributeOf[name] == "":
-		return "", nil
-	case name == timestampType:
-		return "", refuse(code.InvalidConfig, "%s is always CreateTime", name)
-	}
-	n, err := strconv.ParseInt(strings.TrimSpace(*value), 10, 64)
-	server, _ := strconv.ParseInt(defaults[i].value, 10, 64)
-	switch compaction := name == compactionLag || name == maxLag || name == deleteRetention; {
-	case err != nil || n < -1:
-		return "", refuse(code.InvalidConfig, "%s is %.50q: it is a number", name, *value)
-	case name == retentionMillis || name == retentionBytes:
-		return ch.retention(name, n, server, c.server.catalog.Config().Archive != nil)
-	case compaction && n != server && ch.older == nil:
-		return durationOf(max(n, 0)).String(), nil
-	case compaction && n != server && (n > server || name == maxLag):
-		return "", refuse(code.InvalidConfig, "%s is %d, and all topics still have %d: %v", name, n, server, ch.older)
-	case n > server:
-		return "", refuse(code.InvalidConfig, "%s is %d, and this server has %d for all topics", name, n, server)
-	case name == maxMessageBytes:
-		return strconv.FormatInt(n, 10), nil
-	}
-	return "", nil
-}
+func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
 // maxMillis is the longest duration, of 292 years.
 const maxMillis = math.MaxInt64 / int64(time.Millisecond)
 
 func durationOf(n int64) time.Duration { return time.Duration(min(n, maxMillis)) * time.Millisecond }
 
-// retention returns the attribute for a time or a size. server is the default; -1 means no limit.
-func (ch *configChange) retention(name string, n, server int64, archive bool) (string, error) {
-	switch {
-	case !ch.policy.delete, n == -1 && server == -1:
-		return "", nil
-	case name == retentionBytes:
-		return strconv.FormatInt(min(n, math.MaxInt64/int64(ch.partitions))*int64(ch.partitions), 10), nil
-	case n == -1 && strings.HasSuffix(ch.name, "-repartition"): // Kafka Streams deletes those records itself, and a forgotten one would fill the disk
-		return "", nil
-	case !archive && ch.older != nil && server != -1 && (n == -1 || n > server):
-		return "", refuse(code.InvalidConfig, "%s is %d, and no topic keeps its messages longer than the log (%d ms) yet: %v", name, n, server, ch.older)
-	case n == -1 || n >= maxMillis:
-		return entry.RetentionForever, nil
+func unchanged(_ *topicConfig, value string) string { return value }
+
+func storeDuration(_ *topicConfig, value string) string { return durationOf(integer(value)).String() }
+
+func loadDuration(_ *topicConfig, stored string) string {
+	d, _ := time.ParseDuration(stored) // it was checked when it was set
+	return decimal(d.Milliseconds())
+}
+
+func storeMaxLag(t *topicConfig, value string) string {
+	if integer(value) >= maxMillis {
+		return ""
 	}
-	return max(durationOf(n), retention.MinTime).String(), nil // Kafka's users empty a topic with a few milliseconds
+	return storeDuration(t, value)
+}
+
+func storeSize(_ *topicConfig, value string) string { return decimal(max(integer(value), 1)) }
+
+func storeTimestampType(_ *topicConfig, value string) string {
+	if value == logAppendTime {
+		return value
+	}
+	return ""
+}
+
+// storeRetentionTime takes an empty value for a topic without retention.ms.
+func storeRetentionTime(t *topicConfig, value string) string {
+	p, n := t.policy(), integer(value)
+	if value == "" {
+		n = t.serverRetention()
+	}
+	switch {
+	case p.compact && !p.delete:
+		return ""
+	case !p.delete:
+		return entry.RetentionForever
+	case !p.compact && (value == "" || n == -1 && t.serverRetention() == -1): // a compacted topic deletes only if it has the attribute
+		return ""
+	case n == -1 || n >= maxMillis:
+		return entry.RetentionForever
+	}
+	return max(durationOf(n), retention.MinTime).String() // Kafka's users empty a topic with a few milliseconds
+}
+
+func loadRetentionTime(t *topicConfig, stored string) string {
+	if stored == "" || stored == entry.RetentionForever {
+		return "-1"
+	}
+	return loadDuration(t, stored)
+}
+
+func storeRetentionBytes(t *topicConfig, value string) string {
+	n, partitions := integer(value), int64(t.partitions)
+	if n < 0 || !t.policy().delete {
+		return ""
+	}
+	return decimal(min(max(n, 1), math.MaxInt64/partitions) * partitions)
+}
+
+func loadRetentionBytes(t *topicConfig, stored string) string {
+	return decimal(integer(stored) / int64(t.partitions))
 }

@@ -15,20 +15,20 @@ func TestATopicReportsThePolicyAndTheTimesThatItWasGiven(t *testing.T) {
 	const server = "259200000"
 	for i, one := range []struct{ create, alter, want string }{
 		{"retention.ms 604800000", "", "cleanup.policy delete retention.ms 604800000"},
-		{"retention.ms 9223372036854775807 retention.bytes -1", "", "retention.ms -1 retention.bytes -1"},
+		{"retention.ms 9223372036854775807 retention.bytes -1", "", "retention.ms 9223372036854775807 retention.bytes -1"},
 		{"retention.ms -1 retention.bytes 1000", "", "retention.ms -1 retention.bytes 1000"},
-		{"cleanup.policy compact retention.ms 5000", "", "cleanup.policy compact retention.ms -1"},
+		{"cleanup.policy compact retention.ms 5000", "", "cleanup.policy compact retention.ms 5000"},
 		{"cleanup.policy compact,delete", "", "cleanup.policy compact,delete retention.ms " + server},
-		{"cleanup.policy delete,compact retention.ms -1", "", "cleanup.policy compact,delete retention.ms -1"},
+		{"cleanup.policy delete,compact retention.ms -1", "", "cleanup.policy delete,compact retention.ms -1"},
 		{"cleanup.policy compact", "", "min.compaction.lag.ms 900000 max.compaction.lag.ms 9223372036854775807 delete.retention.ms 86400000"},
 		{"cleanup.policy compact min.compaction.lag.ms 90000000 delete.retention.ms 100", "", "min.compaction.lag.ms 90000000 delete.retention.ms 100"},
 		{"cleanup.policy compact", "min.compaction.lag.ms 0 max.compaction.lag.ms 60000", "min.compaction.lag.ms 0 max.compaction.lag.ms 60000"},
-		{"retention.ms 5000", "cleanup.policy compact", "cleanup.policy compact retention.ms -1"},
+		{"retention.ms 5000", "cleanup.policy compact", "cleanup.policy compact retention.ms 5000"},
 		{"retention.ms 5000", "cleanup.policy compact,delete", "cleanup.policy compact,delete retention.ms 5000"},
 		{"", "cleanup.policy compact,delete", "cleanup.policy compact,delete retention.ms " + server},
-		{"cleanup.policy compact", "cleanup.policy delete", "cleanup.policy delete retention.ms -1"},
+		{"cleanup.policy compact", "cleanup.policy delete", "cleanup.policy delete retention.ms " + server},
 		{"cleanup.policy compact", "cleanup.policy delete retention.ms 5000", "cleanup.policy delete retention.ms 5000"},
-		{"cleanup.policy compact,delete retention.ms 5000", "cleanup.policy compact", "cleanup.policy compact retention.ms -1"},
+		{"cleanup.policy compact,delete retention.ms 5000", "cleanup.policy compact", "cleanup.policy compact retention.ms 5000"},
 		{"cleanup.policy compact,delete retention.ms 5000", "retention.ms 7000", "cleanup.policy compact,delete retention.ms 7000"},
 	} {
 		name := fmt.Sprint("t", i)

@@ -1,0 +1,71 @@
+package kafka
+
+import (
+	"strconv"
+
+	"github.com/metaqio/metaq/internal/base/kafkaconfig"
+	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/protocols/kafka/batch"
+	"github.com/metaqio/metaq/internal/protocols/kafka/code"
+	"github.com/metaqio/metaq/message"
+)
+
+// checkRecords applies the settings of a topic that limit the records of Kafka's producers. raw is the batch as it came.
+func (c *call) checkRecords(t *topic, raw []byte, decoded *batch.Decoded) error {
+	attributes := t.Any().Attributes
+	err := c.checkTimestamps(attributes, decoded.BornTimes)
+	if err == nil {
+		err = checkDecompressed(attributes, raw, decoded.Members)
+	}
+	if err != nil {
+		c.session.ReportRefusedSend(c.ctx, refusal.MessageIllegal, err.Error())
+	}
+	return err
+}
+
+// limitOf returns the value of an attribute, and whether the topic has that attribute.
+func limitOf(attributes map[string]string, name string) (limit int64, set bool) {
+	text, set := attributes[name]
+	if !set {
+		return 0, false
+	}
+	limit, err := strconv.ParseInt(text, 10, 64)
+	return limit, err == nil
+}
+
+func (c *call) checkTimestamps(attributes map[string]string, times []int64) error {
+	before, limitsPast := limitOf(attributes, kafkaconfig.AttributePrefix+kafkaconfig.TimestampBefore)
+	after, limitsFuture := limitOf(attributes, kafkaconfig.AttributePrefix+kafkaconfig.TimestampAfter)
+	if !limitsPast && !limitsFuture || attributes[attributeTimestampType] == logAppendTime {
+		return nil
+	}
+	const noTimestamp, text = -1, "record %d has the timestamp %d, and the server's time is %d: %s is %d"
+	now := c.server.catalog.Now()
+	for i, at := range times {
+		switch {
+		case at == noTimestamp:
+		case limitsPast && at < now-before:
+			return refuse(code.InvalidTimestamp, text, i, at, now, kafkaconfig.TimestampBefore, before)
+		case limitsFuture && at > now && at-now > after:
+			return refuse(code.InvalidTimestamp, text, i, at, now, kafkaconfig.TimestampAfter, after)
+		}
+	}
+	return nil
+}
+
+func checkDecompressed(attributes map[string]string, raw, members []byte) error {
+	const compressionAt, compressionMask = 22, 0x07 // the lower byte of the batch's attributes
+	limit, set := limitOf(attributes, kafkaconfig.AttributePrefix+kafkaconfig.MaxDecompressed)
+	if !set || raw[compressionAt]&compressionMask == 0 {
+		return nil
+	}
+	for reader := message.NewBatchReader(members); ; {
+		_, value, _, ok := reader.Next()
+		if !ok {
+			return nil
+		}
+		if int64(len(value)) > limit {
+			return refuse(code.InvalidRecord, "a value has %d bytes, the limit is %d (%s)", len(value), limit, kafkaconfig.MaxDecompressed)
+		}
+	}
+}
