@@ -39,8 +39,8 @@ var apis = map[kmsg.Key]api{
 	kmsg.Fetch:          served(4, 12, (*call).fetch),
 	kmsg.ListOffsets:    served(1, 6, (*call).listOffsets),
 
-	kmsg.Metadata:        served(0, 12, (*call).metadata),
-	kmsg.DescribeCluster: served(0, 0, (*call).describeCluster),
+	kmsg.Metadata:        served(0, 13, (*call).metadata),
+	kmsg.DescribeCluster: served(0, 2, (*call).describeCluster),
 
 	kmsg.FindCoordinator: served(0, 6, (*call).findCoordinator),
 	kmsg.JoinGroup:       served(0, 9, (*call).joinGroup),
@@ -61,7 +61,7 @@ var apis = map[kmsg.Key]api{
 
 	kmsg.CreateTopics:            served(0, 7, (*call).createTopics),
 	kmsg.CreatePartitions:        served(0, 3, (*call).createPartitions),
-	kmsg.DeleteTopics:            served(0, 5, (*call).deleteTopics),
+	kmsg.DeleteTopics:            served(0, 6, (*call).deleteTopics),
 	kmsg.DeleteRecords:           served(0, 2, (*call).deleteRecords),
 	kmsg.DescribeConfigs:         served(0, 4, (*call).describeConfigs),
 	kmsg.AlterConfigs:            served(0, 2, (*call).alterConfigs),
