@@ -117,6 +117,9 @@ func (c *call) store(t *topic, in *kmsg.ProduceRequestTopicPartition, until time
 	if err != nil {
 		return stored, c.refuseBatch(err)
 	}
+	if err := c.checkRecords(t, in.Records, decoded); err != nil {
+		return stored, err
+	}
 	stored, err = c.append(ctx, at.shard, &broker.AppendRequest{
 		QueueRef: at.QueueRef, Members: decoded.Members, BornTimes: decoded.BornTimes, Sequence: sequence, LargeProperties: decoded.LargeProperties,
 	}, until)
