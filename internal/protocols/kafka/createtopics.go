@@ -152,7 +152,7 @@ func (r creation) noteRefusal(name string, in *kmsg.CreateTopicsRequestTopic, er
 		if len(in.Configs) > 0 && !r.dryRun && len(r.refused) < admin.MaxRefusals {
 			r.refused[name] = shortText(err.Error())
 			r.server.log.Warn("the creation of a topic is refused, and no send will create it without its settings",
-				"topic", in.Topic, "for", admin.RefusalTime, "client", shortText(r.clientID), "error", r.refused[name])
+				"topic", in.Topic, "for", admin.RefusalTime.String(), "client", shortText(r.clientID), "error", r.refused[name])
 		}
 	}
 }
