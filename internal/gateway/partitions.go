@@ -29,7 +29,7 @@ var (
 	awaitOp      = leader.Op[awaitRequest, none]{Name: "await-messages", Repeatable: true}
 	findBornOp   = leader.Op[Seek, admin.Born]{Name: "find-born", Repeatable: true}
 	setOffsetsOp = leader.Op[*pulling.SetRequest, []*refusal.Error]{Name: "set-offsets", Repeatable: true}
-	offsetsOfOp  = leader.Op[string, []pulling.QueueOffset]{Name: "offsets-of", Repeatable: true}
+	offsetsOfOp  = leader.Op[string, []pulling.QueueOffset]{Name: "offsets-of", Repeatable: true, Large: true}
 	endResetsOp  = leader.Op[string, none]{Name: "end-resets"}
 )
 

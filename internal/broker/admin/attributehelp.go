@@ -43,6 +43,7 @@ func GroupAttributes() []AttributeHelp {
 		{Name: "broadcast.progress", Default: "client", Help: "Where the offsets of broadcast members are kept."},
 		{Name: "broadcast.retry", Default: "off", Help: "With member, a message that fails at a broadcast member is retried for that member."},
 		{Name: "fifo.topics", Help: "How gRPC consumers get topics of type FIFO. Without it they get them in parallel, and the group has a warning."},
+		{Name: "kafka.expires", Default: "false", Help: "Deletes an unused Kafka group. Any other change or protocol removes the attribute."},
 		{Name: "push.prefetch", Default: "32", Help: "Messages of a topic and shard that may wait at a gRPC push consumer, besides those that it has begun lately."},
 		{Name: "priority.factor", Default: "100", Help: "Percentage of pops that follow the priority of messages."},
 		{Name: "lite.sub.model", Default: "Shared", Help: "With Exclusive, a new subscription takes a lite topic from its holder."},

@@ -274,3 +274,17 @@ func (a *Admin) DeleteOffsets(ctx context.Context, group, topic string) error {
 		return a.f.Pulling.DeleteOffsets(ctx, group, topic, a.caller.Actor())
 	})
 }
+
+// DeleteQueueOffsets is DeleteOffsets for some queues; see [pulling.Service.DeleteQueueOffsets].
+func (a *Admin) DeleteQueueOffsets(ctx context.Context, group, topic string, queues []int32) error {
+	all, before := byQueue(a.f.Store.Committed(group, topic)), map[int32]message.QueueOffset{}
+	for _, id := range queues {
+		if at, ok := all[id]; ok {
+			before[id] = at
+		}
+	}
+	change := audit.Change{Action: "delete offsets", Kind: "group", Name: group, Before: offsetState{topic: before}}
+	return a.f.Audit.Do(ctx, a.caller, &change, func(ctx context.Context) error {
+		return a.f.Pulling.DeleteQueueOffsets(ctx, group, topic, queues, a.caller.Actor())
+	})
+}

@@ -36,6 +36,7 @@ func samples() []Command {
 		&CommitOffsets{Group: "G", Topic: "T", Fence: &Fence{Queue: 3, Version: 9, Until: 1 << 40, Members: []Member{{"c1", "G"}, {}}}},
 		&DropLog{}, &DropLog{Before: 1 << 50, Reason: "old"}, &TimerDone{}, &TimerDone{Parked: message.Position(1 << 50), Due: 1 << 41, Outcome: Recalled, Actor: "a"},
 		&PutSetting{}, &PutSetting{Name: "n", Value: strings.Repeat("long", 1000), Actor: "a"},
+		&CommitOffsets{Items: items, Stated: &StatedCommit{-2, 7, "m"}}, &ResetOffsets{Items: items, Stated: &StatedCommit{LeaderEpoch: NoEpoch}},
 		&EndTransaction{}, &EndTransaction{Half: 1 << 50, Decision: Commit, Answer: true, Actor: "p at 10.0.0.1:5"}, &EndTransaction{Half: 1, Decision: Resume},
 		&CheckTransaction{}, &CheckTransaction{Half: 1 << 50, Checks: 15, Next: 1 << 41, Others: 3, Sender: 1 << 62},
 		&Pop{}, &Pop{Group: "G", Topic: "T", Time: 1 << 41, Invisible: 60_000, Items: []Popped{

@@ -10,6 +10,9 @@ import (
 // AttributeLiteParent is the attribute of a group that names the topic whose lite topics it consumes.
 const AttributeLiteParent = "lite.bind.topic"
 
+// AttributeExpires is the attribute of a group that is deleted when Kafka's clients no longer use it. Its value is then "true".
+const AttributeExpires = "kafka.expires"
+
 // Group is the configuration of a consumer group (RocketMQ's SubscriptionGroupConfig).
 type Group struct {
 	Name string
@@ -35,6 +38,19 @@ type Group struct {
 // Forbids reports whether the group may not read a topic.
 func (g *Group) Forbids(topic []byte) bool {
 	return len(g.Forbidden) > 0 && slices.Contains(g.Forbidden, string(topic))
+}
+
+// Expires reports whether the group has [AttributeExpires].
+func (g *Group) Expires() bool { return g.Attributes[AttributeExpires] == "true" }
+
+// WithoutExpiry returns a group's attributes without [AttributeExpires]. It does not change its argument.
+func WithoutExpiry(attributes map[string]string) map[string]string {
+	rest := maps.Clone(attributes)
+	delete(rest, AttributeExpires)
+	if len(rest) == 0 {
+		return nil
+	}
+	return rest
 }
 
 // DefaultGroup returns the configuration of a group that is created automatically on first use.

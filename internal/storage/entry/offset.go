@@ -1,8 +1,6 @@
 package entry
 
 import (
-	"cmp"
-
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/metaqio/metaq/message"
@@ -21,6 +19,8 @@ type CommitOffsets struct {
 	Topic string
 	Items []QueueAt
 	Fence *Fence // replaces that of its queue; may be nil. Older releases pass over it.
+	// Stated replaces that of the queues whose offsets the command sets or repeats. nil removes it. It needs FormatStatedCommits.
+	Stated *StatedCommit `json:",omitempty"`
 }
 
 // Kind implements Command.
@@ -32,20 +32,22 @@ func (c *CommitOffsets) AppendBody(dst []byte) []byte {
 	if c.Fence != nil {
 		dst = protowire.AppendBytes(protowire.AppendTag(dst, 6, protowire.BytesType), c.Fence.Append(nil))
 	}
-	return dst
+	return appendStated(dst, c.Stated)
 }
 
 // ParseBody implements Command.
 func (c *CommitOffsets) ParseBody(b []byte) error {
 	*c = CommitOffsets{}
-	var inner error
-	err := fields(b, func(n protowire.Number, f field) {
+	return parse(b, func(n protowire.Number, f field) (err error) {
 		parseOffsets(n, f, &c.Group, &c.Topic, &c.Items)
-		if n == 6 {
-			c.Fence, inner = ParseFence(f.bytes)
+		switch n {
+		case 6:
+			c.Fence, err = ParseFence(f.bytes)
+		case statedField:
+			c.Stated, err = ParseStatedCommit(f.bytes)
 		}
+		return err
 	})
-	return cmp.Or(err, inner)
 }
 
 // ResetOffsets sets offsets to a given value, back or forth: the only way in
@@ -57,6 +59,7 @@ type ResetOffsets struct {
 	// Pending enforces the reset: the next pull of each queue is redirected to the new offset, and commits before that pull are ignored.
 	Pending bool
 	Actor   string
+	Stated  *StatedCommit `json:",omitempty"` // as in [CommitOffsets]
 }
 
 // Kind implements Command.
@@ -65,21 +68,24 @@ func (*ResetOffsets) Kind() Kind { return KindResetOffsets }
 // AppendBody implements Command.
 func (c *ResetOffsets) AppendBody(dst []byte) []byte {
 	dst = appendOffsets(dst, c.Group, c.Topic, c.Items)
-	dst = appendBool(dst, 5, c.Pending)
+	dst = appendStated(appendBool(dst, 5, c.Pending), c.Stated)
 	return appendString(dst, 15, c.Actor)
 }
 
 // ParseBody implements Command.
 func (c *ResetOffsets) ParseBody(b []byte) error {
 	*c = ResetOffsets{}
-	return fields(b, func(n protowire.Number, f field) {
+	return parse(b, func(n protowire.Number, f field) (err error) {
 		parseOffsets(n, f, &c.Group, &c.Topic, &c.Items)
 		switch n {
 		case 5:
 			c.Pending = f.bool()
+		case statedField:
+			c.Stated, err = ParseStatedCommit(f.bytes)
 		case 15:
 			c.Actor = f.str()
 		}
+		return err
 	})
 }
 
@@ -90,11 +96,12 @@ type RawOffsets struct {
 	Items        []QueueAt
 	Pending      bool   // of a reset
 	Fence        []byte // of a commit, for ParseFence; may be empty
+	Stated       []byte // for ParseStatedCommit; nil if there is none
 }
 
 // Parse reads the body of either command.
 func (o *RawOffsets) Parse(b []byte) error {
-	o.Group, o.Topic, o.Items, o.Pending, o.Fence = nil, nil, o.Items[:0], false, nil
+	o.Group, o.Topic, o.Items, o.Pending, o.Fence, o.Stated = nil, nil, o.Items[:0], false, nil, nil
 	return fields(b, func(n protowire.Number, f field) {
 		switch n {
 		case 1:
@@ -107,6 +114,8 @@ func (o *RawOffsets) Parse(b []byte) error {
 			o.Pending = f.bool()
 		case 6:
 			o.Fence = f.bytes
+		case statedField:
+			o.Stated = f.bytes
 		}
 	})
 }

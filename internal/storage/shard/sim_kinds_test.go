@@ -48,7 +48,11 @@ func (c *simCommands) of(n *node, kind entry.Kind) entry.Command {
 	case entry.KindDeleteGroup:
 		return &entry.DeleteGroup{Name: group, CleanOffsets: rng.IntN(2) == 0}
 	case entry.KindCommitOffsets:
-		return &entry.CommitOffsets{Group: group, Topic: topic, Items: items}
+		commit := &entry.CommitOffsets{Group: group, Topic: topic, Items: items}
+		if items[0].Offset%2 == 0 {
+			commit.Stated = &entry.StatedCommit{Offset: items[0].Offset, Metadata: group}
+		}
+		return commit
 	case entry.KindResetOffsets:
 		return &entry.ResetOffsets{Group: group, Topic: topic, Items: items, Pending: rng.IntN(2) == 0}
 	case entry.KindDropLog: // of the first segment, which stays: others may need it to catch up

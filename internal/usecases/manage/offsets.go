@@ -60,3 +60,19 @@ func (m *Service) DeleteOffsets(ctx context.Context, c *broker.Caller, group, to
 	_, missing, err := deleteOffsetsOp.All(ctx, m, c, offsetsOf{group, topic, member})
 	return RequireAll(missing, err)
 }
+
+type queuesOf struct {
+	Group, Topic string
+	Queues       []int32
+}
+
+var deleteQueueOffsetsOp = Define("delete-queue-offsets", func(ctx context.Context, s Shard, q queuesOf) (done struct{}, _ error) {
+	return done, s.admin().DeleteQueueOffsets(ctx, q.Group, q.Topic, q.Queues)
+})
+
+// DeleteQueueOffsets deletes the offsets of a group in some queues of a shard. No member may subscribe the topic.
+func (m *Service) DeleteQueueOffsets(ctx context.Context, c *broker.Caller, group, topic, shard string, queues []int32) error {
+	in := queuesOf{group, topic, queues}
+	_, err := deleteQueueOffsetsOp.Admitted(ctx, m, c, admission.ChangeOffsets, admission.Consumption(group, topic), shard, in)
+	return err
+}

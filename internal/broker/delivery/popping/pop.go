@@ -125,6 +125,9 @@ func (p *Pass) checkPop(r *Request) (q attempt, err error) {
 		}
 		return q, refusal.Missing(refusal.GroupNotFound, "subscription group [%s] does not exist, apply first please!", r.Group)
 	}
+	if p.store.MustEndExpiry(q.group) {
+		return q, store.ErrNewGroup
+	}
 	if r.Exclusive && r.Subscriber == "" && (q.group.Orderly || clients.OrdersTopic(&q.group.Group, &q.dest.Config.Topic)) {
 		r.ByMessageGroup, q.headsOnly = true, r.Renew && !q.group.Orderly // a node that has just started may not know the group yet
 	}

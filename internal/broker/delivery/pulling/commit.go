@@ -51,6 +51,9 @@ func (p *Pass) Commit(r *CommitRequest) (Committed, error) {
 		}
 		return CommitKnown, refusal.Missing(refusal.GroupNotFound, "Group %s not exist!", r.Group)
 	}
+	if p.store.MustEndExpiry(g) {
+		return CommitKnown, store.ErrCold
+	}
 	d := p.tx.Find(r.Topic)
 	if d == nil {
 		return CommitKnown, refusal.Missing(refusal.TopicNotFound, "Topic %s not exist!", r.Topic)

@@ -7,6 +7,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/state/store"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
 	"github.com/metaqio/metaq/internal/storage/entry"
+	"github.com/metaqio/metaq/internal/storage/view/offset"
 )
 
 // DeleteOffsets deletes a group's offsets in a topic, with those of its subgroups and broadcast members. If name is a subgroup or a member,
@@ -33,4 +34,17 @@ func (s *Service) DeleteOffsets(ctx context.Context, name, topic, actor string) 
 	}
 	defer s.readings.forget(name, topic)
 	return s.store.Do(ctx, commands...)
+}
+
+// DeleteQueueOffsets deletes a group's offsets in some queues of a topic. Its caller has made sure that no member subscribes the topic.
+func (s *Service) DeleteQueueOffsets(ctx context.Context, group, topic string, queues []int32, actor string) error {
+	defer s.readings.forget(group, topic)
+	p := s.begin()
+	for _, id := range queues {
+		if _, ok := p.tx.Offsets(group, topic).Stated(id); ok {
+			p.replaceOffset(groupQueue{group, topic, id}, offset.None, actor, nil)
+		}
+	}
+	p.tx.Durable = true
+	return p.tx.Commit(ctx)
 }

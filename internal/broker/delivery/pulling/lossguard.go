@@ -28,6 +28,7 @@ import (
 type lossGuard struct {
 	ends    map[*queue.Queue]message.QueueOffset // the queues' ends at the start, unless 0; never changes; nil on a replicated shard
 	earlier map[*queue.Queue]message.QueueOffset // the ends at an earlier start; nil if that lost nothing, or long ago
+	lapsed  atomic.Bool                          // comeBackTime has passed on a single server, whose guard stays
 
 	mu      sync.RWMutex // guards the following maps, but not their values
 	readers map[readerID]*reader
@@ -135,6 +136,7 @@ func (s *Service) expireLossGuard(ctx context.Context) error {
 			return nil
 		case <-time.After(comeBackTime):
 		}
+		s.guard.Load().lapsed.Store(true)
 		if shard.RemoveEnds(s.folder) == nil {
 			break
 		}
@@ -178,6 +180,9 @@ func (s *Service) RecordCleanStop() {
 		s.store.Log.Warn("it cannot be noted that the broker has stopped in order; the next start takes it for a crash, which does no harm", "error", err)
 	}
 }
+
+// recent reports whether consumers that know offsets of lost messages are still expected.
+func (k *lossGuard) recent() bool { return k != nil && !k.lapsed.Load() }
 
 // end returns the offset up to which a queue is unaffected by the loss, for a group whose committed offset is at.
 func (k *lossGuard) end(q *queue.Queue, at message.QueueOffset) message.QueueOffset {

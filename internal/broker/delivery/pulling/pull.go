@@ -94,6 +94,8 @@ func (p *Pass) resolve(q *pull, r *Request) error {
 			return store.ErrNewGroup
 		}
 		q.group = &group.Group{Group: entry.DefaultGroup(string(r.Group))} // a later pull makes it
+	} else if p.store.MustEndExpiry(q.group) {
+		return store.ErrNewGroup
 	}
 	if !q.group.ConsumeEnable {
 		return refusal.New(refusal.NoPermission, "subscription group no permission, %s", r.Group)

@@ -23,10 +23,13 @@ func OrdersTopic(g *entry.Group, t *entry.Topic) bool {
 
 // NewGroupAttributes returns the attributes of a group that the first use by a caller creates.
 func NewGroupAttributes(c *Caller) map[string]string {
-	if !c.Traits().FollowsFIFOTopics {
-		return nil
+	switch traits := c.Traits(); {
+	case traits.FollowsFIFOTopics:
+		return map[string]string{AttributeFIFOTopics: Ordered}
+	case traits.Coordinated:
+		return map[string]string{entry.AttributeExpires: "true"}
 	}
-	return map[string]string{AttributeFIFOTopics: Ordered}
+	return nil
 }
 
 // unorderedTopics lists the FIFO topics that a gRPC member gets in parallel, unless its group asks for that. REQUIRES: the state lock.

@@ -34,12 +34,12 @@ func RetryTopic(g *entry.Group) (t entry.Topic, has bool) {
 const groupsAtOnce = 500
 
 // EnsureGroups creates the missing groups that may be created, and their retry topics. The error says why a group may not be created, or
-// why nothing could be written.
+// why nothing could be written. Groups that exist no longer expire, because another protocol than Kafka's uses them.
 func (reg *Registry) EnsureGroups(ctx context.Context, names []string) error {
 	return reg.EnsureGroupsWith(ctx, names, nil)
 }
 
-// EnsureGroupsWith is EnsureGroups that gives new groups attributes.
+// EnsureGroupsWith is EnsureGroups that gives new groups attributes. With [entry.AttributeExpires] among them, it ends no expiry.
 func (reg *Registry) EnsureGroupsWith(ctx context.Context, names []string, attributes map[string]string) error {
 	return reg.ensureGroups(ctx, names, attributes, !reg.avoided())
 }
@@ -48,7 +48,13 @@ func (reg *Registry) EnsureGroupsWith(ctx context.Context, names []string, attri
 func (reg *Registry) ensureGroups(ctx context.Context, names []string, attributes map[string]string, here bool) error {
 	var refused error
 	for some := range slices.Chunk(names, groupsAtOnce) {
-		if reg.haveGroups(some, here) { // as a rule
+		complete, expiring := reg.haveGroups(some, here)
+		if expiring && attributes[entry.AttributeExpires] == "" {
+			if err := reg.endExpiry(ctx, some); err != nil {
+				return err
+			}
+		}
+		if complete { // as a rule
 			continue
 		}
 		why, err := reg.makeGroups(ctx, some, attributes, here)
@@ -72,6 +78,9 @@ func moreSevere(a, b error) error {
 func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes map[string]string, here bool) (refused, err error) {
 	reg.Changing.Lock()
 	defer reg.Changing.Unlock()
+	if attributes[entry.AttributeExpires] != "" && reg.store.CheckFormat(entry.FormatStatedCommits) != nil { // an older node ends no expiry
+		attributes = entry.WithoutExpiry(attributes)
+	}
 	var commands []entry.Command
 	made := 0
 	for _, name := range names {
@@ -101,19 +110,37 @@ func (reg *Registry) makeGroups(ctx context.Context, names []string, attributes 
 	return refused, reg.create(ctx, commands...)
 }
 
-// haveGroups reports whether groups are there, with their retry topics.
-func (reg *Registry) haveGroups(names []string, here bool) bool {
+// haveGroups reports whether groups are there, with their retry topics, and whether any of them expires.
+func (reg *Registry) haveGroups(names []string, here bool) (complete, expiring bool) {
 	find := reg.store.TopicOf
 	if !here {
 		find = reg.store.Topics.Get
 	}
 	reg.store.Shard.RLock()
 	defer reg.store.Shard.RUnlock()
+	complete = true
 	for _, name := range names {
 		g := reg.store.GroupOf([]byte(name))
-		if g == nil || !message.IsLight(name) && find([]byte(message.RetryTopic(name))) == nil {
-			return false
+		complete = complete && g != nil && (message.IsLight(name) || find([]byte(message.RetryTopic(name))) != nil)
+		expiring = expiring || g != nil && reg.store.MustEndExpiry(g)
+	}
+	return complete, expiring
+}
+
+// endExpiry removes [entry.AttributeExpires] from groups.
+func (reg *Registry) endExpiry(ctx context.Context, names []string) error {
+	reg.Changing.Lock()
+	defer reg.Changing.Unlock()
+	var commands []entry.Command
+	missing := Missing{Shard: reg.store.Config().Name}
+	for _, name := range names {
+		if g, ok := reg.store.Group(name); ok && g.Expires() {
+			g.Attributes = entry.WithoutExpiry(g.Attributes)
+			commands, missing.Groups = append(commands, &entry.PutGroup{Group: g}), append(missing.Groups, name)
 		}
 	}
-	return true
+	if commands != nil && reg.Sharing.Request != nil {
+		return reg.request(ctx, missing)
+	}
+	return reg.store.Do(ctx, commands...)
 }

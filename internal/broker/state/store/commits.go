@@ -13,6 +13,7 @@ type pendingCommit struct {
 	group, topic string
 	at           entry.QueueAt
 	known        *offset.Table // what is known of the group's offsets in the topic
+	stated       *entry.StatedCommit
 }
 
 // Offsets finds the offsets that are kept under a name; a request needs the same ones several times.
@@ -31,16 +32,28 @@ func (tx *Tx) Forward(name, topic string, queue int32, off message.QueueOffset) 
 			return
 		}
 	}
+	tx.ForwardStated(name, topic, entry.QueueAt{Queue: queue, Offset: off}, nil)
+}
+
+// ForwardStated is Forward with the commit as its client has stated it, which may be nil. It does not merge the commits of a queue.
+func (tx *Tx) ForwardStated(name, topic string, at entry.QueueAt, stated *entry.StatedCommit) {
 	known := tx.Offsets(name, topic)
-	tx.Prompt = tx.Prompt || known.At(queue) == offset.None
-	tx.commits = append(tx.commits, pendingCommit{name, topic, entry.QueueAt{Queue: queue, Offset: off}, known})
+	tx.Prompt = tx.Prompt || known.At(at.Queue) == offset.None
+	tx.commits = append(tx.commits, pendingCommit{name, topic, at, known, stated})
 }
 
 // Rewind resets an offset, replacing any commit for the queue in this Tx. A lookup right afterwards returns the new offset.
 func (tx *Tx) Rewind(name, topic string, at entry.QueueAt, pending bool, actor string) {
+	tx.RewindStated(name, topic, at, pending, actor, nil)
+}
+
+// RewindStated is Rewind with the commit as its client has stated it, which may be nil.
+func (tx *Tx) RewindStated(name, topic string, at entry.QueueAt, pending bool, actor string, stated *entry.StatedCommit) {
 	tx.commits = slices.DeleteFunc(tx.commits, func(c pendingCommit) bool { return c.group == name && c.topic == topic && c.at.Queue == at.Queue })
 	tx.Offsets(name, topic).AnnounceReset(at.Queue, at.Offset)
-	tx.Batch.Command(&entry.ResetOffsets{Group: name, Topic: topic, Items: []entry.QueueAt{at}, Pending: pending, Actor: actor})
+	tx.Batch.Command(&entry.ResetOffsets{
+		Group: name, Topic: topic, Items: []entry.QueueAt{at}, Pending: pending, Actor: actor, Stated: stated,
+	})
 }
 
 // Committing lists the group and member names for which the Tx has pending commits.
@@ -63,7 +76,7 @@ func (tx *Tx) flushCommits() {
 			c.known.Announce(c.at.Queue, c.at.Offset)
 		}
 		tx.items[0] = c.at
-		tx.commitCommand = entry.CommitOffsets{Group: c.group, Topic: c.topic, Items: tx.items[:]}
+		tx.commitCommand = entry.CommitOffsets{Group: c.group, Topic: c.topic, Items: tx.items[:], Stated: c.stated}
 		tx.Batch.Command(&tx.commitCommand)
 	}
 	clear(tx.commits)

@@ -54,6 +54,10 @@ func (s *Store) GroupOf(name []byte) *group.Group {
 	return &group.Group{Group: g}
 }
 
+// MustEndExpiry reports whether a request of another protocol than Kafka's has to treat a group as new, so that the registry ends its
+// expiry. REQUIRES: the state lock, shared.
+func (s *Store) MustEndExpiry(g *group.Group) bool { return g.Expires() && !s.Shard.ReadOnly() }
+
 // Topic finds the configuration of a topic that this shard has.
 func (s *Store) Topic(name string) (entry.Topic, bool) {
 	s.Shard.RLock()

@@ -6,6 +6,9 @@
 // fence, which lists the members that may continue from their own read positions instead of the group's offset. The view stores the newest
 // fence without interpreting it.
 //
+// Either command may have a commit as one of Kafka's clients has stated it, with its metadata. The view keeps that commit until the queue's
+// offset is set again.
+//
 // A commit that no client waits for may be written to the log a little later. Such a commit is announced ([Table.Announce]), so that
 // readers get the new offset meanwhile. Announcements do not affect how log entries are applied.
 //

@@ -3,7 +3,6 @@ package offset
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/metaqio/metaq/internal/storage/entry"
@@ -14,17 +13,6 @@ import (
 //
 //	'c' group 00 topic 00 queue u32  → the fence, encoded as in its command
 const fencePrefix = 'c'
-
-type fenceKey struct {
-	key
-	queue int32
-}
-
-func (k fenceKey) bytes() []byte {
-	b := k.key.bytes()
-	b[0] = fencePrefix
-	return binary.BigEndian.AppendUint32(append(b, 0), uint32(k.queue))
-}
 
 // Fence is the newest fence of a queue; nil when it has none. It must not be changed.
 func (t *Table) Fence(queue int32) *entry.Fence {
@@ -49,7 +37,7 @@ func (v *View) foldFence(t *Table, o *entry.RawOffsets) error {
 	}
 	if old := t.Fence(f.Queue); f.Queue >= 0 && f.Queue < maxQueues && (old == nil || old.Version <= f.Version) {
 		t.putFence(f)
-		v.fenced[fenceKey{key{string(o.Group), string(o.Topic)}, f.Queue}] = struct{}{}
+		v.fenced[queueKey{key{string(o.Group), string(o.Topic)}, f.Queue}] = struct{}{}
 	}
 	return nil
 }
@@ -68,7 +56,7 @@ func (v *View) loadFences(s *kv.Store) error {
 		if t := v.Of(group, topic); t != nil {
 			t.putFence(f)
 		} else { // an older release has deleted the offsets
-			v.fenced[fenceKey{key{string(group), string(topic)}, f.Queue}] = struct{}{}
+			v.fenced[queueKey{key{string(group), string(topic)}, f.Queue}] = struct{}{}
 		}
 		return true
 	})
@@ -77,7 +65,7 @@ func (v *View) loadFences(s *kv.Store) error {
 
 // checkpointFences returns what writes the fences that have changed.
 func (v *View) checkpointFences() (write func(*kv.Batch)) {
-	changes := make(map[fenceKey]*entry.Fence, len(v.fenced))
+	changes := make(map[queueKey]*entry.Fence, len(v.fenced))
 	for k := range v.fenced {
 		changes[k] = v.Named(k.group, k.topic).Fence(k.queue)
 	}
@@ -85,9 +73,9 @@ func (v *View) checkpointFences() (write func(*kv.Batch)) {
 	return func(b *kv.Batch) {
 		for k, f := range changes {
 			if f == nil {
-				b.Delete(k.bytes())
+				b.Delete(k.bytes(fencePrefix))
 			} else {
-				b.Set(k.bytes(), f.Append(nil))
+				b.Set(k.bytes(fencePrefix), f.Append(nil))
 			}
 		}
 	}

@@ -3,7 +3,9 @@ package offset
 import "github.com/metaqio/metaq/internal/storage/shard"
 
 // Lasting implements shard.Restorer.
-func (*View) Lasting() []string { return []string{string([]byte{fencePrefix}), string([]byte{prefix})} }
+func (*View) Lasting() []string {
+	return []string{string([]byte{statedPrefix}), string([]byte{fencePrefix}), string([]byte{prefix})}
+}
 
 // Reset implements shard.Restorer.
 func (v *View) Reset() { *v = *New() }

@@ -23,6 +23,17 @@ func (k key) bytes() []byte {
 	return append(append(b, 0), k.topic...)
 }
 
+type queueKey struct {
+	key
+	queue int32
+}
+
+func (k queueKey) bytes(first byte) []byte {
+	b := k.key.bytes()
+	b[0] = first
+	return binary.BigEndian.AppendUint32(append(b, 0), uint32(k.queue))
+}
+
 // Load implements shard.View.
 func (v *View) Load(s *kv.Store) error {
 	var bad error
@@ -45,7 +56,7 @@ func (v *View) Load(s *kv.Store) error {
 	if err := cmp.Or(bad, err); err != nil {
 		return err
 	}
-	return v.loadFences(s)
+	return cmp.Or(v.loadFences(s), v.loadStated(s))
 }
 
 // Checkpoint implements shard.View.
@@ -72,9 +83,10 @@ func (v *View) Checkpoint() (write func(*kv.Batch), done func()) {
 	clear(v.dirty)
 	gone := v.gone
 	v.gone = map[key]struct{}{}
-	writeFences := v.checkpointFences()
+	writeFences, writeStated := v.checkpointFences(), v.checkpointStated()
 	return func(b *kv.Batch) {
 		writeFences(b)
+		writeStated(b)
 		for k := range gone {
 			b.Delete(k.bytes())
 		}

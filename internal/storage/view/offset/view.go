@@ -16,12 +16,14 @@ const None message.QueueOffset = -1
 
 // Table contains the offsets of one group in one topic, indexed by queue.
 type Table struct {
-	offsets []message.QueueOffset  // None where nothing was committed
-	pending []bool                 // a reset binds
-	coming  []int64                // atomic: 1 more than the offset of a commit that was announced, 0: none; negative if a reset was
-	ending  []uint32               // atomic: not 0 if the end of the pending reset was announced
-	reset   uint64                 // see Reset
-	fences  map[int32]*entry.Fence // by queue; nil while there are none
+	key     key
+	offsets []message.QueueOffset         // None where nothing was committed
+	pending []bool                        // a reset binds
+	coming  []int64                       // atomic: 1 more than the offset of a commit that was announced, 0: none; negative if a reset was
+	ending  []uint32                      // atomic: not 0 if the end of the pending reset was announced
+	reset   uint64                        // see Reset
+	fences  map[int32]*entry.Fence        // by queue; nil while there are none
+	stated  map[int32]*entry.StatedCommit // likewise
 	dirty   bool
 }
 
@@ -109,14 +111,20 @@ type View struct {
 	tables int                          // so many
 	dirty  map[key]struct{}
 	gone   map[key]struct{}
-	fenced map[fenceKey]struct{} // changed or gone since the last checkpoint
+	fenced map[queueKey]struct{} // changed or gone since the last checkpoint
 	resets uint64                // that bind, folded so far
 	parsed entry.RawOffsets      // of the command that is being folded
+
+	restated      map[queueKey]struct{} // as fenced, for the stated commits
+	metadataBytes int
 }
 
 // New returns an empty view.
 func New() *View {
-	return &View{groups: map[string]map[string]*Table{}, dirty: map[key]struct{}{}, gone: map[key]struct{}{}, fenced: map[fenceKey]struct{}{}}
+	return &View{
+		groups: map[string]map[string]*Table{}, dirty: map[key]struct{}{}, gone: map[key]struct{}{},
+		fenced: map[queueKey]struct{}{}, restated: map[queueKey]struct{}{},
+	}
 }
 
 // Of finds the offsets of a group in a topic; nil when there are none. Names may alias anything.
@@ -145,6 +153,9 @@ func (v *View) GroupsOf(topic string) (out []string) {
 // Groups lists all groups that have offsets.
 func (v *View) Groups() []string { return slices.Sorted(maps.Keys(v.groups)) }
 
+// Has reports whether a group has offsets in any topic.
+func (v *View) Has(group string) bool { return len(v.groups[group]) > 0 }
+
 // Names is Groups in no particular order, without a copy.
 func (v *View) Names() iter.Seq[string] { return maps.Keys(v.groups) }
 
@@ -157,31 +168,7 @@ func (v *View) Commands() []entry.Kind {
 func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 	switch c.Kind {
 	case entry.KindCommitOffsets, entry.KindResetOffsets:
-		o := &v.parsed
-		if err := o.Parse(c.Body); err != nil {
-			return err
-		}
-		t := v.changing(o.Group, o.Topic)
-		if o.Pending {
-			v.resets++
-			t.reset = v.resets
-		}
-		for _, it := range o.Items {
-			switch {
-			case !t.reach(it.Queue):
-			case c.Kind == entry.KindResetOffsets && !o.Pending && t.pending[it.Queue] && t.offsets[it.Queue] != it.Offset:
-				// A pull was told of a reset, or a client took its offset back, before it knew of this newer one.
-			case c.Kind == entry.KindResetOffsets:
-				t.offsets[it.Queue], t.pending[it.Queue], t.coming[it.Queue], t.ending[it.Queue] = it.Offset, o.Pending, 0, 0
-			case !t.pending[it.Queue]:
-				t.offsets[it.Queue] = max(t.offsets[it.Queue], it.Offset)
-			case t.coming[it.Queue] == int64(it.Offset)+1: // the commit does not count, so pops must not begin there
-				t.coming[it.Queue] = 0
-			}
-		}
-		if len(o.Fence) > 0 {
-			return v.foldFence(t, o)
-		}
+		return v.foldOffsets(c)
 	case entry.KindDeleteOffsets:
 		var d entry.DeleteOffsets
 		if err := d.ParseBody(c.Body); err != nil {
@@ -210,6 +197,46 @@ func (v *View) FoldCommand(_ shard.At, c entry.Raw) error {
 	return nil
 }
 
+// foldOffsets folds a CommitOffsets or a ResetOffsets.
+func (v *View) foldOffsets(c entry.Raw) (err error) {
+	o := &v.parsed
+	if err := o.Parse(c.Body); err != nil {
+		return err
+	}
+	var stated *entry.StatedCommit
+	if o.Stated != nil {
+		if stated, err = entry.ParseStatedCommit(o.Stated); err != nil {
+			return err
+		}
+	}
+	t := v.changing(o.Group, o.Topic)
+	if o.Pending {
+		v.resets++
+		t.reset = v.resets
+	}
+	for _, it := range o.Items {
+		switch {
+		case !t.reach(it.Queue):
+		case c.Kind == entry.KindResetOffsets && !o.Pending && t.pending[it.Queue] && t.offsets[it.Queue] != it.Offset:
+			// A pull was told of a reset, or a client took its offset back, before it knew of this newer one.
+		case c.Kind == entry.KindResetOffsets:
+			t.offsets[it.Queue], t.pending[it.Queue], t.coming[it.Queue], t.ending[it.Queue] = it.Offset, o.Pending, 0, 0
+			v.setStated(t, it.Queue, stated)
+		case !t.pending[it.Queue]:
+			if it.Offset >= t.offsets[it.Queue] {
+				t.offsets[it.Queue] = it.Offset
+				v.setStated(t, it.Queue, stated)
+			}
+		case t.coming[it.Queue] == int64(it.Offset)+1: // the commit does not count, so pops must not begin there
+			t.coming[it.Queue] = 0
+		}
+	}
+	if len(o.Fence) > 0 {
+		return v.foldFence(t, o)
+	}
+	return nil
+}
+
 // Advance moves a group's offset in a queue from from (None: no offset) to to, and reports whether the offset was from. A pop that begins
 // at the offset of a reset ends that reset. Only folding calls it.
 func (v *View) Advance(group, topic []byte, queue int32, from, to message.QueueOffset) bool {
@@ -221,6 +248,7 @@ func (v *View) Advance(group, topic []byte, queue int32, from, to message.QueueO
 		t = v.changing(group, topic)
 		t.reach(queue)
 		t.offsets[queue], t.pending[queue] = to, false
+		v.setStated(t, queue, nil)
 	}
 	return true
 }
@@ -255,7 +283,7 @@ func (v *View) table(group, topic string) *Table {
 	}
 	t := topics[topic]
 	if t == nil {
-		t = &Table{}
+		t = &Table{key: key{group, topic}}
 		topics[topic] = t
 		v.tables++
 	}
@@ -272,7 +300,10 @@ func (v *View) remove(k key) {
 		return
 	}
 	for queue := range topics[k.topic].fences {
-		v.fenced[fenceKey{k, queue}] = struct{}{}
+		v.fenced[queueKey{k, queue}] = struct{}{}
+	}
+	for queue := range topics[k.topic].stated {
+		v.setStated(topics[k.topic], queue, nil)
 	}
 	delete(topics, k.topic)
 	v.tables--
