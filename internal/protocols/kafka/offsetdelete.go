@@ -1,10 +1,14 @@
 package kafka
 
 import (
+	"cmp"
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/metaqio/metaq/internal/broker/admission"
-	"github.com/metaqio/metaq/internal/broker/support/refusal"
+	"github.com/metaqio/metaq/internal/leader"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/protocols/kafka/coordinator"
 )
@@ -28,37 +32,39 @@ func (c *call) offsetDelete(in *kmsg.OffsetDeleteRequest, out *kmsg.OffsetDelete
 		return
 	}
 	for _, t := range in.Topics {
-		answer, result := extend(&out.Topics), c.fail(ofOffset, c.deleteOffsets(name, &t, all))
+		answer, found := extend(&out.Topics), c.findTopic(t.Topic, admission.ReadProgress)
 		answer.Topic = t.Topic
+		result := c.fail(ofOffset, c.deleteOffsets(name, found, t.Partitions, all))
 		for _, p := range t.Partitions {
-			answer.Partitions = append(answer.Partitions, kmsg.OffsetDeleteResponseTopicPartition{Partition: p.Partition, ErrorCode: result})
+			part := extend(&answer.Partitions)
+			part.Partition, part.ErrorCode = p.Partition, result
+			if _, ok := found.table.Queue(p.Partition); !ok && found.err == nil {
+				part.ErrorCode = c.fail(ofOffset, code.UnknownTopicOrPartition)
+			}
 		}
 	}
 }
 
-// deleteOffsets deletes a group's offsets in a whole topic, so the request must name every partition that has an offset.
-func (c *call) deleteOffsets(group string, in *kmsg.OffsetDeleteRequestTopic, all committed) error {
-	t := c.findTopic(in.Topic, admission.ReadProgress)
+// deleteOffsets deletes a group's offsets in partitions of a topic, and removes them from all.
+func (c *call) deleteOffsets(group string, t *topic, named []kmsg.OffsetDeleteRequestTopicPartition, all committed) error {
 	if t.err != nil {
 		return t.err
 	}
 	if c.server.catalog.Subscribes(group, t.Name) {
 		return code.GroupSubscribedToTopic
 	}
-	rest := all[t.Name]
-	had := len(rest)
-	for _, p := range in.Partitions {
-		q, ok := t.table.Queue(p.Partition)
-		if !ok {
-			return code.UnknownTopicOrPartition
+	rest, queues := all[t.Name], map[string][]int32{}
+	for _, p := range named {
+		if q, ok := t.table.Queue(p.Partition); ok && rest[q] != nil {
+			queues[q.Shard] = append(queues[q.Shard], q.ID)
+			delete(rest, q)
 		}
-		delete(rest, q)
 	}
-	switch len(rest) {
-	case had:
-		return nil
-	case 0:
+	if len(queues) > 0 && len(rest) == 0 { // the group no longer consumes the topic, so it has no lag there
 		return c.server.opts.Manage.DeleteOffsets(c.ctx, c.caller, group, t.Name, "")
 	}
-	return refusal.New(refusal.InvalidParameter, "the offsets of a group are deleted for all partitions of topic %s together", in.Topic)
+	_, errs := leader.Each(slices.Collect(maps.Keys(queues)), func(shard string) (done struct{}, _ error) {
+		return done, c.server.opts.Manage.DeleteQueueOffsets(c.ctx, c.caller, group, t.Name, shard, queues[shard])
+	})
+	return cmp.Or(errs...)
 }
