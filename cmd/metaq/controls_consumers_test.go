@@ -310,7 +310,7 @@ func (k *kafkaConsumer) read(ctx context.Context, assigned bool, heartbeat func(
 
 func (k *kafkaConsumer) committed() (int64, error) {
 	answer, err := kafkatest.Do[*kmsg.OffsetFetchResponse](k.coordinator, &kmsg.OffsetFetchRequest{
-		Group: k.name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: k.name, Partitions: []int32{0}}},
+		Version: 7, Group: k.name, Topics: []kmsg.OffsetFetchRequestTopic{{Topic: k.name, Partitions: []int32{0}}},
 	})
 	if err != nil || answer.ErrorCode != 0 {
 		return 0, cmp.Or(err, errors.New("the offset is not given"))

@@ -86,6 +86,8 @@ type Settings struct {
 	RetainedMaxUse int   // percent
 	ExpireOnTime   Switch
 
+	KafkaOffsetsRetention time.Duration // 0 = for ever, or AutoDuration
+
 	// Topics, groups, messages.
 	AutoCreateTopics   bool
 	AutoCreateGroups   bool
@@ -205,7 +207,7 @@ const (
 	SwitchOff  Switch = "off"
 )
 
-// AutoDuration is the value auto of compress-after and rebuild-after.
+// AutoDuration is the value auto of compress-after, rebuild-after and kafka-offsets-retention.
 const AutoDuration time.Duration = -1
 
 // Archive is the name of the setting.

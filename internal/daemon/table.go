@@ -145,6 +145,12 @@ var Table = slices.Concat([]Setting{
 			"`auto` is on if the server or cluster was founded by a release that reads data format 19.",
 		binding: choice(func(s *Settings) *Switch { return &s.ExpireOnTime }, SwitchAuto, SwitchOn, SwitchOff),
 	}, {
+		Name: "kafka-offsets-retention", Group: "Retention", Default: "auto", Unit: "`auto`, `off` or a duration", Reloadable: true,
+		Help: "Time without members and commits after which a group that only Kafka's clients have used [expires](kafka.md#expiry-of-groups) " +
+			"with its offsets. `auto` is seven days if the server or cluster was founded by a release that reads data format 19, " +
+			"and otherwise `off`.",
+		binding: optionalDuration(func(s *Settings) *time.Duration { return &s.KafkaOffsetsRetention }),
+	}, {
 		Name: "retention-bytes", Group: "Retention", Default: "0", Unit: "bytes, 0 = no limit", Reloadable: true,
 		Help:    "Size of a shard's log on the disk above which the oldest segments are deleted.",
 		binding: size(func(s *Settings) *int64 { return &s.RetentionBytes }, 0, 1<<60),

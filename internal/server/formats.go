@@ -60,13 +60,26 @@ func (n *Server) compressAfter(setting time.Duration) time.Duration {
 
 // expiresOnTime keeps an upgrade from deleting messages that a quiet server has served so far.
 func (n *Server) expiresOnTime(setting daemon.Switch) bool {
-	switch {
-	case setting != daemon.SwitchAuto:
-		return setting == daemon.SwitchOn
-	case n.cluster != nil:
-		return n.cluster.FirstFormat() >= entry.FormatRetention
+	return setting == daemon.SwitchOn || setting == daemon.SwitchAuto && n.foundedWith(entry.FormatRetention)
+}
+
+// kafkaOffsetsRetention keeps an upgrade from deleting offsets. 0 is for ever.
+func (n *Server) kafkaOffsetsRetention() time.Duration {
+	switch setting := n.settings().KafkaOffsetsRetention; {
+	case setting != daemon.AutoDuration:
+		return setting
+	case n.foundedWith(entry.FormatStatedCommits):
+		return 7 * 24 * time.Hour // the default of Kafka's offsets.retention.minutes
 	}
-	return n.data == nil || n.data.Node.First >= entry.FormatRetention
+	return 0
+}
+
+// foundedWith reports whether the server or cluster was founded by a release that reads a data format.
+func (n *Server) foundedWith(format int) bool {
+	if n.cluster != nil {
+		return n.cluster.FirstFormat() >= format
+	}
+	return n.data == nil || n.data.Node.First >= format
 }
 
 // mayUseSequences keeps an ordinary send from raising the data format, after which the cluster could not go back to its earlier release.

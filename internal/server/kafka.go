@@ -10,6 +10,7 @@ import (
 func (n *Server) openKafka(l *frontend.Listener) frontend.Server {
 	o := kafka.Options{Listener: l, Manage: n.manage, Records: n.broker.Records}
 	o.Current = func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() }
+	o.OffsetsRetention, o.RequireFormat = n.kafkaOffsetsRetention, n.broker.RequireFormat
 	var layouts shards.LayoutCache
 	o.Incarnations = func() map[string]int {
 		layout, all := layouts.Get(n.broker), map[string]int{n.opts.Settings.Shard: 0} // a single server has no layout

@@ -77,7 +77,7 @@ func TestAGroupIsOneOfMetaQ(t *testing.T) {
 	m := c.join(group, "t")
 	require.Zero(t, c.commit(m, "t", 0, 2))
 	require.Zero(t, c.commit(m, "t", 0, 1))
-	require.Equal(t, code.OffsetOutOfRange, c.commit(m, "t", 0, 4))
+	require.Zero(t, c.commit(m, "t", 0, 4), "it is beyond the end, and leaves the lag as it is")
 	var shown manage.Group
 	require.NoError(t, r.api(http.MethodGet, path, nil, &shown))
 	require.Equal(t, []any{int64(2), m.id}, []any{shown.Lag, shown.Clients[0].ID})

@@ -61,7 +61,7 @@ func (b backend) Begin(ctx context.Context, group string, first *coordinator.Cli
 
 // Attach implements [coordinator.Backend].
 func (b backend) Attach(group, memberID string, c *coordinator.Client, evict func()) coordinator.Presence {
-	p := &presence{group: group, id: memberID, client: *c, evict: evict}
+	p := &presence{server: b.Server, group: group, id: memberID, client: *c, evict: evict}
 	p.Session = b.gateway.Open(c.Identity, p)
 	return p
 }
@@ -106,6 +106,7 @@ func (b backend) Paused(group string) bool {
 // presence is a member as a client of all shards, so that they admit its subscriptions, and lag, alarms and the console show it.
 type presence struct {
 	*gateway.Session
+	server    *Server
 	group, id string
 	client    coordinator.Client
 	evict     func()
@@ -115,6 +116,7 @@ type presence struct {
 func (p *presence) Announce(ctx context.Context, protocolType string, metadata []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, announceTime)
 	defer cancel()
+	defer p.server.useGroup(ctx, p.group)()
 	software := p.client.Software
 	return p.Join(ctx, gateway.Member{
 		ID: p.id, Group: p.group, Topics: subscribedTopics(protocolType, metadata), Language: languageOf(software), Software: software,

@@ -47,8 +47,8 @@ var apis = map[kmsg.Key]api{
 	kmsg.SyncGroup:       served(0, 5, (*call).syncGroup),
 	kmsg.Heartbeat:       served(0, 4, (*call).heartbeat),
 	kmsg.LeaveGroup:      served(0, 5, (*call).leaveGroup),
-	kmsg.OffsetCommit:    served(1, 8, (*call).offsetCommit),
-	kmsg.OffsetFetch:     served(1, 7, (*call).offsetFetch),
+	kmsg.OffsetCommit:    served(1, 9, (*call).offsetCommit),
+	kmsg.OffsetFetch:     served(1, 9, (*call).offsetFetch),
 
 	// These are only refused. If they were not listed, librdkafka would wait for ever without a word.
 	kmsg.ConsumerGroupHeartbeat: served(0, 1, (*call).consumerGroupHeartbeat),

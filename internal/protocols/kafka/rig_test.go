@@ -241,7 +241,7 @@ func (c conn) commit(m member, topic string, partition int32, offset int64) code
 
 // committed returns all offsets of a group, by "topic partition".
 func (c conn) committed(group string) map[string]int64 {
-	answer, all := do[*kmsg.OffsetFetchResponse](c, &kmsg.OffsetFetchRequest{Group: group}), map[string]int64{}
+	answer, all := do[*kmsg.OffsetFetchResponse](c, &kmsg.OffsetFetchRequest{Version: 7, Group: group}), map[string]int64{}
 	require.Zero(c.t, answer.ErrorCode)
 	for _, t := range answer.Topics {
 		for _, p := range t.Partitions {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker/state/records"
@@ -25,6 +26,10 @@ type Options struct {
 	Incarnations func() map[string]int
 	// Current reports whether this node has the latest users and keys.
 	Current func() bool
+	// OffsetsRetention returns for how long an unused group keeps its offsets; 0 is for ever.
+	OffsetsRetention func() time.Duration
+	// RequireFormat raises the data format of the control shard.
+	RequireFormat func(ctx context.Context, format int) error
 }
 
 // Server serves the connections of a node's port for Kafka.
@@ -36,6 +41,7 @@ type Server struct {
 
 	coordinator atomic.Pointer[coordinator.Coordinator] // nil while this node does not lead the control shard
 
+	expiry expiry
 	counts counts
 }
 
@@ -50,6 +56,7 @@ func (s *Server) Run(ctx context.Context) error {
 	var coordination panics.Tasks
 	defer coordination.Wait()
 	coordination.Go(s.log, func() { s.coordinate(ctx) })
+	coordination.Go(s.log, func() { s.expireGroups(ctx) })
 	s.opts.Listener.Serve(ctx, func(conn *frontend.Conn) error {
 		c := &connection{Conn: conn, server: s}
 		return conn.ServeInOrder(ctx, frontend.Framing{HeadBytes: headBytes, Measure: s.measure}, c.answer)

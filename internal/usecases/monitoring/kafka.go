@@ -10,6 +10,8 @@ type Kafka interface {
 	WaitingFetches() int64
 	// Groups returns the number of members that the node coordinates, and of the rebalances that it has begun.
 	Groups() (members, rebalances int64)
+	// ExpiredGroups is the number of unused groups that the node has deleted.
+	ExpiredGroups() int64
 }
 
 func kafkaFamilies() []family {
@@ -40,6 +42,10 @@ func kafkaFamilies() []family {
 		{
 			heading: aboutConnections, name: "metaq_kafka_rebalances_total", kind: counter, help: "Rebalances of Kafka groups that this node has begun.",
 			value: of(func(k Kafka) int64 { _, rebalances := k.Groups(); return rebalances }),
+		},
+		{
+			heading: aboutConnections, name: "metaq_kafka_expired_groups_total", kind: counter,
+			help: "Unused Kafka groups that this node has deleted.", value: of(Kafka.ExpiredGroups),
 		},
 	}
 }

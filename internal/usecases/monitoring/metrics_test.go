@@ -276,5 +276,6 @@ type oneFetch struct{}
 
 func (oneFetch) Connections() int64                                 { return 1 }
 func (oneFetch) WaitingFetches() int64                              { return 0 }
+func (oneFetch) ExpiredGroups() int64                               { return 0 }
 func (oneFetch) Groups() (members, rebalances int64)                { return 0, 0 }
 func (oneFetch) Requests(f func(request, code string, calls int64)) { f("Fetch", "0", 1) }
