@@ -37,7 +37,7 @@ var (
 	findTimeOp    = leader.Op[Seek, queue.Found]{Name: "find-born", Repeatable: true}
 	findSpecialOp = leader.Op[specialRequest, queue.Found]{Name: "find-special", Repeatable: true}
 	setOffsetsOp  = leader.Op[*pulling.SetRequest, []*refusal.Error]{Name: "set-offsets", Repeatable: true}
-	offsetsOfOp   = leader.Op[string, []pulling.QueueOffset]{Name: "offsets-of", Repeatable: true}
+	offsetsOfOp   = leader.Op[string, []pulling.QueueOffset]{Name: "offsets-of", Repeatable: true, Large: true}
 	endResetsOp   = leader.Op[string, none]{Name: "end-resets"}
 )
 

@@ -18,6 +18,7 @@ func (n *Server) openKafka(l *frontend.Listener) frontend.Server {
 	if s := n.opts.Settings; s.Durability == daemon.DurabilityAsync {
 		o.SyncInterval = s.SyncInterval
 	}
+	o.OffsetsRetention, o.RequireFormat = n.kafkaOffsetsRetention, n.broker.RequireFormat
 	var layouts shards.LayoutCache
 	o.Incarnations = func() map[string]int {
 		layout, all := layouts.Get(n.broker), map[string]int{n.opts.Settings.Shard: 0} // a single server has no layout

@@ -34,6 +34,10 @@ type Options struct {
 	Current func() bool
 	// SyncInterval is the time within which an acknowledged message is on the disk: 0 with sync durability.
 	SyncInterval time.Duration
+	// OffsetsRetention returns for how long an unused group keeps its offsets; 0 is for ever.
+	OffsetsRetention func() time.Duration
+	// RequireFormat raises the data format of the control shard.
+	RequireFormat func(ctx context.Context, format int) error
 }
 
 // Server serves the connections of a node's port for Kafka.
@@ -45,6 +49,7 @@ type Server struct {
 
 	coordinator atomic.Pointer[coordinator.Coordinator] // nil while this node does not lead the control shard
 
+	expiry expiry
 	counts counts
 }
 
@@ -59,6 +64,7 @@ func (s *Server) Run(ctx context.Context) error {
 	var coordination panics.Tasks
 	defer coordination.Wait()
 	coordination.Go(s.log, func() { s.coordinate(ctx) })
+	coordination.Go(s.log, func() { s.expireGroups(ctx) })
 	s.opts.Listener.Serve(ctx, func(conn *frontend.Conn) error {
 		c := &connection{Conn: conn, server: s}
 		return conn.ServeInOrder(ctx, frontend.Framing{HeadBytes: headBytes, Measure: s.measure}, c.answer)
