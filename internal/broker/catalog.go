@@ -20,6 +20,20 @@ func (b *Broker) CatalogTopic(name string) (entry.Topic, bool) { return b.store.
 // CatalogChanged returns a channel that is closed at the next change of a topic, group, pop mode, record or override.
 func (b *Broker) CatalogChanged() <-chan struct{} { return b.store.Journal.Changed() }
 
+// ChangedTopics names the topics that were put or deleted since the call that has returned since as next. If the list is not complete, any
+// topic may have changed.
+func (b *Broker) ChangedTopics(since int64) (names []string, next int64, complete bool) {
+	b.store.Shard.RLock()
+	defer b.store.Shard.RUnlock()
+	changes, complete := b.store.Journal.Since(since)
+	for _, c := range changes {
+		if c.Kind == entry.KindPutTopic {
+			names = append(names, c.Name)
+		}
+	}
+	return names, b.store.Journal.End(), complete
+}
+
 // CheckFormat fails while a node of the cluster cannot read a data format.
 func (b *Broker) CheckFormat(format int) error { return b.store.CheckFormat(format) }
 

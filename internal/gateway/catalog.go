@@ -27,6 +27,11 @@ func (c Catalog) Topics() []entry.Topic {
 	return list
 }
 
+// ChangedTopics names the topics that have changed since an earlier call.
+func (c Catalog) ChangedTopics(since int64) (names []string, next int64, complete bool) {
+	return c.control.ChangedTopics(since)
+}
+
 // Group finds a consumer group.
 func (c Catalog) Group(name string) (entry.Group, bool) { return c.control.Group(name) }
 

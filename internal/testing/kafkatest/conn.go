@@ -45,7 +45,7 @@ func Open(raw net.Conn) (*Conn, error) {
 	return c, nil
 }
 
-// Do sends a request and returns its response. A request with version 0 is sent in the newest version.
+// Do sends a request and returns its response. A request with version 0 is sent in the newest version that has its fields.
 func Do[R kmsg.Response](c *Conn, request kmsg.Request) (response R, _ error) {
 	if err := c.Send(request); err != nil {
 		return response, err
@@ -58,12 +58,27 @@ func Do[R kmsg.Response](c *Conn, request kmsg.Request) (response R, _ error) {
 // Send writes a request, and does not wait for its response.
 func (c *Conn) Send(request kmsg.Request) error {
 	if request.GetVersion() == 0 {
-		request.SetVersion(c.Versions[kmsg.Key(request.Key())])
+		request.SetVersion(c.newest(request))
 	}
 	c.correlation++
 	c.SetDeadline(time.Now().Add(patience))
 	_, err := c.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID("kafkatest")).AppendRequest(nil, request, c.correlation))
 	return err
+}
+
+// newest returns the newest version of a request. Produce and Fetch have the names of topics only up to version 12.
+func (c *Conn) newest(request kmsg.Request) int16 {
+	version, named := c.Versions[kmsg.Key(request.Key())], false
+	switch r := request.(type) {
+	case *kmsg.ProduceRequest:
+		named = len(r.Topics) > 0 && r.Topics[0].Topic != ""
+	case *kmsg.FetchRequest:
+		named = len(r.Topics) > 0 && r.Topics[0].Topic != ""
+	}
+	if named {
+		return min(version, 12)
+	}
+	return version
 }
 
 // Receive reads the next response, and decodes it as the response to the given request.
