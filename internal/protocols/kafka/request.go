@@ -32,7 +32,7 @@ func served[In kmsg.Request, Out kmsg.Response](minVersion, maxVersion int16, f 
 	}}
 }
 
-// apis ends before the versions that name topics by their IDs. It begins at 0 where librdkafka infers a feature from that version.
+// apis begins at 0 where librdkafka infers a feature from that version.
 var apis = map[kmsg.Key]api{
 	kmsg.Produce:        served(0, 12, (*call).produce),
 	kmsg.InitProducerID: served(0, 5, (*call).initProducerID),
@@ -82,6 +82,7 @@ type call struct {
 	caller   *broker.Caller
 	session  *gateway.Session
 	clientID string
+	caughtUp *error // the result of catchUp, once it has run
 
 	silent   bool        // the request gets no response
 	closing  error       // why the connection ends after the response, if it does

@@ -36,7 +36,8 @@ type Server struct {
 
 	coordinator atomic.Pointer[coordinator.Coordinator] // nil while this node does not lead the control shard
 
-	counts counts
+	topicIDs topicIndex
+	counts   counts
 }
 
 // New creates a server. Connections are served once Run is called.

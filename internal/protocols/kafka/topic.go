@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"slices"
 
 	"github.com/metaqio/metaq/internal/broker"
@@ -60,12 +58,6 @@ func (c *call) addTables(topics ...*topic) {
 			t.err = refusal.New(refusal.Unavailable, "the partitions of topic %s have no numbers yet: %v", t.Name, err)
 		}
 	}
-}
-
-// id returns Kafka's ID of the topic.
-func (t *topic) id() [16]byte {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %s", t.ID, t.Name))
-	return [16]byte(sum[:])
 }
 
 // has reports whether the queue of a partition can be read.
