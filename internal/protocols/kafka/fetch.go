@@ -87,8 +87,8 @@ func (c *call) fetch(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 func (f *fetching) plan(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 	byShard := map[string]*shardFetch{}
 	for _, t := range in.Topics {
-		answer, found := extend(&out.Topics), f.findTopic(t.Topic, admission.Consume)
-		answer.Topic, answer.Partitions = t.Topic, make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
+		answer, found := extend(&out.Topics), f.findTopicOf(in.Version, t.Topic, t.TopicID, admission.Consume)
+		answer.Topic, answer.TopicID, answer.Partitions = t.Topic, t.TopicID, make([]kmsg.FetchResponseTopicPartition, len(t.Partitions))
 		for i, p := range t.Partitions {
 			part := &answer.Partitions[i]
 			part.Default()

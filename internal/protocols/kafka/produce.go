@@ -46,26 +46,32 @@ func (c *call) initProducerID(in *kmsg.InitProducerIDRequest, out *kmsg.InitProd
 func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 	type part struct {
 		topic *topic
+		key   partitionKey
 		in    *kmsg.ProduceRequestTopicPartition
 		out   *kmsg.ProduceResponseTopicPartition
 	}
 	var parts []part
 	for _, t := range in.Topics {
 		answer := extend(&out.Topics)
-		answer.Topic, answer.Partitions = t.Topic, make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))
+		answer.Topic, answer.TopicID, answer.Partitions = t.Topic, t.TopicID, make([]kmsg.ProduceResponseTopicPartition, len(t.Partitions))
 		found := &topic{err: checkProduce(in)}
 		if found.err == nil {
-			found = c.findTopic(t.Topic, admission.Send)
+			found = c.findTopicOf(in.Version, t.Topic, t.TopicID, admission.Send)
+		}
+		key := partitionKey{topic: found.Name}
+		if in.Version >= firstVersionWithIDs { // a refusal may leave the name unknown
+			key.topic = string(t.TopicID[:])
 		}
 		for i := range t.Partitions {
-			parts = append(parts, part{found, &t.Partitions[i], &answer.Partitions[i]})
+			key.partition = t.Partitions[i].Partition
+			parts = append(parts, part{found, key, &t.Partitions[i], &answer.Partitions[i]})
 		}
 	}
 	until := time.Now().Add(min(time.Duration(in.TimeoutMillis)*time.Millisecond, maxProduceWait))
 	panics.Parallel(len(parts), maxParallel, func(i int) {
 		p := parts[i]
 		p.out.Default()
-		stored, err := c.store(p.topic, p.in, until)
+		stored, err := c.store(p.topic, p.key, p.in, until)
 		p.out.Partition, p.out.BaseOffset = p.in.Partition, -1
 		p.out.ErrorCode, p.out.ErrorMessage = c.explain(ofPartition, err)
 		if err == nil {
@@ -100,8 +106,8 @@ func checkProduce(in *kmsg.ProduceRequest) error {
 }
 
 // store stores the batch of a partition.
-func (c *call) store(t *topic, in *kmsg.ProduceRequestTopicPartition, until time.Time) (stored broker.Appended, err error) {
-	key, numbering := partitionKey{t.Name, in.Partition}, batch.NumberingOf(in.Records)
+func (c *call) store(t *topic, key partitionKey, in *kmsg.ProduceRequestTopicPartition, until time.Time) (stored broker.Appended, err error) {
+	numbering := batch.NumberingOf(in.Records)
 	sequence := c.sequenceOf(key, numbering)
 	defer func() { c.recordOutcome(key, numbering, err) }()
 	at, err := c.locateHere(t, in.Partition)

@@ -95,7 +95,13 @@ func (w *wire) produceRequest(r *kmsg.ProduceRequest, reservation *memory.Reserv
 	r.Acks, r.TimeoutMillis = w.int16(), w.int32()
 	elements := 0
 	for topics := w.length(); topics > 0 && !w.bad; topics-- {
-		t, count := kmsg.ProduceRequestTopic{Topic: w.string()}, w.length()
+		var t kmsg.ProduceRequestTopic
+		if r.Version < firstVersionWithIDs {
+			t.Topic = w.string()
+		} else {
+			copy(t.TopicID[:], w.take(len(t.TopicID)))
+		}
+		count := w.length()
 		if elements += 1 + count; elements > maxProduceElements {
 			return fmt.Errorf("it has more than %d topics and partitions", maxProduceElements)
 		}
