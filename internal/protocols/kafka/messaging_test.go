@@ -192,7 +192,7 @@ func TestBadInputGetsItsCodeOrEndsOnlyItsConnection(t *testing.T) {
 	unacknowledged := kafkatest.Produce("t", 0, damaged)
 	unacknowledged.Acks = 0
 	for _, write := range []func(conn){
-		func(c conn) { c.Send(&kmsg.FetchRequest{Version: 17}) },
+		func(c conn) { c.Send(&kmsg.FetchRequest{Version: 19}) },
 		func(c conn) { c.Send(&kmsg.ShareFetchRequest{Version: 1}) },
 		func(c conn) { c.Send(unacknowledged) },
 		func(c conn) { c.Write(binary.BigEndian.AppendUint64(nil, 1<<62)) },

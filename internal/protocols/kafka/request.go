@@ -34,9 +34,9 @@ func served[In kmsg.Request, Out kmsg.Response](minVersion, maxVersion int16, f 
 
 // apis begins at 0 where librdkafka infers a feature from that version.
 var apis = map[kmsg.Key]api{
-	kmsg.Produce:        served(0, 12, (*call).produce),
+	kmsg.Produce:        served(0, 13, (*call).produce),
 	kmsg.InitProducerID: served(0, 5, (*call).initProducerID),
-	kmsg.Fetch:          served(4, 12, (*call).fetch),
+	kmsg.Fetch:          served(4, 18, (*call).fetch),
 	kmsg.ListOffsets:    served(1, 6, (*call).listOffsets),
 
 	kmsg.Metadata:        served(0, 12, (*call).metadata),
