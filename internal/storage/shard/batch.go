@@ -94,10 +94,11 @@ type Batch struct {
 	Time int64            // store time, ms
 	Err  error
 
-	slots   []offsetSlot
-	omitted []omission // in the order of Msgs
-	earlier []earlier  // records that were fetched for its admission
-	fetched bool       // the batch has already waited for these records
+	slots    []offsetSlot
+	omitted  []omission // in the order of Msgs
+	earlier  []earlier  // records that were fetched for its admission
+	fetched  bool       // the batch has already waited for these records
+	previous *Batch     // in its series
 }
 
 // Reset makes the batch empty for the next use and keeps its memory.

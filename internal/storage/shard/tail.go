@@ -338,12 +338,14 @@ func (s *Shard) publishLeading() {
 	}
 }
 
-// rejectUnstorable fails the batches that are too large or meant for another term, and returns the rest. A caller that reads the term, then
-// the views, and then submits thus knows that no other leader's entries came in between.
+// rejectUnstorable fails the batches that are too large, meant for another term or behind a failure in their series, and returns the rest.
+// A caller that reads the term, then the views, and then submits thus knows that no other leader's entries came in between.
 func (s *Shard) rejectUnstorable(batches []*Batch) []*Batch {
 	kept := batches[:0]
 	for _, b := range batches {
 		switch size := b.size(); {
+		case b.previous != nil && b.previous.Err != nil:
+			b.Err = b.previous.Err
 		case b.Term != 0 && (b.Term != s.node.Term() || !s.node.Leading()):
 			b.Err = fmt.Errorf("%w: the batch belongs to term %d", ErrNotLeader, b.Term)
 		case size > s.maxFrame():

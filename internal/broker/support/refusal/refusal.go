@@ -150,6 +150,8 @@ func Of(err error) *Error {
 		return e
 	}
 	switch {
+	case errors.Is(err, shard.ErrPartial): // its cause would say that nothing was stored
+		return &Error{Reason: Unavailable, Detail: Unanswered, Text: err.Error()}
 	case errors.Is(err, shard.ErrBusy):
 		return &Error{Reason: Busy, Text: "[PC_SYNCHRONIZED]broker busy: " + err.Error()}
 	case errors.Is(err, memory.ErrExhausted):
