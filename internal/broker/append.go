@@ -41,6 +41,24 @@ type AppendRequest struct {
 	LargeProperties bool `cbor:",omitempty"`
 	// Merged says that the members were sent as single messages. A topic that would treat them otherwise in a batch refuses the request.
 	Merged bool `cbor:",omitempty"`
+	// SentBytes is the size of the batch as its client has compressed it. A batch within the size limit of its topic may have larger messages.
+	SentBytes int `cbor:",omitempty"`
+}
+
+// send returns the send for some members of the batch.
+func (r *AppendRequest) send(topic, members []byte, bornTimes []int64) *sending.Request {
+	return &sending.Request{
+		Topic: topic, QueueID: r.Queue, MaxReconsume: -1, Batch: true, Body: members, BornTimes: bornTimes,
+		LargeProperties: r.LargeProperties, Merged: r.Merged, SentBytes: r.SentBytes,
+	}
+}
+
+// producerBatch returns the command that records the batch. REQUIRES: the request has a sequence.
+func (r *AppendRequest) producerBatch() *entry.ProducerBatch {
+	return &entry.ProducerBatch{
+		Topic: r.Topic, TopicID: r.TopicID, Queue: r.Queue,
+		Producer: r.Sequence.Producer, Epoch: r.Sequence.Epoch, First: r.Sequence.First, Count: int32(len(r.BornTimes)),
+	}
 }
 
 // Sequence identifies the batch of an idempotent producer.
@@ -74,6 +92,7 @@ var (
 )
 
 // Append stores a batch with consecutive offsets. With a sequence it stores the batch once, however often and at whichever leader it is repeated.
+// A batch that exceeds a log entry may be stored in part; the outcome is then reported as unknown.
 func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appended, error) {
 	format := entry.FormatProducers
 	if r.LargeProperties {
@@ -86,6 +105,9 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 	}
 	if err := b.awaitCapacity(ctx, true); err != nil {
 		return Appended{}, err
+	}
+	if b.isLarge(r) {
+		return b.appendLarge(ctx, c, r)
 	}
 	var out Appended
 	a, err := b.call(ctx, func(l *Loop, to Reply) {
@@ -103,8 +125,7 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 
 // append answers the request unless it returns an error.
 func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) error {
-	send := &sending.Request{Topic: []byte(r.Topic), QueueID: r.Queue, MaxReconsume: -1, Batch: true, Body: r.Members, BornTimes: r.BornTimes}
-	send.LargeProperties, send.Merged = r.LargeProperties, r.Merged
+	send := r.send([]byte(r.Topic), r.Members, r.BornTimes)
 	if r.Merged && !l.pass.send.TakesMerged(send.Topic) {
 		return errNotMergeable
 	}
@@ -122,10 +143,7 @@ func (l *Loop) append(c *Caller, r *AppendRequest, out *Appended, to Reply) erro
 		l.store(admitted, c, send, to)
 		return nil
 	}
-	numbered := &entry.ProducerBatch{
-		Topic: t.Config.Name, TopicID: r.TopicID, Queue: r.Queue,
-		Producer: r.Sequence.Producer, Epoch: r.Sequence.Epoch, First: r.Sequence.First, Count: int32(len(r.BornTimes)),
-	}
+	numbered := r.producerBatch()
 	original, err := l.reserveSequence(numbered, r.Sequence.AfterFailure)
 	if err != nil || original != nil {
 		l.refund(admitted, send)

@@ -12,10 +12,14 @@ import (
 // FormatProducers is the data format that numbered batches need.
 const FormatProducers = 14
 
+// FormatProducerParts is the data format that a numbered batch needs if it takes several entries.
+const FormatProducerParts = 19
+
 // OffsetBytes is the size of [ProducerBatch.Offset], with which the command ends. The log's tail writes it in place.
 const OffsetBytes = 8
 
-// ProducerBatch records the sequence numbers of the entry's messages from an idempotent producer.
+// ProducerBatch records the sequence numbers of the entry's messages from an idempotent producer. In the further entries of a batch, First
+// stays the same and Count includes the earlier entries.
 type ProducerBatch struct {
 	Topic        string
 	TopicID      uint64

@@ -81,8 +81,10 @@ func checkSize(topic string, limit int64, body []byte) error {
 
 // checkRules refuses a message that violates the rules of its topic.
 func (p *Pass) checkRules(r *Request, d *destination, body, props []byte, info *scanned) error {
-	if err := checkSize(d.owner, d.rules.size, body); err != nil {
-		return err
+	if r.SentBytes == 0 || int64(r.SentBytes) > d.rules.size { // otherwise the whole batch is within the limit
+		if err := checkSize(d.owner, d.rules.size, body); err != nil {
+			return err
+		}
 	}
 	if err := checkTag(r, d, info.tag(props)); err != nil {
 		return err

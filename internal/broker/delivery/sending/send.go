@@ -29,6 +29,7 @@ type Request struct {
 	Merged       bool    `cbor:"-"` // the members of the batch were sent as single messages, see Sent.Mergeable
 	Queues       []int32 `cbor:"-"` // of each member of a merged batch, if they differ; QueueID is the largest then
 	BornTimes    []int64 `cbor:"-"` // of each member of a batch; replaces BornTime
+	SentBytes    int     `cbor:"-"` // of a batch as its client has compressed it; 0: not known
 	Properties   []byte  // "name\1value\2…"
 	Body         []byte
 	// LargeProperties is set by [Request.AllowLargeProperties].
@@ -68,6 +69,11 @@ func (p *Pass) Full(r *Request) bool {
 		size += len(r.Body) / memberMin * (memberOverhead + len(r.Topic))
 	}
 	return size > p.store.Shard.MaxBatch()
+}
+
+// StoredBytes is an upper bound of the records that so many members of a batch, with so many bytes together, become.
+func StoredBytes(topic string, members, bytes int) int {
+	return bytes + members*(memberOverhead-memberMin+len(topic))
 }
 
 // Sizes in bytes for Full.

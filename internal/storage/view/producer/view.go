@@ -90,6 +90,25 @@ func (v *View) Check(b *entry.ProducerBatch) (Verdict, message.QueueOffset) {
 	return OutOfOrder, 0
 }
 
+// Begun returns how many messages of a batch are stored if the rest is missing, and the offset of the first.
+func (v *View) Begun(b *entry.ProducerBatch) (count int32, _ message.QueueOffset) {
+	if start := v.find(KeyOf(b)).startOf(b); start != nil {
+		return start.count, start.offset
+	}
+	return 0, 0
+}
+
+// startOf returns the last batch of a row, which may be nil, if that batch is only the start of b.
+func (r *row) startOf(b *entry.ProducerBatch) *batch {
+	if r == nil || len(r.batches) == 0 || r.topicID != b.TopicID || r.epoch != b.Epoch {
+		return nil
+	}
+	if last := &r.batches[len(r.batches)-1]; last.first == b.First && last.count < b.Count {
+		return last
+	}
+	return nil
+}
+
 func (v *View) find(k Key) *row {
 	if e := v.rows[k.Topic][k]; e != nil {
 		return rowOf(e)
@@ -133,13 +152,17 @@ func (v *View) record(at shard.At, b *entry.ProducerBatch) {
 	e := v.rows[k.Topic][k]
 	v.order.MoveToBack(e)
 	r := rowOf(e)
-	if r.epoch != b.Epoch || r.topicID != b.TopicID {
+	added := batch{b.First, b.Count, b.Offset}
+	switch start := r.startOf(b); {
+	case start != nil:
+		added.offset, r.batches = start.offset, r.batches[:len(r.batches)-1]
+	case r.epoch != b.Epoch || r.topicID != b.TopicID:
 		r.batches = r.batches[:0]
-	} else if len(r.batches) == keptBatches {
+	case len(r.batches) == keptBatches:
 		r.batches = slices.Delete(r.batches, 0, 1)
 	}
 	r.topicID, r.epoch, r.index, r.time = b.TopicID, b.Epoch, at.Index, at.Time
-	r.batches = append(r.batches, batch{b.First, b.Count, b.Offset})
+	r.batches = append(r.batches, added)
 	v.dirty[k] = struct{}{}
 }
 
