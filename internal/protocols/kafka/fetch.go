@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,6 +26,9 @@ const (
 	maxFetchBytes  = 8 << 20 // of one response, whatever the client allows
 	partitionBytes = 48      // more than a partition takes in a response besides its records
 	maxFetchWait   = 5 * time.Minute
+	// Kafka returns the first batch of a response whole, whatever the limits. The log has no batches, so the records that were stored in
+	// the same millisecond count as one, up to firstBatchBytes.
+	firstBatchBytes = 16 << 10
 	// limitedPause is the throttle time of a fetch that a rate limit has left empty.
 	limitedPause = 50 * time.Millisecond
 
@@ -103,8 +107,8 @@ func (f *fetching) plan(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 				s = &shardFetch{shard: at.shard}
 				byShard[at.shard], f.shards = s, append(f.shards, s)
 			}
-			s.reads = append(s.reads, broker.QueueRead{QueueRef: at.QueueRef, Offset: message.QueueOffset(p.FetchOffset), MaxBytes: max(int(p.PartitionMaxBytes), 1)})
-			s.outs = append(s.outs, part)
+			read := broker.QueueRead{QueueRef: at.QueueRef, Offset: message.QueueOffset(p.FetchOffset), MaxBytes: max(int(p.PartitionMaxBytes), 0)}
+			s.reads, s.outs = append(s.reads, read), append(s.outs, part)
 		}
 	}
 }
@@ -113,7 +117,7 @@ func (f *fetching) plan(in *kmsg.FetchRequest, out *kmsg.FetchResponse) {
 func (f *fetching) read(ctx context.Context, s *shardFetch) {
 	ctx, release := memory.Part(ctx)
 	defer release()
-	all, err := f.session.Fetch(ctx, s.shard, &broker.FetchRequest{Reads: s.reads, MaxBytes: f.maxBytes - f.size})
+	all, err := f.session.Fetch(ctx, s.shard, f.request(s))
 	for i, out := range s.outs {
 		failure := err
 		if err == nil {
@@ -127,6 +131,22 @@ func (f *fetching) read(ctx context.Context, s *shardFetch) {
 	}
 }
 
+// request returns what to read from a shard. While the response is empty, that is enough for its first batch.
+func (f *fetching) request(s *shardFetch) *broker.FetchRequest {
+	r := &broker.FetchRequest{Reads: s.reads, MaxBytes: f.maxBytes - f.size}
+	if f.size > 0 {
+		return r
+	}
+	r.MaxBytes = max(r.MaxBytes, firstBatchBytes)
+	if slices.ContainsFunc(s.reads, func(read broker.QueueRead) bool { return read.MaxBytes < firstBatchBytes }) {
+		r.Reads = slices.Clone(s.reads)
+		for i := range r.Reads {
+			r.Reads[i].MaxBytes = max(r.Reads[i].MaxBytes, firstBatchBytes)
+		}
+	}
+	return r
+}
+
 // add appends a batch to a partition of the response, and moves its read on.
 func (f *fetching) add(ctx context.Context, read *broker.QueueRead, got *broker.Fetched, out *kmsg.FetchResponseTopicPartition) error {
 	if got.Refusal != nil {
@@ -137,6 +157,9 @@ func (f *fetching) add(ctx context.Context, read *broker.QueueRead, got *broker.
 	case len(got.Records) == 0 && (got.Next < got.Min || got.Next > got.End):
 		return code.OffsetOutOfRange
 	case got.Next == read.Offset || f.size >= f.maxBytes:
+		return nil
+	case f.size > 0 && read.MaxBytes <= 0:
+		f.full = true
 		return nil
 	}
 	before, first := len(out.RecordBatches), got.Next-1 // a batch without records takes its consumer past a gap
@@ -171,7 +194,7 @@ func (f *fetching) withSpace(batches []byte, stored [][]byte) []byte {
 // convert adds records until the batch has so many bytes, and returns the offset at which to go on.
 func (f *fetching) convert(ctx context.Context, e *batch.Encoder, got *broker.Fetched, maxBytes int) (message.QueueOffset, error) {
 	var r message.Record
-	empty := e.Len()
+	empty, firstStored := e.Len(), int64(0)
 	for _, run := range got.Records {
 		for len(run) > 0 {
 			n, err := r.Parse(run)
@@ -179,7 +202,11 @@ func (f *fetching) convert(ctx context.Context, e *batch.Encoder, got *broker.Fe
 				return 0, err
 			}
 			run = run[n:]
-			if e.Len() > empty && (e.Len() >= maxBytes || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
+			if e.Len() == empty {
+				firstStored = r.StoreTime
+			}
+			inFirstBatch := f.size == 0 && r.StoreTime == firstStored && e.Len() < firstBatchBytes
+			if e.Len() > empty && (e.Len() >= maxBytes && !inFirstBatch || !e.Reaches(r.QueueOffset)) { // unpacked bodies are larger
 				return r.QueueOffset, nil
 			}
 			if err := f.setRecord(ctx, overflow.Whole(&r)); err != nil {
