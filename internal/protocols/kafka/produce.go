@@ -8,7 +8,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/metaqio/metaq/internal/base/memory"
 	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/base/period"
 	"github.com/metaqio/metaq/internal/broker"
@@ -26,6 +25,9 @@ const (
 	minRetryPause, maxProduceWait = 5 * time.Millisecond, 20 * time.Second
 
 	maxFailedBatches = 4096 // that a connection remembers
+
+	// As in Kafka, older versions end the connection. They are listed only because librdkafka infers its compressions from version 0.
+	firstProduceVersion = 3
 )
 
 const noTransactions = "MetaQ does not have Kafka's transactions: unset transactional.id, and choose at-least-once in Kafka Streams and Flink. " +
@@ -44,6 +46,12 @@ func (c *call) initProducerID(in *kmsg.InitProducerIDRequest, out *kmsg.InitProd
 }
 
 func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
+	if in.Version < firstProduceVersion {
+		c.fail(ofPartition, code.UnsupportedVersion)
+		c.silent = true
+		c.closing = frontend.BadRequest(fmt.Errorf("version %d of Produce is not served: set the client to Kafka 0.11 or later", in.Version))
+		return
+	}
 	type part struct {
 		topic *topic
 		key   partitionKey
@@ -68,10 +76,11 @@ func (c *call) produce(in *kmsg.ProduceRequest, out *kmsg.ProduceResponse) {
 		}
 	}
 	until := time.Now().Add(min(time.Duration(in.TimeoutMillis)*time.Millisecond, maxProduceWait))
+	unpacked := newUnpacking(len(c.frame.Bytes))
 	panics.Parallel(len(parts), maxParallel, func(i int) {
 		p := parts[i]
 		p.out.Default()
-		stored, err := c.store(p.topic, p.key, p.in, until)
+		stored, err := c.store(p.topic, p.key, p.in, unpacked, until)
 		p.out.Partition, p.out.BaseOffset = p.in.Partition, -1
 		p.out.ErrorCode, p.out.ErrorMessage = c.explain(ofPartition, err)
 		if err == nil {
@@ -106,7 +115,9 @@ func checkProduce(in *kmsg.ProduceRequest) error {
 }
 
 // store stores the batch of a partition.
-func (c *call) store(t *topic, key partitionKey, in *kmsg.ProduceRequestTopicPartition, until time.Time) (stored broker.Appended, err error) {
+func (c *call) store(
+	t *topic, key partitionKey, in *kmsg.ProduceRequestTopicPartition, u *unpacking, until time.Time,
+) (stored broker.Appended, err error) {
 	numbering := batch.NumberingOf(in.Records)
 	sequence := c.sequenceOf(key, numbering)
 	defer func() { c.recordOutcome(key, numbering, err) }()
@@ -114,17 +125,15 @@ func (c *call) store(t *topic, key partitionKey, in *kmsg.ProduceRequestTopicPar
 	if err != nil {
 		return stored, err
 	}
-	ctx, release := memory.Part(c.ctx)
-	defer release()
 	decoder := batch.Decoder{MaxBytes: c.server.catalog.Config().MaxMessageBytes, FIFO: new(t.Any()).FIFO()}
-	decoded, err := memory.Metered(ctx, []int64{4 * int64(decoder.MaxBytes)}, func(m *memory.Meter) (*batch.Decoded, error) {
-		return decoder.Decode(m, in.Records)
-	})
+	decoded, release, err := u.decode(c.ctx, decoder, in.Records)
+	defer release()
 	if err != nil {
 		return stored, c.refuseBatch(err)
 	}
-	stored, err = c.append(ctx, at.shard, &broker.AppendRequest{
+	stored, err = c.append(c.ctx, at.shard, &broker.AppendRequest{
 		QueueRef: at.QueueRef, Members: decoded.Members, BornTimes: decoded.BornTimes, Sequence: sequence, LargeProperties: decoded.LargeProperties,
+		SentBytes: len(in.Records),
 	}, until)
 	if err == nil { // an abandoned call may still read the members
 		decoded.Buffers.Release()
@@ -134,7 +143,7 @@ func (c *call) store(t *topic, key partitionKey, in *kmsg.ProduceRequestTopicPar
 
 var codesOfBatches = map[error]code.Code{
 	batch.ErrCorrupt: code.CorruptMessage, batch.ErrInvalid: code.InvalidRecord, batch.ErrTooLarge: code.MessageTooLarge,
-	batch.ErrFormat: code.UnsupportedForMessageFormat, batch.ErrCompression: code.UnsupportedCompressionType, batch.ErrTransaction: code.InvalidRecord,
+	batch.ErrFormat: code.InvalidRecord, batch.ErrCompression: code.UnsupportedCompressionType, batch.ErrTransaction: code.InvalidRecord,
 }
 
 // refuseBatch gives an error of the decoder its code, and has metrics and alarms count it.
@@ -144,6 +153,9 @@ func (c *call) refuseBatch(err error) error {
 			c.session.ReportRefusedSend(c.ctx, refusal.MessageIllegal, err.Error())
 			return refuse(result, "%v", err)
 		}
+	}
+	if errors.Is(err, code.RequestTimedOut) {
+		return err
 	}
 	return refuse(code.NotEnoughReplicas, "%v", err)
 }
@@ -170,6 +182,9 @@ func (c *call) append(ctx context.Context, shard string, r *broker.AppendRequest
 				continue
 			}
 			c.slowDown(min(pause, maxProduceWait))
+			if why.Limit != "" { // Kafka never refuses a send for a quota, so its clients know only a timeout there
+				return stored, refuse(code.RequestTimedOut, "%v", err)
+			}
 			fallthrough
 		case why.Reason == refusal.Unavailable && !refusal.NotExecuted(err):
 			err = refuse(code.NotEnoughReplicas, "%v", err)

@@ -7,8 +7,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/metaqio/metaq/internal/protocols/apiclient"
 	"github.com/metaqio/metaq/internal/protocols/kafka/code"
 	"github.com/metaqio/metaq/internal/testing/kafkatest"
+	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
 
 func (c conn) topicID(topic string) [16]byte { return c.metadata(topic).Topics[0].TopicID }
@@ -76,4 +78,22 @@ func TestANodeCallsAnIDUnknownOnlyIfTheControlShardDoes(t *testing.T) {
 	r.nodes[(at+2)%3].Stop()
 	require.Equal(t, code.NotLeaderOrFollower, follower.fetchByID(stranger))
 	require.Equal(t, code.NotLeaderOrFollower, follower.produceByID(stranger, kafkatest.Values("v")))
+}
+
+func TestAnIDNeedsTheRightsOfItsName(t *testing.T) {
+	t.Parallel()
+	const secret = "the long secret of this test"
+	r := newRig(t, 1, map[string]string{"require-authentication": "true", "initial-user": `{"username":"root","password":"` + secret + `"}`})
+	root := &apiclient.Client{Address: r.nodes[0].Addr(), AccessKey: "root", SecretKey: secret}
+	testcluster.Until(t, func() error {
+		return root.Do(t.Context(), http.MethodPost, "/topics", map[string]any{"name": "t"}, nil)
+	})
+	rules := []map[string]any{{"resource": "Topic:t", "actions": []string{"Pub"}}}
+	require.NoError(t, root.Do(t.Context(), http.MethodPost, "/services", map[string]any{"name": "shop", "secret": secret, "rules": rules}, nil))
+	c := r.dial()
+	require.NoError(t, c.SignIn("shop", secret))
+	id := c.topicID("t")
+	require.Zero(t, c.produceByID(id, kafkatest.Values("v")))
+	require.Equal(t, code.TopicAuthorizationFailed, c.fetchByID(id))
+	require.Equal(t, code.TopicAuthorizationFailed, r.dial().produceByID(id, kafkatest.Values("v")))
 }

@@ -155,8 +155,9 @@ func TestBadBatchesAreRefused(t *testing.T) {
 		raw  []byte
 		want error
 	}{
-		"nothing":        {nil, ErrCorrupt},
-		"cut off":        {good[:len(good)-1], ErrCorrupt},
+		"nothing":        {nil, ErrInvalid},
+		"cut off":        {good[:len(good)-1], ErrInvalid},
+		"newer format":   {with(magicAt, 3), ErrCorrupt},
 		"checksum":       {with(len(good)-2, 'x'), ErrCorrupt},
 		"old format":     {with(magicAt, 1), ErrFormat},
 		"two batches":    {slices.Concat(good, good), ErrInvalid},
@@ -199,6 +200,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		d, err := decoder.Decode(nil, raw)
 		if err != nil {
+			_, _ = Decoder{MaxBytes: 64 << 10, Large: true}.Decode(nil, raw)
 			return
 		}
 		again, err := decoder.Decode(nil, encode(d))

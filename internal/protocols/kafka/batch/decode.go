@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,6 +26,7 @@ var (
 
 // The layout of a batch, in bytes from its start.
 const (
+	lengthAt   = 8
 	lengthEnd  = 12 // the length counts from here
 	magicAt    = 16
 	crcAt      = 17
@@ -40,6 +42,10 @@ const (
 	memberHeadBytes = 22 // see message.AppendBatchMember
 	minRecordBytes  = 7
 	maxHeaders      = 32767 // of a record
+
+	// A large batch may unpack to so many times the size limit, up to maxLargeBytes. The conversion alone can make a batch 12 times as large.
+	largeFactor, maxLargeBytes = 16, 128 << 20
+	storedRecordBytes          = 200 // about the memory that the broker needs for a message besides its member
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -76,8 +82,40 @@ func (n Numbering) Follows(other Numbering) bool {
 
 // Decoder converts the batches for one topic.
 type Decoder struct {
-	MaxBytes int  // of the unpacked records, and of the members
+	MaxBytes int  // of a member; unless Large is set, also of the unpacked records and of all members
 	FIFO     bool // keys are also message groups
+	// Large applies MaxBytes to the batch as it was sent, as Kafka does. It may have as many records as fit into MaxBytes uncompressed.
+	Large bool
+	// Work counts the bytes that Decode has unpacked or converted, also for batches that it refuses. It may be nil.
+	Work *atomic.Int64
+}
+
+// MaxUnpacked is the limit of the unpacked records, and of the members, in bytes.
+func (d Decoder) MaxUnpacked() int {
+	if d.Large {
+		return max(min(largeFactor*d.MaxBytes, maxLargeBytes), d.MaxBytes)
+	}
+	return d.MaxBytes
+}
+
+func (d Decoder) checkSize(bytes, records int) error {
+	maxRecords := message.MaxBatch
+	if d.Large {
+		maxRecords = max(maxRecords, d.MaxBytes/minRecordBytes)
+	}
+	switch {
+	case d.Large && bytes > d.MaxBytes:
+		return fmt.Errorf("%w: it has %d bytes, the limit is %d (max-message-bytes)", ErrTooLarge, bytes, d.MaxBytes)
+	case records > maxRecords:
+		return fmt.Errorf("%w: it has %d records, the limit is %d (it grows with max-message-bytes)", ErrTooLarge, records, maxRecords)
+	}
+	return nil
+}
+
+func (d Decoder) count(bytes int) {
+	if d.Work != nil {
+		d.Work.Add(int64(bytes))
+	}
 }
 
 // Decode converts exactly one batch. It counts the memory that it needs; the meter may be nil.
@@ -86,29 +124,36 @@ func (d Decoder) Decode(m *memory.Meter, raw []byte) (*Decoded, error) {
 	if err != nil {
 		return nil, err
 	}
-	records, err := unpack(m, head.Attributes&compressionMask, head.Records, d.MaxBytes)
+	count := int(head.NumRecords)
+	if err := d.checkSize(len(raw), count); err != nil {
+		return nil, err
+	}
+	records, err := d.unpack(m, head.Attributes&compressionMask, head.Records)
 	if err != nil {
 		return nil, err
 	}
-	count := int(head.NumRecords)
 	if count > len(records)/minRecordBytes {
 		return nil, fmt.Errorf("%w: it cannot have %d records in %d bytes", ErrInvalid, count, len(records))
 	}
 	size := len(records) + count*(memberHeadBytes+8)
-	if !m.Use(3 * size) { // the unpacked records, the members, and the broker's copy
+	if !m.Use(3*size + count*storedRecordBytes) { // the unpacked records, the members, and the broker's copy
 		return nil, memory.ErrShort
 	}
 	out := &Decoded{BornTimes: make([]int64, count)}
 	out.Members = out.Buffers.Take(size)[:0]
-	return out, d.convert(m, out, reader{rest: records}, head.FirstTimestamp)
+	err = d.convert(m, out, reader{rest: records}, head.FirstTimestamp)
+	d.count(max(len(out.Members)-len(records), 0))
+	return out, err
 }
 
 func readHead(raw []byte) (head kmsg.RecordBatch, _ error) {
 	switch {
 	case len(raw) > magicAt && raw[magicAt] < magic:
 		return head, ErrFormat
+	case len(raw) <= magicAt || int(int32(binary.BigEndian.Uint32(raw[lengthAt:]))) > len(raw)-lengthEnd:
+		return head, fmt.Errorf("%w: it is missing or cut off", ErrInvalid)
 	case len(raw) < headBytes || raw[magicAt] != magic || head.ReadFrom(raw) != nil:
-		return head, fmt.Errorf("%w: its head is damaged, or it is cut off", ErrCorrupt)
+		return head, fmt.Errorf("%w: its head is damaged", ErrCorrupt)
 	case int(head.Length)+lengthEnd != len(raw):
 		return head, fmt.Errorf("%w: a request has exactly one batch for a partition", ErrInvalid)
 	case uint32(head.CRC) != crc32.Checksum(raw[crcEnd:], castagnoli):
@@ -117,8 +162,6 @@ func readHead(raw []byte) (head kmsg.RecordBatch, _ error) {
 		return head, ErrTransaction
 	case head.NumRecords < 1 || head.LastOffsetDelta != head.NumRecords-1:
 		return head, fmt.Errorf("%w: it has %d records, and the last offset %d", ErrInvalid, head.NumRecords, head.LastOffsetDelta)
-	case head.NumRecords > message.MaxBatch:
-		return head, fmt.Errorf("%w: it has %d records, the limit is %d", ErrTooLarge, head.NumRecords, message.MaxBatch)
 	case head.ProducerID >= 0 && (head.FirstSequence < 0 || head.ProducerEpoch < 0):
 		return head, fmt.Errorf("%w: it has a producer ID, and no sequence number or epoch", ErrInvalid)
 	}
@@ -128,6 +171,7 @@ func readHead(raw []byte) (head kmsg.RecordBatch, _ error) {
 func (d Decoder) convert(m *memory.Meter, out *Decoded, in reader, firstTime int64) error {
 	var r Record
 	var properties []byte
+	limit, counted := d.MaxUnpacked(), cap(out.Members)
 	for i := range out.BornTimes {
 		one := reader{rest: in.bytes()}
 		one.take(1) // the attributes have no meaning
@@ -140,8 +184,18 @@ func (d Decoder) convert(m *memory.Meter, out *Decoded, in reader, firstTime int
 		}
 		properties = r.appendProperties(properties[:0], d.FIFO)
 		out.LargeProperties = out.LargeProperties || len(properties) > message.MaxProperties
-		if out.Members = message.AppendBatchMember(out.Members, 0, r.Value, properties); len(out.Members) > d.MaxBytes {
-			return tooLarge(d.MaxBytes)
+		size := memberHeadBytes + len(r.Value) + len(properties)
+		switch {
+		case size > d.MaxBytes:
+			return fmt.Errorf("%w: record %d has %d bytes as a message, the limit is %d (max-message-bytes)", ErrTooLarge, i, size, d.MaxBytes)
+		case len(out.Members)+size > limit:
+			return d.tooLarge()
+		}
+		if out.Members = message.AppendBatchMember(out.Members, 0, r.Value, properties); cap(out.Members) > counted {
+			if !m.Use(2 * (cap(out.Members) - counted)) { // with the broker's copy
+				return memory.ErrShort
+			}
+			counted = cap(out.Members)
 		}
 	}
 	if len(in.rest) > 0 {
@@ -157,8 +211,12 @@ func (r *Record) headerBytes() (n int) {
 	return n
 }
 
-func tooLarge(limit int) error {
-	return fmt.Errorf("%w: unpacked, it has more than %d bytes (max-message-bytes)", ErrTooLarge, limit)
+func (d Decoder) tooLarge() error {
+	setting := "max-message-bytes"
+	if d.Large {
+		setting = fmt.Sprintf("%d times max-message-bytes, up to %d MiB", largeFactor, maxLargeBytes>>20)
+	}
+	return fmt.Errorf("%w: unpacked, it has more than %d bytes (%s)", ErrTooLarge, d.MaxUnpacked(), setting)
 }
 
 // reader reads the fields of records in place; kmsg would allocate for each. After an error it returns zeros.

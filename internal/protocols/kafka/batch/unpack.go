@@ -30,9 +30,9 @@ const maxZstdWindow = 128 << 20
 
 var gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
 
-// unpack returns the records of a batch, which may have so many bytes.
-func unpack(m *memory.Meter, codec int16, packed []byte, limit int) (plain []byte, err error) {
-	size := 0
+// unpack returns the records of a batch.
+func (d Decoder) unpack(m *memory.Meter, codec int16, packed []byte) (plain []byte, err error) {
+	size, limit := 0, d.MaxUnpacked()
 	switch codec {
 	case codecNone:
 		plain, size = packed, len(packed)
@@ -51,9 +51,10 @@ func unpack(m *memory.Meter, codec int16, packed []byte, limit int) (plain []byt
 	default:
 		return nil, ErrCompression
 	}
+	d.count(min(size, limit))
 	switch {
 	case size > limit:
-		return nil, tooLarge(limit)
+		return nil, d.tooLarge()
 	case err != nil && !errors.Is(err, memory.ErrShort):
 		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
