@@ -98,7 +98,8 @@ func (a *largeAppend) run(l *Loop, to Reply) error {
 		return err
 	}
 	original, err := a.reserve(l)
-	if a.out.Throttle = admitted.Delay; err == nil && original == nil {
+	a.out.Throttle = admitted.Delay
+	if err == nil && original == nil {
 		if err = a.encode(l, admitted, parts); err == nil {
 			a.submit(l, to)
 			return nil
@@ -150,7 +151,8 @@ func (a *largeAppend) reserve(l *Loop) (original *sending.Sent, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	if a.out.Min = t.Queue(a.Queue).Min(); a.numbered == nil {
+	a.out.Min = t.Queue(a.Queue).Min()
+	if a.numbered == nil {
 		return nil, nil
 	}
 	rest := *a.numbered
@@ -200,8 +202,8 @@ func (a *largeAppend) nextEntry(l *Loop) error {
 }
 
 func (a *largeAppend) endEntry(l *Loop) {
-	if b := &l.cur.batch; a.numbered != nil {
-		sofar := *a.numbered
+	if a.numbered != nil {
+		b, sofar := &l.cur.batch, *a.numbered
 		sofar.Count = int32(a.resumed + a.earlier + len(b.Msgs))
 		b.CommandWithOffset(&sofar, 0)
 	}

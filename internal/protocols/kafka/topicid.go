@@ -65,7 +65,8 @@ func (x *topicIndex) update(catalog gateway.Catalog) {
 	if x.byID == nil {
 		x.byID, x.byName, complete = map[[16]byte]topicIdentity{}, map[string]uint64{}, false
 	}
-	if x.next = next; !complete {
+	x.next = next
+	if !complete {
 		for name := range x.byName {
 			names = append(names, name)
 		}
