@@ -85,11 +85,7 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	if in.IncludeClusterAuthorizedOperations {
 		out.AuthorizedOperations = c.clusterOperations()
 	}
-	names, unknown := c.requestedTopics(in)
-	for _, id := range unknown {
-		t := extend(&out.Topics)
-		t.TopicID, t.ErrorCode = id, c.fail(ofMetadata, code.UnknownTopicID)
-	}
+	names := c.requestedTopics(in, out)
 	topics := make([]*topic, len(names))
 	for i, name := range names {
 		topics[i] = c.topicToDescribe(name, in.AllowAutoTopicCreation || in.Version < 4)
@@ -113,28 +109,25 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 	}
 }
 
-// requestedTopics returns the names that a request asks for, and the IDs that are of no topic which the caller may see.
-func (c *call) requestedTopics(in *kmsg.MetadataRequest) (names []string, unknown [][16]byte) {
+// requestedTopics returns the names that a request asks for. It adds the IDs that it cannot resolve to the response.
+func (c *call) requestedTopics(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) (names []string) {
 	if in.Topics == nil || in.Version == 0 && len(in.Topics) == 0 {
-		return slices.Sorted(maps.Values(c.visibleTopics())), nil
+		return slices.Sorted(maps.Values(c.visibleTopics()))
 	}
-	var byID map[[16]byte]string
+	unresolved := map[[16]byte]bool{}
 	for _, t := range in.Topics {
 		if t.Topic != nil && t.TopicID == [16]byte{} {
 			names = append(names, *t.Topic)
-			continue
-		}
-		if byID == nil {
-			byID = c.visibleTopics()
-		}
-		if name, ok := byID[t.TopicID]; ok {
+		} else if name, err := c.visibleTopicName(t.TopicID); err == nil {
 			names = append(names, name)
-		} else {
-			unknown = append(unknown, t.TopicID)
+		} else if !unresolved[t.TopicID] {
+			unresolved[t.TopicID] = true
+			answer := extend(&out.Topics)
+			answer.TopicID, answer.ErrorCode = t.TopicID, c.fail(ofMetadata, err)
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names), unknown
+	return slices.Compact(names)
 }
 
 // visibleTopics returns Kafka's names of the topics that the caller may see, by their IDs.

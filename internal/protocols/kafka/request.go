@@ -32,11 +32,11 @@ func served[In kmsg.Request, Out kmsg.Response](minVersion, maxVersion int16, f 
 	}}
 }
 
-// apis ends before the versions that name topics by their IDs. It begins at 0 where librdkafka infers a feature from that version.
+// apis begins at 0 where librdkafka infers a feature from that version.
 var apis = map[kmsg.Key]api{
-	kmsg.Produce:        served(0, 12, (*call).produce),
+	kmsg.Produce:        served(0, 13, (*call).produce),
 	kmsg.InitProducerID: served(0, 5, (*call).initProducerID),
-	kmsg.Fetch:          served(4, 12, (*call).fetch),
+	kmsg.Fetch:          served(4, 18, (*call).fetch),
 	kmsg.ListOffsets:    served(1, 11, (*call).listOffsets),
 
 	kmsg.Metadata:        served(0, 13, (*call).metadata),
@@ -111,6 +111,7 @@ type call struct {
 	caller   *broker.Caller
 	session  *gateway.Session
 	clientID string
+	caughtUp *error // the result of catchUp, once it has run
 
 	silent   bool        // the request gets no response
 	closing  error       // why the connection ends after the response, if it does
@@ -159,11 +160,11 @@ func (c *call) serve() ([]byte, error) {
 		return c.encode(correlation, response), nil
 	case !listed && unlisted[key] == nil:
 		return nil, frontend.BadRequest(fmt.Errorf("the request %s (%d) is none that clients send to a broker", key.Name(), key))
-	case version < 0 || version > request.MaxVersion():
+	case version < 0 || version > request.MaxVersion() || key == kmsg.Produce && !offered: // only wire reads such a large frame safely
 		return nil, frontend.BadRequest(fmt.Errorf("version %d of the request %s is unknown", version, key.Name()))
 	}
 	request.SetVersion(version)
-	if err := c.decode(request, &in, offered); err != nil {
+	if err := c.decode(request, &in); err != nil {
 		return nil, frontend.BadRequest(fmt.Errorf("read the request %s: %w", key.Name(), err))
 	}
 	response := request.ResponseKind()
@@ -185,20 +186,13 @@ func (c *call) serve() ([]byte, error) {
 	return c.encode(correlation, response), c.closing
 }
 
-func (c *call) decode(request kmsg.Request, in *wire, offered bool) error {
+func (c *call) decode(request kmsg.Request, in *wire) error {
 	in.flexible = request.IsFlexible()
 	if in.skipTags() {
 		return errCutOff
 	}
-	switch produce, ok := request.(*kmsg.ProduceRequest); {
-	case ok && offered:
+	if produce, ok := request.(*kmsg.ProduceRequest); ok {
 		return in.produceRequest(produce, c.memory)
-	case ok && len(in.rest) > maxRequestBytes:
-		return fmt.Errorf("its version %d is not served", produce.Version)
-	case ok: // kmsg reads it, so it needs the memory of any other request
-		if err := c.memory.Take(c.ctx, decodedFactor*int64(len(in.rest))); err != nil {
-			return err
-		}
 	}
 	return request.ReadFrom(in.rest)
 }

@@ -49,8 +49,9 @@ type Server struct {
 
 	coordinator atomic.Pointer[coordinator.Coordinator] // nil while this node does not lead the control shard
 
-	expiry expiry
-	counts counts
+	expiry   expiry
+	topicIDs topicIndex
+	counts   counts
 }
 
 // New creates a server. Connections are served once Run is called.

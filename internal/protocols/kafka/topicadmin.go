@@ -2,7 +2,6 @@ package kafka
 
 import (
 	"iter"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -130,17 +129,11 @@ func referencesOf(in *kmsg.DeleteTopicsRequest) (list []topicReference) {
 
 func (c *call) deleteTopics(in *kmsg.DeleteTopicsRequest, out *kmsg.DeleteTopicsResponse) {
 	list := referencesOf(in)
-	byID := sync.OnceValues(func() (map[[16]byte]string, error) { // an outdated catalog would take a new topic for its predecessor
-		if err := c.server.opts.Manage.CatchUp(c.ctx, c.caller); err != nil {
-			return nil, err
-		}
-		return c.visibleTopics(), nil
-	})
 	errs := make([]error, 0, len(list))
 	times := map[string]int{} // by the name, also where the request has the ID
 	for r, repeated := range distinct(list, func(r topicReference) topicReference { return r }) {
 		answer := extend(&out.Topics)
-		name, err := r.resolve(byID)
+		name, err := c.nameOf(r)
 		answer.TopicID = r.id
 		if r.named || err == nil {
 			answer.Topic = &name
@@ -165,20 +158,18 @@ func (c *call) deleteTopics(in *kmsg.DeleteTopicsRequest, out *kmsg.DeleteTopics
 	}
 }
 
-// resolve returns Kafka's name of the topic.
-func (r topicReference) resolve(byID func() (map[[16]byte]string, error)) (string, error) {
+// nameOf returns Kafka's name of the topic.
+func (c *call) nameOf(r topicReference) (string, error) {
 	switch {
 	case r.named == (r.id != [16]byte{}):
 		return r.name, refuse(code.InvalidRequest, "a topic is given either by its name or by its ID")
 	case r.named:
 		return r.name, nil
 	}
-	names, err := byID()
-	name, known := names[r.id]
-	if err == nil && !known {
-		err = code.UnknownTopicID
+	if err := c.catchUp(); err != nil { // an outdated catalog would take a new topic for its predecessor
+		return "", err
 	}
-	return name, err
+	return c.visibleTopicName(r.id)
 }
 
 func (c *call) deleteTopic(out *kmsg.DeleteTopicsResponseTopic) error {
