@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"maps"
 	"slices"
 	"strconv"
 
@@ -26,7 +25,7 @@ func (c *call) listConfigResources(in *kmsg.ListConfigResourcesRequest, out *kms
 		var names []string
 		switch kmsg.ConfigResourceType(kind) {
 		case kmsg.ConfigResourceTypeTopic:
-			names = slices.Sorted(maps.Values(c.visibleTopics()))
+			names = c.visibleTopics()
 		case kmsg.ConfigResourceTypeBroker:
 			for _, b := range c.brokers().sorted() {
 				names = append(names, strconv.Itoa(int(b.NodeID)))

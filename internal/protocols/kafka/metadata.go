@@ -112,7 +112,7 @@ func (c *call) metadata(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) {
 // requestedTopics returns the names that a request asks for. It adds the IDs that it cannot resolve to the response.
 func (c *call) requestedTopics(in *kmsg.MetadataRequest, out *kmsg.MetadataResponse) (names []string) {
 	if in.Topics == nil || in.Version == 0 && len(in.Topics) == 0 {
-		return slices.Sorted(maps.Values(c.visibleTopics()))
+		return c.visibleTopics()
 	}
 	unresolved := map[[16]byte]bool{}
 	for _, t := range in.Topics {
@@ -130,15 +130,15 @@ func (c *call) requestedTopics(in *kmsg.MetadataRequest, out *kmsg.MetadataRespo
 	return slices.Compact(names)
 }
 
-// visibleTopics returns Kafka's names of the topics that the caller may see, by their IDs.
-func (c *call) visibleTopics() map[[16]byte]string {
-	visible, system := map[[16]byte]string{}, c.server.opts.Manage.SystemTopics()
-	rows := c.server.catalog.Topics()
-	for _, row := range rows {
-		if name, ok := kafkaTopic(row.Name); ok && !system(row.Name) && c.server.catalog.Permits(c.caller, admission.Lookup, admission.Topic.Named(row.Name)) {
-			visible[(&topic{Topic: row}).id()] = name
+// visibleTopics returns Kafka's names of the topics that the caller may see, sorted.
+func (c *call) visibleTopics() (visible []string) {
+	catalog, system := c.server.catalog, c.server.opts.Manage.SystemTopics()
+	for _, row := range catalog.Topics() {
+		if name, ok := kafkaTopic(row.Name); ok && !system(row.Name) && catalog.Permits(c.caller, admission.Lookup, admission.Topic.Named(row.Name)) {
+			visible = append(visible, name)
 		}
 	}
+	slices.Sort(visible)
 	return visible
 }
 

@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,7 +58,7 @@ func (c *call) electLeaders(in *kmsg.ElectLeadersRequest, out *kmsg.ElectLeaders
 	}
 	shards, topics, all := c.describeShards(c.brokers()), in.Topics, in.Topics == nil
 	if all {
-		for _, name := range slices.Sorted(maps.Values(c.visibleTopics())) {
+		for _, name := range c.visibleTopics() {
 			topics = append(topics, kmsg.ElectLeadersRequestTopic{Topic: name})
 		}
 	}
