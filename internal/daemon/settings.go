@@ -116,6 +116,7 @@ type Settings struct {
 	MaxConnections         int
 	IdleTimeout            time.Duration
 	ClientExpiry           time.Duration
+	KafkaSessionTimeout    time.Duration
 	LockLease              time.Duration
 	MaxWaiters             int
 	MaxReplies             int

@@ -296,6 +296,10 @@ var Table = slices.Concat([]Setting{
 		Help:    "Time without a heartbeat after which a client is removed from its groups, even if it is still connected.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.ClientExpiry }, 10*time.Second, 24*time.Hour),
 	}, {
+		Name: "kafka-session-timeout", Group: "Limits", Default: "45s",
+		Help:    "Time without a heartbeat after which a Kafka consumer with `group.protocol=consumer` loses its partitions.",
+		binding: duration(func(s *Settings) *time.Duration { return &s.KafkaSessionTimeout }, time.Second, 30*time.Minute),
+	}, {
 		Name: "lock-lease", Group: "Limits", Default: "1m", Reloadable: true,
 		Help:    "Time without renewal after which an ordered consumer loses its queue lock. Clients renew every 20 s, and stop consuming after 30 s without a renewal.",
 		binding: duration(func(s *Settings) *time.Duration { return &s.LockLease }, 100*time.Millisecond, 24*time.Hour),

@@ -9,6 +9,7 @@ import (
 // openKafka creates the server of Kafka's protocol. It runs only if its port is open.
 func (n *Server) openKafka(l *frontend.Listener) frontend.Server {
 	o := kafka.Options{Listener: l, Manage: n.manage, Records: n.broker.Records}
+	o.RequireFormat, o.SessionTimeout = n.broker.RequireFormat, n.opts.Settings.KafkaSessionTimeout
 	o.Current = func() bool { return n.cluster == nil || n.cluster.ControlIsCurrent() }
 	var layouts shards.LayoutCache
 	o.Incarnations = func() map[string]int {

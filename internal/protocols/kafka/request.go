@@ -50,9 +50,11 @@ var apis = map[kmsg.Key]api{
 	kmsg.OffsetCommit:    served(1, 8, (*call).offsetCommit),
 	kmsg.OffsetFetch:     served(1, 7, (*call).offsetFetch),
 
-	// These are only refused. If they were not listed, librdkafka would wait for ever without a word.
 	kmsg.ConsumerGroupHeartbeat: served(0, 1, (*call).consumerGroupHeartbeat),
-	kmsg.ShareGroupHeartbeat:    served(1, 1, (*call).shareGroupHeartbeat),
+	kmsg.ConsumerGroupDescribe:  served(0, 1, (*call).consumerGroupDescribe),
+
+	// This is only refused. If it were not listed, librdkafka would wait for ever without a word.
+	kmsg.ShareGroupHeartbeat: served(1, 1, (*call).shareGroupHeartbeat),
 
 	kmsg.ListGroups:     served(0, 5, (*call).listGroups),
 	kmsg.DescribeGroups: served(0, 6, (*call).describeGroups),

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
+	"time"
 
 	"github.com/metaqio/metaq/internal/base/panics"
 	"github.com/metaqio/metaq/internal/broker/state/records"
@@ -25,6 +26,10 @@ type Options struct {
 	Incarnations func() map[string]int
 	// Current reports whether this node has the latest users and keys.
 	Current func() bool
+	// RequireFormat raises the data format of the cluster.
+	RequireFormat func(ctx context.Context, format int) error
+	// SessionTimeout is how long a member of the consumer protocol may be silent.
+	SessionTimeout time.Duration
 }
 
 // Server serves the connections of a node's port for Kafka.

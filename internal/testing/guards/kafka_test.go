@@ -38,7 +38,7 @@ func kafkaNoMessages() (list []string) {
 		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.DescribeCluster, kmsg.InitProducerID, kmsg.ListOffsets,
 		kmsg.FindCoordinator, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.OffsetFetch, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.DeleteGroups,
 		kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.DeleteTopics, kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
-		kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat,
+		kmsg.ConsumerGroupDescribe, kmsg.ShareGroupHeartbeat,
 	} {
 		list = append(list, kafkaEntry(key))
 	}
@@ -169,6 +169,17 @@ func (k kafkaConn) join() (string, error) {
 	return "", kafkaError(answer.ErrorCode, nil)
 }
 
+// joinAsConsumer is join for the consumer protocol.
+func (k kafkaConn) joinAsConsumer() (string, error) {
+	answer, err := kafkatest.Do[*kmsg.ConsumerGroupHeartbeatResponse](k.Conn, &kmsg.ConsumerGroupHeartbeatRequest{
+		Group: k.name, MemberID: k.name, SubscribedTopicNames: []string{k.name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	})
+	if err != nil {
+		return "", err
+	}
+	return "", kafkaError(answer.ErrorCode, answer.ErrorMessage)
+}
+
 // joined gives the group a member with its assignment.
 func joined(c *cell) {
 	plain(c)
@@ -241,6 +252,7 @@ func kafkaWays() []*way {
 		kafkaWay(kmsg.Produce, stores, publish, nothing, func(k kafkaConn) (string, error) { return k.produce(1) }).with("of an idempotent producer", nil),
 		kafkaWay(kmsg.Fetch, delivers|waits|byKafkaConsumer, subscribe, plain, kafkaConn.fetch),
 		kafkaWay(kmsg.JoinGroup, delivers|namesGroup|byKafkaConsumer, subscribe, plain, kafkaConn.join).with("", succeeded),
+		kafkaWay(kmsg.ConsumerGroupHeartbeat, delivers|namesGroup|byKafkaConsumer, subscribe, plain, kafkaConn.joinAsConsumer).with("", succeeded),
 		kafkaWay(kmsg.OffsetCommit, consumer, subscribe, joined, func(k kafkaConn) (string, error) { return k.commitAs(k.handle, firstGeneration) }).
 			with("by a member", hasOffset),
 		kafkaWay(kmsg.OffsetCommit, consumer, subscribe, plain, func(k kafkaConn) (string, error) { return k.commitAs("", outside) }).

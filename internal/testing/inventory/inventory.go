@@ -65,6 +65,6 @@ var Configuration = []string{
 	"KindPutTopic", "KindDeleteTopic", "KindPutGroup", "KindDeleteGroup", "KindPopMode", "KindPutSetting", "KindPutOverride", "KindDeleteOverride",
 	"KindAuditRecord", "KindPutRecord",
 	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "topology.takeoverTable", "salvaging.Progress",
-	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers",
+	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers", "kafka.groupEpochs",
 	"node+cluster", "node+former", "node+history", "node+recover", "node+recovered", "node+restoring",
 }
