@@ -16,11 +16,19 @@ func (s *Server) Assignment(group string) (a manage.Assignment) {
 		return a
 	}
 	d := groups.Describe(group)
-	if d.ProtocolType != coordinator.ConsumerProtocol {
+	if d.ProtocolType != coordinator.ConsumerProtocol || len(d.Members) == 0 {
 		return a
 	}
 	a.Rebalancing, a.Members = d.State != coordinator.Stable, map[manage.TopicPartition]string{}
 	for _, m := range d.Members {
+		if m.Consumer != nil {
+			for _, p := range m.Consumer.Owned() {
+				if topic, ok := d.Targets.Names[p.Topic]; ok {
+					a.Members[manage.TopicPartition{Topic: names.StoredTopic(topic), Partition: p.Index}] = m.ID
+				}
+			}
+			continue
+		}
 		var assigned kmsg.ConsumerMemberAssignment
 		_ = assigned.ReadFrom(m.Assignment) // the topics come first, and some clients omit the user data
 		for _, t := range assigned.Topics {

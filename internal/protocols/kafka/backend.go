@@ -3,6 +3,7 @@ package kafka
 import (
 	"context"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/metaqio/metaq/internal/base/names"
+	"github.com/metaqio/metaq/internal/broker"
+	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/flow/breaker"
 	"github.com/metaqio/metaq/internal/broker/state/clients"
 	"github.com/metaqio/metaq/internal/broker/state/records"
@@ -18,8 +21,17 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// storedMembers has the members of the last complete assignments, by GROUP/MEMBER.
+// storedMembers has the members of groups with their assignments, by GROUP/MEMBER.
 var storedMembers = records.Table[coordinator.Stored]("kafka-members")
+
+// groupEpochs has the groups whose latest members have used the consumer protocol, by their names.
+var groupEpochs = records.Table[groupEpoch]("kafka-epochs")
+
+// groupEpoch is part of the on-disk format.
+type groupEpoch struct {
+	ID    uint64 `json:"id,string"` // of the group; the row means nothing for a later group with that name
+	Epoch int32  `json:"epoch"`
+}
 
 // announceTime bounds how long a shard without a leader delays a join.
 const announceTime = 5 * time.Second
@@ -54,6 +66,52 @@ func (b backend) Save(ctx context.Context, group string, members []coordinator.S
 	return b.opts.Records.WriteAll(ctx, changes...)
 }
 
+// Epoch implements [coordinator.Backend].
+func (b backend) Epoch(group string) int32 {
+	row, _ := groupEpochs.Get(b.opts.Records, group)
+	if g, exists := b.catalog.Group(group); !exists || g.ID != row.Value.ID {
+		return 0
+	}
+	return row.Value.Epoch
+}
+
+// dropOldEpochs returns the changes that remove the epochs of deleted groups, once those are the majority.
+func (b backend) dropOldEpochs() (changes []records.Change) {
+	if groupEpochs.Len(b.opts.Records) <= 2*len(b.catalog.Groups()) {
+		return nil
+	}
+	for row := range groupEpochs.Ascend(b.opts.Records, "") {
+		if _, exists := b.catalog.Group(row.Key); !exists {
+			changes = append(changes, groupEpochs.Delete(row.Key))
+		}
+	}
+	return changes
+}
+
+// Update implements [coordinator.Backend]. Of a member that is too large for a record it stores only the ID, so a new coordinator evicts the group.
+func (b backend) Update(ctx context.Context, group string, epoch int32, changed []coordinator.Stored, removed []string) error {
+	var changes []records.Change
+	if b.Epoch(group) == 0 {
+		changes = b.dropOldEpochs()
+	}
+	if g, exists := b.catalog.Group(group); exists && epoch != 0 {
+		changes = append(changes, groupEpochs.Put(group, groupEpoch{g.ID, epoch}))
+	} else {
+		changes = append(changes, groupEpochs.Delete(group))
+	}
+	for _, id := range removed {
+		changes = append(changes, storedMembers.Delete(group+"/"+id))
+	}
+	for _, m := range changed {
+		change := storedMembers.Put(group+"/"+m.ID, m)
+		if change.Large() {
+			change = storedMembers.Put(group+"/"+m.ID, coordinator.Stored{Member: coordinator.Member{ID: m.ID, Consumer: new(coordinator.Consumer)}})
+		}
+		changes = append(changes, change)
+	}
+	return b.opts.Records.WriteAll(ctx, changes...)
+}
+
 // Begin implements [coordinator.Backend].
 func (b backend) Begin(ctx context.Context, group string, first *coordinator.Client) {
 	_ = b.gateway.Open(first.Identity, nil).EndResets(ctx, group) // otherwise the first commit has the members read the offsets again
@@ -66,10 +124,41 @@ func (b backend) Attach(group, memberID string, c *coordinator.Client, evict fun
 	return p
 }
 
+// Subscribed implements [coordinator.Backend].
+func (backend) Subscribed(protocolType string, metadata []byte) []string {
+	return topicsIn(protocolType, metadata)
+}
+
+// Match implements [coordinator.Backend].
+func (b backend) Match(pattern *regexp.Regexp) (topics []string) {
+	system := b.opts.Manage.SystemTopics()
+	for _, row := range b.catalog.Topics() {
+		if name, ok := kafkaTopic(row.Name); ok && !system(row.Name) && pattern.MatchString(name) {
+			topics = append(topics, name)
+		}
+	}
+	return topics
+}
+
+// MayConsume implements [coordinator.Backend].
+func (b backend) MayConsume(group string, c *coordinator.Client, topic string) bool {
+	return b.catalog.Permits(&broker.Caller{Identity: c.Identity}, admission.Consume, admission.Consumption(group, names.StoredTopic(topic)))
+}
+
+// Topic implements [coordinator.Backend].
+func (b backend) Topic(ctx context.Context, reader *coordinator.Client, name string) (coordinator.Topic, error) {
+	row, exists := b.catalog.Topic(names.StoredTopic(name))
+	if !exists || !legalTopic(name) || b.opts.Manage.SystemTopics()(row.Name) {
+		return coordinator.Topic{}, nil
+	}
+	tables, err := b.gateway.Open(reader.Identity, nil).Partitions(ctx, row)
+	return coordinator.Topic{ID: (&topic{Topic: row}).id(), Partitions: tables[0].Len()}, err
+}
+
 // Shards implements [coordinator.Backend].
-func (b backend) Shards(protocolType string, metadata []byte) coordinator.TopicShards {
+func (b backend) Shards(topics []string) coordinator.TopicShards {
 	byTopic, shards := coordinator.TopicShards{}, b.opts.Incarnations()
-	for _, name := range subscribedTopics(protocolType, metadata) {
+	for _, name := range storedTopics(topics) {
 		t, exists := b.catalog.Topic(name)
 		if !exists {
 			continue
@@ -112,23 +201,28 @@ type presence struct {
 }
 
 // Announce implements [coordinator.Presence].
-func (p *presence) Announce(ctx context.Context, protocolType string, metadata []byte) error {
+func (p *presence) Announce(ctx context.Context, topics []string) error {
 	ctx, cancel := context.WithTimeout(ctx, announceTime)
 	defer cancel()
 	software := p.client.Software
 	return p.Join(ctx, gateway.Member{
-		ID: p.id, Group: p.group, Topics: subscribedTopics(protocolType, metadata), Language: languageOf(software), Software: software,
+		ID: p.id, Group: p.group, Topics: storedTopics(topics), Language: languageOf(software), Software: software,
 	})
 }
 
-// subscribedTopics returns MetaQ's names of the topics in a member's metadata.
-func subscribedTopics(protocolType string, metadata []byte) (stored []string) {
+// topicsIn returns Kafka's names of the topics in a member's metadata.
+func topicsIn(protocolType string, metadata []byte) []string {
 	var said kmsg.ConsumerMemberMetadata
 	if protocolType != coordinator.ConsumerProtocol {
 		return nil
 	}
 	_ = said.ReadFrom(metadata) // the topics come first, and some clients omit later fields of their version
-	for _, topic := range said.Topics {
+	return said.Topics
+}
+
+// storedTopics returns MetaQ's names of those topics that can exist.
+func storedTopics(topics []string) (stored []string) {
+	for _, topic := range topics {
 		if legalTopic(topic) && len(topic) <= message.MaxTopic {
 			stored = append(stored, names.StoredTopic(topic))
 		}

@@ -16,14 +16,7 @@ import (
 // The kinds of coordinators.
 const groupKey, transactionKey = 0, 1
 
-var (
-	errShareGroups   = refuse(code.UnsupportedVersion, "MetaQ does not have Kafka's share groups: use a consumer group, or RocketMQ's pop consumer")
-	errGroupProtocol = refuse(code.UnsupportedVersion, "MetaQ does not have the group protocol of KIP-848: set group.protocol=classic")
-)
-
-func (c *call) consumerGroupHeartbeat(_ *kmsg.ConsumerGroupHeartbeatRequest, out *kmsg.ConsumerGroupHeartbeatResponse) {
-	out.ErrorCode, out.ErrorMessage = c.explain(ofGroup, errGroupProtocol)
-}
+var errShareGroups = refuse(code.UnsupportedVersion, "MetaQ does not have Kafka's share groups: use a consumer group, or RocketMQ's pop consumer")
 
 func (c *call) shareGroupHeartbeat(_ *kmsg.ShareGroupHeartbeatRequest, out *kmsg.ShareGroupHeartbeatResponse) {
 	out.ErrorCode, out.ErrorMessage = c.explain(ofGroup, errShareGroups)
@@ -94,13 +87,44 @@ func orNull(s string) *string {
 
 func millis(n int32) time.Duration { return time.Duration(n) * time.Millisecond }
 
-func (c *call) joinGroup(in *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) {
-	out.MemberID, out.Protocol = in.MemberID, new("")
-	joined, err := c.join(in)
-	if err != nil && refusal.Of(err).Reason == refusal.GroupNotFound { // clients know no other way to say that a group cannot be created
-		err = refuse(code.GroupAuthorizationFailed, "%v", err)
+// ofJoin is ofGroup for a request that adds a member. Clients know no other code to say that a group cannot be created.
+var ofJoin = dialect{code.GroupAuthorizationFailed, code.InvalidGroupID, code.CoordinatorNotAvailable, map[refusal.Reason]code.Code{
+	refusal.Conflict: code.InconsistentGroupProtocol, refusal.GroupNotFound: code.GroupAuthorizationFailed,
+}}
+
+// admitMember checks that a group can get a member.
+func (c *call) admitMember(group string) error {
+	if err := c.server.catalog.Admit(c.caller, admission.Use, admission.Group.Named(group)); err != nil {
+		return err
 	}
-	out.ErrorCode = c.fail(ofGroup, err)
+	if _, exists := c.server.catalog.Group(group); !exists && !c.server.catalog.Config().MayCreateGroup(group) {
+		return refusal.New(refusal.GroupNotFound, "group %s does not exist, and auto-create-groups is off: create it with `metaq group create`", group)
+	}
+	return nil
+}
+
+// admitTopics refuses a member that lacks the right to a topic with the code for topics, so that its user does not look for a rule of the group.
+func (c *call) admitTopics(topics []string) error {
+	for _, name := range storedTopics(topics) {
+		err := c.server.catalog.Admit(c.caller, admission.Consume, admission.Topic.Named(name))
+		if ofJoin.codeOf(err) == ofJoin.denied {
+			return refuse(code.TopicAuthorizationFailed, "%v", err)
+		}
+	}
+	return nil
+}
+
+func (c *call) member() coordinator.Client {
+	return coordinator.Client{ID: shortText(c.clientID), Software: c.software, Identity: c.caller.Identity}
+}
+
+func (c *call) joinGroup(in *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) {
+	out.MemberID = in.MemberID
+	if in.Version < 7 { // later versions have null with an error
+		out.Protocol = new("")
+	}
+	joined, err := c.join(in)
+	out.ErrorCode = c.fail(ofJoin, err)
 	if err != nil {
 		return
 	}
@@ -114,21 +138,21 @@ func (c *call) joinGroup(in *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse)
 
 func (c *call) join(in *kmsg.JoinGroupRequest) (coordinator.Joined, error) {
 	groups, name, err := c.coordinated(in.Group, admission.Consume)
+	if err == nil {
+		err = c.admitMember(name)
+	}
+	if err == nil && len(in.Protocols) > 0 {
+		err = c.admitTopics(topicsIn(in.ProtocolType, in.Protocols[0].Metadata))
+	}
 	if err != nil {
 		return coordinator.Joined{}, err
-	}
-	if err := c.server.catalog.Admit(c.caller, admission.Use, admission.Group.Named(name)); err != nil {
-		return coordinator.Joined{}, err
-	}
-	if _, exists := c.server.catalog.Group(name); !exists && !c.server.catalog.Config().MayCreateGroup(name) {
-		return coordinator.Joined{}, refusal.New(refusal.GroupNotFound, "group %s does not exist, and auto-create-groups is off: create it with `metaq group create`", name)
 	}
 	if c.keepsOldPartitions(in) {
 		return coordinator.Joined{}, code.IllegalGeneration
 	}
 	r := &coordinator.JoinRequest{Group: name, ProtocolType: in.ProtocolType, CanSkip: in.Version >= 9, Member: coordinator.Member{
 		ID: in.MemberID, InstanceID: orEmpty(in.InstanceID), SessionTimeout: millis(in.SessionTimeoutMillis), RebalanceTimeout: millis(in.RebalanceTimeoutMillis),
-		Client: coordinator.Client{ID: shortText(c.clientID), Software: c.software, Identity: c.caller.Identity},
+		Client: c.member(),
 	}}
 	for _, p := range in.Protocols {
 		r.Protocols = append(r.Protocols, coordinator.Protocol{Name: p.Name, Metadata: bytes.Clone(p.Metadata)})
@@ -144,7 +168,7 @@ func (c *call) countQueues(in *kmsg.JoinGroupRequest) (count int) {
 	if in.InstanceID == nil || len(in.Protocols) == 0 {
 		return 0
 	}
-	for _, name := range subscribedTopics(in.ProtocolType, in.Protocols[0].Metadata) {
+	for _, name := range storedTopics(topicsIn(in.ProtocolType, in.Protocols[0].Metadata)) {
 		t, _ := c.server.catalog.Topic(name)
 		for _, config := range t.Configs(c.server.gateway.Shards()) {
 			count += int(config.ReadQueues)

@@ -2,8 +2,10 @@ package coordinator
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"maps"
+	"regexp"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,19 +20,31 @@ const (
 	maxBytes   = 1 << 30 // of the members' metadata and assignments
 )
 
-// Backend is what a coordinator needs of the cluster. Its methods may block.
+// Backend is what a coordinator needs of the cluster. Its methods may block. Topics have Kafka's names.
 type Backend interface {
 	// Load returns the stored members by group.
 	Load() map[string][]Stored
 	// Save replaces the stored members of a group.
 	Save(ctx context.Context, group string, members []Stored) error
+	// Epoch returns the stored epoch of a group. It is 0 unless the group's latest members have used the consumer protocol.
+	Epoch(group string) int32
+	// Update stores the epoch of a group, and changes some of its stored members.
+	Update(ctx context.Context, group string, epoch int32, changed []Stored, removed []string) error
 	// Begin is called before an empty group gets a member, so nobody has a position in any partition.
 	Begin(ctx context.Context, group string, first *Client)
 	// Attach makes a member known to the shards. evict removes all members of its group.
 	Attach(group, memberID string, c *Client, evict func()) Presence
-	// Shards returns where the topics in a member's metadata are now. It leaves out the topics that do not exist.
-	Shards(protocolType string, metadata []byte) TopicShards
-	// Watch returns a function that reports whether Shards may have another result than at the time of this call.
+	// Subscribed returns the topics in the metadata of a member of the classic protocol.
+	Subscribed(protocolType string, metadata []byte) []string
+	// Match returns the topics whose names match a pattern.
+	Match(pattern *regexp.Regexp) []string
+	// MayConsume reports whether a client may read a topic in a group.
+	MayConsume(group string, c *Client, topic string) bool
+	// Topic returns no partitions if the topic does not exist. With an error, the newest partitions are missing.
+	Topic(ctx context.Context, reader *Client, name string) (Topic, error)
+	// Shards returns where topics are now. It leaves out the topics that do not exist.
+	Shards(topics []string) TopicShards
+	// Watch returns a function that reports whether Match, Topic or Shards may have another result than at the time of this call.
 	Watch() (changed func() bool)
 	// Paused reports whether an operator has paused the delivery to a group.
 	Paused(group string) bool
@@ -38,8 +52,8 @@ type Backend interface {
 
 // Presence is a member's registration at the shards.
 type Presence interface {
-	// Announce admits the member with the metadata of its first protocol, and renews its registration.
-	Announce(ctx context.Context, protocolType string, metadata []byte) error
+	// Announce admits the member with its topics, and renews its registration.
+	Announce(ctx context.Context, topics []string) error
 	Close()
 }
 
@@ -82,6 +96,7 @@ func (c *Coordinator) Close() {
 		g.deadline.stop()
 		for _, m := range g.members {
 			m.session.stop()
+			m.revocation.stop()
 		}
 		members := slices.Collect(maps.Values(g.members))
 		g.mu.Unlock()
@@ -134,7 +149,8 @@ func (g *group) unlock() {
 type Description struct {
 	State                  State
 	ProtocolType, Protocol string
-	Members                []Stored // with metadata and assignments only in a stable group
+	Members                []Stored // in the classic protocol, with metadata and assignments only in a stable group
+	Targets                *Targets // nil unless the group's latest members have used the consumer protocol
 }
 
 // Describe returns a snapshot of a group.
@@ -142,6 +158,10 @@ func (c *Coordinator) Describe(name string) Description {
 	g := c.lock(name)
 	defer g.unlock()
 	d := Description{State: g.state, ProtocolType: g.protocolType, Members: g.snapshot()}
+	if g.isConsumerGroup() {
+		g.describeConsumers(&d)
+		return d
+	}
 	if g.state == Stable {
 		d.Protocol = g.protocol
 		return d
@@ -161,7 +181,9 @@ func (c *Coordinator) Stats() Stats { return Stats{c.members.Load(), c.rebalance
 // Ref names a member in a generation.
 type Ref struct {
 	Group, MemberID, InstanceID string
-	Generation                  int32
+	Generation                  int32 // or the member's epoch, in the consumer protocol
+	// Partitions are those of a commit. Without them, the consumer protocol accepts only the member's current epoch.
+	Partitions iter.Seq[Partition]
 }
 
 // Heartbeat keeps a member in its group.
@@ -208,10 +230,7 @@ func (c *Coordinator) Commit(ctx context.Context, r Ref, store func(ctx context.
 		store(ctx, false)
 		return nil
 	}
-	m, err := g.current(r)
-	if err == nil && g.state == CompletingRebalance {
-		err = code.RebalanceInProgress
-	}
+	m, err := g.committer(r)
 	if err != nil {
 		g.unlock()
 		return err
@@ -226,4 +245,23 @@ func (c *Coordinator) Commit(ctx context.Context, r Ref, store func(ctx context.
 	g.unlock()
 	store(ctx, true)
 	return nil
+}
+
+// committer returns the member whose commit is valid.
+func (g *group) committer(r Ref) (*member, error) {
+	if g.consumers == nil {
+		m, err := g.current(r)
+		if err == nil && g.state == CompletingRebalance {
+			err = code.RebalanceInProgress
+		}
+		return m, err
+	}
+	switch m := g.members[r.MemberID]; {
+	case m == nil:
+		return nil, code.UnknownMemberID
+	case !m.Consumer.mayCommit(r):
+		return nil, code.StaleMemberEpoch
+	default:
+		return m, g.checkShards(m)
+	}
 }

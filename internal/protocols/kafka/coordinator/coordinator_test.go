@@ -2,9 +2,14 @@ package coordinator
 
 import (
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
+	"regexp"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,7 +25,7 @@ const session, rebalanceTime = 10 * time.Second, time.Minute
 
 // rig is a coordinator with a backend in memory.
 type rig struct {
-	lookups atomic.Int64 // calls of Shards
+	lookups atomic.Int64 // calls of Match, Topic and Shards
 	*Coordinator
 	t               *testing.T
 	present, begins atomic.Int32
@@ -30,6 +35,10 @@ type rig struct {
 	stored map[string][]Stored
 	broken error
 	shards TopicShards
+
+	epochs  map[string]int32
+	topics  map[string]Topic
+	updates int
 }
 
 func (r *rig) Load() map[string][]Stored { return maps.Clone(r.stored) }
@@ -54,19 +63,62 @@ func (r *rig) Attach(string, string, *Client, func()) Presence {
 	return presence{r}
 }
 
-func (r *rig) Shards(string, []byte) TopicShards { r.lookups.Add(1); return r.shards }
+func (r *rig) Epoch(group string) int32 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.epochs[group]
+}
+
+// Update passes the members through their JSON.
+func (r *rig) Update(_ context.Context, group string, epoch int32, changed []Stored, removed []string) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.broken != nil {
+		return r.broken
+	}
+	r.updates++
+	r.epochs[group] = epoch
+	rows := slices.DeleteFunc(slices.Clone(r.stored[group]), func(s Stored) bool {
+		return slices.Contains(removed, s.ID) || slices.ContainsFunc(changed, func(c Stored) bool { return c.ID == s.ID })
+	})
+	text, err := json.Marshal(append(rows, changed...))
+	var read []Stored
+	err = errors.Join(err, json.Unmarshal(text, &read))
+	if r.stored[group] = read; len(read) == 0 {
+		delete(r.stored, group)
+	}
+	return err
+}
+
+func (r *rig) Subscribed(string, []byte) []string { return nil }
+
+func (r *rig) Match(pattern *regexp.Regexp) []string {
+	r.lookups.Add(1)
+	return slices.DeleteFunc(slices.Collect(maps.Keys(r.topics)), func(name string) bool { return !pattern.MatchString(name) })
+}
+
+func (r *rig) MayConsume(_ string, _ *Client, topic string) bool {
+	return !strings.HasSuffix(topic, "secret")
+}
+
+func (r *rig) Topic(_ context.Context, _ *Client, name string) (Topic, error) {
+	r.lookups.Add(1)
+	return r.topics[name], nil
+}
+
+func (r *rig) Shards([]string) TopicShards { r.lookups.Add(1); return r.shards }
 
 func (r *rig) Watch() func() bool {
-	before := fmt.Sprint(r.shards)
-	return func() bool { return fmt.Sprint(r.shards) != before }
+	before := fmt.Sprint(r.shards, r.topics)
+	return func() bool { return fmt.Sprint(r.shards, r.topics) != before }
 }
 
 func (r *rig) Paused(string) bool { return r.paused.Load() }
 
 type presence struct{ r *rig }
 
-func (presence) Announce(context.Context, string, []byte) error { return nil }
-func (p presence) Close()                                       { p.r.present.Add(-1) }
+func (presence) Announce(context.Context, []string) error { return nil }
+func (p presence) Close()                                 { p.r.present.Add(-1) }
 
 func (r *rig) restart() {
 	if r.Coordinator != nil {
@@ -77,7 +129,7 @@ func (r *rig) restart() {
 
 func play(t *testing.T, f func(*testing.T, *rig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &rig{t: t, stored: map[string][]Stored{}}
+		r := &rig{t: t, stored: map[string][]Stored{}, epochs: map[string]int32{}, topics: map[string]Topic{}}
 		r.restart()
 		f(t, r)
 		r.Close()

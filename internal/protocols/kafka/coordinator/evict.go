@@ -47,9 +47,7 @@ func (s TopicShards) lostSince(before TopicShards) bool {
 	return false
 }
 
-func (g *group) shardsOf(m *Member) TopicShards {
-	return g.c.backend.Shards(g.protocolType, m.Protocols[0].Metadata)
-}
+func (g *group) shardsOf(m *member) TopicShards { return g.c.backend.Shards(g.subscribed(m)()) }
 
 // checkShards evicts the group if a topic has left a shard. New queues will take the numbers of those partitions, and a member that
 // kept its positions would skip their first messages.
@@ -58,17 +56,19 @@ func (g *group) checkShards(caller *member) error {
 		return nil
 	}
 	caller.shardsChanged = g.c.backend.Watch()
-	if maps.EqualFunc(caller.Shards, g.shardsOf(&caller.Member), maps.Equal) {
+	if maps.EqualFunc(caller.Shards, g.shardsOf(caller), maps.Equal) {
 		return nil
 	}
 	for _, m := range g.members { // all at once, so that the group is saved once
 		next := m.Member
-		if next.Shards = g.shardsOf(&next); next.Shards.lostSince(m.Shards) {
+		if next.Shards = g.shardsOf(m); next.Shards.lostSince(m.Shards) {
 			g.c.log.Info("the members of a Kafka group are evicted, because a topic has left a shard", "group", g.name)
 			g.evict()
 			return code.UnknownMemberID
 		}
-		g.set(m, next)
+		if !maps.EqualFunc(next.Shards, m.Shards, maps.Equal) {
+			g.set(m, next)
+		}
 	}
 	if g.state == Stable { // otherwise the next assignment saves the members
 		_ = g.save() // the next coordinator finds the added shards again

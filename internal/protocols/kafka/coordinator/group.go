@@ -20,6 +20,8 @@ const (
 	Empty               State = "Empty"
 	PreparingRebalance  State = "PreparingRebalance"
 	CompletingRebalance State = "CompletingRebalance"
+	Assigning           State = "Assigning"
+	Reconciling         State = "Reconciling"
 	Stable              State = "Stable"
 )
 
@@ -48,8 +50,9 @@ type Member struct {
 	RebalanceTimeout time.Duration `json:"rebalance_timeout"`
 	Protocols        []Protocol    `json:"protocols"`
 	Assignment       []byte        `json:"assignment"`
-	Queues           int           `json:"queues,omitempty"` // of its topics, when it joined
-	Shards           TopicShards   `json:"shards,omitempty"` // in which the member may have positions
+	Queues           int           `json:"queues,omitempty"`   // of its topics, when it joined
+	Shards           TopicShards   `json:"shards,omitempty"`   // in which the member may have positions
+	Consumer         *Consumer     `json:"consumer,omitempty"` // in place of protocols and assignment, in the consumer protocol
 }
 
 // Metadata returns the metadata that the member has sent for a protocol.
@@ -61,7 +64,7 @@ func (m *Member) Metadata(protocol string) (metadata []byte, ok bool) {
 }
 
 func (m *Member) size() int64 {
-	n := len(m.ID) + len(m.InstanceID) + len(m.Client.ID) + len(m.Assignment) + m.Shards.size()
+	n := len(m.ID) + len(m.InstanceID) + len(m.Client.ID) + len(m.Assignment) + m.Shards.size() + m.Consumer.size()
 	for _, p := range m.Protocols {
 		n += len(p.Name) + len(p.Metadata)
 	}
@@ -85,6 +88,11 @@ type member struct {
 	session   timer
 	joining   chan outcome[Joined] // not nil while it waits for the others
 	syncing   chan outcome[[]byte] // not nil while it waits for its assignment
+
+	// Only the consumer protocol has these.
+	interest
+	target     []Partition // sorted
+	revocation timer
 
 	shardsChanged func() bool        // since checkShards has last looked; nil before that
 	cancelCommit  context.CancelFunc // of the latest commit; may be nil
@@ -114,9 +122,10 @@ type group struct {
 	generation                     int32
 	protocolType, protocol, leader string
 	members, instances             map[string]*member
-	deadline                       timer // of the rebalance
-	stored                         bool  // the backend has members of it
-	emptied                        bool  // the members have empty assignments, because the group was paused
+	deadline                       timer          // of the rebalance
+	stored                         bool           // the backend has members of it
+	emptied                        bool           // the members have empty assignments, because the group was paused
+	consumers                      *consumerGroup // nil unless the members use the consumer protocol
 }
 
 // timer runs a function with the group's lock, unless it was set again or stopped first.
@@ -154,8 +163,16 @@ func (g *group) find(r Ref) (*member, error) {
 	return nil, code.UnknownMemberID
 }
 
+// findClassic is find for a request that only the classic protocol has.
+func (g *group) findClassic(r Ref) (*member, error) {
+	if g.consumers != nil {
+		return nil, code.UnknownMemberID
+	}
+	return g.find(r)
+}
+
 func (g *group) current(r Ref) (*member, error) {
-	m, err := g.find(r)
+	m, err := g.findClassic(r)
 	switch {
 	case err != nil:
 		return nil, err
@@ -179,6 +196,9 @@ func (g *group) add(said Member, p Presence) *member {
 // set changes a member, and counts its memory.
 func (g *group) set(m *member, to Member) {
 	g.c.bytes.Add(to.size() - m.size())
+	if g.consumers != nil {
+		g.consumers.track(m, to.ID, to.Consumer)
+	}
 	m.Member, m.shardsChanged = to, nil
 }
 
@@ -187,6 +207,10 @@ func (g *group) remove(m *member, why error) {
 	resolve(&m.joining, Joined{}, why)
 	resolve(&m.syncing, nil, why)
 	m.session.stop()
+	m.revocation.stop()
+	if g.consumers != nil {
+		g.consumers.track(m, m.ID, nil)
+	}
 	delete(g.members, m.ID)
 	delete(g.instances, m.InstanceID)
 	g.c.members.Add(-1)
@@ -197,6 +221,10 @@ func (g *group) remove(m *member, why error) {
 }
 
 func (g *group) afterRemoval(reason string) {
+	if g.consumers != nil {
+		g.afterConsumerRemoval(reason)
+		return
+	}
 	if len(g.members) > 0 {
 		g.rebalance(reason)
 		return
@@ -220,8 +248,18 @@ func (g *group) touch(m *member) {
 		return
 	}
 	m.announced = time.Now()
+	topics := g.subscribed(m)
+	g.c.spawn(func() { _ = m.presence.Announce(g.c.life, topics()) }) // a member that has lost a right is refused when it fetches or commits
+}
+
+// subscribed returns a function that lists a member's topics, and that needs no lock.
+func (g *group) subscribed(m *member) func() []string {
+	if m.Consumer != nil {
+		topics := m.topics
+		return func() []string { return topics }
+	}
 	kind, metadata := g.protocolType, m.Protocols[0].Metadata
-	g.c.spawn(func() { _ = m.presence.Announce(g.c.life, kind, metadata) }) // a member that has lost a right is refused when it fetches or commits
+	return func() []string { return g.c.backend.Subscribed(kind, metadata) }
 }
 
 func (g *group) snapshot() []Stored {
@@ -233,9 +271,12 @@ func (g *group) snapshot() []Stored {
 	return list
 }
 
-// save stores the group's members, but none of a paused group. Those members join the next coordinator anew, so no coordinator can miss the
-// end of the pause.
+// save stores the group's members, but none of a paused group of the classic protocol. Those members join the next coordinator anew, so no
+// coordinator can miss the end of the pause.
 func (g *group) save() error {
+	if g.consumers != nil {
+		return g.saveConsumers()
+	}
 	var members []Stored
 	if !g.emptied {
 		members = g.snapshot()
@@ -251,6 +292,10 @@ func (g *group) save() error {
 // restore takes over the members that an earlier coordinator has stored. If some are missing, the others have to join again.
 func (g *group) restore(stored []Stored) {
 	first := stored[0]
+	if first.Consumer != nil {
+		g.restoreConsumers(stored)
+		return
+	}
 	g.state, g.generation, g.protocolType, g.protocol, g.stored = Stable, first.Generation, first.ProtocolType, first.Protocol, true
 	if slices.ContainsFunc(stored, func(s Stored) bool {
 		return s.Size != len(stored) || s.Generation != first.Generation || len(s.Protocols) == 0

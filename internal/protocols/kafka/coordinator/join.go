@@ -19,6 +19,8 @@ const (
 	maxIDPrefix  = 100 // bytes of the client's ID in that of a member
 )
 
+var errConsumerMembers = refuse(code.InconsistentGroupProtocol, "the group has members with group.protocol=consumer: stop them all, or use that protocol")
+
 // JoinRequest is a member's request to be in the next generation. A new member has no ID.
 type JoinRequest struct {
 	Group, ProtocolType string
@@ -78,19 +80,20 @@ func await[T any](ctx context.Context, c *Coordinator, wait <-chan outcome[T]) (
 
 // admit gives a new member its ID, and has the shards admit the member. It holds no lock meanwhile.
 func (c *Coordinator) admit(ctx context.Context, r *JoinRequest) (Presence, error) {
+	topics := c.backend.Subscribed(r.ProtocolType, r.Protocols[0].Metadata)
 	if r.ID != "" {
 		g := c.lock(r.Group)
-		m, err := g.find(Ref{MemberID: r.ID, InstanceID: r.InstanceID})
+		m, err := g.findClassic(Ref{MemberID: r.ID, InstanceID: r.InstanceID})
 		g.unlock()
 		if err != nil {
 			return nil, err
 		}
-		return m.presence, m.presence.Announce(ctx, r.ProtocolType, r.Protocols[0].Metadata)
+		return m.presence, m.presence.Announce(ctx, topics)
 	}
 	prefix := cmp.Or(r.InstanceID, r.Client.ID)
 	r.ID = strings.ToValidUTF8(prefix[:min(len(prefix), maxIDPrefix)], "") + "-" + strings.ToLower(rand.Text())
 	p := c.attach(r.Group, &r.Member)
-	if err := p.Announce(ctx, r.ProtocolType, r.Protocols[0].Metadata); err != nil {
+	if err := p.Announce(ctx, topics); err != nil {
 		p.Close()
 		return nil, err
 	}
@@ -98,10 +101,15 @@ func (c *Coordinator) admit(ctx context.Context, r *JoinRequest) (Presence, erro
 }
 
 func (g *group) join(r *JoinRequest, p Presence, fresh bool) (<-chan outcome[Joined], error) {
-	r.Shards = g.c.backend.Shards(r.ProtocolType, r.Protocols[0].Metadata)
+	r.Shards = g.c.backend.Shards(g.c.backend.Subscribed(r.ProtocolType, r.Protocols[0].Metadata))
 	old, err := g.checkJoin(r, fresh)
 	if err != nil {
 		return nil, err
+	}
+	if g.isConsumerGroup() { // it is empty, and becomes a classic group
+		if err := g.c.backend.Update(g.c.life, g.name, 0, nil, nil); err != nil {
+			return nil, err
+		}
 	}
 	if len(g.members) == 0 {
 		g.c.backend.Begin(g.c.life, g.name, &r.Client)
@@ -143,6 +151,9 @@ func (g *group) join(r *JoinRequest, p Presence, fresh bool) (<-chan outcome[Joi
 func (g *group) checkJoin(r *JoinRequest, fresh bool) (old *member, err error) {
 	if g.c.life.Err() != nil {
 		return nil, code.NotCoordinator
+	}
+	if g.consumers != nil {
+		return nil, errConsumerMembers
 	}
 	old = g.instances[r.InstanceID]
 	if !fresh {

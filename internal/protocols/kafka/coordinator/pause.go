@@ -9,7 +9,7 @@ import (
 
 // A fetch names no group, so a group is paused by taking the partitions from its members. The members of a standard assignor get empty
 // assignments. Other assignors, such as that of Kafka Streams, fail if an assignment lacks their own data. Their members wait in a
-// rebalance instead.
+// rebalance instead. In the consumer protocol, the members get empty targets.
 
 // ConsumerProtocol is the protocol type of groups that assign partitions.
 const ConsumerProtocol = "consumer"
