@@ -92,7 +92,7 @@ func TestAGroupIsOneOfMetaQ(t *testing.T) {
 	}
 	reset("earliest")
 	require.Equal(t, code.UnknownMemberID, c.commit(m, "t", 0, 3), "the member has to drop its position")
-	owner := kmsg.ConsumerMemberMetadata{Version: 1, Topics: []string{"t"}, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: []int32{0}}}}
+	owner := kmsg.ConsumerMemberMetadata{Version: 3, Generation: m.generation, Topics: []string{"t"}, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: []int32{0}}}}
 	require.EqualValues(t, code.IllegalGeneration, do[*kmsg.JoinGroupResponse](c, &kmsg.JoinGroupRequest{
 		Group: group, SessionTimeoutMillis: 300_000, ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "sticky", Metadata: owner.AppendTo(nil)}},
 	}).ErrorCode, "it cannot return with its partitions")

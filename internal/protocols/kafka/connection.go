@@ -32,6 +32,8 @@ type connection struct {
 	signIn   signIn
 	software string                           // as ApiVersions has named it
 	failed   map[partitionKey]batch.Numbering // see produce.go
+
+	refusedReturn bool // see keepsOldPartitions
 }
 
 // measure returns the size of a frame and the memory that its request needs. It implements [frontend.Framing.Measure].
