@@ -148,7 +148,7 @@ func (c *call) join(in *kmsg.JoinGroupRequest) (coordinator.Joined, error) {
 		return coordinator.Joined{}, err
 	}
 	if c.keepsOldPartitions(in) {
-		return coordinator.Joined{}, code.IllegalGeneration
+		return coordinator.Joined{}, refuse(code.IllegalGeneration, "a former member of group %s has to give up its partitions before it joins again", name)
 	}
 	r := &coordinator.JoinRequest{Group: name, ProtocolType: in.ProtocolType, CanSkip: in.Version >= 9, Member: coordinator.Member{
 		ID: in.MemberID, InstanceID: orEmpty(in.InstanceID), SessionTimeout: millis(in.SessionTimeoutMillis), RebalanceTimeout: millis(in.RebalanceTimeoutMillis),
@@ -177,14 +177,16 @@ func (c *call) countQueues(in *kmsg.JoinGroupRequest) (count int) {
 	return count
 }
 
-// keepsOldPartitions reports whether an evicted member returns with its partitions, as franz-go does. Its next commit would undo a reset.
-// Java gives its partitions up by itself, and takes the refusal as fatal.
+// keepsOldPartitions reports whether an evicted member returns with its partitions and its generation, as franz-go does. Its next commit would
+// undo a reset. Java gives its partitions up by itself, and takes the refusal as fatal. A client that repeats the refused request has given
+// them up too, and only goes on listing them, so a connection is not refused twice in a row.
 func (c *call) keepsOldPartitions(in *kmsg.JoinGroupRequest) bool {
 	if in.MemberID != "" || in.ProtocolType != coordinator.ConsumerProtocol || len(in.Protocols) == 0 || c.isJava() {
 		return false
 	}
 	var m kmsg.ConsumerMemberMetadata
-	return m.ReadFrom(in.Protocols[0].Metadata) == nil && len(m.OwnedPartitions) > 0
+	c.refusedReturn = !c.refusedReturn && m.ReadFrom(in.Protocols[0].Metadata) == nil && len(m.OwnedPartitions) > 0 && m.Generation > 0
+	return c.refusedReturn
 }
 
 func (c *call) isJava() bool { return strings.HasPrefix(c.software, "apache-kafka-java") }

@@ -105,6 +105,24 @@ func TestAGroupIsKnownAsKafkasByItsCommitsUntilItIsUsedOtherwise(t *testing.T) {
 	require.Zero(t, g.Caveats)
 }
 
+func TestAMemberThatGoesOnListingItsOldPartitionsReturns(t *testing.T) {
+	t.Parallel()
+	c := newRig(t, 1, nil).dial().create("t", 1)
+	join := func(group string, version int16) code.Code {
+		owner := kmsg.ConsumerMemberMetadata{
+			Version: version, Generation: 7, Topics: []string{"t"}, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: []int32{0}}},
+		}
+		return code.Code(do[*kmsg.JoinGroupResponse](c, &kmsg.JoinGroupRequest{
+			Version: 3, Group: group, SessionTimeoutMillis: 300_000, ProtocolType: "consumer",
+			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "cooperative-sticky", Metadata: owner.AppendTo(nil)}},
+		}).ErrorCode)
+	}
+	require.Zero(t, join("without-generation", 1))
+	for _, group := range []string{"first", "second"} {
+		require.Equal(t, []code.Code{code.IllegalGeneration, code.None}, []code.Code{join(group, 3), join(group, 3)})
+	}
+}
+
 // The caveats of a Kafka group name this limit as the one that acts.
 func TestTheLimitOfAUserSlowsItsFetches(t *testing.T) {
 	t.Parallel()
