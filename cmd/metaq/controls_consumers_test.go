@@ -263,7 +263,7 @@ func fetching(ctx context.Context, c *cell, joins bool) (err error) {
 
 func (k *kafkaConsumer) join() error {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{k.name}}
-	joined, err := kafkatest.Do[*kmsg.JoinGroupResponse](k.coordinator, &kmsg.JoinGroupRequest{
+	joined, err := k.coordinator.Join(&kmsg.JoinGroupRequest{
 		Group: k.name, MemberID: k.member, SessionTimeoutMillis: int32(leaseTime.Milliseconds()), RebalanceTimeoutMillis: 5000, ProtocolType: "consumer",
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 	})

@@ -211,9 +211,10 @@ func outside(group string) member { return member{group, "", -1} }
 // tryJoin joins a group that has no other member.
 func (c conn) tryJoin(group, topic string) (member, code.Code) {
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{topic}}
-	joined := do[*kmsg.JoinGroupResponse](c, &kmsg.JoinGroupRequest{
+	joined, err := c.Join(&kmsg.JoinGroupRequest{
 		Group: group, SessionTimeoutMillis: 300_000, ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 	})
+	require.NoError(c.t, err)
 	m := member{group, joined.MemberID, joined.Generation}
 	if joined.ErrorCode != 0 {
 		return m, code.Code(joined.ErrorCode)

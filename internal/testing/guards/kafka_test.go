@@ -158,7 +158,7 @@ const firstGeneration = 1
 func (k kafkaConn) join() (string, error) {
 	const longSession = 30 * 60 * 1000 // the member sends no heartbeats
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{k.name}}
-	answer, err := kafkatest.Do[*kmsg.JoinGroupResponse](k.Conn, &kmsg.JoinGroupRequest{
+	answer, err := k.Join(&kmsg.JoinGroupRequest{
 		Group: k.name, SessionTimeoutMillis: longSession, RebalanceTimeoutMillis: longSession, ProtocolType: "consumer",
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 	})

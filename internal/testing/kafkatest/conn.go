@@ -83,6 +83,18 @@ func (c *Conn) Receive(request kmsg.Request) (kmsg.Response, error) {
 	return response, response.ReadFrom(frame[min(head, len(frame)):])
 }
 
+// Join sends a JoinGroup request, and repeats it with the ID that the server offers to a new member.
+func (c *Conn) Join(request *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, error) {
+	const memberIDRequired = 79
+	answer, err := Do[*kmsg.JoinGroupResponse](c, request)
+	if err != nil || answer.ErrorCode != memberIDRequired {
+		return answer, err
+	}
+	again := *request
+	again.MemberID = answer.MemberID
+	return Do[*kmsg.JoinGroupResponse](c, &again)
+}
+
 // SignIn authenticates by SASL PLAIN.
 func (c *Conn) SignIn(user, secret string) error {
 	if _, err := Do[*kmsg.SASLHandshakeResponse](c, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"}); err != nil {
