@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"cmp"
 	"strings"
 	"time"
 
@@ -119,17 +120,16 @@ func (c *call) member() coordinator.Client {
 }
 
 func (c *call) joinGroup(in *kmsg.JoinGroupRequest, out *kmsg.JoinGroupResponse) {
-	out.MemberID = in.MemberID
 	if in.Version < 7 { // later versions have null with an error
 		out.Protocol = new("")
 	}
 	joined, err := c.join(in)
-	out.ErrorCode = c.fail(ofJoin, err)
+	out.MemberID, out.ErrorCode = cmp.Or(joined.MemberID, in.MemberID), c.fail(ofJoin, err)
 	if err != nil {
 		return
 	}
 	out.Generation, out.ProtocolType, out.Protocol = joined.Generation, &in.ProtocolType, &joined.Protocol
-	out.LeaderID, out.MemberID, out.SkipAssignment = joined.Leader, joined.MemberID, joined.SkipAssignment
+	out.LeaderID, out.SkipAssignment = joined.Leader, joined.SkipAssignment
 	for _, m := range joined.Members {
 		metadata, _ := m.Metadata(joined.Protocol)
 		out.Members = append(out.Members, kmsg.JoinGroupResponseMember{MemberID: m.ID, InstanceID: orNull(m.InstanceID), ProtocolMetadata: metadata})
@@ -150,7 +150,7 @@ func (c *call) join(in *kmsg.JoinGroupRequest) (coordinator.Joined, error) {
 	if c.keepsOldPartitions(in) {
 		return coordinator.Joined{}, refuse(code.IllegalGeneration, "a former member of group %s has to give up its partitions before it joins again", name)
 	}
-	r := &coordinator.JoinRequest{Group: name, ProtocolType: in.ProtocolType, CanSkip: in.Version >= 9, Member: coordinator.Member{
+	r := &coordinator.JoinRequest{Group: name, ProtocolType: in.ProtocolType, CanSkip: in.Version >= 9, AsksForID: in.Version >= 4, Member: coordinator.Member{
 		ID: in.MemberID, InstanceID: orEmpty(in.InstanceID), SessionTimeout: millis(in.SessionTimeoutMillis), RebalanceTimeout: millis(in.RebalanceTimeoutMillis),
 		Client: c.member(),
 	}}

@@ -20,10 +20,11 @@ func (c conn) rejoin(m *member, topic string, partitions ...int32) (got []int32)
 	wanted := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: partitions}}}
 	var synced *kmsg.SyncGroupResponse
 	untilEqual(c.t, code.None, func() code.Code { // a new coordinator may not be ready
-		joined := do[*kmsg.JoinGroupResponse](c, &kmsg.JoinGroupRequest{
+		joined, err := c.Join(&kmsg.JoinGroupRequest{
 			Group: m.group, MemberID: m.id, SessionTimeoutMillis: 300_000, ProtocolType: "consumer",
 			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 		})
+		require.NoError(c.t, err)
 		if joined.ErrorCode != 0 {
 			return code.Code(joined.ErrorCode)
 		}

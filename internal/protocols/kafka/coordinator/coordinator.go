@@ -66,7 +66,7 @@ type Coordinator struct {
 	end     context.CancelFunc
 	tasks   panics.Tasks // timers that run, and calls to the presences
 
-	members, bytes, rebalances atomic.Int64
+	members, offers, bytes, rebalances atomic.Int64
 
 	mu     sync.Mutex // guards groups, and the start of tasks
 	groups map[string]*group
@@ -94,6 +94,9 @@ func (c *Coordinator) Close() {
 	for _, g := range groups {
 		g.mu.Lock()
 		g.deadline.stop()
+		for id := range g.offers {
+			g.dropOffer(id)
+		}
 		for _, m := range g.members {
 			m.session.stop()
 			m.revocation.stop()
@@ -117,13 +120,13 @@ func (c *Coordinator) spawn(f func()) bool {
 	return true
 }
 
-// lock returns a group with its lock held. A group without members exists only while it is locked.
+// lock returns a group with its lock held. A group without members and offered IDs exists only while it is locked.
 func (c *Coordinator) lock(name string) *group {
 	for {
 		c.mu.Lock()
 		g := c.groups[name]
 		if g == nil {
-			g = &group{c: c, name: name, state: Empty, members: map[string]*member{}, instances: map[string]*member{}}
+			g = &group{c: c, name: name, state: Empty, members: map[string]*member{}, instances: map[string]*member{}, offers: map[string]*timer{}}
 			c.groups[name] = g
 		}
 		c.mu.Unlock()
@@ -136,7 +139,7 @@ func (c *Coordinator) lock(name string) *group {
 }
 
 func (g *group) unlock() {
-	if len(g.members) == 0 && !g.dropped {
+	if len(g.members)+len(g.offers) == 0 && !g.dropped {
 		g.c.mu.Lock()
 		delete(g.c.groups, g.name)
 		g.c.mu.Unlock()
@@ -206,6 +209,9 @@ func (c *Coordinator) Heartbeat(r Ref) error {
 func (c *Coordinator) Leave(r Ref) error {
 	g := c.lock(r.Group)
 	defer g.unlock()
+	if g.dropOffer(r.MemberID) {
+		return nil
+	}
 	if m := g.instances[r.InstanceID]; m != nil && r.MemberID == "" {
 		r.MemberID = m.ID
 	}

@@ -348,3 +348,29 @@ func TestAnAssignmentThatIsNotStoredIsNotHandedOut(t *testing.T) {
 		r.settle(a.join(t.Context()))
 	})
 }
+
+func TestANewMemberFirstGetsItsID(t *testing.T) {
+	play(t, func(t *testing.T, r *rig) {
+		offered := func() *consumer {
+			joined, err := r.Join(t.Context(), &JoinRequest{
+				Group: "g", ProtocolType: "consumer", AsksForID: true, Member: Member{SessionTimeout: session, Protocols: []Protocol{{Name: "range"}}},
+			})
+			require.Equal(t, code.MemberIDRequired, err)
+			c := r.consumer("")
+			c.ref.MemberID = joined.MemberID
+			return c
+		}
+		a, gone, late := offered(), offered(), offered()
+		require.Equal(t, Empty, r.Describe("g").State)
+		id := a.ref.MemberID
+		r.settle(a.join(t.Context()))
+		require.Equal(t, id, a.ref.MemberID)
+		require.NoError(t, r.Leave(gone.ref))
+		r.Evict("g", id)
+		require.Equal(t, code.UnknownMemberID, <-a.join(t.Context()).joins, "an ID is used once")
+		r.beat(session + time.Second)
+		require.Equal(t, code.UnknownMemberID, <-late.join(t.Context()).joins)
+		require.Empty(t, r.groups)
+		require.Zero(t, r.offers.Load())
+	})
+}

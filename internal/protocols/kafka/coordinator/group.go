@@ -122,10 +122,11 @@ type group struct {
 	generation                     int32
 	protocolType, protocol, leader string
 	members, instances             map[string]*member
-	deadline                       timer          // of the rebalance
-	stored                         bool           // the backend has members of it
-	emptied                        bool           // the members have empty assignments, because the group was paused
-	consumers                      *consumerGroup // nil unless the members use the consumer protocol
+	offers                         map[string]*timer // the IDs that clients have got and not used yet, with their expiry
+	deadline                       timer             // of the rebalance
+	stored                         bool              // the backend has members of it
+	emptied                        bool              // the members have empty assignments, because the group was paused
+	consumers                      *consumerGroup    // nil unless the members use the consumer protocol
 }
 
 // timer runs a function with the group's lock, unless it was set again or stopped first.

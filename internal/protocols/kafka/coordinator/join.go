@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +26,8 @@ var errConsumerMembers = refuse(code.InconsistentGroupProtocol, "the group has m
 type JoinRequest struct {
 	Group, ProtocolType string
 	Member
-	CanSkip bool // the client understands [Joined.SkipAssignment]
+	CanSkip   bool // the client understands [Joined.SkipAssignment]
+	AsksForID bool // the client understands MEMBER_ID_REQUIRED, which comes with [Joined.MemberID]
 }
 
 // Joined is a generation as one member sees it.
@@ -47,8 +49,14 @@ func (c *Coordinator) Join(ctx context.Context, r *JoinRequest) (Joined, error) 
 	if r.RebalanceTimeout <= 0 {
 		r.RebalanceTimeout = r.SessionTimeout
 	}
-	fresh := r.ID == ""
-	p, err := c.admit(ctx, r)
+	fresh, err := c.identify(r)
+	if errors.Is(err, code.MemberIDRequired) {
+		return Joined{MemberID: r.ID}, err
+	}
+	var p Presence
+	if err == nil {
+		p, err = c.admit(ctx, r, fresh)
+	}
 	if err != nil {
 		return Joined{}, err
 	}
@@ -62,7 +70,7 @@ func (c *Coordinator) Join(ctx context.Context, r *JoinRequest) (Joined, error) 
 		return Joined{}, err
 	}
 	joined, err := await(ctx, c, wait)
-	if ctx.Err() != nil && fresh && r.InstanceID == "" { // the client has gone without learning its ID
+	if ctx.Err() != nil && fresh && r.InstanceID == "" { // the client has gone, and may never have learned its ID
 		_ = c.Leave(Ref{Group: r.Group, MemberID: r.ID})
 	}
 	return joined, err
@@ -78,10 +86,43 @@ func await[T any](ctx context.Context, c *Coordinator, wait <-chan outcome[T]) (
 	return none, code.NotCoordinator
 }
 
-// admit gives a new member its ID, and has the shards admit the member. It holds no lock meanwhile.
-func (c *Coordinator) admit(ctx context.Context, r *JoinRequest) (Presence, error) {
-	topics := c.backend.Subscribed(r.ProtocolType, r.Protocols[0].Metadata)
+// identify gives a new member its ID, and reports whether the member is new. A client that can first gets only the ID, so that a repeated
+// request adds no second member. While too many such IDs are unused, members are added at once.
+func (c *Coordinator) identify(r *JoinRequest) (fresh bool, _ error) {
+	g := c.lock(r.Group)
+	defer g.unlock()
 	if r.ID != "" {
+		return g.dropOffer(r.ID), nil
+	}
+	prefix := cmp.Or(r.InstanceID, r.Client.ID)
+	id := strings.ToValidUTF8(prefix[:min(len(prefix), maxIDPrefix)], "") + "-" + strings.ToLower(rand.Text())
+	if r.ID = id; !r.AsksForID || r.InstanceID != "" || c.offers.Load() >= maxMembers {
+		return true, nil
+	}
+	if _, err := g.checkJoin(r, true); err != nil {
+		return false, err
+	}
+	g.offers[id] = new(timer)
+	c.offers.Add(1)
+	g.after(g.offers[id], r.SessionTimeout, func() { g.dropOffer(id) })
+	return true, code.MemberIDRequired
+}
+
+// dropOffer reports whether an ID was given to a client that has not joined with it yet.
+func (g *group) dropOffer(id string) bool {
+	expiry := g.offers[id]
+	if expiry != nil {
+		expiry.stop()
+		delete(g.offers, id)
+		g.c.offers.Add(-1)
+	}
+	return expiry != nil
+}
+
+// admit has the shards admit a member. It holds no lock meanwhile.
+func (c *Coordinator) admit(ctx context.Context, r *JoinRequest, fresh bool) (Presence, error) {
+	topics := c.backend.Subscribed(r.ProtocolType, r.Protocols[0].Metadata)
+	if !fresh {
 		g := c.lock(r.Group)
 		m, err := g.findClassic(Ref{MemberID: r.ID, InstanceID: r.InstanceID})
 		g.unlock()
@@ -90,8 +131,6 @@ func (c *Coordinator) admit(ctx context.Context, r *JoinRequest) (Presence, erro
 		}
 		return m.presence, m.presence.Announce(ctx, topics)
 	}
-	prefix := cmp.Or(r.InstanceID, r.Client.ID)
-	r.ID = strings.ToValidUTF8(prefix[:min(len(prefix), maxIDPrefix)], "") + "-" + strings.ToLower(rand.Text())
 	p := c.attach(r.Group, &r.Member)
 	if err := p.Announce(ctx, topics); err != nil {
 		p.Close()
