@@ -130,6 +130,8 @@ func (g *group) findConsumer(r *BeatRequest) (*member, error) {
 	switch {
 	case g.c.life.Err() != nil:
 		return nil, code.NotCoordinator
+	case r.Epoch == AwayEpoch && r.InstanceID == "" && (m == nil || m.InstanceID == ""): // franz-go's static members do not name their instance here
+		return nil, refuse(code.InvalidRequest, "only a static member can leave with the epoch %d", AwayEpoch)
 	case g.consumers == nil && len(g.members) > 0:
 		return nil, refuse(code.GroupIDNotFound, "the group has members of the classic protocol: stop them all before you set group.protocol=consumer")
 	case r.Epoch == JoinEpoch && m != nil && r.InstanceID != "" && m != static:
@@ -144,8 +146,6 @@ func (g *group) findConsumer(r *BeatRequest) (*member, error) {
 		return nil, refuse(code.FencedInstanceID, "the instance ID %s belongs to member %s now", r.InstanceID, static.ID)
 	case m == nil, r.InstanceID != "" && static == nil:
 		return nil, refuse(code.UnknownMemberID, "%s is not a member of the group", r.MemberID)
-	case r.Epoch == AwayEpoch && m.InstanceID == "":
-		return nil, refuse(code.InvalidRequest, "only a static member can leave with the epoch %d", AwayEpoch)
 	case r.Epoch > JoinEpoch && !m.Consumer.accepts(r):
 		return nil, refuse(code.FencedMemberEpoch, "the member's epoch is %d, not %d: give up all partitions, and join again", m.Consumer.Epoch, r.Epoch)
 	}
