@@ -41,6 +41,7 @@ func (c *call) offsetCommit(in *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommit
 	}
 	var wasReset bool
 	ref := coordinator.Ref{Group: name, MemberID: in.MemberID, InstanceID: orEmpty(in.InstanceID), Generation: in.Generation}
+	ref.Partitions = c.partitionsOf(in)
 	err = groups.Commit(c.ctx, ref, func(ctx context.Context, byMember bool) {
 		resets, _ := leader.Each(slices.Collect(maps.Keys(shards)), func(shard string) (bool, error) {
 			return c.commitAt(ctx, shard, &pulling.SetRequest{Group: name, Offsets: shards[shard].offsets, ByMember: byMember}, shards[shard].codes), nil
