@@ -23,6 +23,8 @@ var franzOptions = map[string][]kgo.Opt{
 	"compression.type=lz4":                {kgo.ProducerBatchCompression(kgo.Lz4Compression())},
 	"compression.type=zstd":               {kgo.ProducerBatchCompression(kgo.ZstdCompression())},
 	"partition.assignment.strategy=range": {kgo.Balancers(kgo.RangeBalancer())},
+	"group.remote.assignor=range":         {kgo.Balancers(kgo.RangeBalancer())},
+	"group.protocol=consumer":             {kgo.ServerSideBalancer()},
 }
 
 func startFranz(_ *testing.T, s *server) client {

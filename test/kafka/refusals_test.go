@@ -114,7 +114,6 @@ func TestMissingFeatures(t *testing.T) {
 	}{
 		{"transactions", "transact", "MetaQ does not have Kafka's transactions", []string{"transactional.id=one"}},
 		{"share-groups", "share", "(?i)unsupported|not support|does not have", []string{"group.id=shared"}},
-		{"consumer-protocol", "consume", "(?i)unsupported|not support", []string{"group.id=new", "group.protocol=consumer"}},
 	}
 	for _, k := range []kind{newJava, librdkafka} {
 		t.Run(k.name, func(t *testing.T) {

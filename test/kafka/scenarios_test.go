@@ -21,6 +21,17 @@ const wave = 50
 // nullHeader is a feature that only a part of a scenario needs.
 const nullHeader = "writing a null header"
 
+// consumerProtocol begins the names of the scenarios with the group protocol of KIP-848. A client that lacks it has none of them.
+const consumerProtocol = "consumer-protocol"
+
+// The settings of a member for each protocol and assignor.
+var (
+	eager       = []string{"partition.assignment.strategy=range"}
+	cooperative = []string{"partition.assignment.strategy=cooperative-sticky"}
+	uniform     = []string{"group.protocol=consumer"}
+	remoteRange = []string{"group.protocol=consumer", "group.remote.assignor=range"}
+)
+
 // A kind is a client library with its default settings.
 type kind struct {
 	name       string
@@ -40,11 +51,11 @@ var (
 	kinds      = []kind{
 		{name: "franz-go", start: startFranz, idempotent: true, findsEnd: true},
 		newJava,
-		{name: "java-2.8", start: program(java("java-2.8", "Driver")...)},
+		{name: "java-2.8", start: program(java("java-2.8", "Driver")...), lacks: []string{consumerProtocol}},
 		{name: "spring", start: program(java("spring", "SpringDriver")...), idempotent: true},
 		librdkafka,
-		{name: "kcat", start: startKcat, lacks: []string{"create", "exact"}},
-		{name: "kafkajs", start: program("node", "node/driver.cjs"), lacks: []string{"snappy", "lz4", "zstd", "cooperative", "hold-cooperative", "static", nullHeader}, findsEnd: true},
+		{name: "kcat", start: startKcat, lacks: []string{"create", "exact", consumerProtocol}},
+		{name: "kafkajs", start: program("node", "node/driver.cjs"), lacks: []string{"snappy", "lz4", "zstd", "cooperative", "hold-cooperative", "static", nullHeader, consumerProtocol}, findsEnd: true},
 	}
 )
 
@@ -59,11 +70,16 @@ var scenarios = map[string]func(*scene){
 	"zstd":             func(s *scene) { roundTrip(s, "compression.type=zstd") },
 	"exact":            exactRecords,
 	"time":             offsetsByTime,
-	"eager":            func(s *scene) { rebalance(s, "range", 4) },
-	"cooperative":      func(s *scene) { rebalance(s, "cooperative-sticky", 2) },
-	"static":           staticMembers,
-	"hold-eager":       func(s *scene) { hold(s, "range") },
-	"hold-cooperative": func(s *scene) { hold(s, "cooperative-sticky") },
+	"eager":            func(s *scene) { rebalance(s, eager, 4) },
+	"cooperative":      func(s *scene) { rebalance(s, cooperative, 2) },
+	"static":           func(s *scene) { staticMembers(s, eager) },
+	"hold-eager":       func(s *scene) { hold(s, eager) },
+	"hold-cooperative": func(s *scene) { hold(s, cooperative) },
+
+	consumerProtocol + "-uniform": func(s *scene) { rebalance(s, uniform, 2) },
+	consumerProtocol + "-range":   func(s *scene) { rebalance(s, remoteRange, 2) },
+	consumerProtocol + "-static":  func(s *scene) { staticMembers(s, uniform) },
+	consumerProtocol + "-hold":    func(s *scene) { hold(s, uniform) },
 }
 
 func TestClients(t *testing.T) {
@@ -85,7 +101,8 @@ func runClients(t *testing.T, s *server) {
 		t.Run(k.name, func(t *testing.T) {
 			c := k.start(t, s)
 			for name, scenario := range scenarios {
-				if !slices.Contains(k.lacks, name) && (s.nodes != nil || !strings.HasPrefix(name, "hold")) { // Apache Kafka cannot hold a group
+				lacks := slices.ContainsFunc(k.lacks, func(feature string) bool { return strings.HasPrefix(name, feature) })
+				if !lacks && (s.nodes != nil || !strings.Contains(name, "hold")) { // Apache Kafka cannot hold a group
 					t.Run(name, func(t *testing.T) {
 						t.Parallel()
 						scenario(newScene(t, s, k, c))
@@ -204,9 +221,9 @@ func offsetsByTime(s *scene) {
 }
 
 // rebalance has a second member come and go, for which the first gives up so many of its 4 partitions. A third one resumes.
-func rebalance(s *scene, assignor string, givenUp int) {
+func rebalance(s *scene, assignor []string, givenUp int) {
 	s.prepare(4)
-	settings := []string{"group.id=" + s.topic, "partition.assignment.strategy=" + assignor}
+	settings := append([]string{"group.id=" + s.topic}, assignor...)
 	first := s.consume(settings...)
 	s.awaitShares(first)
 	s.feed(first)
@@ -241,10 +258,10 @@ func rebalance(s *scene, assignor string, givenUp int) {
 }
 
 // staticMembers restarts both members in turn, so also the group's leader. With the eager assignor a rebalance would revoke partitions.
-func staticMembers(s *scene) {
+func staticMembers(s *scene, assignor []string) {
 	s.prepare(4)
 	start := func(i int) *consumer {
-		return s.consume("group.id="+s.topic, "partition.assignment.strategy=range", fmt.Sprint("group.instance.id=member-", i))
+		return s.consume(append([]string{"group.id=" + s.topic, fmt.Sprint("group.instance.id=member-", i)}, assignor...)...)
 	}
 	members := []*consumer{start(0), start(1)}
 	s.awaitShares(members...)
@@ -273,9 +290,9 @@ func staticMembers(s *scene) {
 }
 
 // hold has an operator hold a group and resume it. A member joins meanwhile. Each record arrives once, and none during the hold.
-func hold(s *scene, assignor string) {
+func hold(s *scene, assignor []string) {
 	s.prepare(2)
-	settings := []string{"group.id=" + s.topic, "partition.assignment.strategy=" + assignor}
+	settings := append([]string{"group.id=" + s.topic}, assignor...)
 	first := s.consume(settings...)
 	s.awaitShares(first)
 	s.feed(first)
@@ -291,9 +308,9 @@ func hold(s *scene, assignor string) {
 	second := s.consume(settings...)
 	s.server.killLeader(s.T)
 	s.until(func() error {
-		described, err := s.server.admin.DescribeGroups(s.Context(), s.topic)
-		if g := described[s.topic]; err == nil && (g.State != "Stable" || len(g.Members) != 2) {
-			err = fmt.Errorf("the group is %s with %d members", g.State, len(g.Members))
+		state, members, err := s.describeGroup(slices.Equal(assignor, uniform))
+		if err == nil && (state != "Stable" || members != 2) {
+			err = fmt.Errorf("the group is %s with %d members", state, members)
 		}
 		return err
 	}, first, second)
@@ -307,4 +324,14 @@ func hold(s *scene, assignor string) {
 	all := untimed(append(first.sorted(), second.sorted()...))
 	slices.SortFunc(all, func(a, b record) int { return int(a.partition-b.partition)*s.written + int(a.offset-b.offset) })
 	s.requireSame(s.numbered(0, s.written), all, false)
+}
+
+// describeGroup returns the state and the size of the scene's group. Each protocol has its own request for that.
+func (s *scene) describeGroup(ofConsumerProtocol bool) (state string, members int, err error) {
+	if ofConsumerProtocol {
+		described, err := s.server.admin.DescribeConsumerGroups(s.Context(), s.topic)
+		return described[s.topic].State, len(described[s.topic].Members), err
+	}
+	described, err := s.server.admin.DescribeGroups(s.Context(), s.topic)
+	return described[s.topic].State, len(described[s.topic].Members), err
 }

@@ -25,6 +25,7 @@ func useTools(t *testing.T, server *server) {
 	c := newJava.start(t, server)
 	for name, scenario := range map[string]func(*scene){
 		"topics": topicTool, "configs": configTool, "records": recordTools, "groups": groupTool, "one-offset": deleteOneOffset,
+		consumerProtocol: consumerGroupTool,
 	} {
 		t.Run(name, func(t *testing.T) { scenario(newScene(t, server, newJava, c)) })
 	}
@@ -118,6 +119,21 @@ func groupTool(s *scene) {
 	require.Contains(s, s.tool(groups, reset+"--to-datetime 2020-01-01T00:00:00.000", ""), "NAME NAME 1 0")
 	require.Contains(s, s.tool(groups, "--group NAME --delete", ""), "was successful")
 	require.NotContains(s, s.tool(groups, "--list", ""), "NAME")
+}
+
+func consumerGroupTool(s *scene) {
+	s.prepare(2)
+	member := s.consume("group.id="+s.topic, "client.id=reader", "group.protocol=consumer")
+	s.feed(member)
+	s.shows(groups, "--list --type consumer --state", "NAME Consumer Stable")
+	s.shows(groups, "--group NAME --describe", `NAME NAME 1 50 50 0 \S+ /127\S+ reader`)
+	s.shows(groups, "--group NAME --describe --members --verbose", `reader 2 2 NAME:0,1 2 NAME:0,1`)
+	s.shows(groups, "--group NAME --describe --state", `uniform Stable 1$`)
+	member.close()
+	s.shows(groups, "--list --type consumer --state", "NAME Consumer Empty")
+	s.tool(groups, "--group NAME --topic NAME --reset-offsets --execute --to-offset 20", "")
+	s.shows(groups, "--group NAME --describe", "NAME NAME 1 20 50 30 ")
+	require.Contains(s, s.tool(groups, "--group NAME --delete", ""), "was successful")
 }
 
 // deleteOneOffset shows a difference that the manual names: MetaQ deletes offsets only for a whole topic.

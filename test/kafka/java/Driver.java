@@ -117,7 +117,7 @@ public class Driver {
         for (String setting : text.split("&")) {
             String[] pair = setting.split("=", 2);
             if (pair.length == 2) {
-                settings.put(pair[0], ASSIGNORS.getOrDefault(pair[1], pair[1]));
+                settings.put(pair[0], "partition.assignment.strategy".equals(pair[0]) ? ASSIGNORS.get(pair[1]) : pair[1]);
             }
         }
         return settings;
