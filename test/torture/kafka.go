@@ -210,7 +210,7 @@ func (a *actor) kafkaFailure(e *event, err error, allAnswered bool) result {
 	return result{outcome: unknown, err: err}
 }
 
-// consumeKafka commits after it has handled a poll. The seed chooses the assignor, and whether members are static.
+// consumeKafka commits after it has handled a poll. The seed chooses the group protocol, the assignor, and whether members are static.
 func consumeKafka(ctx context.Context, a *actor) error {
 	joined := a.now()
 	a.kafka = a.newKafkaClient(func(k *kafkaClient) []kgo.Opt {
@@ -219,6 +219,9 @@ func consumeKafka(ctx context.Context, a *actor) error {
 			kgo.ConsumerGroup(a.group.name), kgo.ConsumeTopics(a.topic.name), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 			kgo.Balancers(balancers[a.options.Seed/2%2]), kgo.SessionTimeout(sessionTime), kgo.RebalanceTimeout(3 * sessionTime),
 			kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.OnPartitionsRevoked(k.forget), kgo.OnPartitionsLost(k.forget),
+		}
+		if a.options.Seed/4%2 == 1 { // while a node of the last release runs, the client falls back to the classic protocol
+			options = append(options, kgo.ServerSideBalancer())
 		}
 		if a.options.Seed%3 == 0 {
 			options = append(options, kgo.InstanceID(a.name))
