@@ -106,7 +106,8 @@ func byTopic(list []coordinator.Partition) iter.Seq2[coordinator.TopicID, []int3
 	return func(yield func(coordinator.TopicID, []int32) bool) {
 		var indexes []int32
 		for i, p := range list {
-			if indexes = append(indexes, p.Index); i+1 < len(list) && list[i+1].Topic == p.Topic {
+			indexes = append(indexes, p.Index)
+			if i+1 < len(list) && list[i+1].Topic == p.Topic {
 				continue
 			}
 			if !yield(p.Topic, indexes) {

@@ -31,7 +31,8 @@ func (c conn) beat(b *beater) code.Code {
 	if answer.ErrorCode != 0 {
 		return code.Code(answer.ErrorCode)
 	}
-	if b.MemberEpoch = answer.MemberEpoch; answer.Assignment != nil {
+	b.MemberEpoch = answer.MemberEpoch
+	if answer.Assignment != nil {
 		b.Topics = b.Topics[:0]
 		for _, t := range answer.Assignment.Topics {
 			b.Topics = append(b.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{TopicID: t.TopicID, Partitions: t.Partitions})

@@ -42,7 +42,8 @@ func TestANewMemberTakesOnlyItsShare(t *testing.T) {
 	var members []share
 	for size := 1; size <= 40; size++ {
 		members = append(members, share{topics: []string{"a", "b", "c"}})
-		if moved := reassign(assignUniformly, members, topics); size > 1 {
+		moved := reassign(assignUniformly, members, topics)
+		if size > 1 {
 			require.Equal(t, 30/size, moved)
 		}
 	}
@@ -63,7 +64,8 @@ func TestAssignmentsAreCompleteBalancedAndFinal(t *testing.T) {
 			for _, i := range random.Perm(6)[:1+random.IntN(5)] {
 				m.topics = append(m.topics, fmt.Sprint(i))
 			}
-			if members = append(members, m); random.IntN(3) == 0 {
+			members = append(members, m)
+			if random.IntN(3) == 0 {
 				members[0].topics = m.topics
 			}
 			reassign(assignors[name], members, topics)

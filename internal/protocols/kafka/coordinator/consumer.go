@@ -241,7 +241,8 @@ func (g *group) applyBeat(old *member, r *BeatRequest, a *admitted) (m *member, 
 			return nil, false, err
 		}
 	}
-	if m = old; isNew {
+	m = old
+	if isNew {
 		m, a.presence = g.replace(old, next, a.presence), nil
 	} else {
 		g.set(m, next)

@@ -31,7 +31,8 @@ func (r *rig) beater(id string, topics ...string) *beater {
 func (b *beater) try() (Beat, error) { return b.r.Beat(b.r.t.Context(), new(b.BeatRequest)) }
 
 func (b *beater) follow(answer Beat) {
-	if b.Epoch = answer.Epoch; answer.Assignment != nil {
+	b.Epoch = answer.Epoch
+	if answer.Assignment != nil {
 		b.Owned = answer.Assignment
 	}
 }

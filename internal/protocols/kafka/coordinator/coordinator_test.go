@@ -84,7 +84,8 @@ func (r *rig) Update(_ context.Context, group string, epoch int32, changed []Sto
 	text, err := json.Marshal(append(rows, changed...))
 	var read []Stored
 	err = errors.Join(err, json.Unmarshal(text, &read))
-	if r.stored[group] = read; len(read) == 0 {
+	r.stored[group] = read
+	if len(read) == 0 {
 		delete(r.stored, group)
 	}
 	return err

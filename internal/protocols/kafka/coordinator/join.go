@@ -96,7 +96,8 @@ func (c *Coordinator) identify(r *JoinRequest) (fresh bool, _ error) {
 	}
 	prefix := cmp.Or(r.InstanceID, r.Client.ID)
 	id := strings.ToValidUTF8(prefix[:min(len(prefix), maxIDPrefix)], "") + "-" + strings.ToLower(rand.Text())
-	if r.ID = id; !r.AsksForID || r.InstanceID != "" || c.offers.Load() >= maxMembers {
+	r.ID = id
+	if !r.AsksForID || r.InstanceID != "" || c.offers.Load() >= maxMembers {
 		return true, nil
 	}
 	if _, err := g.checkJoin(r, true); err != nil {

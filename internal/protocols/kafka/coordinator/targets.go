@@ -221,7 +221,8 @@ func (g *group) reconcile(m *member, owned []Partition) (changed bool, _ error) 
 	}
 	changed = len(c.Revoking) > 0
 	if !keepsSome(c.Revoking) {
-		if c.Revoking = nil; c.Epoch != s.targetEpoch {
+		c.Revoking = nil
+		if c.Epoch != s.targetEpoch {
 			c.Epoch, c.PreviousEpoch = s.targetEpoch, c.Epoch
 		}
 		for _, p := range free {
@@ -247,7 +248,8 @@ func (g *group) reconcile(m *member, owned []Partition) (changed bool, _ error) 
 
 // awaitRevocation removes a member that does not give up partitions within its rebalance timeout.
 func (g *group) awaitRevocation(m *member) {
-	if m.revocation.stop(); len(m.Consumer.Revoking) == 0 {
+	m.revocation.stop()
+	if len(m.Consumer.Revoking) == 0 {
 		return
 	}
 	g.after(&m.revocation, m.RebalanceTimeout, func() {
@@ -270,7 +272,8 @@ func (g *group) describeConsumers(d *Description) {
 		d.Targets.Names[t.ID] = name
 	}
 	for _, m := range g.members {
-		if d.Targets.Members[m.ID] = m.target; !g.reconciled(m) {
+		d.Targets.Members[m.ID] = m.target
+		if !g.reconciled(m) {
 			d.State = Reconciling
 		}
 	}
