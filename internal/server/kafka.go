@@ -10,7 +10,7 @@ import (
 // openKafka creates the server of Kafka's protocol. It runs only if its port is open.
 func (n *Server) openKafka(l *frontend.Listener) frontend.Server {
 	o := kafka.Options{Listener: l, Manage: n.manage, Records: n.broker.Records, Access: n.access, Borrow: n.Borrow}
-	o.Folder = n.opts.Settings.Data
+	o.Folder, o.SessionTimeout = n.opts.Settings.Data, n.opts.Settings.KafkaSessionTimeout
 	if n.data != nil {
 		o.Folder = n.data.Path
 	}

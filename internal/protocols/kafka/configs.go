@@ -1,9 +1,12 @@
 package kafka
 
 import (
+	"cmp"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -166,6 +169,9 @@ func (c *call) brokerValues(id string) (values []configValue) {
 	add("delete.topic.enable", "true", kafkaconfig.Boolean)
 	add("default.replication.factor", decimal(int64(c.replicationFactor())), kafkaconfig.Int)
 	add("num.partitions", decimal(int64(server.DefaultQueues)), kafkaconfig.Int)
+	add("group.consumer.session.timeout.ms", decimal(c.server.opts.SessionTimeout.Milliseconds()), kafkaconfig.Int)
+	keep := cmp.Or(int64((c.server.opts.OffsetsRetention()+time.Minute-1)/time.Minute), math.MaxInt32) // Kafka has no value for "for ever"
+	add("offsets.retention.minutes", decimal(keep), kafkaconfig.Int)
 	add("broker.id", id, kafkaconfig.Int)
 	add("node.id", id, kafkaconfig.Int)
 	slices.SortFunc(values, func(a, b configValue) int { return strings.Compare(a.name, b.name) })

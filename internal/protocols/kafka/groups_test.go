@@ -20,10 +20,11 @@ func (c conn) rejoin(m *member, topic string, partitions ...int32) (got []int32)
 	wanted := kmsg.ConsumerMemberAssignment{Topics: []kmsg.ConsumerMemberAssignmentTopic{{Topic: topic, Partitions: partitions}}}
 	var synced *kmsg.SyncGroupResponse
 	untilEqual(c.t, code.None, func() code.Code { // a new coordinator may not be ready
-		joined := do[*kmsg.JoinGroupResponse](c, &kmsg.JoinGroupRequest{
+		joined, err := c.Join(&kmsg.JoinGroupRequest{
 			Group: m.group, MemberID: m.id, SessionTimeoutMillis: 300_000, ProtocolType: "consumer",
 			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 		})
+		require.NoError(c.t, err)
 		if joined.ErrorCode != 0 {
 			return code.Code(joined.ErrorCode)
 		}
@@ -103,6 +104,24 @@ func TestAGroupIsKnownAsKafkasByItsCommitsUntilItIsUsedOtherwise(t *testing.T) {
 	require.NoError(t, r.api(http.MethodGet, "/groups/g", nil, &g))
 	require.False(t, g.Kafka)
 	require.Zero(t, g.Caveats)
+}
+
+func TestAMemberThatGoesOnListingItsOldPartitionsReturns(t *testing.T) {
+	t.Parallel()
+	c := newRig(t, 1, nil).dial().create("t", 1)
+	join := func(group string, version int16) code.Code {
+		owner := kmsg.ConsumerMemberMetadata{
+			Version: version, Generation: 7, Topics: []string{"t"}, OwnedPartitions: []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: []int32{0}}},
+		}
+		return code.Code(do[*kmsg.JoinGroupResponse](c, &kmsg.JoinGroupRequest{
+			Version: 3, Group: group, SessionTimeoutMillis: 300_000, ProtocolType: "consumer",
+			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "cooperative-sticky", Metadata: owner.AppendTo(nil)}},
+		}).ErrorCode)
+	}
+	require.Zero(t, join("without-generation", 1))
+	for _, group := range []string{"first", "second"} {
+		require.Equal(t, []code.Code{code.IllegalGeneration, code.None}, []code.Code{join(group, 3), join(group, 3)})
+	}
 }
 
 // The caveats of a Kafka group name this limit as the one that acts.

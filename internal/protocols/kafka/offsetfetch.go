@@ -11,6 +11,7 @@ import (
 	"github.com/metaqio/metaq/internal/broker/delivery/pulling"
 	"github.com/metaqio/metaq/internal/broker/state/partitions"
 	"github.com/metaqio/metaq/internal/leader"
+	"github.com/metaqio/metaq/internal/protocols/kafka/coordinator"
 )
 
 type (
@@ -81,7 +82,10 @@ func (c *call) offsetFetchOfOneGroup(in *kmsg.OffsetFetchRequest, out *kmsg.Offs
 
 // fetchOffsets returns the commits of one group, in all versions.
 func (c *call) fetchOffsets(in *kmsg.OffsetFetchRequestGroup) (topics []fetchedOffsets, _ error) {
-	_, name, err := c.coordinated(in.Group, admission.ReadProgress)
+	groups, name, err := c.coordinated(in.Group, admission.ReadProgress)
+	if err == nil && (in.MemberID != nil || in.MemberEpoch >= 0) {
+		err = groups.CheckFetch(coordinator.Ref{Group: name, MemberID: orEmpty(in.MemberID), Generation: in.MemberEpoch})
+	}
 	err = cmp.Or(err, c.ctx.Err())
 	switch {
 	case err == nil && in.Topics == nil:

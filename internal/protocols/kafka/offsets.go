@@ -87,6 +87,7 @@ func (c *call) offsetCommit(in *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommit
 	}
 	var wasReset bool
 	ref := coordinator.Ref{Group: name, MemberID: in.MemberID, InstanceID: orEmpty(in.InstanceID), Generation: in.Generation}
+	ref.Partitions = c.partitionsOf(in)
 	done := c.server.useGroup(c.ctx, name)
 	defer done()
 	err = groups.Commit(c.ctx, ref, func(ctx context.Context, byMember bool) {

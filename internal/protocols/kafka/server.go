@@ -38,6 +38,8 @@ type Options struct {
 	OffsetsRetention func() time.Duration
 	// RequireFormat raises the data format of the control shard.
 	RequireFormat func(ctx context.Context, format int) error
+	// SessionTimeout is how long a member of the consumer protocol may be silent.
+	SessionTimeout time.Duration
 }
 
 // Server serves the connections of a node's port for Kafka.

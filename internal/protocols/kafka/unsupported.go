@@ -41,7 +41,6 @@ var unlisted = map[kmsg.Key]error{
 	kmsg.DescribeTopicPartitions:   errTopicPages,
 	kmsg.GetTelemetrySubscriptions: errTelemetry,
 	kmsg.PushTelemetry:             errTelemetry,
-	kmsg.ConsumerGroupDescribe:     unsupported("MetaQ describes groups only by the request DescribeGroups"),
 
 	kmsg.AddPartitionsToTxn: errTransactions,
 	kmsg.AddOffsetsToTxn:    errTransactions,

@@ -66,6 +66,7 @@ var layers = []layerRule{
 	{path: "internal/base/pagecache", layer: 0},
 	{path: "internal/base/bucket", layer: 0},
 	{path: "internal/base/scram", layer: 0},
+	{path: "internal/testing/kafkaoracle", layer: 0, onlyBy: "test"},
 	{path: "internal/testing/kafkatest", layer: 0, onlyBy: "test"},
 	{path: "client/sqldb", layer: 0},
 	{path: "client/internal/backoff", layer: 0},

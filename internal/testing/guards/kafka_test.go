@@ -38,7 +38,7 @@ func kafkaNoMessages() (list []string) {
 		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.DescribeCluster, kmsg.InitProducerID, kmsg.ListOffsets,
 		kmsg.FindCoordinator, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.LeaveGroup, kmsg.OffsetFetch, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.DeleteGroups,
 		kmsg.CreateTopics, kmsg.CreatePartitions, kmsg.DeleteTopics, kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs,
-		kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat,
+		kmsg.ConsumerGroupDescribe, kmsg.ShareGroupHeartbeat,
 
 		kmsg.DescribeLogDirs, kmsg.AlterReplicaLogDirs, kmsg.ListPartitionReassignments, kmsg.AlterPartitionAssignments, kmsg.ElectLeaders,
 		kmsg.DescribeACLs, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.DescribeUserSCRAMCredentials, kmsg.AlterUserSCRAMCredentials,
@@ -164,7 +164,7 @@ const firstGeneration = 1
 func (k kafkaConn) join() (string, error) {
 	const longSession = 30 * 60 * 1000 // the member sends no heartbeats
 	subscription := kmsg.ConsumerMemberMetadata{Topics: []string{k.name}}
-	answer, err := kafkatest.Do[*kmsg.JoinGroupResponse](k.Conn, &kmsg.JoinGroupRequest{
+	answer, err := k.Join(&kmsg.JoinGroupRequest{
 		Group: k.name, SessionTimeoutMillis: longSession, RebalanceTimeoutMillis: longSession, ProtocolType: "consumer",
 		Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range", Metadata: subscription.AppendTo(nil)}},
 	})
@@ -173,6 +173,17 @@ func (k kafkaConn) join() (string, error) {
 	}
 	k.handle = answer.MemberID
 	return "", kafkaError(answer.ErrorCode, nil)
+}
+
+// joinAsConsumer is join for the consumer protocol.
+func (k kafkaConn) joinAsConsumer() (string, error) {
+	answer, err := kafkatest.Do[*kmsg.ConsumerGroupHeartbeatResponse](k.Conn, &kmsg.ConsumerGroupHeartbeatRequest{
+		Group: k.name, MemberID: k.name, SubscribedTopicNames: []string{k.name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	})
+	if err != nil {
+		return "", err
+	}
+	return "", kafkaError(answer.ErrorCode, answer.ErrorMessage)
 }
 
 // joined gives the group a member with its assignment.
@@ -247,6 +258,7 @@ func kafkaWays() []*way {
 		kafkaWay(kmsg.Produce, stores, publish, nothing, func(k kafkaConn) (string, error) { return k.produce(1) }).with("of an idempotent producer", nil),
 		kafkaWay(kmsg.Fetch, delivers|waits|byKafkaConsumer, subscribe, plain, kafkaConn.fetch),
 		kafkaWay(kmsg.JoinGroup, delivers|namesGroup|byKafkaConsumer, subscribe, plain, kafkaConn.join).with("", succeeded),
+		kafkaWay(kmsg.ConsumerGroupHeartbeat, delivers|namesGroup|byKafkaConsumer, subscribe, plain, kafkaConn.joinAsConsumer).with("", succeeded),
 		kafkaWay(kmsg.OffsetCommit, consumer, subscribe, joined, func(k kafkaConn) (string, error) { return k.commitAs(k.handle, firstGeneration) }).
 			with("by a member", hasOffset),
 		kafkaWay(kmsg.OffsetCommit, consumer, subscribe, plain, func(k kafkaConn) (string, error) { return k.commitAs("", outside) }).

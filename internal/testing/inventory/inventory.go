@@ -66,6 +66,6 @@ var Configuration = []string{
 	"KindAuditRecord", "KindPutRecord",
 	"access.*", "alarm.*", "approval.*", "audit.*", "backups.*", "breaker.*", "shards.*", "topology.takeoverTable", "salvaging.Progress",
 	"admin.refusedTopics",
-	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers", "kafka.idleGroups",
+	"partitions.Tables", "resizing.Resizes", "barrier.Topics", "kafka.storedMembers", "kafka.idleGroups", "kafka.groupEpochs",
 	"node+cluster", "node+former", "node+history", "node+recover", "node+recovered", "node+restoring",
 }

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -19,11 +20,14 @@ const (
 	maxIDPrefix  = 100 // bytes of the client's ID in that of a member
 )
 
+var errConsumerMembers = refuse(code.InconsistentGroupProtocol, "the group has members with group.protocol=consumer: stop them all, or use that protocol")
+
 // JoinRequest is a member's request to be in the next generation. A new member has no ID.
 type JoinRequest struct {
 	Group, ProtocolType string
 	Member
-	CanSkip bool // the client understands [Joined.SkipAssignment]
+	CanSkip   bool // the client understands [Joined.SkipAssignment]
+	AsksForID bool // the client understands MEMBER_ID_REQUIRED, which comes with [Joined.MemberID]
 }
 
 // Joined is a generation as one member sees it.
@@ -45,8 +49,14 @@ func (c *Coordinator) Join(ctx context.Context, r *JoinRequest) (Joined, error) 
 	if r.RebalanceTimeout <= 0 {
 		r.RebalanceTimeout = r.SessionTimeout
 	}
-	fresh := r.ID == ""
-	p, err := c.admit(ctx, r)
+	fresh, err := c.identify(r)
+	if errors.Is(err, code.MemberIDRequired) {
+		return Joined{MemberID: r.ID}, err
+	}
+	var p Presence
+	if err == nil {
+		p, err = c.admit(ctx, r, fresh)
+	}
 	if err != nil {
 		return Joined{}, err
 	}
@@ -60,7 +70,7 @@ func (c *Coordinator) Join(ctx context.Context, r *JoinRequest) (Joined, error) 
 		return Joined{}, err
 	}
 	joined, err := await(ctx, c, wait)
-	if ctx.Err() != nil && fresh && r.InstanceID == "" { // the client has gone without learning its ID
+	if ctx.Err() != nil && fresh && r.InstanceID == "" { // the client has gone, and may never have learned its ID
 		_ = c.Leave(Ref{Group: r.Group, MemberID: r.ID})
 	}
 	return joined, err
@@ -76,21 +86,54 @@ func await[T any](ctx context.Context, c *Coordinator, wait <-chan outcome[T]) (
 	return none, code.NotCoordinator
 }
 
-// admit gives a new member its ID, and has the shards admit the member. It holds no lock meanwhile.
-func (c *Coordinator) admit(ctx context.Context, r *JoinRequest) (Presence, error) {
+// identify gives a new member its ID, and reports whether the member is new. A client that can first gets only the ID, so that a repeated
+// request adds no second member. While too many such IDs are unused, members are added at once.
+func (c *Coordinator) identify(r *JoinRequest) (fresh bool, _ error) {
+	g := c.lock(r.Group)
+	defer g.unlock()
 	if r.ID != "" {
+		return g.dropOffer(r.ID), nil
+	}
+	prefix := cmp.Or(r.InstanceID, r.Client.ID)
+	id := strings.ToValidUTF8(prefix[:min(len(prefix), maxIDPrefix)], "") + "-" + strings.ToLower(rand.Text())
+	r.ID = id
+	if !r.AsksForID || r.InstanceID != "" || c.offers.Load() >= maxMembers {
+		return true, nil
+	}
+	if _, err := g.checkJoin(r, true); err != nil {
+		return false, err
+	}
+	g.offers[id] = new(timer)
+	c.offers.Add(1)
+	g.after(g.offers[id], r.SessionTimeout, func() { g.dropOffer(id) })
+	return true, code.MemberIDRequired
+}
+
+// dropOffer reports whether an ID was given to a client that has not joined with it yet.
+func (g *group) dropOffer(id string) bool {
+	expiry := g.offers[id]
+	if expiry != nil {
+		expiry.stop()
+		delete(g.offers, id)
+		g.c.offers.Add(-1)
+	}
+	return expiry != nil
+}
+
+// admit has the shards admit a member. It holds no lock meanwhile.
+func (c *Coordinator) admit(ctx context.Context, r *JoinRequest, fresh bool) (Presence, error) {
+	topics := c.backend.Subscribed(r.ProtocolType, r.Protocols[0].Metadata)
+	if !fresh {
 		g := c.lock(r.Group)
-		m, err := g.find(Ref{MemberID: r.ID, InstanceID: r.InstanceID})
+		m, err := g.findClassic(Ref{MemberID: r.ID, InstanceID: r.InstanceID})
 		g.unlock()
 		if err != nil {
 			return nil, err
 		}
-		return m.presence, m.presence.Announce(ctx, r.ProtocolType, r.Protocols[0].Metadata)
+		return m.presence, m.presence.Announce(ctx, topics)
 	}
-	prefix := cmp.Or(r.InstanceID, r.Client.ID)
-	r.ID = strings.ToValidUTF8(prefix[:min(len(prefix), maxIDPrefix)], "") + "-" + strings.ToLower(rand.Text())
 	p := c.attach(r.Group, &r.Member)
-	if err := p.Announce(ctx, r.ProtocolType, r.Protocols[0].Metadata); err != nil {
+	if err := p.Announce(ctx, topics); err != nil {
 		p.Close()
 		return nil, err
 	}
@@ -98,10 +141,15 @@ func (c *Coordinator) admit(ctx context.Context, r *JoinRequest) (Presence, erro
 }
 
 func (g *group) join(r *JoinRequest, p Presence, fresh bool) (<-chan outcome[Joined], error) {
-	r.Shards = g.c.backend.Shards(r.ProtocolType, r.Protocols[0].Metadata)
+	r.Shards = g.c.backend.Shards(g.c.backend.Subscribed(r.ProtocolType, r.Protocols[0].Metadata))
 	old, err := g.checkJoin(r, fresh)
 	if err != nil {
 		return nil, err
+	}
+	if g.isConsumerGroup() { // it is empty, and becomes a classic group
+		if err := g.c.backend.Update(g.c.life, g.name, 0, nil, nil); err != nil {
+			return nil, err
+		}
 	}
 	if len(g.members) == 0 {
 		g.c.backend.Begin(g.c.life, g.name, &r.Client)
@@ -143,6 +191,9 @@ func (g *group) join(r *JoinRequest, p Presence, fresh bool) (<-chan outcome[Joi
 func (g *group) checkJoin(r *JoinRequest, fresh bool) (old *member, err error) {
 	if g.c.life.Err() != nil {
 		return nil, code.NotCoordinator
+	}
+	if g.consumers != nil {
+		return nil, errConsumerMembers
 	}
 	old = g.instances[r.InstanceID]
 	if !fresh {
