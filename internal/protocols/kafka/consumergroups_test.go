@@ -134,6 +134,11 @@ func TestAConsumerOutlastsTheCoordinatorAndFollowsTheOperator(t *testing.T) {
 	a = newBeater("g", "a", "t")
 	c.awaitPartitions(a, 2)
 	require.Equal(t, code.StaleMemberEpoch, c.commit(before, "t", 0, 2))
+	fetch := func(m member) code.Code {
+		request := &kmsg.OffsetFetchRequest{Groups: []kmsg.OffsetFetchRequestGroup{{Group: m.group, MemberID: &m.id, MemberEpoch: m.generation}}}
+		return code.Code(do[*kmsg.OffsetFetchResponse](c, request).Groups[0].ErrorCode)
+	}
+	require.Equal(t, []code.Code{code.StaleMemberEpoch, code.None}, []code.Code{fetch(before), fetch(a.member())})
 	require.Zero(t, c.committed("g")["t 0"])
 	require.Zero(t, c.commit(a.member(), "t", 0, 1))
 }
