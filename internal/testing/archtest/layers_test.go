@@ -122,6 +122,7 @@ var layers = []layerRule{
 	{path: "client/internal/retry", layer: 3, sublayer: 3},
 	{path: "client/internal/origin", layer: 3, sublayer: 4},
 	{path: "client/admin", layer: 3},
+	{path: "internal/tools/mirrorcheck", layer: 3, onlyBy: "cmd test"},
 	{path: "internal/tools/bench", layer: 3, onlyBy: "cmd"},
 	{path: "internal/tools/importer/source", layer: 4, onlyBy: "cmd internal/tools/importer test/torture"},
 

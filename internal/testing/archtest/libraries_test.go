@@ -29,6 +29,7 @@ var owners = []owner{
 	},
 	{module: "go.opentelemetry.io", by: []string{"client/oteltrace", "test/client/oteltrace", "internal/usecases/monitoring"}, why: "a client that wants no spans should not compile them"},
 	{module: "github.com/minio/minio-go/v7", by: []string{"internal/base/bucket", "internal/base/objectstore", "client/bodies", "test/client/bodies", "test/cluster"}, why: "who stores no bodies in S3 should not compile its client"},
+	{module: "github.com/twmb/franz-go/pkg/kgo", by: []string{"internal/tools/mirrorcheck", "test/..."}, tests: true, why: "one package is a client of Kafka's protocol"},
 	{module: "github.com/parquet-go", by: []string{"internal/tools/export/table"}, why: "one package knows the file format"},
 	{module: "go.etcd.io/bbolt", by: []string{"client/outbox/outboxfile"}, why: "who keeps an outbox in tables should not compile it"},
 	{module: "github.com/redis", by: []string{"client/dedup/dedupredis"}, tests: true, why: "who asks no Redis should not compile its client"},
