@@ -9,6 +9,7 @@ import (
 	"github.com/metaqio/metaq/cmd/metaq/internal/cli"
 	"github.com/metaqio/metaq/internal/broker/delivery/sending"
 	"github.com/metaqio/metaq/internal/broker/observe/audit"
+	"github.com/metaqio/metaq/internal/tools/mirrorcheck"
 	"github.com/metaqio/metaq/internal/usecases/alarm"
 	"github.com/metaqio/metaq/internal/usecases/alarm/notify"
 	"github.com/metaqio/metaq/internal/usecases/approval"
@@ -33,6 +34,7 @@ var keywordTable = map[string]keywords{
 	"access --action":      {"pub", "sub", "create", "update", "delete", "get", "list"},
 	"access --actions":     {"pub", "sub", "create", "update", "delete", "get", "list", "all"},
 	"dead-letter --reason": deadLetterReasons,
+	"import MECHANISM":     {mirrorcheck.Plain, mirrorcheck.ScramSHA256, mirrorcheck.ScramSHA512},
 	"message --reason":     deadLetterReasons,
 }
 

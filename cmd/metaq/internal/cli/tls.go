@@ -23,16 +23,33 @@ type Trust struct {
 }
 
 type tlsFlags struct {
+	prefix                    string // of the flags' names
 	on, insecure              bool
 	caFile, certFile, keyFile string
 }
 
-func (f *tlsFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&f.on, "tls", false, "use TLS, and verify the server by the system's certificate authorities")
-	cmd.Flags().StringVar(&f.caFile, "tls-ca", "", "use TLS, and verify the server by the certificates in a PEM `FILE`")
-	cmd.Flags().BoolVar(&f.insecure, "tls-insecure", false, "use TLS without verifying the server, for a self-signed certificate")
-	cmd.Flags().StringVar(&f.certFile, "tls-cert", "", "use TLS, and sign in with the client certificate in a PEM `FILE`")
-	cmd.Flags().StringVar(&f.keyFile, "tls-key", "", "PEM `FILE` with the key of --tls-cert, if that file does not have it")
+func (f *tlsFlags) add(cmd *cobra.Command) { f.addFor(cmd, "the server") }
+
+func (f *tlsFlags) addFor(cmd *cobra.Command, server string) {
+	set, name := cmd.Flags(), f.prefix+"tls"
+	set.BoolVar(&f.on, name, false, "use TLS, and verify "+server+" by the system's certificate authorities")
+	set.StringVar(&f.caFile, name+"-ca", "", "use TLS, and verify "+server+" by the certificates in a PEM `FILE`")
+	set.BoolVar(&f.insecure, name+"-insecure", false, "use TLS without verifying "+server+", for a self-signed certificate")
+	set.StringVar(&f.certFile, name+"-cert", "", "use TLS, and sign in with the client certificate in a PEM `FILE`")
+	set.StringVar(&f.keyFile, name+"-key", "", "PEM `FILE` with the key of --"+name+"-cert, if that file does not have it")
+}
+
+// TLSFlags adds the flags for TLS with a prefix, for a command that has several servers. The result reads them, and returns nil for plain text.
+func TLSFlags(cmd *cobra.Command, prefix, server string) func() (*tls.Config, error) {
+	f := &tlsFlags{prefix: prefix}
+	f.addFor(cmd, server)
+	return func() (*tls.Config, error) {
+		t, err := f.apply(Trust{})
+		if err != nil {
+			return nil, err
+		}
+		return t.configFor(prefix)
+	}
 }
 
 // apply overrides the TLS settings of a saved context with the flags.
@@ -42,12 +59,12 @@ func (f *tlsFlags) apply(t Trust) (_ Trust, err error) {
 	}
 	switch {
 	case f.caFile != "" && f.insecure:
-		return t, errors.New("--tls-ca verifies the server, and --tls-insecure does not: give one of them")
+		return t, fmt.Errorf("--%stls-ca verifies the server, and --%[1]stls-insecure does not: give one of them", f.prefix)
 	case f.keyFile != "" && f.certFile == "":
-		return t, Usagef("--tls-key goes with --tls-cert")
+		return t, Usagef("--%stls-key goes with --%[1]stls-cert", f.prefix)
 	case f.caFile != "":
 		if t.CA, err = certificate.ReadCertificates(f.caFile); err != nil {
-			return t, fmt.Errorf("--tls-ca: %w", err)
+			return t, fmt.Errorf("--%stls-ca: %w", f.prefix, err)
 		}
 	}
 	if f.certFile != "" {
@@ -60,7 +77,9 @@ func (f *tlsFlags) apply(t Trust) (_ Trust, err error) {
 }
 
 // config is nil for plain text.
-func (t Trust) config() (*tls.Config, error) {
+func (t Trust) config() (*tls.Config, error) { return t.configFor("") }
+
+func (t Trust) configFor(prefix string) (*tls.Config, error) {
 	if !t.TLS {
 		return nil, nil
 	}
@@ -73,7 +92,7 @@ func (t Trust) config() (*tls.Config, error) {
 	if t.CertFile != "" {
 		pair, err := certificate.ReadPair(t.CertFile, t.KeyFile)
 		if err != nil {
-			return nil, fmt.Errorf("--tls-cert and --tls-key: %w", err)
+			return nil, fmt.Errorf("--%stls-cert and --%[1]stls-key: %[2]w", prefix, err)
 		}
 		// Unlike Certificates, this sends the certificate also if the server does not know its authority, so that the server says so.
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return pair, nil }

@@ -32,8 +32,9 @@ func New() *cobra.Command {
 		Example: example,
 	})
 	rocketmq.AddCommand(newCheck(), newFollow(), newSwitch(), newVerify(), newStatus(), newAbandon(), newFinish())
-	cmd := cli.Parent(&cobra.Command{Use: "import", Short: "Move in from another broker", Example: example})
-	cmd.AddCommand(rocketmq)
+	kafka := newKafka()
+	cmd := cli.Parent(&cobra.Command{Use: "import", Short: "Move in from another broker", Example: example + "\n" + kafka.Example})
+	cmd.AddCommand(rocketmq, kafka)
 	return cmd
 }
 
