@@ -151,6 +151,9 @@ advertised.listeners=PLAINTEXT://%[1]s
 log.dirs=%[3]s/data
 offsets.topic.replication.factor=1
 offsets.topic.num.partitions=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+transaction.state.log.num.partitions=1
 `, addresses[0], addresses[1], dir))
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
