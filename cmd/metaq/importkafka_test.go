@@ -47,14 +47,16 @@ func TestImportKafkaComparesTwoServers(t *testing.T) {
 	for _, mechanism := range []string{"plain", "SCRAM-SHA-256", "scram-sha-512"} {
 		require.Empty(t, says(exitDone, "nothing keeps the mirror from starting", "import kafka check"+signedIn+" --to-mechanism "+mechanism))
 	}
-	require.Regexp(t, `behind +topic +shop.orders +the target does not have it`, says(exitFailed, "the target is behind", "import kafka verify"+signedIn))
+	require.Regexp(t, `behind +topic +shop.orders +the target does not have it`,
+		says(exitFailed, "the target is behind", "import kafka verify"+signedIn))
 
 	says(exitDone, "", "topic create shop.orders --queues 2 --server GUARDED --access-key root --secret-key-file SECRET")
 	says(exitDone, "examined 1 topic with 2 partitions", "import kafka verify --full"+signedIn)
 	says(exitDone, `"findings": []`, "import kafka verify -o json"+signedIn)
 	says(exitDone, "", "message send -t shop.orders --body paid --server OPEN")
 	var report mirrorcheck.Report
-	back := says(exitFailed, "found 1 problem", "import kafka check BACK --from-user root --from-secret-file SECRET --from-tls-insecure -o json")
+	back := says(exitFailed, "found 1 problem",
+		"import kafka check BACK --from-user root --from-secret-file SECRET --from-tls-insecure -o json")
 	require.NoError(t, json.Unmarshal([]byte(back), &report))
 	require.Equal(t, []any{false, mirrorcheck.Problem, "shop.orders"}, []any{report.OK, report.Findings[0].Level, report.Findings[0].Name})
 
@@ -62,8 +64,9 @@ func TestImportKafkaComparesTwoServers(t *testing.T) {
 	says(exitFailed, "SASL_AUTHENTICATION_FAILED", "import kafka check SIDES --to-user nobody --to-secret-file SECRET")
 	says(exitFailed, "may need --to-tls or --to-user", "import kafka check SIDES --to-tls")
 	for text, flags := range map[string]string{
-		"--from is needed": "", "--to-secret-file go together": "SIDES --to-user root", "--to-tls-key goes with --to-tls-cert": "SIDES --to-tls-key SECRET",
-		"--topics or --topics-exclude": "SIDES --topics (", "SCRAM-SHA-512": "SIDES --from-mechanism GSSAPI", "--timeout": "SIDES --timeout 0s",
+		"--from is needed": "", "--to-secret-file go together": "SIDES --to-user root",
+		"--to-tls-key goes with --to-tls-cert": "SIDES --to-tls-key SECRET",
+		"--topics or --topics-exclude":         "SIDES --topics (", "SCRAM-SHA-512": "SIDES --from-mechanism GSSAPI", "--timeout": "SIDES --timeout 0s",
 	} {
 		says(exitUsage, text, "import kafka verify "+flags)
 	}

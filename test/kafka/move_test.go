@@ -50,7 +50,8 @@ func TestMoveInAndBack(t *testing.T) {
 	longOnly(t)
 	kafka, metaq := startKafka(t), startMetaQ(t, 3, nil)
 	m := &move{
-		T: t, runbook: string(must(os.ReadFile("../../docs/reference/moving-kafka.md"))), sides: map[string]*server{"kafka": kafka, "metaq": metaq},
+		T: t, runbook: string(must(os.ReadFile("../../docs/reference/moving-kafka.md"))),
+		sides: map[string]*server{"kafka": kafka, "metaq": metaq},
 		stock: map[string]string{}, reads: map[string]map[int]int{promptGroup: {}, lateGroup: {}},
 	}
 	m.openShop(kafka)
@@ -142,7 +143,8 @@ func (m *move) startMirror(direction string) *localcluster.Process {
 	require.Positive(m, i, "the runbook has no block for %s", direction)
 	const quickStart = "kafka.plugin.discovery = service_load\nmetaq.plugin.discovery = service_load\n" // spares the search of all jars
 	line := java("mirror", "org.apache.kafka.connect.mirror.MirrorMaker", writeFile(m.T, m.withAddresses(blocks[0][1])+blocks[i][1]+quickStart))
-	p, err := localcluster.StartProcess(localcluster.Command(context.Background(), line[0], line[1:]...), filepath.Join(m.TempDir(), "log"))
+	cmd := localcluster.Command(context.Background(), line[0], line[1:]...)
+	p, err := localcluster.StartProcess(cmd, filepath.Join(m.TempDir(), "log"))
 	require.NoError(m, err)
 	m.Cleanup(func() {
 		p.Kill()
@@ -219,12 +221,14 @@ func (m *move) sell(s *server, orders int) {
 	for range orders {
 		number, item := strconv.Itoa(m.sent), m.sent%stockKeys
 		change := &kgo.Record{Topic: stockTopic, Partition: int32(item % 2), Key: fmt.Append(nil, "item-", item), Value: []byte(number)}
-		if m.stock[string(change.Key)] = number; m.sent%7 == 0 {
+		m.stock[string(change.Key)] = number
+		if m.sent%7 == 0 {
 			change.Value = nil
 			delete(m.stock, string(change.Key))
 		}
 		headers := []kgo.RecordHeader{{Key: "trace", Value: []byte{0, byte(m.sent)}}, {Key: "none"}}
-		records = append(records, change, &kgo.Record{Topic: ordersTopic, Partition: int32(m.sent % orderPartitions), Value: []byte(number), Headers: headers})
+		order := &kgo.Record{Topic: ordersTopic, Partition: int32(m.sent % orderPartitions), Value: []byte(number), Headers: headers}
+		records = append(records, change, order)
 		m.sent++
 	}
 	c := must(kgo.NewClient(kgo.SeedBrokers(strings.Split(s.brokers, ",")...), kgo.RecordPartitioner(kgo.ManualPartitioner())))
@@ -269,7 +273,8 @@ func (m *move) readAll(s *server, topic string) (records []*kgo.Record) {
 		fetches := c.PollFetches(ctx)
 		require.NoError(m, fetches.Err())
 		for _, r := range fetches.Records() {
-			if records = append(records, r); r.Offset+1 == ends[r.Partition].Offset {
+			records = append(records, r)
+			if r.Offset+1 == ends[r.Partition].Offset {
 				delete(ends, r.Partition)
 			}
 		}

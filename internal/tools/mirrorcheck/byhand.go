@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// listWorkByHand notes what the source has and the mirror does not copy. A user who may mirror need not be allowed to list these things, so a
-// failure is a note too.
+// listWorkByHand notes what the source has and the mirror does not copy. A user who may mirror need not be allowed to list these things,
+// so a failure is a note too.
 func (r *run) listWorkByHand(ctx context.Context) {
 	for key, list := range map[kmsg.Key]func(context.Context) error{
 		kmsg.ListTransactions: r.listTransactions, kmsg.DescribeACLs: r.listACLs, kmsg.DescribeUserSCRAMCredentials: r.listUsers,
@@ -31,7 +31,8 @@ func (r *run) listTransactions(ctx context.Context) error {
 	if r.Target.serves[kmsg.EndTxn] {
 		return nil
 	}
-	return ask(ctx, r.Source, "list the transactional IDs", kmsg.NewPtrListTransactionsRequest(), func(list *kmsg.ListTransactionsResponse) error {
+	request := kmsg.NewPtrListTransactionsRequest()
+	return ask(ctx, r.Source, "list the transactional IDs", request, func(list *kmsg.ListTransactionsResponse) error {
 		if err := kerr.ErrorForCode(list.ErrorCode); err != nil {
 			return err
 		}
@@ -85,7 +86,8 @@ func (r *run) listUsers(ctx context.Context) error {
 }
 
 func (r *run) listQuotas(ctx context.Context) error {
-	return ask(ctx, r.Source, "list the quotas", kmsg.NewPtrDescribeClientQuotasRequest(), func(list *kmsg.DescribeClientQuotasResponse) error {
+	request := kmsg.NewPtrDescribeClientQuotasRequest()
+	return ask(ctx, r.Source, "list the quotas", request, func(list *kmsg.DescribeClientQuotasResponse) error {
 		if err := kerr.ErrorForCode(list.ErrorCode); err != nil {
 			return err
 		}

@@ -110,7 +110,8 @@ func (r *run) checkRecords(ctx context.Context, p *partition, target settings) e
 	var largest, keyless record
 	var n int64
 	for d, ok := c.next(ctx); ok; d, ok = c.next(ctx) {
-		if n++; d.size > largest.size {
+		n++
+		if d.size > largest.size {
 			largest = d
 		}
 		if d.keyless {

@@ -34,7 +34,8 @@ func (r *run) readGroups(ctx context.Context) (groups []group, _ error) {
 			continue
 		}
 		if !hasCopiedOffsets(sources[name]) {
-			r.find(Note, KindGroup, name, "its protocol is %s, and MirrorMaker copies only the offsets of consumer groups", sources[name].ProtocolType)
+			r.find(Note, KindGroup, name, "its protocol is %s, and MirrorMaker copies only the offsets of consumer groups",
+				sources[name].ProtocolType)
 			continue
 		}
 		// The target is first: while the group consumes, a later offset there would look like a skip.

@@ -54,7 +54,8 @@ func (p pair) comparePosition(ctx context.Context, g group) error {
 	}
 	switch {
 	case skipped >= 0:
-		find(Problem, "it would skip records: it has not read offset %d of the source, whose copy is before its offset %d on the target", skipped, at)
+		find(Problem, "it would skip records: it has not read offset %d of the source, whose copy is before its offset %d on the target",
+			skipped, at)
 	case !found && p.Full:
 		find(Behind, "the target does not have the records that it reads next")
 	case !found:

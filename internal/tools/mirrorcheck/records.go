@@ -33,7 +33,8 @@ func digest(r *kgo.Record, timed bool) record {
 	h.SetSeed(seed)
 	field := func(b []byte) {
 		length := len(b)
-		if d.size += length; b == nil {
+		d.size += length
+		if b == nil {
 			length = -1
 		}
 		maphash.WriteComparable(&h, length)
@@ -49,7 +50,8 @@ func digest(r *kgo.Record, timed bool) record {
 	if timed {
 		maphash.WriteComparable(&h, r.Timestamp.UnixMilli())
 	}
-	if d.hash = h.Sum64(); d.keyless {
+	d.hash = h.Sum64()
+	if d.keyless {
 		d.key = d.hash
 	}
 	return d

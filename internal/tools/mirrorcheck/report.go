@@ -28,10 +28,10 @@ const (
 
 // A Finding is one thing that does not fit or does not agree. Names are those of Kafka's protocol.
 type Finding struct {
-	Level Level  `json:"level"`
-	Kind  string `json:"kind"`
-	Name  string `json:"name"`
-	Text  string `json:"text"`
+	Level   Level  `json:"level"`
+	Kind    string `json:"kind"`
+	Name    string `json:"name"`
+	Message string `json:"message"`
 }
 
 // A Report is the result of a comparison.
@@ -61,7 +61,7 @@ func (r *Report) finish() {
 	order := []Level{Problem, Behind, Note}
 	slices.SortFunc(r.Findings, func(a, b Finding) int {
 		return cmp.Or(slices.Index(order, a.Level)-slices.Index(order, b.Level), cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name),
-			cmp.Compare(a.Text, b.Text))
+			cmp.Compare(a.Message, b.Message))
 	})
 	r.OK = r.Count(Note) == len(r.Findings)
 }

@@ -22,7 +22,9 @@ type side struct {
 }
 
 func startSide(t *testing.T, role string, settings map[string]string) side {
-	own := map[string]string{"data": t.TempDir(), "segment-bytes": "16MiB", "disk-stop-use": "100", "disk-max-use": "100", "durability": "async"}
+	own := map[string]string{
+		"data": t.TempDir(), "segment-bytes": "16MiB", "disk-stop-use": "100", "disk-max-use": "100", "durability": "async",
+	}
 	maps.Copy(own, settings)
 	node := testcluster.NewNode(t)
 	node.Start(t.Context(), testcluster.Config{Settings: own, Kafka: true})
@@ -30,7 +32,8 @@ func startSide(t *testing.T, role string, settings map[string]string) side {
 	c, err := Open(t.Context(), Options{Role: role, Addresses: []string{node.KafkaAddr()}, Timeout: time.Minute})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
-	writer, err := kgo.NewClient(kgo.SeedBrokers(node.KafkaAddr()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(10*time.Millisecond))
+	writer, err := kgo.NewClient(kgo.SeedBrokers(node.KafkaAddr()), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.MetadataMinAge(10*time.Millisecond))
 	require.NoError(t, err)
 	t.Cleanup(writer.Close)
 	return side{c, t, writer}
@@ -52,7 +55,8 @@ func (s side) create(topic string, partitions int32, settings ...string) {
 
 var born = time.Now().Truncate(time.Second)
 
-// write adds records to partition 0. Each is VALUE, KEY=VALUE, or KEY= for a tombstone. A suffix changes the rest: + the timestamp, ! a header.
+// write adds records to partition 0. Each is VALUE, KEY=VALUE, or KEY= for a tombstone.
+// A suffix changes the rest: + the timestamp, ! a header.
 func (s side) write(topic string, records ...string) {
 	var all []*kgo.Record
 	for _, text := range records {
@@ -78,7 +82,8 @@ func (s side) commit(group, topic string, offset int64) {
 	p := kmsg.NewOffsetCommitRequestTopicPartition()
 	p.Offset = offset
 	request := kmsg.NewPtrOffsetCommitRequest()
-	request.Group, request.Topics = group, []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
+	request.Group = group
+	request.Topics = []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{p}}}
 	require.NoError(s.t, ask(s.t.Context(), s.Cluster, "commit", request, func(r *kmsg.OffsetCommitResponse) error {
 		return errorOf(topic, r.Topics[0].Partitions[0].ErrorCode)
 	}))
@@ -124,7 +129,7 @@ func about(r *Report, name string) string {
 	var lines []string
 	for _, f := range r.Findings {
 		if f.Name == name {
-			lines = append(lines, string(f.Level)+": "+f.Text)
+			lines = append(lines, string(f.Level)+": "+f.Message)
 		}
 	}
 	return strings.Join(lines, "\n")

@@ -79,7 +79,8 @@ func (c *Cluster) readSettings(ctx context.Context, topics []*topic) error {
 	for chunk := range slices.Chunk(topics, requestSize) {
 		request, named := kmsg.NewPtrDescribeConfigsRequest(), byName(chunk)
 		for _, t := range chunk {
-			request.Resources = append(request.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name})
+			resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.name}
+			request.Resources = append(request.Resources, resource)
 		}
 		err := ask(ctx, c, "read the settings of topics", request, func(r *kmsg.DescribeConfigsResponse) error {
 			for _, resource := range r.Resources {

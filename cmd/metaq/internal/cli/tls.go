@@ -39,7 +39,8 @@ func (f *tlsFlags) addFor(cmd *cobra.Command, server string) {
 	set.StringVar(&f.keyFile, name+"-key", "", "PEM `FILE` with the key of --"+name+"-cert, if that file does not have it")
 }
 
-// TLSFlags adds the flags for TLS with a prefix, for a command that has several servers. The result reads them, and returns nil for plain text.
+// TLSFlags adds the flags for TLS with a prefix, for a command that has several servers.
+// The result reads them, and returns nil for plain text.
 func TLSFlags(cmd *cobra.Command, prefix, server string) func() (*tls.Config, error) {
 	f := &tlsFlags{prefix: prefix}
 	f.addFor(cmd, server)

@@ -17,7 +17,8 @@ import (
 const kafkaPort = "9092"
 
 func newKafka() *cobra.Command {
-	const check, verify = "  metaq import kafka check --from kafka:9092 --to metaq:9092", "  metaq import kafka verify --from kafka:9092 --to metaq:9092"
+	const check = "  metaq import kafka check --from kafka:9092 --to metaq:9092"
+	const verify = "  metaq import kafka verify --from kafka:9092 --to metaq:9092"
 	cmd := cli.Parent(&cobra.Command{
 		Use:   "kafka",
 		Short: "Compare Apache Kafka and MetaQ around a move with MirrorMaker 2",
@@ -29,7 +30,7 @@ func newKafka() *cobra.Command {
 		newComparison((*mirrorcheck.Comparison).Check, "nothing keeps the mirror from starting", &cobra.Command{
 			Use:   "check",
 			Short: "Report what would not fit, before the mirror starts",
-			Long: "Has the target validate each topic and group, examines the sizes of records, and lists users, ACLs, quotas and transactional IDs.\n" +
+			Long: "Has the target validate each topic and group, and examines the sizes of records. Lists users, ACLs and transactional IDs.\n" +
 				"It changes nothing. The exit code is 1 if there is a problem.",
 			Example: check + "\n" + check + " --from-user admin --from-secret-file secret --from-tls --full",
 		}),
@@ -56,7 +57,7 @@ func addSideFlags(cmd *cobra.Command, flag, role string) *sideFlags {
 	set.StringVar(&f.addresses, flag, "", "`ADDRESSES` of the "+role+", as in bootstrap.servers")
 	set.StringVar(&f.user, flag+"-user", "", "`NAME` with which to sign in to the "+role+" by SASL")
 	set.StringVar(&f.secretFile, flag+"-secret-file", "", "`FILE` with the password of --"+flag+"-user")
-	set.StringVar(&f.mechanism, flag+"-mechanism", mirrorcheck.ScramSHA512, "SASL `MECHANISM` of the "+role+": PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
+	set.StringVar(&f.mechanism, flag+"-mechanism", mirrorcheck.ScramSHA512, "SASL `MECHANISM`: PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512")
 	return f
 }
 
@@ -87,8 +88,9 @@ func (f *sideFlags) options(cmd *cobra.Command, timeout time.Duration) (o mirror
 
 // addFilterFlags adds two flags that are named after MirrorMaker's properties. The result reads them.
 func addFilterFlags(cmd *cobra.Command, name, excluded string) func() (mirrorcheck.Filter, error) {
-	include := cmd.Flags().String(name, mirrorcheck.Everything, "MirrorMaker's property "+name+": a regular `EXPRESSION`, or several with commas")
-	exclude := cmd.Flags().String(name+"-exclude", excluded, "MirrorMaker's property "+name+".exclude: a regular `EXPRESSION`, or several with commas")
+	const form = ": a regular `EXPRESSION`, or several with commas"
+	include := cmd.Flags().String(name, mirrorcheck.Everything, "MirrorMaker's property "+name+form)
+	exclude := cmd.Flags().String(name+"-exclude", excluded, "MirrorMaker's property "+name+".exclude"+form)
 	return func() (mirrorcheck.Filter, error) {
 		filter, err := mirrorcheck.NewFilter(*include, *exclude)
 		if err != nil {
@@ -106,7 +108,7 @@ func newComparison(
 	topics, groups := addFilterFlags(cmd, "topics", mirrorcheck.ExcludedTopics), addFilterFlags(cmd, "groups", mirrorcheck.ExcludedGroups)
 	var c mirrorcheck.Comparison
 	var timeout time.Duration
-	cmd.Flags().BoolVar(&c.Full, "full", false, fmt.Sprintf("read all records, and not only the newest %d of each partition", mirrorcheck.Sample))
+	cmd.Flags().BoolVar(&c.Full, "full", false, fmt.Sprintf("read all records, not only the newest %d of each partition", mirrorcheck.Sample))
 	cli.DurationVar(cmd.Flags(), &timeout, "timeout", sourceTime, "how long each request may take")
 	cmd.Args = cli.Args(cobra.NoArgs)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -156,7 +158,8 @@ func (f *sideFlags) explain(err error) error {
 func showComparing(cmd *cobra.Command, line *cli.StatusLine) func(mirrorcheck.Progress) {
 	printed := time.Now()
 	return func(p mirrorcheck.Progress) {
-		text := fmt.Sprintf("%s of %s partitions and offsets of groups; %s read", number(p.Done), number(p.Steps), cli.Counted(p.Records, "record"))
+		text := fmt.Sprintf("%s of %s partitions and offsets of groups; %s read",
+			number(p.Done), number(p.Steps), cli.Counted(p.Records, "record"))
 		line.Set("%s %s", cli.Bar(float64(p.Done)/float64(max(p.Steps, 1))), text)
 		if !line.Live() && time.Since(printed) >= printPeriod {
 			printed = time.Now()
@@ -168,7 +171,7 @@ func showComparing(cmd *cobra.Command, line *cli.StatusLine) func(mirrorcheck.Pr
 func printFindings(cmd *cobra.Command, output cli.Format, report *mirrorcheck.Report, success string) error {
 	g := cli.Grid{Header: []any{"LEVEL", "KIND", "SUBJECT", "FINDING"}}
 	for _, f := range report.Findings {
-		g.Add(f.Level, f.Kind, cli.OrDash(f.Name), f.Text)
+		g.Add(f.Level, f.Kind, cli.OrDash(f.Name), f.Message)
 	}
 	if len(g.Rows) > 0 || output == cli.FormatJSON {
 		if err := cli.Print(cmd, output, report, g); err != nil {
