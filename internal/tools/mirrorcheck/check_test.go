@@ -10,12 +10,13 @@ import (
 
 func TestCheckSaysWhatWouldNotFit(t *testing.T) {
 	source := startSide(t, "source", map[string]string{"retention-time": "168h"})
-	target := startSide(t, "target", map[string]string{"max-message-bytes": "64KiB"})
+	target := startSide(t, "target", map[string]string{"max-message-bytes": "64KiB", "cluster": "reserved"})
 	const week, small = "retention.ms=604800000", "max.message.bytes=60000"
 	source.create("shop.orders", 3, week, small)
 	source.create("stock", 1, "cleanup.policy=compact", small)
 	source.create("inherits", 1, small)
-	source.create("refused", 1, week, "max.message.bytes=1000000")
+	source.create("reserved", 1)
+	source.create("raised", 1, week, "max.message.bytes=1000000")
 	source.create("large", 1, week)
 	source.write("large", append([]string{strings.Repeat("x", 70_000)}, numbered("%d", 0, Sample)...)...)
 	source.create("device-heartbeats", 1)
@@ -42,7 +43,8 @@ func TestCheckSaysWhatWouldNotFit(t *testing.T) {
 		for name, pattern := range map[string]string{
 			"shop.orders": "", "stock": "", "billing": "", "large": large,
 			"inherits":          "problem: retention.ms is 604800000 on the source and 259200000 on the target",
-			"refused":           "problem: the target refuses it: max.message.bytes",
+			"reserved":          "problem: the target refuses it: reserved is a topic of the server",
+			"raised":            ".*max.message.bytes is 1000000.* 65536 ",
 			"device-heartbeats": "problem: MirrorMaker renames",
 			"used":              "problem: it has records on the target already",
 			"early":             "problem: it has offsets on the target already",
@@ -52,7 +54,7 @@ func TestCheckSaysWhatWouldNotFit(t *testing.T) {
 		}
 		require.Regexp(t, "groups are left out: connect-sink\n.*topics are left out: old.replica$", about(report, ""))
 		require.Contains(t, about(report, ""), "note: the target has mm2-offsets.kafka.internal")
-		require.Equal(t, []any{false, 8, 13, 2}, []any{report.OK, report.Topics, report.Partitions, report.Groups})
+		require.Equal(t, []any{false, 9, 14, 2}, []any{report.OK, report.Topics, report.Partitions, report.Groups})
 	}
 	require.Equal(t, before, [2][2]int{source.contents(), target.contents()}, "nothing is created")
 

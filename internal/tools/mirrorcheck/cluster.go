@@ -41,7 +41,7 @@ type Cluster struct {
 	role    string
 	timeout time.Duration
 	client  *kgo.Client
-	brokers map[string]bool // by address
+	brokers map[string]int32 // the IDs, by address
 	serves  map[kmsg.Key]bool
 }
 
@@ -69,7 +69,7 @@ func Open(ctx context.Context, o Options) (*Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("connect to the %s: %w", o.Role, err)
 	}
-	c := &Cluster{role: o.Role, timeout: o.Timeout, client: client, brokers: map[string]bool{}, serves: map[kmsg.Key]bool{}}
+	c := &Cluster{role: o.Role, timeout: o.Timeout, client: client, brokers: map[string]int32{}, serves: map[kmsg.Key]bool{}}
 	if err := c.greet(ctx); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("connect to the %s: %w", o.Role, err)
@@ -89,7 +89,7 @@ func (c *Cluster) greet(ctx context.Context) error {
 		return err
 	}
 	for _, b := range metadata.Brokers {
-		c.brokers[net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))] = true
+		c.brokers[net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))] = b.NodeID
 	}
 	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, c.client)
 	if err != nil {

@@ -40,6 +40,8 @@ type run struct {
 	targets map[string]*topic // those of them that the target has
 	states  []string          // the target's topics in which a mirror keeps its progress
 	read    atomic.Int64
+	// sizeLimit is the limit on records that no topic of the target can raise.
+	sizeLimit int64
 
 	mu     sync.Mutex // guards report
 	report Report
@@ -48,7 +50,7 @@ type run struct {
 // begin chooses the topics, and reads their settings on both sides.
 func (c *Comparison) begin(ctx context.Context) (*run, error) {
 	for address := range c.Source.brokers {
-		if c.Target.brokers[address] {
+		if _, same := c.Target.brokers[address]; same {
 			return nil, fmt.Errorf("the source and the target are the same cluster: both have the broker %s", address)
 		}
 	}
@@ -81,6 +83,9 @@ func (c *Comparison) begin(ctx context.Context) (*run, error) {
 	}
 	if len(r.sources) == 0 {
 		r.find(Problem, KindCluster, "", "the source shows no topic that the patterns choose: check them, and the user's rights")
+	}
+	if r.sizeLimit, err = c.Target.sizeLimit(ctx); err != nil {
+		r.find(Note, KindCluster, "", "not examined: %v", err)
 	}
 	if err := c.Source.readSettings(ctx, r.sources); err != nil {
 		return nil, err

@@ -1,10 +1,12 @@
 package mirrorcheck
 
 import (
+	"context"
 	"math"
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -43,7 +45,33 @@ func (s settings) limit(name string) int64 {
 	return math.MaxInt64
 }
 
-// compareTopic compares a topic with the partitions and settings that it has, or would have, on the target.
+// sizeLimit returns the brokers' message.max.bytes if it is read-only. That is so in MetaQ, where it also binds a topic that reports a higher
+// limit. In Kafka it is only the default for topics.
+func (c *Cluster) sizeLimit(ctx context.Context) (int64, error) {
+	const name = "message.max.bytes"
+	resource := kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeBroker, ConfigNames: []string{name}}
+	for _, id := range c.brokers { // any
+		resource.ResourceName = strconv.Itoa(int(id))
+	}
+	request, fixed := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{resource}}, settings{}
+	err := ask(ctx, c, "read "+name, request, func(r *kmsg.DescribeConfigsResponse) error {
+		for _, broker := range r.Resources {
+			if err := kerr.ErrorForCode(broker.ErrorCode); err != nil {
+				return err
+			}
+			for _, s := range broker.Configs {
+				if s.ReadOnly {
+					fixed.add(s.Name, s.Value, s.Source, s.ReadOnly)
+				}
+			}
+		}
+		return nil
+	})
+	return fixed.limit(name), err
+}
+
+// compareTopic compares a topic with the partitions and settings that it has, or would have, on the target. It lowers the size limit in
+// those settings to the one in force.
 func (r *run) compareTopic(source *topic, partitions int, target settings) {
 	if partitions != len(source.partitions) {
 		r.find(Problem, KindTopic, source.name, "it has %s on the source and %d on the target, so its keys would change their partitions",
@@ -52,6 +80,9 @@ func (r *run) compareTopic(source *topic, partitions int, target settings) {
 	if len(target) == 0 {
 		r.find(Note, KindTopic, source.name, "the target does not report its settings, so they are not compared")
 		return
+	}
+	if target.limit(maxMessageBytes) > r.sizeLimit {
+		target[maxMessageBytes] = setting{value: strconv.FormatInt(r.sizeLimit, 10)}
 	}
 	for name, own := range source.settings {
 		differs := func(level Level, consequence string) {
