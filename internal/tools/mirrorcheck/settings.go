@@ -98,7 +98,7 @@ func (r *run) compareTopic(source *topic, partitions int, target settings) {
 			if target.compacts() != source.settings.compacts() || target.deletes() != source.settings.deletes() {
 				differs(Problem, "")
 			}
-		case retention && !target.deletes():
+		case retention && (!target.deletes() || !source.settings.deletes()):
 		case retention && lower:
 			differs(Problem, ", which deletes records earlier")
 		case name == maxMessageBytes && lower:

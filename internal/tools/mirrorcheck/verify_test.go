@@ -74,7 +74,7 @@ func TestVerifyComparesRecords(t *testing.T) {
 			}
 		}
 		requireFindings(t, report, "absent", "behind: the target does not have it")
-		requireFindings(t, report, "policy", "problem: cleanup.policy is compact on the source and delete on the target(.|\n)")
+		requireFindings(t, report, "policy", "problem: cleanup.policy is compact on the source and delete on the target")
 
 		report, err = comparing(t, source, target, "equal, repeated", full).Verify(t.Context())
 		require.NoError(t, err)
