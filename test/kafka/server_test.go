@@ -139,7 +139,7 @@ func (s *server) awaitShards(ctx context.Context, size int) error {
 	return err
 }
 
-func startKafka(t *testing.T) *server {
+func startKafka(t *testing.T, properties ...string) *server {
 	dir, addresses := t.TempDir(), must(localcluster.FreeAddresses(2))
 	// One node needs the replication factor of 1, and is quicker with one partition of offsets.
 	file := writeFile(t, fmt.Sprintf(`process.roles=broker,controller
@@ -154,7 +154,7 @@ offsets.topic.num.partitions=1
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
 transaction.state.log.num.partitions=1
-`, addresses[0], addresses[1], dir))
+`, addresses[0], addresses[1], dir)+strings.Join(properties, "\n"))
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	format := startJava(t, "kafka.tools.StorageTool", "format", "-t", "bWV0YXEta2Fma2EtdGVzdA", "-c", file)

@@ -114,15 +114,17 @@ func (c *call) describeConsumers(out *kmsg.ConsumerGroupDescribeResponseGroup) e
 	if d.Targets == nil { // tools then ask with DescribeGroups
 		return refuse(code.GroupIDNotFound, "there is no group %s of the consumer protocol", out.Group)
 	}
+	maySee := func(stored string) bool { return c.server.catalog.Permits(c.caller, admission.Lookup, admission.Topic.Named(stored)) }
 	for _, topic := range d.Targets.Names {
-		if !c.server.catalog.Permits(c.caller, admission.Lookup, admission.Topic.Named(names.StoredTopic(topic))) {
+		if !maySee(names.StoredTopic(topic)) {
 			return refuse(code.TopicAuthorizationFailed, "the group reads a topic that the caller may not see")
 		}
 	}
-	named := func(list []coordinator.Partition) (a kmsg.Assignment) {
+	named := func(list []coordinator.Partition) (a kmsg.Assignment) { // a member may still have a topic that is deleted or no longer subscribed
 		for id, indexes := range byTopic(list) {
-			if topic, ok := d.Targets.Names[id]; ok {
-				a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: id, Topic: topic, Partitions: indexes})
+			if t, exists := c.server.topicIDs.find(c.server.catalog, id); exists && maySee(t.name) {
+				topic := kmsg.AssignmentTopicPartition{TopicID: id, Topic: names.ShownTopic(t.name), Partitions: indexes}
+				a.TopicPartitions = append(a.TopicPartitions, topic)
 			}
 		}
 		return a

@@ -40,9 +40,15 @@ func (c *call) listOffsets(in *kmsg.ListOffsetsRequest, out *kmsg.ListOffsetsRes
 		answer, found := extend(&out.Topics), c.findTopic(t.Topic, admission.Lookup)
 		answer.Topic = t.Topic
 		for _, p := range t.Partitions {
+			key := partitionKey{t.Topic, p.Partition}
+			times := mentions[key]
+			if times == 0 { // it has its answer
+				continue
+			}
+			delete(mentions, key)
 			part, err := extend(&answer.Partitions), errRepeatedPartition
 			part.Partition = p.Partition
-			if mentions[partitionKey{t.Topic, p.Partition}] == 1 {
+			if times == 1 {
 				err = c.findOffset(ctx, found, in.Version, p.Timestamp, part)
 			}
 			part.ErrorCode = c.fail(ofPartition, err)

@@ -87,7 +87,7 @@ func (c *call) offsetCommit(in *kmsg.OffsetCommitRequest, out *kmsg.OffsetCommit
 	}
 	var wasReset bool
 	ref := coordinator.Ref{Group: name, MemberID: in.MemberID, InstanceID: orEmpty(in.InstanceID), Generation: in.Generation}
-	ref.Partitions = c.partitionsOf(in)
+	ref.Partitions, ref.NoEpochs = c.partitionsOf(in), in.Version < 9
 	done := c.server.useGroup(c.ctx, name)
 	defer done()
 	err = groups.Commit(c.ctx, ref, func(ctx context.Context, byMember bool) {

@@ -66,7 +66,6 @@ var layers = []layerRule{
 	{path: "internal/base/pagecache", layer: 0},
 	{path: "internal/base/bucket", layer: 0},
 	{path: "internal/base/scram", layer: 0},
-	{path: "internal/testing/kafkaoracle", layer: 0, onlyBy: "test"},
 	{path: "internal/testing/kafkatest", layer: 0, onlyBy: "test"},
 	{path: "client/sqldb", layer: 0},
 	{path: "client/internal/backoff", layer: 0},
@@ -80,6 +79,7 @@ var layers = []layerRule{
 	{path: "internal/testing/inventory", layer: 7, onlyBy: "nobody"},   // tests only
 	{path: "internal/testing/connections", layer: 9, onlyBy: "nobody"}, // tests only
 	{path: "internal/testing/guards", layer: 9, onlyBy: "nobody"},      // tests only
+	{path: "internal/testing/kafkaoracle", layer: 9, onlyBy: "nobody"}, // tests only
 
 	{path: "internal/base/compress", layer: 1},
 	{path: "internal/base/packed", layer: 0},

@@ -187,6 +187,8 @@ type Ref struct {
 	Generation                  int32 // or the member's epoch, in the consumer protocol
 	// Partitions are those of a commit. Without them, the consumer protocol accepts only the member's current epoch.
 	Partitions iter.Seq[Partition]
+	// NoEpochs says that the version of a commit is older than the consumer protocol.
+	NoEpochs bool
 }
 
 // Heartbeat keeps a member in its group.
@@ -265,6 +267,8 @@ func (g *group) committer(r Ref) (*member, error) {
 	switch m := g.members[r.MemberID]; {
 	case m == nil:
 		return nil, code.UnknownMemberID
+	case r.NoEpochs:
+		return nil, code.UnsupportedVersion
 	case !m.Consumer.mayCommit(r):
 		return nil, code.StaleMemberEpoch
 	default:

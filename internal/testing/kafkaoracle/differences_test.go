@@ -1,0 +1,167 @@
+package kafkaoracle
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+var update = flag.Bool("update", false, "write the table of differences into the manual")
+
+// A difference is a kind of response in which MetaQ departs from Kafka on purpose.
+type difference struct {
+	text, reason string // for the manual
+	cases        []pattern
+}
+
+// A pattern matches a field that differs.
+type pattern struct {
+	line     string // a regular expression for the whole of "REQUEST vN PATH: KAFKA'S -> OURS"
+	request  string // a regular expression for a part of the request's fields; may be empty
+	diverges bool   // the servers may have different states afterwards, so the rest of the sequence is not compared
+}
+
+var differences = []difference{
+	{
+		"The defaults of `retention.ms`, `min.compaction.lag.ms`, `max.message.bytes` and `message.timestamp.after.max.ms` [differ](#settings-of-topics), " +
+			"and each default has the source `DEFAULT_CONFIG`.",
+		"The defaults hold for the topics of all protocols.",
+		[]pattern{
+			{line: `.*\[retention.ms\].Value: 604800000 -> 259200000`},
+			{line: `.*\[min.compaction.lag.ms\].Value: 0 -> 900000`},
+			{line: `.*\[max.message.bytes\].Value: 1048588 -> 4194304`},
+			{line: `.*\[message.timestamp.after.max.ms\].Value: 3600000 -> 9223372036854775807`},
+			{line: `.*\[min.insync.replicas\].Source: (3 -> 5|DYNAMIC_DEFAULT_BROKER_CONFIG -> DEFAULT_CONFIG)`},
+		},
+	},
+	{
+		"Leader epochs are -1.", "MetaQ does not keep the end of each queue for each leader.",
+		[]pattern{{line: `(Metadata|ListOffsets) .*LeaderEpoch: 0 -> -1`}},
+	},
+	{
+		"A group with an empty name is refused in all requests.", "Every group of MetaQ has a name. Kafka refuses its members too.",
+		[]pattern{
+			{line: `.*ErrorCode: \d+ -> 24`, request: `Group=""|Groups=\[""\]`},
+			{line: `ListGroups v\d Groups\[\]: present -> absent`},
+			{line: `FindCoordinator .*`, request: `CoordinatorKey=""`},
+		},
+	},
+	{
+		"A request with two faults may get the code of the other fault.", "Both codes are true, and the request has no effect.",
+		[]pattern{
+			{line: `Produce .*ErrorCode: (3|87|100) -> 21`, request: `Acks=2`},
+			{line: `Produce .*ErrorCode: 87 -> 45`},
+			{line: `JoinGroup .*ErrorCode: (25 -> 23|23 -> 25)`},
+			{line: `(Incremental)?AlterConfigs .*ErrorCode: (40|42) -> (3|17|40|42)`},
+		},
+	},
+	{
+		"`segment.bytes` may be less than 1 MiB.", "Kafka 3 allows that, and the setting has no effect.",
+		[]pattern{{line: `.*ErrorCode: 40 -> (0|36)`, request: `\[segment.bytes( again)?\].Value=1 `, diverges: true}},
+	},
+	{
+		"CreateTopics that only validates returns no topic ID.", "No topic gets the ID that Kafka returns.",
+		[]pattern{{line: `CreateTopics .*TopicID: \[.*\] -> none`, request: `ValidateOnly=true`}},
+	},
+	{
+		"A change of `message.timestamp.type` also applies to earlier records.", "Each message has [both times](#timestamps).",
+		[]pattern{
+			{line: `Fetch .*\.Time: (\d+ -> the server's time|the server's time -> \d+)`, request: `after a change of settings`},
+			{line: `ListOffsets .*(Offset|Timestamp): .*`, request: `Timestamp=(0|-3|17\d+) .*after a change of settings`},
+		},
+	},
+	{
+		"A fetch may return more records.", "Kafka ends a fetch with a segment, which it also begins for a new type of timestamps.",
+		[]pattern{{line: `Fetch .*RecordBatches\[\d+\]: absent -> present`, request: `after a change of settings`}},
+	},
+	{
+		"A repeated batch gets an append time only with `LogAppendTime`.", "Kafka returns the batch's own timestamp in that field.",
+		[]pattern{{line: `Produce .*LogAppendTime: 17\d+ -> -1`}},
+	},
+	{
+		"After a producer's first batch for a partition was refused, its later batches on that connection get `OUT_OF_ORDER_SEQUENCE_NUMBER`.",
+		"They would otherwise overtake the first batch.",
+		[]pattern{{line: `Produce .*ErrorCode: 0 -> 45`, request: `after a refused batch`, diverges: true}},
+	},
+	{
+		"In a compacted topic, a fetch before the first record gets the first record, also after DeleteRecords.",
+		"Compaction moves the beginning of a queue too, and its consumers must not be reset.",
+		[]pattern{{line: `Fetch .*ErrorCode: 1 -> 0`, request: `after DeleteRecords`}},
+	},
+	{
+		"A group that reads a topic has the offset 0 in added partitions.", "It then misses no record, whatever `auto.offset.reset` says.",
+		[]pattern{
+			{line: `OffsetFetch .*(Partitions\[\d\]: absent -> present|Offset: -1 -> 0)`, request: `after CreatePartitions`},
+		},
+	},
+	{
+		"A join that is refused or not finished creates no group.", "A group counts for `max-groups`, and has a retry topic.",
+		[]pattern{
+			{line: `DescribeGroups .*(ErrorCode: 0 -> 69|State: Empty -> Dead)`, request: `after an unfinished join`},
+			{line: `ListGroups v\d Groups\[.\](: present -> absent|: absent -> present|.GroupType: classic -> consumer)`, request: `after an unfinished join`},
+			{line: `(OffsetDelete .*ErrorCode: 0 -> 69|OffsetCommit .*ErrorCode: 25 -> (22|69))`, request: `after an unfinished join`},
+			{line: `ConsumerGroupDescribe .*ErrorCode: 69 -> 0`, request: `after an unfinished join`},
+			{line: `ConsumerGroupHeartbeat v\d MemberEpoch: 2 -> \d+`, request: `MemberEpoch=0 .*after an unfinished join`, diverges: true},
+			{line: `(DeleteGroups .*ErrorCode: 0 -> 69|JoinGroup .*ErrorCode: 25 -> 0)`, request: `after an unfinished join`, diverges: true},
+		},
+	},
+	{
+		"A group without members has the protocol type `consumer`, and its generations begin at 1 again.",
+		"The coordinator keeps nothing of an empty classic group. New members have new IDs, so a former member is still refused.",
+		[]pattern{
+			{line: `(Describe|List)Groups .*ProtocolType: "" -> consumer`},
+			{line: `JoinGroup v\d Generation: \d+ -> 1`, diverges: true},
+		},
+	},
+	{
+		"The only member of a group may join again with other assignors.", "No other member has to support them.",
+		[]pattern{{line: `JoinGroup v\d ErrorCode: 23 -> 0`, request: `MemberID=the member`, diverges: true}},
+	},
+	{
+		"DescribeGroups shows no assignments during a rebalance.", "The members may have given up those partitions.",
+		[]pattern{{line: `DescribeGroups .*MemberAssignment: ".+" -> ""`}},
+	},
+}
+
+var compiled = map[string]*regexp.Regexp{}
+
+func matches(expression, text string) bool {
+	if compiled[expression] == nil {
+		compiled[expression] = regexp.MustCompile(expression)
+	}
+	return compiled[expression].MatchString(text)
+}
+
+// knownDifference returns nil for a line without a row.
+func knownDifference(line, request string) (_ *difference, diverges bool) {
+	for i, d := range differences {
+		if j := slices.IndexFunc(d.cases, func(p pattern) bool { return matches("^(?:"+p.line+")$", line) && matches(p.request, request) }); j >= 0 {
+			return &differences[i], d.cases[j].diverges
+		}
+	}
+	return nil, false
+}
+
+func TestTheManualListsTheDifferences(t *testing.T) {
+	const page, head = "../../../docs/reference/kafka.md", "| Difference | Reason |\n| --- | --- |\n"
+	var rows strings.Builder
+	for _, d := range differences {
+		fmt.Fprintf(&rows, "| %s | %s |\n", d.text, d.reason)
+	}
+	text, err := os.ReadFile(page)
+	require.NoError(t, err)
+	before, rest, found := strings.Cut(string(text), head)
+	require.True(t, found)
+	listed := regexp.MustCompile(`^(\|.*\n)*`).FindString(rest)
+	if *update {
+		require.NoError(t, os.WriteFile(page, []byte(before+head+rows.String()+rest[len(listed):]), 0o644))
+		return
+	}
+	require.Equal(t, rows.String(), listed, "run this test with -update")
+}
