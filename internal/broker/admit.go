@@ -37,6 +37,13 @@ func (l *Loop) admitConsume(c *Caller, group, topic []byte) error {
 // Secured reports whether there are users. It may be called in a pass.
 func (b *Broker) Secured() bool { return b.store.Secured() }
 
+// Controlled reports whether new topics and groups need approval.
+func (b *Broker) Controlled() bool {
+	tx := b.store.Begin()
+	defer tx.Unlock()
+	return tx.Admission.Policy.Controlled
+}
+
 // RequiresAuthentication reports whether anonymous callers are refused. It may be called in a pass.
 func (b *Broker) RequiresAuthentication() bool {
 	return b.Config().Authentication == config.AuthenticationRequired

@@ -112,6 +112,9 @@ func (b *Broker) Append(ctx context.Context, c *Caller, r *AppendRequest) (Appen
 		store = b.appendLarge
 	}
 	out, err := store(ctx, c, r)
+	if err != nil && refusal.Of(err).Detail == refusal.OutOfSequence && !b.isLarge(r) && b.storedInPart(r) {
+		out, err = b.appendLarge(ctx, c, r)
+	}
 	if err == nil && out.Time == 0 && out.Offset >= out.Min { // a repeated or large batch has the time of its first message
 		out.Time = b.Admin(c).StoredAt(r.Topic, r.Queue, out.Offset)
 	}

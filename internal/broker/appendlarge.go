@@ -43,6 +43,17 @@ func (b *Broker) isLarge(r *AppendRequest) bool {
 		sending.StoredBytes(r.Topic, len(r.BornTimes), len(r.Members)) > b.Shard().MaxBatch())
 }
 
+// storedInPart reports whether an earlier leader, with smaller limits, has stored only the beginning of a batch.
+func (b *Broker) storedInPart(r *AppendRequest) bool {
+	if r.Merged || r.Sequence == nil {
+		return false
+	}
+	b.store.Shard.RLock()
+	defer b.store.Shard.RUnlock()
+	count, _ := b.producers.Begun(r.producerBatch())
+	return count > 0
+}
+
 // appendLarge implements Append for a large batch.
 func (b *Broker) appendLarge(ctx context.Context, c *Caller, r *AppendRequest) (Appended, error) {
 	for raised := false; ; raised = true {

@@ -18,6 +18,9 @@ func (g *Gateway) Catalog() Catalog { return Catalog{g.router.Catalog()} }
 // Config returns the settings, which must not be changed.
 func (c Catalog) Config() *broker.Config { return c.control.Config() }
 
+// Controlled reports whether new topics and groups need approval.
+func (c Catalog) Controlled() bool { return c.control.Controlled() }
+
 // Topic finds a topic of any shard.
 func (c Catalog) Topic(name string) (entry.Topic, bool) { return c.control.CatalogTopic(name) }
 

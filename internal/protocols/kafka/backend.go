@@ -175,14 +175,20 @@ func (b backend) Shards(topics []string) coordinator.TopicShards {
 
 // Watch implements [coordinator.Backend].
 func (b backend) Watch() (changed func() bool) {
-	topics, shards := b.catalog.Changed(), b.opts.Incarnations()
+	signal, shards := b.catalog.Changed(), b.opts.Incarnations()
+	_, next, _ := b.catalog.ChangedTopics(-1)
 	return func() bool {
 		select {
-		case <-topics:
-			return true
+		case <-signal: // also for groups and records, such as the coordinator's own
+			later := b.catalog.Changed()
+			topics, end, complete := b.catalog.ChangedTopics(next)
+			if len(topics) > 0 || !complete {
+				return true
+			}
+			signal, next = later, end
 		default:
-			return !maps.Equal(shards, b.opts.Incarnations())
 		}
+		return !maps.Equal(shards, b.opts.Incarnations())
 	}
 }
 

@@ -50,7 +50,7 @@ func (c conn) awaitPartitions(b *beater, want int) {
 			count += len(t.Partitions)
 		}
 		if result != code.None || count != want {
-			return fmt.Errorf("the member has %d partitions, and the code %d", count, result)
+			return fmt.Errorf("the member has %d partitions, and the code %d", count, int16(result))
 		}
 		return nil
 	})

@@ -89,11 +89,17 @@ func (r creation) plan(name string, in *kmsg.CreateTopicsRequestTopic) (ch *conf
 	}
 	count, invalid := r.partitionCount(in)
 	ch = &configChange{topic: name, partitions: count, creating: true}
-	for _, config := range in.Configs {
+	last := map[string]int{} // of a repeated setting, Kafka checks only the last value
+	for i, config := range in.Configs {
+		last[config.Name] = i
+	}
+	for i, config := range in.Configs {
 		if config.Value == nil {
 			return nil, nil, refuse(code.InvalidConfig, "the value of %.100q is null", config.Name)
 		}
-		ch.edits = append(ch.edits, configEdit{config.Name, kmsg.IncrementalAlterConfigOpSet, *config.Value})
+		if last[config.Name] == i {
+			ch.edits = append(ch.edits, configEdit{config.Name, kmsg.IncrementalAlterConfigOpSet, *config.Value})
+		}
 	}
 	attributes, err = r.attributesOf(ch)
 	return ch, attributes, cmp.Or(err, invalid)

@@ -113,8 +113,9 @@ func (w *sweep) run(ctx context.Context) error {
 // findUnused lists the groups whose offsets decide whether they expire now. ids has all groups that may ever expire.
 func (w *sweep) findUnused(groups *coordinator.Coordinator) (unused []unusedGroup, ids map[string]uint64) {
 	e, config, ids := &w.expiry, w.catalog.Config(), map[string]uint64{}
+	needApproval := w.catalog.Controlled()
 	for _, g := range w.catalog.Groups() {
-		if !g.Expires() || !config.MayCreateGroup(g.Name) { // its clients could not create it again
+		if !g.Expires() || needApproval || !config.MayCreateGroup(g.Name) { // its clients could not create it again
 			continue
 		}
 		ids[g.Name] = g.ID
@@ -189,7 +190,7 @@ func (w *sweep) expire(ctx context.Context, groups []unusedGroup, withOffsets bo
 	switch {
 	case len(expired) == 0:
 	case withOffsets:
-		w.log.Info("unused Kafka groups have expired with their offsets", "groups", expired, "kafka-offsets-retention", w.retention)
+		w.log.Info("unused Kafka groups have expired with their offsets (kafka-offsets-retention)", "groups", expired, "retention", w.retention)
 	default:
 		w.log.Info("Kafka groups without members and offsets have expired", "groups", expired)
 	}

@@ -132,3 +132,25 @@ func TestAGroupExpiresOrStaysInAllShards(t *testing.T) {
 		untilEqual(t, want, func() int { c, _ := r.leader("t", -1); return len(c.stated(group)) })
 	}
 }
+
+func TestNoGroupExpiresThatWouldNeedApprovalToReturn(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, map[string]string{"kafka-offsets-retention": "20s"})
+	require.Zero(t, r.dial().create("t", 1).commit(outside("abandoned"), "t", 0, 0))
+	expiring := func() int { return len(r.servers[0].Broker().Records.Export("kafka-idle-groups")) }
+	untilEqual(t, 1, expiring)
+	require.NoError(t, r.api(http.MethodPut, "/environment", map[string]string{"mode": "controlled", "name": "production"}, nil))
+	untilEqual(t, 0, expiring)
+	require.True(t, r.hasGroup("abandoned"))
+}
+
+func TestAskingForExpiryTwiceKeepsIt(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1, nil)
+	require.NoError(t, r.api(http.MethodPost, "/groups", manage.NewGroup{Name: "g"}, nil))
+	for range 2 {
+		var result manage.GroupConfig
+		require.NoError(t, r.api(http.MethodPatch, "/groups/g", manage.GroupChange{Attributes: map[string]string{"kafka.expires": "true"}}, &result))
+		require.Equal(t, "true", result.Attributes["kafka.expires"])
+	}
+}

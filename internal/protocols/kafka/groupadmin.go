@@ -114,7 +114,9 @@ func (c *call) describeConsumers(out *kmsg.ConsumerGroupDescribeResponseGroup) e
 	if d.Targets == nil { // tools then ask with DescribeGroups
 		return refuse(code.GroupIDNotFound, "there is no group %s of the consumer protocol", out.Group)
 	}
-	maySee := func(stored string) bool { return c.server.catalog.Permits(c.caller, admission.Lookup, admission.Topic.Named(stored)) }
+	maySee := func(stored string) bool {
+		return c.server.catalog.Permits(c.caller, admission.Lookup, admission.Topic.Named(stored))
+	}
 	for _, topic := range d.Targets.Names {
 		if !maySee(names.StoredTopic(topic)) {
 			return refuse(code.TopicAuthorizationFailed, "the group reads a topic that the caller may not see")

@@ -110,7 +110,7 @@ func (r *refusalWriter) fillList(in reflect.Value, path string, out reflect.Valu
 			continue
 		}
 		element := reflect.New(out.Type().Elem())
-		if e, ok := element.Interface().(interface{ Default() }); ok {
+		if e, ok := reflect.TypeAssert[interface{ Default() }](element); ok {
 			e.Default()
 		}
 		err = r.fill(list.Index(i), element.Elem())

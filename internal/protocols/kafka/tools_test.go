@@ -187,7 +187,7 @@ func TestEachNodeShowsTheSizesOfItsReplicas(t *testing.T) {
 				want = code.ElectionNotNeeded
 			}
 			if got := c.elect(0, "a.b", p.Partition); got != want {
-				return fmt.Errorf("the election of partition %d gets %d, not %d", p.Partition, got, want)
+				return fmt.Errorf("the election of partition %d gets %d, not %d", p.Partition, int16(got), int16(want))
 			}
 		}
 		return nil
@@ -309,8 +309,8 @@ func TestRulesKeysAndLimitsAreShownOnlyToThoseWhoMaySeeThem(t *testing.T) {
 		for _, request := range requests {
 			response := reflect.ValueOf(do[kmsg.Response](c, request)).Elem()
 			require.EqualValues(t, code.ClusterAuthorizationFailed, response.FieldByName("ErrorCode").Int(), "%T", request)
-			for i := range response.NumField() {
-				require.True(t, response.Field(i).Kind() != reflect.Slice || response.Field(i).Len() == 0, "%T shows something", request)
+			for _, field := range response.Fields() {
+				require.True(t, field.Kind() != reflect.Slice || field.Len() == 0, "%T shows something", request)
 			}
 		}
 	}

@@ -57,6 +57,7 @@ var differences = []difference{
 		[]pattern{
 			{line: `Produce .*ErrorCode: (3|87|100) -> 21`, request: `Acks=2`},
 			{line: `Produce .*ErrorCode: 87 -> 45`},
+			{line: `CreateTopics .*ErrorCode: 40 -> 37`},
 			{line: `JoinGroup .*ErrorCode: (25 -> 23|23 -> 25)`},
 			{line: `(Incremental)?AlterConfigs .*ErrorCode: (40|42) -> (3|17|40|42)`},
 		},
@@ -66,6 +67,10 @@ var differences = []difference{
 		[]pattern{{line: `.*ErrorCode: 40 -> (0|36)`, request: `\[segment.bytes( again)?\].Value=1 `, diverges: true}},
 	},
 	{
+		"The answers for a topic that DeleteTopics names twice may have another order.", "Kafka promises no order.",
+		[]pattern{{line: `DeleteTopics v6 .*ErrorCode: (0 -> 42|42 -> 0)`, request: `TopicNames=\[(a a|b b|c c)\]`}},
+	},
+	{
 		"CreateTopics that only validates returns no topic ID.", "No topic gets the ID that Kafka returns.",
 		[]pattern{{line: `CreateTopics .*TopicID: \[.*\] -> none`, request: `ValidateOnly=true`}},
 	},
@@ -73,8 +78,13 @@ var differences = []difference{
 		"A change of `message.timestamp.type` also applies to earlier records.", "Each message has [both times](#timestamps).",
 		[]pattern{
 			{line: `Fetch .*\.Time: (\d+ -> the server's time|the server's time -> \d+)`, request: `after a change of settings`},
+			{line: `Produce .*LogAppendTime: \d+ -> the server's time`, request: `after a change of settings`},
 			{line: `ListOffsets .*(Offset|Timestamp): .*`, request: `Timestamp=(0|-3|17\d+) .*after a change of settings`},
 		},
+	},
+	{
+		"The largest timestamp is that of a record which is not deleted.", "Kafka returns an offset before the beginning of the partition.",
+		[]pattern{{line: `ListOffsets .*(Offset|Timestamp): .*`, request: `Timestamp=-3 .*after DeleteRecords`}},
 	},
 	{
 		"A fetch may return more records.", "Kafka ends a fetch with a segment, which it also begins for a new type of timestamps.",
@@ -101,14 +111,15 @@ var differences = []difference{
 		},
 	},
 	{
-		"A join that is refused or not finished creates no group.", "A group counts for `max-groups`, and has a retry topic.",
+		"A join that is refused or not finished, or a commit that is refused, creates no group.", "A group counts for `max-groups`, and has a retry topic.",
 		[]pattern{
-			{line: `DescribeGroups .*(ErrorCode: 0 -> 69|State: Empty -> Dead)`, request: `after an unfinished join`},
-			{line: `ListGroups v\d Groups\[.\](: present -> absent|: absent -> present|.GroupType: classic -> consumer)`, request: `after an unfinished join`},
-			{line: `(OffsetDelete .*ErrorCode: 0 -> 69|OffsetCommit .*ErrorCode: 25 -> (22|69))`, request: `after an unfinished join`},
-			{line: `ConsumerGroupDescribe .*ErrorCode: 69 -> 0`, request: `after an unfinished join`},
+			{line: `DescribeGroups .*(ErrorCode: 0 -> 69|State: Empty -> Dead)`, request: `after (an unfinished join|a refused commit)`},
+			{line: `ListGroups v\d Groups\[.\](: present -> absent|: absent -> present|.GroupType: classic -> consumer)`, request: `after (an unfinished join|a refused commit)`},
+			{line: `(OffsetDelete .*ErrorCode: 0 -> 69|OffsetCommit .*ErrorCode: 25 -> (22|69))`, request: `after (an unfinished join|a refused commit)`},
+			{line: `ConsumerGroupDescribe .*ErrorCode: 69 -> 0`, request: `after (an unfinished join|a refused commit)`},
 			{line: `ConsumerGroupHeartbeat v\d MemberEpoch: 2 -> \d+`, request: `MemberEpoch=0 .*after an unfinished join`, diverges: true},
-			{line: `(DeleteGroups .*ErrorCode: 0 -> 69|JoinGroup .*ErrorCode: 25 -> 0)`, request: `after an unfinished join`, diverges: true},
+			{line: `ConsumerGroupHeartbeat v\d ErrorCode: 69 -> 25`, request: `after (an unfinished join|a refused commit)`},
+			{line: `(DeleteGroups .*ErrorCode: (0 -> 69|69 -> 0)|(Join|Leave)Group .*ErrorCode: 25 -> 0)`, request: `after (an unfinished join|a refused commit)`, diverges: true},
 		},
 	},
 	{

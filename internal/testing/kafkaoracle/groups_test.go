@@ -1,6 +1,7 @@
 package kafkaoracle
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -42,6 +43,13 @@ func (s *player) learn(request kmsg.Request, response kmsg.Response) {
 		s.events["CreatePartitions"] = true
 	case *kmsg.AlterConfigsResponse, *kmsg.IncrementalAlterConfigsResponse:
 		s.events["a change of settings"] = true
+	case *kmsg.OffsetCommitResponse:
+		tooLarge := func(p kmsg.OffsetCommitResponseTopicPartition) bool {
+			return code.Code(p.ErrorCode) == code.OffsetMetadataTooLarge
+		}
+		if slices.ContainsFunc(out.Topics[0].Partitions, tooLarge) {
+			s.events["a refused commit"] = true
+		}
 	case *kmsg.DeleteRecordsResponse:
 		s.events["DeleteRecords"] = true
 	case *kmsg.ProduceResponse:

@@ -56,7 +56,8 @@ func TestCheckSaysWhatWouldNotFit(t *testing.T) {
 		require.Contains(t, about(report, ""), "note: the target has mm2-offsets.kafka.internal")
 		require.Equal(t, []any{false, 9, 14, 2}, []any{report.OK, report.Topics, report.Partitions, report.Groups})
 	}
-	require.Equal(t, before, [2][2]int{source.contents(), target.contents()}, "nothing is created")
+	after := [2][2]int{source.contents(), target.contents()}
+	require.Equal(t, before, after, "nothing is created")
 
 	report, err := comparing(t, source, target, "shop.*, stock", false).Check(t.Context())
 	require.NoError(t, err)

@@ -178,7 +178,8 @@ func (p *Pass) checkRange(o groupQueue, q *queue.Queue, off message.QueueOffset,
 }
 
 func (p *Pass) checkMetadata(want, stored *entry.StatedCommit) error {
-	if more := len(want.Metadata) - len(stored.Metadata); more > 0 && p.store.Offsets.MetadataBytes()+more > maxMetadataBytes {
+	const shortBytes = 256 // some clients send their member ID with each commit, and others must not be able to stop those commits
+	if more := len(want.Metadata) - len(stored.Metadata); more > 0 && len(want.Metadata) > shortBytes && p.store.Offsets.MetadataBytes()+more > maxMetadataBytes {
 		return refusal.New(refusal.MessageIllegal,
 			"the commits in shard %s have reached the limit of %d bytes of metadata: delete unused groups", p.tx.Config.Name, maxMetadataBytes)
 	}

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -36,10 +37,20 @@ func (s Subscription) size() (bytes int) {
 	for _, name := range s.Topics {
 		bytes += nameBytes + len(name)
 	}
-	if strings.Contains(s.Pattern, "{") || strings.Contains(strings.ToLower(s.Pattern), `\p`) { // repetitions and Unicode classes expand
-		return bytes + instructionBytes*maxPatternInstructions
+	return bytes + instructionBytes*estimateInstructions(s.Pattern)
+}
+
+var repetitionBound = regexp.MustCompile(`(\d+),?}`)
+
+// estimateInstructions bounds the size of a compiled pattern without compiling it. Only repetitions and Unicode classes expand.
+func estimateInstructions(pattern string) int {
+	const unicodeClass = 200
+	count := 2*len(pattern) + unicodeClass*strings.Count(strings.ToLower(pattern), `\p`)
+	for _, repetition := range repetitionBound.FindAllStringSubmatch(pattern, -1) {
+		times, _ := strconv.Atoi(repetition[1]) // the largest number after an overflow
+		count = min(count*(1+min(times, maxPatternInstructions)), maxPatternInstructions)
 	}
-	return bytes + 2*instructionBytes*len(s.Pattern)
+	return min(count, maxPatternInstructions)
 }
 
 // compilePattern returns an expression that has to match a whole name, or nil for an empty pattern.

@@ -171,6 +171,12 @@ func (s *timeSearch) readMessages(from, last message.QueueOffset) (shard.Times, 
 			return bound, nil
 		}
 		for _, e := range entries {
+			if e.Offset > from && !s.q.Sparse() { // a recovery of the archive's catalog may still fill the gap
+				bound = unknownBound
+			}
+			if e.Offset > last && !s.q.Sparse() {
+				return bound, nil
+			}
 			if e.Offset > last {
 				s.gapFrom, s.gapEnd = from, e.Offset
 				return bound, nil
