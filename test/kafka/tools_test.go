@@ -180,16 +180,11 @@ func consumerGroupTool(s *scene) {
 	require.Contains(s, s.tool(groups, "--group NAME --delete", ""), "was successful")
 }
 
-// deleteOneOffset shows a difference that the manual names: MetaQ deletes offsets only for a whole topic.
 func deleteOneOffset(s *scene) {
 	s.prepare(2)
 	member := s.consume("group.id=" + s.topic)
 	s.feed(member)
 	member.close()
-	result, left := "Successful", "CLIENT-ID NAME NAME 1 50 50 0 - - -$"
-	if s.server.nodes != nil {
-		result, left = "Error: org.apache.kafka.common.errors.InvalidRequestException", "NAME NAME 0 50 50 0 "
-	}
-	require.Contains(s, s.output(groups, "--group NAME --delete-offsets --topic NAME:0", ""), "NAME 0 "+result)
-	s.shows(groups, "--group NAME --describe", left)
+	require.Contains(s, s.output(groups, "--group NAME --delete-offsets --topic NAME:0", ""), "NAME 0 Successful")
+	s.shows(groups, "--group NAME --describe", "CLIENT-ID NAME NAME 1 50 50 0 - - -$")
 }

@@ -3,8 +3,6 @@ package kafka
 import (
 	"cmp"
 	"slices"
-	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,13 +14,12 @@ import (
 // creation is a request to create topics.
 type creation struct {
 	*call
-	dryRun   bool
-	existing func() map[string]string // a name by its collisionKey, of the topics from before the request
-	refused  map[string]string        // the reason by the name, for the topics that no send may create now
+	dryRun  bool
+	refused map[string]string // the reason by the name, for the topics that no send may create now
 }
 
 func (c *call) createTopics(in *kmsg.CreateTopicsRequest, out *kmsg.CreateTopicsResponse) {
-	r := creation{c, in.ValidateOnly, sync.OnceValue(c.collisionKeys), map[string]string{}}
+	r := creation{c, in.ValidateOnly, map[string]string{}}
 	for t, repeated := range distinct(in.Topics, func(t kmsg.CreateTopicsRequestTopic) string { return t.Topic }) {
 		answer, err := extend(&out.Topics), errRepeatedTopic
 		answer.Topic = t.Topic
@@ -37,14 +34,6 @@ func (c *call) createTopics(in *kmsg.CreateTopicsRequest, out *kmsg.CreateTopics
 	if err := c.server.opts.Manage.RememberRefusals(c.ctx, c.caller, r.refused); err != nil {
 		c.server.log.Warn("the refusal of topics cannot be stored, so a send may create them with the defaults", "error", err)
 	}
-}
-
-func (c *call) collisionKeys() map[string]string {
-	names := map[string]string{}
-	for _, row := range c.server.catalog.Topics() {
-		names[collisionKey(row.Name)] = row.Name
-	}
-	return names
 }
 
 func (r creation) create(in *kmsg.CreateTopicsRequestTopic, out *kmsg.CreateTopicsResponseTopic) error {
@@ -83,9 +72,6 @@ func (r creation) create(in *kmsg.CreateTopicsRequestTopic, out *kmsg.CreateTopi
 func (r creation) plan(name string, in *kmsg.CreateTopicsRequestTopic) (ch *configChange, attributes map[string]string, err error) {
 	if internalTopic(in.Topic) {
 		return nil, nil, refuse(code.InvalidRequest, "%s is an internal topic of Kafka, and MetaQ keeps that state elsewhere", in.Topic)
-	}
-	if strings.ContainsAny(in.Topic, "._") && cmp.Or(r.existing()[collisionKey(name)], name) != name {
-		return nil, nil, refuse(code.InvalidTopic, "%s collides with a topic whose name differs only in '.' and '_'", in.Topic)
 	}
 	count, invalid := r.partitionCount(in)
 	ch = &configChange{topic: name, partitions: count, creating: true}

@@ -46,9 +46,6 @@ func internalTopic(kafka string) bool {
 	return kafka == "__consumer_offsets" || kafka == "__transaction_state" || kafka == "__share_group_state" || kafka == "__cluster_metadata"
 }
 
-// collisionKey is the same for the stored names that Kafka does not allow side by side, because its metrics have '_' for '.'.
-func collisionKey(name string) string { return strings.ReplaceAll(name, "|", "_") }
-
 // kafkaTopic is the reverse of topicName.
 func kafkaTopic(name string) (kafka string, ok bool) {
 	kafka = names.ShownTopic(name)

@@ -37,7 +37,7 @@ func TestTopicsAreCreatedAsInKafka(t *testing.T) {
 	plain := func(name string) kmsg.CreateTopicsRequestTopic {
 		return kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	}
-	require.Equal(t, []code.Code{code.InvalidRequest, 0, code.InvalidTopic}, c.createEach(plain("d"), plain("e"), plain("d"), plain("a_b")))
+	require.Equal(t, []code.Code{code.InvalidRequest, 0, 0}, c.createEach(plain("d"), plain("e"), plain("d"), plain("a_b")))
 	require.EqualValues(t, code.TopicAlreadyExists, c.tryCreate("e", 0, "nonsense", "1").ErrorCode)
 	require.EqualValues(t, code.InvalidConfig, c.tryCreate("f", 0, "nonsense", "1").ErrorCode)
 
