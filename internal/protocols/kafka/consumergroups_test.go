@@ -164,7 +164,7 @@ func TestMembersGetOnlyTheTopicsThatTheyMayRead(t *testing.T) {
 	c.awaitPartitions(a, 3)
 	require.Zero(t, admin.grow("log-a", 2))
 	c.awaitPartitions(a, 4)
-	require.Zero(t, do[*kmsg.DeleteTopicsResponse](admin, &kmsg.DeleteTopicsRequest{TopicNames: []string{"log-a"}}).Topics[0].ErrorCode)
+	require.Zero(t, do[*kmsg.DeleteTopicsResponse](admin, &kmsg.DeleteTopicsRequest{Version: 5, TopicNames: []string{"log-a"}}).Topics[0].ErrorCode)
 	c.awaitPartitions(a, 2)
 
 	require.Equal(t, code.TopicAuthorizationFailed, c.beat(newBeater("g", "b", "log-b")))
