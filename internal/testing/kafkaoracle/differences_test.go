@@ -131,6 +131,10 @@ var differences = []difference{
 		},
 	},
 	{
+		"Members of the consumer protocol send a heartbeat every 3 s, not every 5 s.", "Resets and holds then act as soon as with the classic protocol.",
+		[]pattern{{line: `ConsumerGroupHeartbeat v\d HeartbeatIntervalMillis: 5000 -> 3000`}},
+	},
+	{
 		"The only member of a group may join again with other assignors.", "No other member has to support them.",
 		[]pattern{{line: `JoinGroup v\d ErrorCode: 23 -> 0`, request: `MemberID=the member`, diverges: true}},
 	},

@@ -17,8 +17,9 @@ const (
 	AwayEpoch  = -2 // a static member stops, and its partitions wait for its successor
 )
 
-// maxHeartbeatInterval is Kafka's default. A short session has shorter intervals.
-const maxHeartbeatInterval = 5 * time.Second
+// maxHeartbeatInterval is the default of the classic protocol, and less than Kafka's 5 s: an evicted member reads its partitions until its
+// next heartbeat, while a new member may have them already. A short session has shorter intervals.
+const maxHeartbeatInterval = 3 * time.Second
 
 // Consumer is the state of a member of the consumer protocol. It is replaced, and never changed. Part of the on-disk format.
 type Consumer struct {
