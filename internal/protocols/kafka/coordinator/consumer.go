@@ -107,6 +107,8 @@ func (c *Coordinator) Beat(ctx context.Context, r *BeatRequest) (Beat, error) {
 		return Beat{}, err
 	}
 	defer a.close()
+	var left *member
+	defer func() { left.awaitDetach() }()
 	g := c.lock(r.Group)
 	defer g.unlock()
 	m, err := g.findConsumer(r)
@@ -114,6 +116,9 @@ func (c *Coordinator) Beat(ctx context.Context, r *BeatRequest) (Beat, error) {
 	case err != nil:
 		return Beat{}, err
 	case r.Epoch < JoinEpoch:
+		if r.Epoch == LeaveEpoch {
+			left = m
+		}
 		return Beat{Epoch: r.Epoch}, g.depart(m, r.Epoch)
 	case a != nil && a.known != m, a == nil && (m == nil || m.ID != r.MemberID): // the member has come or gone meanwhile
 		return Beat{}, code.CoordinatorLoadInProgress

@@ -209,6 +209,8 @@ func (c *Coordinator) Heartbeat(r Ref) error {
 
 // Leave removes a member. A static one may be named by its instance ID alone.
 func (c *Coordinator) Leave(r Ref) error {
+	var left *member
+	defer func() { left.awaitDetach() }()
 	g := c.lock(r.Group)
 	defer g.unlock()
 	if g.dropOffer(r.MemberID) {
@@ -221,6 +223,7 @@ func (c *Coordinator) Leave(r Ref) error {
 	if err == nil {
 		g.remove(m, code.UnknownMemberID)
 		g.afterRemoval("a member has left")
+		left = m
 	}
 	return err
 }

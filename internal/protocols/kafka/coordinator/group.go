@@ -96,6 +96,7 @@ type member struct {
 
 	shardsChanged func() bool        // since checkShards has last looked; nil before that
 	cancelCommit  context.CancelFunc // of the latest commit; may be nil
+	detached      chan struct{}      // made at the removal, and closed after the presence
 }
 
 type outcome[T any] struct {
@@ -216,8 +217,21 @@ func (g *group) remove(m *member, why error) {
 	delete(g.instances, m.InstanceID)
 	g.c.members.Add(-1)
 	g.c.bytes.Add(-m.size())
-	if !g.c.spawn(m.presence.Close) {
+	m.detached = make(chan struct{})
+	detach := func() {
+		defer close(m.detached)
 		m.presence.Close()
+	}
+	if !g.c.spawn(detach) {
+		detach()
+	}
+}
+
+// awaitDetach returns when the presence of a removed member is closed, so that the client's next request finds no subscription of that
+// member. m may be nil. The group must not be locked.
+func (m *member) awaitDetach() {
+	if m != nil {
+		<-m.detached
 	}
 }
 
