@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/metaqio/metaq/internal/broker/support/config"
 	"github.com/metaqio/metaq/internal/broker/support/refusal"
@@ -129,6 +130,11 @@ func (reg *Registry) haveGroups(names []string, here bool) (complete, expiring b
 
 // endExpiry removes [entry.AttributeExpires] from groups.
 func (reg *Registry) endExpiry(ctx context.Context, names []string) error {
+	// During a downgrade, an older leader of the control shard would ignore the request. No group expires beside such a node.
+	if reg.Sharing.Request != nil && reg.store.CheckFormat(entry.FormatStatedCommits) != nil {
+		reg.store.KeepExpiry(10 * time.Second)
+		return nil
+	}
 	reg.Changing.Lock()
 	defer reg.Changing.Unlock()
 	var commands []entry.Command

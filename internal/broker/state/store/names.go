@@ -1,6 +1,8 @@
 package store
 
 import (
+	"time"
+
 	"github.com/metaqio/metaq/internal/broker/admission"
 	"github.com/metaqio/metaq/internal/broker/flow/limitconfig"
 	"github.com/metaqio/metaq/internal/broker/support/config"
@@ -56,7 +58,12 @@ func (s *Store) GroupOf(name []byte) *group.Group {
 
 // MustEndExpiry reports whether a request of another protocol than Kafka's has to treat a group as new, so that the registry ends its
 // expiry. REQUIRES: the state lock, shared.
-func (s *Store) MustEndExpiry(g *group.Group) bool { return g.Expires() && !s.Shard.ReadOnly() }
+func (s *Store) MustEndExpiry(g *group.Group) bool {
+	return g.Expires() && !s.Shard.ReadOnly() && s.Now() >= s.expiryKeptUntil.Load()
+}
+
+// KeepExpiry makes [Store.MustEndExpiry] false for a while.
+func (s *Store) KeepExpiry(d time.Duration) { s.expiryKeptUntil.Store(s.Now() + d.Milliseconds()) }
 
 // Topic finds the configuration of a topic that this shard has.
 func (s *Store) Topic(name string) (entry.Topic, bool) {

@@ -82,6 +82,7 @@ type Store struct {
 	commitsMayHaveFailed atomic.Bool // commits that were announced may have failed
 	resets               resets
 	serving              atomic.Uint64 // see Serve
+	expiryKeptUntil      atomic.Int64  // see KeepExpiry
 }
 
 // Open opens the shard and recovers its views. After [shard.ErrReopen], call it again with new views.
