@@ -16,7 +16,7 @@ var refusedTopics = records.Table[registry.RefusedTopic](registry.RefusedTopics)
 const (
 	// RefusalTime is for how long no send creates a topic whose creation was refused.
 	RefusalTime = 24 * time.Hour
-	// MaxRefusals bounds the remembered refusals. The oldest make room for new ones.
+	// MaxRefusals bounds the remembered refusals. New ones replace the oldest.
 	MaxRefusals = 10_000
 )
 
@@ -38,9 +38,9 @@ func (a *Admin) RememberRefusals(ctx context.Context, reasons map[string]string)
 		}
 	}
 	slices.SortFunc(others, func(x, y records.Row[registry.RefusedTopic]) int { return cmp.Compare(y.Value.Until, x.Value.Until) })
-	room := MaxRefusals - len(changes)
+	capacity := MaxRefusals - len(changes)
 	for i, row := range others {
-		if i >= room || row.Value.Until <= now {
+		if i >= capacity || row.Value.Until <= now {
 			changes = append(changes, refusedTopics.Delete(row.Key))
 		}
 	}

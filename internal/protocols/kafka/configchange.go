@@ -49,7 +49,7 @@ func (c *call) attributesOf(ch *configChange) (map[string]string, error) {
 	}
 	attributes := ch.ownAttributes()
 	if older == nil {
-		ch.addNotes(attributes)
+		ch.addExactValues(attributes)
 	} else if !ch.creating { // an older leader refuses even to replace no policy by DELETE
 		delete(attributes, entry.AttributeCleanup)
 	}
@@ -197,30 +197,30 @@ func (ch *configChange) ownAttributes() map[string]string {
 	return attributes
 }
 
-// addNotes notes each value that MetaQ's own attributes do not give back, and removes the other notes.
-func (ch *configChange) addNotes(attributes map[string]string) {
+// addExactValues sets the attribute kafka.NAME for each value that MetaQ's own attributes do not give back, and removes the others.
+func (ch *configChange) addExactValues(attributes map[string]string) {
 	own := map[string]string{}
 	maps.Copy(own, ch.current)
 	maps.Copy(own, attributes)
 	maps.DeleteFunc(own, func(name, _ string) bool { return kafkaconfig.OfAttribute(name) != nil })
-	note := func(name string, derived *topicConfig) (stored string) {
+	exactValue := func(name string, derived *topicConfig) (stored string) {
 		value, set := ch.after.values[name]
 		if is, isSet := derived.values[name]; set && (!isSet || is != value) {
 			return kafkaconfig.Stored(value)
 		}
 		return ""
 	}
-	const policyNote = kafkaconfig.AttributePrefix + kafkaconfig.CleanupPolicy
+	const policyAttribute = kafkaconfig.AttributePrefix + kafkaconfig.CleanupPolicy
 	derived := readConfig(ch.after.server, own, ch.partitions)
-	own[policyNote] = note(kafkaconfig.CleanupPolicy, derived)
+	own[policyAttribute] = exactValue(kafkaconfig.CleanupPolicy, derived)
 	if derived.keepsAll && (ch.named[kafkaconfig.CleanupPolicy] || !ch.before.keepsAll) {
-		own[policyNote] = "compact"
+		own[policyAttribute] = "compact"
 	}
 	derived = readConfig(ch.after.server, own, ch.partitions) // the other settings are read by that policy
 	for _, s := range kafkaconfig.Settings {
-		attribute, stored := kafkaconfig.AttributePrefix+s.Name, note(s.Name, derived)
-		if attribute == policyNote {
-			stored = own[policyNote]
+		attribute, stored := kafkaconfig.AttributePrefix+s.Name, exactValue(s.Name, derived)
+		if attribute == policyAttribute {
+			stored = own[policyAttribute]
 		}
 		if ch.named[s.Name] || stored != ch.current[attribute] {
 			attributes[attribute] = stored

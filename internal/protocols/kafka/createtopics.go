@@ -50,7 +50,7 @@ func (r creation) create(in *kmsg.CreateTopicsRequestTopic, out *kmsg.CreateTopi
 		err = r.server.opts.Manage.CreatePartitionedTopic(r.ctx, r.caller, request)
 	}
 	if err != nil {
-		r.noteRefusal(t.Name, in, err)
+		r.recordRefusal(t.Name, in, err)
 		return err
 	}
 	if row, ok := r.server.catalog.Topic(t.Name); ok && !r.dryRun {
@@ -136,8 +136,8 @@ func (c *call) checkReplicas(lists [][]int32) error {
 	return nil
 }
 
-// noteRefusal keeps sends from creating a topic without the settings that were asked for.
-func (r creation) noteRefusal(name string, in *kmsg.CreateTopicsRequestTopic, err error) {
+// recordRefusal keeps sends from creating a topic without the settings that were asked for.
+func (r creation) recordRefusal(name string, in *kmsg.CreateTopicsRequestTopic, err error) {
 	switch ofTopic.codeOf(err) {
 	case code.TopicAlreadyExists, ofTopic.denied, ofTopic.unavailable:
 	default:

@@ -42,7 +42,7 @@ func (s *Server) expireGroups(ctx context.Context) {
 }
 
 func (s *Server) sweepUntil(ctx context.Context, termEnds <-chan struct{}) {
-	tick := time.NewTicker(time.Second) // other protocols do not ask for room
+	tick := time.NewTicker(time.Second) // other protocols request no sweep at max-groups
 	defer tick.Stop()
 	for last := time.Now(); period.Sleep(ctx, sweepPause); {
 		select {
@@ -158,7 +158,7 @@ func (w *sweep) classify(unused []unusedGroup, haveOffsets []bool) (empty, old, 
 	return empty, old, unstored
 }
 
-// claim calls write for those groups that are still unused, and holds back their joins and commits meanwhile.
+// claim calls write for those groups that are still unused, and delays their joins and commits meanwhile.
 func (w *sweep) claim(groups []unusedGroup, write func([]unusedGroup) error) error {
 	e := &w.expiry
 	for some := range slices.Chunk(groups, groupsAtOnce) {

@@ -73,7 +73,7 @@ func TestOnlyUnusedGroupsOfKafkaExpire(t *testing.T) {
 	r.awaitExpiry("joined")
 }
 
-func TestAtTheLimitGroupsWithoutOffsetsMakeRoom(t *testing.T) {
+func TestAtTheLimitGroupsWithoutOffsetsExpireAtOnce(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 1, map[string]string{"max-groups": "4", "kafka-offsets-retention": "off"})
 	c := r.dial().create("t", 1)

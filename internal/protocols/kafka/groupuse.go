@@ -19,8 +19,8 @@ type idleGroup struct {
 	Since time.Time `json:"since"`
 }
 
-// roomTime bounds how long a new group waits for the expiry of others.
-const roomTime = 3 * time.Second
+// maxExpiryWait bounds how long a new group waits for the expiry of others.
+const maxExpiryWait = 3 * time.Second
 
 // expiry is the coordinator's knowledge of the groups that may expire. The zero value is ready for use.
 type expiry struct {
@@ -28,7 +28,7 @@ type expiry struct {
 
 	mu     sync.Mutex // guards the following, and each groupUse
 	groups map[string]*groupUse
-	wanted chan struct{} // has a value while a new group waits for room
+	wanted chan struct{} // has a value while a new group waits for a sweep
 	swept  chan struct{} // closed at the end of the next sweep; nil while nobody waits
 }
 
@@ -75,7 +75,7 @@ func (s *Server) useGroup(ctx context.Context, group string) (done func()) {
 		_ = s.opts.Records.Write(ctx, idleGroups.Delete(group)) // otherwise the next use or sweep corrects the row
 	}
 	if _, exists := s.catalog.Group(group); !exists && s.opts.Manage.AtGroupLimit() {
-		s.awaitRoom(ctx)
+		s.awaitExpiry(ctx)
 	}
 	return func() {
 		g, _ := s.catalog.Group(group)
@@ -99,9 +99,9 @@ func (e *expiry) sweepRequests() chan struct{} {
 	return e.wanted
 }
 
-// awaitRoom asks for a sweep, and waits until that has ended or a new group is possible.
-func (s *Server) awaitRoom(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, roomTime)
+// awaitExpiry asks for a sweep, and waits until that has ended or a new group is possible.
+func (s *Server) awaitExpiry(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxExpiryWait)
 	defer cancel()
 	e := &s.expiry
 	e.mu.Lock()
@@ -125,7 +125,7 @@ func (s *Server) awaitRoom(ctx context.Context) {
 	}
 }
 
-// beginSweep returns the function that wakes those who wait for room now.
+// beginSweep returns the function that wakes the new groups that wait for a sweep now.
 func (e *expiry) beginSweep() (end func()) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

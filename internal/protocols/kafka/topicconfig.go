@@ -14,8 +14,8 @@ import (
 )
 
 // A setting that the broker acts on is stored as one of MetaQ's own attributes. If that does not give the setting's value back, or if
-// there is no such attribute, the value is also noted in the attribute kafka.NAME. A note counts only while MetaQ's own attribute agrees
-// with it, so a change by any other way shows.
+// there is no such attribute, the value is also stored in the attribute kafka.NAME. That attribute counts only while MetaQ's own
+// agrees with it, so a change by any other way shows.
 
 const cleanupByDeletion = "DELETE"
 
@@ -43,7 +43,7 @@ type topicConfig struct {
 	partitions int32
 	values     map[string]string // the settings that are set
 
-	// keepsAll says that the topic is only compacted, and has no note of that policy. A retention.ms that it was given may not be stored.
+	// keepsAll says that the topic is only compacted, and lacks the attribute kafka.cleanup.policy. Its retention.ms may not be stored.
 	keepsAll bool
 }
 
@@ -73,7 +73,7 @@ func readConfig(server *broker.Config, attributes map[string]string, partitions 
 func (t *topicConfig) readPolicy(attributes map[string]string) {
 	cleanup := attributes[entry.AttributeCleanup]
 	limits := attributes[retention.AttributeRetentionTime] + attributes[retention.AttributeRetentionBytes]
-	if _, noted := t.values[kafkaconfig.CleanupPolicy]; noted && t.cleanupAttribute() == cleanup {
+	if _, stored := t.values[kafkaconfig.CleanupPolicy]; stored && t.cleanupAttribute() == cleanup {
 		if p := t.policy(); p.compact && p.delete == (limits != "") || !p.compact && (p.delete || limits == entry.RetentionForever) {
 			return
 		}

@@ -159,7 +159,7 @@ func (c *cursor) take(response *kmsg.FetchResponse) error {
 		return err
 	}
 	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return errors.New("the answer lacks the partition") // as while a quota holds the user back
+		return errors.New("the answer lacks the partition") // as while a quota throttles the user
 	}
 	options := kgo.ProcessFetchPartitionOpts{Offset: c.at, IsolationLevel: kgo.ReadCommitted(), Topic: c.topic.name, Partition: c.number}
 	got, next := kgo.ProcessFetchPartition(options, &response.Topics[0].Partitions[0], decompressor, nil)

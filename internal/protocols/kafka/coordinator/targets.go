@@ -176,7 +176,7 @@ func (g *group) assignor() string {
 
 // computeTargets reports whether a target has changed. The members of a paused group get empty targets.
 func (g *group) computeTargets() (changed bool) {
-	members := slices.SortedFunc(maps.Values(g.members), func(a, b *member) int { // a static member keeps its place through a restart
+	members := slices.SortedFunc(maps.Values(g.members), func(a, b *member) int { // a static member keeps its position through a restart
 		return cmp.Or(cmp.Compare(cmp.Or(a.InstanceID, a.ID), cmp.Or(b.InstanceID, b.ID)), cmp.Compare(a.ID, b.ID))
 	})
 	shares := make([]share, len(members))
