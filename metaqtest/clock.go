@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// clock is real time plus the total of all advances, unless it is stopped.
-type clock struct {
+// testClock is real time plus the total of all advances, unless it is stopped.
+type testClock struct {
 	mu        sync.Mutex
 	ahead     time.Duration // total of all advances
 	stoppedAt time.Time     // the real time at which the clock was stopped; zero while it runs
 }
 
-func (c *clock) stop() { c.stoppedAt = time.Now() }
+func (c *testClock) stop() { c.stoppedAt = time.Now() }
 
-func (c *clock) now() time.Time {
+func (c *testClock) now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.stoppedAt.IsZero() {
@@ -23,7 +23,7 @@ func (c *clock) now() time.Time {
 	return time.Now().Add(c.ahead)
 }
 
-func (c *clock) advance(d time.Duration) {
+func (c *testClock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ahead += d

@@ -25,14 +25,14 @@ type Cluster struct {
 // StartCluster starts a cluster that is stopped when the test ends, and waits until it is healthy. Any error fails the test.
 func StartCluster(t TB, options ...Option) *Cluster {
 	t.Helper()
-	c := &Cluster{t: t, config: configure(t, options)}
+	c := &Cluster{t: t, config: newUnstartedServer(t, options)}
 	t.Cleanup(c.Close)
 	for range 3 {
-		p, err := openPort(anyPort, &c.faults)
+		p, err := openPort(freeLoopbackAddr, &c.faults)
 		if err != nil {
 			t.Fatalf("metaqtest: %v", err)
 		}
-		n := &Node{c: c, node: testcluster.NewNodeAt(prefixedTB{t}, p.ln.Addr().String()), ports: []*stablePort{p}, disk: vfs.NewCrashableMem()}
+		n := &Node{c: c, node: testcluster.NewNodeAt(prefixedTB{t}, p.ln.Addr().String()), ports: []*reservedPort{p}, disk: vfs.NewCrashableMem()}
 		c.nodes, c.cluster = append(c.nodes, n), append(c.cluster, n.node)
 	}
 	for _, n := range c.nodes {
@@ -67,7 +67,7 @@ func (c *Cluster) Nodes() []*Node { return slices.Clone(c.nodes) }
 // Shards returns the names of the shards, which clients see as brokers. The first shard also stores the topics and groups.
 func (c *Cluster) Shards() (names []string) {
 	c.t.Helper()
-	c.atLeader("", "list shards", func(_ context.Context, l testcluster.Leader) error { names = l.Server.Shards(); return nil })
+	c.callShardLeader("", "list shards", func(_ context.Context, l testcluster.Leader) error { names = l.Server.Shards(); return nil })
 	return names
 }
 
@@ -75,7 +75,7 @@ func (c *Cluster) Shards() (names []string) {
 // shards, leadership moves back to a node a few seconds after it rejoins.
 func (c *Cluster) Leader(shard string) (n *Node) {
 	c.t.Helper()
-	c.atLeader(shard, "find the leader", func(_ context.Context, l testcluster.Leader) error {
+	c.callShardLeader(shard, "find the leader", func(_ context.Context, l testcluster.Leader) error {
 		n = c.nodes[slices.Index(c.cluster, l.Node)]
 		return nil
 	})
@@ -96,11 +96,11 @@ func (c *Cluster) Inject(f Fault) (remove func()) { return c.faults.inject(f) }
 // CreateTopic is [Server.CreateTopic] with the given number of queues on each shard.
 func (c *Cluster) CreateTopic(name string, queues int, attributes ...string) {
 	c.t.Helper()
-	c.atLeader("", "create topic "+name, func(ctx context.Context, l testcluster.Leader) error {
+	c.callShardLeader("", "create topic "+name, func(ctx context.Context, l testcluster.Leader) error {
 		defer l.Server.Settle(ctx)
-		return l.Admin(caller).PutTopic(ctx, topicOf(name, queues, attributes))
+		return l.Admin(adminCaller).PutTopic(ctx, newTopicConfig(name, queues, attributes))
 	})
-	c.atLeaders("create topic "+name, func(_ context.Context, l testcluster.Leader) error {
+	c.callEachShardLeader("create topic "+name, func(_ context.Context, l testcluster.Leader) error {
 		if t, _ := l.Topic(name); int(t.WriteQueues) < queues {
 			return testcluster.ErrNoLeader
 		}
@@ -111,15 +111,15 @@ func (c *Cluster) CreateTopic(name string, queues int, attributes ...string) {
 // Send is [Server.Send] to the first shard.
 func (c *Cluster) Send(m Message) {
 	c.t.Helper()
-	c.atLeader("", "send to topic "+m.Topic, func(ctx context.Context, l testcluster.Leader) error {
-		return send(ctx, l.Broker, l.Node.Addr(), c.config.clock.now(), m)
+	c.callShardLeader("", "send to topic "+m.Topic, func(ctx context.Context, l testcluster.Leader) error {
+		return sendToBroker(ctx, l.Broker, l.Node.Addr(), c.config.clock.now(), m)
 	})
 }
 
 // Messages is [Server.Messages], shard by shard.
 func (c *Cluster) Messages(topic string) (all []Message) {
 	c.t.Helper()
-	c.atLeaders("read topic "+topic, func(_ context.Context, l testcluster.Leader) error {
+	c.callEachShardLeader("read topic "+topic, func(_ context.Context, l testcluster.Leader) error {
 		found, err := readTopic(l.Broker, topic)
 		all = append(all, found...)
 		return err
@@ -131,8 +131,8 @@ func (c *Cluster) Messages(topic string) (all []Message) {
 func (c *Cluster) WaitLag(group, topic string, messages int) {
 	c.t.Helper()
 	waitLag(c.t, group, topic, messages, func() (sum int, problems error) {
-		c.atLeaders("measure lag", func(_ context.Context, l testcluster.Leader) error {
-			lag, err := lagOf(l.Broker, group, topic)
+		c.callEachShardLeader("measure lag", func(_ context.Context, l testcluster.Leader) error {
+			lag, err := consumerLag(l.Broker, group, topic)
 			sum, problems = sum+lag, errors.Join(problems, err)
 			return nil
 		})
@@ -144,7 +144,7 @@ func (c *Cluster) WaitLag(group, topic string, messages int) {
 func (c *Cluster) Advance(d time.Duration) {
 	c.t.Helper()
 	c.config.clock.advance(d)
-	c.atLeaders("do what is due", func(ctx context.Context, l testcluster.Leader) error {
+	c.callEachShardLeader("do what is due", func(ctx context.Context, l testcluster.Leader) error {
 		before := l.Leader()
 		err := l.ClockSet(ctx)
 		if before.Here && l.Leader() == before {
@@ -154,20 +154,20 @@ func (c *Cluster) Advance(d time.Duration) {
 	})
 }
 
-// atLeader calls f with the leader of a shard, and retries if that node lost leadership without changing anything. Other errors fail the
+// callShardLeader calls f with the leader of a shard, and retries if that node lost leadership without changing anything. Other errors fail the
 // test.
-func (c *Cluster) atLeader(shard, action string, f func(context.Context, testcluster.Leader) error) {
+func (c *Cluster) callShardLeader(shard, action string, f func(context.Context, testcluster.Leader) error) {
 	c.t.Helper()
 	if err := c.cluster.AtLeader(shard, f); err != nil {
 		c.t.Fatalf("metaqtest: %s: %v", action, err)
 	}
 }
 
-// atLeaders calls atLeader for each shard.
-func (c *Cluster) atLeaders(action string, f func(context.Context, testcluster.Leader) error) {
+// callEachShardLeader calls callShardLeader for each shard.
+func (c *Cluster) callEachShardLeader(action string, f func(context.Context, testcluster.Leader) error) {
 	c.t.Helper()
 	for _, shard := range c.Shards() {
-		c.atLeader(shard, action, f)
+		c.callShardLeader(shard, action, f)
 	}
 }
 

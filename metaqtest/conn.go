@@ -15,7 +15,7 @@ import (
 // requests and responses.
 type faultConn struct {
 	net.Conn
-	port *stablePort
+	port *reservedPort
 
 	in           frameSplitter // bytes from the client; this field and the next two are used only by Read
 	unread       []byte        // the part of the current frame that the server has not read yet
@@ -38,14 +38,14 @@ type frameSplitter struct {
 	passThrough bool
 }
 
-// maxFrame is the frame size limit that detects other protocols: their first bytes, read as a length, exceed it. No real frame does.
-const maxFrame = 64 << 20
+// maxFrameBytes is the frame size limit that detects other protocols: their first bytes, read as a length, exceed it. No real frame does.
+const maxFrameBytes = 64 << 20
 
 // next removes and returns the next frame, or nil if that frame is incomplete. Later calls do not overwrite the returned bytes.
 func (f *frameSplitter) next() []byte {
 	size := len(f.buf)
 	if !f.passThrough {
-		n, err := protocol.FrameSize(f.buf, maxFrame)
+		n, err := protocol.FrameSize(f.buf, maxFrameBytes)
 		f.passThrough = err != nil
 		if err == nil && (n == 0 || n > len(f.buf)) {
 			return nil
@@ -71,7 +71,7 @@ func (fc *faultConn) Read(b []byte) (int, error) {
 		}
 		if frame := fc.in.next(); frame != nil {
 			fc.otherProtocol.Store(fc.in.passThrough)
-			if fc.in.passThrough || fc.admit(frame) {
+			if fc.in.passThrough || fc.applyRequestFault(frame) {
 				fc.unread = frame
 			}
 			continue
@@ -90,9 +90,9 @@ func (fc *faultConn) Read(b []byte) (int, error) {
 	return 0, nil
 }
 
-// admit applies any matching fault to a request, and reports whether to pass the request to the server. A fault that affects only the
+// applyRequestFault applies any matching fault to a request, and reports whether to pass the request to the server. A fault that affects only the
 // response is saved for Write.
-func (fc *faultConn) admit(frame []byte) bool {
+func (fc *faultConn) applyRequestFault(frame []byte) bool {
 	var c protocol.Command
 	if c.Decode(frame) != nil || c.IsResponse() {
 		return true // the server handles malformed frames and responses itself
@@ -106,15 +106,15 @@ func (fc *faultConn) admit(frame []byte) bool {
 	defer fc.mu.Unlock()
 	switch {
 	case f.replacesResponse() && !c.IsOneway():
-		fc.respond(f, c.Reply(int32(f.Code), f.Remark).Append(nil))
+		fc.respondWithFault(f, c.Reply(int32(f.Code), f.Remark).Append(nil))
 	case !c.IsOneway():
 		fc.responseFaults[c.Opaque] = f
 	}
 	return !f.replacesResponse()
 }
 
-// respond sends, delays or drops a response, or resets the connection, as f specifies. REQUIRES: mu is held.
-func (fc *faultConn) respond(f *Fault, frame []byte) {
+// respondWithFault sends, delays or drops a response, or resets the connection, as f specifies. REQUIRES: mu is held.
+func (fc *faultConn) respondWithFault(f *Fault, frame []byte) {
 	switch {
 	case f.Reset:
 		fc.wasReset = true
@@ -138,8 +138,8 @@ func (fc *faultConn) Write(b []byte) (int, error) {
 	fc.out.buf, fc.out.passThrough = append(fc.out.buf, b...), fc.out.passThrough || fc.otherProtocol.Load()
 	fc.toSend = fc.toSend[:0]
 	for frame := fc.out.next(); frame != nil; frame = fc.out.next() {
-		if f := fc.takeFault(frame); f != nil {
-			fc.respond(f, frame)
+		if f := fc.takeResponseFault(frame); f != nil {
+			fc.respondWithFault(f, frame)
 			continue
 		}
 		fc.toSend = append(fc.toSend, frame...)
@@ -150,8 +150,8 @@ func (fc *faultConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// takeFault removes and returns the fault that was saved for a response, or nil. REQUIRES: mu is held.
-func (fc *faultConn) takeFault(frame []byte) *Fault {
+// takeResponseFault removes and returns the fault that was saved for a response, or nil. REQUIRES: mu is held.
+func (fc *faultConn) takeResponseFault(frame []byte) *Fault {
 	var c protocol.Command
 	if len(fc.responseFaults) == 0 || fc.out.passThrough || c.Decode(frame) != nil || !c.IsResponse() {
 		return nil

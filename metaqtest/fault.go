@@ -22,8 +22,8 @@ const (
 	Route      Request = protocol.ReqGetRouteinfoByTopic // a topic route query to the name server
 )
 
-// kindOf maps a request code to its Request. All variants of a send map to Send, and all variants of a pull to Pull.
-func kindOf(code int32) Request {
+// requestKindOf maps a request code to its Request. All variants of a send map to Send, and all variants of a pull to Pull.
+func requestKindOf(code int32) Request {
 	switch code {
 	case protocol.ReqSendMessage, protocol.ReqSendBatchMessage:
 		return Send
@@ -87,7 +87,7 @@ func (all *faultSet) match(code int32) *Fault {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, a := range all.active {
-		if a.remaining != 0 && (a.Request == AnyRequest || a.Request == kindOf(code)) {
+		if a.remaining != 0 && (a.Request == AnyRequest || a.Request == requestKindOf(code)) {
 			// A refused multi-queue pull is not counted: the Go client repeats it for each queue, and reports only those errors.
 			if code != protocol.ReqPullQueues || a.Code == 0 {
 				a.remaining = max(a.remaining-1, -1)

@@ -42,12 +42,12 @@ type Message struct {
 // has the form "name=value", such as "dedup=unique-key".
 func (s *Server) CreateTopic(name string, queues int, attributes ...string) {
 	s.t.Helper()
-	if err := s.broker().Admin(caller).PutTopic(context.Background(), topicOf(name, queues, attributes)); err != nil {
+	if err := s.broker().Admin(adminCaller).PutTopic(context.Background(), newTopicConfig(name, queues, attributes)); err != nil {
 		s.t.Fatalf("metaqtest: create topic %s: %v", name, err)
 	}
 }
 
-func topicOf(name string, queues int, attributes []string) entry.Topic {
+func newTopicConfig(name string, queues int, attributes []string) entry.Topic {
 	t := entry.Topic{Name: name, ReadQueues: int32(queues), WriteQueues: int32(queues), Perm: 6, Attributes: map[string]string{}}
 	for _, a := range attributes {
 		attribute, value, _ := strings.Cut(a, "=")
@@ -60,13 +60,13 @@ func topicOf(name string, queues int, attributes []string) entry.Topic {
 // "3". If the server refuses the message, the test fails.
 func (s *Server) Send(m Message) {
 	s.t.Helper()
-	err := send(context.Background(), s.broker(), s.Addr(), s.clock.now(), m)
+	err := sendToBroker(context.Background(), s.broker(), s.Addr(), s.clock.now(), m)
 	if err != nil {
 		s.t.Fatalf("metaqtest: send to topic %s: %v", m.Topic, err)
 	}
 }
 
-func send(ctx context.Context, b *broker.Broker, host string, now time.Time, m Message) error {
+func sendToBroker(ctx context.Context, b *broker.Broker, host string, now time.Time, m Message) error {
 	all := map[string]string{message.PropertyUniqueKey: message.NewUniqueKey()}
 	maps.Copy(all, m.Properties)
 	if m.Tag != "" {
@@ -103,12 +103,12 @@ func readTopic(b *broker.Broker, topic string) (all []Message, _ error) {
 	t, _ := b.Topic(topic)
 	for queue := range max(t.ReadQueues, t.WriteQueues) {
 		for next := int64(0); ; {
-			p, err := b.Admin(caller).Peek(context.Background(), topic, queue, next, 1000, "")
+			p, err := b.Admin(adminCaller).Peek(context.Background(), topic, queue, next, 1000, "")
 			if err != nil {
 				return nil, err
 			}
 			for _, e := range p.Entries {
-				raw, err := b.Admin(caller).Record(e.Position)
+				raw, err := b.Admin(adminCaller).Record(e.Position)
 				if err != nil {
 					return nil, err
 				}
@@ -148,7 +148,7 @@ func parseRecord(raw []byte) Message {
 // commit every few seconds and when they are closed. The test fails if that lag is not reached within 20 s.
 func (s *Server) WaitLag(group, topic string, messages int) {
 	s.t.Helper()
-	waitLag(s.t, group, topic, messages, func() (int, error) { return lagOf(s.broker(), group, topic) })
+	waitLag(s.t, group, topic, messages, func() (int, error) { return consumerLag(s.broker(), group, topic) })
 }
 
 func waitLag(t TB, group, topic string, messages int, measure func() (int, error)) {
@@ -166,8 +166,8 @@ func waitLag(t TB, group, topic string, messages int, measure func() (int, error
 	}
 }
 
-func lagOf(b *broker.Broker, group, topic string) (lag int, _ error) {
-	queues, err := b.Admin(caller).Progress(context.Background(), group, []string{topic})
+func consumerLag(b *broker.Broker, group, topic string) (lag int, _ error) {
+	queues, err := b.Admin(adminCaller).Progress(context.Background(), group, []string{topic})
 	for _, q := range queues {
 		lag += int(q.Max - q.Consumed)
 	}
@@ -209,5 +209,5 @@ func (s *Server) RefuseConnections(refuse bool) {
 	s.port.refusing = refuse
 }
 
-// caller is the identity under which this package makes administrative calls to the broker.
-var caller = &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "metaqtest"}}
+// adminCaller is the identity under which this package makes administrative calls to the broker.
+var adminCaller = &broker.Caller{Identity: broker.Identity{Protocol: admission.Server, User: "metaqtest"}}

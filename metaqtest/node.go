@@ -23,8 +23,8 @@ type Node struct {
 	disk        *vfs.MemFS
 	killed      *atomic.Bool // set when the latest run of the node is killed, so that this run cannot listen again
 
-	mu    sync.Mutex    // guards ports
-	ports []*stablePort // one for each shard
+	mu    sync.Mutex      // guards ports
+	ports []*reservedPort // one for each shard
 }
 
 // Addr returns the node's host:port. A client that is given only this address cannot fail over.
@@ -62,7 +62,7 @@ func (n *Node) start() {
 	n.c.t.Helper()
 	config, killed := n.c.config, new(atomic.Bool)
 	n.killed = killed
-	n.eachPort(func(p *stablePort) { p.setSilent(false) })
+	n.eachPort(func(p *reservedPort) { p.setHideCloses(false) })
 	n.node.Start(context.Background(), testcluster.Config{Settings: config.settings, Join: n.c.cluster, Configure: func(o *server.Options) {
 		o.Disk, o.Boot, o.NoLoop, o.Now, o.Log = n.disk, strconv.Itoa(n.powerCuts), true, config.clock.now, config.log.With("node", n.Addr())
 		o.Listen = func(_, address string) (net.Listener, error) { return n.listen(killed, address) }
@@ -89,7 +89,7 @@ func (n *Node) listen(killed *atomic.Bool, address string) (net.Listener, error)
 	return p.newListener(), nil
 }
 
-func (n *Node) eachPort(f func(*stablePort)) {
+func (n *Node) eachPort(f func(*reservedPort)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, p := range n.ports {
@@ -105,7 +105,7 @@ func (n *Node) crash(percent int, silent bool) {
 	n.node.Kill(func() {
 		n.killed.Store(true)
 		// Disconnect before copying, so that no client gets an acknowledgement for data that the copy lacks.
-		n.eachPort(func(p *stablePort) { p.setSilent(silent); p.disconnect() })
+		n.eachPort(func(p *reservedPort) { p.setHideCloses(silent); p.disconnect() })
 		n.disk = diskAfterCrash(n.disk, percent)
 		if percent < 100 {
 			n.powerCuts++
@@ -115,5 +115,5 @@ func (n *Node) crash(percent int, silent bool) {
 
 func (n *Node) close() {
 	n.crash(0, false)
-	n.eachPort((*stablePort).close)
+	n.eachPort((*reservedPort).close)
 }

@@ -10,9 +10,9 @@ import (
 	"time"
 )
 
-// stablePort owns a listening port, and keeps it open across server restarts so that no other process takes it. New connections are reset
+// reservedPort owns a listening port, and keeps it open across server restarts so that no other process takes it. New connections are reset
 // while no server runs.
-type stablePort struct {
+type reservedPort struct {
 	ln     net.Listener
 	faults *faultSet
 	done   chan struct{} // closed when the accept loop has ended
@@ -21,24 +21,24 @@ type stablePort struct {
 	serverListener *serverListener // the running server's listener; nil if no server runs
 	refusing       bool            // new connections are reset; see Server.RefuseConnections
 	conns          map[*faultConn]struct{}
-	silent         bool        // a power cut is simulated: clients must not see their connections close
-	keptOpen       []io.Closer // duplicated descriptors that keep connections open while silent is set
+	hideCloses     bool        // a power cut is simulated: clients must not see their connections close
+	keptOpen       []io.Closer // duplicated descriptors that keep connections open while hideCloses is set
 }
 
-// anyPort is the listen address that selects a free loopback port.
-const anyPort = "127.0.0.1:0"
+// freeLoopbackAddr is the listen address that selects a free loopback port.
+const freeLoopbackAddr = "127.0.0.1:0"
 
-func openPort(address string, f *faultSet) (*stablePort, error) {
+func openPort(address string, f *faultSet) (*reservedPort, error) {
 	ln, err := net.Listen("tcp", address)
 	if err != nil {
 		return nil, fmt.Errorf("take a port: %w", err)
 	}
-	p := &stablePort{ln: ln, faults: f, done: make(chan struct{}), conns: map[*faultConn]struct{}{}}
-	go p.accept()
+	p := &reservedPort{ln: ln, faults: f, done: make(chan struct{}), conns: map[*faultConn]struct{}{}}
+	go p.acceptLoop()
 	return p, nil
 }
 
-func (p *stablePort) accept() {
+func (p *reservedPort) acceptLoop() {
 	defer close(p.done)
 	for {
 		conn, err := p.ln.Accept()
@@ -47,7 +47,7 @@ func (p *stablePort) accept() {
 		}
 		fc := &faultConn{Conn: conn, port: p, responseFaults: map[int32]*Fault{}}
 		p.mu.Lock()
-		p.keepOpen(fc)
+		p.keepOpenForClient(fc)
 		l := p.serverListener
 		if l == nil || p.refusing {
 			l = nil
@@ -55,35 +55,35 @@ func (p *stablePort) accept() {
 			p.conns[fc] = struct{}{}
 		}
 		p.mu.Unlock()
-		if l == nil || !l.deliver(fc) {
+		if l == nil || !l.passToAccept(fc) {
 			fc.reset()
 		}
 	}
 }
 
-func (p *stablePort) close() {
+func (p *reservedPort) close() {
 	p.ln.Close()
 	<-p.done
-	p.setSilent(false)
+	p.setHideCloses(false)
 }
 
-// setSilent turns silent mode on or off. In silent mode, connections stay open for the clients even if the server's side closes them.
-func (p *stablePort) setSilent(silent bool) {
+// setHideCloses turns silent mode on or off. In silent mode, connections stay open for the clients even if the server's side closes them.
+func (p *reservedPort) setHideCloses(silent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range p.keptOpen {
 		c.Close()
 	}
-	p.silent, p.keptOpen = silent, nil
+	p.hideCloses, p.keptOpen = silent, nil
 	for fc := range p.conns {
-		p.keepOpen(fc)
+		p.keepOpenForClient(fc)
 	}
 }
 
-// keepOpen duplicates a connection's descriptor in silent mode, so that the client does not notice when the connection is closed.
+// keepOpenForClient duplicates a connection's descriptor in silent mode, so that the client does not notice when the connection is closed.
 // REQUIRES: mu is held.
-func (p *stablePort) keepOpen(fc *faultConn) {
-	if tcp, ok := fc.Conn.(*net.TCPConn); ok && p.silent {
+func (p *reservedPort) keepOpenForClient(fc *faultConn) {
+	if tcp, ok := fc.Conn.(*net.TCPConn); ok && p.hideCloses {
 		if f, err := tcp.File(); err == nil { // an error means that the connection is already closed
 			p.keptOpen = append(p.keptOpen, f)
 		}
@@ -91,7 +91,7 @@ func (p *stablePort) keepOpen(fc *faultConn) {
 }
 
 // newListener returns the listener for a newly started server, which gets all new connections.
-func (p *stablePort) newListener() *serverListener {
+func (p *reservedPort) newListener() *serverListener {
 	l := &serverListener{port: p, conns: make(chan net.Conn), closed: make(chan struct{}), deadline: time.NewTimer(math.MaxInt64)}
 	p.mu.Lock()
 	p.serverListener = l
@@ -100,7 +100,7 @@ func (p *stablePort) newListener() *serverListener {
 }
 
 // disconnect resets all connections, and also new ones until newListener is called. After it returns, nothing more is sent to clients.
-func (p *stablePort) disconnect() {
+func (p *reservedPort) disconnect() {
 	p.mu.Lock()
 	p.serverListener = nil
 	p.mu.Unlock()
@@ -108,7 +108,7 @@ func (p *stablePort) disconnect() {
 }
 
 // resetConns resets all current connections.
-func (p *stablePort) resetConns() {
+func (p *reservedPort) resetConns() {
 	p.mu.Lock()
 	conns := p.conns
 	p.conns = map[*faultConn]struct{}{}
@@ -118,17 +118,17 @@ func (p *stablePort) resetConns() {
 	}
 }
 
-// serverListener is the net.Listener through which one run of the server accepts the connections of a stablePort.
+// serverListener is the net.Listener through which one run of the server accepts the connections of a reservedPort.
 type serverListener struct {
-	port     *stablePort
+	port     *reservedPort
 	conns    chan net.Conn
 	once     sync.Once
 	closed   chan struct{}
 	deadline *time.Timer
 }
 
-// deliver passes a connection to the server's Accept. It returns false if the server has closed the listener.
-func (l *serverListener) deliver(c net.Conn) bool {
+// passToAccept passes a connection to the server's Accept. It returns false if the server has closed the listener.
+func (l *serverListener) passToAccept(c net.Conn) bool {
 	select {
 	case l.conns <- c:
 		return true

@@ -28,8 +28,8 @@ type Server struct {
 	t        TB
 	settings map[string]string
 	log      *slog.Logger
-	clock    clock
-	port     *stablePort
+	clock    testClock
+	port     *reservedPort
 
 	mu      sync.Mutex // guards the following fields, which describe the running server
 	disk    *vfs.MemFS
@@ -52,9 +52,9 @@ func StoppedClock() Option { return func(s *Server) { s.clock.stop() } }
 // Start starts a server that is stopped when the test ends. Any error fails the test.
 func Start(t TB, options ...Option) *Server {
 	t.Helper()
-	s := configure(t, options)
+	s := newUnstartedServer(t, options)
 	var err error
-	if s.port, err = openPort(anyPort, new(faultSet)); err != nil {
+	if s.port, err = openPort(freeLoopbackAddr, new(faultSet)); err != nil {
 		t.Fatalf("metaqtest: %v", err)
 	}
 	t.Cleanup(s.Close)
@@ -64,8 +64,8 @@ func Start(t TB, options ...Option) *Server {
 	return s
 }
 
-// configure returns a server with the options applied. The server has no port yet and is not started.
-func configure(t TB, options []Option) *Server {
+// newUnstartedServer returns a server with the options applied. The server has no port yet and is not started.
+func newUnstartedServer(t TB, options []Option) *Server {
 	s := &Server{t: t, disk: vfs.NewCrashableMem(), settings: map[string]string{
 		// Syncing an in-memory disk is not worth waiting for. The long retention keeps messages when a test advances the clock.
 		"data": "/", "durability": "async", "segment-bytes": "16MiB", "retention-time": "87600h",

@@ -45,7 +45,7 @@ func (c *claim) claimRecords(ctx context.Context) (State, error) {
 		}
 		scoped := state == Mine
 		if !scoped {
-			if scoped, err = c.hasMarker(ctx); err != nil {
+			if scoped, err = c.hasTopicMarker(ctx); err != nil {
 				return Taken, err
 			}
 		}
@@ -69,8 +69,8 @@ func (c *claim) claimRecord(ctx context.Context, record string) (State, error) {
 	return state, nil
 }
 
-// hasMarker reports whether the marker record is done. A Store has no read method, so hasMarker claims the record and releases it again.
-func (c *claim) hasMarker(ctx context.Context) (bool, error) {
+// hasTopicMarker reports whether the marker record is done. A Store has no read method, so hasTopicMarker claims the record and releases it again.
+func (c *claim) hasTopicMarker(ctx context.Context) (bool, error) {
 	state, err := c.d.store.Claim(ctx, c.names.Marker, c.holder, c.d.o.lease)
 	if err == nil && state == Mine {
 		err = c.d.store.Release(ctx, c.names.Marker, c.holder)
@@ -88,12 +88,12 @@ func (c *claim) renew(ctx context.Context) (ours bool, err error) {
 	return true, nil
 }
 
-// recordTimeout limits the time for marking a message as done in the store, or for releasing its leases.
-const recordTimeout = 10 * time.Second
+// finishOrReleaseTimeout limits the time for marking a message as done in the store, or for releasing its leases.
+const finishOrReleaseTimeout = 10 * time.Second
 
 // finish records the message as done, even if ctx has ended.
 func (c *claim) finish(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishOrReleaseTimeout)
 	defer cancel()
 	order := c.granted
 	if n := c.names; n.Scoped != "" && slices.Contains(c.granted, n.Plain) {
@@ -110,7 +110,7 @@ func (c *claim) finish(ctx context.Context) error {
 
 // release ends the leases without marking the message as done, even if ctx has ended.
 func (c *claim) release(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), recordTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finishOrReleaseTimeout)
 	defer cancel()
 	for _, record := range slices.Backward(c.granted) {
 		err = errors.Join(err, c.d.store.Release(ctx, record, c.holder))

@@ -98,8 +98,8 @@ func (d *Dedup) handle(ctx context.Context, next client.Handler, m *client.Deliv
 	case state == Taken:
 		return client.Later(d.o.lease)
 	}
-	lease := d.startLease(ctx, c, until)
-	defer lease.end()
+	lease := d.startRenewer(ctx, c, until)
+	defer lease.stop()
 	err = next(lease.ctx, m)
 	handled = err == nil
 	return err

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// lease renews a claim while its handler runs.
-type lease struct {
+// leaseRenewer renews a claim while its handler runs.
+type leaseRenewer struct {
 	d     *Dedup
 	claim *claim
 
@@ -22,8 +22,8 @@ type lease struct {
 	renewal *time.Timer
 }
 
-func (d *Dedup) startLease(ctx context.Context, c *claim, until time.Time) *lease {
-	l := &lease{d: d, claim: c}
+func (d *Dedup) startRenewer(ctx context.Context, c *claim, until time.Time) *leaseRenewer {
+	l := &leaseRenewer{d: d, claim: c}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	l.renewCtx, l.cancelRenewals = context.WithCancel(context.WithoutCancel(ctx))
 	l.expiry = time.AfterFunc(time.Until(until), func() { l.cancel(ErrOvertaken) })
@@ -34,11 +34,11 @@ func (d *Dedup) startLease(ctx context.Context, c *claim, until time.Time) *leas
 }
 
 // renewalDelay returns the time until the next renewal, which is due after a third of the lease. until is the end of the lease.
-func (l *lease) renewalDelay(until time.Time) time.Duration {
+func (l *leaseRenewer) renewalDelay(until time.Time) time.Duration {
 	return time.Until(until) - l.d.o.lease/3*2
 }
 
-func (l *lease) renew() {
+func (l *leaseRenewer) renew() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.renewCtx.Err() != nil {
@@ -57,8 +57,8 @@ func (l *lease) renew() {
 	l.renewal.Reset(l.renewalDelay(until))
 }
 
-// end stops renewing and waits for a running renewal, which could overwrite the result that is recorded next.
-func (l *lease) end() {
+// stop stops renewing and waits for a running renewal, which could overwrite the result that is recorded next.
+func (l *leaseRenewer) stop() {
 	l.cancel(nil)
 	l.cancelRenewals()
 	l.mu.Lock()

@@ -55,8 +55,8 @@ func Lane(m *client.Message) int64 {
 // formatVersion is the first byte of a stored message. The header's length as a varint, the header as JSON, and the body follow.
 const formatVersion = 1
 
-// header is the stored form of a message without its body. The JSON names are short, because every stored message repeats them.
-type header struct {
+// storedHeader is the stored form of a message without its body. The JSON names are short, because every stored message repeats them.
+type storedHeader struct {
 	ID         string            `json:"id"`
 	Topic      string            `json:"topic"`
 	Tag        string            `json:"tag,omitempty"`
@@ -71,7 +71,7 @@ type header struct {
 
 // Encode returns the stored form of a message that has passed [Prepare].
 func Encode(m *client.Message) ([]byte, error) {
-	h := header{
+	h := storedHeader{
 		ID: m.ID, Topic: m.Topic, Tag: m.Tag, Keys: m.Keys, OrderKey: m.OrderKey, Properties: m.Properties, DelayLevel: m.DelayLevel, Flag: m.Flag,
 		Raw: rawStringsOf(m),
 	}
@@ -100,7 +100,7 @@ func Decode(b []byte) (client.Message, error) {
 		return client.Message{}, fmt.Errorf("%w: it is cut off", ErrDamaged)
 	}
 	b = b[1+n:]
-	var h header
+	var h storedHeader
 	if err := json.Unmarshal(b[:size], &h); err != nil {
 		return client.Message{}, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}

@@ -18,7 +18,7 @@ type Outbox struct {
 	s              Store
 	o              options
 	wake           chan struct{}
-	topics         *topicTracker
+	topics         *topicHealthTracker
 	sent           atomic.Int64 // number of messages sent from the store
 	failedAttempts atomic.Int64
 }
@@ -32,7 +32,7 @@ func New(p *client.Producer, s Store, opts ...Option) (*Outbox, error) {
 	if p == nil || s == nil {
 		return nil, fmt.Errorf("outbox: %w: it needs a producer and a store", client.ErrInvalid)
 	}
-	t := &topicTracker{forgetAfter: max(2*o.maxBackoff, 20*time.Second), states: map[string]*topicState{}}
+	t := &topicHealthTracker{forgetAfter: max(2*o.maxBackoff, 20*time.Second), states: map[string]*topicHealth{}}
 	return &Outbox{p: p, s: s, o: o, topics: t, wake: make(chan struct{}, 1)}, nil
 }
 
@@ -69,14 +69,14 @@ func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent,
 	}
 	var sendErr error
 	if !wait {
-		if sent, sendErr = b.p.Send(sendContext(ctx), m); sendErr == nil {
-			b.topics.update(m.Topic, false, (*topicState).recordSuccess)
+		if sent, sendErr = b.p.Send(failFastSendContext(ctx), m); sendErr == nil {
+			b.topics.update(m.Topic, false, (*topicHealth).recordSuccess)
 		}
-		if sendErr == nil || isPermanent(sendErr) {
+		if sendErr == nil || isPermanentError(sendErr) {
 			return sent, false, sendErr
 		}
-		if isOutage(sendErr) {
-			b.topics.update(m.Topic, true, func(s *topicState) { s.outage = true })
+		if isServerOutage(sendErr) {
+			b.topics.update(m.Topic, true, func(s *topicHealth) { s.outage = true })
 		}
 	}
 	storeCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storeTimeout)
@@ -88,20 +88,22 @@ func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent,
 	return client.Sent{ID: m.ID}, true, nil
 }
 
-// sendContext returns the context for one send. The send fails fast, because the outbox itself waits and retries. The message is routed by
+// failFastSendContext returns the context for one send. The send fails fast, because the outbox itself waits and retries. The message is routed by
 // its ID, so that a resend reaches the shard that can detect the duplicate.
-func sendContext(ctx context.Context) context.Context { return cluster.ByID(remoting.FailFast(ctx)) }
+func failFastSendContext(ctx context.Context) context.Context {
+	return cluster.ByID(remoting.FailFast(ctx))
+}
 
-// isPermanent reports whether err means that no server will ever accept the message, so that a retry is useless.
-func isPermanent(err error) bool {
+// isPermanentError reports whether err means that no server will ever accept the message, so that a retry is useless.
+func isPermanentError(err error) bool {
 	if e, ok := errors.AsType[*client.ServerError](err); ok {
 		return e.Name == "MESSAGE_ILLEGAL"
 	}
 	return errors.Is(err, client.ErrInvalid)
 }
 
-// isOutage reports whether err means that the servers are unreachable, as opposed to a refusal or a problem with one topic.
-func isOutage(err error) bool {
+// isServerOutage reports whether err means that the servers are unreachable, as opposed to a refusal or a problem with one topic.
+func isServerOutage(err error) bool {
 	_, answered := errors.AsType[*client.ServerError](err)
 	return !answered && !errors.Is(err, client.ErrNoTopic) && !errors.Is(err, client.ErrNoQueue)
 }

@@ -14,16 +14,16 @@ import (
 // minBackoff is the wait after the first failure. It doubles with each further failure.
 const minBackoff = 100 * time.Millisecond
 
-// pause returns how long the relay waits after the given number of consecutive failed passes. The pause is shorter than a lane's backoff,
+// relayPause returns how long the relay waits after the given number of consecutive failed passes. The pause is shorter than a lane's backoff,
 // so that the next pass gets to other lanes.
-func (b *Outbox) pause(failures int) time.Duration {
+func (b *Outbox) relayPause(failures int) time.Duration {
 	return min(minBackoff<<min(failures, 16), b.o.maxBackoff/10)
 }
 
-// backoff returns how long a lane waits after a failed send. attempts counts the message's earlier failures, and failures counts the
+// laneBackoff returns how long a lane waits after a failed send. attempts counts the message's earlier failures, and failures counts the
 // relay's consecutive failed passes.
-func (b *Outbox) backoff(attempts, failures int) time.Duration {
-	return min(max(minBackoff<<min(attempts, 16), 4*b.pause(failures)), b.o.maxBackoff)
+func (b *Outbox) laneBackoff(attempts, failures int) time.Duration {
+	return min(max(minBackoff<<min(attempts, 16), 4*b.relayPause(failures)), b.o.maxBackoff)
 }
 
 // relay is the state of one call of [Outbox.Run], which moves messages from the store to the servers.
@@ -46,9 +46,9 @@ type lateOutcome struct {
 // store or in a send is logged, and counts as a failed attempt.
 func (b *Outbox) Run(ctx context.Context) error {
 	r := &relay{Outbox: b}
-	pass := r.sendOldest
+	pass := r.sendOldestBatch
 	if store, ok := b.s.(Scanner); ok {
-		pass = (&scheduler{relay: r, store: store, oldest: math.MaxInt64}).pass
+		pass = (&scheduler{relay: r, store: store, oldest: math.MaxInt64}).sendNextBatches
 	}
 	for ctx.Err() == nil {
 		var idle time.Duration
@@ -62,7 +62,7 @@ func (b *Outbox) Run(ctx context.Context) error {
 		}
 	}
 	r.sending.Wait()
-	if err := b.recoverPanic(func() error { return r.settleLate(ctx) }); err != nil {
+	if err := b.recoverPanic(func() error { return r.storeLateOutcomes(ctx) }); err != nil {
 		b.o.log.Warn("the outbox cannot use its store", "error", err)
 	}
 	return nil
@@ -79,8 +79,8 @@ func (b *Outbox) recoverPanic(do func() error) (err error) {
 	return do()
 }
 
-// sendOldest sends one batch from a store that is not a Scanner. It returns how long to wait before the next pass.
-func (r *relay) sendOldest(ctx context.Context) (idle time.Duration, err error) {
+// sendOldestBatch sends one batch from a store that is not a Scanner. It returns how long to wait before the next pass.
+func (r *relay) sendOldestBatch(ctx context.Context) (idle time.Duration, err error) {
 	p, err := r.sendBatch(ctx, math.MaxInt64, func(token string) ([]Entry, error) { return r.s.Take(ctx, token, r.o.batch, r.o.lease) })
 	if err == nil && p.outage && p.done == 0 {
 		r.pauseAfterFailure(ctx)
@@ -93,7 +93,7 @@ func (r *relay) sendOldest(ctx context.Context) (idle time.Duration, err error) 
 }
 
 func (r *relay) pauseAfterFailure(ctx context.Context) {
-	sleep(ctx, r.pause(r.failures), nil)
+	sleep(ctx, r.relayPause(r.failures), nil)
 	r.failures++
 }
 
@@ -129,17 +129,17 @@ func (r *relay) sendBatch(ctx context.Context, limit time.Duration, take func(to
 	b := newBatch(r, entries)
 	b.send(ctx, until, limit)
 	for topic, t := range b.topics {
-		r.topics.update(topic, t.failedFirstTries+t.failedRetries > 0, func(s *topicState) { s.record(t.tally) })
+		r.topics.update(topic, t.failedFirstTries+t.failedRetries > 0, func(s *topicHealth) { s.recordBatch(t.sendCounts) })
 	}
 	p.taken, p.outage = len(entries), b.outage
-	if p.done, err = r.settle(ctx, token, b.outcomes, time.Until(until)+r.o.lease/4); err == nil && (p.done > 0 || !p.outage) {
+	if p.done, err = r.storeOutcomes(ctx, token, b.outcomes, time.Until(until)+r.o.lease/4); err == nil && (p.done > 0 || !p.outage) {
 		r.failures = 0
 	}
 	return p, err
 }
 
-// settleLate records the results of sends that were pending.
-func (r *relay) settleLate(ctx context.Context) error {
+// storeLateOutcomes records the results of sends that were pending.
+func (r *relay) storeLateOutcomes(ctx context.Context) error {
 	r.mu.Lock()
 	late := r.late
 	r.late = nil
@@ -150,20 +150,20 @@ func (r *relay) settleLate(ctx context.Context) error {
 	outcomes := make([]Outcome, len(late))
 	for i, o := range late {
 		outcomes[i] = o.Outcome
-		r.topics.update(o.topic, false, func(s *topicState) {
+		r.topics.update(o.topic, false, func(s *topicHealth) {
 			s.pending = max(s.pending-1, 0)
 			if o.Sent {
 				s.recordSuccess()
 			}
 		})
 	}
-	_, err := r.settle(ctx, message.NewUniqueKey(), outcomes, 0)
+	_, err := r.storeOutcomes(ctx, message.NewUniqueKey(), outcomes, 0)
 	return err
 }
 
-// settle writes outcomes to the store, and returns how many messages were sent or permanently refused. It writes even after the lease has
+// storeOutcomes writes outcomes to the store, and returns how many messages were sent or permanently refused. It writes even after the lease has
 // expired; otherwise a slow store would cause the same messages to be resent forever.
-func (r *relay) settle(ctx context.Context, token string, outcomes []Outcome, leaseLeft time.Duration) (done int, err error) {
+func (r *relay) storeOutcomes(ctx context.Context, token string, outcomes []Outcome, leaseLeft time.Duration) (done int, err error) {
 	for _, o := range outcomes {
 		if o.Sent {
 			r.sent.Add(1)

@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	// frontMargin is how many sequence numbers the front cursor stays behind the newest message. Transactions that add messages in that
+	// frontCursorLag is how many sequence numbers the front cursor stays behind the newest message. Transactions that add messages in that
 	// range may still be open.
-	frontMargin = 1000
-	// searchTime is how long the sweep may search before the front cursor runs again.
-	searchTime = 100 * time.Millisecond
+	frontCursorLag = 1000
+	// maxSweepSearchTime is how long the sweep may search before the front cursor runs again.
+	maxSweepSearchTime = 100 * time.Millisecond
 	// sweepPauseFactor is the pause after a sweep, as a multiple of the time that the sweep spent without sending anything.
 	sweepPauseFactor = 9
 )
@@ -22,55 +22,55 @@ type scheduler struct {
 	*relay
 	store Scanner
 
-	oldest     int64     // the store's lowest sequence number at the last advanceFront
-	front      int64     // the front cursor takes messages after this sequence number; 0 means from the start
-	advanceDue time.Time // when advanceFront next queries the store
+	oldest      int64     // the store's lowest sequence number at the last advanceFrontCursor
+	frontCursor int64     // the front cursor takes messages after this sequence number; 0 means from the start
+	advanceDue  time.Time // when advanceFrontCursor next queries the store
 
 	// The sweep runs from sweepDue on, but while the front cursor has work, not before sweepAllowedAt.
 	sweepDue, sweepAllowedAt, sweepBegan time.Time
 
-	sweepEnd    int64         // last sequence number of the current sweep; 0 between sweeps
-	sweepCursor int64         // the sweep continues after this sequence number
-	windowEnd   int64         // last sequence number of the range that the sweep searched last
-	draining    bool          // the last batch made progress, so the next one comes from the same window without a search
-	wasted      time.Duration // time that the current sweep has spent without sending anything
+	sweepEnd      int64         // last sequence number of the current sweep; 0 between sweeps
+	sweepCursor   int64         // the sweep continues after this sequence number
+	windowEnd     int64         // last sequence number of the range that the sweep searched last
+	draining      bool          // the last batch made progress, so the next one comes from the same window without a search
+	fruitlessTime time.Duration // time that the current sweep has spent without sending anything
 }
 
-// pass sends a batch for each cursor that has work, and returns how long to wait before the next pass.
-func (s *scheduler) pass(ctx context.Context) (idle time.Duration, err error) {
-	if err := s.settleLate(ctx); err != nil {
+// sendNextBatches sends a batch for each cursor that has work, and returns how long to wait before the next pass.
+func (s *scheduler) sendNextBatches(ctx context.Context) (idle time.Duration, err error) {
+	if err := s.storeLateOutcomes(ctx); err != nil {
 		return 0, err
 	}
-	if err := s.advanceFront(ctx); err != nil {
+	if err := s.advanceFrontCursor(ctx); err != nil {
 		return 0, err
 	}
-	f := s.topics.frontFilter()
-	f.After = s.front
+	f := s.topics.frontCursorFilter()
+	f.After = s.frontCursor
 	p, err := s.sendFiltered(ctx, f, s.o.batch)
 	if p.taken == 0 {
 		idle = s.o.pollInterval
 	}
-	if err != nil || s.front == 0 && s.sweepEnd == 0 && s.topics.empty() {
+	if err != nil || s.frontCursor == 0 && s.sweepEnd == 0 && s.topics.isEmpty() {
 		return idle, err
 	}
 	if start := time.Now(); !start.Before(s.sweepDue) && (p.taken == 0 || !start.Before(s.sweepAllowedAt)) {
-		err = s.sweep(ctx, start)
+		err = s.continueSweep(ctx, start)
 		s.sweepAllowedAt = time.Now().Add(time.Since(start))
 	}
 	return min(idle, time.Until(s.sweepDue)), err
 }
 
 func (s *scheduler) sendFiltered(ctx context.Context, f Filter, n int) (batchResult, error) {
-	p, err := s.sendBatch(ctx, batchTime, func(token string) ([]Entry, error) { return s.store.TakeFiltered(ctx, token, n, s.o.lease, f) })
+	p, err := s.sendBatch(ctx, batchTimeLimit, func(token string) ([]Entry, error) { return s.store.TakeFiltered(ctx, token, n, s.o.lease, f) })
 	if p.done < p.taken {
 		s.advanceDue = time.Time{}
 	}
 	return p, err
 }
 
-// advanceFront moves the front cursor up to the first message that awaits its first attempt. It does so once a second, and after each batch
+// advanceFrontCursor moves the front cursor up to the first message that awaits its first attempt. It does so once a second, and after each batch
 // with unsent messages.
-func (s *scheduler) advanceFront(ctx context.Context) error {
+func (s *scheduler) advanceFrontCursor(ctx context.Context) error {
 	if time.Now().Before(s.advanceDue) {
 		return nil
 	}
@@ -81,12 +81,12 @@ func (s *scheduler) advanceFront(ctx context.Context) error {
 	if newest == 0 {
 		s.topics.reset()
 	}
-	limit := max(newest-frontMargin, 0)
-	if oldest > s.oldest && s.front == 0 && s.topics.empty() { // the oldest messages are being sent, so nothing needs to be skipped
+	limit := max(newest-frontCursorLag, 0)
+	if oldest > s.oldest && s.frontCursor == 0 && s.topics.isEmpty() { // the oldest messages are being sent, so nothing needs to be skipped
 		limit = 0
 	}
-	f := s.topics.frontFilter()
-	f.UntriedOnly, f.After, f.UpTo = true, max(s.front, oldest-1), limit
+	f := s.topics.frontCursorFilter()
+	f.UntriedOnly, f.After, f.UpTo = true, max(s.frontCursor, oldest-1), limit
 	for f.After < limit {
 		w, err := s.store.Search(ctx, f)
 		if err != nil {
@@ -100,41 +100,41 @@ func (s *scheduler) advanceFront(ctx context.Context) error {
 	if limit < oldest {
 		limit = 0
 	}
-	s.oldest, s.front, s.advanceDue = oldest, limit, time.Now().Add(time.Second)
+	s.oldest, s.frontCursor, s.advanceDue = oldest, limit, time.Now().Add(time.Second)
 	return nil
 }
 
-// sweep starts or continues a sweep, until it has sent one batch or has searched for searchTime.
-func (s *scheduler) sweep(ctx context.Context, start time.Time) (err error) {
+// continueSweep starts or continues a sweep, until it has sent one batch or has searched for maxSweepSearchTime.
+func (s *scheduler) continueSweep(ctx context.Context, start time.Time) (err error) {
 	if s.sweepEnd == 0 {
-		end := s.front
-		if f := s.topics.frontFilter(); len(f.Skip)+len(f.SkipRetries) > 0 {
+		end := s.frontCursor
+		if f := s.topics.frontCursorFilter(); len(f.Skip)+len(f.SkipRetries) > 0 {
 			if _, end, err = s.store.Bounds(ctx); err != nil {
 				return err
 			}
 		}
-		s.sweepEnd, s.sweepBegan, s.sweepCursor, s.wasted = end, start, 0, 0
+		s.sweepEnd, s.sweepBegan, s.sweepCursor, s.fruitlessTime = end, start, 0, 0
 	}
-	for searching := true; searching && s.sweepCursor < s.sweepEnd; searching = searching && time.Since(start) < searchTime {
-		if searching, err = s.sweepStep(ctx); err != nil {
+	for searching := true; searching && s.sweepCursor < s.sweepEnd; searching = searching && time.Since(start) < maxSweepSearchTime {
+		if searching, err = s.sweepWindow(ctx); err != nil {
 			return err
 		}
 	}
 	if !s.draining {
-		s.wasted += time.Since(start)
+		s.fruitlessTime += time.Since(start)
 	}
 	if s.sweepCursor >= s.sweepEnd {
 		s.sweepEnd = 0
 		if !s.topics.resetAfterSweep(s.sweepBegan) {
-			s.sweepDue = time.Now().Add(min(max(sweepPauseFactor*s.wasted, time.Second), s.o.maxBackoff))
+			s.sweepDue = time.Now().Add(min(max(sweepPauseFactor*s.fruitlessTime, time.Second), s.o.maxBackoff))
 		}
 	}
 	return nil
 }
 
-// sweepStep sends a batch from the sweep's current window. If the window has nothing to send, sweepStep moves the cursor past the window
+// sweepWindow sends a batch from the sweep's current window. If the window has nothing to send, sweepWindow moves the cursor past the window
 // and returns true.
-func (s *scheduler) sweepStep(ctx context.Context) (moved bool, err error) {
+func (s *scheduler) sweepWindow(ctx context.Context) (moved bool, err error) {
 	f, n := s.topics.sweepFilter(), s.o.batch
 	f.After, f.UpTo = s.sweepCursor, s.sweepEnd
 	if !s.draining {
@@ -148,13 +148,13 @@ func (s *scheduler) sweepStep(ctx context.Context) (moved bool, err error) {
 			return true, nil
 		}
 		if s.topics.isDown(w.Topic) {
-			n = min(n, downAfter)
+			n = min(n, failuresUntilTopicDown)
 		}
 	}
 	f.UpTo = s.windowEnd
 	p, err := s.sendFiltered(ctx, f, n)
 	if p.taken == 0 && !s.draining { // another relay has leased the messages that Search found
-		s.sweepDue = time.Now().Add(searchTime)
+		s.sweepDue = time.Now().Add(maxSweepSearchTime)
 	}
 	s.draining = p.done > 0
 	return false, err

@@ -9,9 +9,9 @@ import (
 // shutdownGrace is how long sends in flight may continue after Run's context ends. Cancelled sends are repeated by the next Run.
 const shutdownGrace = time.Second
 
-// batchTime is how long a batch waits for answers, so that a slow topic does not keep the relay and the lease from other topics. New sends
+// batchTimeLimit is how long a batch waits for answers, so that a slow topic does not keep the relay and the lease from other topics. New sends
 // start only in the first half of this time.
-const batchTime = time.Second
+const batchTimeLimit = time.Second
 
 // batch sends the messages of one lease. Lanes (ordering groups) are sent concurrently, each in order.
 type batch struct {
@@ -28,7 +28,7 @@ type batch struct {
 
 // topicBatch is one topic's part of a batch. Each has its own goroutines, so that no topic waits for another.
 type topicBatch struct {
-	tally
+	sendCounts
 	ready [][]Entry // the remaining messages of each lane whose first message can be sent now
 }
 
@@ -67,7 +67,7 @@ func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duratio
 		for range min(len(t.ready), b.r.o.parallel) {
 			running.Go(func() {
 				for ctx.Err() == nil && sendCtx.Err() == nil && time.Since(began) < limit/2 {
-					lane := b.nextLane(t)
+					lane := b.takeReadyLane(t)
 					if lane == nil {
 						return
 					}
@@ -85,11 +85,11 @@ func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duratio
 		close(answered)
 	})
 	sleep(context.WithoutCancel(ctx), limit, answered)
-	b.end()
+	b.stopWaiting()
 }
 
-// nextLane removes a ready lane from t and marks its first message as in flight. It returns nil if no lane is ready or the batch has ended.
-func (b *batch) nextLane(t *topicBatch) (lane []Entry) {
+// takeReadyLane removes a ready lane from t and marks its first message as in flight. It returns nil if no lane is ready or the batch has ended.
+func (b *batch) takeReadyLane(t *topicBatch) (lane []Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if !b.ended && len(t.ready) > 0 {
@@ -114,15 +114,15 @@ func (b *batch) recordOutcome(t *topicBatch, lane []Entry, o Outcome, outage boo
 	delete(b.inFlight, &lane[0])
 	b.outcomes, b.outage = append(b.outcomes, o), b.outage || outage
 	if !o.Refused {
-		t.count(&lane[0], o.Sent)
+		t.addAttempt(&lane[0], o.Sent)
 	}
 	if (o.Sent || o.Refused) && len(lane) > 1 {
 		t.ready = append(t.ready, lane[1:])
 	}
 }
 
-// end closes the batch. Messages in flight become pending, and lanes that are still ready count as postponed.
-func (b *batch) end() {
+// stopWaiting closes the batch. Messages in flight become pending, and lanes that are still ready count as postponed.
+func (b *batch) stopWaiting() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.ended = true
@@ -130,12 +130,12 @@ func (b *batch) end() {
 		b.outcomes = append(b.outcomes, Outcome{Seq: e.Seq, Pending: true, Wait: b.r.o.lease})
 		t := b.topics[e.Message.Topic]
 		t.pending++
-		t.count(e, false)
+		t.addAttempt(e, false)
 	}
 	for _, t := range b.topics {
 		for _, lane := range t.ready {
 			t.postponed++
-			t.count(&lane[0], false)
+			t.addAttempt(&lane[0], false)
 		}
 	}
 }
@@ -149,16 +149,16 @@ func (b *Outbox) sendEntry(ctx context.Context, e *Entry, failures int) (o Outco
 	if !e.Message.DeliverAt.IsZero() && !e.Message.DeliverAt.After(time.Now()) {
 		e.Message.DeliverAt = time.Time{} // the delivery time has passed, so send without a delay
 	}
-	err := b.recoverPanic(func() error { _, err := b.p.Send(sendContext(ctx), &e.Message); return err })
+	err := b.recoverPanic(func() error { _, err := b.p.Send(failFastSendContext(ctx), &e.Message); return err })
 	if err == nil {
 		return Outcome{Seq: e.Seq, Sent: true}, false
 	}
 	b.failedAttempts.Add(1)
-	o = Outcome{Seq: e.Seq, Problem: err.Error(), Refused: isPermanent(err), Wait: b.backoff(e.Attempts, failures)}
+	o = Outcome{Seq: e.Seq, Problem: err.Error(), Refused: isPermanentError(err), Wait: b.laneBackoff(e.Attempts, failures)}
 	if o.Refused {
 		b.o.log.Error("a message in the outbox will never be taken, and was set aside", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	} else if e.Attempts == 0 {
 		b.o.log.Warn("a message in the outbox cannot be sent yet", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	}
-	return o, isOutage(err)
+	return o, isServerOutage(err)
 }

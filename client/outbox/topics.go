@@ -6,35 +6,35 @@ import (
 )
 
 const (
-	// downAfter is the number of consecutive failed first attempts after which a topic counts as down. Retries do not count, because a few
+	// failuresUntilTopicDown is the number of consecutive failed first attempts after which a topic counts as down. Retries do not count, because a few
 	// order keys may fail again and again on a healthy topic.
-	downAfter = 32
-	// retriesPerSweep is the number of consecutive failed retries after which a sweep stops retrying a topic.
-	retriesPerSweep = 500
-	// maxPending is the number of unanswered sends at which a topic is skipped.
-	maxPending = 500
-	// slowBelow defines a slow batch: one that ran out of time after sending fewer than this many messages of a topic.
-	slowBelow = 100
-	// slowAfter is the number of consecutive slow batches after which the front cursor skips a topic.
-	slowAfter = 3
-	// slowPerSweep is the number of slow batches after which a sweep skips a topic.
-	slowPerSweep = 10
-	// backlogFrom is the number of one topic's messages in a batch from which the topic counts as having a backlog.
-	backlogFrom = 200
-	// maxTopics limits the number of tracked topics, because each adds up to four arguments to an SQL statement.
-	maxTopics = 5000
+	failuresUntilTopicDown = 32
+	// maxFailedRetriesPerSweep is the number of consecutive failed retries after which a sweep stops retrying a topic.
+	maxFailedRetriesPerSweep = 500
+	// maxUnansweredSendsPerTopic is the number of unanswered sends at which a topic is skipped.
+	maxUnansweredSendsPerTopic = 500
+	// minSentInFastBatch defines a slow batch: one that ran out of time after sending fewer than this many messages of a topic.
+	minSentInFastBatch = 100
+	// slowBatchesUntilSkipped is the number of consecutive slow batches after which the front cursor skips a topic.
+	slowBatchesUntilSkipped = 3
+	// maxSlowBatchesPerSweep is the number of slow batches after which a sweep skips a topic.
+	maxSlowBatchesPerSweep = 10
+	// minBacklogMessages is the number of one topic's messages in a batch from which the topic counts as having a backlog.
+	minBacklogMessages = 200
+	// maxTrackedTopics limits the number of tracked topics, because each adds up to four arguments to an SQL statement.
+	maxTrackedTopics = 5000
 )
 
-// topicTracker tracks the topics that have recently failed or been slow, and decides which of their messages the scheduler skips.
-type topicTracker struct {
+// topicHealthTracker tracks the topics that have recently failed or been slow, and decides which of their messages the scheduler skips.
+type topicHealthTracker struct {
 	forgetAfter time.Duration // how long a topic stays tracked after its last failure
 
 	mu     sync.Mutex
-	states map[string]*topicState
+	states map[string]*topicHealth
 }
 
-// topicState is the recent history of a topic that has failed or been slow.
-type topicState struct {
+// topicHealth is the recent history of a topic that has failed or been slow.
+type topicHealth struct {
 	lastFailure      time.Time
 	outage           bool // a direct send has found no server, and nothing has succeeded since
 	pending          int  // sends that had no answer when their batch ended, and still have none
@@ -50,14 +50,14 @@ type topicState struct {
 	slowInSweep   int  // slow batches in this sweep
 }
 
-// tally counts the results of one topic's messages in a batch. Pending and postponed messages count as failed too.
-type tally struct {
+// sendCounts counts the results of one topic's messages in a batch. Pending and postponed messages count as failed too.
+type sendCounts struct {
 	sent, sentRetries               int
 	failedFirstTries, failedRetries int
 	pending, postponed              int // sends without an answer, and lanes still waiting to send, when the batch ended
 }
 
-func (t *tally) count(e *Entry, sent bool) {
+func (t *sendCounts) addAttempt(e *Entry, sent bool) {
 	switch {
 	case sent:
 		t.sent++
@@ -69,58 +69,58 @@ func (t *tally) count(e *Entry, sent bool) {
 	}
 }
 
-func (s *topicState) down() bool { return s.failedFirstTries >= downAfter }
+func (s *topicHealth) isDown() bool { return s.failedFirstTries >= failuresUntilTopicDown }
 
-func (s *topicState) recordSuccess() {
-	if s.down() {
+func (s *topicHealth) recordSuccess() {
+	if s.isDown() {
 		s.failedRetries, s.retryCycleStart = 0, time.Time{}
 	}
 	s.failedFirstTries, s.confirmedDown, s.outage = 0, false, false
 }
 
-// record updates the state with the topic's results in one batch.
-func (s *topicState) record(t tally) {
+// recordBatch updates the state with the topic's results in one batch.
+func (s *topicHealth) recordBatch(t sendCounts) {
 	outOfTime := t.pending+t.postponed > 0
 	s.pending += t.pending
 	if t.sent > 0 {
 		s.recordSuccess()
 	} else if t.failedFirstTries > 0 {
 		s.failedFirstTries += t.failedFirstTries
-		s.confirmedDown = s.down()
+		s.confirmedDown = s.isDown()
 	}
 	switch {
 	case t.sentRetries > 0:
 		s.failedRetries = 0
-	case t.failedRetries > 0 && (s.down() || outOfTime):
-		s.failedRetries += retriesPerSweep
+	case t.failedRetries > 0 && (s.isDown() || outOfTime):
+		s.failedRetries += maxFailedRetriesPerSweep
 	default:
 		s.failedRetries += t.failedRetries
 	}
-	if s.failedRetries >= retriesPerSweep && s.retryCycleStart.IsZero() {
+	if s.failedRetries >= maxFailedRetriesPerSweep && s.retryCycleStart.IsZero() {
 		s.retryCycleStart = time.Now()
 	}
 	switch {
-	case outOfTime && t.sent < slowBelow && t.sent+t.failedFirstTries > 0:
+	case outOfTime && t.sent < minSentInFastBatch && t.sent+t.failedFirstTries > 0:
 		s.slowBatches++
 		s.slowInSweep++
-	case t.failedFirstTries >= downAfter && t.sent+t.failedFirstTries >= backlogFrom:
+	case t.failedFirstTries >= failuresUntilTopicDown && t.sent+t.failedFirstTries >= minBacklogMessages:
 		s.slowBatches++ // a backlog in which many messages fail also counts as slow
 	case t.sent > 0:
 		s.slowBatches = 0
 	}
 }
 
-// update calls change with the state of a topic. An untracked topic gets a state only if failed is true and maxTopics is not reached;
+// update calls change with the state of a topic. An untracked topic gets a state only if failed is true and maxTrackedTopics is not reached;
 // otherwise change is not called.
-func (t *topicTracker) update(topic string, failed bool, change func(*topicState)) {
+func (t *topicHealthTracker) update(topic string, failed bool, change func(*topicHealth)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	s := t.states[topic]
 	if s == nil {
-		if !failed || len(t.states) >= maxTopics {
+		if !failed || len(t.states) >= maxTrackedTopics {
 			return
 		}
-		s = &topicState{}
+		s = &topicHealth{}
 		t.states[topic] = s
 	}
 	if failed {
@@ -129,34 +129,34 @@ func (t *topicTracker) update(topic string, failed bool, change func(*topicState
 	change(s)
 }
 
-func (t *topicTracker) hasOutage(topic string) (outage bool) {
-	t.update(topic, false, func(s *topicState) { outage = s.outage && time.Since(s.lastFailure) < t.forgetAfter })
+func (t *topicHealthTracker) hasOutage(topic string) (outage bool) {
+	t.update(topic, false, func(s *topicHealth) { outage = s.outage && time.Since(s.lastFailure) < t.forgetAfter })
 	return outage
 }
 
-func (t *topicTracker) isDown(topic string) (down bool) {
-	t.update(topic, false, func(s *topicState) { down = s.down() })
+func (t *topicHealthTracker) isDown(topic string) (down bool) {
+	t.update(topic, false, func(s *topicHealth) { down = s.isDown() })
 	return down
 }
 
-func (t *topicTracker) empty() bool {
+func (t *topicHealthTracker) isEmpty() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.states) == 0
 }
 
-func (t *topicTracker) reset() {
+func (t *topicHealthTracker) reset() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	clear(t.states)
 }
 
-// frontFilter returns the filter for the front cursor, which leaves failing and slow topics to the sweep.
-func (t *topicTracker) frontFilter() (f Filter) {
+// frontCursorFilter returns the filter for the front cursor, which leaves failing and slow topics to the sweep.
+func (t *topicHealthTracker) frontCursorFilter() (f Filter) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for topic, s := range t.states {
-		if s.down() || s.slowBatches >= slowAfter || s.pending >= maxPending {
+		if s.isDown() || s.slowBatches >= slowBatchesUntilSkipped || s.pending >= maxUnansweredSendsPerTopic {
 			f.Skip = append(f.Skip, topic)
 		} else if !s.retryCycleStart.IsZero() {
 			f.SkipRetries = append(f.SkipRetries, topic)
@@ -166,15 +166,15 @@ func (t *topicTracker) frontFilter() (f Filter) {
 }
 
 // sweepFilter returns the filter for the sweep, which skips the topics that have used up their attempts in this sweep.
-func (t *topicTracker) sweepFilter() Filter {
+func (t *topicHealthTracker) sweepFilter() Filter {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f := Filter{Overdue: map[string]time.Duration{}}
 	for topic, s := range t.states {
 		switch {
-		case s.confirmedDown || s.slowInSweep >= slowPerSweep || s.pending >= maxPending:
+		case s.confirmedDown || s.slowInSweep >= maxSlowBatchesPerSweep || s.pending >= maxUnansweredSendsPerTopic:
 			f.Skip = append(f.Skip, topic)
-		case s.failedRetries >= retriesPerSweep:
+		case s.failedRetries >= maxFailedRetriesPerSweep:
 			f.SkipRetries = append(f.SkipRetries, topic)
 		case !s.retryCycleStart.IsZero():
 			f.Overdue[topic] = time.Since(s.retryCycleStart)
@@ -185,15 +185,15 @@ func (t *topicTracker) sweepFilter() Filter {
 
 // resetAfterSweep resets each topic's limits for the next sweep, and forgets the topics without recent failures. It reports whether a slow topic
 // reached its limit, in which case the next sweep should start at once.
-func (t *topicTracker) resetAfterSweep(began time.Time) (sweepAgain bool) {
+func (t *topicHealthTracker) resetAfterSweep(began time.Time) (sweepAgain bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for topic, s := range t.states {
 		if s.pending == 0 && began.Sub(s.lastFailure) > t.forgetAfter {
 			delete(t.states, topic)
 		}
-		sweepAgain = sweepAgain || s.slowInSweep >= slowPerSweep
-		if s.failedRetries < retriesPerSweep {
+		sweepAgain = sweepAgain || s.slowInSweep >= maxSlowBatchesPerSweep
+		if s.failedRetries < maxFailedRetriesPerSweep {
 			s.retryCycleStart = time.Time{}
 		}
 		s.confirmedDown, s.failedRetries, s.slowInSweep = false, 0, 0

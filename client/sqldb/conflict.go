@@ -19,16 +19,16 @@ type errorKind struct {
 }
 
 var (
-	sqliteBusy     = errorKind{sqlite: []string{"database is locked", "database table is locked", "database schema is locked"}}
-	txAborted      = errorKind{postgres: []string{"40001", "40P01"}, mySQL: []string{"1213", "1020"}}
-	readOnly       = errorKind{sqlite: []string{"readonly database"}}
-	alreadyExists  = errorKind{[]string{"42P07", "42701", "42710"}, []string{"1050", "1060", "1061"}, []string{"already exists", "duplicate column name"}}
-	duplicateKey   = errorKind{[]string{"23505"}, []string{"1062"}, []string{"UNIQUE constraint failed"}}
-	noSavepoint    = errorKind{mySQL: []string{"1305"}}
-	notAllowedInTx = errorKind{postgres: []string{"25001"}} // the statement cannot run in a transaction
+	sqliteBusyError     = errorKind{sqlite: []string{"database is locked", "database table is locked", "database schema is locked"}}
+	txAbortedError      = errorKind{postgres: []string{"40001", "40P01"}, mySQL: []string{"1213", "1020"}}
+	readOnlyError       = errorKind{sqlite: []string{"readonly database"}}
+	alreadyExistsError  = errorKind{[]string{"42P07", "42701", "42710"}, []string{"1050", "1060", "1061"}, []string{"already exists", "duplicate column name"}}
+	duplicateKeyError   = errorKind{[]string{"23505"}, []string{"1062"}, []string{"UNIQUE constraint failed"}}
+	noSavepointError    = errorKind{mySQL: []string{"1305"}}
+	notAllowedInTxError = errorKind{postgres: []string{"25001"}} // the statement cannot run in a transaction
 )
 
-func (f errorKind) is(err error) bool {
+func (f errorKind) matches(err error) bool {
 	if err == nil {
 		return false
 	}
@@ -46,11 +46,11 @@ func (f errorKind) is(err error) bool {
 // Conflict reports whether a transaction failed only because of concurrent transactions: a deadlock, a serialization failure or a locked
 // SQLite file. The transaction must be rolled back, and may succeed if it is run again.
 func Conflict(err error) bool {
-	return txAborted.is(err) || sqliteBusy.is(err) || errors.Is(err, errMigrating)
+	return txAbortedError.matches(err) || sqliteBusyError.matches(err) || errors.Is(err, errMigrationLockBusy)
 }
 
-// maxWait is how long conflicts are retried, and how long a migration waits for another migration.
-const maxWait = time.Minute
+// maxConflictWait is how long conflicts are retried, and how long a migration waits for another migration.
+const maxConflictWait = time.Minute
 
 // Retry calls do, which must run a whole transaction, and repeats it after short random pauses while it fails with a [Conflict]. It stops
 // after a minute or when ctx ends, and returns the last error.
@@ -58,7 +58,7 @@ func Retry(ctx context.Context, do func() error) error {
 	start := time.Now()
 	for pause := time.Millisecond; ; pause = min(2*pause, 100*time.Millisecond) {
 		err := do()
-		if !Conflict(err) || time.Since(start) >= maxWait {
+		if !Conflict(err) || time.Since(start) >= maxConflictWait {
 			return err
 		}
 		select {

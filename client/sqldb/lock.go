@@ -11,19 +11,19 @@ import (
 
 // The identifiers of the advisory lock that serializes migrations. All versions must use the same lock.
 const (
-	postgresLock = "7163517"
-	mySQLLock    = "'metaq_schema'"
+	postgresMigrationLockID = "7163517"
+	mySQLMigrationLockName  = "'metaq_schema'"
 )
 
-var errMigrating = errors.New("it was not given: another session is migrating")
+var errMigrationLockBusy = errors.New("it was not given: another session is migrating")
 
 // unlockTimeout limits the time for releasing the migration lock. After the timeout the connection is closed, which also releases the lock.
 const unlockTimeout = 10 * time.Second
 
 // withMigrationLock calls do under the migration lock, and then commits or rolls back.
 func (d Dialect) withMigrationLock(ctx context.Context, c *sql.Conn, do func() error) (err error) {
-	defer func() { d.unlock(ctx, c, err != nil) }()
-	if err := d.lock(ctx, c); err != nil {
+	defer func() { d.releaseMigrationLock(ctx, c, err != nil) }()
+	if err := d.acquireMigrationLock(ctx, c); err != nil {
 		return fmt.Errorf("lock: %w", err)
 	}
 	if err := do(); err != nil {
@@ -32,39 +32,39 @@ func (d Dialect) withMigrationLock(ctx context.Context, c *sql.Conn, do func() e
 	if d == SQLite {
 		return retryWhileLocked(ctx, c, "COMMIT")
 	}
-	return run(ctx, c, "COMMIT")
+	return execStatements(ctx, c, "COMMIT")
 }
 
-// lock takes the migration lock. With PostgreSQL and SQLite it begins a transaction that owns the lock, because a pooling proxy may pass
+// acquireMigrationLock takes the migration lock. With PostgreSQL and SQLite it begins a transaction that owns the lock, because a pooling proxy may pass
 // the session to another client afterwards. With MySQL the session owns the lock, because each schema change ends the transaction.
-func (d Dialect) lock(ctx context.Context, c *sql.Conn) error {
+func (d Dialect) acquireMigrationLock(ctx context.Context, c *sql.Conn) error {
 	tryLock := func(query string) error {
 		var granted sql.NullBool
 		if err := d.Query(ctx, c, scanInto(&granted), query); err != nil || granted.Bool {
 			return err
 		}
-		return errMigrating
+		return errMigrationLockBusy
 	}
 	switch d {
 	case SQLite:
 		return retryWhileLocked(ctx, c, "BEGIN IMMEDIATE")
 	case MySQL:
-		return tryLock(fmt.Sprintf("SELECT GET_LOCK(%s, %d)", mySQLLock, maxWait/time.Second))
+		return tryLock(fmt.Sprintf("SELECT GET_LOCK(%s, %d)", mySQLMigrationLockName, maxConflictWait/time.Second))
 	}
 	return Retry(ctx, func() error { // poll, because waiting in the server would occupy a connection of a pooling proxy
 		// At a higher isolation level, the snapshot would be taken before the lock is acquired.
-		if err := run(ctx, c, "BEGIN ISOLATION LEVEL READ COMMITTED"); err != nil {
+		if err := execStatements(ctx, c, "BEGIN ISOLATION LEVEL READ COMMITTED"); err != nil {
 			return err
 		}
-		if err := tryLock("SELECT pg_try_advisory_xact_lock(" + postgresLock + ")"); err != nil {
-			return errors.Join(err, run(ctx, c, "ROLLBACK"))
+		if err := tryLock("SELECT pg_try_advisory_xact_lock(" + postgresMigrationLockID + ")"); err != nil {
+			return errors.Join(err, execStatements(ctx, c, "ROLLBACK"))
 		}
 		return nil
 	})
 }
 
-// unlock makes sure that the connection returns to the pool without the migration lock or an open transaction.
-func (d Dialect) unlock(ctx context.Context, c *sql.Conn, rollBack bool) {
+// releaseMigrationLock makes sure that the connection returns to the pool without the migration lock or an open transaction.
+func (d Dialect) releaseMigrationLock(ctx context.Context, c *sql.Conn, rollBack bool) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), unlockTimeout)
 	defer cancel()
 	var statements []string
@@ -72,25 +72,25 @@ func (d Dialect) unlock(ctx context.Context, c *sql.Conn, rollBack bool) {
 		statements = append(statements, "ROLLBACK")
 	}
 	if d == MySQL {
-		statements = append(statements, "SELECT RELEASE_LOCK("+mySQLLock+")")
+		statements = append(statements, "SELECT RELEASE_LOCK("+mySQLMigrationLockName+")")
 	}
-	if run(ctx, c, statements...) != nil && d != SQLite { // in SQLite, ROLLBACK fails harmlessly after an automatic rollback
-		discard(c)
+	if execStatements(ctx, c, statements...) != nil && d != SQLite { // in SQLite, ROLLBACK fails harmlessly after an automatic rollback
+		discardConn(c)
 	}
 }
 
 // runOutsideTransaction runs a statement that PostgreSQL does not allow in a transaction. It commits the current transaction first and
 // begins another afterwards. In between, the session owns the migration lock.
 func runOutsideTransaction(ctx context.Context, c *sql.Conn, statement string) error {
-	const key = "(" + postgresLock + ")"
-	err := run(ctx, c, "SELECT pg_advisory_lock"+key, "COMMIT", statement, "BEGIN", "SELECT pg_advisory_xact_lock"+key, "SELECT pg_advisory_unlock"+key)
+	const key = "(" + postgresMigrationLockID + ")"
+	err := execStatements(ctx, c, "SELECT pg_advisory_lock"+key, "COMMIT", statement, "BEGIN", "SELECT pg_advisory_xact_lock"+key, "SELECT pg_advisory_unlock"+key)
 	if err != nil {
-		discard(c)
+		discardConn(c)
 	}
 	return err
 }
 
-// discard closes the underlying connection instead of returning it to the pool, which ends the database session.
-func discard(c *sql.Conn) {
+// discardConn closes the underlying connection instead of returning it to the pool, which ends the database session.
+func discardConn(c *sql.Conn) {
 	_ = c.Raw(func(any) error { return driver.ErrBadConn }) // Raw only returns the same ErrBadConn
 }

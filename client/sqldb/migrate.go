@@ -36,7 +36,7 @@ func MigrateTable(ctx context.Context, db *sql.DB, d Dialect, table string, step
 		err = m.run(ctx, db)
 	}
 	if err == nil && d == MySQL {
-		err = checkMySQL(ctx, db, table)
+		err = checkMySQLSettings(ctx, db, table)
 	}
 	if err != nil {
 		return fmt.Errorf("migrate tables of %s: %w", table, err)
@@ -46,8 +46,8 @@ func MigrateTable(ctx context.Context, db *sql.DB, d Dialect, table string, step
 
 // The table that records the last applied step for each name, and the maximum length of a name.
 const (
-	versionTable  = "metaq_schema"
-	maxNameLength = 100
+	versionTable           = "metaq_schema"
+	maxMigrationNameLength = 100
 )
 
 type migration struct {
@@ -63,8 +63,8 @@ func (m *migration) run(ctx context.Context, db *sql.DB) error {
 	switch {
 	case !m.d.Known():
 		return errors.New(m.d.String())
-	case m.d != SQLite && utf8.RuneCountInString(m.name) > maxNameLength:
-		return fmt.Errorf("the name has more than %d characters", maxNameLength)
+	case m.d != SQLite && utf8.RuneCountInString(m.name) > maxMigrationNameLength:
+		return fmt.Errorf("the name has more than %d characters", maxMigrationNameLength)
 	}
 	applied := 0
 	if m.d.QueryCommitted(ctx, db, scanInto(&applied), m.versionQuery(), m.name) == nil && applied == len(m.steps) {
@@ -81,7 +81,7 @@ func (m *migration) run(ctx context.Context, db *sql.DB) error {
 	defer c.Close()
 	for done := false; !done && err == nil; {
 		err = m.d.withMigrationLock(ctx, c, func() (err error) {
-			done, err = m.advance(ctx, c)
+			done, err = m.applyNextStep(ctx, c)
 			return err
 		})
 	}
@@ -93,14 +93,14 @@ func (m *migration) versionQuery() string {
 	return "SELECT version FROM " + m.versionTable + " WHERE name = ?"
 }
 
-// advance applies the next step, and reports whether all steps are applied. The caller holds the migration lock. With SQLite, where one
-// change of a table takes several steps, advance applies all remaining steps.
-func (m *migration) advance(ctx context.Context, c *sql.Conn) (done bool, err error) {
+// applyNextStep applies the next step, and reports whether all steps are applied. The caller holds the migration lock. With SQLite, where one
+// change of a table takes several steps, applyNextStep applies all remaining steps.
+func (m *migration) applyNextStep(ctx context.Context, c *sql.Conn) (done bool, err error) {
 	first := []string{"CREATE TABLE IF NOT EXISTS " + m.versionTable + " (name VARCHAR(100) PRIMARY KEY, version BIGINT NOT NULL)"}
 	if m.d == MySQL {
 		first = append(first, "BEGIN") // only after CREATE TABLE, which commits implicitly
 	}
-	if err := run(ctx, c, first...); err != nil {
+	if err := execStatements(ctx, c, first...); err != nil {
 		return false, err
 	}
 	if _, err := m.d.Exec(ctx, c, "{insert new} "+m.versionTable+" (name, version) VALUES (?, 0) {or leave}", m.name); err != nil {
@@ -117,7 +117,7 @@ func (m *migration) advance(ctx context.Context, c *sql.Conn) (done bool, err er
 	}
 	for _, step := range m.steps[applied:] {
 		applied++
-		if err := m.step(ctx, c, m.d.SQL(step)); err != nil {
+		if err := m.applyStep(ctx, c, m.d.SQL(step)); err != nil {
 			return false, fmt.Errorf("step %d: %w", applied, err)
 		}
 		m.appliedStep = true

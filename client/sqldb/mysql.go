@@ -12,8 +12,8 @@ import (
 // ignored the error. The statements after that error are rolled back too.
 var ErrRolledBack = errors.New("the database rolled the transaction back after an error that the function did not return")
 
-// withinMySQL turns autocommit off for the transaction. After a deadlock MySQL would otherwise commit each further statement by itself.
-func withinMySQL(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sql.Tx) error) error {
+// runMySQLTransaction turns autocommit off for the transaction. After a deadlock MySQL would otherwise commit each further statement by itself.
+func runMySQLTransaction(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sql.Tx) error) error {
 	c, err := db.Conn(ctx)
 	if err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
@@ -21,11 +21,11 @@ func withinMySQL(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(t
 	defer c.Close()
 	ended := false // whether the transaction is over; turning autocommit on would commit an open transaction
 	defer func() {
-		if !ended || run(ctx, c, "SET autocommit = 1") != nil {
-			discard(c)
+		if !ended || execStatements(ctx, c, "SET autocommit = 1") != nil {
+			discardConn(c)
 		}
 	}()
-	if err := run(ctx, c, "SET autocommit = 0"); err != nil {
+	if err := execStatements(ctx, c, "SET autocommit = 0"); err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
 	}
 	// With a cancellable context, database/sql would roll back in a goroutine that this function cannot wait for.
@@ -52,7 +52,7 @@ func withinMySQL(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(t
 func detectRollback(ctx context.Context, tx *sql.Tx, do func(tx *sql.Tx) error) error {
 	before, err := rollbackCount(ctx, tx)
 	if err == nil {
-		err = run(ctx, tx, "SAVEPOINT metaq_within")
+		err = execStatements(ctx, tx, "SAVEPOINT metaq_within")
 	}
 	if err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
@@ -60,7 +60,7 @@ func detectRollback(ctx context.Context, tx *sql.Tx, do func(tx *sql.Tx) error) 
 	if err := do(tx); err != nil {
 		return err
 	}
-	if err = run(ctx, tx, "RELEASE SAVEPOINT metaq_within"); noSavepoint.is(err) {
+	if err = execStatements(ctx, tx, "RELEASE SAVEPOINT metaq_within"); noSavepointError.matches(err) {
 		var after string
 		if after, err = rollbackCount(ctx, tx); err == nil && (after != before || after == "") {
 			err = ErrRolledBack

@@ -16,7 +16,7 @@ type Runner interface {
 // Exec runs a statement, written as for [Dialect.SQL], and returns the number of changed rows. On a *sql.DB, where the statement is a whole
 // transaction, conflicts are retried as by [Retry].
 func (d Dialect) Exec(ctx context.Context, on Runner, statement string, args ...any) (n int64, err error) {
-	err = retryIfStandalone(ctx, on, statement, func() error {
+	err = retryIfOutsideTx(ctx, on, statement, func() error {
 		r, err := on.ExecContext(ctx, d.SQL(statement), args...)
 		if err == nil {
 			n, err = r.RowsAffected()
@@ -31,7 +31,7 @@ func (d Dialect) Exec(ctx context.Context, on Runner, statement string, args ...
 func (d Dialect) Query(ctx context.Context, on Runner, row func(scan func(into ...any) error) error, statement string, args ...any) error {
 	var rows *sql.Rows
 	more := false
-	err := retryIfStandalone(ctx, on, statement, func() (err error) {
+	err := retryIfOutsideTx(ctx, on, statement, func() (err error) {
 		if rows, err = on.QueryContext(ctx, d.SQL(statement), args...); err != nil {
 			return err
 		}
@@ -57,17 +57,17 @@ func (d Dialect) QueryCommitted(ctx context.Context, db *sql.DB, row func(scan f
 	if d != MySQL {
 		return d.Query(ctx, db, row, statement, args...)
 	}
-	return within(ctx, db, &sql.TxOptions{Isolation: sql.LevelReadCommitted}, func(tx *sql.Tx) error { return d.Query(ctx, tx, row, statement, args...) })
+	return runPlainTransaction(ctx, db, &sql.TxOptions{Isolation: sql.LevelReadCommitted}, func(tx *sql.Tx) error { return d.Query(ctx, tx, row, statement, args...) })
 }
 
-// retryIfStandalone calls do, which runs statement. It retries conflicts only for a single statement outside a transaction, because only
+// retryIfOutsideTx calls do, which runs statement. It retries conflicts only for a single statement outside a transaction, because only
 // then is there no earlier work to repeat.
-func retryIfStandalone(ctx context.Context, on Runner, statement string, do func() error) error {
+func retryIfOutsideTx(ctx context.Context, on Runner, statement string, do func() error) error {
 	if _, alone := on.(*sql.DB); alone && isSingleStatement(statement) {
 		return Retry(ctx, do)
 	}
 	err := do()
-	if sqliteBusy.is(err) {
+	if sqliteBusyError.matches(err) {
 		return fmt.Errorf("%w (use sqldb.Within, or open SQLite with a busy_timeout and _txlock=immediate)", err)
 	}
 	return err
@@ -78,8 +78,8 @@ func isSingleStatement(statement string) bool {
 	return !strings.Contains(strings.TrimRight(statement, "; \t\r\n"), ";")
 }
 
-// run executes statements in order, without translating them, and stops at the first error.
-func run(ctx context.Context, on Runner, statements ...string) error {
+// execStatements executes statements in order, without translating them, and stops at the first error.
+func execStatements(ctx context.Context, on Runner, statements ...string) error {
 	for _, statement := range statements {
 		if _, err := on.ExecContext(ctx, statement); err != nil {
 			return err

@@ -10,46 +10,46 @@ import (
 )
 
 var (
-	createTablePattern       = regexp.MustCompile(`(?is)^\s*CREATE\s+TABLE\s+([^\s(]+)\s*\((.*)\)`)
-	singleAdditionPattern    = regexp.MustCompile(`(?i)^\s*(CREATE|ALTER\s+TABLE\s+\S+\s+ADD)\s[^,]*$`)
-	insertPattern            = regexp.MustCompile(`(?i)^\s*INSERT\s`)
-	constraintKeywordPattern = regexp.MustCompile(`(?i)^(PRIMARY|UNIQUE|FOREIGN|CHECK|CONSTRAINT|KEY|INDEX|FULLTEXT|SPATIAL|EXCLUDE)$`)
-	nestedPattern            = regexp.MustCompile(`'[^']*'|\([^()']*\)`)
+	createTablePattern           = regexp.MustCompile(`(?is)^\s*CREATE\s+TABLE\s+([^\s(]+)\s*\((.*)\)`)
+	createOrAddOneObjectPattern  = regexp.MustCompile(`(?i)^\s*(CREATE|ALTER\s+TABLE\s+\S+\s+ADD)\s[^,]*$`)
+	insertPattern                = regexp.MustCompile(`(?i)^\s*INSERT\s`)
+	constraintKeywordPattern     = regexp.MustCompile(`(?i)^(PRIMARY|UNIQUE|FOREIGN|CHECK|CONSTRAINT|KEY|INDEX|FULLTEXT|SPATIAL|EXCLUDE)$`)
+	quotedOrParenthesizedPattern = regexp.MustCompile(`'[^']*'|\([^()']*\)`)
 )
 
-// step runs one migration step, unless it turns out to have been applied without being recorded.
-func (m *migration) step(ctx context.Context, c *sql.Conn, statement string) error {
-	err := m.try(ctx, c, statement)
+// applyStep runs one migration step, unless it turns out to have been applied without being recorded.
+func (m *migration) applyStep(ctx context.Context, c *sql.Conn, statement string) error {
+	err := m.execWithoutAbortingTx(ctx, c, statement)
 	switch {
-	case notAllowedInTx.is(err):
+	case notAllowedInTxError.matches(err):
 		return runOutsideTransaction(ctx, c, statement)
-	case m.adopt && duplicateKey.is(err) && insertPattern.MatchString(statement):
+	case m.adopt && duplicateKeyError.matches(err) && insertPattern.MatchString(statement):
 		return nil
-	case !alreadyExists.is(err), !isSingleStatement(statement), m.appliedStep && !m.adopt:
+	case !alreadyExistsError.matches(err), !isSingleStatement(statement), m.appliedStep && !m.adopt:
 		return err
 	}
 	if table := createTablePattern.FindStringSubmatch(statement); table != nil {
-		if other := run(ctx, c, "SELECT "+columnNames(table[2])+" FROM "+table[1]+" WHERE 0 = 1"); other != nil {
+		if other := execStatements(ctx, c, "SELECT "+columnNames(table[2])+" FROM "+table[1]+" WHERE 0 = 1"); other != nil {
 			return fmt.Errorf("%w, and is another table: %w", err, other)
 		}
 		return nil
 	}
-	if singleAdditionPattern.MatchString(stripNested(statement)) {
+	if createOrAddOneObjectPattern.MatchString(stripQuotedAndParenthesized(statement)) {
 		return nil
 	}
 	return err
 }
 
-// try runs a statement so that the transaction can continue if the statement fails. PostgreSQL needs a savepoint for that.
-func (m *migration) try(ctx context.Context, c *sql.Conn, statement string) error {
+// execWithoutAbortingTx runs a statement so that the transaction can continue if the statement fails. PostgreSQL needs a savepoint for that.
+func (m *migration) execWithoutAbortingTx(ctx context.Context, c *sql.Conn, statement string) error {
 	if m.d != Postgres {
-		return run(ctx, c, statement)
+		return execStatements(ctx, c, statement)
 	}
-	err := run(ctx, c, "SAVEPOINT metaq_step", statement)
+	err := execStatements(ctx, c, "SAVEPOINT metaq_step", statement)
 	if err == nil {
 		return nil
 	}
-	if failed := run(ctx, c, "ROLLBACK TO SAVEPOINT metaq_step"); failed != nil {
+	if failed := execStatements(ctx, c, "ROLLBACK TO SAVEPOINT metaq_step"); failed != nil {
 		return errors.Join(err, failed)
 	}
 	return err
@@ -58,7 +58,7 @@ func (m *migration) try(ctx context.Context, c *sql.Conn, statement string) erro
 // columnNames returns the comma-separated names of the columns in the body of a CREATE TABLE statement.
 func columnNames(definition string) string {
 	var names []string
-	for part := range strings.SplitSeq(stripNested(definition), ",") {
+	for part := range strings.SplitSeq(stripQuotedAndParenthesized(definition), ",") {
 		if words := strings.Fields(part); len(words) > 0 && !constraintKeywordPattern.MatchString(words[0]) {
 			names = append(names, words[0])
 		}
@@ -66,10 +66,10 @@ func columnNames(definition string) string {
 	return strings.Join(names, ", ")
 }
 
-// stripNested returns a statement without its parenthesized and quoted parts.
-func stripNested(text string) string {
-	for nestedPattern.MatchString(text) {
-		text = nestedPattern.ReplaceAllString(text, " ")
+// stripQuotedAndParenthesized returns a statement without its parenthesized and quoted parts.
+func stripQuotedAndParenthesized(text string) string {
+	for quotedOrParenthesizedPattern.MatchString(text) {
+		text = quotedOrParenthesizedPattern.ReplaceAllString(text, " ")
 	}
 	return text
 }

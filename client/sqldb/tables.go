@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// tableName matches valid table names. It leaves space for index suffixes, because PostgreSQL truncates names to 63 bytes.
-var tableName = regexp.MustCompile(`^([A-Za-z_]\w{0,50}|([A-Za-z_]\w{0,62}\.){1,2}\w{1,51})$`)
+// tableNamePattern matches valid table names. It leaves space for index suffixes, because PostgreSQL truncates names to 63 bytes.
+var tableNamePattern = regexp.MustCompile(`^([A-Za-z_]\w{0,50}|([A-Za-z_]\w{0,62}\.){1,2}\w{1,51})$`)
 
 // Check validates a database handle, its dialect and a table name.
 func Check(db *sql.DB, d Dialect, table string) error {
 	if db == nil || !d.Known() {
 		return fmt.Errorf("it needs a database and its dialect, not %v", d)
 	}
-	if !tableName.MatchString(table) {
+	if !tableNamePattern.MatchString(table) {
 		return fmt.Errorf("option Table: %q is no name of a table: NAME or SCHEMA.NAME of letters, digits and _, with at most 51 in NAME", table)
 	}
 	return nil
@@ -59,9 +59,9 @@ func splitTableName(table string) (schema, name string) {
 	return table[:at], table[at:]
 }
 
-// checkMySQL rejects the settings with which MySQL silently ignores a rollback (a non-transactional storage engine) or never commits a
+// checkMySQLSettings rejects the settings with which MySQL silently ignores a rollback (a non-transactional storage engine) or never commits a
 // statement (autocommit off).
-func checkMySQL(ctx context.Context, db *sql.DB, table string) error {
+func checkMySQLSettings(ctx context.Context, db *sql.DB, table string) error {
 	schema, name := splitTableName(table)
 	engine, transactions, autocommit := "", true, true
 	err := MySQL.QueryCommitted(ctx, db, scanInto(&engine, &transactions, &autocommit), `SELECT e.engine, e.transactions = 'YES', @@autocommit + 0

@@ -41,15 +41,15 @@ func (d Dialect) Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) err
 func (d Dialect) WithinAt(ctx context.Context, db *sql.DB, level sql.IsolationLevel, do func(tx *sql.Tx) error) error {
 	switch d {
 	case SQLite:
-		return withinSQLite(ctx, db, do)
+		return runSQLiteTransaction(ctx, db, do)
 	case MySQL:
-		return withinMySQL(ctx, db, &sql.TxOptions{Isolation: level}, do)
+		return runMySQLTransaction(ctx, db, &sql.TxOptions{Isolation: level}, do)
 	default:
-		return within(ctx, db, &sql.TxOptions{Isolation: level}, do)
+		return runPlainTransaction(ctx, db, &sql.TxOptions{Isolation: level}, do)
 	}
 }
 
-func within(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sql.Tx) error) error {
+func runPlainTransaction(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sql.Tx) error) error {
 	tx, err := db.BeginTx(ctx, opts)
 	if err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
@@ -64,9 +64,9 @@ func within(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sq
 	return nil
 }
 
-// withinSQLite replaces the driver's transaction with its own, because database/sql can neither request the write lock nor retry a commit
+// runSQLiteTransaction replaces the driver's transaction with its own, because database/sql can neither request the write lock nor retry a commit
 // that readers blocked.
-func withinSQLite(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
+func runSQLiteTransaction(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
 	var tx *sql.Tx
 	err := Retry(ctx, func() (err error) {
 		tx, err = db.BeginTx(ctx, nil)
@@ -76,7 +76,7 @@ func withinSQLite(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) er
 		return fmt.Errorf("begin transaction: %w", err)
 	}
 	defer func() { _ = tx.Rollback() }() // for errors and panics; does nothing after a commit
-	if err = retryWhileLocked(ctx, tx, "ROLLBACK", "BEGIN IMMEDIATE"); readOnly.is(err) {
+	if err = retryWhileLocked(ctx, tx, "ROLLBACK", "BEGIN IMMEDIATE"); readOnlyError.matches(err) {
 		err = retryWhileLocked(ctx, tx, "BEGIN")
 	}
 	if err != nil {
@@ -102,7 +102,7 @@ func retryWhileLocked(ctx context.Context, on Runner, statements ...string) erro
 			if err := ctx.Err(); err != nil {
 				return err
 			}
-			return run(context.WithoutCancel(ctx), on, statement)
+			return execStatements(context.WithoutCancel(ctx), on, statement)
 		})
 		if err != nil {
 			return err

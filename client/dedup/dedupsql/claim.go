@@ -11,32 +11,32 @@ import (
 	"github.com/metaqio/metaq/client/dedup"
 )
 
-// holderPrefix returns the start of a lease's value in the holder column; the lease length in ms follows. The prefix is a hash, because the
+// holderColumnPrefix returns the start of a lease's value in the holder column; the lease length in ms follows. The prefix is a hash, because the
 // column is short and may ignore case. Earlier versions wrote the plain holder and no length.
-func holderPrefix(holder string) string {
+func holderColumnPrefix(holder string) string {
 	sum := sha256.Sum256([]byte(holder))
 	return hex.EncodeToString(sum[:16]) + "@"
 }
 
-// row is one row of the table, with the database's time at which it was read.
-type row struct {
+// dedupRow is one row of the table, with the database's time at which it was read.
+type dedupRow struct {
 	key, holder string
 	until, now  int64 // expiry of the row and time of the read, in ms since 1970
 }
 
-func (s *Store) read(ctx context.Context, key string) (r row, found bool, err error) {
+func (s *Store) readRow(ctx context.Context, key string) (r dedupRow, found bool, err error) {
 	err = s.d.QueryCommitted(ctx, s.db, func(scan func(...any) error) error { found = true; return scan(&r.key, &r.holder, &r.until, &r.now) },
 		"SELECT work, holder, until, {now} FROM "+s.table+" WHERE work = ?", key)
 	return r, found, err
 }
 
-// ownedBy reports whether the row is a lease of holder, in the current or the earlier format.
-func (r row) ownedBy(holder string) bool {
-	return strings.HasPrefix(r.holder, holderPrefix(holder)) || r.holder == holder && holder != doneHolder
+// isLeasedTo reports whether the row is a lease of holder, in the current or the earlier format.
+func (r dedupRow) isLeasedTo(holder string) bool {
+	return strings.HasPrefix(r.holder, holderColumnPrefix(holder)) || r.holder == holder && holder != holderValueDone
 }
 
 // compareAndSwap sets a row's holder and expiry, unless the row has changed since it was read. It reports whether it succeeded.
-func (s *Store) compareAndSwap(ctx context.Context, r row, holder string, until int64) (bool, error) {
+func (s *Store) compareAndSwap(ctx context.Context, r dedupRow, holder string, until int64) (bool, error) {
 	if holder == r.holder && until == r.until {
 		return true, nil // MySQL would report 0 affected rows for an update that changes nothing
 	}
@@ -49,8 +49,8 @@ const maxClaimAttempts = 10
 
 // Claim implements dedup.Store.
 func (s *Store) Claim(ctx context.Context, work, holder string, lease time.Duration) (dedup.State, error) {
-	_ = s.cleanIfDue(ctx, s.db) // if the database is failing, the statements below report the error
-	key, err := s.key(ctx, s.db, work)
+	_ = s.deleteExpiredIfDue(ctx, s.db) // if the database is failing, the statements below report the error
+	key, err := s.rowKey(ctx, s.db, work)
 	ms := max(lease.Milliseconds(), 1)
 	for try := 0; try < maxClaimAttempts && err == nil; try++ {
 		var state dedup.State
@@ -65,21 +65,21 @@ func (s *Store) Claim(ctx context.Context, work, holder string, lease time.Durat
 // tryClaim makes one attempt to lease a row for ms milliseconds. decided is false if the attempt must be repeated, for example because the
 // row has changed between two statements.
 func (s *Store) tryClaim(ctx context.Context, key, holder string, ms int64) (state dedup.State, decided bool, err error) {
-	ours := holderPrefix(holder) + strconv.FormatInt(ms, 10)
+	ours := holderColumnPrefix(holder) + strconv.FormatInt(ms, 10)
 	n, err := s.exec(ctx, s.db, "{insert new} {t} (work, holder, until) VALUES (?, ?, {now} + ?) {or leave}", key, ours, ms)
 	if err != nil || n > 0 {
 		return dedup.Mine, true, err
 	}
-	r, found, err := s.read(ctx, key)
+	r, found, err := s.readRow(ctx, key)
 	switch {
 	case err != nil || !found:
 		return dedup.Taken, false, err
 	case r.key != key:
-		return dedup.Taken, false, s.rekey(ctx, s.db, r.key)
-	case r.until <= r.now || r.ownedBy(holder):
+		return dedup.Taken, false, s.moveToHashedKey(ctx, s.db, r.key)
+	case r.until <= r.now || r.isLeasedTo(holder):
 		decided, err = s.compareAndSwap(ctx, r, ours, r.now+ms)
 		return dedup.Mine, decided, err
-	case r.holder == doneHolder:
+	case r.holder == holderValueDone:
 		return dedup.Done, true, nil
 	}
 	return dedup.Taken, true, s.restartOverlongLease(ctx, r)
@@ -87,7 +87,7 @@ func (s *Store) tryClaim(ctx context.Context, key, holder string, ms int64) (sta
 
 // restartOverlongLease restarts a lease that has more time left than its length, which means that the clock was set back. If the holder is
 // dead, the message would otherwise use up its delivery attempts before the clock catches up.
-func (s *Store) restartOverlongLease(ctx context.Context, r row) (err error) {
+func (s *Store) restartOverlongLease(ctx context.Context, r dedupRow) (err error) {
 	_, length, _ := strings.Cut(r.holder, "@")
 	if ms, _ := strconv.ParseInt(length, 10, 64); ms > 0 && r.until > r.now+ms { // ms is 0 if the row has no lease length
 		_, err = s.exec(ctx, s.db, "UPDATE {t} SET until = {now} + ? WHERE work = ? AND holder = ? AND until = ?", ms, r.key, r.holder, r.until)
@@ -97,12 +97,12 @@ func (s *Store) restartOverlongLease(ctx context.Context, r row) (err error) {
 
 // Release implements dedup.Store.
 func (s *Store) Release(ctx context.Context, work, holder string) error {
-	key, err := s.key(ctx, s.db, work)
+	key, err := s.rowKey(ctx, s.db, work)
 	if err != nil {
 		return err
 	}
-	r, found, err := s.read(ctx, key)
-	if err == nil && found && r.ownedBy(holder) {
+	r, found, err := s.readRow(ctx, key)
+	if err == nil && found && r.isLeasedTo(holder) {
 		_, err = s.exec(ctx, s.db, "DELETE FROM {t} WHERE work = ? AND holder = ?", key, r.holder)
 	}
 	return err

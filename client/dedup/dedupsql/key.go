@@ -15,9 +15,9 @@ const maxKeyLength = 255
 
 func hashedKey(work string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(work))) }
 
-// key returns the primary key of the row for work. It is a hash of work if the column cannot store work exactly: if work is too long, is
+// rowKey returns the primary key of the row for work. It is a hash of work if the column cannot store work exactly: if work is too long, is
 // not valid text, or, with MySQL, ends in a space, which MySQL ignores in comparisons.
-func (s *Store) key(ctx context.Context, on sqldb.Runner, work string) (string, error) {
+func (s *Store) rowKey(ctx context.Context, on sqldb.Runner, work string) (string, error) {
 	switch {
 	case len(work) > maxKeyLength || strings.ContainsRune(work, 0) || !utf8.ValidString(work):
 		return hashedKey(work), nil
@@ -27,15 +27,15 @@ func (s *Store) key(ctx context.Context, on sqldb.Runner, work string) (string, 
 	found := ""
 	err := s.d.Query(ctx, on, func(scan func(...any) error) error { return scan(&found) }, "SELECT work FROM "+s.table+" WHERE work = ?", work)
 	if err == nil && found == work {
-		err = s.rekey(ctx, on, found)
+		err = s.moveToHashedKey(ctx, on, found)
 	}
 	return hashedKey(work), err
 }
 
-// rekey moves a MySQL row whose key ends in spaces, as earlier versions wrote it, to the hash of that key. Otherwise the row would collide
+// moveToHashedKey moves a MySQL row whose key ends in spaces, as earlier versions wrote it, to the hash of that key. Otherwise the row would collide
 // with the key without the spaces. found is the key of the row that a lookup returned. If found has no trailing space, MySQL has replaced
-// characters in the key, and rekey fails.
-func (s *Store) rekey(ctx context.Context, on sqldb.Runner, found string) error {
+// characters in the key, and moveToHashedKey fails.
+func (s *Store) moveToHashedKey(ctx context.Context, on sqldb.Runner, found string) error {
 	if !strings.HasSuffix(found, " ") {
 		return fmt.Errorf("table %s does not keep the key as it is: connect with charset=utf8mb4", s.table)
 	}

@@ -10,11 +10,11 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// doneHolder is the value of the holder column for finished work.
-const doneHolder = "done"
+// holderValueDone is the value of the holder column for finished work.
+const holderValueDone = "done"
 
-// upsert inserts or updates a row in PostgreSQL and SQLite. It is one statement, so that no concurrent claim can come in between.
-const upsert = "INSERT INTO {t} AS was (work, holder, until) VALUES (?, ?, {now} + ?) " +
+// upsertStatement inserts or updates a row in PostgreSQL and SQLite. It is one statement, so that no concurrent claim can come in between.
+const upsertStatement = "INSERT INTO {t} AS was (work, holder, until) VALUES (?, ?, {now} + ?) " +
 	"ON CONFLICT (work) DO UPDATE SET holder = excluded.holder, until = excluded.until"
 
 // OnceFor records in tx that a message was handled, and reports whether this is the first time; if not, the work is already done. A
@@ -30,10 +30,10 @@ func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.
 	if m == nil {
 		return false, fmt.Errorf("note message: %w: the message is nil", client.ErrInvalid)
 	}
-	if first, err = s.recordOnce(ctx, tx, name, m, key); err != nil {
+	if first, err = s.markMessageDone(ctx, tx, name, m, key); err != nil {
 		return false, err
 	}
-	if err := s.cleanDuringTx(ctx, tx); err != nil {
+	if err := s.deleteExpiredDuringTx(ctx, tx); err != nil {
 		return false, fmt.Errorf("delete expired rows of %s: %w", s.table, err)
 	}
 	return first, nil
@@ -42,47 +42,47 @@ func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.
 // Once is [Store.OnceFor] with a key that is not scoped by topic: order 1001 and refund 1001 count as the same work. Once deletes no
 // expired rows; see [Store.DeleteExpired].
 func (s *Store) Once(ctx context.Context, tx *sql.Tx, name, key string) (first bool, err error) {
-	return s.recordOnce(ctx, tx, name, &client.Delivery{}, key)
+	return s.markMessageDone(ctx, tx, name, &client.Delivery{}, key)
 }
 
-func (s *Store) recordOnce(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
+func (s *Store) markMessageDone(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
 	if key == "" {
 		return false, fmt.Errorf("note message: %w: the key is empty, so that all messages without one would count as the same", client.ErrInvalid)
 	}
-	if first, err = s.record(ctx, tx, records.Of(name, m, key)); err != nil {
+	if first, err = s.markRecordsDone(ctx, tx, records.Of(name, m, key)); err != nil {
 		return false, fmt.Errorf("note message %s: %w", key, err)
 	}
 	return first, nil
 }
 
-// record marks a message's records as done, and reports whether the message is new. The lock on the plain record serializes all
+// markRecordsDone marks a message's records as done, and reports whether the message is new. The lock on the plain record serializes all
 // transactions with the same key.
-func (s *Store) record(ctx context.Context, tx *sql.Tx, names records.Names) (first bool, err error) {
-	plain, err := s.key(ctx, tx, names.Plain)
+func (s *Store) markRecordsDone(ctx context.Context, tx *sql.Tx, names records.Names) (first bool, err error) {
+	plain, err := s.rowKey(ctx, tx, names.Plain)
 	if err != nil {
 		return false, err
 	}
-	if first, err = s.markDoneOnce(ctx, tx, plain); err != nil || names.Scoped == "" {
+	if first, err = s.markRowDoneIfNew(ctx, tx, plain); err != nil || names.Scoped == "" {
 		return first, err
 	}
-	marker, err := s.key(ctx, tx, names.Marker)
+	marker, err := s.rowKey(ctx, tx, names.Marker)
 	if err != nil {
 		return false, err
 	}
 	alreadyDone := false
 	if first {
-		err = s.finish(ctx, tx, marker)
+		err = s.markRowDone(ctx, tx, marker)
 	} else {
 		alreadyDone, err = s.doneForAllTopics(ctx, tx, plain, marker)
 	}
 	if err != nil || alreadyDone {
 		return false, err
 	}
-	scoped, err := s.key(ctx, tx, names.Scoped)
+	scoped, err := s.rowKey(ctx, tx, names.Scoped)
 	if err != nil {
 		return false, err
 	}
-	return s.markDoneOnce(ctx, tx, scoped)
+	return s.markRowDoneIfNew(ctx, tx, scoped)
 }
 
 // doneForAllTopics reports whether a finished plain record applies to all topics, which it does if it has no marker. An expired plain
@@ -92,21 +92,21 @@ func (s *Store) doneForAllTopics(ctx context.Context, tx *sql.Tx, plain, marker 
 	if s.d == sqldb.MySQL {
 		query += " FOR UPDATE" // the transaction's snapshot may be older than the marker
 	}
-	if err := s.d.Query(ctx, tx, func(func(...any) error) error { marked = true; return nil }, query, marker, doneHolder); err != nil || marked {
+	if err := s.d.Query(ctx, tx, func(func(...any) error) error { marked = true; return nil }, query, marker, holderValueDone); err != nil || marked {
 		return false, err
 	}
 	n, err := s.exec(ctx, tx, "UPDATE {t} SET until = {now} + ? WHERE work = ? AND until <= {now}", s.keep.Milliseconds(), plain)
 	if err != nil || n == 0 {
 		return true, err
 	}
-	return false, s.finish(ctx, tx, marker)
+	return false, s.markRowDone(ctx, tx, marker)
 }
 
-// markDoneOnce marks a row as done in tx, and reports whether the row was not done before.
-func (s *Store) markDoneOnce(ctx context.Context, tx *sql.Tx, key string) (first bool, err error) {
+// markRowDoneIfNew marks a row as done in tx, and reports whether the row was not done before.
+func (s *Store) markRowDoneIfNew(ctx context.Context, tx *sql.Tx, key string) (first bool, err error) {
 	keep := s.keep.Milliseconds()
 	if s.d != sqldb.MySQL {
-		n, err := s.exec(ctx, tx, upsert+" WHERE was.holder <> excluded.holder", key, doneHolder, keep)
+		n, err := s.exec(ctx, tx, upsertStatement+" WHERE was.holder <> excluded.holder", key, holderValueDone, keep)
 		return n > 0, err
 	}
 	// This statement only creates and locks the row; its count of affected rows depends on the connection's settings. INSERT IGNORE would
@@ -114,7 +114,7 @@ func (s *Store) markDoneOnce(ctx context.Context, tx *sql.Tx, key string) (first
 	if _, err := s.exec(ctx, tx, "INSERT INTO {t} (work, holder, until) VALUES (?, '', {now} + ?) ON DUPLICATE KEY UPDATE holder = holder", key, keep); err != nil {
 		return false, err
 	}
-	n, err := s.exec(ctx, tx, "UPDATE {t} SET holder = ?, until = {now} + ? WHERE work = ? AND work NOT LIKE '% ' AND holder <> ?", doneHolder, keep, key, doneHolder)
+	n, err := s.exec(ctx, tx, "UPDATE {t} SET holder = ?, until = {now} + ? WHERE work = ? AND work NOT LIKE '% ' AND holder <> ?", holderValueDone, keep, key, holderValueDone)
 	if err != nil || n > 0 {
 		return n > 0, err
 	}
@@ -123,26 +123,26 @@ func (s *Store) markDoneOnce(ctx context.Context, tx *sql.Tx, key string) (first
 	if err != nil || found == key {
 		return false, err
 	}
-	if err := s.rekey(ctx, tx, found); err != nil {
+	if err := s.moveToHashedKey(ctx, tx, found); err != nil {
 		return false, err
 	}
-	return s.markDoneOnce(ctx, tx, key)
+	return s.markRowDoneIfNew(ctx, tx, key)
 }
 
 // Finish implements dedup.Store.
 func (s *Store) Finish(ctx context.Context, work, _ string) error {
-	key, err := s.key(ctx, s.db, work)
+	key, err := s.rowKey(ctx, s.db, work)
 	if err != nil {
 		return err
 	}
-	return s.finish(ctx, s.db, key)
+	return s.markRowDone(ctx, s.db, key)
 }
 
-func (s *Store) finish(ctx context.Context, on sqldb.Runner, key string) error {
-	statement := upsert
+func (s *Store) markRowDone(ctx context.Context, on sqldb.Runner, key string) error {
+	statement := upsertStatement
 	if s.d == sqldb.MySQL {
 		statement = "INSERT INTO {t} (work, holder, until) VALUES (?, ?, {now} + ?) ON DUPLICATE KEY UPDATE holder = VALUES(holder), until = VALUES(until)"
 	}
-	_, err := s.exec(ctx, on, statement, key, doneHolder, s.keep.Milliseconds())
+	_, err := s.exec(ctx, on, statement, key, holderValueDone, s.keep.Milliseconds())
 	return err
 }

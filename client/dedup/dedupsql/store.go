@@ -15,14 +15,14 @@ import (
 
 // Store is a dedup.Store in a database. It is safe for concurrent use.
 type Store struct {
-	db           *sql.DB
-	d            sqldb.Dialect
-	table        string
-	keep         time.Duration // how long a handled message is remembered
-	created      time.Time
-	cleanAt      atomic.Int64 // when Claim or, with SQLite, OnceFor next deletes expired rows; monotonic ns since created
-	backgroundAt atomic.Int64 // when OnceFor next starts a goroutine to delete expired rows; monotonic ns since created
-	cleaning     atomic.Bool  // a goroutine is deleting expired rows
+	db                    *sql.DB
+	d                     sqldb.Dialect
+	table                 string
+	keep                  time.Duration // how long a handled message is remembered
+	created               time.Time
+	nextCleanup           atomic.Int64 // when Claim or, with SQLite, OnceFor next deletes expired rows; monotonic ns since created
+	nextBackgroundCleanup atomic.Int64 // when OnceFor next starts a goroutine to delete expired rows; monotonic ns since created
+	cleaning              atomic.Bool  // a goroutine is deleting expired rows
 }
 
 var _ dedup.Store = (*Store)(nil)
@@ -51,8 +51,8 @@ func New(db *sql.DB, d sqldb.Dialect, opts ...Option) (*Store, error) {
 	return s, nil
 }
 
-// steps returns all migration statements, in order. New ones may only be appended.
-func steps(d sqldb.Dialect, table string) []string {
+// migrationSteps returns all migration statements, in order. New ones may only be appended.
+func migrationSteps(d sqldb.Dialect, table string) []string {
 	return []string{
 		"CREATE TABLE " + table + " (work VARCHAR(255) {exact} NOT NULL PRIMARY KEY, holder VARCHAR(64) NOT NULL, until BIGINT NOT NULL)",
 		d.CreateIndex(table, "until", "until"),
@@ -60,11 +60,11 @@ func steps(d sqldb.Dialect, table string) []string {
 }
 
 // Schema returns the statements that [Store.Migrate] runs, in order. Later versions only append to the list.
-func Schema(d sqldb.Dialect, table string) []string { return d.All(steps(d, table)) }
+func Schema(d sqldb.Dialect, table string) []string { return d.All(migrationSteps(d, table)) }
 
 // Migrate creates or upgrades the table. Any number of processes may call it at the same time.
 func (s *Store) Migrate(ctx context.Context) error {
-	return sqldb.MigrateTable(ctx, s.db, s.d, s.table, steps(s.d, s.table))
+	return sqldb.MigrateTable(ctx, s.db, s.d, s.table, migrationSteps(s.d, s.table))
 }
 
 func (s *Store) exec(ctx context.Context, on sqldb.Runner, statement string, args ...any) (int64, error) {

@@ -24,16 +24,16 @@ type Store struct {
 	maxMessages int
 	maxBytes    int64
 
-	mu            sync.Mutex          // guards the following
-	token         string              // identifies the current lease on taken messages
-	leaseEnd      time.Time           // when that lease expires
-	retryAt       map[int64]time.Time // by lane: when a failed or pending lane is due again
-	skippedPrefix skippedPrefix
+	mu               sync.Mutex          // guards the following
+	token            string              // identifies the current lease on taken messages
+	leaseEnd         time.Time           // when that lease expires
+	retryAt          map[int64]time.Time // by lane: when a failed or pending lane is due again
+	unsendablePrefix unsendablePrefix
 }
 
-// skippedPrefix is a prefix of the file that has nothing to send for some time, because its messages are refused or their lanes are
+// unsendablePrefix is a prefix of the file that has nothing to send for some time, because its messages are refused or their lanes are
 // backing off. Scans skip it meanwhile, since it may be long.
-type skippedPrefix struct {
+type unsendablePrefix struct {
 	to    int64     // sequence number of the prefix's last message
 	until time.Time // when the prefix must be scanned again
 }
@@ -51,16 +51,16 @@ func Max(messages int, bytes int64) Option {
 // Names of buckets, and keys of totals.
 var (
 	messagesBucket = []byte("messages")
-	troublesBucket = []byte("troubles")
+	failuresBucket = []byte("troubles")
 	lanesBucket    = []byte("lanes")
 	totalsBucket   = []byte("totals")
 
-	totalCount = []byte("messages")
-	totalBytes = []byte("bytes")
+	messageCountKey = []byte("messages")
+	byteCountKey    = []byte("bytes")
 )
 
-// lockTimeout is how long Open waits for the file lock, which an exiting process may still hold.
-const lockTimeout = time.Second
+// fileLockTimeout is how long Open waits for the file lock, which an exiting process may still hold.
+const fileLockTimeout = time.Second
 
 // Open opens an outbox file, and creates it if necessary. Errors: [ErrInUse].
 func Open(path string, opts ...Option) (*Store, error) {
@@ -69,7 +69,7 @@ func Open(path string, opts ...Option) (*Store, error) {
 		return nil, err
 	}
 	err = s.db.Update(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{messagesBucket, troublesBucket, lanesBucket, totalsBucket} {
+		for _, name := range [][]byte{messagesBucket, failuresBucket, lanesBucket, totalsBucket} {
 			if _, err := tx.CreateBucketIfNotExists(name); err != nil {
 				return err
 			}
@@ -100,7 +100,7 @@ func openExisting(path string, readOnly bool, opts []Option) (*Store, error) {
 		return nil, err
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		for _, name := range [][]byte{messagesBucket, troublesBucket, lanesBucket, totalsBucket} {
+		for _, name := range [][]byte{messagesBucket, failuresBucket, lanesBucket, totalsBucket} {
 			if tx.Bucket(name) == nil {
 				return fmt.Errorf("it is another kind of file: there are no %s in it", name)
 			}
@@ -122,7 +122,7 @@ func open(path string, readOnly bool, opts []Option) (*Store, error) {
 	if s.maxMessages <= 0 || s.maxBytes <= 0 {
 		return nil, fmt.Errorf("open outbox %s: %w: option Max: %d messages and %d bytes leave no room for any", path, client.ErrInvalid, s.maxMessages, s.maxBytes)
 	}
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: lockTimeout, ReadOnly: readOnly, FreelistType: bbolt.FreelistMapType})
+	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: fileLockTimeout, ReadOnly: readOnly, FreelistType: bbolt.FreelistMapType})
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return nil, fmt.Errorf("open outbox %s: %w", path, ErrInUse)
@@ -153,6 +153,6 @@ func readTotal(tx *bbolt.Tx, name []byte) int64 {
 // addToTotals adds to the stored counts of messages and bytes. The amounts may be negative.
 func addToTotals(tx *bbolt.Tx, more int, bytes int64) error {
 	return errors.Join(
-		tx.Bucket(totalsBucket).Put(totalCount, encodeInt64(readTotal(tx, totalCount)+int64(more))), tx.Bucket(totalsBucket).Put(totalBytes, encodeInt64(readTotal(tx, totalBytes)+bytes)),
+		tx.Bucket(totalsBucket).Put(messageCountKey, encodeInt64(readTotal(tx, messageCountKey)+int64(more))), tx.Bucket(totalsBucket).Put(byteCountKey, encodeInt64(readTotal(tx, byteCountKey)+bytes)),
 	)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 )
 
-// searchWindow is how many messages one Search reads.
-const searchWindow = 5000
+// messagesPerSearch is how many messages one Search reads.
+const messagesPerSearch = 5000
 
 // Bounds returns the lowest and the highest sequence number, or zeros if the store is empty.
 func (s *Store) Bounds(context.Context) (oldest, newest int64, err error) {
@@ -40,14 +40,14 @@ func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, err
 	err := s.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(messagesBucket).Cursor()
 		k, _ := c.Seek(encodeInt64(f.After + 1))
-		for i := 1; i < searchWindow && k != nil; i++ {
+		for i := 1; i < messagesPerSearch && k != nil; i++ {
 			k, _ = c.Next()
 		}
 		if k != nil {
 			w.End = min(w.End, decodeInt64(k))
 		}
 		f.UpTo = w.End
-		found, err := s.scan(tx, f, 1)
+		found, err := s.findSendable(tx, f, 1)
 		if len(found) > 0 {
 			w.First, w.Topic = found[0].Seq, found[0].Message.Topic
 		}
@@ -67,7 +67,7 @@ func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease tim
 	if now.Before(s.leaseEnd) || ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	if err := s.db.View(func(tx *bbolt.Tx) error { taken, err = s.scan(tx, f, n); return err }); err != nil {
+	if err := s.db.View(func(tx *bbolt.Tx) error { taken, err = s.findSendable(tx, f, n); return err }); err != nil {
 		return nil, fmt.Errorf("read outbox: %w", err)
 	}
 	if len(taken) > 0 {
@@ -76,8 +76,8 @@ func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease tim
 	return taken, nil
 }
 
-// scan returns the first n messages that can be sent now and pass the filter.
-func (s *Store) scan(tx *bbolt.Tx, f outbox.Filter, n int) (found []outbox.Entry, err error) {
+// findSendable returns the first n messages that can be sent now and pass the filter.
+func (s *Store) findSendable(tx *bbolt.Tx, f outbox.Filter, n int) (found []outbox.Entry, err error) {
 	now, blocked := time.Now(), map[int64]bool{}
 	c := tx.Bucket(messagesBucket).Cursor()
 	for k, v := c.Seek(encodeInt64(f.After + 1)); k != nil && len(found) < n && (f.UpTo == 0 || decodeInt64(k) <= f.UpTo); k, v = c.Next() {
@@ -92,7 +92,7 @@ func (s *Store) scan(tx *bbolt.Tx, f outbox.Filter, n int) (found []outbox.Entry
 		if t.Refused {
 			continue
 		}
-		head, err := firstInLane(tx, lane)
+		head, err := firstSeqInLane(tx, lane)
 		if err != nil {
 			return nil, err
 		}
@@ -115,8 +115,8 @@ func topicOf(value []byte) []byte {
 	return topic
 }
 
-// firstInLane returns the sequence number of a lane's first unsent message, or 0. Only messages with an OrderKey are indexed by lane.
-func firstInLane(tx *bbolt.Tx, lane int64) (int64, error) {
+// firstSeqInLane returns the sequence number of a lane's first unsent message, or 0. Only messages with an OrderKey are indexed by lane.
+func firstSeqInLane(tx *bbolt.Tx, lane int64) (int64, error) {
 	prefix := encodeInt64(lane)
 	c := tx.Bucket(lanesBucket).Cursor()
 	for k, _ := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, _ = c.Next() {

@@ -41,7 +41,7 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 		size += int64(len(values[i]))
 	}
 	err := s.db.Batch(func(tx *bbolt.Tx) error {
-		stored, bytes := readTotal(tx, totalCount), readTotal(tx, totalBytes)
+		stored, bytes := readTotal(tx, messageCountKey), readTotal(tx, byteCountKey)
 		if stored+int64(len(ms)) > int64(s.maxMessages) || bytes+size > s.maxBytes {
 			return fmt.Errorf("%w: it has %d messages with %d bytes (option Max)", outbox.ErrFull, stored, bytes)
 		}
@@ -74,7 +74,7 @@ func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err erro
 		return false, err
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		head, err := firstInLane(tx, lane)
+		head, err := firstSeqInLane(tx, lane)
 		waiting = head != 0
 		return err
 	})
@@ -82,7 +82,7 @@ func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err erro
 }
 
 func failureRecordOf(tx *bbolt.Tx, key []byte) (t failureRecord, err error) {
-	if b := tx.Bucket(troublesBucket).Get(key); b != nil {
+	if b := tx.Bucket(failuresBucket).Get(key); b != nil {
 		if err = json.Unmarshal(b, &t); err != nil {
 			err = fmt.Errorf("message %d: what came of its attempts: %w", decodeInt64(key), err)
 		}
@@ -128,12 +128,12 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 			delete(s.retryAt, lane)
 		}
 	}
-	if !now.Before(s.skippedPrefix.until) {
-		s.skippedPrefix = skippedPrefix{until: now.Add(time.Hour)}
+	if !now.Before(s.unsendablePrefix.until) {
+		s.unsendablePrefix = unsendablePrefix{until: now.Add(time.Hour)}
 	}
 	err = s.db.View(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(messagesBucket).Cursor()
-		for k, v := c.Seek(encodeInt64(s.skippedPrefix.to + 1)); k != nil && len(taken) < n; k, v = c.Next() {
+		for k, v := c.Seek(encodeInt64(s.unsendablePrefix.to + 1)); k != nil && len(taken) < n; k, v = c.Next() {
 			resume, backingOff := s.retryAt[laneOf(v)]
 			if !backingOff {
 				t, err := failureRecordOf(tx, k)
@@ -146,16 +146,16 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 				}
 			}
 			if len(taken) == 0 {
-				s.skippedPrefix.to = decodeInt64(k)
-				if backingOff && resume.Before(s.skippedPrefix.until) {
-					s.skippedPrefix.until = resume
+				s.unsendablePrefix.to = decodeInt64(k)
+				if backingOff && resume.Before(s.unsendablePrefix.until) {
+					s.unsendablePrefix.until = resume
 				}
 			}
 		}
 		return nil
 	})
 	if err != nil {
-		s.skippedPrefix = skippedPrefix{}
+		s.unsendablePrefix = unsendablePrefix{}
 		return nil, fmt.Errorf("read outbox: %w", err)
 	}
 	if len(taken) > 0 {
@@ -182,10 +182,10 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 			}
 			if _, paused := s.retryAt[laneOf(value)]; paused {
 				delete(s.retryAt, laneOf(value))
-				s.skippedPrefix = skippedPrefix{}
+				s.unsendablePrefix = unsendablePrefix{}
 			}
 			if o.Sent {
-				if err := remove(tx, key, value); err != nil {
+				if err := deleteMessage(tx, key, value); err != nil {
 					return err
 				}
 				continue
@@ -198,7 +198,7 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 			if err != nil {
 				return err
 			}
-			if err := tx.Bucket(troublesBucket).Put(key, text); err != nil {
+			if err := tx.Bucket(failuresBucket).Put(key, text); err != nil {
 				return err
 			}
 			if !o.Refused {
@@ -217,14 +217,14 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 	return nil
 }
 
-// remove deletes a message with its lane index entry and its failure record, and updates the totals.
-func remove(tx *bbolt.Tx, key, value []byte) error {
+// deleteMessage deletes a message with its lane index entry and its failure record, and updates the totals.
+func deleteMessage(tx *bbolt.Tx, key, value []byte) error {
 	size := int64(len(value))
 	// Only a message with an OrderKey has a lane index entry. Deleting a missing key is not an error.
 	if err := tx.Bucket(lanesBucket).Delete(append(encodeInt64(laneOf(value)), key...)); err != nil {
 		return err
 	}
-	if err := tx.Bucket(troublesBucket).Delete(key); err != nil {
+	if err := tx.Bucket(failuresBucket).Delete(key); err != nil {
 		return err
 	}
 	if err := tx.Bucket(messagesBucket).Delete(key); err != nil {
@@ -236,7 +236,7 @@ func remove(tx *bbolt.Tx, key, value []byte) error {
 // Stats returns the size and age of the backlog.
 func (s *Store) Stats(context.Context) (stats outbox.Stats, err error) {
 	err = s.db.View(func(tx *bbolt.Tx) error {
-		c := tx.Bucket(troublesBucket).Cursor()
+		c := tx.Bucket(failuresBucket).Cursor()
 		for k, _ := c.First(); k != nil; k, _ = c.Next() {
 			t, err := failureRecordOf(tx, k)
 			if err != nil {
@@ -246,7 +246,7 @@ func (s *Store) Stats(context.Context) (stats outbox.Stats, err error) {
 				stats.Refused++
 			}
 		}
-		if stats.Waiting = int(readTotal(tx, totalCount)) - stats.Refused; stats.Waiting == 0 {
+		if stats.Waiting = int(readTotal(tx, messageCountKey)) - stats.Refused; stats.Waiting == 0 {
 			return nil
 		}
 		c = tx.Bucket(messagesBucket).Cursor()
@@ -289,21 +289,21 @@ func (s *Store) List(_ context.Context, after int64, n int) (list []outbox.Entry
 
 // Drop deletes messages by sequence number, and returns how many existed.
 func (s *Store) Drop(_ context.Context, seqs ...int64) (int, error) {
-	return s.each("drop from outbox", seqs, remove)
+	return s.updateMessages("drop from outbox", seqs, deleteMessage)
 }
 
 // Retry makes refused or backed-off messages due again, and returns how many existed.
 func (s *Store) Retry(_ context.Context, seqs ...int64) (int, error) {
-	n, err := s.each("retry messages of outbox", seqs, func(tx *bbolt.Tx, key, _ []byte) error { return tx.Bucket(troublesBucket).Delete(key) })
+	n, err := s.updateMessages("retry messages of outbox", seqs, func(tx *bbolt.Tx, key, _ []byte) error { return tx.Bucket(failuresBucket).Delete(key) })
 	s.mu.Lock()
 	clear(s.retryAt)
-	s.skippedPrefix = skippedPrefix{}
+	s.unsendablePrefix = unsendablePrefix{}
 	s.mu.Unlock()
 	return n, err
 }
 
-// each applies a function to the messages with the given sequence numbers, and returns how many existed.
-func (s *Store) each(what string, seqs []int64, do func(tx *bbolt.Tx, key, value []byte) error) (n int, err error) {
+// updateMessages applies a function to the messages with the given sequence numbers, and returns how many existed.
+func (s *Store) updateMessages(what string, seqs []int64, do func(tx *bbolt.Tx, key, value []byte) error) (n int, err error) {
 	err = s.db.Update(func(tx *bbolt.Tx) error {
 		for _, seq := range seqs {
 			value := tx.Bucket(messagesBucket).Get(encodeInt64(seq))

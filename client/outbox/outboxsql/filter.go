@@ -9,30 +9,30 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// rowExprs contains SQL expressions about the outbox row with the alias m. Each subquery reads one live index entry, regardless of the
+// rowExpressions contains SQL expressions about the outbox row with the alias m. Each subquery reads one live index entry, regardless of the
 // lane's length and the table's statistics.
-type rowExprs struct {
-	topic  string // the row's topic, in a form that compares case-sensitively
-	resume string // when the row's lane is due again, or 0 if the lane has not failed
-	head   string // sequence number of the first waiting row of the lane
+type rowExpressions struct {
+	topic     string // the row's topic, in a form that compares case-sensitively
+	retryTime string // when the row's lane is due again, or 0 if the lane has not failed
+	firstSeq  string // sequence number of the first waiting row of the lane
 }
 
-const sameLane = " WHERE b.lane = m.lane AND b.refused = 0"
+const whereUnrefusedInSameLane = " WHERE b.lane = m.lane AND b.refused = 0"
 
-// standardExprs are the expressions for PostgreSQL and SQLite. head uses >= because, with "b.lane = m.lane", PostgreSQL scans the primary
+// postgresAndSQLiteExpressions are the expressions for PostgreSQL and SQLite. firstSeq uses >= because, with "b.lane = m.lane", PostgreSQL scans the primary
 // key if most rows are in one lane.
-var standardExprs = rowExprs{
-	topic:  "m.topic",
-	resume: "(SELECT MAX(b.resume) FROM {t} b" + sameLane + ")",
-	head:   "(SELECT b.seq FROM {t} b WHERE b.lane >= m.lane ORDER BY b.lane, b.refused, b.seq LIMIT 1)",
+var postgresAndSQLiteExpressions = rowExpressions{
+	topic:     "m.topic",
+	retryTime: "(SELECT MAX(b.resume) FROM {t} b" + whereUnrefusedInSameLane + ")",
+	firstSeq:  "(SELECT b.seq FROM {t} b WHERE b.lane >= m.lane ORDER BY b.lane, b.refused, b.seq LIMIT 1)",
 }
 
-// loadExprs returns the expressions for the store's dialect. The table must exist. MySQL needs its own expressions, because it ignores
+// loadRowExpressions returns the expressions for the store's dialect. The table must exist. MySQL needs its own expressions, because it ignores
 // case, and reads a whole lane for MAX or without an index hint. The indexes are identified by their columns, because a manually created
 // table may have other index names.
-func (s *Store) loadExprs(ctx context.Context) (*rowExprs, error) {
+func (s *Store) loadRowExpressions(ctx context.Context) (*rowExpressions, error) {
 	if s.d != sqldb.MySQL {
-		return &standardExprs, nil
+		return &postgresAndSQLiteExpressions, nil
 	}
 	if known := s.exprs.Load(); known != nil {
 		return known, nil
@@ -48,78 +48,78 @@ func (s *Store) loadExprs(ctx context.Context) (*rowExprs, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.exprs.Store(&rowExprs{
-		topic:  "CAST(m.topic AS BINARY)",
-		resume: "(SELECT b.resume FROM {t} b" + hints["lane,refused,resume"] + sameLane + " ORDER BY b.resume DESC LIMIT 1)",
-		head:   "(SELECT b.seq FROM {t} b" + hints["lane,refused,seq"] + sameLane + " ORDER BY b.seq LIMIT 1)",
+	s.exprs.Store(&rowExpressions{
+		topic:     "CAST(m.topic AS BINARY)",
+		retryTime: "(SELECT b.resume FROM {t} b" + hints["lane,refused,resume"] + whereUnrefusedInSameLane + " ORDER BY b.resume DESC LIMIT 1)",
+		firstSeq:  "(SELECT b.seq FROM {t} b" + hints["lane,refused,seq"] + whereUnrefusedInSameLane + " ORDER BY b.seq LIMIT 1)",
 	})
 	return s.exprs.Load(), nil
 }
 
-// conditions is an outbox.Filter translated to SQL.
-type conditions struct {
+// filterSQL is an outbox.Filter translated to SQL.
+type filterSQL struct {
 	row  string // condition on the columns of the row itself
 	lane string // condition that the row's lane is due, and does not begin before the filter's range
 	args []any  // arguments of row, followed by the arguments of lane
 }
 
-// laneCheckMode says whether a query evaluates conditions.lane for each row or once for each lane.
+// laneCheckMode says whether a query evaluates filterSQL.lane for each row or once for each lane.
 type laneCheckMode int
 
 const (
-	eachRow laneCheckMode = iota
-	eachLane
+	checkLanePerRow laneCheckMode = iota
+	checkLaneOnce
 )
 
-func (s *Store) conditions(ctx context.Context, f outbox.Filter, per laneCheckMode) (c conditions, err error) {
-	t, err := s.loadExprs(ctx)
+func (s *Store) translateFilter(ctx context.Context, f outbox.Filter, per laneCheckMode) (c filterSQL, err error) {
+	t, err := s.loadRowExpressions(ctx)
 	if err != nil {
 		return c, err
 	}
 	// For "refused = 0", PostgreSQL expects few rows until it has analyzed a new backlog, and sorts all of them for each batch.
-	c.row, c.lane = "m.refused <> 1", t.resume
+	c.row, c.lane = "m.refused <> 1", t.retryTime
 	if f.After > 0 {
-		c.row += " AND m.seq > " + c.bind(f.After)
+		c.row += " AND m.seq > " + c.bindArg(f.After)
 	}
 	if f.UpTo > 0 {
-		c.row += " AND m.seq <= " + c.bind(f.UpTo)
+		c.row += " AND m.seq <= " + c.bindArg(f.UpTo)
 	}
 	if len(f.Skip) > 0 {
-		c.row += " AND " + t.topic + " NOT IN " + c.list(f.Skip)
+		c.row += " AND " + t.topic + " NOT IN " + c.bindTopicList(f.Skip)
 	}
 	if f.UntriedOnly || len(f.SkipRetries)+len(f.Overdue) > 0 { // a cheap check of the row avoids most subqueries
-		c.row += " AND m.resume <= " + c.dueCutoff(t, f)
+		c.row += " AND m.resume <= " + c.latestRetryTimeExpr(t, f)
 	}
 	if f.After > 0 {
-		head := t.head
-		if per == eachRow && s.d == sqldb.Postgres {
-			head = c.cachedHead(t, f)
+		head := t.firstSeq
+		if per == checkLanePerRow && s.d == sqldb.Postgres {
+			head = c.cachedFirstSeqExpr(t, f)
 		}
-		c.lane = "CASE WHEN " + head + " > " + c.bind(f.After) + " THEN " + t.resume + " END"
+		c.lane = "CASE WHEN " + head + " > " + c.bindArg(f.After) + " THEN " + t.retryTime + " END"
 	}
-	c.lane += " <= " + c.dueCutoff(t, f)
+	c.lane += " <= " + c.latestRetryTimeExpr(t, f)
 	return c, nil
 }
 
-// cachedHead returns an expression like rowExprs.head that looks up the first row of each long lane in the next window only once per query.
+// cachedFirstSeqExpr returns an expression like rowExpressions.firstSeq that looks up the first row of each long lane in the next window only once per query.
 // The lookup is slow in PostgreSQL, which until a vacuum reads the index entries of all sent rows of the lane.
-func (c *conditions) cachedHead(t *rowExprs, f outbox.Filter) string {
-	long := fmt.Sprint("SELECT lane FROM (SELECT lane FROM {t} WHERE seq > ", c.bind(f.After), " ORDER BY seq LIMIT ", searchWindow,
-		") w GROUP BY lane HAVING COUNT(*) > ", longLane)
-	return "COALESCE(((SELECT jsonb_object_agg(m.lane::text, " + t.head + ") FROM (" + long + ") m) ->> m.lane::text)::bigint, " + t.head + ")"
+func (c *filterSQL) cachedFirstSeqExpr(t *rowExpressions, f outbox.Filter) string {
+	long := fmt.Sprint("SELECT lane FROM (SELECT lane FROM {t} WHERE seq > ", c.bindArg(f.After), " ORDER BY seq LIMIT ", rowsPerSearch,
+		") w GROUP BY lane HAVING COUNT(*) > ", longLaneRows)
+	return "COALESCE(((SELECT jsonb_object_agg(m.lane::text, " + t.firstSeq + ") FROM (" + long + ") m) ->> m.lane::text)::bigint, " + t.firstSeq + ")"
 }
 
-// dueCutoff returns an SQL expression for the latest retry time with which a lane passes the filter.
-func (c *conditions) dueCutoff(t *rowExprs, f outbox.Filter) string {
+// latestRetryTimeExpr returns an SQL expression for the latest retry time with which a lane passes the filter.
+func (c *filterSQL) latestRetryTimeExpr(t *rowExpressions, f outbox.Filter) string {
 	if f.UntriedOnly {
 		return "0"
 	}
 	var cases []string
 	if len(f.SkipRetries) > 0 {
-		cases = append(cases, t.topic+" IN "+c.list(f.SkipRetries)+" THEN 0")
+		cases = append(cases, t.topic+" IN "+c.bindTopicList(f.SkipRetries)+" THEN 0")
 	}
 	for topic, d := range f.Overdue {
-		cases = append(cases, t.topic+" = "+c.bind(topic)+" THEN {now} - "+c.bind(d.Milliseconds()))
+		cases = append(cases, t.topic+" = "+c.bindArg(topic)+" THEN {now} - "+c.bindArg(d.Milliseconds()))
 	}
 	if len(cases) == 0 {
 		return "{now}"
@@ -127,14 +127,14 @@ func (c *conditions) dueCutoff(t *rowExprs, f outbox.Filter) string {
 	return "CASE WHEN " + strings.Join(cases, " WHEN ") + " ELSE {now} END"
 }
 
-func (c *conditions) bind(arg any) string {
+func (c *filterSQL) bindArg(arg any) string {
 	c.args = append(c.args, arg)
 	return "?"
 }
 
-func (c *conditions) list(topics []string) string {
+func (c *filterSQL) bindTopicList(topics []string) string {
 	for _, topic := range topics {
-		c.bind(topic)
+		c.bindArg(topic)
 	}
 	return "(" + sqldb.List(len(topics)) + ")"
 }

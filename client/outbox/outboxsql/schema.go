@@ -8,12 +8,12 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// slots is the number of leasable partitions of the lanes. The low bits of a lane are its slot.
-const slots = 64
+// slotCount is the number of leasable partitions of the lanes. The low bits of a lane are its slot.
+const slotCount = 64
 
-// steps returns all migration statements, in order. New ones may only be appended.
-func steps(d sqldb.Dialect, table string) []string {
-	numbers := make([]string, slots)
+// migrationSteps returns all migration statements, in order. New ones may only be appended.
+func migrationSteps(d sqldb.Dialect, table string) []string {
+	numbers := make([]string, slotCount)
 	for i := range numbers {
 		numbers[i] = fmt.Sprintf("(%d, '', 0)", i)
 	}
@@ -43,9 +43,9 @@ func steps(d sqldb.Dialect, table string) []string {
 }
 
 // Schema returns the statements that [Store.Migrate] runs, in order. Later versions only append to the list.
-func Schema(d sqldb.Dialect, table string) []string { return d.All(steps(d, table)) }
+func Schema(d sqldb.Dialect, table string) []string { return d.All(migrationSteps(d, table)) }
 
 // Migrate creates or upgrades the tables. Any number of processes may call it at the same time.
 func (s *Store) Migrate(ctx context.Context) error {
-	return sqldb.MigrateTable(ctx, s.db, s.d, s.table, steps(s.d, s.table))
+	return sqldb.MigrateTable(ctx, s.db, s.d, s.table, migrationSteps(s.d, s.table))
 }

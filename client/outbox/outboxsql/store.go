@@ -20,13 +20,13 @@ type Store struct {
 	d           sqldb.Dialect
 	table       string
 	maxMessages int
-	clock       atomic.Int64             // the database's time at the last Take, in ms since 1970
-	exprs       atomic.Pointer[rowExprs] // cached by loadExprs; only for MySQL
+	clock       atomic.Int64                   // the database's time at the last Take, in ms since 1970
+	exprs       atomic.Pointer[rowExpressions] // cached by loadRowExpressions; only for MySQL
 
-	mu            sync.Mutex // guards the following
-	counted       time.Time  // the rows are counted again one second after this time
-	estimatedRows int        // the last count of rows, plus the messages added since
-	skippedPrefix skippedPrefix
+	mu               sync.Mutex // guards the following
+	counted          time.Time  // the rows are counted again one second after this time
+	estimatedRows    int        // the last count of rows, plus the messages added since
+	unsendablePrefix unsendablePrefix
 }
 
 var _ outbox.Scanner = (*Store)(nil)
@@ -69,8 +69,8 @@ func (s *Store) queryCommitted(ctx context.Context, row func(scan func(...any) e
 	return s.d.QueryCommitted(ctx, s.db, row, strings.ReplaceAll(statement, "{t}", s.table), args...)
 }
 
-// within runs do in a transaction, and retries the transaction after a conflict.
-func (s *Store) within(ctx context.Context, do func(tx *sql.Tx) error) error {
+// inTransaction runs do in a transaction, and retries the transaction after a conflict.
+func (s *Store) inTransaction(ctx context.Context, do func(tx *sql.Tx) error) error {
 	d := s.d
 	if d == sqldb.MySQL {
 		// Use a plain transaction. do never ignores an error, so the check for a MySQL rollback would only add statements.
@@ -88,13 +88,13 @@ func (s *Store) Put(ctx context.Context, tx *sql.Tx, ms ...*client.Message) erro
 	if tx == nil {
 		return fmt.Errorf("put into outbox: %w: the transaction is nil; without one, use Add", client.ErrInvalid)
 	}
-	return s.put(ctx, tx, ms)
+	return s.insertMessages(ctx, tx, ms)
 }
 
 // rowsPerInsert is the maximum number of rows in one INSERT, which bounds the number of its arguments.
 const rowsPerInsert = 100
 
-func (s *Store) put(ctx context.Context, on sqldb.Runner, ms []*client.Message) error {
+func (s *Store) insertMessages(ctx context.Context, on sqldb.Runner, ms []*client.Message) error {
 	args := make([]any, 0, 5*min(len(ms), rowsPerInsert))
 	for _, m := range ms {
 		if err := outbox.Prepare(m); err != nil {
@@ -114,7 +114,7 @@ func (s *Store) put(ctx context.Context, on sqldb.Runner, ms []*client.Message) 
 				return err
 			}
 			lane := outbox.Lane(m)
-			args = append(args, truncate(toASCII(m.ID), maxIDLength), m.Topic, lane, lane&(slots-1), data)
+			args = append(args, truncate(toASCII(m.ID), maxIDLength), m.Topic, lane, lane&(slotCount-1), data)
 		}
 		rows := strings.TrimSuffix(strings.Repeat("(?, ?, ?, ?, {now}, ?), ", len(chunk)), ", ")
 		if _, err := s.exec(ctx, on, "INSERT INTO {t} (id, topic, lane, slot, added, data) VALUES "+rows, args...); err != nil {
@@ -135,7 +135,7 @@ func (s *Store) checkCapacity(ctx context.Context, on sqldb.Runner, more int) er
 	s.mu.Unlock()
 	if stale {
 		start := time.Now()
-		rows, err := s.count(ctx, on)
+		rows, err := s.countMessages(ctx, on)
 		if err != nil {
 			return err
 		}
@@ -153,8 +153,8 @@ func (s *Store) checkCapacity(ctx context.Context, on sqldb.Runner, more int) er
 	return nil
 }
 
-// count returns the number of stored messages, but stops counting at the store's limit.
-func (s *Store) count(ctx context.Context, on sqldb.Runner) (rows int, err error) {
+// countMessages returns the number of stored messages, but stops counting at the store's limit.
+func (s *Store) countMessages(ctx context.Context, on sqldb.Runner) (rows int, err error) {
 	// Take the write lock before reading, because SQLite waits for that lock only if the transaction has not read yet.
 	if s.d == sqldb.SQLite {
 		if _, err := s.exec(ctx, on, "DELETE FROM {t} WHERE 0 = 1"); err != nil {
@@ -167,7 +167,7 @@ func (s *Store) count(ctx context.Context, on sqldb.Runner) (rows int, err error
 
 // Add stores messages in a new transaction.
 func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
-	return s.within(ctx, func(tx *sql.Tx) error { return s.put(ctx, tx, ms) })
+	return s.inTransaction(ctx, func(tx *sql.Tx) error { return s.insertMessages(ctx, tx, ms) })
 }
 
 // Waiting reports whether a lane (see outbox.Lane) has unsent messages.

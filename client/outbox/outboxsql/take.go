@@ -16,16 +16,16 @@ const maxSlotsPerTake = 16
 
 // Take leases the slots that contain the oldest messages, and returns messages from those slots.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) ([]outbox.Entry, error) {
-	return s.take(ctx, token, n, lease, func() (candidates, error) { return s.findCandidatesAfterPrefix(ctx, n) })
+	return s.leaseAndRead(ctx, token, n, lease, func() (sendableSlots, error) { return s.findSendableSlotsAfterPrefix(ctx, n) })
 }
 
 // TakeFiltered is [Store.Take] for the messages that pass a filter.
 func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease time.Duration, f outbox.Filter) ([]outbox.Entry, error) {
-	return s.take(ctx, token, n, lease, func() (candidates, error) { return s.findCandidates(ctx, f, min(n, 4*maxSlotsPerTake)) })
+	return s.leaseAndRead(ctx, token, n, lease, func() (sendableSlots, error) { return s.findSendableSlots(ctx, f, min(n, 4*maxSlotsPerTake)) })
 }
 
-func (s *Store) take(ctx context.Context, token string, n int, lease time.Duration, find func() (candidates, error)) ([]outbox.Entry, error) {
-	if err := s.handleClockSetback(ctx, lease); err != nil {
+func (s *Store) leaseAndRead(ctx context.Context, token string, n int, lease time.Duration, find func() (sendableSlots, error)) ([]outbox.Entry, error) {
+	if err := s.handleClockRewind(ctx, lease); err != nil {
 		return nil, fmt.Errorf("look into outbox: %w", err)
 	}
 	seen, err := find()
@@ -42,7 +42,7 @@ func (s *Store) take(ctx context.Context, token string, n int, lease time.Durati
 	}
 	entries, err := s.readLeased(ctx, token, n, seen.filter)
 	if err != nil || len(entries) == 0 {
-		return nil, s.release(context.WithoutCancel(ctx), s.db, token, err)
+		return nil, s.releaseSlots(context.WithoutCancel(ctx), s.db, token, err)
 	}
 	return entries, nil
 }
@@ -60,15 +60,15 @@ func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Fi
 	if err != nil || len(slots) == 0 {
 		return nil, err
 	}
-	c, err := s.conditions(ctx, f, eachRow)
+	c, err := s.translateFilter(ctx, f, checkLanePerRow)
 	if err != nil {
 		return nil, err
 	}
-	return s.read(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, c.args, []any{n})...)
+	return s.readEntries(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, c.args, []any{n})...)
 }
 
-// release releases the slots that are leased with token. It returns err if that is not nil, and otherwise its own error.
-func (s *Store) release(ctx context.Context, on sqldb.Runner, token string, err error) error {
+// releaseSlots releases the slots that are leased with token. It returns err if that is not nil, and otherwise its own error.
+func (s *Store) releaseSlots(ctx context.Context, on sqldb.Runner, token string, err error) error {
 	_, failed := s.exec(ctx, on, "UPDATE {t}_slots SET holder = '', until = 0 WHERE holder = ?", token)
 	if err == nil {
 		err = failed
@@ -76,8 +76,8 @@ func (s *Store) release(ctx context.Context, on sqldb.Runner, token string, err 
 	return err
 }
 
-// read returns the messages that the where clause selects. A damaged entry has an empty Message, and its Problem gives the reason.
-func (s *Store) read(ctx context.Context, where string, args ...any) (entries []outbox.Entry, err error) {
+// readEntries returns the messages that the where clause selects. A damaged entry has an empty Message, and its Problem gives the reason.
+func (s *Store) readEntries(ctx context.Context, where string, args ...any) (entries []outbox.Entry, err error) {
 	err = s.queryCommitted(ctx, func(scan func(...any) error) error {
 		var e outbox.Entry
 		var added int64
@@ -102,17 +102,17 @@ func (s *Store) read(ctx context.Context, where string, args ...any) (entries []
 
 // Settle removes the sent messages, records the failures of the others, and releases the slots.
 func (s *Store) Settle(ctx context.Context, token string, outcomes []outbox.Outcome) error {
-	err := s.settle(ctx, token, outcomes, toValidUTF8)
+	err := s.storeOutcomes(ctx, token, outcomes, toValidUTF8)
 	if err != nil && slices.ContainsFunc(outcomes, func(o outbox.Outcome) bool { return toASCII(o.Problem) != o.Problem }) {
 		// The table's character set may not support an error text. Retry in ASCII, or the whole batch would be resent forever.
-		return s.settle(ctx, token, outcomes, toASCII)
+		return s.storeOutcomes(ctx, token, outcomes, toASCII)
 	}
 	return err
 }
 
-// settle implements Settle. sanitize converts an error text to the form that is stored in the problem column.
-func (s *Store) settle(ctx context.Context, token string, outcomes []outbox.Outcome, sanitize func(string) string) error {
-	return s.within(ctx, func(tx *sql.Tx) error {
+// storeOutcomes implements Settle. sanitize converts an error text to the form that is stored in the problem column.
+func (s *Store) storeOutcomes(ctx context.Context, token string, outcomes []outbox.Outcome, sanitize func(string) string) error {
+	return s.inTransaction(ctx, func(tx *sql.Tx) error {
 		var sent []int64
 		for _, o := range outcomes {
 			if o.Sent {
@@ -130,23 +130,23 @@ func (s *Store) settle(ctx context.Context, token string, outcomes []outbox.Outc
 				refused = 1
 			}
 			_, err := s.exec(ctx, tx, "UPDATE {t} SET attempts = attempts + 1, problem = ?, refused = ?, resume = {now} + ? WHERE seq = ?",
-				truncate(sanitize(o.Problem), maxProblemLength), refused, o.Wait.Milliseconds(), o.Seq)
+				truncate(sanitize(o.Problem), maxErrorTextLength), refused, o.Wait.Milliseconds(), o.Seq)
 			if err != nil {
 				return err
 			}
 		}
-		if _, err := s.each(ctx, tx, s.deleteStatement, sent); err != nil {
+		if _, err := s.execForSeqs(ctx, tx, s.deleteStatement, sent); err != nil {
 			return err
 		}
-		return s.release(ctx, tx, token, nil)
+		return s.releaseSlots(ctx, tx, token, nil)
 	})
 }
 
 // deleteStatement returns the statement that deletes n messages by sequence number.
 func (s *Store) deleteStatement(n int) string { return s.d.DeleteByKey(s.table, "seq", n) }
 
-// each runs a statement for the messages with the given sequence numbers, and returns how many existed.
-func (s *Store) each(ctx context.Context, on sqldb.Runner, statement func(n int) string, seqs []int64) (all int, err error) {
+// execForSeqs runs a statement for the messages with the given sequence numbers, and returns how many existed.
+func (s *Store) execForSeqs(ctx context.Context, on sqldb.Runner, statement func(n int) string, seqs []int64) (all int, err error) {
 	for len(seqs) > 0 {
 		chunk := seqs[:min(len(seqs), 500)]
 		seqs = seqs[len(chunk):]
@@ -187,12 +187,12 @@ func (s *Store) Stats(ctx context.Context) (outbox.Stats, error) {
 
 // List returns, in order, at most n messages whose sequence numbers are greater than after.
 func (s *Store) List(ctx context.Context, after int64, n int) ([]outbox.Entry, error) {
-	return s.read(ctx, "WHERE m.seq > ? ORDER BY m.seq LIMIT ?", after, n)
+	return s.readEntries(ctx, "WHERE m.seq > ? ORDER BY m.seq LIMIT ?", after, n)
 }
 
 // Drop deletes messages by sequence number, and returns how many existed.
 func (s *Store) Drop(ctx context.Context, seqs ...int64) (int, error) {
-	n, err := s.each(ctx, s.db, s.deleteStatement, seqs)
+	n, err := s.execForSeqs(ctx, s.db, s.deleteStatement, seqs)
 	if err != nil {
 		return n, fmt.Errorf("drop from outbox: %w", err)
 	}
@@ -201,11 +201,11 @@ func (s *Store) Drop(ctx context.Context, seqs ...int64) (int, error) {
 
 // Retry makes refused or backed-off messages due again, and returns how many existed.
 func (s *Store) Retry(ctx context.Context, seqs ...int64) (int, error) {
-	n, err := s.each(ctx, s.db, func(n int) string {
+	n, err := s.execForSeqs(ctx, s.db, func(n int) string {
 		return "UPDATE {t} SET attempts = 0, refused = 0, resume = {now} WHERE seq IN (" + sqldb.List(n) + ")"
 	}, seqs)
 	s.mu.Lock()
-	s.skippedPrefix = skippedPrefix{}
+	s.unsendablePrefix = unsendablePrefix{}
 	s.mu.Unlock()
 	if err != nil {
 		return n, fmt.Errorf("retry messages of outbox: %w", err)

@@ -7,8 +7,8 @@ import (
 
 // Maximum lengths of the columns id and problem, which are for human readers. The message itself is in the column data.
 const (
-	maxIDLength      = 255
-	maxProblemLength = 1000
+	maxIDLength        = 255
+	maxErrorTextLength = 1000
 )
 
 // truncate shortens a text to at most limit characters.
