@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// testClock is real time plus the total of all advances, unless it is stopped.
+// testClock is the server's clock in a test. It shows the real time, or the time at which it was stopped, plus the durations passed to
+// Advance.
 type testClock struct {
 	mu        sync.Mutex
-	ahead     time.Duration // total of all advances
+	ahead     time.Duration // sum of the durations by which the test has advanced the clock
 	stoppedAt time.Time     // the real time at which the clock was stopped; zero while it runs
 }
 

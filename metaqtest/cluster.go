@@ -12,14 +12,15 @@ import (
 	"github.com/metaqio/metaq/internal/testing/testcluster"
 )
 
-// A Cluster is three nodes in the test's process. It has the production default number of shards; with Setting("shards", "1"), one node
-// leads everything. Elections take about a second of real time, and the methods wait for them. The concurrency rules are those of [Server].
+// A Cluster is three MetaQ nodes in the test's process. It has as many shards (Raft groups) as a production cluster has by default; with
+// Setting("shards", "1") it has one shard, and so one leader. Elections take about a second of real time, and the methods wait for them.
+// The methods may be called from the same goroutines as those of a [Server].
 type Cluster struct {
 	t       TB
 	config  *Server // stores the values of the options; this server is never started
 	faults  faultSet
 	nodes   []*Node
-	cluster testcluster.Cluster // the underlying test cluster, in the same order as nodes
+	cluster testcluster.Cluster // the underlying testcluster nodes, in the same order as the field nodes
 }
 
 // StartCluster starts a cluster that is stopped when the test ends, and waits until it is healthy. Any error fails the test.
@@ -64,15 +65,16 @@ func (c *Cluster) Addr() string {
 // Nodes returns all three nodes, whether or not they are running.
 func (c *Cluster) Nodes() []*Node { return slices.Clone(c.nodes) }
 
-// Shards returns the names of the shards, which clients see as brokers. The first shard also stores the topics and groups.
+// Shards returns the names of the shards, which clients see as brokers. The first shard also stores the definitions of topics and groups.
 func (c *Cluster) Shards() (names []string) {
 	c.t.Helper()
 	c.callShardLeader("", "list shards", func(_ context.Context, l testcluster.Leader) error { names = l.Server.Shards(); return nil })
 	return names
 }
 
-// Leader waits until a shard has a leader and returns that node; "" means the first shard. A partitioned node does not count. With several
-// shards, leadership moves back to a node a few seconds after it rejoins.
+// Leader waits until a shard has a leader and returns that node; "" means the first shard. A node that [Node.Partition] has isolated does
+// not count as a leader. In a cluster with several shards, the leader may change again: a node that rejoins gets leadership back after a
+// few seconds.
 func (c *Cluster) Leader(shard string) (n *Node) {
 	c.t.Helper()
 	c.callShardLeader(shard, "find the leader", func(_ context.Context, l testcluster.Leader) error {
@@ -154,8 +156,8 @@ func (c *Cluster) Advance(d time.Duration) {
 	})
 }
 
-// callShardLeader calls f with the leader of a shard, and retries if that node lost leadership without changing anything. Other errors fail the
-// test.
+// callShardLeader calls f with the leader of a shard; "" means the first shard. It retries if f fails, without any effect, because the node
+// has lost leadership. Any other error fails the test, with action in the failure message.
 func (c *Cluster) callShardLeader(shard, action string, f func(context.Context, testcluster.Leader) error) {
 	c.t.Helper()
 	if err := c.cluster.AtLeader(shard, f); err != nil {
@@ -163,7 +165,7 @@ func (c *Cluster) callShardLeader(shard, action string, f func(context.Context, 
 	}
 }
 
-// callEachShardLeader calls callShardLeader for each shard.
+// callEachShardLeader calls f with the leader of each shard in turn, as callShardLeader does for one shard.
 func (c *Cluster) callEachShardLeader(action string, f func(context.Context, testcluster.Leader) error) {
 	c.t.Helper()
 	for _, shard := range c.Shards() {

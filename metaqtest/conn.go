@@ -17,28 +17,30 @@ type faultConn struct {
 	net.Conn
 	port *reservedPort
 
-	in           frameSplitter // bytes from the client; this field and the next two are used only by Read
+	in           frameSplitter // bytes received from the client; only Read uses this field and the next two
 	unread       []byte        // the part of the current frame that the server has not read yet
-	unregistered bool          // the client has unregistered from a group, and has sent no one-way request since
+	unregistered bool          // the client has sent UNREGISTER_CLIENT to leave a group, and no one-way request after that
 
-	// otherProtocol is set if the client does not speak the classic protocol. The responses alone cannot tell, because an HTTP/2 response
-	// begins like a classic frame.
+	// otherProtocol is set if the client does not speak RocketMQ's classic (Remoting) protocol. It is detected from the requests, because
+	// the first bytes of an HTTP/2 response could be mistaken for a classic frame.
 	otherProtocol atomic.Bool
 
-	mu             sync.Mutex // guards the following; held while writing to the client
+	mu             sync.Mutex // guards the following fields; held while writing to the client
 	wasReset       bool       // the connection was reset, so nothing more is written
 	out            frameSplitter
-	toSend         []byte           // the frames of out that the current Write sends unchanged
-	responseFaults map[int32]*Fault // faults to apply to future responses, by request ID (opaque)
+	toSend         []byte           // buffer for the response frames that the current Write forwards without a fault
+	responseFaults map[int32]*Fault // faults to apply to future responses, by request ID (the header field "opaque")
 }
 
-// frameSplitter splits a byte stream into classic frames. Once it meets bytes of another protocol, it passes everything through unchanged.
+// frameSplitter splits a byte stream into the frames of RocketMQ's classic (Remoting) protocol. Once it meets bytes of another protocol, it
+// passes everything through unchanged.
 type frameSplitter struct {
 	buf         []byte
 	passThrough bool
 }
 
-// maxFrameBytes is the frame size limit that detects other protocols: their first bytes, read as a length, exceed it. No real frame does.
+// maxFrameBytes is larger than any real frame of the classic protocol. It serves to detect other protocols, whose first bytes exceed this
+// limit when they are read as a frame length.
 const maxFrameBytes = 64 << 20
 
 // next removes and returns the next frame, or nil if that frame is incomplete. Later calls do not overwrite the returned bytes.
@@ -79,8 +81,8 @@ func (fc *faultConn) Read(b []byte) (int, error) {
 		n, err := fc.Conn.Read(b)
 		fc.in.buf = append(fc.in.buf, b[:n]...)
 		if n == 0 && fc.unregistered && errors.Is(err, io.EOF) {
-			// Report a full close. After a half close, the server would keep the client's pending pulls for half a second, which would
-			// delay the end of every test.
+			// The client has unregistered and closed the connection. Return net.ErrClosed instead of io.EOF: the server takes io.EOF for a
+			// half close, and would keep the client's long polls open for half a second, which would delay the end of every test.
 			return 0, net.ErrClosed
 		}
 		if n == 0 && err != nil {
@@ -90,12 +92,12 @@ func (fc *faultConn) Read(b []byte) (int, error) {
 	return 0, nil
 }
 
-// applyRequestFault applies any matching fault to a request, and reports whether to pass the request to the server. A fault that affects only the
-// response is saved for Write.
+// applyRequestFault applies any matching injected fault to a request, and reports whether to pass the request to the server. A fault that
+// affects only the response is saved until the server writes that response.
 func (fc *faultConn) applyRequestFault(frame []byte) bool {
 	var c protocol.Command
 	if c.Decode(frame) != nil || c.IsResponse() {
-		return true // the server handles malformed frames and responses itself
+		return true // inject no fault into a malformed frame or a response; pass it on to the server
 	}
 	fc.unregistered = (fc.unregistered || c.Code == protocol.ReqUnregisterClient) && !c.IsOneway()
 	f := fc.port.faults.match(c.Code)
@@ -124,10 +126,10 @@ func (fc *faultConn) respondWithFault(f *Fault, frame []byte) {
 		time.AfterFunc(f.Delay, func() {
 			fc.mu.Lock()
 			defer fc.mu.Unlock()
-			_ = fc.send(frame) // the client may have disconnected
+			_ = fc.send(frame) // the error is ignored, because the client may have disconnected during the delay
 		})
 	default:
-		_ = fc.send(frame) // the server's next read reports a broken connection
+		_ = fc.send(frame) // the error is ignored, because the server notices a broken connection at its next read
 	}
 }
 
@@ -150,7 +152,8 @@ func (fc *faultConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// takeResponseFault removes and returns the fault that was saved for a response, or nil. REQUIRES: mu is held.
+// takeResponseFault removes and returns the injected fault that is to be applied to a response frame, or nil if there is none. REQUIRES: mu
+// is held.
 func (fc *faultConn) takeResponseFault(frame []byte) *Fault {
 	var c protocol.Command
 	if len(fc.responseFaults) == 0 || fc.out.passThrough || c.Decode(frame) != nil || !c.IsResponse() {
@@ -175,7 +178,7 @@ func (fc *faultConn) send(b []byte) error {
 
 // reset aborts the connection with a TCP reset. After it returns, nothing more is sent to the client.
 func (fc *faultConn) reset() {
-	fc.abort() // before locking, to interrupt a blocked write that holds mu
+	fc.abort() // close the socket before locking mu, to interrupt a blocked write that holds mu
 	fc.mu.Lock()
 	fc.wasReset = true
 	fc.mu.Unlock()

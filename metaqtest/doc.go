@@ -2,7 +2,7 @@
 //
 //	func TestOrders(t *testing.T) {
 //		srv := metaqtest.Start(t)
-//		// Use srv.Addr() as the name server address of any classic-protocol client.
+//		// Use srv.Addr() as the name server address of any client of RocketMQ's classic (Remoting) protocol.
 //	}
 //
 // A server starts in milliseconds, writes no files, and stops with all its goroutines when the test ends. Any number of servers can run at

@@ -8,7 +8,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// A Request selects the requests that a [Fault] affects: one of the constants below, or any other request code of the classic protocol.
+// A Request selects the requests that a [Fault] affects. It is a constant such as [Send] or [Pull], or any other request code of RocketMQ's
+// classic (Remoting) protocol.
 type Request int
 
 // Kinds of requests. AnyRequest matches every request.
@@ -17,7 +18,7 @@ const (
 	Send       Request = protocol.ReqSendMessageV2        // a send, in any of the forms that clients use
 	Pull       Request = protocol.ReqPullMessage          // a pull, in any of the forms that clients use
 	Commit     Request = protocol.ReqUpdateConsumerOffset // an offset commit
-	SendBack   Request = protocol.ReqConsumerSendMsgBack  // the return of a message that a consumer failed to handle
+	SendBack   Request = protocol.ReqConsumerSendMsgBack  // a consumer's request to redeliver a message that it failed to handle
 	Heartbeat  Request = protocol.ReqHeartBeat
 	Route      Request = protocol.ReqGetRouteinfoByTopic // a topic route query to the name server
 )
@@ -38,7 +39,8 @@ type Fault struct {
 	Request Request
 	Times   int // number of requests to affect; 0 means until the fault is removed
 
-	// Code and Remark, if either is set, are returned as the response, and the request is not executed. For example, 2 is SYSTEM_BUSY.
+	// If Code or Remark is set, the client gets a response with this response code and error text, and the request is not executed. For
+	// example, the code 2 is SYSTEM_BUSY.
 	Code   int
 	Remark string
 	// Delay delays the response. The request is executed at once.
@@ -52,7 +54,7 @@ type Fault struct {
 // replacesResponse reports whether the fault supplies the response itself, so that the server does not get the request.
 func (f Fault) replacesResponse() bool { return f.Code != 0 || f.Remark != "" }
 
-// activeFault is an injected Fault with its remaining count.
+// activeFault is an injected Fault with the number of requests that it will still affect.
 type activeFault struct {
 	Fault
 	remaining int // number of requests still to affect; -1 means unlimited
@@ -82,13 +84,15 @@ func (all *faultSet) inject(f Fault) (remove func()) {
 	}
 }
 
-// match returns the first fault that applies to a request code, or nil, and counts the request against the fault's Times.
+// match returns the first fault that applies to a request code, or nil. The request uses up one of the fault's remaining uses (see
+// Fault.Times).
 func (all *faultSet) match(code int32) *Fault {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	for _, a := range all.active {
 		if a.remaining != 0 && (a.Request == AnyRequest || a.Request == requestKindOf(code)) {
-			// A refused multi-queue pull is not counted: the Go client repeats it for each queue, and reports only those errors.
+			// An error response to a pull of several queues does not use up the fault. The Go client then pulls each queue separately, and
+			// the application sees only the errors of those separate pulls.
 			if code != protocol.ReqPullQueues || a.Code == 0 {
 				a.remaining = max(a.remaining-1, -1)
 			}

@@ -24,15 +24,15 @@ const pollInterval = time.Millisecond
 
 // A Message is a stored message.
 type Message struct {
-	ID          string // the client's unique key, or the broker's ID if there is none
+	ID          string // the message ID that the producer set, or else the ID that the broker derives from the log position
 	Topic       string
 	Queue       int
 	Offset      int64 // offset of the message in its queue
 	Body        []byte
 	Tag         string
 	Keys        string            // separated by spaces
-	Properties  map[string]string // all properties, including tag, keys and the broker's own
-	Reconsumed  int               // how often a consumer has sent it back for a retry
+	Properties  map[string]string // all properties, including the tag, the keys and those that the broker adds
+	Reconsumed  int               // how often a consumer has failed to handle the message and asked for redelivery
 	Born        time.Time         // send time, by the producer's clock
 	Stored      time.Time         // store time, by the server's clock
 	Transaction bool              // the message was sent in a transaction, which was committed
@@ -144,8 +144,8 @@ func parseRecord(raw []byte) Message {
 	return m
 }
 
-// WaitLag waits until a group's lag in a topic, the number of stored messages after its committed offsets, is the given number. Clients
-// commit every few seconds and when they are closed. The test fails if that lag is not reached within 20 s.
+// WaitLag waits until a consumer group's lag in a topic equals messages. The lag is the number of stored messages after the group's
+// committed offsets. Clients commit every few seconds and when they are closed. The test fails if that lag is not reached within 20 s.
 func (s *Server) WaitLag(group, topic string, messages int) {
 	s.t.Helper()
 	waitLag(s.t, group, topic, messages, func() (int, error) { return consumerLag(s.broker(), group, topic) })

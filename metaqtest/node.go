@@ -18,13 +18,13 @@ type Node struct {
 	c    *Cluster
 	node *testcluster.Node
 
-	lifecycleMu sync.Mutex // held while the node is being stopped or started; guards the following
-	powerCuts   int        // number of power cuts so far, used as the boot ID
+	lifecycleMu sync.Mutex // held while the node is being stopped or started; guards the following fields
+	powerCuts   int        // number of simulated power cuts; the server gets it as the operating system's boot ID
 	disk        *vfs.MemFS
-	killed      *atomic.Bool // set when the latest run of the node is killed, so that this run cannot listen again
+	killed      *atomic.Bool // set when the node is killed, so that the dying server cannot open listeners; replaced at each start
 
 	mu    sync.Mutex      // guards ports
-	ports []*reservedPort // one for each shard
+	ports []*reservedPort // the node's listening ports, one for each shard
 }
 
 // Addr returns the node's host:port. A client that is given only this address cannot fail over.
@@ -69,7 +69,8 @@ func (n *Node) start() {
 	}})
 }
 
-// listen returns a listener on address for one run of the node. It reuses the node's port with that address, or opens a new one.
+// listen returns a listener on address for the node's server, or fails if that server was killed. It reuses the node's open port with that
+// address, or opens a new one.
 func (n *Node) listen(killed *atomic.Bool, address string) (net.Listener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -97,14 +98,14 @@ func (n *Node) eachPort(f func(*reservedPort)) {
 	}
 }
 
-// crash kills the node and replaces its disk with a copy that keeps the given percentage of the unsynced data. The killed server shuts down
-// on the old disk. If silent is set, clients do not see their connections close.
+// crash kills the node and replaces its disk with a copy that keeps the given percentage of the unsynced data. The killed server still
+// shuts down in an orderly way, but writes only to the old disk. If silent is set, clients do not see their connections close.
 func (n *Node) crash(percent int, silent bool) {
 	n.lifecycleMu.Lock()
 	defer n.lifecycleMu.Unlock()
 	n.node.Kill(func() {
 		n.killed.Store(true)
-		// Disconnect before copying, so that no client gets an acknowledgement for data that the copy lacks.
+		// Disconnect the clients before copying the disk, so that none gets an acknowledgement for data that the copy lacks.
 		n.eachPort(func(p *reservedPort) { p.setHideCloses(silent); p.disconnect() })
 		n.disk = diskAfterCrash(n.disk, percent)
 		if percent < 100 {

@@ -17,12 +17,12 @@ type reservedPort struct {
 	faults *faultSet
 	done   chan struct{} // closed when the accept loop has ended
 
-	mu             sync.Mutex      // guards the following
+	mu             sync.Mutex      // guards the following fields
 	serverListener *serverListener // the running server's listener; nil if no server runs
 	refusing       bool            // new connections are reset; see Server.RefuseConnections
 	conns          map[*faultConn]struct{}
 	hideCloses     bool        // a power cut is simulated: clients must not see their connections close
-	keptOpen       []io.Closer // duplicated descriptors that keep connections open while hideCloses is set
+	keptOpen       []io.Closer // duplicated socket descriptors that keep the connections open during a simulated power cut
 }
 
 // freeLoopbackAddr is the listen address that selects a free loopback port.
@@ -67,7 +67,8 @@ func (p *reservedPort) close() {
 	p.setHideCloses(false)
 }
 
-// setHideCloses turns silent mode on or off. In silent mode, connections stay open for the clients even if the server's side closes them.
+// setHideCloses starts or ends the simulation of a power cut. While silent is true, connections stay open for the clients even if the
+// server closes them.
 func (p *reservedPort) setHideCloses(silent bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,8 +81,8 @@ func (p *reservedPort) setHideCloses(silent bool) {
 	}
 }
 
-// keepOpenForClient duplicates a connection's descriptor in silent mode, so that the client does not notice when the connection is closed.
-// REQUIRES: mu is held.
+// keepOpenForClient duplicates a connection's socket descriptor during a simulated power cut, so that the client does not notice when the
+// server closes the connection. At other times it does nothing. REQUIRES: mu is held.
 func (p *reservedPort) keepOpenForClient(fc *faultConn) {
 	if tcp, ok := fc.Conn.(*net.TCPConn); ok && p.hideCloses {
 		if f, err := tcp.File(); err == nil { // an error means that the connection is already closed
@@ -118,7 +119,8 @@ func (p *reservedPort) resetConns() {
 	}
 }
 
-// serverListener is the net.Listener through which one run of the server accepts the connections of a reservedPort.
+// serverListener is the net.Listener that the server gets at each start. It receives its connections from a reservedPort. Closing the
+// listener leaves the port open for the next start.
 type serverListener struct {
 	port     *reservedPort
 	conns    chan net.Conn

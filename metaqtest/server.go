@@ -22,8 +22,8 @@ type TB interface {
 	Fatalf(format string, args ...any)
 }
 
-// A Server is a MetaQ server in the test's process, with name server and broker on one port. Its methods may be called from any goroutine
-// that may call the TB's methods; Fatalf of a testing.T may be called only from the test's goroutine.
+// A Server is a MetaQ server in the test's process, with name server and broker on one port. Its methods are safe for concurrent use, but
+// report failures with [TB]'s Fatalf, which a *testing.T allows only in the test's own goroutine.
 type Server struct {
 	t        TB
 	settings map[string]string
@@ -34,7 +34,7 @@ type Server struct {
 	mu      sync.Mutex // guards the following fields, which describe the running server
 	disk    *vfs.MemFS
 	node    *server.Server
-	stopRun func() error // cancels node.Run and returns its error
+	stopRun func() error // stops the goroutine that runs the server, and returns the server's error
 }
 
 // An Option changes how a server, or each node of a cluster, is started.
@@ -67,7 +67,8 @@ func Start(t TB, options ...Option) *Server {
 // newUnstartedServer returns a server with the options applied. The server has no port yet and is not started.
 func newUnstartedServer(t TB, options []Option) *Server {
 	s := &Server{t: t, disk: vfs.NewCrashableMem(), settings: map[string]string{
-		// Syncing an in-memory disk is not worth waiting for. The long retention keeps messages when a test advances the clock.
+		// Durability is async because waiting for the sync of an in-memory disk would only slow tests down. The long retention keeps
+		// messages from expiring when a test advances the clock.
 		"data": "/", "durability": "async", "segment-bytes": "16MiB", "retention-time": "87600h",
 	}}
 	s.log = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
@@ -136,8 +137,8 @@ func (s *Server) Kill() {
 	s.crash(100)
 }
 
-// CutPower is like Kill, but also loses unsynced data. With durability=async, the default here, that is up to the last 200 ms of
-// acknowledged messages.
+// CutPower is like [Server.Kill], but also loses the data that was not synced to disk. With durability=async, this package's default, the
+// messages that were acknowledged in the last 200 ms may be lost.
 func (s *Server) CutPower() {
 	s.t.Helper()
 	s.crash(0)
@@ -148,7 +149,8 @@ func (s *Server) crash(percent int) {
 	s.t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.port.disconnect() // before copying, so that no client gets an acknowledgement for data that the copy lacks
+	// Disconnect the clients before copying the disk, so that none gets an acknowledgement for data that the copy lacks.
+	s.port.disconnect()
 	after := diskAfterCrash(s.disk, percent)
 	s.stop()
 	s.disk = after

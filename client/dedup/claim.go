@@ -10,16 +10,16 @@ import (
 	"github.com/metaqio/metaq/client/dedup/internal/records"
 )
 
-// claim is one attempt to lease a message's records in the store.
+// claim is one attempt to get the exclusive right to handle a message, by leasing the message's deduplication records in the store.
 type claim struct {
 	d       *Dedup
 	names   records.Names
-	holder  string   // unique ID of this attempt, under which the store grants the leases
-	granted []string // names of the records that are currently leased to holder
+	holder  string   // unique ID of this attempt, which the store saves as the owner of the leases
+	granted []string // names of the deduplication records that this attempt has leased
 }
 
-// acquire tries to lease the message, and returns the result and the end of the lease. The lease counts from the start of the request, so
-// acquire repeats a request that has used up half of the lease.
+// acquire tries to lease the message, and returns the result and the time at which the lease expires. The lease time counts from the start
+// of the request to the store. If the store took half of the lease time to answer, acquire asks again, up to three times in all.
 func (c *claim) acquire(ctx context.Context) (state State, until time.Time, err error) {
 	lease := c.d.o.lease
 	for range 3 {
@@ -35,8 +35,11 @@ func (c *claim) acquire(ctx context.Context) (state State, until time.Time, err 
 	return Taken, until, fmt.Errorf("the store takes more than %v (option Lease) to answer", lease)
 }
 
-// claimRecords claims the plain record, and then the topic-scoped record, whose state is the result. A plain record that is done and has no
-// marker means Done for all topics. Both records may expire between the two queries, so that case must be seen twice.
+// claimRecords leases the deduplication records of the message (see records.Names). It first claims the plain record, which has no topic in
+// its name. If the key is scoped by topic, it then claims the record for the message's topic and returns that record's state.
+//
+// A plain record that is done and has no marker record means that the key is done for all topics. claimRecords checks that case twice
+// before it returns Done, because the plain record and the marker may both expire between the two queries.
 func (c *claim) claimRecords(ctx context.Context) (State, error) {
 	for range 2 {
 		state, err := c.claimRecord(ctx, c.names.Plain)
@@ -56,7 +59,7 @@ func (c *claim) claimRecords(ctx context.Context) (State, error) {
 	return Done, nil
 }
 
-// claimRecord claims one record in the store, and updates c.granted.
+// claimRecord asks the store for a lease on one deduplication record, and keeps the list of leased records, c.granted, up to date.
 func (c *claim) claimRecord(ctx context.Context, record string) (State, error) {
 	state, err := c.d.store.Claim(ctx, record, c.holder, c.d.o.lease)
 	if err != nil {
@@ -69,7 +72,8 @@ func (c *claim) claimRecord(ctx context.Context, record string) (State, error) {
 	return state, nil
 }
 
-// hasTopicMarker reports whether the marker record is done. A Store has no read method, so hasTopicMarker claims the record and releases it again.
+// hasTopicMarker reports whether the store has the marker record, which says that this key is deduplicated separately for each topic. A
+// Store has no read method, so hasTopicMarker claims the marker record and releases it again.
 func (c *claim) hasTopicMarker(ctx context.Context) (bool, error) {
 	state, err := c.d.store.Claim(ctx, c.names.Marker, c.holder, c.d.o.lease)
 	if err == nil && state == Mine {
@@ -97,7 +101,8 @@ func (c *claim) finish(ctx context.Context) error {
 	defer cancel()
 	order := c.granted
 	if n := c.names; n.Scoped != "" && slices.Contains(c.granted, n.Plain) {
-		// The marker is written twice, because it must exist before the plain record and expire after it.
+		// The marker record says that the key is deduplicated per topic. Without the marker, the plain record would suppress the key in all
+		// topics. The marker is therefore written twice: it must exist before the plain record does, and must expire later.
 		order = []string{n.Scoped, n.Marker, n.Plain, n.Marker}
 	}
 	for _, record := range order {

@@ -12,27 +12,31 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// State is the result of [Store.Claim].
+// State is the result of [Store.Claim]: whether the caller may handle a message.
 type State int
 
 // The results of a claim.
 const (
-	Mine  State = iota // the caller got the lease and should do the work
-	Done               // the work is already done
-	Taken              // another holder has the lease
+	Mine  State = iota // the caller got the lease and should handle the message
+	Done               // the message has already been handled
+	Taken              // another handler has the lease on the message
 )
 
-// Store records which work is done and which is leased to a handler. It must be safe for concurrent use.
+// Store records which messages have been handled, and which are leased to a running handler. In its methods, work is the name of a
+// message's deduplication record, and holder is the unique ID of one attempt to handle the message. A Store must be safe for concurrent
+// use.
 type Store interface {
-	// Claim leases the work to holder, unless the work is done or leased to another holder. If holder already has the lease, it is renewed.
+	// Claim leases the record named work to the attempt with the ID holder, unless the record is done or leased to another attempt. If
+	// holder already has the lease, Claim renews the lease.
 	Claim(ctx context.Context, work, holder string, lease time.Duration) (State, error)
-	// Finish records that the work is done, regardless of who has the lease.
+	// Finish marks the record named work as done, which means that its message was handled. It does not matter who has the lease.
 	Finish(ctx context.Context, work, holder string) error
-	// Release ends the lease, if holder still has it.
+	// Release ends the lease on the record named work, if the attempt with the ID holder still has that lease.
 	Release(ctx context.Context, work, holder string) error
 }
 
-// ErrOvertaken is the cause of a handler's context cancellation when another handler may have started the same work.
+// ErrOvertaken means that a handler has lost its lease on a message, so another handler may be processing the same message. It is the cause
+// (see context.Cause) with which the first handler's context is cancelled.
 var ErrOvertaken = errors.New("the lease of a message is over, and another may work on it")
 
 // Dedup wraps handlers so that they process each message once.
@@ -43,8 +47,10 @@ type Dedup struct {
 	done  *recentSet // messages that this process has handled recently
 }
 
-// New creates a Dedup. All processes that share the work must use the same name, usually that of the consumer group. Records are named
-// NAME/KEY and NAME@TOPIC/KEY, so no name in a store may begin with another name followed by / or @. Errors: client.ErrInvalid.
+// New creates a Dedup. All processes that deduplicate the same messages must pass the same name, usually that of the consumer group.
+//
+// The name is the prefix of the keys in the store, which have the forms NAME/KEY and NAME@TOPIC/KEY. Two names that share a store must
+// therefore not overlap as "billing" and "billing/eu" or "billing@eu" do. Errors: client.ErrInvalid.
 func New(name string, s Store, opts ...Option) (*Dedup, error) {
 	o, err := newOptions(opts)
 	switch {
@@ -77,10 +83,11 @@ func (d *Dedup) Handler(next client.Handler) client.Handler {
 	}
 }
 
-// handle calls next if the claim succeeds. It returns nil if the message is done, now or earlier.
+// handle leases message m through c, and calls next if it gets the lease. It returns nil if next succeeds or m was handled earlier.
 func (d *Dedup) handle(ctx context.Context, next client.Handler, m *client.Delivery, c *claim) error {
 	handled := false
-	defer func() { // deferred so that it also runs if next panics
+	// Mark the message as done, or release its lease. This is deferred so that it also runs if the handler panics.
+	defer func() {
 		if handled {
 			if err := c.finish(ctx); err != nil {
 				d.o.log.Warn("a message was handled, and that could not be noted: if it comes again elsewhere, it is handled again", "message", m.ID(), "error", err)

@@ -6,12 +6,14 @@
 //
 // # Guarantees
 //
-// While a handler processes a message, no other handler with the same Dedup name does. After a success, duplicates are skipped for as long
-// as the store remembers the message (a week by default). After an error or a panic, the message can be processed again at once; after a
-// crash, when its lease expires.
+// While a handler processes a message, it has a lease on the message: a lock in the store that expires unless it is renewed. No other
+// handler with the same Dedup name processes the message meanwhile. After a success, duplicates are skipped for as long as the store
+// remembers the message (a week by default). After an error or a panic, the message can be processed again at once. After a crash, it can
+// be processed again when the lease expires.
 //
-// One gap remains: a process may die after the work is done but before the store has recorded it. To close the gap, record the message in
-// the work's own transaction with dedupsql.Store.OnceFor, or store the offsets in that transaction (package txoffset).
+// A message is still processed twice if a process dies after the handler has succeeded but before the store has recorded the success. To
+// prevent that, record the message in the handler's own database transaction with dedupsql.Store.OnceFor, or store the offsets in that
+// transaction (package txoffset).
 //
 // Leases use the store's clock. Setting that clock back does not prolong them. If the clock jumps ahead, leases and records expire early. A
 // handler whose message was then claimed by another handler finds out at its next renewal ([ErrOvertaken]).

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// leaseRenewer renews a claim while its handler runs.
+// leaseRenewer keeps extending the lease on a message while the message's handler runs.
 type leaseRenewer struct {
 	d     *Dedup
 	claim *claim
@@ -15,10 +15,10 @@ type leaseRenewer struct {
 	cancel context.CancelCauseFunc
 	expiry *time.Timer // cancels ctx when the lease expires, even if a renewal is blocked
 
-	renewCtx       context.Context // for renewals; outlives ctx, because a cancelled handler may still be running
+	renewCtx       context.Context // context of the lease renewals; outlives ctx, because a cancelled handler may still be running
 	cancelRenewals context.CancelFunc
 
-	mu      sync.Mutex // held during a renewal; guards renewal
+	mu      sync.Mutex // held while the lease is being renewed; guards the timer in the field renewal
 	renewal *time.Timer
 }
 
@@ -57,7 +57,8 @@ func (l *leaseRenewer) renew() {
 	l.renewal.Reset(l.renewalDelay(until))
 }
 
-// stop stops renewing and waits for a running renewal, which could overwrite the result that is recorded next.
+// stop ends the lease renewals and waits for one that is in progress. A late renewal could otherwise overwrite the caller's next write to
+// the store, which marks the message as done or releases the lease.
 func (l *leaseRenewer) stop() {
 	l.cancel(nil)
 	l.cancelRenewals()

@@ -23,11 +23,12 @@ type options struct {
 // WithLogger sets the logger. Default: slog.Default().
 func WithLogger(log *slog.Logger) Option { return func(o *options) { o.log = log } }
 
-// By identifies the messages of a topic by a business key, such as a payment number, instead of their ID. A message whose key is "" is not
-// deduplicated.
+// By makes a [Dedup] detect duplicates within a topic by a business key, such as a payment number, instead of the message ID. A message
+// whose key is "" is not deduplicated.
 //
 // The key must identify one event. If the events "created" and "paid" share their order number, the second is dropped as a duplicate, so
-// add the tag to such a key. A delayed copy that a handler sends to its own topic is dropped too; return [client.Later] instead.
+// add the message's tag to such a key. If a handler postpones a message by sending a delayed copy to the same topic, the copy is dropped
+// too; return [client.Later] instead.
 func By(key func(m *client.Delivery) string) Option { return func(o *options) { o.key = key } }
 
 // Lease sets how long a message stays locked after the process that worked on it has died. The lease is renewed while the handler runs.

@@ -12,12 +12,12 @@
 //
 //   - A message leaves the outbox only after a server has stored it. After a crash it is sent again with the same ID, so a topic with the
 //     attribute dedup=unique-key stores it once. Consumers of other topics can use package dedup.
-//   - Messages with the same topic and OrderKey are sent one at a time, in the order in which they were added. A failed message blocks only
-//     the later messages of its lane (see [Lane]). A failing or slow topic does not block other topics, however large its backlog is (see
-//     [Scanner]).
-//   - Any number of processes may share a table. No process sends a message that another process has leased.
-//   - A message that a server refuses permanently is flagged with the reason ([Entry].Refused) and does not block others. It stays in the
-//     store until it is dropped or retried.
+//   - Messages with the same topic and OrderKey form an ordering group, called a lane (see [Lane]). They are sent one at a time, in the
+//     order in which they were added. A failed message blocks only the later messages of its group. A failing or slow topic does not block
+//     other topics, however large its backlog is (see [Scanner]).
+//   - Any number of processes may share a table. A process leases messages before it sends them, and no other process sends them meanwhile.
+//   - A message that is rejected permanently, because it is invalid or damaged, does not block others. It stays in the store, with the
+//     reason and with [Entry].Refused set, until Drop or Retry of the [Store] is called for it.
 //
 // Messages without an OrderKey are sent in no particular order. An outbox is not a queue for consumers.
 //

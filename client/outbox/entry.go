@@ -12,14 +12,15 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Entry is a message in an outbox. If the stored message is damaged, Message has no Topic, and Problem gives the reason.
+// Entry is a message in an outbox, with its send history. If the stored bytes cannot be decoded, Message has no Topic, and Problem gives
+// the reason.
 type Entry struct {
 	Seq      int64 // sequence number, greater than that of every earlier entry
 	Message  client.Message
 	Added    time.Time
 	Attempts int    // number of failed attempts
 	Problem  string // error of the last failed attempt
-	Refused  bool   // the message was refused permanently, and is not retried
+	Refused  bool   // the message was permanently rejected as invalid or damaged, and is not retried
 }
 
 // Prepare validates m and readies it for storage: it generates a missing ID, and converts a Delay to a delivery time. Store implementations
@@ -40,8 +41,9 @@ func Prepare(m *client.Message) error {
 	return nil
 }
 
-// Lane returns the lane of m: the number of the ordering group to which its topic and OrderKey belong. Messages of one lane are sent in
-// order. Unrelated messages may share a lane by chance, which only costs time.
+// Lane returns the ordering group of m, called its lane: a hash of its topic and OrderKey. The messages of one lane are sent one at a time,
+// in order. A message without an OrderKey is hashed by its topic and ID instead. If the hashes of unrelated messages collide, those
+// messages are merely sent in order too.
 func Lane(m *client.Message) int64 {
 	h := fnv.New64a()
 	if m.OrderKey == "" {

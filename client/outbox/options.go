@@ -39,8 +39,8 @@ func Parallel(n int) Option {
 	return func(o *options) { o.requirePositive("Parallel", int64(n)); o.parallel = n }
 }
 
-// Lease sets how long taken messages stay locked if their process dies. It must be at least 10 ms, and longer than a send takes. Default:
-// 30 s.
+// Lease sets how long a process has exclusive use of the messages that it has read from the store for sending. If the process dies, others
+// can send the messages after this time. It must be at least 10 ms, and longer than a send takes. Default: 30 s.
 func Lease(d time.Duration) Option {
 	return func(o *options) { o.lease = d }
 }

@@ -50,13 +50,13 @@ func (b *Outbox) Sent() (messages, failures int64) { return b.sent.Load(), b.fai
 // Stats returns the size and age of the store's backlog.
 func (b *Outbox) Stats(ctx context.Context) (Stats, error) { return b.s.Stats(ctx) }
 
-// storeTimeout is how long Send tries to store a message, even if the caller's context has ended. It is also the minimum time for which Run
-// tries to record results, even if the lease has expired.
+// storeTimeout is how long Send tries to write a message to the store, even if the caller's context has ended. It is also the minimum time
+// for which Run tries to write the results of sends to the store, even if its lease on the messages has expired.
 const storeTimeout = 10 * time.Second
 
-// Send sends a message now or, if that fails, stores it for later and reports kept. The message is stored without an attempt if earlier
-// messages with the same OrderKey are waiting, or if its topic is known to be unreachable. An error means that the message was neither sent
-// nor stored: the message is invalid, the outbox is full, or the store has failed.
+// Send tries to send a message now. If that fails, Send stores the message for [Outbox.Run] and returns kept = true. The message is stored
+// without an attempt if earlier messages with the same OrderKey are still in the outbox, or if its topic is known to be unreachable. An
+// error means that the message was neither sent nor stored: the message is invalid, the outbox is full, or the store has failed.
 func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent, kept bool, err error) {
 	if err := Prepare(m); err != nil {
 		return client.Sent{}, false, err
@@ -88,8 +88,8 @@ func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent,
 	return client.Sent{ID: m.ID}, true, nil
 }
 
-// failFastSendContext returns the context for one send. The send fails fast, because the outbox itself waits and retries. The message is routed by
-// its ID, so that a resend reaches the shard that can detect the duplicate.
+// failFastSendContext returns the context for one send, with two options for the producer. The send fails fast, because the outbox itself
+// waits and retries. The shard is chosen by the message's ID, so that a resend reaches the shard that can detect the duplicate.
 func failFastSendContext(ctx context.Context) context.Context {
 	return cluster.ByID(remoting.FailFast(ctx))
 }
@@ -102,7 +102,8 @@ func isPermanentError(err error) bool {
 	return errors.Is(err, client.ErrInvalid)
 }
 
-// isServerOutage reports whether err means that the servers are unreachable, as opposed to a refusal or a problem with one topic.
+// isServerOutage reports whether err means that the servers are unreachable. An error response from a server, a missing topic and a missing
+// queue are not outages.
 func isServerOutage(err error) bool {
 	_, answered := errors.AsType[*client.ServerError](err)
 	return !answered && !errors.Is(err, client.ErrNoTopic) && !errors.Is(err, client.ErrNoQueue)

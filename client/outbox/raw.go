@@ -6,8 +6,8 @@ import (
 	"github.com/metaqio/metaq/client"
 )
 
-// rawStrings is a second copy of a message's strings, as bytes. It is stored only if a string is not valid UTF-8, because JSON replaces
-// invalid bytes and could make different IDs equal. Versions without this field can still read the rest of the header.
+// rawStrings is a second copy of a message's strings, as bytes. It is added to the stored JSON header only if a string is not valid UTF-8,
+// because JSON replaces invalid bytes and could make different IDs equal. Earlier releases ignore the copy and read the rest of the header.
 type rawStrings struct {
 	ID         []byte      `json:"id"`
 	OrderKey   []byte      `json:"order,omitempty"`

@@ -11,17 +11,17 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// minBackoff is the wait after the first failure. It doubles with each further failure.
+// minBackoff is the wait after the first failed send. The wait doubles with each further failure.
 const minBackoff = 100 * time.Millisecond
 
-// relayPause returns how long the relay waits after the given number of consecutive failed passes. The pause is shorter than a lane's backoff,
-// so that the next pass gets to other lanes.
+// relayPause returns how long the send loop of Run sleeps after the given number of consecutive failed iterations. The pause is shorter
+// than the backoff of the messages that failed, so that the next iteration tries other messages.
 func (b *Outbox) relayPause(failures int) time.Duration {
 	return min(minBackoff<<min(failures, 16), b.o.maxBackoff/10)
 }
 
-// laneBackoff returns how long a lane waits after a failed send. attempts counts the message's earlier failures, and failures counts the
-// relay's consecutive failed passes.
+// laneBackoff returns how long an ordering group (see [Lane]) waits after the send of its first message has failed. attempts is the number
+// of that message's earlier failures. failures is the number of consecutive failed iterations of Run's send loop.
 func (b *Outbox) laneBackoff(attempts, failures int) time.Duration {
 	return min(max(minBackoff<<min(attempts, 16), 4*b.relayPause(failures)), b.o.maxBackoff)
 }
@@ -29,14 +29,14 @@ func (b *Outbox) laneBackoff(attempts, failures int) time.Duration {
 // relay is the state of one call of [Outbox.Run], which moves messages from the store to the servers.
 type relay struct {
 	*Outbox
-	failures int            // consecutive passes that failed because of the store or an outage
+	failures int            // consecutive iterations of the send loop that failed on a store error or unreachable servers
 	sending  sync.WaitGroup // counts the batches that still have sends in flight
 
 	mu   sync.Mutex
-	late []lateOutcome // results that arrived after their batch had ended, and are not yet in the store
+	late []lateOutcome // results of sends that finished after their batch had stopped waiting; not yet written to the store
 }
 
-// lateOutcome is the result of a send that was still pending when its batch ended.
+// lateOutcome is the result of a send whose response arrived after its batch had stopped waiting for responses.
 type lateOutcome struct {
 	Outcome
 	topic string
@@ -68,7 +68,7 @@ func (b *Outbox) Run(ctx context.Context) error {
 	return nil
 }
 
-// recoverPanic turns a panic into an error.
+// recoverPanic calls do. If do panics, recoverPanic logs the panic and returns it as an error.
 func (b *Outbox) recoverPanic(do func() error) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -79,7 +79,8 @@ func (b *Outbox) recoverPanic(do func() error) (err error) {
 	return do()
 }
 
-// sendOldestBatch sends one batch from a store that is not a Scanner. It returns how long to wait before the next pass.
+// sendOldestBatch is one iteration of Run's send loop for a store that cannot filter messages (one that is not a [Scanner]). It sends one
+// batch of the oldest messages, and returns how long to wait before the next iteration.
 func (r *relay) sendOldestBatch(ctx context.Context) (idle time.Duration, err error) {
 	p, err := r.sendBatch(ctx, math.MaxInt64, func(token string) ([]Entry, error) { return r.s.Take(ctx, token, r.o.batch, r.o.lease) })
 	if err == nil && p.outage && p.done == 0 {
@@ -111,13 +112,14 @@ func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 // batchResult is the result of sending a batch.
 type batchResult struct {
 	taken  int  // number of messages taken from the store
-	done   int  // number of messages that were sent or permanently refused
+	done   int  // number of messages that were sent or permanently rejected
 	outage bool // at least one send found the servers unreachable
 }
 
 // sendBatch takes messages from the store, sends them for a limited time, and records the results in the store.
 func (r *relay) sendBatch(ctx context.Context, limit time.Duration, take func(token string) ([]Entry, error)) (p batchResult, err error) {
-	until := time.Now().Add(r.o.lease / 4 * 3) // stop sending well before the lease expires and others can take the messages
+	// Stop sending after three quarters of the lease. Once the lease expires, other processes may send the same messages.
+	until := time.Now().Add(r.o.lease / 4 * 3)
 	token := message.NewUniqueKey()
 	entries, err := take(token)
 	if err != nil || len(entries) == 0 {
@@ -138,7 +140,7 @@ func (r *relay) sendBatch(ctx context.Context, limit time.Duration, take func(to
 	return p, err
 }
 
-// storeLateOutcomes records the results of sends that were pending.
+// storeLateOutcomes writes to the store the results of the sends that finished after their batch had stopped waiting for responses.
 func (r *relay) storeLateOutcomes(ctx context.Context) error {
 	r.mu.Lock()
 	late := r.late
@@ -161,8 +163,8 @@ func (r *relay) storeLateOutcomes(ctx context.Context) error {
 	return err
 }
 
-// storeOutcomes writes outcomes to the store, and returns how many messages were sent or permanently refused. It writes even after the lease has
-// expired; otherwise a slow store would cause the same messages to be resent forever.
+// storeOutcomes writes the results of sends to the store, and returns how many messages were sent or permanently rejected. It writes even
+// after the lease on the messages has expired; otherwise a slow store would cause the same messages to be resent forever.
 func (r *relay) storeOutcomes(ctx context.Context, token string, outcomes []Outcome, leaseLeft time.Duration) (done int, err error) {
 	for _, o := range outcomes {
 		if o.Sent {

@@ -6,37 +6,45 @@ import (
 )
 
 const (
-	// frontCursorLag is how many sequence numbers the front cursor stays behind the newest message. Transactions that add messages in that
-	// range may still be open.
+	// frontCursorLag is how many sequence numbers the scheduler's cursor for new messages (the front cursor) stays behind the newest
+	// message. Messages in that range may still appear, because their transactions may not have committed yet.
 	frontCursorLag = 1000
-	// maxSweepSearchTime is how long the sweep may search before the front cursor runs again.
+	// maxSweepSearchTime is how long a sweep (a scan of older messages for retries) may search before new messages are sent again.
 	maxSweepSearchTime = 100 * time.Millisecond
-	// sweepPauseFactor is the pause after a sweep, as a multiple of the time that the sweep spent without sending anything.
+	// sweepPauseFactor limits the load of sweeps, the scans of older messages for retries. The pause after a sweep is this factor times the
+	// time that the sweep spent without sending anything, but at least a second and at most the maximum backoff.
 	sweepPauseFactor = 9
 )
 
-// scheduler chooses the messages of each batch with two cursors, as the Java library does. The front cursor moves past messages that cannot
-// be sent now, and does not read them again. The sweep cursor passes over those messages periodically: it retries them, probes topics that
-// are down, and finds messages that were committed late. While both cursors have work, each gets half of the time.
+// scheduler chooses the messages of each batch so that a backlog of failing messages does not delay new messages. Like the Java library, it
+// reads the store with two cursors.
+//
+// The front cursor finds new messages. It moves past messages that cannot be sent now, and does not read them again.
+//
+// The sweep cursor periodically scans the messages that the front cursor has skipped; one such scan is called a sweep. A sweep retries
+// failed messages, tests whether failing topics have recovered, and finds messages whose transactions committed late. While both cursors
+// have messages to send, each gets half of the time.
 type scheduler struct {
 	*relay
 	store Scanner
 
-	oldest      int64     // the store's lowest sequence number at the last advanceFrontCursor
-	frontCursor int64     // the front cursor takes messages after this sequence number; 0 means from the start
-	advanceDue  time.Time // when advanceFrontCursor next queries the store
+	oldest      int64     // the store's lowest sequence number when frontCursor was last updated
+	frontCursor int64     // new messages are read after this sequence number; 0 means from the start of the store
+	advanceDue  time.Time // when frontCursor is next updated, which queries the store
 
-	// The sweep runs from sweepDue on, but while the front cursor has work, not before sweepAllowedAt.
+	// Times of the sweep, the scan of older messages for retries. It may run from sweepDue on. While there are new messages to send, it
+	// also waits until sweepAllowedAt. sweepBegan is when the current sweep started.
 	sweepDue, sweepAllowedAt, sweepBegan time.Time
 
-	sweepEnd      int64         // last sequence number of the current sweep; 0 between sweeps
-	sweepCursor   int64         // the sweep continues after this sequence number
-	windowEnd     int64         // last sequence number of the range that the sweep searched last
-	draining      bool          // the last batch made progress, so the next one comes from the same window without a search
-	fruitlessTime time.Duration // time that the current sweep has spent without sending anything
+	sweepEnd      int64         // sequence number at which the current scan for retries (sweep) ends; 0 between sweeps
+	sweepCursor   int64         // the scan for retries continues after this sequence number
+	windowEnd     int64         // last sequence number that the sweep's latest call of Scanner.Search covered
+	draining      bool          // the sweep's last batch made progress, so the next batch is read up to windowEnd without a new search
+	fruitlessTime time.Duration // time that the current scan for retries has spent without sending anything
 }
 
-// sendNextBatches sends a batch for each cursor that has work, and returns how long to wait before the next pass.
+// sendNextBatches is one iteration of Run's send loop. It sends a batch of new messages, and continues the scan of older messages for
+// retries if that scan is due. It returns how long to wait before the next iteration.
 func (s *scheduler) sendNextBatches(ctx context.Context) (idle time.Duration, err error) {
 	if err := s.storeLateOutcomes(ctx); err != nil {
 		return 0, err
@@ -68,8 +76,8 @@ func (s *scheduler) sendFiltered(ctx context.Context, f Filter, n int) (batchRes
 	return p, err
 }
 
-// advanceFrontCursor moves the front cursor up to the first message that awaits its first attempt. It does so once a second, and after each batch
-// with unsent messages.
+// advanceFrontCursor moves the cursor for new messages forward, to just before the first message that awaits its first send attempt. It
+// does so once a second, and after each batch that left messages unsent.
 func (s *scheduler) advanceFrontCursor(ctx context.Context) error {
 	if time.Now().Before(s.advanceDue) {
 		return nil
@@ -82,7 +90,8 @@ func (s *scheduler) advanceFrontCursor(ctx context.Context) error {
 		s.topics.reset()
 	}
 	limit := max(newest-frontCursorLag, 0)
-	if oldest > s.oldest && s.frontCursor == 0 && s.topics.isEmpty() { // the oldest messages are being sent, so nothing needs to be skipped
+	// If the oldest messages are being sent and no topic is failing, there is no backlog to skip, and the cursor stays at the start.
+	if oldest > s.oldest && s.frontCursor == 0 && s.topics.isEmpty() {
 		limit = 0
 	}
 	f := s.topics.frontCursorFilter()
@@ -104,7 +113,8 @@ func (s *scheduler) advanceFrontCursor(ctx context.Context) error {
 	return nil
 }
 
-// continueSweep starts or continues a sweep, until it has sent one batch or has searched for maxSweepSearchTime.
+// continueSweep starts or continues a sweep, the scan of older messages for retries. It returns when it has sent one batch, has searched
+// for maxSweepSearchTime, or has finished the sweep.
 func (s *scheduler) continueSweep(ctx context.Context, start time.Time) (err error) {
 	if s.sweepEnd == 0 {
 		end := s.frontCursor
@@ -132,8 +142,8 @@ func (s *scheduler) continueSweep(ctx context.Context, start time.Time) (err err
 	return nil
 }
 
-// sweepWindow sends a batch from the sweep's current window. If the window has nothing to send, sweepWindow moves the cursor past the window
-// and returns true.
+// sweepWindow sends one batch from the window of a few thousand messages that follows the cursor of the scan for retries. If the window has
+// nothing to send, sweepWindow moves the cursor past the window and returns true.
 func (s *scheduler) sweepWindow(ctx context.Context) (moved bool, err error) {
 	f, n := s.topics.sweepFilter(), s.o.batch
 	f.After, f.UpTo = s.sweepCursor, s.sweepEnd
@@ -153,7 +163,7 @@ func (s *scheduler) sweepWindow(ctx context.Context) (moved bool, err error) {
 	}
 	f.UpTo = s.windowEnd
 	p, err := s.sendFiltered(ctx, f, n)
-	if p.taken == 0 && !s.draining { // another relay has leased the messages that Search found
+	if p.taken == 0 && !s.draining { // Search found messages, but another process has leased them, so try again later
 		s.sweepDue = time.Now().Add(maxSweepSearchTime)
 	}
 	s.draining = p.done > 0

@@ -9,27 +9,28 @@ import (
 // shutdownGrace is how long sends in flight may continue after Run's context ends. Cancelled sends are repeated by the next Run.
 const shutdownGrace = time.Second
 
-// batchTimeLimit is how long a batch waits for answers, so that a slow topic does not keep the relay and the lease from other topics. New sends
-// start only in the first half of this time.
+// batchTimeLimit is how long a batch waits for the servers' responses. The limit keeps a slow topic from blocking the send loop, and from
+// keeping the leased messages of other topics locked. New sends start only in the first half of this time.
 const batchTimeLimit = time.Second
 
-// batch sends the messages of one lease. Lanes (ordering groups) are sent concurrently, each in order.
+// batch sends the messages that were leased from the store together. Different ordering groups (see [Lane]) are sent concurrently, and the
+// messages of each group in order.
 type batch struct {
 	r        *relay
-	failures int // the relay's consecutive failures when the batch began
+	failures int // number of consecutive failed iterations of Run's send loop when the batch began
 
-	mu       sync.Mutex // guards the following, which do not change once the batch has ended
+	mu       sync.Mutex // guards the following fields, which do not change once ended is set
 	topics   map[string]*topicBatch
 	inFlight map[*Entry]bool
 	outcomes []Outcome
 	outage   bool // at least one send found the servers unreachable
-	ended    bool // the batch no longer waits; later answers go to relay.late
+	ended    bool // the batch has stopped waiting for responses; later results are appended to relay.late
 }
 
-// topicBatch is one topic's part of a batch. Each has its own goroutines, so that no topic waits for another.
+// topicBatch contains the messages of one topic in a batch. Each topic is sent by its own goroutines, so that no topic waits for another.
 type topicBatch struct {
 	sendCounts
-	ready [][]Entry // the remaining messages of each lane whose first message can be sent now
+	ready [][]Entry // for each ordering group with no send in flight and no failure: its unsent messages, in order
 }
 
 func newBatch(r *relay, entries []Entry) *batch {
@@ -53,8 +54,8 @@ func newBatch(r *relay, entries []Entry) *batch {
 	return b
 }
 
-// send sends the batch, and returns after limit at the latest. Sends that have no answer by then are reported as pending, and continue in
-// the background until deadline.
+// send sends the batch's messages, and returns after limit at the latest. A send that has no response by then gets an [Outcome] with
+// Pending set, and continues in the background until deadline.
 func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duration) {
 	sendCtx, cancel := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 	stop := context.AfterFunc(ctx, func() {
@@ -88,7 +89,8 @@ func (b *batch) send(ctx context.Context, deadline time.Time, limit time.Duratio
 	b.stopWaiting()
 }
 
-// takeReadyLane removes a ready lane from t and marks its first message as in flight. It returns nil if no lane is ready or the batch has ended.
+// takeReadyLane removes from t the unsent messages of one ordering group (lane), and marks the first of them as in flight. It returns nil
+// if no group is ready to send, or if the batch has stopped waiting for responses.
 func (b *batch) takeReadyLane(t *topicBatch) (lane []Entry) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -99,8 +101,8 @@ func (b *batch) takeReadyLane(t *topicBatch) (lane []Entry) {
 	return lane
 }
 
-// recordOutcome records the result of sending a lane's first message. Unless that message must be retried, the rest of the lane becomes
-// ready.
+// recordOutcome records the result of sending lane[0], where lane lists the unsent messages of one ordering group. If that message was sent
+// or permanently rejected, the group's other messages become ready to send.
 func (b *batch) recordOutcome(t *topicBatch, lane []Entry, o Outcome, outage bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -121,7 +123,8 @@ func (b *batch) recordOutcome(t *topicBatch, lane []Entry, o Outcome, outage boo
 	}
 }
 
-// stopWaiting closes the batch. Messages in flight become pending, and lanes that are still ready count as postponed.
+// stopWaiting ends the batch without waiting for more responses. Each send in flight gets an [Outcome] with Pending set. Each ordering
+// group that was still ready to send is counted as postponed.
 func (b *batch) stopWaiting() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -147,7 +150,7 @@ func (b *Outbox) sendEntry(ctx context.Context, e *Entry, failures int) (o Outco
 		return Outcome{Seq: e.Seq, Refused: true, Problem: e.Problem}, false
 	}
 	if !e.Message.DeliverAt.IsZero() && !e.Message.DeliverAt.After(time.Now()) {
-		e.Message.DeliverAt = time.Time{} // the delivery time has passed, so send without a delay
+		e.Message.DeliverAt = time.Time{} // the message's delivery time has passed, so send it without a delay
 	}
 	err := b.recoverPanic(func() error { _, err := b.p.Send(failFastSendContext(ctx), &e.Message); return err })
 	if err == nil {

@@ -16,13 +16,15 @@ var ErrFull = errors.New("outbox is full")
 type Store interface {
 	// Add calls [Prepare] on the messages and stores all or none of them. Errors: [ErrFull], client.ErrInvalid.
 	Add(ctx context.Context, ms ...*client.Message) error
-	// Waiting reports whether a [Lane] has unsent messages.
+	// Waiting reports whether an ordering group (see [Lane]) has messages that are still to be sent.
 	Waiting(ctx context.Context, lane int64) (bool, error)
 
-	// Take leases and returns, in order, at most n of the oldest messages that may be sent now. No other caller gets these messages, or
-	// others of their lanes, until Settle is called with the same token or the lease expires.
+	// Take leases and returns, in order, at most n of the oldest messages that may be sent now. token is a unique ID for the lease. No
+	// other caller gets these messages, or other messages of their ordering groups (see [Lane]), until Settle is called with the same token
+	// or the lease expires.
 	Take(ctx context.Context, token string, n int, lease time.Duration) ([]Entry, error)
-	// Settle records the results for messages that were taken with token. Messages without an outcome stay unchanged.
+	// Settle stores the results of sending the messages that Take leased with token, and ends that lease. Messages without an outcome stay
+	// unchanged.
 	Settle(ctx context.Context, token string, outcomes []Outcome) error
 
 	// Stats returns the size and age of the backlog.
@@ -31,35 +33,37 @@ type Store interface {
 	List(ctx context.Context, after int64, n int) ([]Entry, error)
 	// Drop deletes messages by sequence number, and returns how many existed.
 	Drop(ctx context.Context, seqs ...int64) (int, error)
-	// Retry makes refused or backed-off messages due again, and returns how many existed.
+	// Retry makes the given messages due at once, even if they were permanently rejected or are waiting after a failed send. It returns how
+	// many of the messages existed.
 	Retry(ctx context.Context, seqs ...int64) (int, error)
 }
 
-// Scanner is a [Store] that can skip messages by a [Filter], so that a failing topic does not block others. Both stores of this module
-// implement it. From any other store the oldest messages are taken first, so a type that wraps a store should embed Scanner.
+// Scanner is a [Store] that can skip messages by a [Filter], so that a failing topic does not block other topics. The stores of outboxsql
+// and outboxfile implement it. With a Store that is not a Scanner, the outbox always sends the oldest messages first. A type that wraps a
+// store should therefore embed Scanner, not Store.
 type Scanner interface {
 	Store
-	// Bounds returns the lowest and the highest sequence number, or zeros if the store is empty. It may ignore a few refused messages
-	// before the first waiting one.
+	// Bounds returns the lowest and the highest sequence number, or zeros if the store is empty. For the lowest number it may skip a few
+	// permanently rejected messages.
 	Bounds(ctx context.Context) (oldest, newest int64, err error)
-	// Search looks for a sendable message among a few thousand at the start of the filter's range. Filter.UpTo must be set. Leases are
-	// ignored.
+	// Search looks for the first message that passes f and is due to be sent, whether or not it is leased. It reads only a few thousand
+	// messages after the sequence number f.After. f.UpTo must be set.
 	Search(ctx context.Context, f Filter) (Window, error)
 	// TakeFiltered is Take for the messages that pass a filter.
 	TakeFiltered(ctx context.Context, token string, n int, lease time.Duration, f Filter) ([]Entry, error)
 }
 
-// Filter says which messages to skip. No filter lets a message overtake an earlier one with the same topic and OrderKey.
+// Filter tells a [Scanner] which messages to skip. Skipping never reorders messages with the same topic and OrderKey.
 type Filter struct {
-	After       int64                    // skip messages up to this sequence number, and the rest of their lanes
+	After       int64                    // skip messages up to this sequence number, and later ones of their ordering groups
 	UpTo        int64                    // skip messages after this sequence number, unless it is 0
-	UntriedOnly bool                     // skip all lanes that have failed
+	UntriedOnly bool                     // skip each ordering group (see [Lane]) in which a send has failed
 	Skip        []string                 // skip these topics
-	SkipRetries []string                 // skip the failed lanes of these topics
-	Overdue     map[string]time.Duration // skip the failed lanes of these topics, unless they have been due for this long
+	SkipRetries []string                 // in these topics, skip each ordering group in which a send has failed
+	Overdue     map[string]time.Duration // by topic: skip an ordering group with a failed send until its retry is this overdue
 }
 
-// Window is the result of [Scanner.Search].
+// Window is the result of [Scanner.Search]: how far the search has read, and the first sendable message that it has found.
 type Window struct {
 	End   int64  // the last sequence number searched: more than Filter.After, and at most Filter.UpTo
 	First int64  // sequence number of the first message that is due and passes the filter, or 0
@@ -70,18 +74,18 @@ type Window struct {
 type Outcome struct {
 	Seq     int64
 	Sent    bool // a server has stored the message
-	Refused bool // the message was refused permanently
-	// Pending means that the send has no answer yet. The lane waits, and a later Settle with another token brings the result. Only a
-	// [Scanner] gets such outcomes.
+	Refused bool // the message was permanently rejected as invalid or damaged, and must not be retried
+	// Pending means that the server has not responded to the send yet. The message's ordering group (see [Lane]) must not be sent
+	// meanwhile. The final result arrives in a later call of Settle, with another token. Only a [Scanner] gets such outcomes.
 	Pending bool
 	Problem string        // why the message was not sent
-	Wait    time.Duration // backoff before the message's lane is retried
+	Wait    time.Duration // how long to wait before the message's ordering group is sent again
 }
 
 // Stats describes the current backlog of a store.
 type Stats struct {
 	Waiting int       // messages that are to be sent
-	Refused int       // messages that were refused permanently, and are not retried
+	Refused int       // messages that were permanently rejected as invalid or damaged, and are not retried
 	Oldest  time.Time // when the oldest waiting message was added; zero if none is waiting
 }
 

@@ -6,22 +6,25 @@ import (
 )
 
 const (
-	// failuresUntilTopicDown is the number of consecutive failed first attempts after which a topic counts as down. Retries do not count, because a few
-	// order keys may fail again and again on a healthy topic.
+	// failuresUntilTopicDown is the number of consecutive failed first attempts after which a topic counts as down. Failed retries do not
+	// count, because the messages of a few order keys may fail again and again on a healthy topic.
 	failuresUntilTopicDown = 32
-	// maxFailedRetriesPerSweep is the number of consecutive failed retries after which a sweep stops retrying a topic.
+	// maxFailedRetriesPerSweep is the number of consecutive failed retries after which a topic gets no more retries in the current sweep. A
+	// sweep is one scan of the older messages in the store.
 	maxFailedRetriesPerSweep = 500
-	// maxUnansweredSendsPerTopic is the number of unanswered sends at which a topic is skipped.
+	// maxUnansweredSendsPerTopic is the number of sends without a response at which the outbox stops sending to their topic.
 	maxUnansweredSendsPerTopic = 500
-	// minSentInFastBatch defines a slow batch: one that ran out of time after sending fewer than this many messages of a topic.
+	// minSentInFastBatch decides whether a batch is slow for a topic. It is slow if it reached its time limit after sending fewer than this
+	// many of the topic's messages.
 	minSentInFastBatch = 100
-	// slowBatchesUntilSkipped is the number of consecutive slow batches after which the front cursor skips a topic.
+	// slowBatchesUntilSkipped is the number of consecutive slow batches after which a topic is left out of the batches of new messages.
+	// Only the periodic scan for retries then sends the topic's messages.
 	slowBatchesUntilSkipped = 3
-	// maxSlowBatchesPerSweep is the number of slow batches after which a sweep skips a topic.
+	// maxSlowBatchesPerSweep is the number of slow batches after which a topic is skipped for the rest of a scan for retries (a sweep).
 	maxSlowBatchesPerSweep = 10
-	// minBacklogMessages is the number of one topic's messages in a batch from which the topic counts as having a backlog.
+	// minBacklogMessages is how many messages of one topic a batch must contain for the topic to count as having a backlog.
 	minBacklogMessages = 200
-	// maxTrackedTopics limits the number of tracked topics, because each adds up to four arguments to an SQL statement.
+	// maxTrackedTopics limits how many failing or slow topics are tracked, because each adds up to four arguments to an SQL statement.
 	maxTrackedTopics = 5000
 )
 
@@ -36,25 +39,27 @@ type topicHealthTracker struct {
 // topicHealth is the recent history of a topic that has failed or been slow.
 type topicHealth struct {
 	lastFailure      time.Time
-	outage           bool // a direct send has found no server, and nothing has succeeded since
-	pending          int  // sends that had no answer when their batch ended, and still have none
-	failedFirstTries int  // consecutive failed first attempts
-	slowBatches      int  // consecutive slow batches
-	// retryCycleStart is set if one sweep cannot retry all failed lanes. The next sweeps retry only the lanes that were due at this time,
-	// so that no lane starves.
+	outage           bool // Outbox.Send could not reach a server for this topic, and no send has succeeded since
+	pending          int  // sends that had no response when their batch stopped waiting, and still have none
+	failedFirstTries int  // consecutive messages whose first send attempt failed
+	slowBatches      int  // consecutive batches that timed out after few of this topic's messages, or in which many failed
+	// retryCycleStart is the time at which the topic reached the limit of failed retries for one scan of the store (a sweep), or zero.
+	// While it is set, sweeps retry only the messages that were already due at that time, so that the oldest failed messages cannot use up
+	// every sweep's retries.
 	retryCycleStart time.Time
 
-	// The following fields are reset at the end of each sweep.
-	confirmedDown bool // a first attempt has shown that the topic is still down, so this sweep skips it
-	failedRetries int  // consecutive failed retries; jumps to the limit if the topic is down or the batch ran out of time
-	slowInSweep   int  // slow batches in this sweep
+	// The following fields describe the current scan for retries (sweep), and are reset when the sweep ends.
+	confirmedDown bool // a first send attempt failed while the topic was down, so the rest of the sweep skips the topic
+	failedRetries int  // consecutive failed retries; one failure reaches the limit if the topic is down or the batch timed out
+	slowInSweep   int  // batches of the current sweep that ran out of time after sending few of this topic's messages
 }
 
-// sendCounts counts the results of one topic's messages in a batch. Pending and postponed messages count as failed too.
+// sendCounts counts the results of one topic's messages in a batch. If the batch runs out of time, each unanswered send counts as failed,
+// and so does the next message of each ordering group that was still ready to send.
 type sendCounts struct {
 	sent, sentRetries               int
 	failedFirstTries, failedRetries int
-	pending, postponed              int // sends without an answer, and lanes still waiting to send, when the batch ended
+	pending, postponed              int // when the batch ended: sends without a response, and ordering groups still ready to send
 }
 
 func (t *sendCounts) addAttempt(e *Entry, sent bool) {
@@ -78,7 +83,7 @@ func (s *topicHealth) recordSuccess() {
 	s.failedFirstTries, s.confirmedDown, s.outage = 0, false, false
 }
 
-// recordBatch updates the state with the topic's results in one batch.
+// recordBatch updates the topic's failure and slowness counters with the topic's results in one batch.
 func (s *topicHealth) recordBatch(t sendCounts) {
 	outOfTime := t.pending+t.postponed > 0
 	s.pending += t.pending
@@ -104,14 +109,14 @@ func (s *topicHealth) recordBatch(t sendCounts) {
 		s.slowBatches++
 		s.slowInSweep++
 	case t.failedFirstTries >= failuresUntilTopicDown && t.sent+t.failedFirstTries >= minBacklogMessages:
-		s.slowBatches++ // a backlog in which many messages fail also counts as slow
+		s.slowBatches++ // many of the topic's messages in a large batch failed, which is treated like a slow batch
 	case t.sent > 0:
 		s.slowBatches = 0
 	}
 }
 
-// update calls change with the state of a topic. An untracked topic gets a state only if failed is true and maxTrackedTopics is not reached;
-// otherwise change is not called.
+// update calls change with the state of a topic. An untracked topic gets a state only if failed is true and maxTrackedTopics is not
+// reached; otherwise change is not called.
 func (t *topicHealthTracker) update(topic string, failed bool, change func(*topicHealth)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -151,7 +156,8 @@ func (t *topicHealthTracker) reset() {
 	clear(t.states)
 }
 
-// frontCursorFilter returns the filter for the front cursor, which leaves failing and slow topics to the sweep.
+// frontCursorFilter returns the filter for reading new messages. It skips failing and slow topics, whose messages are sent by the periodic
+// scan for retries instead.
 func (t *topicHealthTracker) frontCursorFilter() (f Filter) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -165,7 +171,8 @@ func (t *topicHealthTracker) frontCursorFilter() (f Filter) {
 	return f
 }
 
-// sweepFilter returns the filter for the sweep, which skips the topics that have used up their attempts in this sweep.
+// sweepFilter returns the filter for the current scan for retries (sweep). It skips the topics that have reached a limit on failed, slow or
+// unanswered sends.
 func (t *topicHealthTracker) sweepFilter() Filter {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -183,8 +190,9 @@ func (t *topicHealthTracker) sweepFilter() Filter {
 	return f
 }
 
-// resetAfterSweep resets each topic's limits for the next sweep, and forgets the topics without recent failures. It reports whether a slow topic
-// reached its limit, in which case the next sweep should start at once.
+// resetAfterSweep is called when a scan for retries (a sweep) ends; began is the start of that sweep. It resets each topic's per-sweep
+// counters, and forgets the topics without recent failures. It reports whether the sweep skipped a topic for being slow, in which case the
+// next sweep should start at once.
 func (t *topicHealthTracker) resetAfterSweep(began time.Time) (sweepAgain bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// The identifiers of the advisory lock that serializes migrations. All versions must use the same lock.
+// The identifiers of the advisory lock that serializes migrations. They must never change, so that different releases exclude each other.
 const (
 	postgresMigrationLockID = "7163517"
 	mySQLMigrationLockName  = "'metaq_schema'"
@@ -20,7 +20,8 @@ var errMigrationLockBusy = errors.New("it was not given: another session is migr
 // unlockTimeout limits the time for releasing the migration lock. After the timeout the connection is closed, which also releases the lock.
 const unlockTimeout = 10 * time.Second
 
-// withMigrationLock calls do under the migration lock, and then commits or rolls back.
+// withMigrationLock calls do in a transaction on c while holding the lock that serializes migrations. It commits if do succeeds, and rolls
+// back otherwise.
 func (d Dialect) withMigrationLock(ctx context.Context, c *sql.Conn, do func() error) (err error) {
 	defer func() { d.releaseMigrationLock(ctx, c, err != nil) }()
 	if err := d.acquireMigrationLock(ctx, c); err != nil {
@@ -35,8 +36,9 @@ func (d Dialect) withMigrationLock(ctx context.Context, c *sql.Conn, do func() e
 	return execStatements(ctx, c, "COMMIT")
 }
 
-// acquireMigrationLock takes the migration lock. With PostgreSQL and SQLite it begins a transaction that owns the lock, because a pooling proxy may pass
-// the session to another client afterwards. With MySQL the session owns the lock, because each schema change ends the transaction.
+// acquireMigrationLock takes the lock that serializes migrations. With PostgreSQL and SQLite it begins a transaction that owns the lock; a
+// session lock would be unsafe, because a pooling proxy may give the session to another client after the transaction. With MySQL the
+// session owns the lock, because each schema change ends the transaction.
 func (d Dialect) acquireMigrationLock(ctx context.Context, c *sql.Conn) error {
 	tryLock := func(query string) error {
 		var granted sql.NullBool
@@ -51,8 +53,9 @@ func (d Dialect) acquireMigrationLock(ctx context.Context, c *sql.Conn) error {
 	case MySQL:
 		return tryLock(fmt.Sprintf("SELECT GET_LOCK(%s, %d)", mySQLMigrationLockName, maxConflictWait/time.Second))
 	}
-	return Retry(ctx, func() error { // poll, because waiting in the server would occupy a connection of a pooling proxy
-		// At a higher isolation level, the snapshot would be taken before the lock is acquired.
+	return Retry(ctx, func() error { // poll for the lock, because a blocking wait would occupy a connection of a pooling proxy
+		// Use READ COMMITTED. At a higher isolation level, the transaction's snapshot would be taken before the lock is acquired, and could
+		// miss the changes of the lock's previous owner.
 		if err := execStatements(ctx, c, "BEGIN ISOLATION LEVEL READ COMMITTED"); err != nil {
 			return err
 		}
@@ -74,13 +77,15 @@ func (d Dialect) releaseMigrationLock(ctx context.Context, c *sql.Conn, rollBack
 	if d == MySQL {
 		statements = append(statements, "SELECT RELEASE_LOCK("+mySQLMigrationLockName+")")
 	}
-	if execStatements(ctx, c, statements...) != nil && d != SQLite { // in SQLite, ROLLBACK fails harmlessly after an automatic rollback
+	// After a failure, close the connection, which may still have the lock. SQLite is exempt: there, ROLLBACK fails harmlessly if the
+	// transaction was already rolled back automatically.
+	if execStatements(ctx, c, statements...) != nil && d != SQLite {
 		discardConn(c)
 	}
 }
 
 // runOutsideTransaction runs a statement that PostgreSQL does not allow in a transaction. It commits the current transaction first and
-// begins another afterwards. In between, the session owns the migration lock.
+// begins another afterwards. Between the two transactions, a session-level lock keeps other migrations out.
 func runOutsideTransaction(ctx context.Context, c *sql.Conn, statement string) error {
 	const key = "(" + postgresMigrationLockID + ")"
 	err := execStatements(ctx, c, "SELECT pg_advisory_lock"+key, "COMMIT", statement, "BEGIN", "SELECT pg_advisory_xact_lock"+key, "SELECT pg_advisory_unlock"+key)
@@ -92,5 +97,5 @@ func runOutsideTransaction(ctx context.Context, c *sql.Conn, statement string) e
 
 // discardConn closes the underlying connection instead of returning it to the pool, which ends the database session.
 func discardConn(c *sql.Conn) {
-	_ = c.Raw(func(any) error { return driver.ErrBadConn }) // Raw only returns the same ErrBadConn
+	_ = c.Raw(func(any) error { return driver.ErrBadConn }) // returning ErrBadConn makes database/sql close the connection
 }

@@ -8,13 +8,15 @@ import (
 	"unicode/utf8"
 )
 
-// Migrate upgrades the set of tables called name to its latest schema. steps lists, in order, all statements that have ever created or
-// changed the tables, written as for [Dialect.SQL]. Steps that were already applied are skipped. Any number of processes may call Migrate
-// at once; a process fails after waiting a minute for another. If there is nothing to do, Migrate only reads.
+// Migrate upgrades a set of tables to its latest schema. name identifies the set in the table metaq_schema, which records how many steps
+// have been applied. steps lists, in order, all statements that have ever created or changed the tables, written as for [Dialect.SQL].
+// Steps that were already applied are skipped. If there is nothing to do, Migrate only reads. Any number of processes may call Migrate at
+// once; a process fails after waiting a minute for another.
 //
-// An interrupted migration continues with the next call. A step is committed together with its number, except that MySQL commits each
-// schema change at once. The next step therefore counts as done if the one table, index or column that it creates exists. Other schema
-// changes for MySQL must be idempotent (DROP TABLE IF EXISTS).
+// An interrupted migration continues with the next call. Each step is committed together with the count of applied steps. MySQL, however,
+// commits a schema change at once, so a crash can leave a step applied but not counted. If the first uncounted step creates one table,
+// index or column that already exists, the step therefore counts as done. Other schema changes for MySQL must be idempotent, such as DROP
+// TABLE IF EXISTS.
 //
 // Migrate works through a PostgreSQL proxy with transaction pooling, unless a step cannot run in a transaction (CREATE INDEX CONCURRENTLY).
 func Migrate(ctx context.Context, db *sql.DB, d Dialect, name string, steps []string) error {
@@ -25,9 +27,10 @@ func Migrate(ctx context.Context, db *sql.DB, d Dialect, name string, steps []st
 	return nil
 }
 
-// MigrateTable is [Migrate] for steps that create one table and its related objects. If the table's name has a schema, its version is
-// stored in that schema too. A step counts as done if its table, index, column or rows exist, so manually created tables are adopted. With
-// MySQL, it refuses non-transactional storage engines and sessions without autocommit.
+// MigrateTable is [Migrate] for steps that create one table and its related objects. If the table's name has the form SCHEMA.NAME, the
+// count of applied steps is stored in SCHEMA.metaq_schema. Any step counts as done if the table, index, column or rows that it creates
+// exist, so manually created tables are accepted. With MySQL, a non-transactional storage engine or a session without autocommit is an
+// error.
 func MigrateTable(ctx context.Context, db *sql.DB, d Dialect, table string, steps []string) error {
 	schema, name := splitTableName(table)
 	m := migration{d: d, versionTable: schema + versionTable, name: name, steps: steps, adopt: true}
@@ -44,7 +47,7 @@ func MigrateTable(ctx context.Context, db *sql.DB, d Dialect, table string, step
 	return nil
 }
 
-// The table that records the last applied step for each name, and the maximum length of a name.
+// The table that records how many migration steps were applied to each named set of tables, and the maximum length of such a name.
 const (
 	versionTable           = "metaq_schema"
 	maxMigrationNameLength = 100
@@ -52,11 +55,11 @@ const (
 
 type migration struct {
 	d            Dialect
-	versionTable string // name of the version table, including any schema
+	versionTable string // the table that records the count of applied steps, with its schema if it has one
 	name         string
 	steps        []string
-	adopt        bool // any step may have been applied without being recorded
-	appliedStep  bool // this call has applied a step, so no earlier call was interrupted in the next step
+	adopt        bool // accept tables that were created manually: any step may have been applied without being recorded
+	appliedStep  bool // this run has applied a step, so the later steps cannot be left over from an interrupted run
 }
 
 func (m *migration) run(ctx context.Context, db *sql.DB) error {
@@ -67,11 +70,14 @@ func (m *migration) run(ctx context.Context, db *sql.DB) error {
 		return fmt.Errorf("the name has more than %d characters", maxMigrationNameLength)
 	}
 	applied := 0
+	// Return early if all steps are applied. An error of this query is ignored: either the version table does not exist yet, or the
+	// migration itself reports the same error.
 	if m.d.QueryCommitted(ctx, db, scanInto(&applied), m.versionQuery(), m.name) == nil && applied == len(m.steps) {
 		return nil
-	} // an error means that the version table does not exist yet, or it will occur again below
+	}
 	var c *sql.Conn
-	err := Retry(ctx, func() (err error) { // the pragmas of a new connection may find SQLite's file locked
+	// Retry connecting, because the PRAGMA statements that a new SQLite connection runs fail while the file is locked.
+	err := Retry(ctx, func() (err error) {
 		c, err = db.Conn(ctx)
 		return err
 	})
@@ -93,12 +99,12 @@ func (m *migration) versionQuery() string {
 	return "SELECT version FROM " + m.versionTable + " WHERE name = ?"
 }
 
-// applyNextStep applies the next step, and reports whether all steps are applied. The caller holds the migration lock. With SQLite, where one
-// change of a table takes several steps, applyNextStep applies all remaining steps.
+// applyNextStep applies the next migration step, and reports whether all steps are now applied. The caller holds the migration lock. With
+// SQLite it applies all remaining steps in one transaction, because changing a table there takes several steps.
 func (m *migration) applyNextStep(ctx context.Context, c *sql.Conn) (done bool, err error) {
 	first := []string{"CREATE TABLE IF NOT EXISTS " + m.versionTable + " (name VARCHAR(100) PRIMARY KEY, version BIGINT NOT NULL)"}
 	if m.d == MySQL {
-		first = append(first, "BEGIN") // only after CREATE TABLE, which commits implicitly
+		first = append(first, "BEGIN") // in MySQL, BEGIN must follow CREATE TABLE, which commits implicitly
 	}
 	if err := execStatements(ctx, c, first...); err != nil {
 		return false, err

@@ -12,14 +12,17 @@ import (
 // ignored the error. The statements after that error are rolled back too.
 var ErrRolledBack = errors.New("the database rolled the transaction back after an error that the function did not return")
 
-// runMySQLTransaction turns autocommit off for the transaction. After a deadlock MySQL would otherwise commit each further statement by itself.
+// runMySQLTransaction calls do in a transaction, with autocommit turned off for the session. With autocommit on, MySQL would commit each
+// further statement by itself after a deadlock has rolled the transaction back.
 func runMySQLTransaction(ctx context.Context, db *sql.DB, opts *sql.TxOptions, do func(tx *sql.Tx) error) error {
 	c, err := db.Conn(ctx)
 	if err != nil {
 		return fmt.Errorf("begin transaction: %w", err)
 	}
 	defer c.Close()
-	ended := false // whether the transaction is over; turning autocommit on would commit an open transaction
+	// ended is set once the transaction is committed or rolled back. Only then may autocommit be turned on again, because turning it on
+	// commits an open transaction.
+	ended := false
 	defer func() {
 		if !ended || execStatements(ctx, c, "SET autocommit = 1") != nil {
 			discardConn(c)
@@ -46,9 +49,9 @@ func runMySQLTransaction(ctx context.Context, db *sql.DB, opts *sql.TxOptions, d
 	return nil
 }
 
-// detectRollback calls do, and fails if MySQL has rolled the transaction back meanwhile, which COMMIT does not report. It sets a savepoint,
-// which disappears when the transaction ends. The session's rollback counter then distinguishes a rollback from the implicit commit of a
-// statement such as CREATE TABLE.
+// detectRollback calls do, and fails if MySQL has rolled the transaction back meanwhile, which COMMIT would not report. It sets a savepoint
+// before do; if the savepoint is gone afterwards, the transaction has ended. The session's count of rollbacks then tells whether the cause
+// was a rollback, or the implicit commit of a statement such as CREATE TABLE.
 func detectRollback(ctx context.Context, tx *sql.Tx, do func(tx *sql.Tx) error) error {
 	before, err := rollbackCount(ctx, tx)
 	if err == nil {

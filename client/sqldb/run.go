@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Runner is a *sql.DB, *sql.Conn or *sql.Tx.
+// Runner runs SQL statements. It is a *sql.DB, *sql.Conn or *sql.Tx.
 type Runner interface {
 	ExecContext(ctx context.Context, query string, args ...any) (sql.Result, error)
 	QueryContext(ctx context.Context, query string, args ...any) (*sql.Rows, error)
@@ -60,8 +60,8 @@ func (d Dialect) QueryCommitted(ctx context.Context, db *sql.DB, row func(scan f
 	return runPlainTransaction(ctx, db, &sql.TxOptions{Isolation: sql.LevelReadCommitted}, func(tx *sql.Tx) error { return d.Query(ctx, tx, row, statement, args...) })
 }
 
-// retryIfOutsideTx calls do, which runs statement. It retries conflicts only for a single statement outside a transaction, because only
-// then is there no earlier work to repeat.
+// retryIfOutsideTx calls do, which runs statement. After a [Conflict] it calls do again, but only if statement is a single statement on a
+// *sql.DB. In other cases, earlier statements of the transaction might have to be repeated too.
 func retryIfOutsideTx(ctx context.Context, on Runner, statement string, do func() error) error {
 	if _, alone := on.(*sql.DB); alone && isSingleStatement(statement) {
 		return Retry(ctx, do)

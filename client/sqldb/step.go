@@ -17,7 +17,8 @@ var (
 	quotedOrParenthesizedPattern = regexp.MustCompile(`'[^']*'|\([^()']*\)`)
 )
 
-// applyStep runs one migration step, unless it turns out to have been applied without being recorded.
+// applyStep runs the statement of one migration step. If the statement fails only because an interrupted migration or an administrator has
+// already created its object, the step counts as applied.
 func (m *migration) applyStep(ctx context.Context, c *sql.Conn, statement string) error {
 	err := m.execWithoutAbortingTx(ctx, c, statement)
 	switch {
@@ -40,7 +41,8 @@ func (m *migration) applyStep(ctx context.Context, c *sql.Conn, statement string
 	return err
 }
 
-// execWithoutAbortingTx runs a statement so that the transaction can continue if the statement fails. PostgreSQL needs a savepoint for that.
+// execWithoutAbortingTx runs a statement so that the transaction can continue if the statement fails. PostgreSQL needs a savepoint for
+// that.
 func (m *migration) execWithoutAbortingTx(ctx context.Context, c *sql.Conn, statement string) error {
 	if m.d != Postgres {
 		return execStatements(ctx, c, statement)

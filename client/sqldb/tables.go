@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// tableNamePattern matches valid table names. It leaves space for index suffixes, because PostgreSQL truncates names to 63 bytes.
+// tableNamePattern matches valid table names, with or without a schema. A name has at most 51 characters, because index names add a suffix
+// to it and PostgreSQL truncates names to 63 bytes.
 var tableNamePattern = regexp.MustCompile(`^([A-Za-z_]\w{0,50}|([A-Za-z_]\w{0,62}\.){1,2}\w{1,51})$`)
 
 // Check validates a database handle, its dialect and a table name.
@@ -23,7 +24,7 @@ func Check(db *sql.DB, d Dialect, table string) error {
 	return nil
 }
 
-// All applies [Dialect.SQL] to each statement.
+// All translates each statement into the dialect, as [Dialect.SQL] does.
 func (d Dialect) All(statements []string) []string {
 	all := make([]string, len(statements))
 	for i, s := range statements {
@@ -59,8 +60,8 @@ func splitTableName(table string) (schema, name string) {
 	return table[:at], table[at:]
 }
 
-// checkMySQLSettings rejects the settings with which MySQL silently ignores a rollback (a non-transactional storage engine) or never commits a
-// statement (autocommit off).
+// checkMySQLSettings returns an error for two unsafe configurations. With a non-transactional storage engine, MySQL silently ignores a
+// rollback. With autocommit off, a statement outside a transaction is never committed.
 func checkMySQLSettings(ctx context.Context, db *sql.DB, table string) error {
 	schema, name := splitTableName(table)
 	engine, transactions, autocommit := "", true, true

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Within is [Dialect.Within] for callers that do not know the dialect. It recognizes SQLite and MySQL by the name of the driver's package,
-// which does not work for wrapped drivers.
+// Within calls do in a transaction, like [Dialect.Within], for callers that do not know the dialect. It recognizes SQLite and MySQL by the
+// name of the driver's package, which does not work for wrapped drivers.
 func Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
 	driver := reflect.TypeOf(db.Driver())
 	if driver != nil && driver.Kind() == reflect.Pointer {
@@ -36,8 +36,8 @@ func (d Dialect) Within(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) err
 	return d.WithinAt(ctx, db, sql.LevelDefault, do)
 }
 
-// WithinAt is [Dialect.Within] at an isolation level. A level that the driver does not support is an error. SQLite's transactions are
-// always serializable.
+// WithinAt calls do in a transaction, like [Dialect.Within], at the given isolation level. A level that the driver does not support is an
+// error. SQLite's transactions are always serializable.
 func (d Dialect) WithinAt(ctx context.Context, db *sql.DB, level sql.IsolationLevel, do func(tx *sql.Tx) error) error {
 	switch d {
 	case SQLite:
@@ -64,8 +64,9 @@ func runPlainTransaction(ctx context.Context, db *sql.DB, opts *sql.TxOptions, d
 	return nil
 }
 
-// runSQLiteTransaction replaces the driver's transaction with its own, because database/sql can neither request the write lock nor retry a commit
-// that readers blocked.
+// runSQLiteTransaction calls do in a transaction that it controls with its own BEGIN IMMEDIATE and COMMIT statements, after rolling back
+// the one that the driver began. The reason is that database/sql can neither request SQLite's write lock at the start, nor retry a commit
+// that failed because of concurrent readers.
 func runSQLiteTransaction(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) error) error {
 	var tx *sql.Tx
 	err := Retry(ctx, func() (err error) {
@@ -89,7 +90,8 @@ func runSQLiteTransaction(ctx context.Context, db *sql.DB, do func(tx *sql.Tx) e
 		return fmt.Errorf("commit: %w", err)
 	}
 	if retryWhileLocked(ctx, tx, "BEGIN") == nil {
-		_ = tx.Commit() // commits an empty transaction, so that the driver also sees its transaction end
+		// The driver has not noticed the COMMIT statement. Committing an empty transaction through the driver ends tx for the driver too.
+		_ = tx.Commit()
 	}
 	return nil
 }

@@ -26,7 +26,8 @@ type Option func(*Store)
 // Prefix sets the prefix of all keys. Default: "metaq:dedup:".
 func Prefix(text string) Option { return func(s *Store) { s.prefix = text } }
 
-// Keep sets how long a handled message is remembered. A message can be redelivered as long as its topic retains it. Default: a week.
+// Keep sets how long the store remembers a handled message. A duplicate that arrives later is handled again, and duplicates are possible
+// for as long as the topic retains the message. Default: a week.
 func Keep(d time.Duration) Option { return func(s *Store) { s.keep = d } }
 
 // New creates a store that uses any go-redis client: single server, Sentinel or cluster.
@@ -44,8 +45,9 @@ func New(r redis.Scripter, opts ...Option) (*Store, error) {
 	return s, nil
 }
 
-// The Lua scripts of Claim, Finish and Release. A key's value is "done", or the lease's holder and length in ms: HOLDER@30000 (earlier
-// versions wrote only HOLDER). If more time remains than that length, the clock was set back, and the lease restarts.
+// The Lua scripts of Claim, Finish and Release. The value of a Redis key is "done" for a handled message. For a leased message it is the
+// lease owner's ID and the lease duration in ms, as in OWNER@30000; earlier releases wrote only OWNER. If a key's time to live exceeds that
+// duration, the clock of Redis was set back, and the claim script resets the time to live to the duration.
 var (
 	claimScript = redis.NewScript(`
 local has = redis.call('GET', KEYS[1])

@@ -11,14 +11,14 @@ import (
 	"github.com/metaqio/metaq/client/dedup"
 )
 
-// holderColumnPrefix returns the start of a lease's value in the holder column; the lease length in ms follows. The prefix is a hash, because the
-// column is short and may ignore case. Earlier versions wrote the plain holder and no length.
+// holderColumnPrefix returns "HASH@" for the ID of a lease's owner. A leased row has this prefix in its holder column, followed by the
+// lease duration in ms. The ID is hashed because the column is short and may ignore case. Earlier releases wrote only the unhashed ID.
 func holderColumnPrefix(holder string) string {
 	sum := sha256.Sum256([]byte(holder))
 	return hex.EncodeToString(sum[:16]) + "@"
 }
 
-// dedupRow is one row of the table, with the database's time at which it was read.
+// dedupRow is one row of the deduplication table, with the database's time at which the row was read.
 type dedupRow struct {
 	key, holder string
 	until, now  int64 // expiry of the row and time of the read, in ms since 1970
@@ -30,12 +30,14 @@ func (s *Store) readRow(ctx context.Context, key string) (r dedupRow, found bool
 	return r, found, err
 }
 
-// isLeasedTo reports whether the row is a lease of holder, in the current or the earlier format.
+// isLeasedTo reports whether the row is leased to the owner with the ID holder. The row may store the ID hashed or, if an earlier release
+// wrote the row, unhashed.
 func (r dedupRow) isLeasedTo(holder string) bool {
 	return strings.HasPrefix(r.holder, holderColumnPrefix(holder)) || r.holder == holder && holder != holderValueDone
 }
 
-// compareAndSwap sets a row's holder and expiry, unless the row has changed since it was read. It reports whether it succeeded.
+// compareAndSwap sets the columns holder (the lease's owner) and until (the expiry) of row r, unless the row has changed since it was read.
+// It reports whether the row now has the new values.
 func (s *Store) compareAndSwap(ctx context.Context, r dedupRow, holder string, until int64) (bool, error) {
 	if holder == r.holder && until == r.until {
 		return true, nil // MySQL would report 0 affected rows for an update that changes nothing
@@ -44,12 +46,13 @@ func (s *Store) compareAndSwap(ctx context.Context, r dedupRow, holder string, u
 	return n > 0, err
 }
 
-// maxClaimAttempts is how often Claim tries to lease a row that other processes keep changing, before it returns Taken.
+// maxClaimAttempts is how often Claim tries to lease a row that other processes keep changing, before it returns dedup.Taken.
 const maxClaimAttempts = 10
 
 // Claim implements dedup.Store.
 func (s *Store) Claim(ctx context.Context, work, holder string, lease time.Duration) (dedup.State, error) {
-	_ = s.deleteExpiredIfDue(ctx, s.db) // if the database is failing, the statements below report the error
+	// The error of this cleanup is ignored: if the database is failing, the statements that take the lease fail too.
+	_ = s.deleteExpiredIfDue(ctx, s.db)
 	key, err := s.rowKey(ctx, s.db, work)
 	ms := max(lease.Milliseconds(), 1)
 	for try := 0; try < maxClaimAttempts && err == nil; try++ {
@@ -85,11 +88,12 @@ func (s *Store) tryClaim(ctx context.Context, key, holder string, ms int64) (sta
 	return dedup.Taken, true, s.restartOverlongLease(ctx, r)
 }
 
-// restartOverlongLease restarts a lease that has more time left than its length, which means that the clock was set back. If the holder is
-// dead, the message would otherwise use up its delivery attempts before the clock catches up.
+// restartOverlongLease handles a database clock that was set back. If a lease has more time left than its full duration, the lease is
+// shortened to end one duration from now. Otherwise the lease of a dead process would block the message until the clock catches up, and the
+// message could use up its delivery attempts meanwhile.
 func (s *Store) restartOverlongLease(ctx context.Context, r dedupRow) (err error) {
 	_, length, _ := strings.Cut(r.holder, "@")
-	if ms, _ := strconv.ParseInt(length, 10, 64); ms > 0 && r.until > r.now+ms { // ms is 0 if the row has no lease length
+	if ms, _ := strconv.ParseInt(length, 10, 64); ms > 0 && r.until > r.now+ms { // ms is 0 if the row stores no lease duration
 		_, err = s.exec(ctx, s.db, "UPDATE {t} SET until = {now} + ? WHERE work = ? AND holder = ? AND until = ?", ms, r.key, r.holder, r.until)
 	}
 	return err

@@ -1,8 +1,8 @@
 // Package dedupsql is a store for package dedup that records handled messages in the application's database: PostgreSQL, MySQL or SQLite,
 // with any database/sql driver.
 //
-// It also offers a stronger guarantee. If a message is recorded in the same transaction as its work, it takes effect exactly once, even
-// after a crash:
+// The package also offers a stronger guarantee. If a handler records the message in the same transaction as its own database changes, those
+// changes take effect exactly once, even after a crash:
 //
 //	err := sqldb.Postgres.Within(ctx, db, func(tx *sql.Tx) error {
 //		first, err := store.OnceFor(ctx, tx, "billing", m, m.ID())
@@ -12,8 +12,8 @@
 //		return bill(ctx, tx, m)
 //	})
 //
-// The two uses can be combined under the same name. A Dedup around such a handler filters out most duplicates, and prevents concurrent
-// attempts on one message.
+// A handler that calls OnceFor may also be wrapped by a dedup.Dedup with the same name ("billing" above). The Dedup filters out most
+// duplicates, and prevents concurrent attempts on one message.
 //
 // # Table
 //

@@ -10,11 +10,11 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// Expired rows are deleted in batches: once a second, or with each message while more remain.
+// Expired rows are deleted in batches. One batch is deleted per second, or one per handled message while more expired rows remain.
 const (
 	cleanupBatchRows         = 500
 	cleanupInterval          = time.Second
-	backgroundCleanupTimeout = time.Minute // timeout of a deletion in the background
+	backgroundCleanupTimeout = time.Minute // limits the run time of the goroutine that deletes expired rows
 )
 
 // DeleteExpired deletes all expired rows. Handlers and [Store.OnceFor] do that automatically while messages arrive.
@@ -30,7 +30,8 @@ func (s *Store) DeleteExpired(ctx context.Context) error {
 	}
 }
 
-// claimCleanupIfDue reports whether the time in next has come, and if so advances it. Only one of several concurrent callers gets true.
+// claimCleanupIfDue reports whether the caller should delete expired rows now. next is the time of the next cleanup, in ns since the store
+// was created. If that time has come, exactly one caller gets true, and next moves to cleanupInterval from now.
 func (s *Store) claimCleanupIfDue(next *atomic.Int64) bool {
 	at, now := next.Load(), time.Since(s.created)
 	return int64(now) >= at && next.CompareAndSwap(at, int64(now+cleanupInterval))
@@ -48,9 +49,9 @@ func (s *Store) deleteExpiredIfDue(ctx context.Context, on sqldb.Runner) error {
 	return err
 }
 
-// deleteExpiredDuringTx deletes expired rows for a caller that has written in tx. With SQLite it uses tx, which has the only write lock. With other
-// databases it starts a goroutine: deleting in tx would add locks and a snapshot to tx, and waiting for a second connection would deadlock
-// if the pool is full.
+// deleteExpiredDuringTx deletes expired rows while the application's transaction tx is open and has already written. With SQLite it deletes
+// inside tx, because tx has the database's only write lock. With other databases it deletes in a new goroutine, for two reasons: deleting
+// inside tx would add locks and a snapshot to tx, and waiting for a second connection would deadlock if the pool is full.
 func (s *Store) deleteExpiredDuringTx(ctx context.Context, tx *sql.Tx) error {
 	if s.d == sqldb.SQLite {
 		return s.deleteExpiredIfDue(ctx, tx)
@@ -60,7 +61,7 @@ func (s *Store) deleteExpiredDuringTx(ctx context.Context, tx *sql.Tx) error {
 			defer s.cleaning.Store(false)
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), backgroundCleanupTimeout)
 			defer cancel()
-			_ = s.DeleteExpired(ctx) // a later message tries again
+			_ = s.DeleteExpired(ctx) // after a failure, a later call of OnceFor starts another cleanup
 		}()
 	}
 	return nil

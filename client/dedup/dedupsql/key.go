@@ -10,13 +10,14 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// maxKeyLength is the width of the key column, work.
+// maxKeyLength is the width of the table's primary key column, which is named "work".
 const maxKeyLength = 255
 
 func hashedKey(work string) string { return fmt.Sprintf("sha256:%x", sha256.Sum256([]byte(work))) }
 
-// rowKey returns the primary key of the row for work. It is a hash of work if the column cannot store work exactly: if work is too long, is
-// not valid text, or, with MySQL, ends in a space, which MySQL ignores in comparisons.
+// rowKey returns the primary key of the row for the deduplication record named work. The key is normally that name. It is a hash of the
+// name if the column cannot store the name exactly: if the name is too long, is not valid text, or, with MySQL, ends in a space. MySQL
+// ignores trailing spaces in comparisons.
 func (s *Store) rowKey(ctx context.Context, on sqldb.Runner, work string) (string, error) {
 	switch {
 	case len(work) > maxKeyLength || strings.ContainsRune(work, 0) || !utf8.ValidString(work):
@@ -32,9 +33,11 @@ func (s *Store) rowKey(ctx context.Context, on sqldb.Runner, work string) (strin
 	return hashedKey(work), err
 }
 
-// moveToHashedKey moves a MySQL row whose key ends in spaces, as earlier versions wrote it, to the hash of that key. Otherwise the row would collide
-// with the key without the spaces. found is the key of the row that a lookup returned. If found has no trailing space, MySQL has replaced
-// characters in the key, and moveToHashedKey fails.
+// moveToHashedKey replaces the primary key of a MySQL row with the hash of that key. It repairs rows of earlier releases whose key ends in
+// spaces: MySQL ignores trailing spaces, so "a " would collide with "a".
+//
+// found is the row's key as a query has returned it. If found has no trailing space, the key was mismatched because the connection's
+// character set replaced characters in it, and moveToHashedKey returns an error.
 func (s *Store) moveToHashedKey(ctx context.Context, on sqldb.Runner, found string) error {
 	if !strings.HasSuffix(found, " ") {
 		return fmt.Errorf("table %s does not keep the key as it is: connect with charset=utf8mb4", s.table)

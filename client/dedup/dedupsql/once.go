@@ -10,22 +10,26 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// holderValueDone is the value of the holder column for finished work.
+// holderValueDone marks the row of a handled message. It is stored in the holder column, which otherwise names the owner of a lease.
 const holderValueDone = "done"
 
-// upsertStatement inserts or updates a row in PostgreSQL and SQLite. It is one statement, so that no concurrent claim can come in between.
+// upsertStatement inserts or updates a row in PostgreSQL and SQLite. It is a single statement, so that no other process can lease the row
+// between the insert and the update.
 const upsertStatement = "INSERT INTO {t} AS was (work, holder, until) VALUES (?, ?, {now} + ?) " +
 	"ON CONFLICT (work) DO UPDATE SET holder = excluded.holder, until = excluded.until"
 
-// OnceFor records in tx that a message was handled, and reports whether this is the first time; if not, the work is already done. A
-// concurrent call for the same message waits until the first transaction ends. name identifies the processes that share the work, such as a
-// consumer group; see dedup.New. key is the message's ID, or a business key that no other event of the topic has; see dedup.By. The record
-// expires after the [Keep] period.
+// OnceFor records in tx that message m was handled, and reports whether this is the first time. If first is false, the caller should skip
+// the message. A concurrent call for the same message waits until the first transaction ends. The record expires after the [Keep] period.
 //
-// Run the transaction with [sqldb.Dialect.Within], which detects an ignored MySQL deadlock. After an error, roll the transaction back;
-// after a [sqldb.Conflict] it may be run again. A nil message or an empty key causes client.ErrInvalid.
+// name identifies the processes that deduplicate together, such as a consumer group; see dedup.New. key is the message's ID, or a business
+// key that no other event of the topic has; see dedup.By.
 //
-// The handler may be wrapped by a dedup.Dedup of the same name. The transaction must then end within that lease.
+// Run the transaction with [sqldb.Dialect.Within], which fails if MySQL has rolled the transaction back after a deadlock and the
+// application has ignored that error. After an error, roll the transaction back; after a [sqldb.Conflict] it may be run again. A nil
+// message or an empty key causes client.ErrInvalid.
+//
+// The handler may be wrapped by a dedup.Dedup of the same name. The transaction must then end before the Dedup's lease on the message
+// expires (see dedup.Lease).
 func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
 	if m == nil {
 		return false, fmt.Errorf("note message: %w: the message is nil", client.ErrInvalid)
@@ -39,8 +43,8 @@ func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.
 	return first, nil
 }
 
-// Once is [Store.OnceFor] with a key that is not scoped by topic: order 1001 and refund 1001 count as the same work. Once deletes no
-// expired rows; see [Store.DeleteExpired].
+// Once is like [Store.OnceFor], but ignores the topic: the key 1001 from a topic of orders and the key 1001 from a topic of refunds count
+// as duplicates. Once deletes no expired rows; see [Store.DeleteExpired].
 func (s *Store) Once(ctx context.Context, tx *sql.Tx, name, key string) (first bool, err error) {
 	return s.markMessageDone(ctx, tx, name, &client.Delivery{}, key)
 }
@@ -55,8 +59,8 @@ func (s *Store) markMessageDone(ctx context.Context, tx *sql.Tx, name string, m 
 	return first, nil
 }
 
-// markRecordsDone marks a message's records as done, and reports whether the message is new. The lock on the plain record serializes all
-// transactions with the same key.
+// markRecordsDone marks the deduplication records of a message (see records.Names) as done in tx, and reports whether the message is new.
+// It first writes the row names.Plain, which has no topic in its key. That row's lock serializes all transactions for the same key.
 func (s *Store) markRecordsDone(ctx context.Context, tx *sql.Tx, names records.Names) (first bool, err error) {
 	plain, err := s.rowKey(ctx, tx, names.Plain)
 	if err != nil {
@@ -85,12 +89,15 @@ func (s *Store) markRecordsDone(ctx context.Context, tx *sql.Tx, names records.N
 	return s.markRowDoneIfNew(ctx, tx, scoped)
 }
 
-// doneForAllTopics reports whether a finished plain record applies to all topics, which it does if it has no marker. An expired plain
-// record may merely have lost its marker, so in that case both records are rewritten and the result is false.
+// doneForAllTopics reports whether a key counts as handled in every topic. plain is the primary key of the key's topic-independent row,
+// which is already done. marker is the primary key of a row that, if present, says that the key is deduplicated per topic instead.
+//
+// The result is true if the marker row is missing and the plain row has not expired. If the plain row has expired, its marker may have
+// expired too, so both rows are written again and the result is false.
 func (s *Store) doneForAllTopics(ctx context.Context, tx *sql.Tx, plain, marker string) (bool, error) {
 	query, marked := "SELECT 1 FROM "+s.table+" WHERE work = ? AND holder = ? AND until > {now}", false
 	if s.d == sqldb.MySQL {
-		query += " FOR UPDATE" // the transaction's snapshot may be older than the marker
+		query += " FOR UPDATE" // a locking read also sees rows committed after the transaction's snapshot
 	}
 	if err := s.d.Query(ctx, tx, func(func(...any) error) error { marked = true; return nil }, query, marker, holderValueDone); err != nil || marked {
 		return false, err
@@ -109,8 +116,8 @@ func (s *Store) markRowDoneIfNew(ctx context.Context, tx *sql.Tx, key string) (f
 		n, err := s.exec(ctx, tx, upsertStatement+" WHERE was.holder <> excluded.holder", key, holderValueDone, keep)
 		return n > 0, err
 	}
-	// This statement only creates and locks the row; its count of affected rows depends on the connection's settings. INSERT IGNORE would
-	// take a shared lock, so two writers would deadlock.
+	// This statement only creates the row if necessary, and locks it. Its count of affected rows is not used, because the count depends on
+	// the connection's settings. INSERT IGNORE would take only a shared lock, so two transactions that then update the row would deadlock.
 	if _, err := s.exec(ctx, tx, "INSERT INTO {t} (work, holder, until) VALUES (?, '', {now} + ?) ON DUPLICATE KEY UPDATE holder = holder", key, keep); err != nil {
 		return false, err
 	}

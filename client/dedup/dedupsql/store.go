@@ -20,8 +20,8 @@ type Store struct {
 	table                 string
 	keep                  time.Duration // how long a handled message is remembered
 	created               time.Time
-	nextCleanup           atomic.Int64 // when Claim or, with SQLite, OnceFor next deletes expired rows; monotonic ns since created
-	nextBackgroundCleanup atomic.Int64 // when OnceFor next starts a goroutine to delete expired rows; monotonic ns since created
+	nextCleanup           atomic.Int64 // when expired rows are next deleted synchronously; in ns since the store was created
+	nextBackgroundCleanup atomic.Int64 // when OnceFor next starts a cleanup goroutine; in ns since the store was created
 	cleaning              atomic.Bool  // a goroutine is deleting expired rows
 }
 
@@ -33,7 +33,8 @@ type Option func(*Store)
 // Table sets the name of the table, with or without a schema. Default: metaq_dedup.
 func Table(name string) Option { return func(s *Store) { s.table = name } }
 
-// Keep sets how long a handled message is remembered. A message can be redelivered as long as its topic retains it. Default: a week.
+// Keep sets how long the store remembers a handled message. A duplicate that arrives later is handled again, and duplicates are possible
+// for as long as the topic retains the message. Default: a week.
 func Keep(d time.Duration) Option { return func(s *Store) { s.keep = d } }
 
 // New creates a store. [Store.Migrate] creates its table.

@@ -14,12 +14,12 @@
 //
 // The file is a go.etcd.io/bbolt database with these buckets:
 //
-//   - messages: sequence number → the time added (in ms), the lane (see outbox.Lane), and the message.
+//   - messages: sequence number → the time added (in ms), the ordering group (see outbox.Lane), and the message.
 //   - troubles: sequence number → the results of failed attempts, as JSON.
-//   - lanes: the lane and sequence number of each message that has an OrderKey.
-//   - totals: counters for the whole file.
+//   - lanes: an index with the ordering group and sequence number of each message that has an OrderKey.
+//   - totals: the number of messages and their total size.
 //
-// Numbers are big-endian, so that the oldest message sorts first. Leases and the retry times of lanes are kept only in memory.
+// Numbers are big-endian, so that the oldest message sorts first. Leases and retry times are kept only in memory.
 //
 // Goroutines: none. Files: the outbox file.
 package outboxfile

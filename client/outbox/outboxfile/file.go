@@ -24,18 +24,18 @@ type Store struct {
 	maxMessages int
 	maxBytes    int64
 
-	mu               sync.Mutex          // guards the following
-	token            string              // identifies the current lease on taken messages
-	leaseEnd         time.Time           // when that lease expires
-	retryAt          map[int64]time.Time // by lane: when a failed or pending lane is due again
+	mu               sync.Mutex          // guards the following fields
+	token            string              // ID of the lease on the messages that were last handed out for sending
+	leaseEnd         time.Time           // when the lease with that ID expires; no messages are handed out before then
+	retryAt          map[int64]time.Time // by ordering group (outbox.Lane): when to send again after a failed or unanswered send
 	unsendablePrefix unsendablePrefix
 }
 
-// unsendablePrefix is a prefix of the file that has nothing to send for some time, because its messages are refused or their lanes are
-// backing off. Scans skip it meanwhile, since it may be long.
+// unsendablePrefix is the range of messages at the start of the file of which none can be sent for now. Each of them is permanently
+// rejected, or belongs to an ordering group (outbox.Lane) that waits for a retry. Take skips the range, because it may be long.
 type unsendablePrefix struct {
-	to    int64     // sequence number of the prefix's last message
-	until time.Time // when the prefix must be scanned again
+	to    int64     // sequence number of the last message in the skipped range
+	until time.Time // when the skipped range must be scanned again
 }
 
 var _ outbox.Scanner = (*Store)(nil)
@@ -48,7 +48,7 @@ func Max(messages int, bytes int64) Option {
 	return func(s *Store) { s.maxMessages, s.maxBytes = messages, bytes }
 }
 
-// Names of buckets, and keys of totals.
+// The names of the file's bbolt buckets, and the keys of the two counters in the bucket "totals".
 var (
 	messagesBucket = []byte("messages")
 	failuresBucket = []byte("troubles")
@@ -77,7 +77,8 @@ func Open(path string, opts ...Option) (*Store, error) {
 		return nil
 	})
 	if err != nil {
-		_ = s.db.Close() // the earlier error is the one to report
+		// The error of Close is ignored, because the failure to create the buckets is more useful.
+		_ = s.db.Close()
 		return nil, fmt.Errorf("open outbox %s: %w", path, err)
 	}
 	return s, nil
@@ -108,7 +109,8 @@ func openExisting(path string, readOnly bool, opts []Option) (*Store, error) {
 		return nil
 	})
 	if err != nil {
-		_ = s.db.Close() // the earlier error is the one to report
+		// The error of Close is ignored, because the failure to find the buckets is more useful.
+		_ = s.db.Close()
 		return nil, fmt.Errorf("open outbox %s: %w", path, err)
 	}
 	return s, nil
@@ -129,7 +131,7 @@ func open(path string, readOnly bool, opts []Option) (*Store, error) {
 	case err != nil:
 		return nil, fmt.Errorf("open outbox %s: %w", path, err)
 	}
-	db.MaxBatchDelay = time.Millisecond // concurrent adds share one disk sync, and a single add hardly waits
+	db.MaxBatchDelay = time.Millisecond // concurrent calls of Add share one disk sync, and a lone call waits only 1 ms
 	s.db = db
 	return s, nil
 }

@@ -25,14 +25,14 @@ func (s *Store) Bounds(context.Context) (oldest, newest int64, err error) {
 			last, _ := c.Last()
 			oldest, newest = decodeInt64(first), decodeInt64(last)
 		} else {
-			clear(s.retryAt) // any remaining retry times belong to dropped messages
+			clear(s.retryAt) // the file is empty, so any remaining retry times belong to deleted messages
 		}
 		return nil
 	})
 	return oldest, newest, err
 }
 
-// Search finds the first sendable message among the next 5,000.
+// Search finds the first message that passes f and can be sent now. It reads at most 5,000 messages after the sequence number f.After.
 func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -107,15 +107,16 @@ func (s *Store) findSendable(tx *bbolt.Tx, f outbox.Filter, n int) (found []outb
 	return found, nil
 }
 
-// topicOf returns the topic of a stored message without decoding the JSON. The only earlier field is the ID, which cannot contain the
-// search pattern because JSON escapes quotes.
+// topicOf extracts the topic from a stored message by searching its JSON header for `,"topic":"`, which is faster than decoding the header.
+// The only field before the topic is the ID, and the ID cannot contain that text because JSON escapes quotes.
 func topicOf(value []byte) []byte {
 	_, rest, _ := bytes.Cut(value, []byte(`,"topic":"`))
 	topic, _, _ := bytes.Cut(rest, []byte(`"`))
 	return topic
 }
 
-// firstSeqInLane returns the sequence number of a lane's first unsent message, or 0. Only messages with an OrderKey are indexed by lane.
+// firstSeqInLane returns the sequence number of the oldest message of an ordering group (see outbox.Lane), or 0 if there is none.
+// Permanently rejected messages do not count, nor do messages without an OrderKey, which are not in the index of groups.
 func firstSeqInLane(tx *bbolt.Tx, lane int64) (int64, error) {
 	prefix := encodeInt64(lane)
 	c := tx.Bucket(lanesBucket).Cursor()

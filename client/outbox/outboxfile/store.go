@@ -15,7 +15,7 @@ import (
 	"github.com/metaqio/metaq/client/outbox"
 )
 
-// failureRecord is a value of the troubles bucket. It describes the failed attempts to send a message.
+// failureRecord describes the failed attempts to send one message. It is stored as JSON in the bbolt bucket named "troubles".
 type failureRecord struct {
 	Attempts int    `json:"attempts"`
 	Refused  bool   `json:"refused,omitempty"`
@@ -68,7 +68,7 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 	return nil
 }
 
-// Waiting reports whether a lane (see outbox.Lane) has unsent messages. Only messages with an OrderKey count.
+// Waiting reports whether an ordering group (see outbox.Lane) has messages that are still to be sent. Only messages with an OrderKey count.
 func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err error) {
 	if err := ctx.Err(); err != nil {
 		return false, err
@@ -90,10 +90,11 @@ func failureRecordOf(tx *bbolt.Tx, key []byte) (t failureRecord, err error) {
 	return t, err
 }
 
-// valuePrefixBytes is the length of a stored value's prefix: the time at which the message was added and its lane, 8 bytes each.
+// valuePrefixBytes is the number of bytes before the encoded message in a stored value: 8 for the time at which the message was added, and
+// 8 for its ordering group (see outbox.Lane).
 const valuePrefixBytes = 16
 
-// laneOf returns the lane (see outbox.Lane) in a stored value, or 0 if the value is too short.
+// laneOf returns the ordering group (see outbox.Lane) of a stored message, or 0 if the stored value is too short.
 func laneOf(value []byte) int64 {
 	if len(value) < valuePrefixBytes {
 		return 0
@@ -107,7 +108,8 @@ func decodeEntry(key, value []byte, t failureRecord) outbox.Entry {
 	damage := outbox.ErrDamaged
 	if len(value) >= valuePrefixBytes {
 		e.Added = time.UnixMilli(decodeInt64(value[:8]))
-		e.Message, damage = outbox.Decode(bytes.Clone(value[valuePrefixBytes:])) // value is valid only during the transaction
+		// Copy the bytes, because a value from bbolt is valid only during its transaction.
+		e.Message, damage = outbox.Decode(bytes.Clone(value[valuePrefixBytes:]))
 	}
 	if damage != nil {
 		e.Problem = damage.Error()
@@ -115,7 +117,8 @@ func decodeEntry(key, value []byte, t failureRecord) outbox.Entry {
 	return e
 }
 
-// Take leases and returns the oldest messages whose lanes (see outbox.Lane) are not backing off.
+// Take leases and returns at most n of the oldest messages that can be sent now. It skips permanently rejected messages, and the ordering
+// groups (see outbox.Lane) that wait for a retry.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) (taken []outbox.Entry, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -164,7 +167,7 @@ func (s *Store) Take(ctx context.Context, token string, n int, lease time.Durati
 	return taken, nil
 }
 
-// Settle removes the sent messages and records the failures of the others.
+// Settle stores the results of sending leased messages: it deletes the sent messages, records the failures, and ends the lease.
 func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcome) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +177,7 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 			key := encodeInt64(o.Seq)
 			value := tx.Bucket(messagesBucket).Get(key)
 			if value == nil {
-				continue // the message was dropped after it was taken
+				continue // the message was deleted from the outbox while it was being sent
 			}
 			if o.Pending {
 				retryAt[laneOf(value)] = time.Now().Add(o.Wait)
@@ -217,10 +220,10 @@ func (s *Store) Settle(_ context.Context, token string, outcomes []outbox.Outcom
 	return nil
 }
 
-// deleteMessage deletes a message with its lane index entry and its failure record, and updates the totals.
+// deleteMessage deletes a message, its failure record and its entry in the index of ordering groups. It also updates the file's counters.
 func deleteMessage(tx *bbolt.Tx, key, value []byte) error {
 	size := int64(len(value))
-	// Only a message with an OrderKey has a lane index entry. Deleting a missing key is not an error.
+	// Only a message with an OrderKey is in the index of ordering groups (lanes). Deleting a missing key is not an error.
 	if err := tx.Bucket(lanesBucket).Delete(append(encodeInt64(laneOf(value)), key...)); err != nil {
 		return err
 	}
@@ -292,7 +295,8 @@ func (s *Store) Drop(_ context.Context, seqs ...int64) (int, error) {
 	return s.updateMessages("drop from outbox", seqs, deleteMessage)
 }
 
-// Retry makes refused or backed-off messages due again, and returns how many existed.
+// Retry makes the given messages due at once, even if they were permanently rejected or are waiting after a failed send. It returns how
+// many of the messages existed.
 func (s *Store) Retry(_ context.Context, seqs ...int64) (int, error) {
 	n, err := s.updateMessages("retry messages of outbox", seqs, func(tx *bbolt.Tx, key, _ []byte) error { return tx.Bucket(failuresBucket).Delete(key) })
 	s.mu.Lock()
@@ -302,7 +306,8 @@ func (s *Store) Retry(_ context.Context, seqs ...int64) (int, error) {
 	return n, err
 }
 
-// updateMessages applies a function to the messages with the given sequence numbers, and returns how many existed.
+// updateMessages calls do, in one write transaction, for each message with one of the given sequence numbers. It returns how many of the
+// messages existed. what names the action for error messages.
 func (s *Store) updateMessages(what string, seqs []int64, do func(tx *bbolt.Tx, key, value []byte) error) (n int, err error) {
 	err = s.db.Update(func(tx *bbolt.Tx) error {
 		for _, seq := range seqs {

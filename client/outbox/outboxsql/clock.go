@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// minClockRewind is how far the database's clock must go back to justify a scan of all rows.
+// minClockRewind is how far the database's clock must go back before the stored times are corrected. The correction scans all rows.
 const minClockRewind = time.Second
 
-// handleClockRewind checks whether the database's clock was set back, which would block messages until the clock catches up. If so, lanes
-// that are backing off become due at once, and leases restart.
+// handleClockRewind checks whether the database's clock was set back. Stored retry times and lease expiries would then block messages until
+// the clock catches up. In that case it makes all retries due at once, and shortens each lease to end at most one lease duration from now.
 func (s *Store) handleClockRewind(ctx context.Context, lease time.Duration) error {
 	var now, added int64
 	before, statement := s.clock.Load(), "SELECT {now}, 0"
-	if before == 0 { // on the first call, compare with the time of the newest message
+	if before == 0 { // no earlier clock reading exists yet, so compare the clock with the time of the newest message
 		statement = "SELECT {now}, COALESCE(MAX(added), 0) FROM {t}"
 	}
 	if err := s.query(ctx, s.db, func(scan func(...any) error) error { return scan(&now, &added) }, statement); err != nil {

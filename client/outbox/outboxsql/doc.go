@@ -11,9 +11,11 @@
 //
 // # Tables
 //
-// The table metaq_outbox has one row for each unsent message; [Table] changes the name. The table metaq_outbox_slots has 64 rows, the
-// slots, among which the lanes (see outbox.Lane) are divided evenly. A sender leases the slots of the oldest messages, sends the messages,
-// and releases the slots. Any number of processes can therefore share the work while each lane stays in order.
+// The table metaq_outbox has one row for each unsent message; [Table] changes the name. Messages with the same topic and OrderKey form an
+// ordering group, called a lane (see outbox.Lane). The lanes are hashed into 64 partitions, called slots.
+//
+// The table metaq_outbox_slots has one row for each slot, which records the slot's lease. A process leases the slots of the oldest
+// messages, sends the messages, and releases the slots. Any number of processes can therefore send at once while each lane stays in order.
 //
 // [Store.Migrate] creates and upgrades the tables; [Schema] returns the statements for use with your own migration tool.
 //

@@ -9,27 +9,30 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// rowExpressions contains SQL expressions about the outbox row with the alias m. Each subquery reads one live index entry, regardless of the
-// lane's length and the table's statistics.
+// rowExpressions contains SQL expressions for use in a query in which m is the alias of an outbox row. Two of them are subqueries about the
+// row's lane, which is its ordering group (see outbox.Lane). Each subquery is written so that the database reads only one live index entry,
+// however many rows the lane has and whatever the query planner's statistics say.
 type rowExpressions struct {
 	topic     string // the row's topic, in a form that compares case-sensitively
-	retryTime string // when the row's lane is due again, or 0 if the lane has not failed
-	firstSeq  string // sequence number of the first waiting row of the lane
+	retryTime string // when the row's ordering group may be retried, or 0 if no send of the group has failed
+	firstSeq  string // sequence number of the oldest row that is still to be sent in the row's ordering group
 }
 
 const whereUnrefusedInSameLane = " WHERE b.lane = m.lane AND b.refused = 0"
 
-// postgresAndSQLiteExpressions are the expressions for PostgreSQL and SQLite. firstSeq uses >= because, with "b.lane = m.lane", PostgreSQL scans the primary
-// key if most rows are in one lane.
+// postgresAndSQLiteExpressions are the row expressions for PostgreSQL and SQLite. The subquery firstSeq compares the column lane with >=
+// instead of =. With =, PostgreSQL scans the primary key instead of the index on lane if most rows have the same lane.
 var postgresAndSQLiteExpressions = rowExpressions{
 	topic:     "m.topic",
 	retryTime: "(SELECT MAX(b.resume) FROM {t} b" + whereUnrefusedInSameLane + ")",
 	firstSeq:  "(SELECT b.seq FROM {t} b WHERE b.lane >= m.lane ORDER BY b.lane, b.refused, b.seq LIMIT 1)",
 }
 
-// loadRowExpressions returns the expressions for the store's dialect. The table must exist. MySQL needs its own expressions, because it ignores
-// case, and reads a whole lane for MAX or without an index hint. The indexes are identified by their columns, because a manually created
-// table may have other index names.
+// loadRowExpressions returns the row expressions for the store's dialect. The table must exist.
+//
+// MySQL needs its own expressions for two reasons. It compares topics without regard to case. It also reads all rows of an ordering group
+// if a subquery uses MAX or has no index hint. The index names for the hints are looked up by the indexes' columns, because a manually
+// created table may use other names.
 func (s *Store) loadRowExpressions(ctx context.Context) (*rowExpressions, error) {
 	if s.d != sqldb.MySQL {
 		return &postgresAndSQLiteExpressions, nil
@@ -58,12 +61,12 @@ func (s *Store) loadRowExpressions(ctx context.Context) (*rowExpressions, error)
 
 // filterSQL is an outbox.Filter translated to SQL.
 type filterSQL struct {
-	row  string // condition on the columns of the row itself
-	lane string // condition that the row's lane is due, and does not begin before the filter's range
-	args []any  // arguments of row, followed by the arguments of lane
+	row  string // SQL condition that needs only the columns of the outbox row itself
+	lane string // SQL condition that the row's ordering group is due, and has no unsent row at or before Filter.After
+	args []any  // the statement arguments: those of the field row, then those of the field lane
 }
 
-// laneCheckMode says whether a query evaluates filterSQL.lane for each row or once for each lane.
+// laneCheckMode says how often a query checks whether an ordering group (a lane) may be sent: for each row, or once for each group.
 type laneCheckMode int
 
 const (
@@ -76,7 +79,8 @@ func (s *Store) translateFilter(ctx context.Context, f outbox.Filter, per laneCh
 	if err != nil {
 		return c, err
 	}
-	// For "refused = 0", PostgreSQL expects few rows until it has analyzed a new backlog, and sorts all of them for each batch.
+	// Exclude permanently rejected messages with "refused <> 1" instead of "refused = 0". For the latter, PostgreSQL expects few rows until
+	// it has analyzed the table again, and so sorts the whole backlog for each batch.
 	c.row, c.lane = "m.refused <> 1", t.retryTime
 	if f.After > 0 {
 		c.row += " AND m.seq > " + c.bindArg(f.After)
@@ -87,7 +91,8 @@ func (s *Store) translateFilter(ctx context.Context, f outbox.Filter, per laneCh
 	if len(f.Skip) > 0 {
 		c.row += " AND " + t.topic + " NOT IN " + c.bindTopicList(f.Skip)
 	}
-	if f.UntriedOnly || len(f.SkipRetries)+len(f.Overdue) > 0 { // a cheap check of the row avoids most subqueries
+	// If the filter skips retries, check the row's own retry time first. That is cheap, and saves the subqueries for most rows.
+	if f.UntriedOnly || len(f.SkipRetries)+len(f.Overdue) > 0 {
 		c.row += " AND m.resume <= " + c.latestRetryTimeExpr(t, f)
 	}
 	if f.After > 0 {
@@ -101,15 +106,18 @@ func (s *Store) translateFilter(ctx context.Context, f outbox.Filter, per laneCh
 	return c, nil
 }
 
-// cachedFirstSeqExpr returns an expression like rowExpressions.firstSeq that looks up the first row of each long lane in the next window only once per query.
-// The lookup is slow in PostgreSQL, which until a vacuum reads the index entries of all sent rows of the lane.
+// cachedFirstSeqExpr returns a PostgreSQL expression for the sequence number of the oldest unsent row in a row's ordering group. It has the
+// same value as rowExpressions.firstSeq, but looks up each large group only once per query. A group is large if it has more than
+// longLaneRows of the next rowsPerSearch rows. The lookup is slow because, until a vacuum, PostgreSQL also reads the index entries of the
+// group's deleted rows.
 func (c *filterSQL) cachedFirstSeqExpr(t *rowExpressions, f outbox.Filter) string {
 	long := fmt.Sprint("SELECT lane FROM (SELECT lane FROM {t} WHERE seq > ", c.bindArg(f.After), " ORDER BY seq LIMIT ", rowsPerSearch,
 		") w GROUP BY lane HAVING COUNT(*) > ", longLaneRows)
 	return "COALESCE(((SELECT jsonb_object_agg(m.lane::text, " + t.firstSeq + ") FROM (" + long + ") m) ->> m.lane::text)::bigint, " + t.firstSeq + ")"
 }
 
-// latestRetryTimeExpr returns an SQL expression for the latest retry time with which a lane passes the filter.
+// latestRetryTimeExpr returns an SQL expression for a cutoff time: a row passes filter f only if its retry time is at or before the cutoff.
+// The cutoff is the current time, unless f skips or postpones the retries of the row's topic.
 func (c *filterSQL) latestRetryTimeExpr(t *rowExpressions, f outbox.Filter) string {
 	if f.UntriedOnly {
 		return "0"

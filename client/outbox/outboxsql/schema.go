@@ -8,7 +8,8 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// slotCount is the number of leasable partitions of the lanes. The low bits of a lane are its slot.
+// slotCount is the number of slots. A slot is a partition of the outbox table that one process at a time leases for sending. The slot of a
+// message is given by the low bits of its ordering group (see outbox.Lane).
 const slotCount = 64
 
 // migrationSteps returns all migration statements, in order. New ones may only be appended.

@@ -11,13 +11,14 @@ import (
 )
 
 const (
-	rowsPerSearch         = 5000 // number of rows that one Search reads
-	longLaneRows          = 10   // a lane with more rows than this in one search window counts as long
-	maxIgnoredRefusedRows = 1000 // Bounds ignores fewer leading refused rows than this, because rereading them is cheap
+	rowsPerSearch = 5000 // number of rows that one Search reads
+	longLaneRows  = 10   // an ordering group (lane) is large if it has more than this many of the rows of one search
+	// maxIgnoredRefusedRows is how many of the oldest rows Bounds reads to find one that is not permanently rejected.
+	maxIgnoredRefusedRows = 1000
 )
 
-// Bounds returns the lowest and the highest sequence number, or zeros if the store is empty. A few refused messages before the first
-// waiting one do not count.
+// Bounds returns the lowest and the highest sequence number, or zeros if the store is empty. For the lowest number it skips permanently
+// rejected messages, if one of the oldest 1,000 messages is still to be sent.
 func (s *Store) Bounds(ctx context.Context) (oldest, newest int64, err error) {
 	waiting := fmt.Sprint("(SELECT MIN(seq) FROM (SELECT seq, refused FROM {t} ORDER BY seq LIMIT ", maxIgnoredRefusedRows, ") m WHERE refused = 0)")
 	err = s.queryCommitted(ctx, func(scan func(...any) error) error { return scan(&oldest, &newest) },
@@ -25,7 +26,7 @@ func (s *Store) Bounds(ctx context.Context) (oldest, newest int64, err error) {
 	return oldest, newest, err
 }
 
-// Search finds the first sendable message among the next 5,000.
+// Search finds the first message that passes f and can be sent now. It reads at most 5,000 messages after the sequence number f.After.
 func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, error) {
 	w := outbox.Window{End: f.UpTo}
 	err := s.queryCommitted(ctx, func(scan func(...any) error) error { return scan(&w.End) },
@@ -39,21 +40,21 @@ func (s *Store) Search(ctx context.Context, f outbox.Filter) (outbox.Window, err
 	if err != nil {
 		return w, err
 	}
-	// The inner LIMIT makes the database check each lane only once.
+	// The LIMIT in this subquery makes the database group the rows first, and then check each ordering group (lane) only once.
 	lanes := fmt.Sprint("SELECT MIN(m.seq) AS seq, m.lane, m.topic FROM {t} m WHERE ", c.row, " GROUP BY m.lane, m.topic ORDER BY 1 LIMIT ", rowsPerSearch)
 	err = s.queryCommitted(ctx, func(scan func(...any) error) error { return scan(&w.First, &w.Topic) },
 		"SELECT m.seq, m.topic FROM ("+lanes+") m WHERE "+c.lane+" ORDER BY m.seq LIMIT 1", c.args...)
 	return w, err
 }
 
-// sendableSlots describes where the oldest sendable messages are.
+// sendableSlots lists the slots (the leasable partitions of the table) that contain the oldest messages that can be sent now.
 type sendableSlots struct {
-	slots  []any         // the slots to lease
-	first  int64         // lowest sequence number found, or math.MaxInt64 if there is none
-	filter outbox.Filter // the filter for reading the messages once their slots are leased
+	slots  []any         // numbers of the table partitions (slots) to lease
+	first  int64         // sequence number of the oldest sendable message, or math.MaxInt64 if there is none
+	filter outbox.Filter // the filter with which to read the messages after leasing their partitions
 }
 
-// findSendableSlots finds the slots of the oldest n messages that can be sent now.
+// findSendableSlots finds the unleased table partitions (slots) that contain the oldest n messages that pass f and can be sent now.
 func (s *Store) findSendableSlots(ctx context.Context, f outbox.Filter, n int) (sendableSlots, error) {
 	seen := sendableSlots{first: math.MaxInt64, filter: f}
 	c, err := s.translateFilter(ctx, f, checkLanePerRow)
@@ -72,24 +73,28 @@ func (s *Store) findSendableSlots(ctx context.Context, f outbox.Filter, n int) (
 		return nil
 	}, "SELECT m.seq, m.slot FROM {t} m JOIN {t}_slots s ON s.slot = m.slot WHERE s.until <= {now} AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?",
 		append(c.args, n)...)
-	if f.After > 0 && f.UpTo == 0 { // bound the read, which could otherwise scan all blocked rows to fill its batch
+	// Limit the range of the query that later reads the messages. Without an upper bound, that query could scan all unsendable rows in
+	// search of a full batch.
+	if f.After > 0 && f.UpTo == 0 {
 		seen.filter.UpTo = seq + rowsPerSearch
 	}
 	return seen, err
 }
 
-// unsendablePrefix is a prefix of the table that had nothing to send at the last scan, because its lanes are backing off or leased. If the
-// scan was slow, the prefix is skipped for nine times its duration, to limit the load on the database. Its messages are delayed
-// accordingly.
+// unsendablePrefix is the range of rows at the start of the table in which the last full scan found nothing to send, for example because
+// the messages wait for a retry or are leased. After a slow scan, Take skips the range for nine times the duration of that scan. This
+// limits the load on the database, but delays the messages in the range.
 type unsendablePrefix struct {
-	to    int64     // sequence number of the prefix's last message
-	until time.Time // when the prefix must be scanned again
+	to    int64     // sequence number of the last message in the skipped range
+	until time.Time // when the skipped range must be scanned again
 }
 
-// slowScanThreshold is the duration from which a scan counts as slow. After a faster scan, no prefix of the table is skipped.
+// slowScanThreshold is the duration from which a scan of the table counts as slow. Only after a slow scan does Take temporarily skip the
+// oldest rows, in which that scan found nothing to send.
 const slowScanThreshold = 10 * time.Millisecond
 
-// findSendableSlotsAfterPrefix is findSendableSlots for callers without a cursor of their own. It uses and updates s.unsendablePrefix.
+// findSendableSlotsAfterPrefix is findSendableSlots without a filter. It skips the oldest rows if a recent slow scan found nothing to send
+// among them (s.unsendablePrefix). Otherwise it scans from the first row, and updates that range.
 func (s *Store) findSendableSlotsAfterPrefix(ctx context.Context, n int) (sendableSlots, error) {
 	s.mu.Lock()
 	b := s.unsendablePrefix
@@ -103,7 +108,9 @@ func (s *Store) findSendableSlotsAfterPrefix(ctx context.Context, n int) (sendab
 		return sendableSlots{}, err
 	}
 	start := time.Now()
-	roundTrip := start.Sub(asked) // network latency is no load on the database, so it does not count as scan time
+	// The duration of the Bounds query estimates the network latency. Latency is no load on the database, so it is subtracted from the scan
+	// time.
+	roundTrip := start.Sub(asked)
 	seen, err := s.findSendableSlots(ctx, outbox.Filter{}, n)
 	if err == nil {
 		s.recordUnsendablePrefix(min(newest, seen.first-1), time.Since(start)-roundTrip)
@@ -111,7 +118,8 @@ func (s *Store) findSendableSlotsAfterPrefix(ctx context.Context, n int) (sendab
 	return seen, err
 }
 
-// recordUnsendablePrefix records that a full scan found nothing to send up to a sequence number, and how long the scan took.
+// recordUnsendablePrefix records that a full scan found nothing to send up to the sequence number upTo. If the scan was slow, Take skips
+// those rows for nine times the scan's duration, took.
 func (s *Store) recordUnsendablePrefix(upTo int64, took time.Duration) {
 	if took < slowScanThreshold {
 		return

@@ -20,11 +20,11 @@ type Store struct {
 	d           sqldb.Dialect
 	table       string
 	maxMessages int
-	clock       atomic.Int64                   // the database's time at the last Take, in ms since 1970
-	exprs       atomic.Pointer[rowExpressions] // cached by loadRowExpressions; only for MySQL
+	clock       atomic.Int64                   // the database's time at the last call of Take or TakeFiltered, in ms since 1970
+	exprs       atomic.Pointer[rowExpressions] // the SQL expressions with index hints that loadRowExpressions built; only for MySQL
 
-	mu               sync.Mutex // guards the following
-	counted          time.Time  // the rows are counted again one second after this time
+	mu               sync.Mutex // guards the following fields
+	counted          time.Time  // the table's rows are counted again when this time is more than a second ago
 	estimatedRows    int        // the last count of rows, plus the messages added since
 	unsendablePrefix unsendablePrefix
 }
@@ -73,17 +73,19 @@ func (s *Store) queryCommitted(ctx context.Context, row func(scan func(...any) e
 func (s *Store) inTransaction(ctx context.Context, do func(tx *sql.Tx) error) error {
 	d := s.d
 	if d == sqldb.MySQL {
-		// Use a plain transaction. do never ignores an error, so the check for a MySQL rollback would only add statements.
+		// The Postgres dialect runs a plain database/sql transaction, which also works on MySQL. The MySQL dialect would add statements to
+		// detect errors that the callback has ignored, and the callbacks of this package ignore none.
 		d = sqldb.Postgres
 	}
 	return sqldb.Retry(ctx, func() error { return d.Within(ctx, s.db, do) })
 }
 
 // Put stores messages within the application's transaction. They are sent only if it commits. Errors: outbox.ErrFull, client.ErrInvalid,
-// and database errors. After an error, roll the transaction back; after a [sqldb.Conflict] it may be run again.
+// and database errors. After an error, roll the transaction back; after a [sqldb.Conflict] it may be run again. A finished transaction
+// causes sql.ErrTxDone.
 //
-// The rows go into the table of tx's database. Package database/sql does not reveal which database that is, so an application with several
-// databases needs a store and a running outbox for each one that has the table. A finished transaction causes sql.ErrTxDone.
+// Put inserts into the outbox table of the database that tx belongs to, and cannot check that this is the store's database. An application
+// with outbox tables in several databases therefore needs a store and a running outbox for each database.
 func (s *Store) Put(ctx context.Context, tx *sql.Tx, ms ...*client.Message) error {
 	if tx == nil {
 		return fmt.Errorf("put into outbox: %w: the transaction is nil; without one, use Add", client.ErrInvalid)
@@ -130,7 +132,7 @@ func (s *Store) checkCapacity(ctx context.Context, on sqldb.Runner, more int) er
 	s.mu.Lock()
 	stale := time.Since(s.counted) > time.Second
 	if stale {
-		s.counted = time.Now() // concurrent callers keep using the old count
+		s.counted = time.Now() // so that concurrent callers use the old row count instead of counting too
 	}
 	s.mu.Unlock()
 	if stale {
@@ -141,7 +143,8 @@ func (s *Store) checkCapacity(ctx context.Context, on sqldb.Runner, more int) er
 		}
 		s.mu.Lock()
 		s.estimatedRows = rows
-		s.counted = start.Add(max(10*time.Since(start)-time.Second, 0)) // spend at most a tenth of the time on counting
+		// Postpone the next count after a slow one, so that counting rows takes at most a tenth of the time.
+		s.counted = start.Add(max(10*time.Since(start)-time.Second, 0))
 		s.mu.Unlock()
 	}
 	s.mu.Lock()
@@ -170,7 +173,7 @@ func (s *Store) Add(ctx context.Context, ms ...*client.Message) error {
 	return s.inTransaction(ctx, func(tx *sql.Tx) error { return s.insertMessages(ctx, tx, ms) })
 }
 
-// Waiting reports whether a lane (see outbox.Lane) has unsent messages.
+// Waiting reports whether an ordering group (see outbox.Lane) has messages that are still to be sent.
 func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err error) {
 	err = s.query(ctx, s.db, func(func(...any) error) error { waiting = true; return nil },
 		"SELECT 1 FROM {t} WHERE lane = ? AND refused = 0 LIMIT 1", lane)

@@ -11,10 +11,10 @@ import (
 	"github.com/metaqio/metaq/client/sqldb"
 )
 
-// maxSlotsPerTake is how many slots one Take leases at most, so that other processes find work too.
+// maxSlotsPerTake is how many of the table's 64 partitions (slots) one Take leases at most, so that other processes can lease the rest.
 const maxSlotsPerTake = 16
 
-// Take leases the slots that contain the oldest messages, and returns messages from those slots.
+// Take leases the table partitions (slots) that contain the oldest sendable messages, and returns at most n messages from them.
 func (s *Store) Take(ctx context.Context, token string, n int, lease time.Duration) ([]outbox.Entry, error) {
 	return s.leaseAndRead(ctx, token, n, lease, func() (sendableSlots, error) { return s.findSendableSlotsAfterPrefix(ctx, n) })
 }
@@ -38,7 +38,7 @@ func (s *Store) leaseAndRead(ctx context.Context, token string, n int, lease tim
 	won, err := s.exec(ctx, s.db, "UPDATE {t}_slots SET holder = ?, until = {now} + ? WHERE until <= {now} AND slot IN ("+sqldb.List(len(seen.slots))+")",
 		append([]any{token, lease.Milliseconds()}, seen.slots...)...)
 	if err != nil || won == 0 {
-		return nil, err // without an error, other processes have leased the slots first
+		return nil, err // err is nil if other processes leased all the wanted table partitions (slots) first
 	}
 	entries, err := s.readLeased(ctx, token, n, seen.filter)
 	if err != nil || len(entries) == 0 {
@@ -47,8 +47,9 @@ func (s *Store) leaseAndRead(ctx context.Context, token string, n int, lease tim
 	return entries, nil
 }
 
-// readLeased reads the messages of a lease in a new query, which omits those that the slots' previous owner has sent. It lists the slots
-// explicitly: with a subquery, PostgreSQL expects few rows and sorts the whole backlog.
+// readLeased returns at most n messages from the table partitions (slots) that are leased with token. The messages are read after the lease
+// is taken, because the previous owner of a slot may have sent some in the meantime. The slot numbers are fetched by a separate query: with
+// a subquery, PostgreSQL expects few rows and sorts the whole backlog.
 func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Filter) ([]outbox.Entry, error) {
 	var slots []any
 	err := s.queryCommitted(ctx, func(scan func(...any) error) error {
@@ -67,7 +68,8 @@ func (s *Store) readLeased(ctx context.Context, token string, n int, f outbox.Fi
 	return s.readEntries(ctx, "WHERE m.slot IN ("+sqldb.List(len(slots))+") AND "+c.row+" AND "+c.lane+" ORDER BY m.seq LIMIT ?", slices.Concat(slots, c.args, []any{n})...)
 }
 
-// releaseSlots releases the slots that are leased with token. It returns err if that is not nil, and otherwise its own error.
+// releaseSlots ends the lease on the table partitions (slots) that are leased with token. It returns the argument err if that is not nil,
+// and otherwise the error of its own statement.
 func (s *Store) releaseSlots(ctx context.Context, on sqldb.Runner, token string, err error) error {
 	_, failed := s.exec(ctx, on, "UPDATE {t}_slots SET holder = '', until = 0 WHERE holder = ?", token)
 	if err == nil {
@@ -76,7 +78,8 @@ func (s *Store) releaseSlots(ctx context.Context, on sqldb.Runner, token string,
 	return err
 }
 
-// readEntries returns the messages that the where clause selects. A damaged entry has an empty Message, and its Problem gives the reason.
+// readEntries returns the messages that the where clause selects. If a message cannot be decoded, its entry has an empty Message, and
+// Problem gives the reason.
 func (s *Store) readEntries(ctx context.Context, where string, args ...any) (entries []outbox.Entry, err error) {
 	err = s.queryCommitted(ctx, func(scan func(...any) error) error {
 		var e outbox.Entry
@@ -100,11 +103,12 @@ func (s *Store) readEntries(ctx context.Context, where string, args ...any) (ent
 	return entries, nil
 }
 
-// Settle removes the sent messages, records the failures of the others, and releases the slots.
+// Settle stores the results of sending leased messages: it deletes the sent messages, records the failures, and ends the lease.
 func (s *Store) Settle(ctx context.Context, token string, outcomes []outbox.Outcome) error {
 	err := s.storeOutcomes(ctx, token, outcomes, toValidUTF8)
 	if err != nil && slices.ContainsFunc(outcomes, func(o outbox.Outcome) bool { return toASCII(o.Problem) != o.Problem }) {
-		// The table's character set may not support an error text. Retry in ASCII, or the whole batch would be resent forever.
+		// The statement may have failed because the table's character set cannot store the text of a send error. Retry with ASCII texts;
+		// otherwise the results would never be stored, and the whole batch would be resent forever.
 		return s.storeOutcomes(ctx, token, outcomes, toASCII)
 	}
 	return err
@@ -119,7 +123,9 @@ func (s *Store) storeOutcomes(ctx context.Context, token string, outcomes []outb
 				sent = append(sent, o.Seq)
 				continue
 			}
-			if o.Pending { // setting resume makes relays of every version skip the lane until the send has its answer
+			// The send has no response yet. A retry time in the column resume keeps every process, even of an earlier release, from sending
+			// more messages of the same ordering group meanwhile.
+			if o.Pending {
 				if _, err := s.exec(ctx, tx, "UPDATE {t} SET resume = {now} + ? WHERE seq = ?", o.Wait.Milliseconds(), o.Seq); err != nil {
 					return err
 				}
@@ -145,7 +151,8 @@ func (s *Store) storeOutcomes(ctx context.Context, token string, outcomes []outb
 // deleteStatement returns the statement that deletes n messages by sequence number.
 func (s *Store) deleteStatement(n int) string { return s.d.DeleteByKey(s.table, "seq", n) }
 
-// execForSeqs runs a statement for the messages with the given sequence numbers, and returns how many existed.
+// execForSeqs runs a statement for the messages with the given sequence numbers, in chunks of 500, and returns the number of changed rows.
+// statement returns the SQL for a chunk of n numbers.
 func (s *Store) execForSeqs(ctx context.Context, on sqldb.Runner, statement func(n int) string, seqs []int64) (all int, err error) {
 	for len(seqs) > 0 {
 		chunk := seqs[:min(len(seqs), 500)]
@@ -199,7 +206,8 @@ func (s *Store) Drop(ctx context.Context, seqs ...int64) (int, error) {
 	return n, nil
 }
 
-// Retry makes refused or backed-off messages due again, and returns how many existed.
+// Retry makes the given messages due at once, even if they were permanently rejected or are waiting after a failed send. It returns how
+// many of the messages existed.
 func (s *Store) Retry(ctx context.Context, seqs ...int64) (int, error) {
 	n, err := s.execForSeqs(ctx, s.db, func(n int) string {
 		return "UPDATE {t} SET attempts = 0, refused = 0, resume = {now} WHERE seq IN (" + sqldb.List(n) + ")"

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// Maximum lengths of the columns id and problem, which are for human readers. The message itself is in the column data.
+// The maximum lengths of the columns "id" (the message ID) and "problem" (the last send error). Longer values are truncated, which is safe
+// because these columns are only informational; the complete message is in the column "data".
 const (
 	maxIDLength        = 255
 	maxErrorTextLength = 1000
