@@ -182,7 +182,7 @@ func (s *Server) Advance(d time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	if err := s.broker().ClockSet(ctx); err != nil {
-		s.t.Fatalf("metaqtest: what is due does not happen: %v", err)
+		s.t.Fatalf("metaqtest: run the scheduled work: %v", err)
 	}
 }
 

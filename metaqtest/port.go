@@ -31,7 +31,7 @@ const freeLoopbackAddr = "127.0.0.1:0"
 func openPort(address string, f *faultSet) (*reservedPort, error) {
 	ln, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("take a port: %w", err)
+		return nil, fmt.Errorf("reserve a port: %w", err)
 	}
 	p := &reservedPort{ln: ln, faults: f, done: make(chan struct{}), conns: map[*faultConn]struct{}{}}
 	go p.acceptLoop()

@@ -90,10 +90,10 @@ func (d *Dedup) handle(ctx context.Context, next client.Handler, m *client.Deliv
 	defer func() {
 		if handled {
 			if err := c.finish(ctx); err != nil {
-				d.o.log.Warn("a message was handled, and that could not be noted: if it comes again elsewhere, it is handled again", "message", m.ID(), "error", err)
+				d.o.log.Warn("a message was handled, but the store has not recorded that; another consumer would handle a redelivery again", "message", m.ID(), "error", err)
 			}
 		} else if err := c.release(ctx); err != nil {
-			d.o.log.Warn("a message that was not handled is closed to others until its lease is over", "message", m.ID(), "error", err)
+			d.o.log.Warn("the lease of a failed message was not released; other consumers wait until the lease expires", "message", m.ID(), "error", err)
 		}
 	}()
 	state, until, err := c.acquire(ctx)

@@ -82,7 +82,7 @@ func Encode(m *client.Message) ([]byte, error) {
 	}
 	text, err := json.Marshal(&h)
 	if err != nil {
-		return nil, fmt.Errorf("write message down: %w", err)
+		return nil, fmt.Errorf("encode message: %w", err)
 	}
 	b := make([]byte, 0, 1+binary.MaxVarintLen32+len(text)+len(m.Body))
 	b = binary.AppendUvarint(append(b, formatVersion), uint64(len(text)))

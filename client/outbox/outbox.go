@@ -64,7 +64,7 @@ func (b *Outbox) Send(ctx context.Context, m *client.Message) (sent client.Sent,
 	wait := b.topics.hasOutage(m.Topic)
 	if !wait && m.OrderKey != "" {
 		if wait, err = b.s.Waiting(ctx, Lane(m)); err != nil {
-			return client.Sent{}, false, fmt.Errorf("send to %s: look into the outbox for earlier messages: %w", m.Topic, err)
+			return client.Sent{}, false, fmt.Errorf("send to %s: search the outbox for earlier messages: %w", m.Topic, err)
 		}
 	}
 	var sendErr error

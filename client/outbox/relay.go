@@ -177,7 +177,7 @@ func (r *relay) storeOutcomes(ctx context.Context, token string, outcomes []Outc
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), max(leaseLeft, storeTimeout))
 	defer cancel()
 	if err := r.s.Settle(ctx, token, outcomes); err != nil {
-		return done, fmt.Errorf("note what became of %d messages, which will be sent again: %w", done, err)
+		return done, fmt.Errorf("record the results of %d messages, which will be sent again: %w", done, err)
 	}
 	return done, nil
 }

@@ -159,7 +159,7 @@ func (b *Outbox) sendEntry(ctx context.Context, e *Entry, failures int) (o Outco
 	b.failedAttempts.Add(1)
 	o = Outcome{Seq: e.Seq, Problem: err.Error(), Refused: isPermanentError(err), Wait: b.laneBackoff(e.Attempts, failures)}
 	if o.Refused {
-		b.o.log.Error("a message in the outbox will never be taken, and was set aside", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
+		b.o.log.Error("a message in the outbox was refused permanently, and was set aside", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	} else if e.Attempts == 0 {
 		b.o.log.Warn("a message in the outbox cannot be sent yet", "message", e.Message.ID, "topic", e.Message.Topic, "number", e.Seq, "error", err)
 	}

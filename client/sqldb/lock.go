@@ -15,7 +15,7 @@ const (
 	mySQLMigrationLockName  = "'metaq_schema'"
 )
 
-var errMigrationLockBusy = errors.New("it was not given: another session is migrating")
+var errMigrationLockBusy = errors.New("another session is migrating the tables")
 
 // unlockTimeout limits the time for releasing the migration lock. After the timeout the connection is closed, which also releases the lock.
 const unlockTimeout = 10 * time.Second

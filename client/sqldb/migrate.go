@@ -119,7 +119,7 @@ func (m *migration) applyNextStep(ctx context.Context, c *sql.Conn) (done bool, 
 	case applied < 0:
 		return false, fmt.Errorf("table %s cannot hold the name, or has a version below 0 for it", m.versionTable)
 	case applied > len(m.steps):
-		return false, fmt.Errorf("they have version %d, and this program knows %d at most: it is too old for them", applied, len(m.steps))
+		return false, fmt.Errorf("the tables have version %d, and this program knows %d at most: the program is too old", applied, len(m.steps))
 	}
 	for _, step := range m.steps[applied:] {
 		applied++

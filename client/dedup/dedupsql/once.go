@@ -32,7 +32,7 @@ const upsertStatement = "INSERT INTO {t} AS was (work, holder, until) VALUES (?,
 // expires (see dedup.Lease).
 func (s *Store) OnceFor(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
 	if m == nil {
-		return false, fmt.Errorf("note message: %w: the message is nil", client.ErrInvalid)
+		return false, fmt.Errorf("record message: %w: the message is nil", client.ErrInvalid)
 	}
 	if first, err = s.markMessageDone(ctx, tx, name, m, key); err != nil {
 		return false, err
@@ -51,10 +51,10 @@ func (s *Store) Once(ctx context.Context, tx *sql.Tx, name, key string) (first b
 
 func (s *Store) markMessageDone(ctx context.Context, tx *sql.Tx, name string, m *client.Delivery, key string) (first bool, err error) {
 	if key == "" {
-		return false, fmt.Errorf("note message: %w: the key is empty, so that all messages without one would count as the same", client.ErrInvalid)
+		return false, fmt.Errorf("record message: %w: the key is empty, so that all messages without one would count as the same", client.ErrInvalid)
 	}
 	if first, err = s.markRecordsDone(ctx, tx, records.Of(name, m, key)); err != nil {
-		return false, fmt.Errorf("note message %s: %w", key, err)
+		return false, fmt.Errorf("record message %s: %w", key, err)
 	}
 	return first, nil
 }

@@ -122,7 +122,7 @@ func open(path string, readOnly bool, opts []Option) (*Store, error) {
 		set(s)
 	}
 	if s.maxMessages <= 0 || s.maxBytes <= 0 {
-		return nil, fmt.Errorf("open outbox %s: %w: option Max: %d messages and %d bytes leave no room for any", path, client.ErrInvalid, s.maxMessages, s.maxBytes)
+		return nil, fmt.Errorf("open outbox %s: %w: option Max: %d messages and %d bytes allow no message", path, client.ErrInvalid, s.maxMessages, s.maxBytes)
 	}
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{Timeout: fileLockTimeout, ReadOnly: readOnly, FreelistType: bbolt.FreelistMapType})
 	switch {

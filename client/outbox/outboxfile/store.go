@@ -84,7 +84,7 @@ func (s *Store) Waiting(ctx context.Context, lane int64) (waiting bool, err erro
 func failureRecordOf(tx *bbolt.Tx, key []byte) (t failureRecord, err error) {
 	if b := tx.Bucket(failuresBucket).Get(key); b != nil {
 		if err = json.Unmarshal(b, &t); err != nil {
-			err = fmt.Errorf("message %d: what came of its attempts: %w", decodeInt64(key), err)
+			err = fmt.Errorf("message %d: decode its attempts: %w", decodeInt64(key), err)
 		}
 	}
 	return t, err

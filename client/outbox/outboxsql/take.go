@@ -26,11 +26,11 @@ func (s *Store) TakeFiltered(ctx context.Context, token string, n int, lease tim
 
 func (s *Store) leaseAndRead(ctx context.Context, token string, n int, lease time.Duration, find func() (sendableSlots, error)) ([]outbox.Entry, error) {
 	if err := s.handleClockRewind(ctx, lease); err != nil {
-		return nil, fmt.Errorf("look into outbox: %w", err)
+		return nil, fmt.Errorf("search outbox: %w", err)
 	}
 	seen, err := find()
 	if err != nil {
-		return nil, fmt.Errorf("look into outbox: %w", err)
+		return nil, fmt.Errorf("search outbox: %w", err)
 	}
 	if len(seen.slots) == 0 {
 		return nil, nil
