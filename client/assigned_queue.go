@@ -15,19 +15,19 @@ import (
 
 // assignedQueue is the state of a queue assigned to this member: its handlers, its lock and its commits.
 type assignedQueue struct {
-	m           *member
+	m           *groupMember
 	location    group.Queue
 	queue       Queue                      // the queue's public name, without the namespace
 	sub         *protocol.SubscriptionData // the subscription's filter; nil accepts all messages
 	fetched     *fetch.Queue[Delivery]     // the prefetch buffer; once it is stopped, no new handler starts
 	startOffset int64                      // the offset at which this member started consuming the queue
 
-	ctx               context.Context //nolint:containedctx // ends when the queue is lost
-	cancel            context.CancelFunc
-	runningHandlers   atomic.Int64  // number of handler calls in progress
-	idle              chan struct{} // signaled when the last handler returns after the queue was stopped
-	lock              group.Lock    // the broker's lock on the queue; used only with Ordered
-	releaseOnLastExit atomic.Bool   // the ordered queue was given up: its last handler must commit and unlock it
+	ctx                    context.Context //nolint:containedctx // ends when the queue is lost
+	cancel                 context.CancelFunc
+	runningHandlers        atomic.Int64  // number of handler calls in progress
+	idle                   chan struct{} // signaled when the last handler returns after the queue was stopped
+	lock                   group.Lock    // the broker's lock on the queue; used only with Ordered
+	unlockAfterLastHandler atomic.Bool   // the ordered queue was given up: its last handler must commit and unlock it
 
 	committing      chan struct{}                // a mutex that is held during a commit; guards the next two fields
 	finalCommitDone bool                         // the final commit has been attempted, so it must not be repeated
@@ -46,7 +46,7 @@ type assignedQueue struct {
 	warnedStuck  bool      // the warning about the oldest message has been logged
 }
 
-func newAssignedQueue(m *member, location group.Queue) *assignedQueue {
+func newAssignedQueue(m *groupMember, location group.Queue) *assignedQueue {
 	l := &assignedQueue{
 		m: m, location: location, queue: Queue(location.Name), sub: m.subs[location.Key.Topic], lock: group.Lock{Queue: location},
 		idle: make(chan struct{}, 1), committing: make(chan struct{}, 1),
@@ -57,8 +57,8 @@ func newAssignedQueue(m *member, location group.Queue) *assignedQueue {
 	return l
 }
 
-// begin locks the queue if it is ordered, and determines the start offset.
-func (l *assignedQueue) begin(ctx context.Context) error {
+// lockAndSetStartOffset locks the queue if it is ordered, and determines the start offset.
+func (l *assignedQueue) lockAndSetStartOffset(ctx context.Context) error {
 	if l.m.o.ordered {
 		if err := l.m.remote.Lock(ctx, &l.lock); err != nil {
 			return err
@@ -78,7 +78,7 @@ func (l *assignedQueue) findStartOffset(ctx context.Context) (int64, error) {
 	if own := l.m.o.start.own; own != nil {
 		at, known, err := own(ctx, l.queue)
 		if err == nil && known && at < 0 {
-			err = invalid("FromOwn: offset %d is less than 0", at)
+			err = invalidErrorf("FromOwn: offset %d is less than 0", at)
 		}
 		if known || err != nil {
 			return at, err
@@ -86,13 +86,15 @@ func (l *assignedQueue) findStartOffset(ctx context.Context) (int64, error) {
 	}
 	at, committed, err := l.m.origin.Start(ctx, l.location)
 	if committed {
-		l.recordCommitted(at, l.location.Broker.Conn())
+		l.recordCommittedOffset(at, l.location.Broker.Conn())
 	}
 	return at, err
 }
 
 // markFinished records that a message is finished, whether it was consumed or sent back.
-func (l *assignedQueue) markFinished(it item) { l.fetched.Done(it.Batch, it.Index, it.Index+1) }
+func (l *assignedQueue) markFinished(it fetchedMessage) {
+	l.fetched.Done(it.Batch, it.Index, it.Index+1)
+}
 
 // warnIfStuck logs one warning about a message that stays unfinished for too long and blocks the commits.
 func (l *assignedQueue) warnIfStuck(now time.Time) {
@@ -110,30 +112,30 @@ func (l *assignedQueue) warnIfStuck(now time.Time) {
 		"message", s.Pending.ID(), "queue", l.queue, "offset", s.Position, "for", now.Sub(l.oldestSince))
 }
 
-// enter reports whether a handler may start. If so, the handler counts as running until the matching call of exit.
-func (l *assignedQueue) enter() bool {
+// tryBeginHandler reports whether a handler may start. If so, the handler counts as running until the matching call of exit.
+func (l *assignedQueue) tryBeginHandler() bool {
 	l.runningHandlers.Add(1)
 	if l.fetched.Stopped() || l.m.stopped.Load() {
-		l.exit()
+		l.endHandler()
 		return false
 	}
 	return true
 }
 
-// exit records that a handler has returned. The last handler of a stopped queue wakes leave, or releases the queue if leave no longer
+// endHandler records that a handler has returned. The last handler of a stopped queue wakes leave, or releases the queue if leave no longer
 // waits.
-func (l *assignedQueue) exit() {
+func (l *assignedQueue) endHandler() {
 	if l.runningHandlers.Add(-1) == 0 && l.fetched.Stopped() {
-		signal(l.idle)
-		if l.releaseOnLastExit.Load() {
-			l.commitAndRelease()
+		trySignal(l.idle)
+		if l.unlockAfterLastHandler.Load() {
+			l.commitAndUnlock()
 		}
 	}
 }
 
-// leave gives up the queue: no new handler starts, running ones finish, and the offset is committed. Handlers that exceed the grace period
+// stopAndCommit gives up the queue: no new handler starts, running ones finish, and the offset is committed. Handlers that exceed the grace period
 // have their context canceled, and are not waited for.
-func (l *assignedQueue) leave() error {
+func (l *assignedQueue) stopAndCommit() error {
 	l.fetched.Stop()
 	defer l.stopAndCancel()
 	grace := time.NewTimer(l.m.o.grace)
@@ -149,9 +151,9 @@ func (l *assignedQueue) leave() error {
 		l.m.c.o.log.Warn("handlers did not finish in time; what they have in hand comes again", "queue", l.queue, "handlers", l.runningHandlers.Load())
 		break
 	}
-	err := l.commitLast()
+	err := l.commitFinalOffset()
 	if l.m.o.ordered {
-		l.m.releaseRetained(l)
+		l.m.unlockQueueIfDrained(l)
 	}
 	return err
 }

@@ -15,7 +15,7 @@ import (
 // After [ErrExpired], nothing was sent. After [ErrUncertain], either everything succeeded or ds will be redelivered, so no repair is
 // needed.
 func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, ms ...*Message) (err error) {
-	if err := r.checkAtomic(p, ds); err != nil {
+	if err := r.checkAckAndSendArgs(p, ds); err != nil {
 		return err
 	}
 	if !p.gate.Visit() {
@@ -24,9 +24,9 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 	defer p.gate.Depart()
 	var messages []protocol.XAMessage
 	var sends []*pendingSend
-	defer func() { failBatchParts(sends, err) }() // also reports a success to the observers
+	defer func() { reportResultToObservers(sends, err) }() // also reports a success to the observers
 	for i, m := range ms {
-		send, err := p.prepare(ctx, m, prepareMode{})
+		send, err := p.prepareSend(ctx, m, prepareOptions{})
 		if err != nil {
 			return fmt.Errorf("message %d: %w", i, err)
 		}
@@ -46,17 +46,17 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 	return nil
 }
 
-// checkAtomic validates the arguments of AckAndSend.
-func (r *Receiver) checkAtomic(p *Producer, ds []*Delivery) error {
-	if err := r.checkOwned(ds); err != nil {
+// checkAckAndSendArgs validates the arguments of AckAndSend.
+func (r *Receiver) checkAckAndSendArgs(p *Producer, ds []*Delivery) error {
+	if err := r.checkOpenAndOwnsDeliveries(ds); err != nil {
 		return err
 	}
 	if len(ds) == 0 || p == nil || p.c != r.m.c {
-		return invalid("AckAndSend needs a received message, and a producer of the same client")
+		return invalidErrorf("AckAndSend needs a received message, and a producer of the same client")
 	}
 	for _, d := range ds {
 		if d.Broker != ds[0].Broker {
-			return invalid("AckAndSend: the messages are of %s and of %s, and a transaction has one broker", ds[0].Broker, d.Broker)
+			return invalidErrorf("AckAndSend: the messages are of %s and of %s, and a transaction has one broker", ds[0].Broker, d.Broker)
 		}
 	}
 	return nil

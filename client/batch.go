@@ -14,13 +14,13 @@ import (
 )
 
 type (
-	batch = fetch.Batch[Delivery]
-	item  = fetch.Item[Delivery]
+	fetchedBatch   = fetch.Batch[Delivery]
+	fetchedMessage = fetch.Item[Delivery]
 )
 
-// pulledBatch is a fetched batch together with its queue.
-type pulledBatch struct {
-	*batch
+// batchWithQueue is a fetched batch together with its queue.
+type batchWithQueue struct {
+	*fetchedBatch
 	assigned *assignedQueue
 }
 
@@ -35,7 +35,7 @@ func (l *assignedQueue) Parse(msgs []Delivery, records *packed.Stream) ([]Delive
 			return nil, fmt.Errorf("read message %d of an answer: %w", i, err)
 		}
 		d := &msgs[kept]
-		d.fill(r)
+		d.fillFromRecord(r)
 		if l.sub != nil && !group.Wanted(l.sub, d.props) ||
 			retries && l.sub == nil && l.m.kind == protocol.ConsumePassively && d.Property(retry.PropertyMember) != l.m.c.id {
 			continue
@@ -53,9 +53,9 @@ func (l *assignedQueue) Parse(msgs []Delivery, records *packed.Stream) ([]Delive
 }
 
 // Deliver implements fetch.Reader: it passes a fetched batch to the member's workers or Puller.
-func (l *assignedQueue) Deliver(b *batch) {
+func (l *assignedQueue) Deliver(b *fetchedBatch) {
 	l.m.stats.received.Add(int64(len(b.Messages)))
-	l.m.sink.add(l, b)
+	l.m.sink.acceptBatch(l, b)
 }
 
 // Owns implements fetch.Reader: it reports whether this member has the lock of an ordered queue. It is always true for an unordered queue.
@@ -65,4 +65,4 @@ func (l *assignedQueue) Owns() bool { return !l.m.o.ordered || l.lock.Held(time.
 func (l *assignedQueue) Committed() int64 { return max(l.committed.Load(), l.startOffset) }
 
 // Moved implements fetch.Reader: after a seek or an offset reset, it asks the member to commit the new offset.
-func (l *assignedQueue) Moved() { signal(l.m.offsetMoved) }
+func (l *assignedQueue) Moved() { trySignal(l.m.offsetMoved) }

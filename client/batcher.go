@@ -6,65 +6,65 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 )
 
-// batcher calls a BatchHandler. Each queue gets a goroutine with its first message, which collects batches across pulls.
-type batcher struct {
+// batchDispatcher calls a BatchHandler. Each queue gets a goroutine with its first message, which collects batches across pulls.
+type batchDispatcher struct {
 	c     *Consumer
 	slots chan struct{} // semaphore that limits running handlers
 }
 
-// add implements sink: it wakes the queue's collecting goroutine, and starts that goroutine if necessary.
-func (w *batcher) add(l *assignedQueue, _ *batch) {
+// acceptBatch implements sink: it wakes the queue's collecting goroutine, and starts that goroutine if necessary.
+func (w *batchDispatcher) acceptBatch(l *assignedQueue, _ *fetchedBatch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.messagesArrived == nil {
 		l.messagesArrived = make(chan struct{}, 1)
-		l.m.tag.Go(func() { w.run(l) })
+		l.m.tag.Go(func() { w.dispatchQueue(l) })
 	}
-	signal(l.messagesArrived)
+	trySignal(l.messagesArrived)
 }
 
-// run handles the messages of a queue until the queue is no longer assigned.
-func (w *batcher) run(l *assignedQueue) {
-	for l.awaitBatch() && w.enter(l) {
+// dispatchQueue handles the messages of a queue until the queue is no longer assigned.
+func (w *batchDispatcher) dispatchQueue(l *assignedQueue) {
+	for l.awaitHandlerBatch() && w.acquireHandlerSlot(l) {
 		items := l.fetched.Take(l.m.o.batch) // taken after the wait for a worker, so that the batch includes later arrivals
 		if !l.m.o.ordered {
 			l.m.tag.Go(func() { w.handleUnordered(l, items) })
 			continue
 		}
 		for rest := w.handleOrdered(l, items); len(rest) > 0; rest = w.handleOrdered(l, rest) {
-			if !w.enter(l) {
+			if !w.acquireHandlerSlot(l) {
 				return
 			}
 		}
 	}
 }
 
-// enter waits until a handler may start. It returns false if the queue has been stopped.
-func (w *batcher) enter(l *assignedQueue) bool {
+// acquireHandlerSlot waits until a handler may start. It returns false if the queue has been stopped.
+func (w *batchDispatcher) acquireHandlerSlot(l *assignedQueue) bool {
 	select {
 	case w.slots <- struct{}{}:
 	case <-l.ctx.Done():
 		return false
 	}
-	if l.confirmOwnership() && l.enter() {
+	if l.awaitQueueLock() && l.tryBeginHandler() {
 		return true
 	}
 	<-w.slots
 	return false
 }
 
-// exit records that a handler has returned, and frees the worker slot that enter took.
-func (w *batcher) exit(l *assignedQueue) {
-	l.exit()
+// releaseHandlerSlot records that a handler has returned, and frees the worker slot that enter took.
+func (w *batchDispatcher) releaseHandlerSlot(l *assignedQueue) {
+	l.endHandler()
 	<-w.slots
 }
 
 // handleUnordered handles a batch of an unordered queue, and then frees the caller's worker slot.
-func (w *batcher) handleUnordered(l *assignedQueue, items []item) {
-	defer w.exit(l)
+func (w *batchDispatcher) handleUnordered(l *assignedQueue, items []fetchedMessage) {
+	defer w.releaseHandlerSlot(l)
 	for len(items) > 0 {
-		for _, err := range w.consume(l, items) {
-			w.c.settle(l, items[0], err)
+		for _, err := range w.callBatchHandler(l, items) {
+			w.c.applyUnorderedHandlerResult(l, items[0], err)
 			items = items[1:]
 		}
 	}
@@ -72,10 +72,10 @@ func (w *batcher) handleUnordered(l *assignedQueue, items []item) {
 
 // handleOrdered handles a batch of an ordered queue, and then frees the caller's worker slot. It returns the unfinished messages when their next
 // attempt is due.
-func (w *batcher) handleOrdered(l *assignedQueue, items []item) []item {
+func (w *batchDispatcher) handleOrdered(l *assignedQueue, items []fetchedMessage) []fetchedMessage {
 	var wait time.Duration
 	defer func() {
-		w.exit(l)
+		w.releaseHandlerSlot(l)
 		if wait > 0 {
 			period.Sleep(l.ctx, wait) // the next call of enter notices if the queue was stopped meanwhile
 		}
@@ -84,23 +84,23 @@ func (w *batcher) handleOrdered(l *assignedQueue, items []item) []item {
 		return nil
 	}
 	done := 0
-	for n, err := range w.consume(l, items) {
+	for n, err := range w.callBatchHandler(l, items) {
 		it, goOn := items[n], false
 		if n > done { // an earlier message will be retried, so this one is redelivered too
 			if err != nil {
 				w.c.m.stats.failed.Add(1)
 				it.Message().Attempt++
 			}
-		} else if wait, goOn = w.c.settleInOrder(l, it, err); goOn && wait == 0 {
+		} else if wait, goOn = w.c.applyOrderedHandlerResult(l, it, err); goOn && wait == 0 {
 			done++
 		}
 	}
 	return items[done:]
 }
 
-// consume calls the handler, and returns the results for a non-empty prefix of items. The prefix ends before the first message whose body
+// callBatchHandler calls the handler, and returns the results for a non-empty prefix of items. The prefix ends before the first message whose body
 // cannot be read. If that is the first item, its read error is the only result.
-func (w *batcher) consume(l *assignedQueue, items []item) []error {
+func (w *batchDispatcher) callBatchHandler(l *assignedQueue, items []fetchedMessage) []error {
 	ds, observers := make([]*Delivery, 0, len(items)), make([]func(error), 0, len(items))
 	for _, it := range items {
 		d := it.Message()
@@ -110,18 +110,18 @@ func (w *batcher) consume(l *assignedQueue, items []item) []error {
 			}
 			break
 		}
-		_, done := l.m.notifyHandling(l.ctx, d)
+		_, done := l.m.notifyObserversOfDelivery(l.ctx, d)
 		ds, observers = append(ds, d), append(observers, done)
 	}
-	results := w.c.handleBatch.results(l.ctx, ds)
+	results := w.c.handleBatch.callAndSplitResult(l.ctx, ds)
 	for i, done := range observers {
 		done(results[i])
 	}
 	return results
 }
 
-// awaitBatch waits until a batch is full or has waited long enough. It returns false if the queue has been stopped.
-func (l *assignedQueue) awaitBatch() bool {
+// awaitHandlerBatch waits until a batch is full or has waited long enough. It returns false if the queue has been stopped.
+func (l *assignedQueue) awaitHandlerBatch() bool {
 	var due <-chan time.Time
 	for {
 		n, full := l.fetched.Untaken()

@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// rebalanceRetries starts consuming the retry queues of the brokers that support per-member broadcast retries, and gives up the others.
-func (m *member) rebalanceRetries(ctx context.Context, routes map[*cluster.Route][]Queue) error {
+// rebalanceBroadcastRetryQueues starts consuming the retry queues of the brokers that support per-member broadcast retries, and gives up the others.
+func (m *groupMember) rebalanceBroadcastRetryQueues(ctx context.Context, routes map[*cluster.Route][]Queue) error {
 	asked, problems := map[string]bool{}, []error{}
 	for r := range routes {
 		for _, p := range r.Read {
@@ -22,7 +22,7 @@ func (m *member) rebalanceRetries(ctx context.Context, routes map[*cluster.Route
 	var mine []Queue
 	topic := message.RetryTopic(m.group)
 	if m.retries.AnyRetries() {
-		r, queues, err := m.rebalanceTopic(ctx, topic)
+		r, queues, err := m.topicAssignment(ctx, topic)
 		if err != nil {
 			return err
 		}

@@ -34,8 +34,8 @@ type Client struct {
 
 	mu          sync.Mutex
 	producers   map[string]*Producer
-	members     map[string]*member
-	retained    map[retainedQueue]*assignedQueue // ordered queues that were given up but still have running handlers
+	members     map[string]*groupMember
+	draining    map[drainingQueueKey]*assignedQueue // ordered queues that were given up but still have running handlers
 	replies     pendingReplies
 	tracer      *tracer       // nil without WithTrace
 	admin       *admin.Client // nil until the first successful call of Admin
@@ -44,9 +44,9 @@ type Client struct {
 	closed      bool          // all consumers are closed: no new producer or admin client may be created
 }
 
-// allocResponse allocates the buffer for a large response. It uses the buffer pool only with ReuseMemory, because pooled buffers have
+// allocResponseBuffer allocates the buffer for a large response. It uses the buffer pool only with ReuseMemory, because pooled buffers have
 // rounded-up sizes, which waste memory unless the buffers are returned.
-func (c *Client) allocResponse(size int) []byte {
+func (c *Client) allocResponseBuffer(size int) []byte {
 	if c.poolsResponses.Load() {
 		return buffers.Get(size)
 	}
@@ -60,29 +60,29 @@ const DefaultPort = "9876"
 // empty, the environment variable NAMESRV_ADDR is used, as in RocketMQ's clients. New does not connect, so it fails only for invalid
 // arguments ([ErrInvalid]).
 func New(servers string, opts ...Option) (*Client, error) {
-	c := &Client{o: newOptions(opts), producers: map[string]*Producer{}, members: map[string]*member{}, retained: map[retainedQueue]*assignedQueue{}}
+	c := &Client{o: newOptions(opts), producers: map[string]*Producer{}, members: map[string]*groupMember{}, draining: map[drainingQueueKey]*assignedQueue{}}
 	names, err := cluster.ParseServers(cmp.Or(servers, os.Getenv("NAMESRV_ADDR")), DefaultPort)
 	if err != nil {
-		return nil, invalid("%w", err)
+		return nil, invalidErrorf("%w", err)
 	}
 	if len(names) == 0 {
-		return nil, invalid("no server is given, here or by the environment variable NAMESRV_ADDR")
+		return nil, invalidErrorf("no server is given, here or by the environment variable NAMESRV_ADDR")
 	}
 	if err := errors.Join(c.o.errs...); err != nil {
 		return nil, err
 	}
 	c.id = cluster.LocalAddress(names[0]) + "@" + c.o.name
 	c.links = cluster.NewLinks(cluster.Options{
-		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.handleServerRequest, AnswerMemory: c.allocResponse},
-		Access:        c.o.credentials, Log: c.o.log, Refusal: serverError, Groups: c.heartbeatData,
+		ClientOptions: remoting.ClientOptions{Timeout: c.o.timeout, TLS: c.o.tls, Dial: c.o.dial, OnRequest: c.handleServerRequest, AnswerMemory: c.allocResponseBuffer},
+		Access:        c.o.credentials, Log: c.o.log, Refusal: newServerError, Groups: c.heartbeatData,
 	})
 	c.ctx = c.links.Context()
 	c.grace, c.abort = context.WithCancel(c.ctx)
-	c.routes = cluster.NewRoutes(c.links, names, c.queuesChanged)
-	if err := c.beginTrace(); err != nil {
+	c.routes = cluster.NewRoutes(c.links, names, c.handleQueuesChanged)
+	if err := c.initTracer(); err != nil {
 		return nil, err
 	}
-	c.running.Go(c.runMaintenance)
+	c.running.Go(c.runHeartbeatsAndRouteRefresh)
 	return c, nil
 }
 
@@ -109,7 +109,7 @@ func (c *Client) Ping(ctx context.Context) error { return c.links.ClosedOr(c.rou
 // Admin returns a client for administering topics, groups, offsets and messages, like RocketMQ's mqadmin. The admin client has its own
 // connections, uses the namespace of c, and is closed with c. Errors: [ErrNoServer].
 func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
-	if known, err := c.cacheAdmin(nil); known != nil || err != nil {
+	if known, err := c.loadOrStoreAdmin(nil); known != nil || err != nil {
 		return known, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -121,15 +121,15 @@ func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 	if err != nil {
 		return nil, c.links.ClosedOr(fmt.Errorf("%w: %w", ErrNoServer, err))
 	}
-	kept, err := c.cacheAdmin(made)
+	kept, err := c.loadOrStoreAdmin(made)
 	if kept != made {
 		_ = made.Close() // Close of an admin client never fails
 	}
 	return kept, err
 }
 
-// cacheAdmin returns the cached admin client. If there is none, it first caches made, which may be nil.
-func (c *Client) cacheAdmin(made *admin.Client) (*admin.Client, error) {
+// loadOrStoreAdmin returns the cached admin client. If there is none, it first caches made, which may be nil.
+func (c *Client) loadOrStoreAdmin(made *admin.Client) (*admin.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -150,7 +150,7 @@ func (c *Client) Close() error {
 	c.closing = true
 	c.mu.Unlock()
 	members := c.allMembers()
-	if c.deferCloseIfHandler(c.Close, members...) {
+	if c.closeAsyncIfInHandler(c.Close, members...) {
 		return nil
 	}
 	var closing sync.WaitGroup
@@ -176,14 +176,14 @@ func (c *Client) Close() error {
 	return errors.Join(errs...)
 }
 
-func (c *Client) allMembers() []*member {
+func (c *Client) allMembers() []*groupMember {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Collect(maps.Values(c.members))
 }
 
-// runMaintenance periodically sends heartbeats and refreshes routes.
-func (c *Client) runMaintenance() {
+// runHeartbeatsAndRouteRefresh periodically sends heartbeats and refreshes routes.
+func (c *Client) runHeartbeatsAndRouteRefresh() {
 	beat, refresh := time.NewTicker(c.o.heartbeat), time.NewTicker(c.o.refresh)
 	defer beat.Stop()
 	defer refresh.Stop()

@@ -10,14 +10,14 @@ import (
 // Servers treat the commit of a lower offset as a seek backwards. So the commits of a queue are serialized, each uses the current offset,
 // and a member that gives up a queue first checks whether another member has committed since.
 
-// commit commits the offsets of all assigned queues.
-func (m *member) commit(ctx context.Context) {
-	for _, l := range m.allAssigned() {
+// commitOffsets commits the offsets of all assigned queues.
+func (m *groupMember) commitOffsets(ctx context.Context) {
+	for _, l := range m.allAssignedQueues() {
 		if ctx.Err() != nil {
 			return
 		}
 		try, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout) // not canceled by Close, whose commit could then overtake this one
-		err := l.commit(try)
+		err := l.commitOffset(try)
 		cancel()
 		if err != nil && !l.fetched.Stopped() {
 			m.c.o.log.Warn("cannot commit; it is tried again", "queue", l.queue, "error", err)
@@ -28,20 +28,20 @@ func (m *member) commit(ctx context.Context) {
 	}
 }
 
-// commit commits the queue's offset. Errors: [ErrLost].
-func (l *assignedQueue) commit(ctx context.Context) error {
+// commitOffset commits the queue's offset. Errors: [ErrLost].
+func (l *assignedQueue) commitOffset(ctx context.Context) error {
 	select {
 	case l.committing <- struct{}{}:
 		defer func() { <-l.committing }()
 	case <-ctx.Done():
 		return fmt.Errorf("commit %v: %w", l.queue, ctx.Err())
 	}
-	return l.commitLocked(ctx, false)
+	return l.commitOffsetLocked(ctx, false)
 }
 
-// commitLast makes the final commit of a queue that is given up. Only an ordered queue, which stays locked for a late handler, may be
+// commitFinalOffset makes the final commit of a queue that is given up. Only an ordered queue, which stays locked for a late handler, may be
 // committed again.
-func (l *assignedQueue) commitLast() error {
+func (l *assignedQueue) commitFinalOffset() error {
 	l.committing <- struct{}{}
 	defer func() { <-l.committing }()
 	if l.finalCommitDone || l.m.o.manualCommit {
@@ -50,15 +50,15 @@ func (l *assignedQueue) commitLast() error {
 	l.finalCommitDone = !l.m.o.ordered
 	ctx, cancel := context.WithTimeout(l.m.c.ctx, l.m.c.o.timeout)
 	defer cancel()
-	return l.commitLocked(ctx, true)
+	return l.commitOffsetLocked(ctx, true)
 }
 
-// commitLocked commits the current offset, unless it is already stored. last marks the queue's final commit. The caller holds the commit lock.
-func (l *assignedQueue) commitLocked(ctx context.Context, last bool) error {
+// commitOffsetLocked commits the current offset, unless it is already stored. last marks the queue's final commit. The caller holds the commit lock.
+func (l *assignedQueue) commitOffsetLocked(ctx context.Context, last bool) error {
 	s := l.fetched.State()
 	at, known, needsCommit := s.Position, l.committed.Load(), l.committedEpoch != s.Epoch
 	switch revoked := l.revoked.Load(); {
-	case at == known && !needsCommit && (last || !l.reconnected()):
+	case at == known && !needsCommit && (last || !l.reconnectedSinceCommit()):
 		return nil
 	case l.fetched.Stopped() && !last, !l.Owns():
 		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
@@ -78,21 +78,21 @@ func (l *assignedQueue) commitLocked(ctx context.Context, last bool) error {
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
 	if stored { // otherwise the next commit sends the offset again, even if no new message arrives
-		l.recordCommitted(at, link)
+		l.recordCommittedOffset(at, link)
 		l.committedEpoch = s.Epoch
 	}
 	return nil
 }
 
-// recordCommitted remembers a committed offset and the broker connection that was in use at the time.
-func (l *assignedQueue) recordCommitted(at int64, link *cluster.Link) {
+// recordCommittedOffset remembers a committed offset and the broker connection that was in use at the time.
+func (l *assignedQueue) recordCommittedOffset(at int64, link *cluster.Link) {
 	l.committed.Store(at)
 	l.committedLink.Store(link)
 }
 
-// reconnected reports whether the broker connection has changed since the committed offset was recorded. The broker may then have lost the
+// reconnectedSinceCommit reports whether the broker connection has changed since the committed offset was recorded. The broker may then have lost the
 // offset in a power cut or failover, so even an idle queue must commit again.
-func (l *assignedQueue) reconnected() bool {
+func (l *assignedQueue) reconnectedSinceCommit() bool {
 	now := l.location.Broker.Conn()
 	return l.committed.Load() >= 0 && now != nil && now != l.committedLink.Load()
 }

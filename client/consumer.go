@@ -10,7 +10,7 @@ import (
 
 // Consumer is a member of a consumer group. It passes the messages of its assigned queues to a handler.
 type Consumer struct {
-	m           *member
+	m           *groupMember
 	handle      Handler
 	handleBatch BatchHandler // nil unless created by BatchConsumer
 }
@@ -18,21 +18,21 @@ type Consumer struct {
 // Consumer joins a group and starts consuming in the background; see [Consumer.Ready]. It succeeds even if no server is reachable. It waits
 // for a server only to read the end offsets of the queues ([FromLast], [Broadcast]) and to check [ProgressOnServer].
 func (c *Client) Consumer(group string, handle Handler, opts ...ConsumerOption) (*Consumer, error) {
-	return c.consumer(group, &Consumer{handle: handle}, opts)
+	return c.startConsumer(group, &Consumer{handle: handle}, opts)
 }
 
 // BatchConsumer is [Client.Consumer] for a handler that takes several messages at a time: see [BatchSize].
 func (c *Client) BatchConsumer(group string, handle BatchHandler, opts ...ConsumerOption) (*Consumer, error) {
 	k := &Consumer{handleBatch: handle}
 	if handle != nil { // used when an administrator asks this consumer to handle one message directly
-		k.handle = func(ctx context.Context, d *Delivery) error { return handle.results(ctx, []*Delivery{d})[0] }
+		k.handle = func(ctx context.Context, d *Delivery) error { return handle.callAndSplitResult(ctx, []*Delivery{d})[0] }
 	}
-	return c.consumer(group, k, append(slices.Clip(opts), func(o *consumerOptions) { o.batched = true }))
+	return c.startConsumer(group, k, append(slices.Clip(opts), func(o *consumerOptions) { o.batched = true }))
 }
 
-func (c *Client) consumer(group string, k *Consumer, opts []ConsumerOption) (*Consumer, error) {
+func (c *Client) startConsumer(group string, k *Consumer, opts []ConsumerOption) (*Consumer, error) {
 	if k.handle == nil {
-		return nil, invalid("the handler is nil")
+		return nil, invalidErrorf("the handler is nil")
 	}
 	m, err := c.newMember(group, protocol.ConsumePassively, opts)
 	if err != nil {
@@ -40,24 +40,24 @@ func (c *Client) consumer(group string, k *Consumer, opts []ConsumerOption) (*Co
 	}
 	k.m, m.owner = m, k
 	if !m.o.broadcast {
-		m.subscribeRetries()
+		m.subscribeRetryTopic()
 	}
 	switch {
 	case m.o.batched:
-		m.sink = &batcher{c: k, slots: make(chan struct{}, m.o.workers)}
+		m.sink = &batchDispatcher{c: k, slots: make(chan struct{}, m.o.workers)}
 	case m.o.ordered:
 		m.sink = &orderedDispatcher{c: k, slots: make(chan struct{}, m.o.workers)}
 	default:
 		m.sink = &workerPool{c: k}
 	}
-	if err := m.join(); err != nil {
+	if err := m.joinGroup(); err != nil {
 		return nil, err
 	}
 	return k, nil
 }
 
 // Ready waits until the consumer's first queue assignment. If that does not happen, the error gives the cause.
-func (k *Consumer) Ready(ctx context.Context) error { return k.m.ready(ctx) }
+func (k *Consumer) Ready(ctx context.Context) error { return k.m.awaitReady(ctx) }
 
 // Close leaves the group. Running handlers get the [Grace] period to finish, and their results are committed. An error means that some
 // offsets could not be committed, so those messages will be redelivered.
@@ -70,10 +70,10 @@ func (k *Consumer) Close() error { return k.m.close() }
 func (k *Consumer) Queues() []Queue { return k.m.queues() }
 
 // Pause stops fetching until Resume, also for queues that are assigned later. Messages that were already fetched are still handled.
-func (k *Consumer) Pause() { k.m.pause(true) }
+func (k *Consumer) Pause() { k.m.setPaused(true) }
 
 // Resume restarts fetching after Pause.
-func (k *Consumer) Resume() { k.m.pause(false) }
+func (k *Consumer) Resume() { k.m.setPaused(false) }
 
 // Seek continues a queue from the given offset, which is then committed. Errors: [ErrLost] if the queue is not assigned to this consumer,
 // [ErrInvalid] if the offset is negative or beyond the end of the queue.
@@ -82,8 +82,8 @@ func (k *Consumer) Seek(q Queue, offset int64) error { return k.m.seek(q, offset
 // Lag returns the number of unconsumed messages in each assigned queue.
 func (k *Consumer) Lag(ctx context.Context) (map[Queue]int64, error) { return k.m.lag(ctx) }
 
-// consume calls the handler with one message and returns its result.
-func (k *Consumer) consume(l *assignedQueue, d *Delivery) error {
+// restoreBodyAndHandle calls the handler with one message and returns its result.
+func (k *Consumer) restoreBodyAndHandle(l *assignedQueue, d *Delivery) error {
 	if err := k.restoreBody(l, d); err != nil {
 		return err
 	}
@@ -99,8 +99,8 @@ func (k *Consumer) restoreBody(l *assignedQueue, d *Delivery) error {
 	return err
 }
 
-// logFailure counts a failed message and logs the cause. A request to retry later that has no cause is not logged.
-func (k *Consumer) logFailure(d *Delivery, err error) {
+// recordHandlerFailure counts a failed message and logs the cause. A request to retry later that has no cause is not logged.
+func (k *Consumer) recordHandlerFailure(d *Delivery, err error) {
 	k.m.stats.failed.Add(1)
 	if p, ok := errors.AsType[*retryLaterError](err); ok && p.cause == nil {
 		return

@@ -18,8 +18,8 @@ func namedOption(name string, set ConsumerOption) ConsumerOption {
 	}
 }
 
-// consumerKinds lists the kinds of consumers, each with the options that it does not support.
-var consumerKinds = map[protocol.ConsumeType]struct {
+// unsupportedOptionsByKind lists the kinds of consumers, each with the options that it does not support.
+var unsupportedOptionsByKind = map[protocol.ConsumeType]struct {
 	name        string
 	unsupported []string
 }{
@@ -31,8 +31,8 @@ var consumerKinds = map[protocol.ConsumeType]struct {
 	}},
 }
 
-// conflicts lists the pairs of options that cannot be used together, each with the reason.
-var conflicts = []struct{ a, b, why string }{
+// conflictingOptions lists the pairs of options that cannot be used together, each with the reason.
+var conflictingOptions = []struct{ a, b, why string }{
 	{"Ordered", "Broadcast", "every member gets every queue, so nobody can own one"},
 	{"BalanceBy", "Broadcast", "every member gets every queue"},
 	{"BalanceByServer", "Broadcast", "every member gets every queue"},
@@ -45,39 +45,39 @@ var conflicts = []struct{ a, b, why string }{
 	{"FromLast", "FromTime", "a group begins in one place"},
 }
 
-// check returns all errors in the options for a kind of consumer.
-func (o *consumerOptions) check(kind protocol.ConsumeType) error {
-	errs, reader := o.errs, consumerKinds[kind]
+// validate returns all errors in the options for a kind of consumer.
+func (o *consumerOptions) validate(kind protocol.ConsumeType) error {
+	errs, reader := o.errs, unsupportedOptionsByKind[kind]
 	has := func(name string) bool { return slices.Contains(o.givenNames, name) }
 	for _, name := range reader.unsupported {
 		if has(name) {
-			errs = append(errs, invalid("%s is no option of a %s", name, reader.name))
+			errs = append(errs, invalidErrorf("%s is no option of a %s", name, reader.name))
 		}
 	}
 	if has("BatchSize") && !o.batched {
-		errs = append(errs, invalid("BatchSize is no option of a %s: see BatchConsumer", reader.name))
+		errs = append(errs, invalidErrorf("BatchSize is no option of a %s: see BatchConsumer", reader.name))
 	}
-	for _, c := range conflicts {
+	for _, c := range conflictingOptions {
 		if has(c.a) && has(c.b) {
-			errs = append(errs, invalid("%s and %s: %s", c.a, c.b, c.why))
+			errs = append(errs, invalidErrorf("%s and %s: %s", c.a, c.b, c.why))
 		}
 	}
 	for _, name := range [...]string{"ProgressFile", "ProgressOnServer"} {
 		if has(name) && !o.broadcast && len(o.subs) > 0 { // a Puller without subscriptions shares no queues
-			errs = append(errs, invalid("%s needs Broadcast: members that share queues have to share their progress", name))
+			errs = append(errs, invalidErrorf("%s needs Broadcast: members that share queues have to share their progress", name))
 		}
 	}
 	if len(o.subs) == 0 && kind != protocol.ConsumeActively {
-		errs = append(errs, invalid("a %s needs the option Subscribe", reader.name))
+		errs = append(errs, invalidErrorf("a %s needs the option Subscribe", reader.name))
 	}
 	if o.renew > 0 && o.renew < o.invisible {
-		errs = append(errs, invalid("Renew: the limit of %v is less than the %v of Invisible", o.renew, o.invisible))
+		errs = append(errs, invalidErrorf("Renew: the limit of %v is less than the %v of Invisible", o.renew, o.invisible))
 	}
 	return errors.Join(errs...)
 }
 
-// checkTags rejects likely typos in a tag expression, which would make the group skip the intended messages.
-func checkTags(sub *protocol.SubscriptionData) error {
+// checkTagExpression rejects likely typos in a tag expression, which would make the group skip the intended messages.
+func checkTagExpression(sub *protocol.SubscriptionData) error {
 	isTypo := func(tag string) bool { return tag == protocol.SubscribeAll || strings.Contains(tag, "|") }
 	if sub.IsTag() && sub.SubString != protocol.SubscribeAll && (len(sub.TagsSet) == 0 || slices.ContainsFunc(sub.TagsSet, isTypo)) {
 		return errors.New(`it is neither "*" alone nor tags with "||" between them`)
@@ -85,8 +85,8 @@ func checkTags(sub *protocol.SubscriptionData) error {
 	return nil
 }
 
-// checkServerProgress rejects ProgressOnServer for a group that does not allow it, if the servers can be reached now.
-func (m *member) checkServerProgress() error {
+// checkProgressOnServerOption rejects ProgressOnServer for a group that does not allow it, if the servers can be reached now.
+func (m *groupMember) checkProgressOnServerOption() error {
 	if !m.o.progressServer {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (m *member) checkServerProgress() error {
 			continue // the check is repeated when each queue starts
 		}
 		for _, p := range slices.Concat(r.Read, r.Write) {
-			if err := m.checkBrokerProgress(ctx, p.Broker); errors.Is(err, ErrInvalid) {
+			if err := m.checkBrokerStoresMemberOffsets(ctx, p.Broker); errors.Is(err, ErrInvalid) {
 				return err
 			}
 		}
@@ -106,9 +106,9 @@ func (m *member) checkServerProgress() error {
 	return nil
 }
 
-// checkBrokerProgress checks that a broker stores separate progress for each broadcast member. Otherwise members would overwrite each
+// checkBrokerStoresMemberOffsets checks that a broker stores separate progress for each broadcast member. Otherwise members would overwrite each
 // other's offsets and skip messages.
-func (m *member) checkBrokerProgress(ctx context.Context, b *cluster.Broker) error {
+func (m *groupMember) checkBrokerStoresMemberOffsets(ctx context.Context, b *cluster.Broker) error {
 	if !m.o.progressServer || !m.o.broadcast {
 		return nil
 	}
@@ -124,7 +124,7 @@ func (m *member) checkBrokerProgress(ctx context.Context, b *cluster.Broker) err
 	if keeps {
 		return nil
 	}
-	err = invalid("ProgressOnServer: group %s does not have the attribute broadcast.progress=server at broker %s", m.group, b.Name)
+	err = invalidErrorf("ProgressOnServer: group %s does not have the attribute broadcast.progress=server at broker %s", m.group, b.Name)
 	if !asked {
 		m.c.o.log.Error("a broadcast member cannot begin", "error", err)
 	}

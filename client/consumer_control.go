@@ -10,18 +10,18 @@ import (
 )
 
 // close leaves the group once. Every caller waits for that, except the member's own handlers.
-func (m *member) close() error {
-	if m.c.deferCloseIfHandler(m.close, m) {
+func (m *groupMember) close() error {
+	if m.c.closeAsyncIfInHandler(m.close, m) {
 		return nil
 	}
 	m.stopped.Store(true)
-	m.leaveOnce.Do(func() { m.leaveErr = m.leave() })
+	m.leaveOnce.Do(func() { m.leaveErr = m.leaveGroup() })
 	return m.leaveErr
 }
 
 // queues returns the member's assigned queues, sorted by topic, broker and ID.
-func (m *member) queues() []Queue {
-	assignedQueues := m.allAssigned()
+func (m *groupMember) queues() []Queue {
+	assignedQueues := m.allAssignedQueues()
 	queues := make([]Queue, len(assignedQueues))
 	for i, l := range assignedQueues {
 		queues[i] = l.queue
@@ -32,17 +32,17 @@ func (m *member) queues() []Queue {
 	return queues
 }
 
-// pause stops or resumes fetching for all queues of the member.
-func (m *member) pause(paused bool) {
+// setPaused stops or resumes fetching for all queues of the member.
+func (m *groupMember) setPaused(paused bool) {
 	m.fetcher.SetPaused(paused)
-	for _, l := range m.allAssigned() {
+	for _, l := range m.allAssignedQueues() {
 		l.fetched.Pull()
 	}
 }
 
-// findAssigned looks up q among the queues assigned to the member.
-func (m *member) findAssigned(q Queue) (*assignedQueue, error) {
-	for _, l := range m.allAssigned() {
+// findAssignedQueue looks up q among the queues assigned to the member.
+func (m *groupMember) findAssignedQueue(q Queue) (*assignedQueue, error) {
+	for _, l := range m.allAssignedQueues() {
 		if l.queue == q {
 			return l, nil
 		}
@@ -50,29 +50,29 @@ func (m *member) findAssigned(q Queue) (*assignedQueue, error) {
 	return nil, fmt.Errorf("%v: %w", q, ErrLost)
 }
 
-func (m *member) seek(q Queue, offset int64) error {
+func (m *groupMember) seek(q Queue, offset int64) error {
 	if offset < 0 {
-		return invalid("Seek: offset %d is less than 0", offset)
+		return invalidErrorf("Seek: offset %d is less than 0", offset)
 	}
-	l, err := m.findAssigned(q)
+	l, err := m.findAssignedQueue(q)
 	if err != nil {
 		return err
 	}
 	if offset > l.fetched.State().Next { // if this check fails, the broker corrects an invalid offset at the next pull
 		if end, err := l.location.End(m.ctx); err == nil && offset > end {
-			return invalid("Seek: offset %d is beyond the end of %v, which is %d", offset, q, end)
+			return invalidErrorf("Seek: offset %d is beyond the end of %v, which is %d", offset, q, end)
 		}
 	}
 	l.fetched.Move(offset)
 	return nil
 }
 
-func (m *member) lag(ctx context.Context) (map[Queue]int64, error) {
+func (m *groupMember) lag(ctx context.Context) (map[Queue]int64, error) {
 	lag := map[Queue]int64{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
 	var problems []error
-	for _, l := range m.allAssigned() {
+	for _, l := range m.allAssignedQueues() {
 		asking.Go(func() {
 			end, err := l.location.End(ctx)
 			mu.Lock()

@@ -72,7 +72,7 @@ func Broadcast() ConsumerOption {
 func ProgressFile(path string) ConsumerOption {
 	return namedOption("ProgressFile", func(o *consumerOptions) {
 		if path == "" {
-			o.errs = append(o.errs, invalid("ProgressFile: the path is empty"))
+			o.errs = append(o.errs, invalidErrorf("ProgressFile: the path is empty"))
 		}
 		o.progressFile = path
 	})
@@ -114,7 +114,7 @@ func FromTime(t time.Time) ConsumerOption {
 func FromOwn(progress func(ctx context.Context, q Queue) (offset int64, known bool, err error)) ConsumerOption {
 	return namedOption("FromOwn", func(o *consumerOptions) {
 		if progress == nil {
-			o.errs = append(o.errs, invalid("FromOwn: the function is nil"))
+			o.errs = append(o.errs, invalidErrorf("FromOwn: the function is nil"))
 		}
 		o.start.own = progress
 	})
@@ -122,13 +122,13 @@ func FromOwn(progress func(ctx context.Context, q Queue) (offset int64, known bo
 
 // Workers sets the maximum number of concurrent handler calls. Default: 20.
 func Workers(n int) ConsumerOption {
-	return namedOption("Workers", func(o *consumerOptions) { o.workers = positive(&o.errs, "Workers", n) })
+	return namedOption("Workers", func(o *consumerOptions) { o.workers = requirePositive(&o.errs, "Workers", n) })
 }
 
 // MaxAttempts sets how many times a message is handled, including the first time, before it becomes a dead letter. Default: the server's
 // setting for the group (17), or unlimited with [Ordered].
 func MaxAttempts(n int) ConsumerOption {
-	return namedOption("MaxAttempts", func(o *consumerOptions) { o.attempts = positive(&o.errs, "MaxAttempts", min(n, math.MaxInt32)) })
+	return namedOption("MaxAttempts", func(o *consumerOptions) { o.attempts = requirePositive(&o.errs, "MaxAttempts", min(n, math.MaxInt32)) })
 }
 
 // Buffer limits prefetching for each queue. Defaults: 4,096 messages, 16 MiB, and a span of 8,192 offsets from the oldest unfinished
@@ -136,8 +136,8 @@ func MaxAttempts(n int) ConsumerOption {
 // limits how many received messages may be neither acknowledged nor postponed.
 func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 	return func(o *consumerOptions) {
-		o.buffer = positive(&o.errs, "Buffer", messages)
-		positive(&o.errs, "Buffer", min(bytes, span))
+		o.buffer = requirePositive(&o.errs, "Buffer", messages)
+		requirePositive(&o.errs, "Buffer", min(bytes, span))
 		o.bufferBytes, o.span = bytes, span
 	}
 }
@@ -146,7 +146,7 @@ func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 // Each queue gets an equal share, but can still fetch one message that exceeds it. When more queues are assigned, the existing buffers
 // shrink to their new shares as they are consumed.
 func BufferTotal(bytes int64) ConsumerOption {
-	return namedOption("BufferTotal", func(o *consumerOptions) { o.totalBufferBytes = positive(&o.errs, "BufferTotal", bytes) })
+	return namedOption("BufferTotal", func(o *consumerOptions) { o.totalBufferBytes = requirePositive(&o.errs, "BufferTotal", bytes) })
 }
 
 // BatchSize sets the maximum number of messages that a [BatchHandler] gets, and how long a smaller batch waits to fill up. Default: 32
@@ -154,9 +154,9 @@ func BufferTotal(bytes int64) ConsumerOption {
 func BatchSize(messages int, wait time.Duration) ConsumerOption {
 	return namedOption("BatchSize", func(o *consumerOptions) {
 		if wait < 0 {
-			o.errs = append(o.errs, invalid("BatchSize: %v is less than 0", wait))
+			o.errs = append(o.errs, invalidErrorf("BatchSize: %v is less than 0", wait))
 		}
-		o.batch, o.batchWait = positive(&o.errs, "BatchSize", messages), wait
+		o.batch, o.batchWait = requirePositive(&o.errs, "BatchSize", messages), wait
 	})
 }
 
@@ -164,7 +164,7 @@ func BatchSize(messages int, wait time.Duration) ConsumerOption {
 func BalanceBy(b Balance) ConsumerOption {
 	return namedOption("BalanceBy", func(o *consumerOptions) {
 		if b == nil {
-			o.errs = append(o.errs, invalid("BalanceBy: the rule is nil"))
+			o.errs = append(o.errs, invalidErrorf("BalanceBy: the rule is nil"))
 		}
 		o.balance = b
 	})
@@ -177,7 +177,7 @@ func BalanceByServer() ConsumerOption {
 
 // CommitEvery sets how often offsets are committed. Default: 5 s. Close also commits.
 func CommitEvery(d time.Duration) ConsumerOption {
-	return namedOption("CommitEvery", func(o *consumerOptions) { o.commitInterval = positive(&o.errs, "CommitEvery", d) })
+	return namedOption("CommitEvery", func(o *consumerOptions) { o.commitInterval = requirePositive(&o.errs, "CommitEvery", d) })
 }
 
 // ManualCommit makes a [Puller] commit only when [Puller.Commit] is called.
@@ -195,7 +195,7 @@ func ReuseMemory() ConsumerOption {
 // StuckAfter sets how long a handler may run before one warning with the message ID is logged. The handler is not interrupted. Default: 15
 // minutes.
 func StuckAfter(d time.Duration) ConsumerOption {
-	return namedOption("StuckAfter", func(o *consumerOptions) { o.stuckAfter = positive(&o.errs, "StuckAfter", d) })
+	return namedOption("StuckAfter", func(o *consumerOptions) { o.stuckAfter = requirePositive(&o.errs, "StuckAfter", d) })
 }
 
 // Grace sets how long running handlers may continue after Close or after their queue is reassigned. Then their contexts are canceled, and
@@ -203,7 +203,7 @@ func StuckAfter(d time.Duration) ConsumerOption {
 func Grace(d time.Duration) ConsumerOption {
 	return namedOption("Grace", func(o *consumerOptions) {
 		if d < 0 {
-			o.errs = append(o.errs, invalid("Grace: %v is less than 0", d))
+			o.errs = append(o.errs, invalidErrorf("Grace: %v is less than 0", d))
 		}
 		o.grace = d
 	})
@@ -214,7 +214,7 @@ func Grace(d time.Duration) ConsumerOption {
 func Invisible(d time.Duration) ConsumerOption {
 	return namedOption("Invisible", func(o *consumerOptions) {
 		if d < time.Millisecond {
-			o.errs = append(o.errs, invalid("Invisible: %v is less than a millisecond", d))
+			o.errs = append(o.errs, invalidErrorf("Invisible: %v is less than a millisecond", d))
 		}
 		o.invisible = d
 	})
@@ -223,7 +223,7 @@ func Invisible(d time.Duration) ConsumerOption {
 // Renew makes a [Receiver] extend a message's [Invisible] time in the background while the application works on the message. Renewal stops
 // limit after the message was received, so that the message is redelivered if the application hangs.
 func Renew(limit time.Duration) ConsumerOption {
-	return namedOption("Renew", func(o *consumerOptions) { o.renew = positive(&o.errs, "Renew", limit) })
+	return namedOption("Renew", func(o *consumerOptions) { o.renew = requirePositive(&o.errs, "Renew", limit) })
 }
 
 func newConsumerOptions(opts []ConsumerOption) consumerOptions {
@@ -237,8 +237,8 @@ func newConsumerOptions(opts []ConsumerOption) consumerOptions {
 	return o
 }
 
-// model returns RocketMQ's message model for the options: broadcasting or clustering.
-func (o *consumerOptions) model() protocol.MessageModel {
+// messageModel returns RocketMQ's message model for the options: broadcasting or clustering.
+func (o *consumerOptions) messageModel() protocol.MessageModel {
 	if o.broadcast {
 		return protocol.Broadcasting
 	}

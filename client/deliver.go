@@ -23,13 +23,13 @@ var retryableCodes = []int32{
 // respNoSuchQueue is the response code for a queue ID that the topic does not have.
 const respNoSuchQueue = protocol.RespInvalidParameter
 
-// deliver repeats a send until it is stored, may not be retried, or times out. tried is the number of earlier attempts.
+// sendWithRetries repeats a send until it is stored, may not be retried, or times out. tried is the number of earlier attempts.
 //
 // All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait.
-func (p *Producer) deliver(ctx context.Context, send *pendingSend, tried int) (Sent, error) {
+func (p *Producer) sendWithRetries(ctx context.Context, send *pendingSend, tried int) (Sent, error) {
 	var cause error // the error of the last attempt that ctx did not interrupt
 	for serverDown := false; ; p.stats.retried.Add(1) {
-		sent, err := p.attempt(ctx, send)
+		sent, err := p.attemptSend(ctx, send)
 		if err == nil {
 			p.stats.sent.Add(send.count)
 			send.sent, send.err = sent, nil
@@ -44,20 +44,20 @@ func (p *Producer) deliver(ctx context.Context, send *pendingSend, tried int) (S
 		} else if wasDown { // the first retry is quick, because another broker may be available; later ones wait
 			wait = cluster.Redial / 2
 		}
-		if !p.isRetryable(err) || tried > p.o.retries || !p.pause(ctx, wait) {
+		if !p.isRetryable(err) || tried > p.o.retries || !p.sleepBeforeRetry(ctx, wait) {
 			break
 		}
 	}
 	if ctxErr := ctx.Err(); ctxErr != nil && !errors.Is(cause, ctxErr) {
 		cause = fmt.Errorf("%w: %w", ctxErr, cause)
 	}
-	send.err = p.fail(send, cause)
+	send.err = p.recordFinalFailure(send, cause)
 	return Sent{}, send.err
 }
 
-// fail abandons a send and builds the error for its caller.
-func (p *Producer) fail(send *pendingSend, cause error) error {
-	if !send.shouldResendSingly(cause) {
+// recordFinalFailure abandons a send and builds the error for its caller.
+func (p *Producer) recordFinalFailure(send *pendingSend, cause error) error {
+	if !send.shouldResendIndividually(cause) {
 		p.stats.failed.Add(send.count)
 	}
 	if p.grace.Err() != nil && !errors.Is(cause, ErrClosed) {
@@ -69,8 +69,8 @@ func (p *Producer) fail(send *pendingSend, cause error) error {
 	return fmt.Errorf("send to %s: %w", send.m.Topic, cause)
 }
 
-// pause waits between two attempts. It returns false if ctx has ended or the producer has been aborted.
-func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
+// sleepBeforeRetry waits between two attempts. It returns false if ctx has ended or the producer has been aborted.
+func (p *Producer) sleepBeforeRetry(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 	case <-ctx.Done():
@@ -79,11 +79,11 @@ func (p *Producer) pause(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil && p.grace.Err() == nil
 }
 
-// deliverAndFreeCapacity is deliver for a call that has more to do after the send, such as a request or a transaction. It frees the send's
+// sendAndReleaseCapacity is deliver for a call that has more to do after the send, such as a request or a transaction. It frees the send's
 // in-flight capacity on return, because the call may wait for other sends. Close still waits for the call.
-func (p *Producer) deliverAndFreeCapacity(ctx context.Context, send *pendingSend) (Sent, error) {
+func (p *Producer) sendAndReleaseCapacity(ctx context.Context, send *pendingSend) (Sent, error) {
 	defer p.gate.Stay(&send.reservation)
-	return p.deliver(ctx, send, 0)
+	return p.sendWithRetries(ctx, send, 0)
 }
 
 // shouldAwaitServer reports whether an attempt failed because a server is unavailable, and the send should wait for that server.
@@ -92,15 +92,15 @@ func (p *Producer) shouldAwaitServer(ctx context.Context, send *pendingSend, err
 	switch {
 	case !unsent && !errors.Is(err, cluster.ErrStopping) && !errors.Is(err, cluster.ErrLeaderless), p.o.retries == 0, remoting.FailsFast(ctx):
 		return false
-	case p.overdue(send):
+	case p.isClosingAndSendOverdue(send):
 		return false
 	}
 	return len(p.c.routes.All()) > 0 // if no broker was ever found, the address may be wrong, so fail at once
 }
 
-// overdue reports whether the producer is closing and the send is older than SendLimit. This keeps Close from waiting for a distant
+// isClosingAndSendOverdue reports whether the producer is closing and the send is older than SendLimit. This keeps Close from waiting for a distant
 // deadline.
-func (p *Producer) overdue(send *pendingSend) bool {
+func (p *Producer) isClosingAndSendOverdue(send *pendingSend) bool {
 	return p.gate.IsClosed() && time.Since(time.UnixMilli(send.born)) > p.o.sendLimit
 }
 
@@ -128,8 +128,8 @@ func retryDelay(err error, try int) time.Duration {
 	return wait
 }
 
-// attempt writes the request of a send once and waits for the response. Afterwards send.link is nil if the request was never written.
-func (p *Producer) attempt(ctx context.Context, send *pendingSend) (Sent, error) {
+// attemptSend writes the request of a send once and waits for the response. Afterwards send.link is nil if the request was never written.
+func (p *Producer) attemptSend(ctx context.Context, send *pendingSend) (Sent, error) {
 	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)
 	defer cancel()
 	send.link = nil
@@ -177,7 +177,7 @@ func (p *Producer) parseResponse(send *pendingSend, answer *protocol.Command) (S
 	switch answer.Code {
 	case protocol.RespSuccess, protocol.RespFlushDiskTimeout, protocol.RespFlushSlaveTimeout, protocol.RespSlaveNotAvailable:
 	default:
-		err := serverError(protocol.ReqSendMessageV2, k.Addr, answer)
+		err := newServerError(protocol.ReqSendMessageV2, k.Addr, answer)
 		send.maybeStored = send.maybeStored || cluster.MayBeStored(err)
 		send.to.FailsOver(err)
 		if cluster.Answered(err, retryableCodes...) {
@@ -193,7 +193,7 @@ func (p *Producer) parseResponse(send *pendingSend, answer *protocol.Command) (S
 		send.to.RecordLatency(time.Since(send.attemptStart))
 	}
 	if send.mergeable {
-		p.merger.Learn(send.target(), protocol.MergeLimit(&answer.Ext))
+		p.merger.Learn(send.topicAndBroker(), protocol.MergeLimit(&answer.Ext))
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
 	send.to.RecordSpool(k, spooled)
@@ -215,32 +215,32 @@ func (p *Producer) parseResponse(send *pendingSend, answer *protocol.Command) (S
 	}, nil
 }
 
-// start begins the first attempt of a send, without waiting for the response. A send that cannot be written at once is passed to a
+// startAsyncSend begins the first attempt of a send, without waiting for the response. A send that cannot be written at once is passed to a
 // goroutine. If the send has a fixed queue, it waits in that broker's ordered sequence instead.
-func (p *Producer) start(ctx context.Context, send *pendingSend) {
+func (p *Producer) startAsyncSend(ctx context.Context, send *pendingSend) {
 	send.ctx = ctx
 	anyQueue := p.o.pick == nil && send.m.OrderKey == ""
-	if anyQueue && p.merge(send, "") { // before a queue is chosen: joining a batch must not advance the round-robin index
+	if anyQueue && p.tryMergeIntoBatch(send, "") { // before a queue is chosen: joining a batch must not advance the round-robin index
 		return
 	}
 	err := p.chooseQueue(ctx, send, send.attemptStart)
 	if err != nil && ctx.Err() == nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, send, err) {
 		if anyQueue {
-			go p.deliverRemaining(ctx, send, 0)
+			go p.runRemainingAttempts(ctx, send, 0)
 			return
 		}
 		err = p.awaitRoute(ctx, send, err)
 	}
 	if err != nil {
-		p.finish(send, Sent{}, p.fail(send, err))
+		p.finishAsyncSend(send, Sent{}, p.recordFinalFailure(send, err))
 		return
 	}
 	switch send.link = send.to.SendConn(); {
 	case send.link == nil && anyQueue:
-		go p.deliverRemaining(ctx, send, 0)
-	case send.link == nil || !p.merge(send, send.to.Name):
+		go p.runRemainingAttempts(ctx, send, 0)
+	case send.link == nil || !p.tryMergeIntoBatch(send, send.to.Name):
 		p.merger.Flush()
-		p.transmit(send, send.onResponse)
+		p.writeOrEnqueueSend(send, send.onResponse)
 	}
 }
 
@@ -249,7 +249,7 @@ func (p *Producer) start(ctx context.Context, send *pendingSend) {
 func (p *Producer) awaitRoute(ctx context.Context, send *pendingSend, err error) error {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	for err != nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, send, err) && p.pause(ctx, cluster.Redial/2) {
+	for err != nil && p.isRetryable(err) && p.shouldAwaitServer(ctx, send, err) && p.sleepBeforeRetry(ctx, cluster.Redial/2) {
 		err = p.chooseQueue(ctx, send, time.Now())
 	}
 	if ctxErr := ctx.Err(); err != nil && ctxErr != nil && !errors.Is(err, ctxErr) {
@@ -258,61 +258,61 @@ func (p *Producer) awaitRoute(ctx context.Context, send *pendingSend, err error)
 	return err
 }
 
-// outcome converts the response or error of the first attempt into a result.
-func (send *pendingSend) outcome(answer *protocol.Command, err error) (Sent, error) {
+// attemptResult converts the response or error of the first attempt into a result.
+func (send *pendingSend) attemptResult(answer *protocol.Command, err error) (Sent, error) {
 	if err != nil {
 		return Sent{}, send.p.recordNoResponse(send, err)
 	}
 	return send.p.parseResponse(send, answer)
 }
 
-// answered handles the response to an asynchronous attempt.
-func (send *pendingSend) answered(answer *protocol.Command, err error) {
-	defer send.sequence.endRequest()
-	sent, err := send.outcome(answer, err)
+// handleAsyncResponse handles the response to an asynchronous attempt.
+func (send *pendingSend) handleAsyncResponse(answer *protocol.Command, err error) {
+	defer send.sequencer.endRequest()
+	sent, err := send.attemptResult(answer, err)
 	if err != nil {
-		send.p.retry(send, err)
+		send.p.retryOrFailAsyncSend(send, err)
 		return
 	}
 	send.p.stats.sent.Add(send.count)
-	send.p.finish(send, sent, nil)
+	send.p.finishAsyncSend(send, sent, nil)
 }
 
-// retry continues or abandons an asynchronous send whose first attempt has failed.
-func (p *Producer) retry(send *pendingSend, err error) {
+// retryOrFailAsyncSend continues or abandons an asynchronous send whose first attempt has failed.
+func (p *Producer) retryOrFailAsyncSend(send *pendingSend, err error) {
 	if p.o.retries > 0 && p.isRetryable(err) && p.grace.Err() == nil {
-		if send.sequence == nil {
-			go p.deliverRemaining(send.ctx, send, 1)
+		if send.sequencer == nil {
+			go p.runRemainingAttempts(send.ctx, send, 1)
 			return
 		}
-		if send.sequence.queueRetry(send, err) {
+		if send.sequencer.enqueueRetry(send, err) {
 			return
 		}
 	}
-	p.finish(send, Sent{}, p.fail(send, err))
+	p.finishAsyncSend(send, Sent{}, p.recordFinalFailure(send, err))
 }
 
-// deliverRemaining makes the remaining attempts of an asynchronous send.
-func (p *Producer) deliverRemaining(ctx context.Context, send *pendingSend, tried int) {
+// runRemainingAttempts makes the remaining attempts of an asynchronous send.
+func (p *Producer) runRemainingAttempts(ctx context.Context, send *pendingSend, tried int) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	sent, err := p.deliver(ctx, send, tried)
-	p.finish(send, sent, err)
+	sent, err := p.sendWithRetries(ctx, send, tried)
+	p.finishAsyncSend(send, sent, err)
 }
 
-// finish reports the result of an asynchronous send.
-func (p *Producer) finish(send *pendingSend, sent Sent, err error) {
-	send.conclude(sent, err)
+// finishAsyncSend reports the result of an asynchronous send.
+func (p *Producer) finishAsyncSend(send *pendingSend, sent Sent, err error) {
+	send.setResultAndNotify(sent, err)
 	if send.parts != nil {
-		p.finishParts(send)
+		p.finishLingerBatch(send)
 		return
 	}
 	send.dropBody()
 	p.gate.CallBack(&send.reservation)
 }
 
-// conclude records the result of a send, and calls the send's internal completion hook, if any.
-func (send *pendingSend) conclude(sent Sent, err error) {
+// setResultAndNotify records the result of a send, and calls the send's internal completion hook, if any.
+func (send *pendingSend) setResultAndNotify(sent Sent, err error) {
 	send.sent, send.err = sent, err
 	if send.notify != nil {
 		send.notify(sent, err)

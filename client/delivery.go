@@ -17,13 +17,13 @@ func parseDelivery(b []byte) (*Delivery, error) {
 		return nil, fmt.Errorf("read message: %w", err)
 	}
 	d := new(Delivery)
-	d.fill(&r)
+	d.fillFromRecord(&r)
 	d.Topic = string(r.Topic)
 	return d, nil
 }
 
-// fill copies a record's fields into d, except the topic, which the caller knows.
-func (d *Delivery) fill(r *message.Record) {
+// fillFromRecord copies a record's fields into d, except the topic, which the caller knows.
+func (d *Delivery) fillFromRecord(r *message.Record) {
 	if len(r.Body) >= overflow.MinBytes {
 		r = overflow.Whole(r)
 	}
@@ -38,7 +38,7 @@ func (d *Delivery) restoreBody(ctx context.Context, c *Client) error {
 	if d.raw != nil || largebody.Plain(d.sysFlag, d.props) {
 		return nil
 	}
-	body, err := largebody.Reader{Pull: c.pullPiece, Get: c.storedBody}.Open(ctx, d.Body, d.sysFlag, d.props)
+	body, err := largebody.Reader{Pull: c.pullBodyPiece, Get: c.readFromBodyStore}.Open(ctx, d.Body, d.sysFlag, d.props)
 	if err == nil {
 		d.raw, d.Body = d.Body, body
 	}
@@ -53,8 +53,8 @@ type panicError struct {
 
 func (p *panicError) Error() string { return fmt.Sprintf("panic: %v\n%s", p.value, p.stack) }
 
-// callRecovering calls fn, and returns a panic in fn as an error.
-func callRecovering(fn func() error) (err error) {
+// callAndRecoverPanic calls fn, and returns a panic in fn as an error.
+func callAndRecoverPanic(fn func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = &panicError{v, debug.Stack()}

@@ -78,11 +78,11 @@ func (e *ServerError) Is(target error) bool {
 	if target == ErrTooLarge { // no response code means "too large", so check the remark
 		return e.Code == protocol.RespMessageIllegal && (strings.Contains(e.Remark, "bytes") || strings.Contains(e.Remark, "length"))
 	}
-	return target == ErrRefused || target == cluster.Code(e.Code) || errors.Is(e.sentinel(), target) || errors.Is(e.detail, target)
+	return target == ErrRefused || target == cluster.Code(e.Code) || errors.Is(e.sentinelError(), target) || errors.Is(e.detail, target)
 }
 
-// sentinel returns the sentinel error that corresponds to the response code.
-func (e *ServerError) sentinel() error {
+// sentinelError returns the sentinel error that corresponds to the response code.
+func (e *ServerError) sentinelError() error {
 	switch e.Code {
 	case protocol.RespTopicNotExist:
 		return ErrNoTopic
@@ -113,8 +113,8 @@ func (e *ServerError) sentinel() error {
 	return ErrRefused
 }
 
-// serverError converts a server's error response into a *ServerError.
-func serverError(request int32, server string, answer *protocol.Command) error {
+// newServerError converts a server's error response into a *ServerError.
+func newServerError(request int32, server string, answer *protocol.Command) error {
 	text, _ := answer.Ext.Get(protocol.FieldRetryAfter)
 	ms, _ := strconv.ParseInt(string(text), 10, 64) // 0 if the field is missing
 	return &ServerError{
@@ -123,12 +123,12 @@ func serverError(request int32, server string, answer *protocol.Command) error {
 	}
 }
 
-// invalid makes an error that matches [ErrInvalid].
-func invalid(format string, args ...any) error {
+// invalidErrorf makes an error that matches [ErrInvalid].
+func invalidErrorf(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrInvalid, fmt.Errorf(format, args...))
 }
 
-// tooLarge makes an error that matches [ErrInvalid] and [ErrTooLarge].
-func tooLarge(format string, args ...any) error {
-	return invalid("%w: %w", ErrTooLarge, fmt.Errorf(format, args...))
+// tooLargeErrorf makes an error that matches [ErrInvalid] and [ErrTooLarge].
+func tooLargeErrorf(format string, args ...any) error {
+	return invalidErrorf("%w: %w", ErrTooLarge, fmt.Errorf(format, args...))
 }

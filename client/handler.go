@@ -50,9 +50,9 @@ type BatchError map[*Delivery]error
 // Error returns a message with the number of failures.
 func (e BatchError) Error() string { return fmt.Sprintf("%d messages of a batch have failed", len(e)) }
 
-// results calls h and returns the result for each message.
-func (h BatchHandler) results(ctx context.Context, ds []*Delivery) []error {
-	err := callRecovering(func() error { return h(ctx, slices.Clone(ds)) })
+// callAndSplitResult calls h and returns the result for each message.
+func (h BatchHandler) callAndSplitResult(ctx context.Context, ds []*Delivery) []error {
+	err := callAndRecoverPanic(func() error { return h(ctx, slices.Clone(ds)) })
 	if some, ok := err.(BatchError); ok { //nolint:errorlint // an error that wraps a BatchError may concern the whole batch
 		results, found := make([]error, len(ds)), 0
 		for i, d := range ds {
@@ -63,7 +63,7 @@ func (h BatchHandler) results(ctx context.Context, ds []*Delivery) []error {
 		if found == len(some) {
 			return results
 		}
-		err = invalid("BatchError names a message that is not of the batch, or a copy")
+		err = invalidErrorf("BatchError names a message that is not of the batch, or a copy")
 	}
 	return slices.Repeat([]error{err}, len(ds))
 }

@@ -27,15 +27,15 @@ func (c *Client) heartbeatData() *protocol.HeartbeatData {
 func (c *Client) handleServerRequest(conn *remoting.Client, cmd *protocol.Command) *protocol.Command {
 	switch cmd.Code {
 	case protocol.ReqNotifyConsumerIdsChanged:
-		c.membersChanged(cmd)
+		c.handleMembersChanged(cmd)
 	case protocol.ReqCheckTransactionState:
-		c.checkTransaction(conn, cmd)
+		c.handleTransactionCheck(conn, cmd)
 	case protocol.ReqPushReplyMessageToClient:
 		return c.handleReply(cmd)
 	case protocol.ReqResetConsumerClientOffset:
 		c.handleOffsetReset(cmd)
 	case protocol.ReqGetConsumerStatusFromClient, protocol.ReqGetConsumerRunningInfo, protocol.ReqConsumeMessageDirectly:
-		return c.handleInspection(conn, cmd)
+		return c.handleAdminRequest(conn, cmd)
 	default:
 		return cmd.Reply(protocol.RespRequestCodeNotSupported, "the client does not serve "+protocol.ReqName(cmd.Code))
 	}

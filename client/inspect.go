@@ -11,13 +11,13 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// handleInspection handles an administrator's request, relayed by the server, to report a member's state or to consume one message now.
-func (c *Client) handleInspection(conn *remoting.Client, cmd *protocol.Command) *protocol.Command {
+// handleAdminRequest handles an administrator's request, relayed by the server, to report a member's state or to consume one message now.
+func (c *Client) handleAdminRequest(conn *remoting.Client, cmd *protocol.Command) *protocol.Command {
 	group, _ := cmd.Ext.Get("consumerGroup")
 	if len(group) == 0 {
 		group, _ = cmd.Ext.Get("group")
 	}
-	m := c.member(string(group))
+	m := c.memberOfGroup(string(group))
 	if m == nil {
 		return cmd.Reply(protocol.RespSystemError, fmt.Sprintf("the client %s does not consume as %s", c.id, group))
 	}
@@ -25,7 +25,7 @@ func (c *Client) handleInspection(conn *remoting.Client, cmd *protocol.Command) 
 	switch cmd.Code {
 	case protocol.ReqGetConsumerStatusFromClient:
 		status := protocol.GetConsumerStatusBody{MessageQueueTable: map[protocol.MessageQueue]int64{}}
-		for _, l := range m.allAssigned() {
+		for _, l := range m.allAssignedQueues() {
 			status.MessageQueueTable[l.location.Key] = l.fetched.State().Position
 		}
 		reply.Body = protocol.AppendJSON(nil, &status)
@@ -33,22 +33,22 @@ func (c *Client) handleInspection(conn *remoting.Client, cmd *protocol.Command) 
 		stack, _ := cmd.Ext.Get("jstackEnable")
 		reply.Body = protocol.AppendJSON(nil, m.runningInfo(string(stack) == "true"))
 	default:
-		m.consumeNow(conn, cmd)
+		m.handleConsumeDirectlyRequest(conn, cmd)
 		return nil
 	}
 	return reply
 }
 
 // runningInfo returns the member's state as "mqadmin consumerStatus" shows it. If stack is set, it includes all goroutine stacks.
-func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
+func (m *groupMember) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 	info := &protocol.ConsumerRunningInfo{Properties: map[string]string{
 		"PROP_CONSUMEORDERLY": strconv.FormatBool(m.o.ordered), "PROP_CONSUME_TYPE": string(m.kind), "PROP_THREADPOOL_CORE_SIZE": strconv.Itoa(m.o.workers),
 		"PROP_NAMESERVER_ADDR": m.c.routes.Servers()[0], "PROP_CLIENT_VERSION": "metaq", "PROP_CONSUMER_START_TIMESTAMP": strconv.FormatInt(m.joined.UnixMilli(), 10),
 	}}
-	table := map[protocol.MessageQueue]queueInfo{}
-	for _, l := range m.allAssigned() {
+	table := map[protocol.MessageQueue]queueRunningInfo{}
+	for _, l := range m.allAssignedQueues() {
 		s := l.fetched.State()
-		q := queueInfo{
+		q := queueRunningInfo{
 			CachedMsgCount: s.Messages, CachedMsgSizeInMiB: s.Bytes >> 20, CommitOffset: l.committed.Load(), Locked: l.lock.Held(time.Now()), Dropped: l.fetched.Stopped(),
 		}
 		if s.Messages > 0 {
@@ -67,8 +67,8 @@ func (m *member) runningInfo(stack bool) *protocol.ConsumerRunningInfo {
 	return info
 }
 
-// queueInfo is the state of one queue in a ConsumerRunningInfo response.
-type queueInfo struct {
+// queueRunningInfo is the state of one queue in a ConsumerRunningInfo response.
+type queueRunningInfo struct {
 	CachedMsgCount     int   `json:"cachedMsgCount"`
 	CachedMsgMaxOffset int64 `json:"cachedMsgMaxOffset"`
 	CachedMsgMinOffset int64 `json:"cachedMsgMinOffset"`
@@ -78,9 +78,9 @@ type queueInfo struct {
 	Locked             bool  `json:"locked"`
 }
 
-// consumeNow calls the handler with the message in an administrator's request, in the background, and replies with the result. No offset
+// handleConsumeDirectlyRequest calls the handler with the message in an administrator's request, in the background, and replies with the result. No offset
 // changes.
-func (m *member) consumeNow(conn *remoting.Client, cmd *protocol.Command) {
+func (m *groupMember) handleConsumeDirectlyRequest(conn *remoting.Client, cmd *protocol.Command) {
 	opaque := cmd.Opaque
 	reply := cmd.Reply(protocol.RespSuccess, "")
 	k, ok := m.owner.(*Consumer)

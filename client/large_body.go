@@ -33,15 +33,15 @@ type BodyStore interface {
 // ErrNoBody means that a message's body is damaged, or missing from external storage. The message becomes a dead letter.
 var ErrNoBody error = largebody.ErrLost
 
-// maxPiecesInFlight limits the pieces of a body that are in flight, so that each arrives before its timeout even on a slow link.
-const maxPiecesInFlight = 4
+// maxBodyPiecesInFlight limits the pieces of a body that are in flight, so that each arrives before its timeout even on a slow link.
+const maxBodyPiecesInFlight = 4
 
-// sizeLimitQueryThreshold is the body size from which each broker is asked, once, for its size limit.
-const sizeLimitQueryThreshold = 256 << 10
+// minBytesToQuerySizeLimit is the body size from which each broker is asked, once, for its size limit.
+const minBytesToQuerySizeLimit = 256 << 10
 
-// fitBody checks the body against the servers' size limit, and stores an oversized body separately if LargeBodies is set.
-func (p *Producer) fitBody(ctx context.Context, send *pendingSend) error {
-	if len(send.body)+len(send.props) < sizeLimitQueryThreshold && (p.o.externalBodyThreshold == 0 || len(send.body) < p.o.externalBodyThreshold) {
+// enforceBodySizeLimit checks the body against the servers' size limit, and stores an oversized body separately if LargeBodies is set.
+func (p *Producer) enforceBodySizeLimit(ctx context.Context, send *pendingSend) error {
+	if len(send.body)+len(send.props) < minBytesToQuerySizeLimit && (p.o.externalBodyThreshold == 0 || len(send.body) < p.o.externalBodyThreshold) {
 		return nil
 	}
 	limit, err := p.c.routes.MaxBodySize(ctx, send.topic)
@@ -50,7 +50,7 @@ func (p *Producer) fitBody(ctx context.Context, send *pendingSend) error {
 	}
 	if len(send.props) > message.MaxProperties { // oversized properties are stored in the body, so they count against its limit
 		if len(send.props) > limit {
-			return tooLarge("Message.Properties: %d bytes are more than the %d that the servers take (setting maxMessageSize there)", len(send.props), limit)
+			return tooLargeErrorf("Message.Properties: %d bytes are more than the %d that the servers take (setting maxMessageSize there)", len(send.props), limit)
 		}
 		limit -= len(send.props)
 	}
@@ -62,11 +62,11 @@ func (p *Producer) fitBody(ctx context.Context, send *pendingSend) error {
 		return nil
 	}
 	if !p.o.largeBodies {
-		return tooLarge("Message.Body: %d bytes are more than the %d that the servers take (setting maxMessageSize there); the option LargeBodies sends them all the same",
+		return tooLargeErrorf("Message.Body: %d bytes are more than the %d that the servers take (setting maxMessageSize there); the option LargeBodies sends them all the same",
 			len(send.body), limit)
 	}
 	if len(send.body) > compress.MaxSize {
-		return tooLarge("Message.Body: %d bytes are more than the %d that can be kept apart", len(send.body), compress.MaxSize)
+		return tooLargeErrorf("Message.Body: %d bytes are more than the %d that can be kept apart", len(send.body), compress.MaxSize)
 	}
 	return p.storeBodySeparately(ctx, send)
 }
@@ -75,7 +75,7 @@ func (p *Producer) fitBody(ctx context.Context, send *pendingSend) error {
 func (p *Producer) storeBodySeparately(ctx context.Context, send *pendingSend) error {
 	if send.sysFlag == 0 { // the body may still be uncompressed, as in a batch
 		var err error
-		if send.body, send.sysFlag, err = compress.Pack(send.body, compressions[p.o.compression]); err != nil {
+		if send.body, send.sysFlag, err = compress.Pack(send.body, compressionSysFlags[p.o.compression]); err != nil {
 			return err
 		}
 	}
@@ -84,7 +84,7 @@ func (p *Producer) storeBodySeparately(ctx context.Context, send *pendingSend) e
 	if store := p.c.o.bodies; store != nil {
 		a.Ref, err = store.Put(ctx, send.id, send.body)
 	} else {
-		a.Pieces, err = p.sendPieces(ctx, send.id, send.body)
+		a.Pieces, err = p.sendBodyPieces(ctx, send.id, send.body)
 	}
 	if err != nil {
 		return fmt.Errorf("store the body of a large message: %w", err)
@@ -97,11 +97,11 @@ func (p *Producer) storeBodySeparately(ctx context.Context, send *pendingSend) e
 	return nil
 }
 
-// sendPieces sends a body in pieces, a few at a time.
-func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]largebody.Piece, error) {
+// sendBodyPieces sends a body in pieces, a few at a time.
+func (p *Producer) sendBodyPieces(ctx context.Context, id string, body []byte) ([]largebody.Piece, error) {
 	n := (len(body) + largebody.PieceSize - 1) / largebody.PieceSize
 	pieces := make([]largebody.Piece, n)
-	errs, free := make(chan error, n), make(chan struct{}, maxPiecesInFlight)
+	errs, free := make(chan error, n), make(chan struct{}, maxBodyPiecesInFlight)
 	i := 0
 	for part := range slices.Chunk(body, largebody.PieceSize) {
 		at := &pieces[i]
@@ -119,7 +119,7 @@ func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]la
 			<-free
 			continue
 		}
-		p.start(ctx, send)
+		p.startAsyncSend(ctx, send)
 	}
 	var all []error
 	for range n {
@@ -128,16 +128,16 @@ func (p *Producer) sendPieces(ctx context.Context, id string, body []byte) ([]la
 	return pieces, errors.Join(all...)
 }
 
-// storedBody reads a body from the application's store.
-func (c *Client) storedBody(ctx context.Context, ref string) ([]byte, error) {
+// readFromBodyStore reads a body from the application's store.
+func (c *Client) readFromBodyStore(ctx context.Context, ref string) ([]byte, error) {
 	if c.o.bodies == nil {
-		return nil, invalid("the body is in a store outside of the servers: this client needs the option WithBodyStore")
+		return nil, invalidErrorf("the body is in a store outside of the servers: this client needs the option WithBodyStore")
 	}
 	return c.o.bodies.Get(ctx, ref)
 }
 
-// pullPiece reads one record of [TopicBodies].
-func (c *Client) pullPiece(ctx context.Context, at largebody.Piece) ([]byte, error) {
+// pullBodyPiece reads one record of [TopicBodies].
+func (c *Client) pullBodyPiece(ctx context.Context, at largebody.Piece) ([]byte, error) {
 	topic := c.o.ns.Wrap(TopicBodies)
 	b, err := c.routes.Of(ctx, topic, at.Broker)
 	if errors.Is(err, ErrNoTopic) {

@@ -9,7 +9,7 @@ import (
 
 // renewLocks renews the locks of all queues until the member has left and no handler runs. A queue whose lock is lost is given up: its
 // handler's context is canceled, and the next rebalance starts it again.
-func (m *member) renewLocks() {
+func (m *groupMember) renewLocks() {
 	tick := time.NewTicker(group.LockRenew)
 	defer tick.Stop()
 	for {
@@ -21,10 +21,10 @@ func (m *member) renewLocks() {
 		case <-tick.C:
 		}
 		m.c.mu.Lock()
-		assignedQueues := m.retainedQueues()
+		assignedQueues := m.drainingQueues()
 		m.c.mu.Unlock()
 		byBroker := map[*cluster.Broker][]*assignedQueue{}
-		for _, l := range append(assignedQueues, m.allAssigned()...) {
+		for _, l := range append(assignedQueues, m.allAssignedQueues()...) {
 			byBroker[l.location.Broker] = append(byBroker[l.location.Broker], l)
 		}
 		for b, assignedQueues := range byBroker {
@@ -46,17 +46,17 @@ func (m *member) renewLocks() {
 }
 
 // handleLostLock gives up an ordered queue whose lock has been lost, and cancels its handler's context.
-func (m *member) handleLostLock(l *assignedQueue) {
+func (m *groupMember) handleLostLock(l *assignedQueue) {
 	m.mu.Lock()
 	mine := m.assignedQueues[l.location.Key] == l
 	if mine {
-		m.retain(l)
+		m.markQueueDraining(l)
 		delete(m.assignedQueues, l.location.Key)
 	}
 	m.mu.Unlock()
 	l.stopAndCancel()
 	if mine {
 		m.c.o.log.Warn("the lock of an ordered queue is lost; what is in hand may come again", "queue", l.queue)
-		m.releaseRetained(l)
+		m.unlockQueueIfDrained(l)
 	}
 }

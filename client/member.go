@@ -21,13 +21,13 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// member is this client's membership in a consumer group: its subscriptions and its assigned queues.
-type member struct {
+// groupMember is this client's membership in a consumer group: its subscriptions and its assigned queues.
+type groupMember struct {
 	c        *Client
 	o        consumerOptions
 	group    string // the group name, including the namespace
 	owner    interface{ Close() error }
-	sink     sink
+	sink     batchSink
 	kind     protocol.ConsumeType
 	discover func(context.Context) error           // finds what to consume: rebalance, or a Receiver's broker lookup
 	subs     map[string]*protocol.SubscriptionData // keyed by topic name, including the namespace
@@ -65,21 +65,21 @@ type member struct {
 	rebalanceErr   error                                    // the error of the last rebalance, or nil
 }
 
-// sink receives the pulled batches of a member.
-type sink interface {
-	// add passes on the messages of a queue. It is called by goroutines that read connections, and must not block.
-	add(l *assignedQueue, b *batch)
+// batchSink receives the pulled batches of a member.
+type batchSink interface {
+	// acceptBatch passes on the messages of a queue. It is called by goroutines that read connections, and must not block.
+	acceptBatch(l *assignedQueue, b *fetchedBatch)
 }
 
-func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []ConsumerOption) (*member, error) {
+func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []ConsumerOption) (*groupMember, error) {
 	o := newConsumerOptions(opts)
-	if err := o.check(kind); err != nil {
+	if err := o.validate(kind); err != nil {
 		return nil, err
 	}
 	if err := message.ValidGroup(name); err != nil {
-		return nil, invalid("group: %w", err)
+		return nil, invalidErrorf("group: %w", err)
 	}
-	m := &member{
+	m := &groupMember{
 		c: c, o: o, kind: kind, group: c.o.ns.Wrap(name), subs: map[string]*protocol.SubscriptionData{}, rebalanceNeeded: make(chan struct{}, 1),
 		assignedQueues: map[protocol.MessageQueue]*assignedQueue{}, assigned: make(chan struct{}), released: make(chan struct{}), joined: time.Now(),
 		revokedQueues: map[protocol.MessageQueue]*assignedQueue{}, offsetMoved: make(chan struct{}, 1), tag: stacktag.New(),
@@ -87,25 +87,25 @@ func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []Consum
 	now := time.Now().UnixMilli()
 	for _, s := range o.subs {
 		if err := message.ValidTopic(s.topic); err != nil {
-			return nil, invalid("Subscribe: %w", err)
+			return nil, invalidErrorf("Subscribe: %w", err)
 		}
 		topic := c.o.ns.Wrap(s.topic)
 		if m.subs[topic] != nil {
-			return nil, invalid("Subscribe: %s is subscribed twice", s.topic)
+			return nil, invalidErrorf("Subscribe: %s is subscribed twice", s.topic)
 		}
 		sub, err := protocol.ParseSubscription(topic, s.expression, s.kind, now)
 		if err == nil {
-			err = checkTags(sub)
+			err = checkTagExpression(sub)
 		}
 		if err != nil {
-			return nil, invalid("Subscribe %s with %q: %w", s.topic, s.expression, err)
+			return nil, invalidErrorf("Subscribe %s with %q: %w", s.topic, s.expression, err)
 		}
 		m.subs[topic] = sub
 	}
-	if err := m.assemble(); err != nil {
+	if err := m.initComponents(); err != nil {
 		return nil, err
 	}
-	if err := m.checkServerProgress(); err != nil {
+	if err := m.checkProgressOnServerOption(); err != nil {
 		return nil, err
 	}
 	m.discover = m.rebalance
@@ -113,14 +113,14 @@ func (c *Client) newMember(name string, kind protocol.ConsumeType, opts []Consum
 	return m, nil
 }
 
-// assemble creates the member's components, such as the offset store and the fetcher, from its options.
-func (m *member) assemble() (err error) {
+// initComponents creates the member's components, such as the offset store and the fetcher, from its options.
+func (m *groupMember) initComponents() (err error) {
 	c, o := m.c, &m.o
 	m.remote = &group.Member{Links: c.links, Routes: c.routes, ClientID: c.id, Group: m.group, Namespace: c.o.ns, Timeout: c.o.timeout, Log: c.o.log}
-	m.progress = &progress.Store{Member: m.remote, OnServer: o.progressFile == "" && (!o.broadcast || o.progressServer), Check: m.checkBrokerProgress}
+	m.progress = &progress.Store{Member: m.remote, OnServer: o.progressFile == "" && (!o.broadcast || o.progressServer), Check: m.checkBrokerStoresMemberOffsets}
 	if o.progressFile != "" {
 		if m.progress.File, err = progress.Open(o.progressFile); err != nil {
-			return invalid("ProgressFile: %w", err)
+			return invalidErrorf("ProgressFile: %w", err)
 		}
 	}
 	m.origin = origin.New(m.remote, origin.Options{Progress: m.progress, From: o.start.at, At: o.start.time, Broadcast: o.broadcast, Joined: m.joined})
@@ -135,22 +135,22 @@ func (m *member) assemble() (err error) {
 	return nil
 }
 
-// subscribeRetries subscribes m to the group's retry topic.
-func (m *member) subscribeRetries() {
+// subscribeRetryTopic subscribes m to the group's retry topic.
+func (m *groupMember) subscribeRetryTopic() {
 	topic := message.RetryTopic(m.group)
 	m.subs[topic] = &protocol.SubscriptionData{
 		Topic: topic, SubString: protocol.SubscribeAll, ExpressionType: protocol.ExpressionTag, SubVersion: m.joined.UnixMilli(), TagsSet: []string{}, CodeSet: []int32{},
 	}
 }
 
-// join registers m and starts rebalancing. It first waits for the queues' end offsets to be recorded where needed (FromLast), so that the
+// joinGroup registers m and starts rebalancing. It first waits for the queues' end offsets to be recorded where needed (FromLast), so that the
 // member misses no message that is sent after join returns.
-func (m *member) join() error {
+func (m *groupMember) joinGroup() error {
 	offsetsRecorded := make(chan struct{})
-	err := m.register(func() {
+	err := m.registerAndStart(func() {
 		m.origin.RecordEndOffsets(m.ctx, maps.Keys(m.subs))
 		close(offsetsRecorded)
-		m.run()
+		m.runRebalanceAndCommitLoop()
 	})
 	if err == nil {
 		<-offsetsRecorded
@@ -158,8 +158,8 @@ func (m *member) join() error {
 	return err
 }
 
-// register adds m to the client's members, and runs life on the member's goroutine.
-func (m *member) register(life func()) error {
+// registerAndStart adds m to the client's members, and runs life on the member's goroutine.
+func (m *groupMember) registerAndStart(life func()) error {
 	c := m.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -167,7 +167,7 @@ func (m *member) register(life func()) error {
 	case c.closing:
 		return fmt.Errorf("client: %w", ErrClosed)
 	case c.members[m.group] != nil:
-		return invalid("this client consumes as group %s already; another client can join it", c.o.ns.Unwrap(m.group))
+		return invalidErrorf("this client consumes as group %s already; another client can join it", c.o.ns.Unwrap(m.group))
 	}
 	c.members[m.group] = m
 	m.grace, m.abort = context.WithCancel(c.grace)
@@ -180,9 +180,9 @@ func (m *member) register(life func()) error {
 }
 
 // heartbeatEntry returns m's entry in a heartbeat.
-func (m *member) heartbeatEntry() protocol.ConsumerData {
+func (m *groupMember) heartbeatEntry() protocol.ConsumerData {
 	d := protocol.ConsumerData{
-		GroupName: m.group, ConsumeType: m.kind, MessageModel: m.o.model(), ConsumeFromWhere: protocol.FromLastOffset,
+		GroupName: m.group, ConsumeType: m.kind, MessageModel: m.o.messageModel(), ConsumeFromWhere: protocol.FromLastOffset,
 		SubscriptionDataSet: []protocol.SubscriptionData{},
 	}
 	for _, s := range m.subs {
@@ -194,27 +194,27 @@ func (m *member) heartbeatEntry() protocol.ConsumerData {
 
 // The regular rebalance interval, and the first and longest delays before an incomplete rebalance is retried.
 const (
-	rebalanceInterval = 20 * time.Second
-	minRebalanceRetry = 100 * time.Millisecond
-	maxRebalanceRetry = 2 * time.Second
+	rebalanceInterval      = 20 * time.Second
+	minRebalanceRetryDelay = 100 * time.Millisecond
+	maxRebalanceRetryDelay = 2 * time.Second
 )
 
-// run rebalances and commits periodically until the member leaves.
-func (m *member) run() {
+// runRebalanceAndCommitLoop rebalances and commits periodically until the member leaves.
+func (m *groupMember) runRebalanceAndCommitLoop() {
 	commit := time.NewTicker(m.o.commitInterval)
 	defer commit.Stop()
 	rebalanceTimer := time.NewTimer(0)
 	defer rebalanceTimer.Stop()
-	retryAfter := minRebalanceRetry
+	retryAfter := minRebalanceRetryDelay
 	for {
 		select {
 		case <-m.ctx.Done():
 			return
 		case <-commit.C:
-			m.checkQueues()
+			m.warnIfStuckAndCommit()
 			continue
 		case <-m.offsetMoved:
-			m.checkQueues()
+			m.warnIfStuckAndCommit()
 			continue
 		case <-m.rebalanceNeeded:
 		case <-rebalanceTimer.C:
@@ -226,7 +226,7 @@ func (m *member) run() {
 		m.mu.Unlock()
 		if err == nil {
 			m.markReady()
-			retryAfter = minRebalanceRetry
+			retryAfter = minRebalanceRetryDelay
 			rebalanceTimer.Reset(rebalanceInterval)
 			continue
 		}
@@ -237,32 +237,32 @@ func (m *member) run() {
 		}
 		m.c.routes.RepeatDenied()
 		rebalanceTimer.Reset(retryAfter)
-		retryAfter = min(2*retryAfter, maxRebalanceRetry)
+		retryAfter = min(2*retryAfter, maxRebalanceRetryDelay)
 	}
 }
 
 // markReady marks the member as ready, which wakes the callers of ready.
-func (m *member) markReady() {
+func (m *groupMember) markReady() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !isClosed(m.assigned) {
+	if !isChannelClosed(m.assigned) {
 		close(m.assigned)
 	}
 }
 
-// checkQueues warns about stuck handlers, and commits the offsets unless ManualCommit is set.
-func (m *member) checkQueues() {
+// warnIfStuckAndCommit warns about stuck handlers, and commits the offsets unless ManualCommit is set.
+func (m *groupMember) warnIfStuckAndCommit() {
 	if m.kind == protocol.ConsumePassively {
-		for _, l := range m.allAssigned() {
+		for _, l := range m.allAssignedQueues() {
 			l.warnIfStuck(time.Now())
 		}
 	}
 	if !m.o.manualCommit {
-		m.commit(m.ctx)
+		m.commitOffsets(m.ctx)
 	}
 }
 
-func isClosed(ch chan struct{}) bool {
+func isChannelClosed(ch chan struct{}) bool {
 	select {
 	case <-ch:
 		return true
@@ -272,18 +272,18 @@ func isClosed(ch chan struct{}) bool {
 }
 
 // requestRebalance wakes the member's goroutine to rebalance, without waiting for the result.
-func (m *member) requestRebalance() { signal(m.rebalanceNeeded) }
+func (m *groupMember) requestRebalance() { trySignal(m.rebalanceNeeded) }
 
-// signal wakes the current or next receiver of a channel of capacity one, without blocking.
-func signal(ch chan<- struct{}) {
+// trySignal wakes the current or next receiver of a channel of capacity one, without blocking.
+func trySignal(ch chan<- struct{}) {
 	select {
 	case ch <- struct{}{}:
 	default:
 	}
 }
 
-// ready waits for the first successful rebalance.
-func (m *member) ready(ctx context.Context) error {
+// awaitReady waits for the first successful rebalance.
+func (m *groupMember) awaitReady(ctx context.Context) error {
 	if m.ctx.Err() != nil { // checked first: select picks at random, so a closed Receiver could still get a message
 		return fmt.Errorf("consumer: %w", ErrClosed)
 	}
@@ -302,24 +302,24 @@ func (m *member) ready(ctx context.Context) error {
 	}
 }
 
-// member returns the client's member of a group, or nil.
-func (c *Client) member(group string) *member {
+// memberOfGroup returns the client's member of a group, or nil.
+func (c *Client) memberOfGroup(group string) *groupMember {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.members[group]
 }
 
-// membersChanged requests a rebalance of a group whose members have changed.
-func (c *Client) membersChanged(cmd *protocol.Command) {
+// handleMembersChanged requests a rebalance of a group whose members have changed.
+func (c *Client) handleMembersChanged(cmd *protocol.Command) {
 	group, _ := cmd.Ext.Get("consumerGroup")
-	m := c.member(string(group))
+	m := c.memberOfGroup(string(group))
 	if m != nil {
 		m.requestRebalance()
 	}
 }
 
-// queuesChanged requests a rebalance for a topic whose queues have changed.
-func (c *Client) queuesChanged(topic string) {
+// handleQueuesChanged requests a rebalance for a topic whose queues have changed.
+func (c *Client) handleQueuesChanged(topic string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, m := range c.members {
@@ -329,8 +329,8 @@ func (c *Client) queuesChanged(topic string) {
 	}
 }
 
-// leave gives up all queues after their running handlers finish, and leaves the group.
-func (m *member) leave() error {
+// leaveGroup gives up all queues after their running handlers finish, and leaves the group.
+func (m *groupMember) leaveGroup() error {
 	defer m.abort()
 	m.cancel()
 	m.running.Wait()
@@ -341,8 +341,8 @@ func (m *member) leave() error {
 	var leaving sync.WaitGroup
 	errs := make([]error, len(assignedQueues))
 	for i, l := range assignedQueues {
-		m.retain(l)
-		leaving.Go(func() { errs[i] = l.leave() })
+		m.markQueueDraining(l)
+		leaving.Go(func() { errs[i] = l.stopAndCommit() })
 	}
 	leaving.Wait()
 	errs = append(errs, m.progress.Flush())
@@ -351,18 +351,18 @@ func (m *member) leave() error {
 		delete(m.c.members, m.group)
 	}
 	m.c.closedStats.addMember(m)
-	m.leavePending = len(m.retainedQueues()) > 0 // stay in the group, or others would take a queue whose handler still runs
+	m.leavePending = len(m.drainingQueues()) > 0 // stay in the group, or others would take a queue whose handler still runs
 	late := m.leavePending
 	m.c.mu.Unlock()
 	if !late {
 		close(m.released)
-		m.unregister()
+		m.unregisterFromBrokers()
 	}
 	m.c.links.GroupsChanged()
 	return errors.Join(errs...)
 }
 
-// unregister tells the servers that the member has left the group, so that other members get its queues at once.
-func (m *member) unregister() {
+// unregisterFromBrokers tells the servers that the member has left the group, so that other members get its queues at once.
+func (m *groupMember) unregisterFromBrokers() {
 	m.c.routes.Unregister(&protocol.UnregisterClientRequest{ClientID: m.c.id, ConsumerGroup: m.group})
 }

@@ -10,24 +10,24 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// mergedSend is one asynchronous send in a batch that the producer has merged automatically. The batch's first message has a pendingSend,
+// mergedBatchEntry is one asynchronous send in a batch that the producer has merged automatically. The batch's first message has a pendingSend,
 // which chose the queue and connection; most others have none.
-type mergedSend struct {
-	send *pendingSend
-	ctx  context.Context //nolint:containedctx // used if the message is retried alone
-	done func(Sent, error)
-	at   int // 1 + the index of the fixed queue that a retry must use, or 0 for any queue
+type mergedBatchEntry struct {
+	send          *pendingSend
+	ctx           context.Context //nolint:containedctx // used if the message is retried alone
+	done          func(Sent, error)
+	requiredQueue int // 1 + the index of the fixed queue that a retry must use, or 0 for any queue
 }
 
-// target returns the topic and broker of the send's current attempt.
-func (send *pendingSend) target() merge.Target {
+// topicAndBroker returns the topic and broker of the send's current attempt.
+func (send *pendingSend) topicAndBroker() merge.Target {
 	return merge.Target{Topic: send.topic, Broker: send.to.Name}
 }
 
-// tryJoinBatch tries to add a message to a waiting batch without allocating a pendingSend, and reports whether it did. It fails if the send would
+// tryMergeFastPath tries to add a message to a waiting batch without allocating a pendingSend, and reports whether it did. It fails if the send would
 // have to wait, or if the message needs compression, a queue selector, tracing or observers.
-func (p *Producer) tryJoinBatch(ctx context.Context, m *Message, done func(Sent, error)) bool {
-	if !p.merger.Busy() || m == nil || len(m.Body) >= p.joinSizeLimit || m.checkContent() != nil { // the batch's topic is already validated
+func (p *Producer) tryMergeFastPath(ctx context.Context, m *Message, done func(Sent, error)) bool {
+	if !p.merger.Busy() || m == nil || len(m.Body) >= p.fastPathSizeLimit || m.checkFieldsExceptTopic() != nil { // the batch's topic is already validated
 		return false
 	}
 	var properties [256]byte
@@ -38,16 +38,16 @@ func (p *Producer) tryJoinBatch(ctx context.Context, m *Message, done func(Sent,
 		if r == nil || len(r.Write) == 0 {
 			return false
 		}
-		at = p.fixedQueueOf(m, r, false)
+		at = p.requiredQueueNumber(m, r, false)
 		key.Broker, msg.Queue = r.Write[at-1].Name, r.Write[at-1].ID
 	}
 	return p.gate.EnterIf(int64(msg.Size()+len(key.Topic)), func(c *inflight.Cohort) bool {
-		return p.merger.Add(key, c, "", &msg, mergedSend{ctx: ctx, done: done, at: at})
+		return p.merger.Add(key, c, "", &msg, mergedBatchEntry{ctx: ctx, done: done, requiredQueue: at})
 	})
 }
 
-// joinBatchLimit returns the body size from which a message needs its own pendingSend.
-func (p *Producer) joinBatchLimit() int {
+// mergeFastPathSizeLimit returns the body size from which a message needs its own pendingSend.
+func (p *Producer) mergeFastPathSizeLimit() int {
 	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 {
 		return 0
 	}
@@ -57,84 +57,87 @@ func (p *Producer) joinBatchLimit() int {
 	return min(merge.MaxMessageBytes, p.o.compressThreshold)
 }
 
-// merge offers a send to the merger, and reports whether the merger took it. If broker is not empty, the send may begin a new batch; the
+// tryMergeIntoBatch offers a send to the merger, and reports whether the merger took it. If broker is not empty, the send may begin a new batch; the
 // send must then have a connection to that broker.
-func (p *Producer) merge(send *pendingSend, broker string) bool {
+func (p *Producer) tryMergeIntoBatch(send *pendingSend, broker string) bool {
 	if !send.mergeable || p.linger != nil || send.sysFlag&message.FlagTransactionMask != 0 {
 		return false
 	}
 	msg := merge.Message{Flag: send.m.Flag, ID: send.id, Body: send.body}
 	_, msg.Properties = merge.CutID(send.props)
 	key := merge.Key{Topic: send.topic, SysFlag: send.sysFlag}
-	if send.fixedQueue > 0 {
+	if send.requiredQueue > 0 {
 		key.Broker, msg.Queue = broker, send.to.ID
 	}
-	return p.merger.Add(key, send.reservation.Cohort, broker, &msg, mergedSend{send: send})
+	return p.merger.Add(key, send.reservation.Cohort, broker, &msg, mergedBatchEntry{send: send})
 }
 
-// sendMerged sends a merged batch once. After a failure, each message is retried alone, with its own context.
-func (p *Producer) sendMerged(b *merge.Batch[mergedSend]) {
+// sendMergedBatch sends a merged batch once. After a failure, each message is retried alone, with its own context.
+func (p *Producer) sendMergedBatch(b *merge.Batch[mergedBatchEntry]) {
 	first, count := b.Members[0].send, int64(len(b.Members))
 	if count == 1 {
 		p.merger.Reuse(b)
-		if !p.transmit(first, func(answer *protocol.Command, err error) { p.merger.Answered(); first.answered(answer, err) }) {
+		if !p.writeOrEnqueueSend(first, func(answer *protocol.Command, err error) { p.merger.Answered(); first.handleAsyncResponse(answer, err) }) {
 			p.merger.Answered()
 		}
 		return
 	}
-	batch := p.batchOf(first, count, b.Body)
+	batch := p.newBatchSendFromBody(first, count, b.Body)
 	batch.to, batch.link, batch.mergeable, batch.merged, batch.sysFlag = first.to, first.link, true, b, first.sysFlag
 	if len(b.Queues) > 0 {
 		batch.to.ID = protocol.NoQueue
 	}
 	batch.reservation.Bytes, batch.reservation.Messages, batch.reservation.Cohort = b.Bytes+count*int64(len(first.topic)), count, first.reservation.Cohort
-	if !p.transmit(batch, func(answer *protocol.Command, err error) { p.merger.Answered(); p.finishMerged(batch, answer, err) }) {
+	if !p.writeOrEnqueueSend(batch, func(answer *protocol.Command, err error) {
+		p.merger.Answered()
+		p.handleMergedBatchResponse(batch, answer, err)
+	}) {
 		p.merger.Answered()
 	}
 }
 
-// finishMerged handles the response to a merged batch. After a failure, it retries or fails each message separately.
-func (p *Producer) finishMerged(batch *pendingSend, answer *protocol.Command, err error) {
-	defer batch.sequence.endRequest()
-	if batch.sent, err = batch.outcome(answer, err); err == nil {
+// handleMergedBatchResponse handles the response to a merged batch. After a failure, it retries or fails each message separately.
+func (p *Producer) handleMergedBatchResponse(batch *pendingSend, answer *protocol.Command, err error) {
+	defer batch.sequencer.endRequest()
+	if batch.sent, err = batch.attemptResult(answer, err); err == nil {
 		p.stats.sent.Add(batch.count)
 		batch.merged.Stored(batch.sent.OffsetID)
 		p.gate.CallBack(&batch.reservation)
 		return
 	}
-	parts := p.splitMerged(batch)
+	parts := p.splitMergedBatch(batch)
 	if cluster.Answered(err, protocol.RespMessageIllegal, respNoSuchQueue) { // the topic or server has changed: stop merging for them
-		p.merger.Learn(batch.target(), 0)
-		p.startSingly(batch, parts)
+		p.merger.Learn(batch.topicAndBroker(), 0)
+		p.resendIndividually(batch, parts)
 	} else {
 		for _, send := range parts {
 			send.to, send.link, send.maybeStored, send.needsProbe = batch.to, batch.link, batch.maybeStored, batch.needsProbe
-			p.retry(send, err)
+			p.retryOrFailAsyncSend(send, err)
 		}
 	}
-	p.recycle(batch)
+	p.returnSendToPool(batch)
 }
 
-// startSingly sends the messages of a refused batch one by one, as if for the first time.
-func (p *Producer) startSingly(batch *pendingSend, parts []*pendingSend) {
+// resendIndividually sends the messages of a refused batch one by one, as if for the first time.
+func (p *Producer) resendIndividually(batch *pendingSend, parts []*pendingSend) {
 	for _, send := range parts {
 		send.mergeable = false
 	}
-	if s := batch.sequence; s != nil {
+	if s := batch.sequencer; s != nil {
 		for _, send := range parts {
-			s.block(send)
+			s.enqueueBlockedSend(send)
 		}
 		return
 	}
 	go func() {
 		for _, send := range parts {
-			p.start(send.ctx, send)
+			p.startAsyncSend(send.ctx, send)
 		}
 	}()
 }
 
-// splitMerged splits a merged batch into one pendingSend for each message.
-func (p *Producer) splitMerged(batch *pendingSend) (parts []*pendingSend) {
+// splitMergedBatch splits a merged batch into one pendingSend for each message.
+func (p *Producer) splitMergedBatch(batch *pendingSend) (parts []*pendingSend) {
 	members := message.NewBatchReader(batch.body)
 	for i, s := range batch.merged.Members {
 		flag, body, properties, _ := members.Next()
@@ -144,17 +147,17 @@ func (p *Producer) splitMerged(batch *pendingSend) (parts []*pendingSend) {
 			send = p.allocSend()
 			send.messageCopy, send.bodyBuffer, send.props = Message{Topic: batch.m.Topic, Flag: flag}, append(send.bodyBuffer, body...), append(send.props, properties...)
 			send.m, send.topic, send.id, send.body, send.count, send.ctx, send.done = &send.messageCopy, batch.topic, string(id), send.bodyBuffer, 1, s.ctx, s.done
-			send.fixedQueue, send.born, send.attemptStart = s.at, batch.born, batch.attemptStart
-			send.reservation.Bytes, send.reservation.Messages, send.reservation.Cohort = send.size(), 1, batch.reservation.Cohort
+			send.requiredQueue, send.born, send.attemptStart = s.requiredQueue, batch.born, batch.attemptStart
+			send.reservation.Bytes, send.reservation.Messages, send.reservation.Cohort = send.sizeBytes(), 1, batch.reservation.Cohort
 		}
-		send.sequence, send.number = batch.sequence, batch.number+int64(i)
+		send.sequencer, send.number = batch.sequencer, batch.number+int64(i)
 		parts = append(parts, send)
 	}
 	return parts
 }
 
-// callNextMerged runs the callback of the next message in a stored merged batch. It returns false if no message is left.
-func (send *pendingSend) callNextMerged() bool {
+// runNextMergedCallback runs the callback of the next message in a stored merged batch. It returns false if no message is left.
+func (send *pendingSend) runNextMergedCallback() bool {
 	i, id, offsetID := send.merged.Next()
 	if i < 0 {
 		return false

@@ -50,39 +50,39 @@ var reservedProperties = map[string]string{
 // Check validates m as a send would. It does not check the servers' limits, such as the maximum body size.
 func (m *Message) Check() error {
 	if m == nil {
-		return invalid("the message is nil")
+		return invalidErrorf("the message is nil")
 	}
 	if err := message.ValidTopic(m.Topic); err != nil {
-		return invalid("Message.Topic: %w", err)
+		return invalidErrorf("Message.Topic: %w", err)
 	}
 	if message.SendForbidden(m.Topic) {
-		return invalid("Message.Topic: %s is a topic that only servers write to", m.Topic)
+		return invalidErrorf("Message.Topic: %s is a topic that only servers write to", m.Topic)
 	}
-	return m.checkContent()
+	return m.checkFieldsExceptTopic()
 }
 
-// checkContent is Check without the topic.
-func (m *Message) checkContent() error {
+// checkFieldsExceptTopic is Check without the topic.
+func (m *Message) checkFieldsExceptTopic() error {
 	if m.Tag != "" && (strings.ContainsAny(m.Tag, "|\x01\x02") || !utf8.ValidString(m.Tag)) {
-		return invalid("Message.Tag: %q is not UTF-8, or has one of the characters that separate tags", m.Tag)
+		return invalidErrorf("Message.Tag: %q is not UTF-8, or has one of the characters that separate tags", m.Tag)
 	}
 	for _, k := range m.Keys {
 		if k == "" || strings.ContainsAny(k, " \x01\x02") {
-			return invalid("Message.Keys: %q is empty or has a blank, which separates keys", k)
+			return invalidErrorf("Message.Keys: %q is empty or has a blank, which separates keys", k)
 		}
 	}
 	if m.ID != "" && strings.ContainsAny(m.ID, " \x01\x02") {
-		return invalid("Message.ID: %q has a blank or a control character that separates properties", m.ID)
+		return invalidErrorf("Message.ID: %q has a blank or a control character that separates properties", m.ID)
 	}
 	if m.OrderKey != "" && strings.ContainsAny(m.OrderKey, "\x01\x02") {
-		return invalid("Message.OrderKey: %q has a control character that separates properties", m.OrderKey)
+		return invalidErrorf("Message.OrderKey: %q has a control character that separates properties", m.OrderKey)
 	}
 	if len(m.Properties) > 0 {
 		if err := m.checkProperties(); err != nil {
 			return err
 		}
 	}
-	if m.delayed() {
+	if m.isDelayed() {
 		return m.checkDelay()
 	}
 	return nil
@@ -92,12 +92,12 @@ func (m *Message) checkProperties() error {
 	for name, value := range m.Properties {
 		if field, reserved := reservedProperties[name]; reserved {
 			if field == "" {
-				return invalid("Message.Properties: %s is set by the client", name)
+				return invalidErrorf("Message.Properties: %s is set by the client", name)
 			}
-			return invalid("Message.Properties: %s is set by the field %s", name, field)
+			return invalidErrorf("Message.Properties: %s is set by the field %s", name, field)
 		}
 		if !message.ValidProperty(name, value) {
-			return invalid("Message.Properties: %q=%q is empty or has a control character that separates properties", name, value)
+			return invalidErrorf("Message.Properties: %q=%q is empty or has a control character that separates properties", name, value)
 		}
 	}
 	return nil
@@ -112,16 +112,16 @@ func (m *Message) checkDelay() error {
 	}
 	switch {
 	case ways > 1:
-		return invalid("Message: only one of Delay, DeliverAt and DelayLevel may be set")
+		return invalidErrorf("Message: only one of Delay, DeliverAt and DelayLevel may be set")
 	case m.Delay < 0:
-		return invalid("Message.Delay: %v is less than 0", m.Delay)
+		return invalidErrorf("Message.Delay: %v is less than 0", m.Delay)
 	case m.DelayLevel < 0:
-		return invalid("Message.DelayLevel: %d is less than 0", m.DelayLevel)
+		return invalidErrorf("Message.DelayLevel: %d is less than 0", m.DelayLevel)
 	}
 	return nil
 }
 
-func (m *Message) delayed() bool { return m.Delay != 0 || m.DelayLevel != 0 || !m.DeliverAt.IsZero() }
+func (m *Message) isDelayed() bool { return m.Delay != 0 || m.DelayLevel != 0 || !m.DeliverAt.IsZero() }
 
 // appendProperties appends the encoded properties of m to dst, except the unique ID.
 func (m *Message) appendProperties(dst []byte) []byte {

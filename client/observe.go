@@ -24,15 +24,15 @@ type Observer interface {
 func WithObserver(o Observer) Option {
 	return func(opts *options) {
 		if o == nil {
-			opts.errs = append(opts.errs, invalid("WithObserver: the observer is nil"))
+			opts.errs = append(opts.errs, invalidErrorf("WithObserver: the observer is nil"))
 			return
 		}
 		opts.observers = append(opts.observers, o)
 	}
 }
 
-// notifySending notifies the observers that a message is about to be sent, and collects the callbacks that want the result of the send.
-func (send *pendingSend) notifySending(ctx context.Context, p *Producer) {
+// notifyObserversOfSend notifies the observers that a message is about to be sent, and collects the callbacks that want the result of the send.
+func (send *pendingSend) notifyObserversOfSend(ctx context.Context, p *Producer) {
 	for _, o := range p.c.o.observers {
 		if done := o.Sending(ctx, p.o.group, send.m, send.setProperty); done != nil {
 			send.resultObservers = append(send.resultObservers, done)
@@ -44,8 +44,8 @@ func (send *pendingSend) notifySending(ctx context.Context, p *Producer) {
 	}
 }
 
-// notifyResult reports the result of the send to the observers and the tracer.
-func (send *pendingSend) notifyResult() {
+// notifyObserversOfResult reports the result of the send to the observers and the tracer.
+func (send *pendingSend) notifyObserversOfResult() {
 	for _, done := range send.resultObservers {
 		done(send.sent, send.err)
 	}
@@ -53,14 +53,14 @@ func (send *pendingSend) notifyResult() {
 
 // callHandler calls the handler, and notifies the observers before and after the call. A panic of the handler becomes an error.
 func (k *Consumer) callHandler(ctx context.Context, d *Delivery) error {
-	ctx, done := k.m.notifyHandling(ctx, d)
-	err := callRecovering(func() error { return k.handle(ctx, d) })
+	ctx, done := k.m.notifyObserversOfDelivery(ctx, d)
+	err := callAndRecoverPanic(func() error { return k.handle(ctx, d) })
 	done(err)
 	return err
 }
 
-// notifyHandling notifies the observers that the application gets a message. The caller must call done with the result.
-func (m *member) notifyHandling(ctx context.Context, d *Delivery) (inner context.Context, done func(error)) {
+// notifyObserversOfDelivery notifies the observers that the application gets a message. The caller must call done with the result.
+func (m *groupMember) notifyObserversOfDelivery(ctx context.Context, d *Delivery) (inner context.Context, done func(error)) {
 	if len(m.c.o.observers) == 0 && m.c.tracer == nil {
 		return ctx, func(error) {}
 	}

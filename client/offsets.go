@@ -9,8 +9,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// allAssigned returns a snapshot of the queues that are assigned to the member.
-func (m *member) allAssigned() []*assignedQueue {
+// allAssignedQueues returns a snapshot of the queues that are assigned to the member.
+func (m *groupMember) allAssignedQueues() []*assignedQueue {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return slices.Collect(maps.Values(m.assignedQueues))
@@ -25,11 +25,11 @@ func (c *Client) handleOffsetReset(cmd *protocol.Command) {
 		c.o.log.Warn("a server resets offsets in a way that is not understood", "error", err)
 		return
 	}
-	m := c.member(h.Group)
+	m := c.memberOfGroup(h.Group)
 	if m == nil {
 		return
 	}
-	for _, l := range m.allAssigned() {
+	for _, l := range m.allAssignedQueues() {
 		if to, ok := body.OffsetTable[l.location.Key]; ok && to != math.MaxInt64 {
 			c.o.log.Info("an administrator has reset the offset of a queue", "queue", l.queue, "to", to)
 			l.fetched.Move(to)

@@ -50,15 +50,15 @@ func WithDialer(dial func(ctx context.Context, network, addr string) (net.Conn, 
 
 // WithTimeout limits the time for connecting and for each single request. Default: 3 s. The total time of a call is limited by its context.
 func WithTimeout(d time.Duration) Option {
-	return func(o *options) { o.timeout = positive(&o.errs, "WithTimeout", d) }
+	return func(o *options) { o.timeout = requirePositive(&o.errs, "WithTimeout", d) }
 }
 
 // WithIntervals sets how often heartbeats are sent and how often topic routes are refreshed. Both default to 30 s. Servers forget a client
 // after 120 s without a heartbeat. Routes are also refreshed at once when a send fails.
 func WithIntervals(heartbeat, routes time.Duration) Option {
 	return func(o *options) {
-		o.heartbeat = positive(&o.errs, "WithIntervals", heartbeat)
-		o.refresh = positive(&o.errs, "WithIntervals", routes)
+		o.heartbeat = requirePositive(&o.errs, "WithIntervals", heartbeat)
+		o.refresh = requirePositive(&o.errs, "WithIntervals", routes)
 	}
 }
 
@@ -84,10 +84,10 @@ func WithTrace(topic string) Option {
 	return func(o *options) { o.traceTopic = cmp.Or(topic, message.TopicTrace) }
 }
 
-// positive returns v, and appends an error about the option to errs unless v is positive.
-func positive[T ~int | ~int64](errs *[]error, option string, v T) T {
+// requirePositive returns v, and appends an error about the option to errs unless v is positive.
+func requirePositive[T ~int | ~int64](errs *[]error, option string, v T) T {
 	if v <= 0 {
-		*errs = append(*errs, invalid("%s: %v is not more than 0", option, v))
+		*errs = append(*errs, invalidErrorf("%s: %v is not more than 0", option, v))
 	}
 	return v
 }
@@ -101,7 +101,7 @@ func newOptions(opts []Option) options {
 		set(&o)
 	}
 	if o.name == "" {
-		o.errs = append(o.errs, invalid("WithName: the name is empty, so that clients of one machine would pass for the same member"))
+		o.errs = append(o.errs, invalidErrorf("WithName: the name is empty, so that clients of one machine would pass for the same member"))
 	}
 	if o.log == nil {
 		o.log = slog.New(slog.DiscardHandler)

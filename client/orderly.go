@@ -13,10 +13,10 @@ type orderedDispatcher struct {
 	slots chan struct{} // semaphore that limits running handlers
 }
 
-func (o *orderedDispatcher) add(l *assignedQueue, _ *batch) { o.schedule(l) }
+func (o *orderedDispatcher) acceptBatch(l *assignedQueue, _ *fetchedBatch) { o.startWorkerIfNeeded(l) }
 
-// schedule starts a worker for a queue that has unfinished messages, unless the queue is stopped or already has a worker.
-func (o *orderedDispatcher) schedule(l *assignedQueue) {
+// startWorkerIfNeeded starts a worker for a queue that has unfinished messages, unless the queue is stopped or already has a worker.
+func (o *orderedDispatcher) startWorkerIfNeeded(l *assignedQueue) {
 	l.mu.Lock()
 	begin := !l.busy && l.fetched.Oldest().Batch != nil && !l.fetched.Stopped()
 	if begin {
@@ -24,12 +24,12 @@ func (o *orderedDispatcher) schedule(l *assignedQueue) {
 	}
 	l.mu.Unlock()
 	if begin {
-		l.m.tag.Go(func() { o.work(l) })
+		l.m.tag.Go(func() { o.runWorker(l) })
 	}
 }
 
-// nextInOrder returns the oldest unfinished message. If there is none, it clears the queue's busy flag, and the calling worker must exit.
-func (l *assignedQueue) nextInOrder() item {
+// nextOrderedMessage returns the oldest unfinished message. If there is none, it clears the queue's busy flag, and the calling worker must exit.
+func (l *assignedQueue) nextOrderedMessage() fetchedMessage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	it := l.fetched.Oldest()
@@ -39,10 +39,10 @@ func (l *assignedQueue) nextInOrder() item {
 	return it
 }
 
-// work handles the buffered messages of a queue in order. If a message must be retried, work returns, and a timer starts a new worker.
-func (o *orderedDispatcher) work(l *assignedQueue) {
-	for it := l.nextInOrder(); it.Batch != nil; it = l.nextInOrder() {
-		wait, goOn := o.handleOne(l, it)
+// runWorker handles the buffered messages of a queue in order. If a message must be retried, work returns, and a timer starts a new worker.
+func (o *orderedDispatcher) runWorker(l *assignedQueue) {
+	for it := l.nextOrderedMessage(); it.Batch != nil; it = l.nextOrderedMessage() {
+		wait, goOn := o.handleMessage(l, it)
 		if !goOn {
 			return
 		}
@@ -51,17 +51,17 @@ func (o *orderedDispatcher) work(l *assignedQueue) {
 				l.mu.Lock()
 				l.busy = false
 				l.mu.Unlock()
-				o.schedule(l)
+				o.startWorkerIfNeeded(l)
 			})
 			return
 		}
 	}
 }
 
-// confirmOwnership waits until the member is sure to own the queue's lock. It returns false if the queue's context ends first.
-func (l *assignedQueue) confirmOwnership() bool {
+// awaitQueueLock waits until the member is sure to own the queue's lock. It returns false if the queue's context ends first.
+func (l *assignedQueue) awaitQueueLock() bool {
 	for !l.Owns() {
-		if !period.Sleep(l.ctx, minSuspend) {
+		if !period.Sleep(l.ctx, minOrderedRetryDelay) {
 			return false
 		}
 	}
@@ -70,37 +70,37 @@ func (l *assignedQueue) confirmOwnership() bool {
 
 // The default, shortest and longest pause of an ordered queue after a handler fails. RocketMQ's clients use the same values.
 const (
-	defaultSuspend = time.Second
-	minSuspend     = 10 * time.Millisecond
-	maxSuspend     = 30 * time.Second
+	defaultOrderedRetryDelay = time.Second
+	minOrderedRetryDelay     = 10 * time.Millisecond
+	maxOrderedRetryDelay     = 30 * time.Second
 )
 
-// handleOne passes one message to the handler. wait is the pause before the queue continues. goOn is false if the queue has been stopped.
-func (o *orderedDispatcher) handleOne(l *assignedQueue, it item) (wait time.Duration, goOn bool) {
+// handleMessage passes one message to the handler. wait is the pause before the queue continues. goOn is false if the queue has been stopped.
+func (o *orderedDispatcher) handleMessage(l *assignedQueue, it fetchedMessage) (wait time.Duration, goOn bool) {
 	select {
 	case o.slots <- struct{}{}:
 		defer func() { <-o.slots }()
 	case <-l.ctx.Done():
 		return 0, false
 	}
-	if !l.enter() {
+	if !l.tryBeginHandler() {
 		return 0, false
 	}
-	defer l.exit()
+	defer l.endHandler()
 	if l.fetched.IsStale(it.Batch) {
 		return 0, true
 	}
 	if !l.Owns() {
-		return minSuspend, true // the lock has expired; wait until it is renewed or the queue is given up
+		return minOrderedRetryDelay, true // the lock has expired; wait until it is renewed or the queue is given up
 	}
-	return o.c.settleInOrder(l, it, o.c.consume(l, it.Message()))
+	return o.c.applyOrderedHandlerResult(l, it, o.c.restoreBodyAndHandle(l, it.Message()))
 }
 
-// settleInOrder acts on the handler's result for a message of an ordered queue. wait is the pause before the next attempt, or 0 if the
+// applyOrderedHandlerResult acts on the handler's result for a message of an ordered queue. wait is the pause before the next attempt, or 0 if the
 // message is finished. goOn is false if the queue has been lost or stopped.
-func (k *Consumer) settleInOrder(l *assignedQueue, it item, err error) (wait time.Duration, goOn bool) {
+func (k *Consumer) applyOrderedHandlerResult(l *assignedQueue, it fetchedMessage, err error) (wait time.Duration, goOn bool) {
 	d := it.Message()
-	if !l.confirmOwnership() {
+	if !l.awaitQueueLock() {
 		return 0, false // another member may own the queue now, and will handle the message again
 	}
 	if err == nil {
@@ -108,18 +108,18 @@ func (k *Consumer) settleInOrder(l *assignedQueue, it item, err error) (wait tim
 		l.markFinished(it)
 		return 0, true
 	}
-	k.logFailure(d, err)
+	k.recordHandlerFailure(d, err)
 	if maxAttempts := k.m.o.attempts; delayLevelOf(err) < 0 || maxAttempts > 0 && d.Attempt >= maxAttempts {
-		if l.sendBack(d, -1, err) != nil {
+		if l.sendBackToBroker(d, -1, err) != nil {
 			return 0, false
 		}
 		l.markFinished(it)
 		return 0, true
 	}
 	d.Attempt++
-	wait = defaultSuspend
+	wait = defaultOrderedRetryDelay
 	if p, ok := errors.AsType[*retryLaterError](err); ok {
-		wait = min(max(p.after, minSuspend), maxSuspend)
+		wait = min(max(p.after, minOrderedRetryDelay), maxOrderedRetryDelay)
 	}
 	return wait, true
 }

@@ -29,7 +29,7 @@ type pendingSend struct {
 	born           int64 // creation time in Unix milliseconds
 	count          int64 // number of messages
 	batch          bool
-	fixedQueue     int                   // index+1 of the queue that the send must use, or 0 if any queue will do
+	requiredQueue  int                   // index+1 of the queue that the send must use, or 0 if any queue will do
 	to             cluster.QueueLocation // queue of the latest attempt; zero before the first attempt
 	createsTopic   bool                  // the topic does not exist yet
 	needsHeartbeat bool                  // the server needs a heartbeat first, so that it can send transaction checks or replies
@@ -45,10 +45,10 @@ type pendingSend struct {
 	parts          []*pendingSend        // for a batch, the sends of its messages
 
 	reservation inflight.Send
-	merged      *merge.Batch[mergedSend] // used instead of parts for a merged batch
+	merged      *merge.Batch[mergedBatchEntry] // used instead of parts for a merged batch
 
 	// The following fields are for an asynchronous send with a fixed queue.
-	sequence  *sequence
+	sequencer *sendSequencer
 	number    int64     // position in the sequence
 	attempts  int       // attempts that count against Retries
 	sendAlone bool      // the next attempt must be the only request of the sequence in flight
@@ -74,18 +74,18 @@ func (send *pendingSend) setProperty(name, value string) {
 	}
 }
 
-func (send *pendingSend) size() int64 {
+func (send *pendingSend) sizeBytes() int64 {
 	return int64(len(send.body) + len(send.props) + len(send.topic))
 }
 
 // The largest property and body buffers that a pooled pendingSend keeps.
 const (
-	maxPooledProps = 1 << 10
-	maxPooledBody  = 16 << 10
+	maxPooledPropertiesBytes = 1 << 10
+	maxPooledBodyBytes       = 16 << 10
 )
 
-// detach copies the caller's message and memory, so that the send can outlive its call.
-func (send *pendingSend) detach() {
+// copyCallerMessage copies the caller's message and memory, so that the send can outlive its call.
+func (send *pendingSend) copyCallerMessage() {
 	m, p := send.m, send.p
 	send.messageCopy, send.m = *m, &send.messageCopy
 	send.messageCopy.Body, send.messageCopy.Keys, send.messageCopy.Properties = nil, nil, nil
@@ -101,13 +101,13 @@ func (send *pendingSend) detach() {
 	}
 }
 
-// detached reports whether the send has its own copy of the message; see detach.
-func (send *pendingSend) detached() bool { return send.m == &send.messageCopy }
+// hasMessageCopy reports whether the send has its own copy of the message; see detach.
+func (send *pendingSend) hasMessageCopy() bool { return send.m == &send.messageCopy }
 
 // dropBody drops the references to a body that will not be sent again, so that its memory can be freed before the callback runs.
 func (send *pendingSend) dropBody() {
 	send.body = nil
-	if cap(send.bodyBuffer) > maxPooledBody {
+	if cap(send.bodyBuffer) > maxPooledBodyBytes {
 		send.bodyBuffer = nil
 	}
 	if len(send.resultObservers) == 0 {
@@ -121,7 +121,7 @@ func (p *Producer) allocSend() *pendingSend {
 		return send
 	}
 	send := &pendingSend{p: p, group: p.group, props: make([]byte, 0, 96)}
-	send.onResponse, send.reservation.Callbacks = send.answered, send
+	send.onResponse, send.reservation.Callbacks = send.handleAsyncResponse, send
 	send.parseResult = func(answer *protocol.Command) { send.sent, send.err = p.parseResponse(send, answer) }
 	return send
 }
@@ -139,12 +139,12 @@ func (p *Producer) newPendingSend(m *Message) *pendingSend {
 	return send
 }
 
-// recycle returns a finished pendingSend to the pool, unless an observer may have kept the function that sets its properties.
-func (p *Producer) recycle(send *pendingSend) {
+// returnSendToPool returns a finished pendingSend to the pool, unless an observer may have kept the function that sets its properties.
+func (p *Producer) returnSendToPool(send *pendingSend) {
 	if send.merged != nil {
 		p.merger.Reuse(send.merged)
 	}
-	if len(p.c.o.observers) > 0 || cap(send.props) > maxPooledProps || cap(send.bodyBuffer) > maxPooledBody {
+	if len(p.c.o.observers) > 0 || cap(send.props) > maxPooledPropertiesBytes || cap(send.bodyBuffer) > maxPooledBodyBytes {
 		return
 	}
 	*send = pendingSend{p: p, group: p.group, props: send.props[:0], bodyBuffer: send.bodyBuffer[:0], onResponse: send.onResponse, parseResult: send.parseResult}
@@ -155,30 +155,30 @@ func (p *Producer) recycle(send *pendingSend) {
 // CallNext implements inflight.Callbacks.
 func (send *pendingSend) CallNext() bool {
 	if send.merged != nil {
-		return send.callNextMerged()
+		return send.runNextMergedCallback()
 	}
 	if send.done != nil {
 		send.done(send.sent, send.err)
 	}
-	send.notifyResult()
+	send.notifyObserversOfResult()
 	return true
 }
 
 // Release implements inflight.Callbacks.
-func (send *pendingSend) Release() { send.p.recycle(send) }
+func (send *pendingSend) Release() { send.p.returnSendToPool(send) }
 
 // largeBodyWarnSize is the body size from which the producer logs a warning, once for each topic. Topics share the server's commit log, so large
 // bodies slow down all of them.
 const largeBodyWarnSize = 16 << 10
 
-// prepareMode contains the options of Producer.prepare.
-type prepareMode struct {
-	batched  bool // the message will be part of a batch, so its body is not compressed
-	detached bool // the call may return before the send ends, so the message is copied
+// prepareOptions contains the options of Producer.prepare.
+type prepareOptions struct {
+	batched     bool // the message will be part of a batch, so its body is not compressed
+	copyMessage bool // the call may return before the send ends, so the message is copied
 }
 
-// prepare validates m and encodes it for sending.
-func (p *Producer) prepare(ctx context.Context, m *Message, how prepareMode) (*pendingSend, error) {
+// prepareSend validates m and encodes it for sending.
+func (p *Producer) prepareSend(ctx context.Context, m *Message, how prepareOptions) (*pendingSend, error) {
 	if err := m.Check(); err != nil {
 		return nil, err
 	}
@@ -190,28 +190,28 @@ func (p *Producer) prepare(ctx context.Context, m *Message, how prepareMode) (*p
 	}
 	if !how.batched && len(m.Body) >= p.o.compressThreshold {
 		var err error
-		if send.body, send.sysFlag, err = compress.Pack(m.Body, compressions[p.o.compression]); err != nil {
+		if send.body, send.sysFlag, err = compress.Pack(m.Body, compressionSysFlags[p.o.compression]); err != nil {
 			return nil, err
 		}
 	}
-	if err := p.fitBody(ctx, send); err != nil {
+	if err := p.enforceBodySizeLimit(ctx, send); err != nil {
 		return nil, err
 	}
-	if how.detached {
-		send.detach()
+	if how.copyMessage {
+		send.copyCallerMessage()
 	}
-	send.notifySending(ctx, p)
+	send.notifyObserversOfSend(ctx, p)
 	if len(send.props) > protocol.MaxSentProperties {
-		send.err = tooLarge("Message: tag, keys and properties have %d bytes; the limit is %d", len(send.props), protocol.MaxSentProperties)
-		send.notifyResult()
+		send.err = tooLargeErrorf("Message: tag, keys and properties have %d bytes; the limit is %d", len(send.props), protocol.MaxSentProperties)
+		send.notifyObserversOfResult()
 		return nil, send.err
 	}
 	return send, nil
 }
 
-// admit prepares m and reserves in-flight capacity for it.
-func (p *Producer) admit(ctx context.Context, m *Message, how prepareMode) (*pendingSend, error) {
-	send, err := p.prepare(ctx, m, how)
+// prepareAndReserveCapacity prepares m and reserves in-flight capacity for it.
+func (p *Producer) prepareAndReserveCapacity(ctx context.Context, m *Message, how prepareOptions) (*pendingSend, error) {
+	send, err := p.prepareSend(ctx, m, how)
 	if err != nil {
 		return nil, err
 	}
@@ -220,11 +220,11 @@ func (p *Producer) admit(ctx context.Context, m *Message, how prepareMode) (*pen
 
 // reserveCapacity reserves in-flight capacity for a send. If that fails, it reports the error to the observers.
 func (p *Producer) reserveCapacity(ctx context.Context, send *pendingSend) error {
-	send.reservation.Bytes, send.reservation.Messages = send.size(), send.count
-	before, waited, err := p.gate.Enter(ctx, &send.reservation, send.detached())
-	send.mergeable, send.err = send.detached() && (before >= merge.MinInFlight || p.merger.Crowded()), err
+	send.reservation.Bytes, send.reservation.Messages = send.sizeBytes(), send.count
+	before, waited, err := p.gate.Enter(ctx, &send.reservation, send.hasMessageCopy())
+	send.mergeable, send.err = send.hasMessageCopy() && (before >= merge.MinInFlight || p.merger.Crowded()), err
 	if err != nil {
-		send.notifyResult()
+		send.notifyObserversOfResult()
 	}
 	if waited {
 		send.attemptStart = time.Now()
@@ -232,22 +232,22 @@ func (p *Producer) reserveCapacity(ctx context.Context, send *pendingSend) error
 	return send.err
 }
 
-// release frees a send's in-flight capacity, notifies the observers, and recycles the send. The caller must not use it afterwards.
-func (p *Producer) release(send *pendingSend) {
+// endSyncSend frees a send's in-flight capacity, notifies the observers, and recycles the send. The caller must not use it afterwards.
+func (p *Producer) endSyncSend(send *pendingSend) {
 	p.gate.Leave(&send.reservation)
-	send.notifyResult()
-	p.recycle(send)
+	send.notifyObserversOfResult()
+	p.returnSendToPool(send)
 }
 
-// endCall ends a send whose in-flight capacity is already free. It lets Close proceed, notifies the observers, and recycles the send.
-func (p *Producer) endCall(send *pendingSend) {
+// endRequestOrTransactionCall ends a send whose in-flight capacity is already free. It lets Close proceed, notifies the observers, and recycles the send.
+func (p *Producer) endRequestOrTransactionCall(send *pendingSend) {
 	p.gate.Depart()
-	send.notifyResult()
-	p.recycle(send)
+	send.notifyObserversOfResult()
+	p.returnSendToPool(send)
 }
 
-// newBatch makes a batch of messages of one topic.
-func (p *Producer) newBatch(parts []*pendingSend) *pendingSend {
+// newBatchSend makes a batch of messages of one topic.
+func (p *Producer) newBatchSend(parts []*pendingSend) *pendingSend {
 	size := 0
 	for _, send := range parts {
 		size += len(send.body) + len(send.props) + merge.MemberBytes
@@ -256,22 +256,22 @@ func (p *Producer) newBatch(parts []*pendingSend) *pendingSend {
 	for _, send := range parts {
 		body = message.AppendBatchMember(body, send.m.Flag, send.body, send.props)
 	}
-	batch := p.batchOf(parts[0], int64(len(parts)), body)
+	batch := p.newBatchSendFromBody(parts[0], int64(len(parts)), body)
 	batch.parts = parts
 	return batch
 }
 
-// batchOf makes a batch whose members are encoded in body.
-func (p *Producer) batchOf(first *pendingSend, count int64, body []byte) *pendingSend {
+// newBatchSendFromBody makes a batch whose members are encoded in body.
+func (p *Producer) newBatchSendFromBody(first *pendingSend, count int64, body []byte) *pendingSend {
 	batch := p.allocSend()
-	batch.m, batch.topic, batch.id, batch.fixedQueue, batch.born, batch.attemptStart = first.m, first.topic, first.id, first.fixedQueue, first.born, first.attemptStart
+	batch.m, batch.topic, batch.id, batch.requiredQueue, batch.born, batch.attemptStart = first.m, first.topic, first.id, first.requiredQueue, first.born, first.attemptStart
 	batch.batch, batch.count, batch.body = true, count, body
 	batch.props = message.AppendProperty(batch.props, message.PropertyUniqueKey, first.id)
 	return batch
 }
 
-// setPartResults sets the result of each message in a batch from the batch's result. The messages have consecutive offsets.
-func (send *pendingSend) setPartResults() {
+// setPerMessageResults sets the result of each message in a batch from the batch's result. The messages have consecutive offsets.
+func (send *pendingSend) setPerMessageResults() {
 	ids := send.sent.OffsetID
 	for i, part := range send.parts {
 		part.sent = send.sent
@@ -294,7 +294,7 @@ func (send *pendingSend) AppendHead(dst []byte, opaque, flag int32) ([]byte, rem
 	case len(send.body) < remoting.MinBorrowed:
 	case send.merged != nil:
 		return send.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: send.body, Return: send.merged.Lend()}
-	case send.batch, send.sysFlag&message.FlagCompressed != 0, cap(send.bodyBuffer) > maxPooledBody && &send.bodyBuffer[:1][0] == &send.body[0]:
+	case send.batch, send.sysFlag&message.FlagCompressed != 0, cap(send.bodyBuffer) > maxPooledBodyBytes && &send.bodyBuffer[:1][0] == &send.body[0]:
 		// The producer owns these bodies and never reuses their memory, so the connection need not return them.
 		return send.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: send.body}
 	}
@@ -312,14 +312,14 @@ func (send *pendingSend) appendHeader(dst []byte, opaque, flag int32) []byte {
 	}
 	at := len(dst)
 	dst = protocol.BeginBinary(dst, code, protocol.LanguageGo, protocol.ServerVersion, opaque, flag|protocol.FlagLargeProperties, "")
-	dst = send.appendFields(send.signed.AppendFields(dst))
+	dst = send.appendHeaderFields(send.signed.AppendFields(dst))
 	dst = protocol.EndBinary(dst, at)
 	protocol.EndHead(dst, at, len(send.body))
 	return dst
 }
 
-// appendFields appends the header's fields, except for the credentials.
-func (send *pendingSend) appendFields(dst []byte) []byte {
+// appendHeaderFields appends the header's fields, except for the credentials.
+func (send *pendingSend) appendHeaderFields(dst []byte) []byte {
 	dst = protocol.AppendField(dst, "a", send.group)
 	dst = protocol.AppendField(dst, "b", send.topic)
 	dst = protocol.AppendField(dst, "c", message.TopicAutoCreate)
@@ -340,6 +340,6 @@ func (send *pendingSend) appendFields(dst []byte) []byte {
 
 // signedRequest signs the current attempt of a send, and returns the request to write.
 func (p *Producer) signedRequest(send *pendingSend) remoting.Request {
-	send.signed = p.c.o.credentials.SignFields(send.appendFields, send.body)
+	send.signed = p.c.o.credentials.SignFields(send.appendHeaderFields, send.body)
 	return send
 }

@@ -19,22 +19,22 @@ func (p *Producer) chooseQueue(ctx context.Context, send *pendingSend, now time.
 		return fmt.Errorf("%w: %s cannot be written to, or its brokers are away", ErrNoQueue, send.m.Topic)
 	}
 	send.createsTopic = r.Template
-	if send.fixedQueue == 0 {
-		send.fixedQueue = p.fixedQueueOf(send.m, r, cluster.IsByID(ctx))
+	if send.requiredQueue == 0 {
+		send.requiredQueue = p.requiredQueueNumber(send.m, r, cluster.IsByID(ctx))
 	}
-	if send.fixedQueue > 0 {
-		send.to = r.Write[(send.fixedQueue-1)%len(r.Write)]
+	if send.requiredQueue > 0 {
+		send.to = r.Write[(send.requiredQueue-1)%len(r.Write)]
 	} else {
 		send.to = p.picker.Pick(r, send.to.Broker, now.UnixNano())
 	}
 	return nil
 }
 
-// fixedQueueOf returns index+1 of the queue to which m must go, or 0 if any queue will do.
-func (p *Producer) fixedQueueOf(m *Message, r *cluster.Route, byID bool) int {
+// requiredQueueNumber returns index+1 of the queue to which m must go, or 0 if any queue will do.
+func (p *Producer) requiredQueueNumber(m *Message, r *cluster.Route, byID bool) int {
 	switch {
 	case p.o.pick != nil:
-		at := p.o.pick(m, queuesOf(m.Topic, r.Write))
+		at := p.o.pick(m, toPublicQueues(m.Topic, r.Write))
 		return 1 + max(at, 0)%len(r.Write)
 	case m.OrderKey != "":
 		return 1 + orderkey.Queue([]byte(m.OrderKey), len(r.Write))

@@ -25,15 +25,15 @@ type Producer struct {
 	gate              *inflight.Gate
 	picker            *cluster.Picker
 	linger            *linger.Collector[*pendingSend] // nil without option Linger
-	merger            *merge.Merger[mergedSend]
+	merger            *merge.Merger[mergedBatchEntry]
 	warnedLargeTopics sync.Map  // set of topics for which the warning about large messages has been logged
 	sendPool          sync.Pool // pool of *pendingSend; halves the allocations of an asynchronous send
 	stats             producerStats
 
-	joinSizeLimit int // only smaller bodies may join a merged batch without a pendingSend of their own
-	sequences     sequences
+	fastPathSizeLimit int // only smaller bodies may join a merged batch without a pendingSend of their own
+	sequencers        sequencerTable
 
-	runningTransactions transactions
+	runningTransactions runningTransactionCounts
 	usedOneWay          atomic.Bool           // SendOneWay has been used, so Flush and Close need a round trip to the brokers
 	unreportedErr       atomic.Pointer[error] // first error of a send without a callback since the last Flush
 	closeOnce           sync.Once
@@ -54,7 +54,7 @@ func (c *Client) Producer(opts ...ProducerOption) (*Producer, error) {
 		return nil, fmt.Errorf("client: %w", ErrClosed)
 	case c.producers[p.group] != nil:
 		p.abort()
-		return nil, invalid("ProducerGroup: this client has a producer %s already", p.o.group)
+		return nil, invalidErrorf("ProducerGroup: this client has a producer %s already", p.o.group)
 	}
 	c.producers[p.group] = p
 	c.links.GroupsChanged()
@@ -68,16 +68,16 @@ func (c *Client) newProducer(opts ...ProducerOption) (*Producer, error) {
 		return nil, err
 	}
 	if err := message.ValidGroup(p.o.group); err != nil {
-		return nil, invalid("ProducerGroup: %w", err)
+		return nil, invalidErrorf("ProducerGroup: %w", err)
 	}
 	p.group = c.o.ns.Wrap(p.o.group)
 	p.gate = inflight.New(p.o.maxBytes, p.o.maxMessages, p.o.failWhenFull, fmt.Errorf("producer: %w", ErrClosed))
-	p.merger, p.joinSizeLimit = merge.New(p.sendMerged), p.joinBatchLimit()
-	p.sequences.byTarget = map[merge.Target]*sequence{}
+	p.merger, p.fastPathSizeLimit = merge.New(p.sendMergedBatch), p.mergeFastPathSizeLimit()
+	p.sequencers.byTarget = map[merge.Target]*sendSequencer{}
 	p.grace, p.abort = context.WithCancel(c.grace)
 	p.picker = cluster.NewPicker(p.o.fastest)
 	if p.o.linger > 0 {
-		p.linger = linger.New(p.o.linger, p.o.batchBytes, p.sendCollected)
+		p.linger = linger.New(p.o.linger, p.o.batchBytes, p.sendLingerBatch)
 	}
 	return p, nil
 }
@@ -119,33 +119,35 @@ func (p *Producer) withSendLimit(ctx context.Context) (context.Context, context.
 func (p *Producer) Send(ctx context.Context, m *Message) (Sent, error) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	if p.lingers(m) {
-		return p.sendLingering(ctx, m)
+	if p.shouldLinger(m) {
+		return p.sendInLingerBatch(ctx, m)
 	}
-	send, err := p.admit(ctx, m, prepareMode{})
+	send, err := p.prepareAndReserveCapacity(ctx, m, prepareOptions{})
 	if err != nil {
 		return Sent{}, err
 	}
-	defer p.release(send)
-	return p.deliver(ctx, send, 0)
+	defer p.endSyncSend(send)
+	return p.sendWithRetries(ctx, send, 0)
 }
 
-// lingers reports whether the option Linger applies to m, so that m must wait to be batched with other messages.
-func (p *Producer) lingers(m *Message) bool { return p.linger != nil && m != nil && !m.delayed() }
+// shouldLinger reports whether the option Linger applies to m, so that m must wait to be batched with other messages.
+func (p *Producer) shouldLinger(m *Message) bool {
+	return p.linger != nil && m != nil && !m.isDelayed()
+}
 
-// sendLingering sends a message as part of a linger batch and waits for its result.
-func (p *Producer) sendLingering(ctx context.Context, m *Message) (Sent, error) {
+// sendInLingerBatch sends a message as part of a linger batch and waits for its result.
+func (p *Producer) sendInLingerBatch(ctx context.Context, m *Message) (Sent, error) {
 	type outcome struct {
 		sent Sent
 		err  error
 	}
-	send, err := p.admit(ctx, m, prepareMode{batched: true, detached: true})
+	send, err := p.prepareAndReserveCapacity(ctx, m, prepareOptions{batched: true, copyMessage: true})
 	if err != nil {
 		return Sent{}, err
 	}
 	done := make(chan outcome, 1)
 	send.notify = func(s Sent, err error) { done <- outcome{s, err} }
-	p.collect(ctx, send)
+	p.addToLingerBatch(ctx, send)
 	select {
 	case o := <-done:
 		return o.sent, o.err
@@ -164,26 +166,26 @@ func (p *Producer) sendLingering(ctx context.Context, m *Message) (Sent, error) 
 // lock. If done is nil, a failure is logged, and returned by the next [Producer.Flush].
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, error)) {
 	if done == nil {
-		done = p.logFailure
+		done = p.defaultSendCallback
 	}
-	if p.tryJoinBatch(ctx, m, done) {
+	if p.tryMergeFastPath(ctx, m, done) {
 		return
 	}
-	send, err := p.admit(ctx, m, prepareMode{batched: p.lingers(m), detached: true})
+	send, err := p.prepareAndReserveCapacity(ctx, m, prepareOptions{batched: p.shouldLinger(m), copyMessage: true})
 	if err != nil {
 		done(Sent{}, err)
 		return
 	}
 	send.done = done
-	if p.lingers(m) {
-		p.collect(ctx, send)
+	if p.shouldLinger(m) {
+		p.addToLingerBatch(ctx, send)
 		return
 	}
-	p.start(ctx, send)
+	p.startAsyncSend(ctx, send)
 }
 
-// logFailure is the callback of asynchronous sends that have none. It logs an error, and saves the first one for Flush.
-func (p *Producer) logFailure(_ Sent, err error) {
+// defaultSendCallback is the callback of asynchronous sends that have none. It logs an error, and saves the first one for Flush.
+func (p *Producer) defaultSendCallback(_ Sent, err error) {
 	if err != nil {
 		p.unreportedErr.CompareAndSwap(nil, new(err))
 		p.c.o.log.Warn("a message without a callback was given up", "error", err)
@@ -194,13 +196,13 @@ func (p *Producer) logFailure(_ Sent, err error) {
 func (p *Producer) SendOneWay(ctx context.Context, m *Message) (err error) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	send, err := p.admit(ctx, m, prepareMode{})
+	send, err := p.prepareAndReserveCapacity(ctx, m, prepareOptions{})
 	if err != nil {
 		return err
 	}
 	defer func() {
 		send.err = err
-		p.release(send)
+		p.endSyncSend(send)
 	}()
 	if err := p.chooseQueue(ctx, send, time.Now()); err != nil {
 		return err
@@ -223,50 +225,50 @@ func (p *Producer) SendBatch(ctx context.Context, ms []*Message) ([]Sent, error)
 		return nil, nil
 	}
 	if len(ms) > message.MaxBatch {
-		return nil, tooLarge("%d messages are more than the %d that a batch may have", len(ms), message.MaxBatch)
+		return nil, tooLargeErrorf("%d messages are more than the %d that a batch may have", len(ms), message.MaxBatch)
 	}
 	for i, m := range ms {
-		if m == nil || m.delayed() || m.Topic != ms[0].Topic || m.OrderKey != ms[0].OrderKey {
-			return nil, invalid("message %d of the batch: it is nil, delayed, or has another topic or OrderKey than the first", i)
+		if m == nil || m.isDelayed() || m.Topic != ms[0].Topic || m.OrderKey != ms[0].OrderKey {
+			return nil, invalidErrorf("message %d of the batch: it is nil, delayed, or has another topic or OrderKey than the first", i)
 		}
 	}
 	sends := make([]*pendingSend, 0, len(ms))
 	for i, m := range ms {
-		send, err := p.prepare(ctx, m, prepareMode{batched: true})
+		send, err := p.prepareSend(ctx, m, prepareOptions{batched: true})
 		if err != nil {
-			failBatchParts(sends, err)
+			reportResultToObservers(sends, err)
 			return nil, fmt.Errorf("message %d of the batch: %w", i, err)
 		}
 		sends = append(sends, send)
 	}
-	return p.deliverBatch(ctx, p.newBatch(sends))
+	return p.sendBatchWithRetries(ctx, p.newBatchSend(sends))
 }
 
-// deliverBatch sends a batch, waits for the response, and returns the result of each message.
-func (p *Producer) deliverBatch(ctx context.Context, batch *pendingSend) ([]Sent, error) {
+// sendBatchWithRetries sends a batch, waits for the response, and returns the result of each message.
+func (p *Producer) sendBatchWithRetries(ctx context.Context, batch *pendingSend) ([]Sent, error) {
 	err := p.reserveCapacity(ctx, batch)
 	if err == nil {
-		defer p.release(batch)
-		_, err = p.deliver(ctx, batch, 0)
+		defer p.endSyncSend(batch)
+		_, err = p.sendWithRetries(ctx, batch, 0)
 	}
 	if err != nil {
-		failBatchParts(batch.parts, err)
+		reportResultToObservers(batch.parts, err)
 		return nil, err
 	}
-	batch.setPartResults()
+	batch.setPerMessageResults()
 	all := make([]Sent, len(batch.parts))
 	for i, send := range batch.parts {
 		all[i] = send.sent
-		send.notifyResult()
-		p.recycle(send)
+		send.notifyObserversOfResult()
+		p.returnSendToPool(send)
 	}
 	return all, nil
 }
 
-// failBatchParts tells the observers that the messages of a batch have failed.
-func failBatchParts(parts []*pendingSend, err error) {
+// reportResultToObservers tells the observers that the messages of a batch have failed.
+func reportResultToObservers(parts []*pendingSend, err error) {
 	for _, send := range parts {
 		send.err = err
-		send.notifyResult()
+		send.notifyObserversOfResult()
 	}
 }

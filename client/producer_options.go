@@ -41,7 +41,7 @@ func ProducerGroup(name string) ProducerOption { return func(o *producerOptions)
 func Retries(n int) ProducerOption {
 	return func(o *producerOptions) {
 		if n < 0 {
-			o.errs = append(o.errs, invalid("Retries: %d is less than 0", n))
+			o.errs = append(o.errs, invalidErrorf("Retries: %d is less than 0", n))
 		}
 		o.retries = n
 	}
@@ -50,7 +50,7 @@ func Retries(n int) ProducerOption {
 // SendLimit limits the total time of a send whose context has no deadline, including retries. Default: 30 s, which outlasts a broker
 // restart.
 func SendLimit(d time.Duration) ProducerOption {
-	return func(o *producerOptions) { o.sendLimit = positive(&o.errs, "SendLimit", d) }
+	return func(o *producerOptions) { o.sendLimit = requirePositive(&o.errs, "SendLimit", d) }
 }
 
 // Picker chooses the queue for a message. It returns an index into queues, which is sorted and not empty.
@@ -68,10 +68,10 @@ func PickFastest() ProducerOption { return func(o *producerOptions) { o.fastest 
 func Compress(with Compression, from int) ProducerOption {
 	return func(o *producerOptions) {
 		if with < NoCompression || with > ZSTD {
-			o.errs = append(o.errs, invalid("Compress: compression %d does not exist", with))
+			o.errs = append(o.errs, invalidErrorf("Compress: compression %d does not exist", with))
 		}
 		if from < 0 {
-			o.errs = append(o.errs, invalid("Compress: %d bytes are less than 0", from))
+			o.errs = append(o.errs, invalidErrorf("Compress: %d bytes are less than 0", from))
 		}
 		o.compression, o.compressThreshold = with, from
 	}
@@ -85,7 +85,7 @@ func Compress(with Compression, from int) ProducerOption {
 func LargeBodies(from int) ProducerOption {
 	return func(o *producerOptions) {
 		if from < 0 {
-			o.errs = append(o.errs, invalid("LargeBodies: %d is less than 0", from))
+			o.errs = append(o.errs, invalidErrorf("LargeBodies: %d is less than 0", from))
 		}
 		o.largeBodies, o.externalBodyThreshold = true, from
 	}
@@ -95,7 +95,7 @@ func LargeBodies(from int) ProducerOption {
 func MaxInFlight(bytes int64, messages int) ProducerOption {
 	return func(o *producerOptions) {
 		if bytes <= 0 || messages <= 0 {
-			o.errs = append(o.errs, invalid("MaxInFlight: %d bytes and %d messages leave no room for any", bytes, messages))
+			o.errs = append(o.errs, invalidErrorf("MaxInFlight: %d bytes and %d messages leave no room for any", bytes, messages))
 		}
 		o.maxBytes, o.maxMessages = bytes, int64(messages)
 	}
@@ -110,7 +110,7 @@ func FailWhenFull() ProducerOption { return func(o *producerOptions) { o.failWhe
 func Linger(d time.Duration, bytes int) ProducerOption {
 	return func(o *producerOptions) {
 		if d <= 0 || bytes <= 0 {
-			o.errs = append(o.errs, invalid("Linger: %v and %d bytes have to be more than 0", d, bytes))
+			o.errs = append(o.errs, invalidErrorf("Linger: %v and %d bytes have to be more than 0", d, bytes))
 		}
 		o.linger, o.batchBytes = d, bytes
 	}
@@ -130,7 +130,7 @@ func newProducerOptions(opts []ProducerOption) producerOptions {
 		set(&o)
 	}
 	if o.pick != nil && o.fastest {
-		o.errs = append(o.errs, invalid("Pick and PickFastest: only one can choose the queue"))
+		o.errs = append(o.errs, invalidErrorf("Pick and PickFastest: only one can choose the queue"))
 	}
 	return o
 }
@@ -146,8 +146,8 @@ const (
 	ZSTD                      // smallest
 )
 
-// compressions maps each algorithm to its sysFlag bits.
-var compressions = map[Compression]int32{
+// compressionSysFlags maps each algorithm to its sysFlag bits.
+var compressionSysFlags = map[Compression]int32{
 	ZLIB: message.FlagCompressed | message.FlagCompressionZLIB, LZ4: message.FlagCompressed | message.FlagCompressionLZ4,
 	ZSTD: message.FlagCompressed | message.FlagCompressionZSTD,
 }

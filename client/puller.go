@@ -15,18 +15,18 @@ import (
 // Puller is a consumer that the application drives by calling Poll in a loop. It either shares the queues of its subscriptions with the
 // group, or reads the queues given to [Puller.Assign].
 type Puller struct {
-	m *member
+	m *groupMember
 
-	mu        sync.Mutex
-	ready     []pulledBatch // fetched batches with messages that Poll has not returned yet
-	arrived   chan struct{}
-	unsettled []span // messages that Poll has returned and that do not count as consumed yet
+	mu      sync.Mutex
+	ready   []batchWithQueue // fetched batches with messages that Poll has not returned yet
+	arrived chan struct{}
+	polled  []batchRange // messages that Poll has returned and that do not count as consumed yet
 }
 
-// span is a range of messages in a batch. It refers to the batch and not to offsets, because after a seek or reset the same offsets are
+// batchRange is a range of messages in a batch. It refers to the batch and not to offsets, because after a seek or reset the same offsets are
 // fetched and consumed again.
-type span struct {
-	pulledBatch
+type batchRange struct {
+	batchWithQueue
 	from, to int
 }
 
@@ -38,7 +38,7 @@ func (c *Client) Puller(group string, opts ...ConsumerOption) (*Puller, error) {
 	}
 	p := &Puller{m: m, arrived: make(chan struct{}, 1)}
 	m.owner, m.sink = p, p
-	if err := m.join(); err != nil {
+	if err := m.joinGroup(); err != nil {
 		return nil, err
 	}
 	return p, nil
@@ -50,7 +50,7 @@ func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 	if err != nil {
 		return nil, err
 	}
-	return queuesOf(topic, r.Read), nil
+	return toPublicQueues(topic, r.Read), nil
 }
 
 // Assign makes the puller read the given queues instead of those assigned before, regardless of other members. Reading starts at the
@@ -59,7 +59,7 @@ func (p *Puller) Queues(ctx context.Context, topic string) ([]Queue, error) {
 func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 	m := p.m
 	if len(m.subs) > 0 {
-		return invalid("Assign: the Puller subscribes topics, whose queues are shared in the group")
+		return invalidErrorf("Assign: the Puller subscribes topics, whose queues are shared in the group")
 	}
 	byTopic, routes := map[string][]Queue{}, map[string]*cluster.Route{}
 	for _, q := range queues {
@@ -70,7 +70,7 @@ func (p *Puller) Assign(ctx context.Context, queues ...Queue) error {
 		q.Topic, routes[r.Topic] = r.Topic, r
 		byTopic[q.Topic] = append(byTopic[q.Topic], q)
 	}
-	for _, l := range m.allAssigned() {
+	for _, l := range m.allAssignedQueues() {
 		if byTopic[l.location.Key.Topic] == nil {
 			m.revokeQueues(l.location.Key.Topic, nil)
 		}
@@ -98,24 +98,24 @@ func (p *Puller) routeOf(ctx context.Context, q Queue) (*cluster.Route, error) {
 	return r, err
 }
 
-func (p *Puller) add(l *assignedQueue, b *batch) {
+func (p *Puller) acceptBatch(l *assignedQueue, b *fetchedBatch) {
 	p.mu.Lock()
-	p.ready = append(p.ready, pulledBatch{b, l})
+	p.ready = append(p.ready, batchWithQueue{b, l})
 	p.mu.Unlock()
-	signal(p.arrived)
+	trySignal(p.arrived)
 }
 
 // Poll waits for at least one message and returns at most n. The messages from earlier calls then count as consumed, unless [ManualCommit]
 // is set.
 func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 	if n <= 0 {
-		return nil, invalid("Poll: %d messages are not more than 0", n)
+		return nil, invalidErrorf("Poll: %d messages are not more than 0", n)
 	}
 	if !p.m.o.manualCommit {
-		p.markConsumed()
+		p.markPolledAsConsumed()
 	}
 	for {
-		if spans, count := p.take(make([]span, 0, 4), n); count > 0 {
+		if spans, count := p.takeBufferedMessages(make([]batchRange, 0, 4), n); count > 0 {
 			if got, err := p.prepareDeliveries(ctx, spans, count); len(got) > 0 || err != nil {
 				return got, err
 			}
@@ -131,20 +131,20 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 	}
 }
 
-// take appends at most n buffered messages to spans, and returns their number.
-func (p *Puller) take(spans []span, n int) (_ []span, count int) {
+// takeBufferedMessages appends at most n buffered messages to spans, and returns their number.
+func (p *Puller) takeBufferedMessages(spans []batchRange, n int) (_ []batchRange, count int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.ready) > 0 && count < n {
 		b := p.ready[0]
-		if !b.assigned.fetched.Stopped() && !b.assigned.fetched.IsStale(b.batch) {
+		if !b.assigned.fetched.Stopped() && !b.assigned.fetched.IsStale(b.fetchedBatch) {
 			from, to := b.TakeUpTo(n - count)
-			spans, count = append(spans, span{b, from, to}), count+to-from
+			spans, count = append(spans, batchRange{b, from, to}), count+to-from
 			if to < len(b.Messages) {
 				break
 			}
 		}
-		p.ready[0] = pulledBatch{}
+		p.ready[0] = batchWithQueue{}
 		p.ready = p.ready[1:]
 	}
 	return spans, count
@@ -152,7 +152,7 @@ func (p *Puller) take(spans []span, n int) (_ []span, count int) {
 
 // prepareDeliveries restores the original bodies of the messages in spans, and records the spans as returned by Poll. Messages whose body is lost are
 // omitted. If a body is temporarily unreadable, it returns an error, and all the messages are fetched again.
-func (p *Puller) prepareDeliveries(ctx context.Context, spans []span, count int) ([]*Delivery, error) {
+func (p *Puller) prepareDeliveries(ctx context.Context, spans []batchRange, count int) ([]*Delivery, error) {
 	deliveries := make([]*Delivery, 0, count)
 	for _, s := range spans {
 		for i := s.from; i < s.to; i++ {
@@ -164,32 +164,32 @@ func (p *Puller) prepareDeliveries(ctx context.Context, spans []span, count int)
 				p.m.stats.failed.Add(1)
 				p.m.c.o.log.Error("a message is left out", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "error", err)
 			default:
-				rewindSpans(spans)
+				refetchRanges(spans)
 				return nil, fmt.Errorf("message %s at %v, offset %d: %w", d.ID(), d.Queue, d.Offset, err)
 			}
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.unsettled = append(p.unsettled, spans...)
+	p.polled = append(p.polled, spans...)
 	return deliveries, nil
 }
 
-// rewindSpans rewinds the queues of spans, so that messages which were taken from the buffer but not returned by Poll are fetched again.
-func rewindSpans(spans []span) {
+// refetchRanges rewinds the queues of spans, so that messages which were taken from the buffer but not returned by Poll are fetched again.
+func refetchRanges(spans []batchRange) {
 	for _, s := range spans { // rewinding a queue's first span makes its later spans stale, so those have no effect
-		s.assigned.fetched.Rewind(s.batch, s.from)
+		s.assigned.fetched.Rewind(s.fetchedBatch, s.from)
 	}
 }
 
-// markConsumed marks the messages that Poll has returned as consumed, and returns their queues.
-func (p *Puller) markConsumed() (assignedQueues []*assignedQueue) {
+// markPolledAsConsumed marks the messages that Poll has returned as consumed, and returns their queues.
+func (p *Puller) markPolledAsConsumed() (assignedQueues []*assignedQueue) {
 	p.mu.Lock()
-	out := p.unsettled
-	p.unsettled = nil
+	out := p.polled
+	p.polled = nil
 	p.mu.Unlock()
 	for _, s := range out {
-		s.assigned.fetched.Done(s.batch, s.from, s.to)
+		s.assigned.fetched.Done(s.fetchedBatch, s.from, s.to)
 		if !slices.Contains(assignedQueues, s.assigned) {
 			assignedQueues = append(assignedQueues, s.assigned)
 		}
@@ -201,13 +201,13 @@ func (p *Puller) markConsumed() (assignedQueues []*assignedQueue) {
 // messages will be redelivered, and the other queues are still committed.
 func (p *Puller) Commit(ctx context.Context) error {
 	var errs []error
-	polled := p.markConsumed()
+	polled := p.markPolledAsConsumed()
 	for _, l := range polled {
-		errs = append(errs, l.commit(ctx))
+		errs = append(errs, l.commitOffset(ctx))
 	}
-	for _, l := range p.m.allAssigned() {
+	for _, l := range p.m.allAssignedQueues() {
 		if !slices.Contains(polled, l) {
-			errs = append(errs, l.commit(ctx))
+			errs = append(errs, l.commitOffset(ctx))
 		}
 	}
 	return errors.Join(append(errs, p.m.progress.Flush())...)
@@ -218,17 +218,17 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	err := p.m.seek(q, offset)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.unsettled = slices.DeleteFunc(p.unsettled, func(s span) bool {
+	p.polled = slices.DeleteFunc(p.polled, func(s batchRange) bool {
 		// Drop the spans that the caller wants to read again, so that the final commit of a reassigned queue does not skip them.
 		wanted := errors.Is(err, ErrLost) && s.assigned.queue == q && s.Messages[s.to-1].Offset >= offset
-		return wanted || s.assigned.fetched.IsStale(s.batch) // a puller that never commits would otherwise keep stale spans forever
+		return wanted || s.assigned.fetched.IsStale(s.fetchedBatch) // a puller that never commits would otherwise keep stale spans forever
 	})
 	return err
 }
 
 // SeekTime continues an assigned queue from the first message stored at or after t.
 func (p *Puller) SeekTime(ctx context.Context, q Queue, t time.Time) error {
-	l, err := p.m.findAssigned(q)
+	l, err := p.m.findAssignedQueue(q)
 	if err != nil {
 		return err
 	}
@@ -240,7 +240,7 @@ func (p *Puller) SeekTime(ctx context.Context, q Queue, t time.Time) error {
 }
 
 // Ready waits until the puller's first queue assignment.
-func (p *Puller) Ready(ctx context.Context) error { return p.m.ready(ctx) }
+func (p *Puller) Ready(ctx context.Context) error { return p.m.awaitReady(ctx) }
 
 // Lag returns the number of unconsumed messages in each assigned queue.
 func (p *Puller) Lag(ctx context.Context) (map[Queue]int64, error) { return p.m.lag(ctx) }
@@ -248,7 +248,7 @@ func (p *Puller) Lag(ctx context.Context) (map[Queue]int64, error) { return p.m.
 // Close leaves the group. The messages from the last Poll count as consumed, unless [ManualCommit] is set.
 func (p *Puller) Close() error {
 	if !p.m.o.manualCommit {
-		p.markConsumed()
+		p.markPolledAsConsumed()
 	}
 	return p.m.close()
 }

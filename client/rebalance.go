@@ -15,12 +15,12 @@ import (
 
 // rebalance computes the member's assignment, gives up the queues that it lost, and starts the new ones. After an error, some information
 // was missing, and the caller should retry soon.
-func (m *member) rebalance(ctx context.Context) error {
+func (m *groupMember) rebalance(ctx context.Context) error {
 	var missing []error
 	m.waitedForHandover = false
 	fresh, count := map[*cluster.Route][]Queue{}, 0
 	for topic := range m.subs {
-		r, mine, err := m.rebalanceTopic(ctx, topic)
+		r, mine, err := m.topicAssignment(ctx, topic)
 		if err != nil {
 			missing = append(missing, err)
 			continue
@@ -29,18 +29,18 @@ func (m *member) rebalance(ctx context.Context) error {
 		fresh[r] = m.unstartedQueues(mine)
 		count += len(fresh[r])
 	}
-	m.fetcher.SetOwned(len(m.allAssigned()) + count) // divide the buffer limit before the first new queue starts fetching
+	m.fetcher.SetOwned(len(m.allAssignedQueues()) + count) // divide the buffer limit before the first new queue starts fetching
 	for r, queues := range fresh {
 		missing = append(missing, m.startQueues(ctx, r, queues))
 	}
 	if m.o.broadcast && m.kind == protocol.ConsumePassively && m.subs[message.RetryTopic(m.group)] == nil {
-		missing = append(missing, m.rebalanceRetries(ctx, fresh))
+		missing = append(missing, m.rebalanceBroadcastRetryQueues(ctx, fresh))
 	}
 	return errors.Join(missing...)
 }
 
-// rebalanceTopic returns the queues of a topic that are assigned to the member.
-func (m *member) rebalanceTopic(ctx context.Context, topic string) (*cluster.Route, []Queue, error) {
+// topicAssignment returns the queues of a topic that are assigned to the member.
+func (m *groupMember) topicAssignment(ctx context.Context, topic string) (*cluster.Route, []Queue, error) {
 	r, err := m.c.routes.Existing(ctx, topic)
 	if err != nil {
 		return nil, nil, err
@@ -49,7 +49,7 @@ func (m *member) rebalanceTopic(ctx context.Context, topic string) (*cluster.Rou
 		m.c.routes.MarkStale(r.Topic) // the topic may be created at any moment
 		return nil, nil, fmt.Errorf("consume %s: %w", m.c.o.ns.Unwrap(r.Topic), ErrNoQueue)
 	}
-	queues := queuesOf(topic, r.Read)
+	queues := toPublicQueues(topic, r.Read)
 	if !m.o.broadcast {
 		m.origin.PinAwaited(ctx, r)
 		queues, err = m.computeAssignment(ctx, r, queues)
@@ -58,7 +58,7 @@ func (m *member) rebalanceTopic(ctx context.Context, topic string) (*cluster.Rou
 }
 
 // computeAssignment returns the member's share of a topic's queues, as assigned by a broker or computed from the group's member list.
-func (m *member) computeAssignment(ctx context.Context, r *cluster.Route, queues []Queue) ([]Queue, error) {
+func (m *groupMember) computeAssignment(ctx context.Context, r *cluster.Route, queues []Queue) ([]Queue, error) {
 	var problems []error
 	var last *cluster.Broker
 	for _, p := range r.Read { // brokers may briefly disagree about the members, so use the first broker that responds
@@ -80,7 +80,7 @@ func (m *member) computeAssignment(ctx context.Context, r *cluster.Route, queues
 }
 
 // ensureHeartbeats ensures that every broker of a topic has received a heartbeat with the member's subscription.
-func (m *member) ensureHeartbeats(ctx context.Context, r *cluster.Route) error {
+func (m *groupMember) ensureHeartbeats(ctx context.Context, r *cluster.Route) error {
 	var last *cluster.Broker
 	var problems []error
 	for _, p := range r.Read {
@@ -94,7 +94,7 @@ func (m *member) ensureHeartbeats(ctx context.Context, r *cluster.Route) error {
 }
 
 // assignByStrategy fetches the group's member list from a broker, and returns the queues that the Balance strategy assigns to this member.
-func (m *member) assignByStrategy(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
+func (m *groupMember) assignByStrategy(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
 	ids, err := m.remote.Members(ctx, b)
 	if err != nil {
 		return nil, err
@@ -107,15 +107,15 @@ func (m *member) assignByStrategy(ctx context.Context, b *cluster.Broker, topic 
 }
 
 // assignByBroker asks a broker which queues are assigned to the member.
-func (m *member) assignByBroker(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
-	assigned, err := m.remote.Assignment(ctx, b, topic, m.o.model())
+func (m *groupMember) assignByBroker(ctx context.Context, b *cluster.Broker, topic string, queues []Queue) ([]Queue, error) {
+	assigned, err := m.remote.Assignment(ctx, b, topic, m.o.messageModel())
 	return slices.DeleteFunc(slices.Clone(queues), func(q Queue) bool {
 		return !slices.ContainsFunc(assigned, func(a protocol.MessageQueue) bool { return a.BrokerName == q.Broker && int(a.QueueId) == q.ID })
 	}), err
 }
 
-// queuesOf converts internal queue locations to the public Queue type.
-func queuesOf(topic string, locations []cluster.QueueLocation) []Queue {
+// toPublicQueues converts internal queue locations to the public Queue type.
+func toPublicQueues(topic string, locations []cluster.QueueLocation) []Queue {
 	queues := make([]Queue, len(locations))
 	for i, p := range locations {
 		queues[i] = Queue{Topic: topic, Broker: p.Name, ID: int(p.ID)}
@@ -123,16 +123,16 @@ func queuesOf(topic string, locations []cluster.QueueLocation) []Queue {
 	return queues
 }
 
-func queueKey(q Queue) protocol.MessageQueue {
+func toProtocolQueue(q Queue) protocol.MessageQueue {
 	return protocol.MessageQueue{Topic: q.Topic, BrokerName: q.Broker, QueueId: int32(q.ID)}
 }
 
 // revokeQueues gives up the queues of a topic that are no longer assigned to this member.
-func (m *member) revokeQueues(topic string, mine []Queue) {
+func (m *groupMember) revokeQueues(topic string, mine []Queue) {
 	var lost []*assignedQueue
 	m.mu.Lock()
 	for key, l := range m.assignedQueues {
-		if key.Topic == topic && !slices.ContainsFunc(mine, func(q Queue) bool { return queueKey(q) == key }) {
+		if key.Topic == topic && !slices.ContainsFunc(mine, func(q Queue) bool { return toProtocolQueue(q) == key }) {
 			lost = append(lost, l)
 			l.fetched.Stop() // Seek fails for this queue from now on, so no further message of it may be delivered
 			l.revoked.Store(true)
@@ -142,10 +142,10 @@ func (m *member) revokeQueues(topic string, mine []Queue) {
 	}
 	m.mu.Unlock()
 	for _, l := range lost {
-		m.retain(l)
+		m.markQueueDraining(l)
 		m.c.o.log.Info("a queue goes to another member of the group", "group", m.c.o.ns.Unwrap(m.group), "queue", l.queue)
 		m.running.Go(func() {
-			if err := l.leave(); err != nil {
+			if err := l.stopAndCommit(); err != nil {
 				m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", l.queue, "error", err)
 			}
 			m.mu.Lock()
@@ -158,32 +158,32 @@ func (m *member) revokeQueues(topic string, mine []Queue) {
 }
 
 // unstartedQueues returns the queues in mine that the member is not consuming yet.
-func (m *member) unstartedQueues(mine []Queue) []Queue {
+func (m *groupMember) unstartedQueues(mine []Queue) []Queue {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(mine), func(q Queue) bool { return m.assignedQueues[queueKey(q)] != nil })
+	return slices.DeleteFunc(slices.Clone(mine), func(q Queue) bool { return m.assignedQueues[toProtocolQueue(q)] != nil })
 }
 
-// handoverDelay is how long a new owner lets the previous owners finish and commit their queues; uncommitted messages are delivered twice.
+// queueHandoverDelay is how long a new owner lets the previous owners finish and commit their queues; uncommitted messages are delivered twice.
 // Servers notify all members at the same time. Ordered queues use locks instead, and need no wait.
-const handoverDelay = 200 * time.Millisecond
+const queueHandoverDelay = 200 * time.Millisecond
 
-// awaitHandover gives the previous owners of newly assigned queues time to commit. It waits at most once in each rebalance.
-func (m *member) awaitHandover(ctx context.Context) error {
+// awaitQueueHandover gives the previous owners of newly assigned queues time to commit. It waits at most once in each rebalance.
+func (m *groupMember) awaitQueueHandover(ctx context.Context) error {
 	// Test subs first: Puller.Assign calls this method outside the rebalancing goroutine, which alone may read the fields after it.
 	if len(m.subs) == 0 || m.waitedForHandover || m.alone || m.o.ordered || m.o.broadcast {
 		return nil
 	}
 	m.waitedForHandover = true
-	period.Sleep(ctx, handoverDelay)
+	period.Sleep(ctx, queueHandoverDelay)
 	return ctx.Err()
 }
 
 // startQueues starts consuming the newly assigned queues.
-func (m *member) startQueues(ctx context.Context, r *cluster.Route, mine []Queue) error {
+func (m *groupMember) startQueues(ctx context.Context, r *cluster.Route, mine []Queue) error {
 	var problems []error
 	for _, q := range m.unstartedQueues(mine) {
-		if err := m.awaitHandover(ctx); err != nil {
+		if err := m.awaitQueueHandover(ctx); err != nil {
 			return err
 		}
 		if err := m.startQueue(ctx, r, q); err != nil {
@@ -194,24 +194,24 @@ func (m *member) startQueues(ctx context.Context, r *cluster.Route, mine []Queue
 }
 
 // startQueue starts consuming one newly assigned queue.
-func (m *member) startQueue(ctx context.Context, r *cluster.Route, q Queue) error {
-	key := queueKey(q)
+func (m *groupMember) startQueue(ctx context.Context, r *cluster.Route, q Queue) error {
+	key := toProtocolQueue(q)
 	switch {
 	case q.Topic != r.Topic || !r.Reads(q.Broker, q.ID): // a custom Balance strategy may return a queue that does not exist
 		return ErrNoQueue
-	case m.isRetained(key):
+	case m.isQueueDraining(key):
 		return errors.New("its last handler is still at work")
 	}
 	m.mu.Lock()
 	before := m.revokedQueues[key]
 	m.mu.Unlock()
 	if before != nil && !m.o.ordered { // the queue has come back, and its old assignment must not commit after the new one
-		if err := before.commitLast(); err != nil {
+		if err := before.commitFinalOffset(); err != nil {
 			m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", before.queue, "error", err)
 		}
 	}
 	l := newAssignedQueue(m, m.remote.Queue(m.c.routes.Broker(q.Broker), key.Topic, key.QueueId))
-	err := l.begin(ctx)
+	err := l.lockAndSetStartOffset(ctx)
 	m.mu.Lock()
 	if m.assignedQueues == nil {
 		err = ErrClosed

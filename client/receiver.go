@@ -26,7 +26,7 @@ import (
 // RocketMQ calls this pop consumption. MetaQ and Apache RocketMQ 5 support it. A group should not mix receivers with a [Consumer] or
 // [Puller]. A Receiver is safe for concurrent use.
 type Receiver struct {
-	m   *member
+	m   *groupMember
 	pop *pop.Receiver
 }
 
@@ -39,10 +39,10 @@ func (c *Client) Receiver(group string, opts ...ConsumerOption) (*Receiver, erro
 	}
 	r := &Receiver{m: m, pop: pop.New(m.ctx, m.remote, pop.Options{
 		Subscriptions: m.subs, Ordered: m.o.ordered, FromFirst: m.o.start.at == origin.First, Invisible: m.o.invisible, Renew: m.o.renew, Buffer: m.o.buffer,
-		Found: m.markReady, Ended: m.stats.count, ErrBusy: ErrBusy, ErrExpired: ErrExpired,
+		Found: m.markReady, Ended: m.stats.countResult, ErrBusy: ErrBusy, ErrExpired: ErrExpired,
 	})}
 	m.owner, m.discover = r, r.pop.Find
-	if err := m.join(); err != nil {
+	if err := m.joinGroup(); err != nil {
 		return nil, err
 	}
 	m.running.Go(r.pop.Run)
@@ -54,9 +54,9 @@ func (c *Client) Receiver(group string, opts ...ConsumerOption) (*Receiver, erro
 // the number of messages that are neither acknowledged nor postponed is at the [Buffer] limit.
 func (r *Receiver) Receive(ctx context.Context, n int) ([]*Delivery, error) {
 	if n <= 0 {
-		return nil, invalid("Receive: %d messages are not more than 0", n)
+		return nil, invalidErrorf("Receive: %d messages are not more than 0", n)
 	}
-	if err := r.m.ready(ctx); err != nil {
+	if err := r.m.awaitReady(ctx); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -81,7 +81,7 @@ func (r *Receiver) toDeliveries(ctx context.Context, leases []*pop.Lease) ([]*De
 	var problem error
 	for i, l := range leases {
 		d := &ds[i]
-		d.fill(&l.Record)
+		d.fillFromRecord(&l.Record)
 		d.Topic, d.Broker, d.Attempt, d.lease = r.m.c.o.ns.Unwrap(l.Topic()), l.Broker(), l.Attempt, l
 		err := d.restoreBody(ctx, r.m.c)
 		switch {
@@ -105,7 +105,7 @@ func (r *Receiver) toDeliveries(ctx context.Context, leases []*pop.Lease) ([]*De
 func (r *Receiver) trackDeliveries(ctx context.Context, got []*Delivery) []*Delivery {
 	r.m.stats.received.Add(int64(len(got)))
 	for _, d := range got {
-		_, d.lease.Done = r.m.notifyHandling(ctx, d)
+		_, d.lease.Done = r.m.notifyObserversOfDelivery(ctx, d)
 	}
 	r.pop.Track(leasesOf(got))
 	return got
@@ -123,7 +123,7 @@ func leasesOf(ds []*Delivery) []*pop.Lease {
 // Ack acknowledges messages, so that they are not redelivered, and waits for the server's confirmation. It is safe to repeat. Errors:
 // [ErrExpired] if the invisibility time of some messages had passed; the others are still acknowledged.
 func (r *Receiver) Ack(ctx context.Context, ds ...*Delivery) error {
-	if err := r.checkOwned(ds); err != nil {
+	if err := r.checkOpenAndOwnsDeliveries(ds); err != nil {
 		return err
 	}
 	return r.pop.Ack(ctx, leasesOf(ds))
@@ -144,7 +144,7 @@ func (r *Receiver) Later(ctx context.Context, m *Delivery, d time.Duration) erro
 // [ErrExpired].
 func (r *Receiver) Fail(ctx context.Context, m *Delivery, cause error) error {
 	if m == nil || cause == nil {
-		return invalid("Fail needs a message and an error")
+		return invalidErrorf("Fail needs a message and an error")
 	}
 	report, level := failureReportOf(cause), int(delayLevelOf(cause))
 	if level < 0 {
@@ -172,9 +172,9 @@ func (r *Receiver) Extend(ctx context.Context, m *Delivery, d time.Duration) err
 // changeInvisibility makes a message invisible for d from now, and passes the failure report, which may be empty, to the server.
 func (r *Receiver) changeInvisibility(ctx context.Context, m *Delivery, d time.Duration, report failure.Report) error {
 	if d < 0 {
-		return invalid("%v is less than 0", d)
+		return invalidErrorf("%v is less than 0", d)
 	}
-	if err := r.checkOwned([]*Delivery{m}); err != nil {
+	if err := r.checkOpenAndOwnsDeliveries([]*Delivery{m}); err != nil {
 		return err
 	}
 	if err := r.pop.Hide(ctx, m.lease, d, report); err != nil {
@@ -183,14 +183,14 @@ func (r *Receiver) changeInvisibility(ctx context.Context, m *Delivery, d time.D
 	return nil
 }
 
-// checkOwned returns an error if the receiver is closed, or if one of the messages did not come from this receiver.
-func (r *Receiver) checkOwned(ds []*Delivery) error {
+// checkOpenAndOwnsDeliveries returns an error if the receiver is closed, or if one of the messages did not come from this receiver.
+func (r *Receiver) checkOpenAndOwnsDeliveries(ds []*Delivery) error {
 	if r.m.ctx.Err() != nil {
 		return fmt.Errorf("receiver: %w", ErrClosed)
 	}
 	for i, d := range ds {
 		if d == nil || !r.pop.Owns(d.lease) {
-			return invalid("message %d did not come from this Receiver", i)
+			return invalidErrorf("message %d did not come from this Receiver", i)
 		}
 	}
 	return nil

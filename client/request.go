@@ -18,8 +18,8 @@ type pendingReplies struct {
 	byCorrelationID map[string]chan *Delivery
 }
 
-// expect registers a correlation ID, and returns the channel that will receive its reply.
-func (r *pendingReplies) expect(id string) chan *Delivery {
+// register registers a correlation ID, and returns the channel that will receive its reply.
+func (r *pendingReplies) register(id string) chan *Delivery {
 	ch := make(chan *Delivery, 1)
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -30,8 +30,8 @@ func (r *pendingReplies) expect(id string) chan *Delivery {
 	return ch
 }
 
-// take removes and returns the channel of a correlation ID, or nil if no call waits for that ID.
-func (r *pendingReplies) take(id string) chan *Delivery {
+// remove removes and returns the channel of a correlation ID, or nil if no call waits for that ID.
+func (r *pendingReplies) remove(id string) chan *Delivery {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	ch := r.byCorrelationID[id]
@@ -44,7 +44,7 @@ func (r *pendingReplies) take(id string) chan *Delivery {
 func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	send, err := p.prepare(ctx, m, prepareMode{})
+	send, err := p.prepareSend(ctx, m, prepareOptions{})
 	if err != nil {
 		return nil, err
 	}
@@ -60,10 +60,10 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	if err := p.reserveCapacity(ctx, send); err != nil {
 		return nil, err
 	}
-	reply := p.c.replies.expect(correlation)
-	defer p.c.replies.take(correlation)
-	defer p.endCall(send)
-	if _, err := p.deliverAndFreeCapacity(ctx, send); err != nil {
+	reply := p.c.replies.register(correlation)
+	defer p.c.replies.remove(correlation)
+	defer p.endRequestOrTransactionCall(send)
+	if _, err := p.sendAndReleaseCapacity(ctx, send); err != nil {
 		return nil, err
 	}
 	defer send.link.Expect()() // the server pushes the reply as a request on this connection
@@ -82,15 +82,15 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
 	if request == nil || m == nil {
-		return invalid("Reply: the request or the message is nil")
+		return invalidErrorf("Reply: the request or the message is nil")
 	}
 	name, to := request.Property(message.PropertyCluster), request.Property(message.PropertyReplyToClient)
 	if name == "" || to == "" {
-		return invalid("Reply: message %s is no request", request.ID())
+		return invalidErrorf("Reply: message %s is no request", request.ID())
 	}
 	reply := *m
 	reply.Topic = message.ReplyTopic(name)
-	send, err := p.prepare(ctx, &reply, prepareMode{})
+	send, err := p.prepareSend(ctx, &reply, prepareOptions{})
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	}
 	defer func() {
 		send.err = err
-		p.release(send)
+		p.endSyncSend(send)
 	}()
 	b := p.c.routes.Broker(request.Broker) // the requester is connected to the broker that stored the request
 	if b == nil {
@@ -128,7 +128,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 func (send *pendingSend) attemptReply(ctx context.Context, k *cluster.Link) error {
 	answer, err := k.Call(ctx, send.p.signedRequest(send))
 	if err == nil && answer.Code != protocol.RespSuccess {
-		return serverError(protocol.ReqSendReplyMessageV2, k.Addr, answer)
+		return newServerError(protocol.ReqSendReplyMessageV2, k.Addr, answer)
 	}
 	send.maybeStored = send.maybeStored || err != nil
 	return cluster.Unanswered(err)
@@ -144,7 +144,7 @@ func (c *Client) handleReply(cmd *protocol.Command) *protocol.Command {
 		Queue: Queue{Topic: h.Topic, ID: int(h.QueueId)}, Body: append([]byte(nil), cmd.Body...), Attempt: 1, Flag: h.Flag,
 		props: []byte(h.Properties), sysFlag: h.SysFlag, born: h.BornTimestamp, stored: h.StoreTimestamp,
 	}
-	if ch := c.replies.take(d.Property(message.PropertyCorrelationID)); ch != nil {
+	if ch := c.replies.remove(d.Property(message.PropertyCorrelationID)); ch != nil {
 		ch <- d
 	} else {
 		c.o.log.Debug("a reply came that nobody waits for", "message", d.ID())

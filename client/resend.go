@@ -14,8 +14,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// historyProperties lists properties that describe how a message was stored and delivered. Delivery.Message does not copy them.
-var historyProperties = []string{
+// deliveryMetadataProperties lists properties that describe how a message was stored and delivered. Delivery.Message does not copy them.
+var deliveryMetadataProperties = []string{
 	message.PropertyRetryTopic, message.PropertyOriginMessageID, message.PropertyReconsumeTime, message.PropertyMaxReconsumeTimes,
 	message.PropertyMinOffset, message.PropertyMaxOffset, message.PropertyConsumeStartTime, message.PropertyRegion, message.PropertyTraceOn,
 	message.PropertyCluster, message.PropertyTransactionID, message.PropertyTransactionChecks, message.PropertyPreparedQueueOffset,
@@ -35,7 +35,7 @@ func (d *Delivery) Message() *Message {
 		m.Topic = cmp.Or(d.Property(message.PropertyRetryTopic), d.Property(message.PropertyDLQOriginTopic))
 	}
 	for name, value := range d.Properties() {
-		if _, isOwn := reservedProperties[name]; !isOwn && !slices.Contains(retry.Spent, name) && !slices.Contains(historyProperties, name) {
+		if _, isOwn := reservedProperties[name]; !isOwn && !slices.Contains(retry.Spent, name) && !slices.Contains(deliveryMetadataProperties, name) {
 			m.Properties[name] = value
 		}
 	}
@@ -49,7 +49,7 @@ func (d *Delivery) Message() *Message {
 // [Delivery.Message] instead.
 func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
 	if d == nil || !message.IsDLQTopic(d.Topic) {
-		return invalid("Resend: the message is no dead letter")
+		return invalidErrorf("Resend: the message is no dead letter")
 	}
 	if !p.gate.Visit() {
 		return fmt.Errorf("producer: %w", ErrClosed)
@@ -57,14 +57,14 @@ func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
 	defer p.gate.Depart()
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	if err := p.c.resend(ctx, p.c.o.ns.Wrap(d.Topic), d); err != nil {
+	if err := p.c.resendDeadLetter(ctx, p.c.o.ns.Wrap(d.Topic), d); err != nil {
 		return fmt.Errorf("resend message %s: %w", d.ID(), err)
 	}
 	return nil
 }
 
-// resend asks the broker that stores the dead letter d to redeliver it. topic is the dead-letter topic, with the namespace prefix.
-func (c *Client) resend(ctx context.Context, topic string, d *Delivery) error {
+// resendDeadLetter asks the broker that stores the dead letter d to redeliver it. topic is the dead-letter topic, with the namespace prefix.
+func (c *Client) resendDeadLetter(ctx context.Context, topic string, d *Delivery) error {
 	b, err := c.routes.Of(ctx, topic, d.Broker)
 	if err != nil {
 		return err

@@ -80,9 +80,9 @@ func failureReportOf(err error) (r failure.Report) {
 	return r
 }
 
-// sendBack returns a failed message to the broker for a retry. An error means that the queue is lost, in which case the message is
+// sendBackToBroker returns a failed message to the broker for a retry. An error means that the queue is lost, in which case the message is
 // redelivered anyway.
-func (l *assignedQueue) sendBack(d *Delivery, level int32, cause error) error {
+func (l *assignedQueue) sendBackToBroker(d *Delivery, level int32, cause error) error {
 	stored := retry.Message{
 		Body: d.Body, Properties: d.props, Flag: d.Flag, SysFlag: d.sysFlag, Born: d.born, Position: d.position, Retried: d.retried, Attempt: d.Attempt,
 		Report: failureReportOf(cause),

@@ -15,12 +15,12 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// sequence preserves the order of the asynchronous requests to fixed queues of one topic at one broker.
+// sendSequencer preserves the order of the asynchronous requests to fixed queues of one topic at one broker.
 //
 // Normally it only numbers the requests, which are sent at once, because a connection preserves their order. It stalls when a request
 // cannot use the connection of the earlier ones, or must be retried. All requests are then blocked, and one goroutine waits for the
 // outstanding responses, delivers the oldest blocked request alone, and releases the others in order.
-type sequence struct {
+type sendSequencer struct {
 	p *Producer
 
 	sending sync.Mutex // held while a request is numbered and passed to its connection; guards the next two fields
@@ -50,26 +50,26 @@ type blockedSend struct {
 	stopExpiry func() bool
 }
 
-// sequences is a producer's table of sequences, one for each pair of a topic and a broker.
-type sequences struct {
+// sequencerTable is a producer's table of sequences, one for each pair of a topic and a broker.
+type sequencerTable struct {
 	mu       sync.RWMutex // guards by
-	byTarget map[merge.Target]*sequence
+	byTarget map[merge.Target]*sendSequencer
 }
 
-// maxSequences is the table size at which a producer removes its idle sequences.
-const maxSequences = 1 << 14
+// maxSequencers is the table size at which a producer removes its idle sequences.
+const maxSequencers = 1 << 14
 
-// errBlocked is the cause of failure for a blocked send that is given up and has no error from an earlier attempt.
-var errBlocked = fmt.Errorf("%w: the message has waited for a connection, or for earlier ones whose order it keeps", ErrUnavailable)
+// errSendBlocked is the cause of failure for a blocked send that is given up and has no error from an earlier attempt.
+var errSendBlocked = fmt.Errorf("%w: the message has waited for a connection, or for earlier ones whose order it keeps", ErrUnavailable)
 
-// sequenceOf returns the sequence of a topic at a broker, with its sending lock held.
-func (p *Producer) sequenceOf(to merge.Target) *sequence {
+// lockSequencer returns the sequence of a topic at a broker, with its sending lock held.
+func (p *Producer) lockSequencer(to merge.Target) *sendSequencer {
 	for {
-		p.sequences.mu.RLock()
-		s := p.sequences.byTarget[to]
-		p.sequences.mu.RUnlock()
+		p.sequencers.mu.RLock()
+		s := p.sequencers.byTarget[to]
+		p.sequencers.mu.RUnlock()
 		if s == nil {
-			s = p.addSequence(to)
+			s = p.addSequencer(to)
 		}
 		s.sending.Lock()
 		if !s.retired {
@@ -79,23 +79,23 @@ func (p *Producer) sequenceOf(to merge.Target) *sequence {
 	}
 }
 
-func (p *Producer) addSequence(to merge.Target) *sequence {
-	t := &p.sequences
+func (p *Producer) addSequencer(to merge.Target) *sendSequencer {
+	t := &p.sequencers
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byTarget[to] != nil {
 		return t.byTarget[to]
 	}
-	if len(t.byTarget) >= maxSequences {
-		maps.DeleteFunc(t.byTarget, func(_ merge.Target, s *sequence) bool { return s.retire() })
+	if len(t.byTarget) >= maxSequencers {
+		maps.DeleteFunc(t.byTarget, func(_ merge.Target, s *sendSequencer) bool { return s.retireIfIdle() })
 	}
-	s := &sequence{p: p}
+	s := &sendSequencer{p: p}
 	s.idle.L, t.byTarget[to] = &s.mu, s
 	return s
 }
 
-// retire marks the sequence as retired if it is idle, and reports whether it did.
-func (s *sequence) retire() bool {
+// retireIfIdle marks the sequence as retired if it is idle, and reports whether it did.
+func (s *sendSequencer) retireIfIdle() bool {
 	if !s.sending.TryLock() {
 		return false
 	}
@@ -106,35 +106,35 @@ func (s *sequence) retire() bool {
 	return s.retired
 }
 
-// transmit writes the first attempt of a send to send.link, which may be nil if the send has a fixed queue. If it returns false, the send is
+// writeOrEnqueueSend writes the first attempt of a send to send.link, which may be nil if the send has a fixed queue. If it returns false, the send is
 // blocked in its sequence, and answer is not called.
-func (p *Producer) transmit(send *pendingSend, answer func(*protocol.Command, error)) bool {
-	if send.fixedQueue == 0 {
+func (p *Producer) writeOrEnqueueSend(send *pendingSend, answer func(*protocol.Command, error)) bool {
+	if send.requiredQueue == 0 {
 		send.link.Go(p.signedRequest(send), answer)
 		return true
 	}
-	s := p.sequenceOf(send.target())
+	s := p.lockSequencer(send.topicAndBroker())
 	defer s.sending.Unlock()
-	send.sequence, send.number = s, s.next
+	send.sequencer, send.number = s, s.next
 	s.next += send.count // reserve a number for each message, in case the batch is split later
 	switch {
 	case s.tryBeginRequest(send, false):
 		send.link.Go(p.signedRequest(send), answer)
 		return true
 	case send.merged != nil:
-		for _, part := range p.splitMerged(send) {
-			s.block(part)
+		for _, part := range p.splitMergedBatch(send) {
+			s.enqueueBlockedSend(part)
 		}
-		p.recycle(send)
+		p.returnSendToPool(send)
 	default:
-		s.block(send)
+		s.enqueueBlockedSend(send)
 	}
 	return false
 }
 
 // tryBeginRequest reports whether a send can be written now without overtaking an earlier one, and if so counts it as in flight. released means that
 // the send was blocked before.
-func (s *sequence) tryBeginRequest(send *pendingSend, released bool) bool {
+func (s *sendSequencer) tryBeginRequest(send *pendingSend, released bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
@@ -149,7 +149,7 @@ func (s *sequence) tryBeginRequest(send *pendingSend, released bool) bool {
 }
 
 // endRequest records that a request is no longer in flight. A send that will be retried must be blocked again first. s may be nil.
-func (s *sequence) endRequest() {
+func (s *sendSequencer) endRequest() {
 	if s == nil {
 		return
 	}
@@ -161,8 +161,8 @@ func (s *sequence) endRequest() {
 	}
 }
 
-// block queues a send until the earlier ones have been sent, or until its deadline.
-func (s *sequence) block(send *pendingSend) {
+// enqueueBlockedSend queues a send until the earlier ones have been sent, or until its deadline.
+func (s *sendSequencer) enqueueBlockedSend(send *pendingSend) {
 	h := &blockedSend{send: send, number: send.number, sendAlone: send.sendAlone, ctx: send.ctx, cancel: func() {}}
 	if _, ok := send.ctx.Deadline(); !ok {
 		if send.deadline.IsZero() {
@@ -172,64 +172,64 @@ func (s *sequence) block(send *pendingSend) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h.stopExpiry = context.AfterFunc(h.ctx, func() { s.expire(h) })
+	h.stopExpiry = context.AfterFunc(h.ctx, func() { s.expireBlockedSend(h) })
 	at, _ := slices.BinarySearchFunc(s.blocked, h.number, func(h *blockedSend, number int64) int { return cmp.Compare(h.number, number) })
 	s.blocked, s.newlyBlocked = slices.Insert(s.blocked, at, h), true
 	if !s.stalled {
 		s.stalled = true
-		go s.drain()
+		go s.drainBlockedSends()
 	}
 }
 
-// expire fails a blocked send whose context has ended. Expired entries are removed in bulk, once they are more than half of the list.
-func (s *sequence) expire(h *blockedSend) {
+// expireBlockedSend fails a blocked send whose context has ended. Expired entries are removed in bulk, once they are more than half of the list.
+func (s *sendSequencer) expireBlockedSend(h *blockedSend) {
 	s.mu.Lock()
 	h.expired = true
 	if s.expired++; 2*s.expired > len(s.blocked) {
 		s.blocked, s.expired = slices.DeleteFunc(s.blocked, func(h *blockedSend) bool { return h.expired }), 0
 	}
 	s.mu.Unlock()
-	s.giveUp(h, h.ctx.Err())
+	s.failBlockedSend(h, h.ctx.Err())
 }
 
-// giveUp fails a blocked send without another attempt.
-func (s *sequence) giveUp(h *blockedSend, why error) {
+// failBlockedSend fails a blocked send without another attempt.
+func (s *sendSequencer) failBlockedSend(h *blockedSend, why error) {
 	h.cancel()
-	s.p.finish(h.send, Sent{}, s.p.fail(h.send, fmt.Errorf("%w: %w", why, cmp.Or(h.send.err, errBlocked))))
+	s.p.finishAsyncSend(h.send, Sent{}, s.p.recordFinalFailure(h.send, fmt.Errorf("%w: %w", why, cmp.Or(h.send.err, errSendBlocked))))
 }
 
-// drain delivers the oldest blocked send with retries and then releases the others, and repeats this until no send is blocked.
-func (s *sequence) drain() {
+// drainBlockedSends delivers the oldest blocked send with retries and then releases the others, and repeats this until no send is blocked.
+func (s *sendSequencer) drainBlockedSends() {
 	p := s.p
-	for failing, done := false, false; !done; done = s.release() {
-		switch h := s.awaitOldest(); {
+	for failing, done := false, false; !done; done = s.writeBlockedSends() {
+		switch h := s.takeOldestWhenIdle(); {
 		case h == nil:
-		case p.grace.Err() != nil, failing && p.overdue(h.send):
-			s.giveUp(h, ErrClosed)
+		case p.grace.Err() != nil, failing && p.isClosingAndSendOverdue(h.send):
+			s.failBlockedSend(h, ErrClosed)
 		default:
-			sent, err := p.deliver(h.ctx, h.send, h.send.attempts)
+			sent, err := p.sendWithRetries(h.ctx, h.send, h.send.attempts)
 			h.cancel()
 			failing = err != nil
 			s.mu.Lock()
 			s.topicExists = s.topicExists || !failing
 			s.mu.Unlock()
-			p.finish(h.send, sent, err)
+			p.finishAsyncSend(h.send, sent, err)
 		}
 	}
 }
 
-// awaitOldest waits until nothing is in flight, then removes and returns the oldest blocked send, or nil if there is none.
-func (s *sequence) awaitOldest() *blockedSend {
+// takeOldestWhenIdle waits until nothing is in flight, then removes and returns the oldest blocked send, or nil if there is none.
+func (s *sendSequencer) takeOldestWhenIdle() *blockedSend {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for s.inFlight > 0 {
 		s.idle.Wait()
 	}
-	return s.take(true)
+	return s.takeOldestBlockedSend(true)
 }
 
-// take removes and returns the oldest blocked send. One that must be sent alone is returned only if alone is true. The caller holds mu.
-func (s *sequence) take(alone bool) *blockedSend {
+// takeOldestBlockedSend removes and returns the oldest blocked send. One that must be sent alone is returned only if alone is true. The caller holds mu.
+func (s *sendSequencer) takeOldestBlockedSend(alone bool) *blockedSend {
 	for len(s.blocked) > 0 && (alone || !s.blocked[0].sendAlone) {
 		h := s.blocked[0]
 		s.blocked[0], s.blocked = nil, s.blocked[1:]
@@ -240,9 +240,9 @@ func (s *sequence) take(alone bool) *blockedSend {
 	return nil
 }
 
-// release sends the blocked requests without waiting for responses, as far as that preserves their order. It reports whether the stall has
+// writeBlockedSends sends the blocked requests without waiting for responses, as far as that preserves their order. It reports whether the stall has
 // ended.
-func (s *sequence) release() (done bool) {
+func (s *sendSequencer) writeBlockedSends() (done bool) {
 	s.sending.Lock()
 	defer s.sending.Unlock()
 	s.mu.Lock()
@@ -250,7 +250,7 @@ func (s *sequence) release() (done bool) {
 	s.mu.Unlock()
 	for {
 		s.mu.Lock()
-		h := s.take(false)
+		h := s.takeOldestBlockedSend(false)
 		if h == nil {
 			done = len(s.blocked) == 0
 			s.stalled, s.newlyBlocked = !done, !done
@@ -265,15 +265,15 @@ func (s *sequence) release() (done bool) {
 		}
 		h.cancel()
 		if !s.tryBeginRequest(send, true) {
-			s.block(send)
+			s.enqueueBlockedSend(send)
 			return false
 		}
 		send.link.Go(s.p.signedRequest(send), send.onResponse)
 	}
 }
 
-// queueRetry queues a failed send for another attempt, and reports whether a retry is allowed.
-func (s *sequence) queueRetry(send *pendingSend, err error) bool {
+// enqueueRetry queues a failed send for another attempt, and reports whether a retry is allowed.
+func (s *sendSequencer) enqueueRetry(send *pendingSend, err error) bool {
 	if !s.p.shouldAwaitServer(send.ctx, send, err) {
 		send.attempts++
 		send.sendAlone = errors.Is(err, ErrRefused) && cluster.Transient(err) // of several, the server might again take only some
@@ -282,6 +282,6 @@ func (s *sequence) queueRetry(send *pendingSend, err error) bool {
 		return false
 	}
 	send.err = err
-	s.block(send)
+	s.enqueueBlockedSend(send)
 	return true
 }

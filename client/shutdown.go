@@ -13,7 +13,7 @@ import (
 // Shutdown is [Client.Close] with a deadline. If ctx ends first, consumers and producers abort as in their own Shutdown methods, the
 // connections are closed, and the context's error is returned within about 200 ms. Running handlers and callbacks are not waited for.
 func (c *Client) Shutdown(ctx context.Context) error {
-	return c.shutdownWithHandlers(ctx, c.allMembers(), c.Close, c.abort, c.routes.Close)
+	return c.shutdownAsyncIfInHandler(ctx, c.allMembers(), c.Close, c.abort, c.routes.Close)
 }
 
 // Shutdown is [Producer.Close] with a deadline. If ctx ends first, its error is returned within about 100 ms, and no send is retried: sends
@@ -25,7 +25,7 @@ func (p *Producer) Shutdown(ctx context.Context) error {
 // Shutdown is [Consumer.Close] with a deadline. If ctx ends before the [Grace] period, the handlers' contexts are canceled, finished
 // messages are committed, and the context's error is returned within about 100 ms. Call Close to wait for a commit that takes longer.
 func (k *Consumer) Shutdown(ctx context.Context) error {
-	return k.m.c.shutdownWithHandlers(ctx, []*member{k.m}, k.Close, k.m.abort)
+	return k.m.c.shutdownAsyncIfInHandler(ctx, []*groupMember{k.m}, k.Close, k.m.abort)
 }
 
 // Shutdown is [Puller.Close], but waits for the servers only until ctx ends.
@@ -34,11 +34,11 @@ func (p *Puller) Shutdown(ctx context.Context) error { return shutdown(ctx, p.Cl
 // Shutdown is [Receiver.Close], but waits for the servers only until ctx ends.
 func (r *Receiver) Shutdown(ctx context.Context) error { return shutdown(ctx, r.Close, r.m.abort) }
 
-// deferCloseIfHandler reports whether the caller is a handler of one of the members. A handler cannot wait for its own end, so in that case the members
+// closeAsyncIfInHandler reports whether the caller is a handler of one of the members. A handler cannot wait for its own end, so in that case the members
 // stop starting handlers, and finish runs in the background.
-func (c *Client) deferCloseIfHandler(finish func() error, members ...*member) bool {
+func (c *Client) closeAsyncIfInHandler(finish func() error, members ...*groupMember) bool {
 	tag := stacktag.Current()
-	if !slices.ContainsFunc(members, func(m *member) bool { return m.tag == tag }) {
+	if !slices.ContainsFunc(members, func(m *groupMember) bool { return m.tag == tag }) {
 		return false
 	}
 	for _, m := range members {
@@ -52,10 +52,10 @@ func (c *Client) deferCloseIfHandler(finish func() error, members ...*member) bo
 	return true
 }
 
-// shutdownWithHandlers is like shutdown, but is safe to call from a handler of one of the members. It then returns nil at once, and continues in the
+// shutdownAsyncIfInHandler is like shutdown, but is safe to call from a handler of one of the members. It then returns nil at once, and continues in the
 // background with only the deadline of ctx, because a handler often cancels ctx when it returns.
-func (c *Client) shutdownWithHandlers(ctx context.Context, members []*member, closeGracefully func() error, abortSteps ...func()) error {
-	if c.deferCloseIfHandler(func() error {
+func (c *Client) shutdownAsyncIfInHandler(ctx context.Context, members []*groupMember, closeGracefully func() error, abortSteps ...func()) error {
+	if c.closeAsyncIfInHandler(func() error {
 		deadline, ok := ctx.Deadline()
 		if !ok {
 			return closeGracefully()

@@ -6,8 +6,8 @@ type producerStats struct{ sent, failed, retried atomic.Int64 }
 
 type consumerStats struct{ received, consumed, failed, stuck atomic.Int64 }
 
-// count counts a message as consumed if err is nil, and as failed otherwise.
-func (s *consumerStats) count(err error) {
+// countResult counts a message as consumed if err is nil, and as failed otherwise.
+func (s *consumerStats) countResult(err error) {
 	if err == nil {
 		s.consumed.Add(1)
 	} else {
@@ -48,7 +48,7 @@ func (s *Stats) addProducer(p *Producer) {
 	s.InFlight += p.gate.Messages()
 }
 
-func (s *Stats) addMember(m *member) {
+func (s *Stats) addMember(m *groupMember) {
 	s.Received += m.stats.received.Load()
 	s.Consumed += m.stats.consumed.Load()
 	s.Failed += m.stats.failed.Load()

@@ -17,22 +17,22 @@ type tracer struct {
 	topic string
 }
 
-// beginTrace creates the client's tracer if WithTrace is set.
-func (c *Client) beginTrace() error {
+// initTracer creates the client's tracer if WithTrace is set.
+func (c *Client) initTracer() error {
 	if c.o.traceTopic == "" {
 		return nil
 	}
 	if err := message.ValidTopic(c.o.traceTopic); err != nil {
-		return invalid("WithTrace: %w", err)
+		return invalidErrorf("WithTrace: %w", err)
 	}
 	p, err := c.newProducer(ProducerGroup("metaq-trace"), FailWhenFull())
 	c.tracer = &tracer{p: p, topic: c.o.traceTopic}
-	c.tracer.Send = c.tracer.send
+	c.tracer.Send = c.tracer.sendEvents
 	return err
 }
 
-// send sends a batch of encoded trace events in the background.
-func (t *tracer) send(body []byte, keys []string) {
+// sendEvents sends a batch of encoded trace events in the background.
+func (t *tracer) sendEvents(body []byte, keys []string) {
 	m := &Message{Topic: t.topic, Body: body, Keys: keys}
 	t.p.c.running.Go(func() { // the traced call must not wait for the route of the trace topic
 		t.p.SendAsync(remoting.FailFast(t.p.c.ctx), m, func(_ Sent, err error) {
@@ -67,7 +67,7 @@ func (t *tracer) traceSend(p *Producer, send *pendingSend, s Sent, err error, st
 	switch {
 	case send.sysFlag&message.FlagTransactionMask != 0:
 		kind = trace.Half
-	case send.m.delayed():
+	case send.m.isDelayed():
 		kind = trace.Delayed
 	case send.m.OrderKey != "":
 		kind = trace.Ordered
@@ -92,7 +92,7 @@ func (t *tracer) traceDecision(half *pendingSend, d Decision) {
 }
 
 // traceHandling traces the start of a handler call. The returned function traces its result.
-func (t *tracer) traceHandling(m *member, d *Delivery) func(error) {
+func (t *tracer) traceHandling(m *groupMember, d *Delivery) func(error) {
 	h := t.Begin(m.c.o.ns.Unwrap(m.group), d.ID(), d.Property(message.PropertyKeys), d.Attempt-1)
 	return func(err error) {
 		code := trace.Done

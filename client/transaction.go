@@ -22,8 +22,8 @@ const (
 	Rollback                  // the message is discarded
 )
 
-// decisions maps each Decision to its flag in END_TRANSACTION.
-var decisions = map[Decision]int32{Undecided: 0, Commit: message.FlagTransactionCommit, Rollback: message.FlagTransactionRollback}
+// decisionFlags maps each Decision to its flag in END_TRANSACTION.
+var decisionFlags = map[Decision]int32{Undecided: 0, Commit: message.FlagTransactionCommit, Rollback: message.FlagTransactionRollback}
 
 // ErrUndecided means that the outcome of a local transaction is not known yet, so the server will ask later. It may be wrapped.
 var ErrUndecided = errors.New("undecided")
@@ -32,13 +32,13 @@ var ErrUndecided = errors.New("undecided")
 // was rolled back or abandoned meanwhile. The error also wraps a [ServerError] with the reason. Do not repeat the local transaction.
 var ErrCommitRefused = errors.New("the local transaction has succeeded, but the server refuses to commit its message")
 
-// transactions counts a producer's running transactions by message ID. A server that checks one of them gets the answer Undecided.
-type transactions struct {
+// runningTransactionCounts counts a producer's running transactions by message ID. A server that checks one of them gets the answer Undecided.
+type runningTransactionCounts struct {
 	mu   sync.Mutex
 	byID map[string]int
 }
 
-func (t *transactions) add(id string, n int) {
+func (t *runningTransactionCounts) add(id string, n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.byID == nil {
@@ -49,7 +49,7 @@ func (t *transactions) add(id string, n int) {
 	}
 }
 
-func (t *transactions) has(id string) bool {
+func (t *runningTransactionCounts) has(id string) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.byID[id] > 0
@@ -65,14 +65,14 @@ func (t *transactions) has(id string) bool {
 // The error is the one from local, or [ErrCommitRefused], or a send error, in which case local did not run.
 func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func(ctx context.Context, id string) error) (Sent, error) {
 	if p.o.check == nil {
-		return Sent{}, invalid("a producer of transactions needs the option CheckTransactions, to answer when the server asks")
+		return Sent{}, invalidErrorf("a producer of transactions needs the option CheckTransactions, to answer when the server asks")
 	}
 	if local == nil {
-		return Sent{}, invalid("SendInTransaction: the local transaction is nil")
+		return Sent{}, invalidErrorf("SendInTransaction: the local transaction is nil")
 	}
 	send, cancel := p.withSendLimit(ctx)
 	defer cancel()
-	half, err := p.prepare(ctx, m, prepareMode{})
+	half, err := p.prepareSend(ctx, m, prepareOptions{})
 	if err != nil {
 		return Sent{}, err
 	}
@@ -83,18 +83,18 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 	if err := p.reserveCapacity(send, half); err != nil {
 		return Sent{}, err
 	}
-	defer p.endCall(half)
+	defer p.endRequestOrTransactionCall(half)
 	p.runningTransactions.add(half.id, 1) // before the send, because the server's check may arrive before its response
 	defer p.runningTransactions.add(half.id, -1)
-	sent, err := p.deliverAndFreeCapacity(send, half)
+	sent, err := p.sendAndReleaseCapacity(send, half)
 	if err != nil {
 		return Sent{}, err
 	}
-	return sent, p.decide(ctx, half, sent, local(ctx, half.id))
+	return sent, p.commitOrRollback(ctx, half, sent, local(ctx, half.id))
 }
 
-// decide commits or rolls back according to the local transaction's result, and returns the error for SendInTransaction.
-func (p *Producer) decide(ctx context.Context, half *pendingSend, sent Sent, result error) error {
+// commitOrRollback commits or rolls back according to the local transaction's result, and returns the error for SendInTransaction.
+func (p *Producer) commitOrRollback(ctx context.Context, half *pendingSend, sent Sent, result error) error {
 	decision := Commit
 	switch {
 	case errors.Is(result, ErrUndecided):
@@ -129,7 +129,7 @@ func (p *Producer) endTransaction(ctx context.Context, half *pendingSend, sent S
 	p.c.tracer.traceDecision(half, d)
 	_, err = half.to.Call(ctx, protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(half.topic), ProducerGroup: p.group, TranStateTableOffset: sent.Offset, CommitLogOffset: int64(position),
-		CommitOrRollback: decisions[d], MsgId: []byte(half.id), TransactionId: []byte(half.id), Bname: []byte(half.to.Name),
+		CommitOrRollback: decisionFlags[d], MsgId: []byte(half.id), TransactionId: []byte(half.id), Bname: []byte(half.to.Name),
 	})
 	if err != nil {
 		return fmt.Errorf("end transaction: %w", err)
@@ -137,8 +137,8 @@ func (p *Producer) endTransaction(ctx context.Context, half *pendingSend, sent S
 	return nil
 }
 
-// checkTransaction handles a server's request for the outcome of a transaction, by passing it to the producer of the message's group.
-func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) {
+// handleTransactionCheck handles a server's request for the outcome of a transaction, by passing it to the producer of the message's group.
+func (c *Client) handleTransactionCheck(conn *remoting.Client, cmd *protocol.Command) {
 	var h protocol.CheckTransactionStateRequest
 	half, err := parseDelivery(append([]byte(nil), cmd.Body...))
 	if err == nil {
@@ -159,12 +159,12 @@ func (c *Client) checkTransaction(conn *remoting.Client, cmd *protocol.Command) 
 	if half.Topic == "" {
 		half.Topic = c.o.ns.Unwrap(h.Topic)
 	}
-	go p.answerCheck(conn, half, h)
+	go p.answerTransactionCheck(conn, half, h)
 }
 
-// checkOutcome calls the CheckTransactions function for a half message. It returns Undecided if the local transaction is still running, the
+// determineTransactionOutcome calls the CheckTransactions function for a half message. It returns Undecided if the local transaction is still running, the
 // producer is closed, or the check fails.
-func (p *Producer) checkOutcome(half *Delivery) Decision {
+func (p *Producer) determineTransactionOutcome(half *Delivery) Decision {
 	if p.runningTransactions.has(half.ID()) || !p.gate.Visit() {
 		return Undecided
 	}
@@ -172,7 +172,7 @@ func (p *Producer) checkOutcome(half *Delivery) Decision {
 	decision := Undecided
 	err := half.restoreBody(p.c.ctx, p.c)
 	if err == nil {
-		err = callRecovering(func() error { decision = p.o.check(p.c.ctx, half); return nil })
+		err = callAndRecoverPanic(func() error { decision = p.o.check(p.c.ctx, half); return nil })
 	}
 	if err != nil {
 		p.c.o.log.Error("the check of a transaction failed; the server will ask again", "message", half.ID(), "error", err)
@@ -180,12 +180,12 @@ func (p *Producer) checkOutcome(half *Delivery) Decision {
 	return decision
 }
 
-// answerCheck determines the outcome of a transaction, and sends it to the server that asked.
-func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol.CheckTransactionStateRequest) {
-	decision := p.checkOutcome(half)
+// answerTransactionCheck determines the outcome of a transaction, and sends it to the server that asked.
+func (p *Producer) answerTransactionCheck(conn *remoting.Client, half *Delivery, h protocol.CheckTransactionStateRequest) {
+	decision := p.determineTransactionOutcome(half)
 	cmd := p.c.links.Request(protocol.ReqEndTransaction, &protocol.EndTransactionRequest{
 		Topic: []byte(h.Topic), ProducerGroup: p.group, TranStateTableOffset: h.TranStateTableOffset, CommitLogOffset: h.CommitLogOffset,
-		CommitOrRollback: decisions[decision], FromTransactionCheck: true, MsgId: []byte(half.ID()), TransactionId: []byte(h.TransactionId), Bname: []byte(h.Bname),
+		CommitOrRollback: decisionFlags[decision], FromTransactionCheck: true, MsgId: []byte(half.ID()), TransactionId: []byte(h.TransactionId), Bname: []byte(h.Bname),
 	}, nil)
 	if err := conn.Oneway(cmd); err != nil {
 		p.c.o.log.Warn("the answer about a transaction did not leave; the server will ask again", "message", half.ID(), "error", err)
@@ -197,7 +197,7 @@ func (p *Producer) answerCheck(conn *remoting.Client, half *Delivery, h protocol
 func (p *Producer) Recall(ctx context.Context, handle string) error {
 	h, err := message.ParseRecallHandle(handle)
 	if err != nil {
-		return invalid("Recall: handle %q: %w", handle, err)
+		return invalidErrorf("Recall: handle %q: %w", handle, err)
 	}
 	b, err := p.c.routes.Of(ctx, h.Topic, h.Broker)
 	if err != nil {

@@ -6,13 +6,13 @@ import "sync"
 type workerPool struct {
 	c       *Consumer
 	mu      sync.Mutex
-	ready   []pulledBatch // fetched batches with messages that no worker has taken yet
+	ready   []batchWithQueue // fetched batches with messages that no worker has taken yet
 	workers int
 }
 
-func (w *workerPool) add(l *assignedQueue, b *batch) {
+func (w *workerPool) acceptBatch(l *assignedQueue, b *fetchedBatch) {
 	w.mu.Lock()
-	w.ready = append(w.ready, pulledBatch{b, l})
+	w.ready = append(w.ready, batchWithQueue{b, l})
 	w.startWorker()
 	w.mu.Unlock()
 }
@@ -21,12 +21,12 @@ func (w *workerPool) add(l *assignedQueue, b *batch) {
 func (w *workerPool) startWorker() {
 	if w.workers < w.c.m.o.workers {
 		w.workers++
-		w.c.m.tag.Go(w.work)
+		w.c.m.tag.Go(w.runWorker)
 	}
 }
 
 // nextBatch returns the oldest batch with messages that no worker has taken. If there is none, the calling worker must exit.
-func (w *workerPool) nextBatch() (_ pulledBatch, found bool) {
+func (w *workerPool) nextBatch() (_ batchWithQueue, found bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for len(w.ready) > 0 {
@@ -37,39 +37,39 @@ func (w *workerPool) nextBatch() (_ pulledBatch, found bool) {
 			}
 			return b, true
 		}
-		w.ready[0] = pulledBatch{}
+		w.ready[0] = batchWithQueue{}
 		w.ready = w.ready[1:]
 	}
 	w.workers--
-	return pulledBatch{}, false
+	return batchWithQueue{}, false
 }
 
-func (w *workerPool) work() {
+func (w *workerPool) runWorker() {
 	for b, found := w.nextBatch(); found; b, found = w.nextBatch() {
 		for i := b.Take(); i < len(b.Messages); i = b.Take() {
-			w.handleOne(b.assigned, item{Batch: b.batch, Index: i})
+			w.handleMessage(b.assigned, fetchedMessage{Batch: b.fetchedBatch, Index: i})
 		}
 	}
 }
 
-// handleOne passes one message to the handler and acts on the result, unless the queue has been stopped or the message is stale.
-func (w *workerPool) handleOne(l *assignedQueue, it item) {
-	if !l.enter() {
+// handleMessage passes one message to the handler and acts on the result, unless the queue has been stopped or the message is stale.
+func (w *workerPool) handleMessage(l *assignedQueue, it fetchedMessage) {
+	if !l.tryBeginHandler() {
 		return // the queue's next owner will get the message
 	}
-	defer l.exit()
+	defer l.endHandler()
 	if l.fetched.IsStale(it.Batch) {
 		return
 	}
-	w.c.settle(l, it, w.c.consume(l, it.Message()))
+	w.c.applyUnorderedHandlerResult(l, it, w.c.restoreBodyAndHandle(l, it.Message()))
 }
 
-// settle finishes an unordered message, and sends it back for a retry if it failed.
-func (k *Consumer) settle(l *assignedQueue, it item, err error) {
+// applyUnorderedHandlerResult finishes an unordered message, and sends it back for a retry if it failed.
+func (k *Consumer) applyUnorderedHandlerResult(l *assignedQueue, it fetchedMessage, err error) {
 	if err != nil {
 		d := it.Message()
-		k.logFailure(d, err)
-		if l.sendBack(d, delayLevelOf(err), err) != nil {
+		k.recordHandlerFailure(d, err)
+		if l.sendBackToBroker(d, delayLevelOf(err), err) != nil {
 			return
 		}
 	}
