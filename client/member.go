@@ -158,8 +158,8 @@ func (m *groupMember) joinGroup() error {
 	return err
 }
 
-// registerAndStart adds m to the client's members, and runs life on the member's goroutine.
-func (m *groupMember) registerAndStart(life func()) error {
+// registerAndStart adds m to the client's members, and runs mainLoop on the member's goroutine.
+func (m *groupMember) registerAndStart(mainLoop func()) error {
 	c := m.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,7 +172,7 @@ func (m *groupMember) registerAndStart(life func()) error {
 	c.members[m.group] = m
 	m.grace, m.abort = context.WithCancel(c.grace)
 	c.links.GroupsChanged()
-	m.running.Go(func() { m.tag.Run(life) })
+	m.running.Go(func() { m.tag.Run(mainLoop) })
 	if m.o.ordered && m.kind == protocol.ConsumePassively {
 		c.running.Go(m.renewLocks)
 	}

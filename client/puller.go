@@ -115,8 +115,8 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 		p.markPolledAsConsumed()
 	}
 	for {
-		if spans, count := p.takeBufferedMessages(make([]batchRange, 0, 4), n); count > 0 {
-			if got, err := p.prepareDeliveries(ctx, spans, count); len(got) > 0 || err != nil {
+		if ranges, count := p.takeBufferedMessages(make([]batchRange, 0, 4), n); count > 0 {
+			if got, err := p.prepareDeliveries(ctx, ranges, count); len(got) > 0 || err != nil {
 				return got, err
 			}
 			continue
@@ -132,14 +132,14 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 }
 
 // takeBufferedMessages appends at most n buffered messages to spans, and returns their number.
-func (p *Puller) takeBufferedMessages(spans []batchRange, n int) (_ []batchRange, count int) {
+func (p *Puller) takeBufferedMessages(ranges []batchRange, n int) (_ []batchRange, count int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.ready) > 0 && count < n {
 		b := p.ready[0]
 		if !b.assigned.fetched.Stopped() && !b.assigned.fetched.IsStale(b.fetchedBatch) {
 			from, to := b.TakeUpTo(n - count)
-			spans, count = append(spans, batchRange{b, from, to}), count+to-from
+			ranges, count = append(ranges, batchRange{b, from, to}), count+to-from
 			if to < len(b.Messages) {
 				break
 			}
@@ -147,14 +147,14 @@ func (p *Puller) takeBufferedMessages(spans []batchRange, n int) (_ []batchRange
 		p.ready[0] = batchWithQueue{}
 		p.ready = p.ready[1:]
 	}
-	return spans, count
+	return ranges, count
 }
 
 // prepareDeliveries restores the original bodies of the messages in spans, and records the spans as returned by Poll. Messages whose body is lost are
 // omitted. If a body is temporarily unreadable, it returns an error, and all the messages are fetched again.
-func (p *Puller) prepareDeliveries(ctx context.Context, spans []batchRange, count int) ([]*Delivery, error) {
+func (p *Puller) prepareDeliveries(ctx context.Context, ranges []batchRange, count int) ([]*Delivery, error) {
 	deliveries := make([]*Delivery, 0, count)
-	for _, s := range spans {
+	for _, s := range ranges {
 		for i := s.from; i < s.to; i++ {
 			d := &s.Messages[i]
 			switch err := d.restoreBody(ctx, p.m.c); {
@@ -164,20 +164,20 @@ func (p *Puller) prepareDeliveries(ctx context.Context, spans []batchRange, coun
 				p.m.stats.failed.Add(1)
 				p.m.c.o.log.Error("a message is left out", "message", d.ID(), "queue", d.Queue, "offset", d.Offset, "error", err)
 			default:
-				refetchRanges(spans)
+				refetchRanges(ranges)
 				return nil, fmt.Errorf("message %s at %v, offset %d: %w", d.ID(), d.Queue, d.Offset, err)
 			}
 		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.polled = append(p.polled, spans...)
+	p.polled = append(p.polled, ranges...)
 	return deliveries, nil
 }
 
 // refetchRanges rewinds the queues of spans, so that messages which were taken from the buffer but not returned by Poll are fetched again.
-func refetchRanges(spans []batchRange) {
-	for _, s := range spans { // rewinding a queue's first span makes its later spans stale, so those have no effect
+func refetchRanges(ranges []batchRange) {
+	for _, s := range ranges { // rewinding a queue's first span makes its later ranges stale, so those have no effect
 		s.assigned.fetched.Rewind(s.fetchedBatch, s.from)
 	}
 }
@@ -221,7 +221,7 @@ func (p *Puller) Seek(q Queue, offset int64) error {
 	p.polled = slices.DeleteFunc(p.polled, func(s batchRange) bool {
 		// Drop the spans that the caller wants to read again, so that the final commit of a reassigned queue does not skip them.
 		wanted := errors.Is(err, ErrLost) && s.assigned.queue == q && s.Messages[s.to-1].Offset >= offset
-		return wanted || s.assigned.fetched.IsStale(s.fetchedBatch) // a puller that never commits would otherwise keep stale spans forever
+		return wanted || s.assigned.fetched.IsStale(s.fetchedBatch) // a puller that never commits would otherwise keep stale ranges forever
 	})
 	return err
 }

@@ -134,11 +134,11 @@ func (p *Producer) writeOrEnqueueSend(send *pendingSend, answer func(*protocol.C
 
 // tryBeginRequest reports whether a send can be written now without overtaking an earlier one, and if so counts it as in flight. released means that
 // the send was blocked before.
-func (s *sendSequencer) tryBeginRequest(send *pendingSend, released bool) bool {
+func (s *sendSequencer) tryBeginRequest(send *pendingSend, wasBlocked bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
-	case s.stalled && !released, s.newlyBlocked, send.link == nil, s.inFlight > 0 && send.link != s.link:
+	case s.stalled && !wasBlocked, s.newlyBlocked, send.link == nil, s.inFlight > 0 && send.link != s.link:
 		return false
 	case send.createsTopic && !s.topicExists: // sends that wait for the creation of their topic may be stored in any order
 		return false
