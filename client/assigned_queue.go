@@ -13,11 +13,12 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// assignedQueue is the state of a queue assigned to this member: its handlers, its lock and its commits.
+// assignedQueue is the state of a queue that is assigned to this group member: fetched messages, running handlers, the broker's lock and
+// the committed offset.
 type assignedQueue struct {
 	m           *groupMember
 	location    group.Queue
-	queue       Queue                      // the queue's public name, without the namespace
+	queue       Queue                      // the queue as the application sees it, without the namespace prefix
 	sub         *protocol.SubscriptionData // the subscription's filter; nil accepts all messages
 	fetched     *fetch.Queue[Delivery]     // the prefetch buffer; once it is stopped, no new handler starts
 	startOffset int64                      // the offset at which this member started consuming the queue
@@ -25,25 +26,26 @@ type assignedQueue struct {
 	ctx                    context.Context //nolint:containedctx // ends when the queue is lost
 	cancel                 context.CancelFunc
 	runningHandlers        atomic.Int64  // number of handler calls in progress
-	idle                   chan struct{} // signaled when the last handler returns after the queue was stopped
+	idle                   chan struct{} // signaled when the last handler returns after fetching has stopped
 	lock                   group.Lock    // the broker's lock on the queue; used only with Ordered
-	unlockAfterLastHandler atomic.Bool   // the ordered queue was given up: its last handler must commit and unlock it
+	unlockAfterLastHandler atomic.Bool   // the ordered queue is no longer assigned; its last handler must commit and unlock it
 
-	committing      chan struct{}                // a mutex that is held during a commit; guards the next two fields
-	finalCommitDone bool                         // the final commit has been attempted, so it must not be repeated
-	committedEpoch  int                          // the fetch epoch (each seek starts one) of the last commit; -1 if that commit failed
-	committed       atomic.Int64                 // the last offset known to be in the offset store, or -1
-	committedLink   atomic.Pointer[cluster.Link] // the broker connection when the committed offset was recorded, or nil
-	revoked         atomic.Bool                  // a rebalance or Assign has taken the queue from this member
+	committing      chan struct{} // a mutex that is held during an offset commit; guards finalCommitDone and committedEpoch
+	finalCommitDone bool          // the commit that ends this assignment has been attempted, and must not be repeated
+	// committedEpoch is the prefetch buffer's epoch at the last offset commit, or -1 if that commit failed. Each seek starts a new epoch.
+	committedEpoch int
+	committed      atomic.Int64                 // the last offset known to be in the offset store, or -1
+	committedLink  atomic.Pointer[cluster.Link] // the broker connection when the committed offset was recorded, or nil
+	revoked        atomic.Bool                  // a rebalance or Puller.Assign has taken the queue from this member
 
 	mu              sync.Mutex
 	busy            bool          // a worker is handling this ordered queue, or is scheduled to
 	messagesArrived chan struct{} // wakes the goroutine that collects batches for a BatchHandler; nil until that goroutine starts
 
-	// The following fields detect stuck handlers. Only the member's goroutine uses them.
-	oldestOffset int64     // offset of the oldest unfinished message at the last check
-	oldestSince  time.Time // when that message was first seen to be the oldest
-	warnedStuck  bool      // the warning about the oldest message has been logged
+	// The following fields detect stuck handlers. Only the member's rebalance and commit loop uses them.
+	oldestOffset int64     // offset of the oldest unfinished message at the last call of warnIfStuck
+	oldestSince  time.Time // when the message at oldestOffset was first seen to be the oldest
+	warnedStuck  bool      // the warning about the message at oldestOffset has been logged
 }
 
 func newAssignedQueue(m *groupMember, location group.Queue) *assignedQueue {
@@ -57,7 +59,7 @@ func newAssignedQueue(m *groupMember, location group.Queue) *assignedQueue {
 	return l
 }
 
-// lockAndSetStartOffset locks the queue if it is ordered, and determines the start offset.
+// lockAndSetStartOffset acquires the broker's lock on the queue if the consumer is ordered, and sets the offset at which fetching starts.
 func (l *assignedQueue) lockAndSetStartOffset(ctx context.Context) error {
 	if l.m.o.ordered {
 		if err := l.m.remote.Lock(ctx, &l.lock); err != nil {
@@ -73,7 +75,8 @@ func (l *assignedQueue) lockAndSetStartOffset(ctx context.Context) error {
 	return err
 }
 
-// findStartOffset returns the start offset: the application's (FromOwn), else the committed offset, else the configured start position.
+// findStartOffset returns the offset at which to start consuming the queue. The first choice is the offset from the FromOwn callback, the
+// second is the group's committed offset, and the last is the configured start position, such as FromFirst.
 func (l *assignedQueue) findStartOffset(ctx context.Context) (int64, error) {
 	if own := l.m.o.start.own; own != nil {
 		at, known, err := own(ctx, l.queue)
@@ -91,12 +94,14 @@ func (l *assignedQueue) findStartOffset(ctx context.Context) (int64, error) {
 	return at, err
 }
 
-// markFinished records that a message is finished, whether it was consumed or sent back.
+// markFinished records that a message needs no more handling, so the committed offset may pass it. The message was either consumed or
+// returned to the broker.
 func (l *assignedQueue) markFinished(it fetchedMessage) {
 	l.fetched.Done(it.Batch, it.Index, it.Index+1)
 }
 
-// warnIfStuck logs one warning about a message that stays unfinished for too long and blocks the commits.
+// warnIfStuck logs one warning if the queue's oldest message stays unfinished for longer than StuckAfter. The committed offset cannot
+// advance past that message.
 func (l *assignedQueue) warnIfStuck(now time.Time) {
 	s := l.fetched.State()
 	if s.Position != l.oldestOffset || s.Pending == nil || l.oldestSince.IsZero() {
@@ -112,7 +117,8 @@ func (l *assignedQueue) warnIfStuck(now time.Time) {
 		"message", s.Pending.ID(), "queue", l.queue, "offset", s.Position, "for", now.Sub(l.oldestSince))
 }
 
-// tryBeginHandler reports whether a handler may start. If so, the handler counts as running until the matching call of exit.
+// tryBeginHandler counts a handler call as running, until endHandler is called. It returns false, and counts nothing, if the queue or the
+// consumer has been stopped.
 func (l *assignedQueue) tryBeginHandler() bool {
 	l.runningHandlers.Add(1)
 	if l.fetched.Stopped() || l.m.stopped.Load() {
@@ -122,8 +128,8 @@ func (l *assignedQueue) tryBeginHandler() bool {
 	return true
 }
 
-// endHandler records that a handler has returned. The last handler of a stopped queue wakes leave, or releases the queue if leave no longer
-// waits.
+// endHandler records that a handler call has returned. If the queue is stopped and no other handler runs, endHandler wakes stopAndCommit.
+// If stopAndCommit has already stopped waiting, endHandler commits and unlocks an ordered queue itself.
 func (l *assignedQueue) endHandler() {
 	if l.runningHandlers.Add(-1) == 0 && l.fetched.Stopped() {
 		trySignal(l.idle)
@@ -133,8 +139,8 @@ func (l *assignedQueue) endHandler() {
 	}
 }
 
-// stopAndCommit gives up the queue: no new handler starts, running ones finish, and the offset is committed. Handlers that exceed the grace period
-// have their context canceled, and are not waited for.
+// stopAndCommit ends the consumption of the queue: it stops fetching, waits for the running handlers, and commits the offset. Handlers that
+// exceed the Grace period have their context canceled, and are not waited for.
 func (l *assignedQueue) stopAndCommit() error {
 	l.fetched.Stop()
 	defer l.stopAndCancel()
@@ -146,7 +152,7 @@ func (l *assignedQueue) stopAndCommit() error {
 			continue
 		case <-grace.C:
 		case <-l.m.grace.Done():
-			l.cancel() // cancel the handlers now, because the commit below may be slow
+			l.cancel() // cancel the handlers now, because the final offset commit may be slow
 		}
 		l.m.c.o.log.Warn("handlers did not finish in time; what they have in hand comes again", "queue", l.queue, "handlers", l.runningHandlers.Load())
 		break

@@ -8,12 +8,13 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// AckAndSend atomically acknowledges ds and sends ms with the settings of p. However often a message is received, the messages sent for it
-// are stored once. Servers other than MetaQ fail with errors.ErrUnsupported.
+// AckAndSend acknowledges the received messages ds and sends the new messages ms in one atomic operation, with the settings of the producer
+// p. Even if a message is received several times, the new messages sent for it are stored only once. Servers other than MetaQ fail with
+// errors.ErrUnsupported.
 //
 // The received messages must come from one broker, which also stores the new messages; an OrderKey chooses among that broker's queues.
-// After [ErrExpired], nothing was sent. After [ErrUncertain], either everything succeeded or ds will be redelivered, so no repair is
-// needed.
+// After [ErrExpired], nothing was sent. After [ErrUncertain], either everything succeeded or ds will be redelivered, so the caller need not
+// do anything.
 func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, ms ...*Message) (err error) {
 	if err := r.checkAckAndSendArgs(p, ds); err != nil {
 		return err
@@ -24,7 +25,7 @@ func (r *Receiver) AckAndSend(ctx context.Context, p *Producer, ds []*Delivery, 
 	defer p.gate.Depart()
 	var messages []protocol.XAMessage
 	var sends []*pendingSend
-	defer func() { reportResultToObservers(sends, err) }() // also reports a success to the observers
+	defer func() { reportResultToObservers(sends, err) }() // err is read on return, and is nil after a success
 	for i, m := range ms {
 		send, err := p.prepareSend(ctx, m, prepareOptions{})
 		if err != nil {
@@ -82,7 +83,7 @@ func (r *Receiver) Transform(ctx context.Context, p *Producer, f func(context.Co
 			continue
 		}
 		r.m.c.o.log.Warn("a message is not transformed, and comes again", "message", ds[0].ID(), "attempt", ds[0].Attempt, "error", err)
-		if r.Fail(ctx, ds[0], err) != nil { // the message is redelivered when its lease expires
+		if r.Fail(ctx, ds[0], err) != nil { // if Fail fails, the message is still redelivered when its lease expires
 			r.pop.End(ds[0].lease, err)
 		}
 	}

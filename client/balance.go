@@ -9,8 +9,9 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// Balance divides the queues of a topic among the members of a group. It returns the queues of self, which is one of members. Every member
-// must compute the same assignment from the same sorted lists. The topic names in queues include the namespace.
+// Balance divides the queues of a topic among the members of a group. members has the client IDs of all members, and self is the ID of this
+// one. The function returns the queues that self should consume. Every member must compute the same assignment from the same sorted lists.
+// The topic names in queues include the namespace.
 type Balance func(self string, members []string, queues []Queue) []Queue
 
 // Average is a [Balance] that gives each member a contiguous range of queues. The ranges differ in size by at most one. RocketMQ's clients
@@ -70,9 +71,9 @@ func MachineRoom(rooms ...string) Balance {
 	}
 }
 
-// Nearby returns a [Balance] that divides each data center's queues, by rule, among the members in that data center. Queues in a data
-// center without members are shared by all. roomOf returns the data center of a member ID or a broker name. RocketMQ's clients call it
-// MACHINE_ROOM_NEARBY.
+// Nearby returns a [Balance] that divides each data center's queues among the members in that data center, using the strategy given as
+// rule. Queues in a data center without members are shared by all. roomOf returns the data center of a member ID or a broker name.
+// RocketMQ's clients call it MACHINE_ROOM_NEARBY.
 func Nearby(rule Balance, roomOf func(name string) string) Balance {
 	return func(self string, members []string, queues []Queue) (mine []Queue) {
 		return balance.Nearby(self, members, queues, brokerOf, rule, roomOf)

@@ -18,14 +18,15 @@ type (
 	fetchedMessage = fetch.Item[Delivery]
 )
 
-// batchWithQueue is a fetched batch together with its queue.
+// batchWithQueue is a batch of fetched messages together with the queue that they came from.
 type batchWithQueue struct {
 	*fetchedBatch
 	assigned *assignedQueue
 }
 
-// Parse implements fetch.Reader: it decodes records into msgs. It drops messages whose tag matched the subscription only by a hash
-// collision, and retries that belong to other members of a broadcast group.
+// Parse implements fetch.Reader: it decodes the records of a pull response into msgs. It drops messages whose tag does not match the
+// subscription, which a broker can return because it compares only tag hashes. In a broadcast group, Parse also drops retry messages that
+// are meant for other members.
 func (l *assignedQueue) Parse(msgs []Delivery, records *packed.Stream) ([]Delivery, error) {
 	kept := 0
 	retries, dead := l.location.Retries(), message.IsDLQTopic(l.location.Key.Topic)
@@ -45,7 +46,7 @@ func (l *assignedQueue) Parse(msgs []Delivery, records *packed.Stream) ([]Delive
 		case retries:
 			d.Topic = l.m.c.o.ns.Unwrap(cmp.Or(d.Property(retry.PropertyReadFrom), d.Property(message.PropertyRetryTopic), l.location.Key.Topic))
 		case dead:
-			d.Attempt = 1 // the earlier attempts belong to the group that dead-lettered the message
+			d.Attempt = 1 // a dead letter's earlier attempts were made by the group that failed to consume it
 		}
 		kept++
 	}
@@ -58,7 +59,8 @@ func (l *assignedQueue) Deliver(b *fetchedBatch) {
 	l.m.sink.acceptBatch(l, b)
 }
 
-// Owns implements fetch.Reader: it reports whether this member has the lock of an ordered queue. It is always true for an unordered queue.
+// Owns implements fetch.Reader: it reports whether this member may consume the queue. An ordered consumer needs the broker's lock on the
+// queue; for other consumers the result is always true.
 func (l *assignedQueue) Owns() bool { return !l.m.o.ordered || l.lock.Held(time.Now()) }
 
 // Committed implements fetch.Reader: it returns the last known committed offset, or the start offset if that is greater.

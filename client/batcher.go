@@ -6,13 +6,14 @@ import (
 	"github.com/metaqio/metaq/internal/base/period"
 )
 
-// batchDispatcher calls a BatchHandler. Each queue gets a goroutine with its first message, which collects batches across pulls.
+// batchDispatcher passes fetched messages to a BatchHandler. Each queue has one goroutine, started when its first message arrives, that
+// groups the messages of one or more pulls into batches.
 type batchDispatcher struct {
 	c     *Consumer
-	slots chan struct{} // semaphore that limits running handlers
+	slots chan struct{} // semaphore that limits the number of concurrent handler calls
 }
 
-// acceptBatch implements sink: it wakes the queue's collecting goroutine, and starts that goroutine if necessary.
+// acceptBatch implements batchSink: it wakes the goroutine that runs dispatchQueue for the queue, and starts that goroutine if necessary.
 func (w *batchDispatcher) acceptBatch(l *assignedQueue, _ *fetchedBatch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -23,10 +24,11 @@ func (w *batchDispatcher) acceptBatch(l *assignedQueue, _ *fetchedBatch) {
 	trySignal(l.messagesArrived)
 }
 
-// dispatchQueue handles the messages of a queue until the queue is no longer assigned.
+// dispatchQueue passes the messages of a queue to the BatchHandler, batch by batch, until the queue is no longer assigned.
 func (w *batchDispatcher) dispatchQueue(l *assignedQueue) {
 	for l.awaitHandlerBatch() && w.acquireHandlerSlot(l) {
-		items := l.fetched.Take(l.m.o.batch) // taken after the wait for a worker, so that the batch includes later arrivals
+		// Take the messages only after the wait for a handler slot, so that the batch includes those that arrived during the wait.
+		items := l.fetched.Take(l.m.o.batch)
 		if !l.m.o.ordered {
 			l.m.tag.Go(func() { w.handleUnordered(l, items) })
 			continue
@@ -39,7 +41,8 @@ func (w *batchDispatcher) dispatchQueue(l *assignedQueue) {
 	}
 }
 
-// acquireHandlerSlot waits until a handler may start. It returns false if the queue has been stopped.
+// acquireHandlerSlot waits until fewer than Workers handlers run and, for an ordered queue, until the broker's lock is valid. It returns
+// false if the queue has been stopped.
 func (w *batchDispatcher) acquireHandlerSlot(l *assignedQueue) bool {
 	select {
 	case w.slots <- struct{}{}:
@@ -53,13 +56,14 @@ func (w *batchDispatcher) acquireHandlerSlot(l *assignedQueue) bool {
 	return false
 }
 
-// releaseHandlerSlot records that a handler has returned, and frees the worker slot that enter took.
+// releaseHandlerSlot records that a handler call has returned, and frees the slot that acquireHandlerSlot took.
 func (w *batchDispatcher) releaseHandlerSlot(l *assignedQueue) {
 	l.endHandler()
 	<-w.slots
 }
 
-// handleUnordered handles a batch of an unordered queue, and then frees the caller's worker slot.
+// handleUnordered passes messages of an unordered queue to the BatchHandler, applies the results, and then releases the handler slot that
+// the caller acquired.
 func (w *batchDispatcher) handleUnordered(l *assignedQueue, items []fetchedMessage) {
 	defer w.releaseHandlerSlot(l)
 	for len(items) > 0 {
@@ -70,14 +74,14 @@ func (w *batchDispatcher) handleUnordered(l *assignedQueue, items []fetchedMessa
 	}
 }
 
-// handleOrdered handles a batch of an ordered queue, and then frees the caller's worker slot. It returns the unfinished messages when their next
-// attempt is due.
+// handleOrdered passes messages of an ordered queue to the BatchHandler, and then releases the handler slot that the caller acquired. It
+// returns the messages that must be handled again, after sleeping for their retry delay.
 func (w *batchDispatcher) handleOrdered(l *assignedQueue, items []fetchedMessage) []fetchedMessage {
 	var wait time.Duration
 	defer func() {
 		w.releaseHandlerSlot(l)
 		if wait > 0 {
-			period.Sleep(l.ctx, wait) // the next call of enter notices if the queue was stopped meanwhile
+			period.Sleep(l.ctx, wait) // if the queue is stopped during the sleep, the next acquireHandlerSlot fails
 		}
 	}()
 	if len(items) == 0 || l.fetched.IsStale(items[0].Batch) {
@@ -86,7 +90,8 @@ func (w *batchDispatcher) handleOrdered(l *assignedQueue, items []fetchedMessage
 	done := 0
 	for n, err := range w.callBatchHandler(l, items) {
 		it, goOn := items[n], false
-		if n > done { // an earlier message will be retried, so this one is redelivered too
+		// If an earlier message of the batch must be retried, message n is handled again too, to preserve the order.
+		if n > done {
 			if err != nil {
 				w.c.m.stats.failed.Add(1)
 				it.Message().Attempt++
@@ -98,8 +103,9 @@ func (w *batchDispatcher) handleOrdered(l *assignedQueue, items []fetchedMessage
 	return items[done:]
 }
 
-// callBatchHandler calls the handler, and returns the results for a non-empty prefix of items. The prefix ends before the first message whose body
-// cannot be read. If that is the first item, its read error is the only result.
+// callBatchHandler calls the BatchHandler with the messages in items, and returns one result for each message that it passed. It stops
+// before the first message whose body cannot be read. If that is the first message, the handler is not called, and the read error is the
+// only result.
 func (w *batchDispatcher) callBatchHandler(l *assignedQueue, items []fetchedMessage) []error {
 	ds, observers := make([]*Delivery, 0, len(items)), make([]func(error), 0, len(items))
 	for _, it := range items {
@@ -120,7 +126,8 @@ func (w *batchDispatcher) callBatchHandler(l *assignedQueue, items []fetchedMess
 	return results
 }
 
-// awaitHandlerBatch waits until a batch is full or has waited long enough. It returns false if the queue has been stopped.
+// awaitHandlerBatch waits until enough messages are fetched for a call of the BatchHandler, or until the wait time of BatchSize has passed.
+// It returns false if the queue has been stopped.
 func (l *assignedQueue) awaitHandlerBatch() bool {
 	var due <-chan time.Time
 	for {

@@ -9,7 +9,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// rebalanceBroadcastRetryQueues starts consuming the retry queues of the brokers that support per-member broadcast retries, and gives up the others.
+// rebalanceBroadcastRetryQueues makes a broadcast member consume the group's retry queues on the brokers that retry failed broadcast
+// messages. It stops consuming the retry queues of all other brokers.
 func (m *groupMember) rebalanceBroadcastRetryQueues(ctx context.Context, routes map[*cluster.Route][]Queue) error {
 	asked, problems := map[string]bool{}, []error{}
 	for r := range routes {

@@ -32,10 +32,11 @@ type Client struct {
 	running        sync.WaitGroup
 	poolsResponses atomic.Bool // a Puller was created with ReuseMemory, so response buffers come from a pool
 
-	mu          sync.Mutex
-	producers   map[string]*Producer
-	members     map[string]*groupMember
-	draining    map[drainingQueueKey]*assignedQueue // ordered queues that were given up but still have running handlers
+	mu        sync.Mutex
+	producers map[string]*Producer
+	members   map[string]*groupMember
+	// draining contains the ordered queues that are no longer assigned, but stay locked until their running handlers return.
+	draining    map[drainingQueueKey]*assignedQueue
 	replies     pendingReplies
 	tracer      *tracer       // nil without WithTrace
 	admin       *admin.Client // nil until the first successful call of Admin
@@ -44,8 +45,8 @@ type Client struct {
 	closed      bool          // all consumers are closed: no new producer or admin client may be created
 }
 
-// allocResponseBuffer allocates the buffer for a large response. It uses the buffer pool only with ReuseMemory, because pooled buffers have
-// rounded-up sizes, which waste memory unless the buffers are returned.
+// allocResponseBuffer allocates the buffer for a large response. It uses the buffer pool only with the option ReuseMemory: the pool rounds
+// sizes up, which wastes memory unless the buffers are returned to the pool.
 func (c *Client) allocResponseBuffer(size int) []byte {
 	if c.poolsResponses.Load() {
 		return buffers.Get(size)
@@ -99,7 +100,7 @@ func (c *Client) SetCredentials(accessKey, secretKey string) {
 		c.admin.SetCredentials(accessKey, secretKey)
 	}
 	if c.links.HasGroups() {
-		c.links.GroupsChanged() // send a new heartbeat, because servers remember the key of the last one
+		c.links.GroupsChanged() // send a new heartbeat, because servers remember the access key of the last heartbeat
 	}
 }
 
@@ -128,7 +129,7 @@ func (c *Client) Admin(ctx context.Context) (*admin.Client, error) {
 	return kept, err
 }
 
-// loadOrStoreAdmin returns the cached admin client. If there is none, it first caches made, which may be nil.
+// loadOrStoreAdmin returns the cached admin client. If none is cached, it caches and returns the argument made, which may be nil.
 func (c *Client) loadOrStoreAdmin(made *admin.Client) (*admin.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -142,9 +143,9 @@ func (c *Client) loadOrStoreAdmin(made *admin.Client) (*admin.Client, error) {
 	return c.admin, nil
 }
 
-// Close closes c and everything created from it. Consumers are closed first and finish their running handlers (see [Consumer.Close]), which
-// may still send. When called from a handler, Close returns nil at once and continues in the background; a call from elsewhere waits until
-// closing is complete.
+// Close closes c and all producers, consumers and admin clients created from it. Consumers are closed before producers, so that running
+// handlers can finish and can still send messages (see [Consumer.Close]). When called from a handler, Close returns nil at once and
+// continues in the background; a call from elsewhere waits until closing is complete.
 func (c *Client) Close() error {
 	c.mu.Lock()
 	c.closing = true

@@ -7,8 +7,9 @@ import (
 	"github.com/metaqio/metaq/client/internal/cluster"
 )
 
-// Servers treat the commit of a lower offset as a seek backwards. So the commits of a queue are serialized, each uses the current offset,
-// and a member that gives up a queue first checks whether another member has committed since.
+// A server treats the commit of a lower offset as a seek backwards, so an outdated commit would make the group consume messages again. To
+// prevent that, the commits of a queue run one at a time, and each reads the current offset just before it is sent. Before its final commit
+// of a queue, a member also checks whether another member has committed an offset for that queue.
 
 // commitOffsets commits the offsets of all assigned queues.
 func (m *groupMember) commitOffsets(ctx context.Context) {
@@ -16,7 +17,9 @@ func (m *groupMember) commitOffsets(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		try, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout) // not canceled by Close, whose commit could then overtake this one
+		// Use the client's context, which closing the consumer does not cancel. A canceled commit could reach the broker after the final
+		// commit that Close makes.
+		try, cancel := context.WithTimeout(m.c.ctx, m.c.o.timeout)
 		err := l.commitOffset(try)
 		cancel()
 		if err != nil && !l.fetched.Stopped() {
@@ -28,7 +31,7 @@ func (m *groupMember) commitOffsets(ctx context.Context) {
 	}
 }
 
-// commitOffset commits the queue's offset. Errors: [ErrLost].
+// commitOffset commits the queue's current offset. It returns [ErrLost] if the queue no longer belongs to this member.
 func (l *assignedQueue) commitOffset(ctx context.Context) error {
 	select {
 	case l.committing <- struct{}{}:
@@ -39,8 +42,8 @@ func (l *assignedQueue) commitOffset(ctx context.Context) error {
 	return l.commitOffsetLocked(ctx, false)
 }
 
-// commitFinalOffset makes the final commit of a queue that is given up. Only an ordered queue, which stays locked for a late handler, may be
-// committed again.
+// commitFinalOffset commits the offset of a queue that this member has stopped consuming. Later calls do nothing, except for an ordered
+// queue, which stays locked until its last handler returns and is then committed again.
 func (l *assignedQueue) commitFinalOffset() error {
 	l.committing <- struct{}{}
 	defer func() { <-l.committing }()
@@ -53,7 +56,8 @@ func (l *assignedQueue) commitFinalOffset() error {
 	return l.commitOffsetLocked(ctx, true)
 }
 
-// commitOffsetLocked commits the current offset, unless it is already stored. last marks the queue's final commit. The caller holds the commit lock.
+// commitOffsetLocked commits the queue's current offset, unless that offset is already stored. last is true if the member has stopped
+// consuming the queue. The caller holds l.committing.
 func (l *assignedQueue) commitOffsetLocked(ctx context.Context, last bool) error {
 	s := l.fetched.State()
 	at, known, needsCommit := s.Position, l.committed.Load(), l.committedEpoch != s.Epoch
@@ -62,22 +66,25 @@ func (l *assignedQueue) commitOffsetLocked(ctx context.Context, last bool) error
 		return nil
 	case l.fetched.Stopped() && !last, !l.Owns():
 		return fmt.Errorf("commit %v: %w", l.queue, ErrLost)
-	case last && !l.m.o.ordered && (revoked || !needsCommit): // a seek just before Close is committed without this check
+	// Before the final commit of an unordered queue, read the stored offset, so as not to overwrite another member's commit. If the queue
+	// was not revoked, the check is skipped after an uncommitted seek or a failed commit, so that a seek just before Close takes effect.
+	case last && !l.m.o.ordered && (revoked || !needsCommit):
 		storedOffset, err := l.m.progress.Get(ctx, l.location, false)
 		if err != nil {
 			return fmt.Errorf("commit %v: %w", l.queue, err)
 		}
-		if storedOffset != known && storedOffset > at || revoked && 0 <= storedOffset && storedOffset < known { // another member is ahead, or has sought backwards
+		// Skip the commit if another member has committed a higher offset, or has taken over the queue and moved its offset backwards.
+		if storedOffset != known && storedOffset > at || revoked && 0 <= storedOffset && storedOffset < known {
 			return nil
 		}
 	}
-	link := l.location.Broker.Conn() // read first: the connection may be replaced during the commit
+	link := l.location.Broker.Conn() // read before the commit, during which the connection may be replaced
 	stored, err := l.m.progress.Commit(ctx, l.location, at)
 	if err != nil {
 		l.committedEpoch = -1
 		return fmt.Errorf("commit %v: %w", l.queue, err)
 	}
-	if stored { // otherwise the next commit sends the offset again, even if no new message arrives
+	if stored { // if the server ignored the offset, the next commit sends it again, even if no new message arrives
 		l.recordCommittedOffset(at, link)
 		l.committedEpoch = s.Epoch
 	}
@@ -90,8 +97,8 @@ func (l *assignedQueue) recordCommittedOffset(at int64, link *cluster.Link) {
 	l.committedLink.Store(link)
 }
 
-// reconnectedSinceCommit reports whether the broker connection has changed since the committed offset was recorded. The broker may then have lost the
-// offset in a power cut or failover, so even an idle queue must commit again.
+// reconnectedSinceCommit reports whether the broker connection has changed since the committed offset was recorded. The broker may then
+// have lost the offset in a power cut or failover, so the offset must be committed again even if it has not changed.
 func (l *assignedQueue) reconnectedSinceCommit() bool {
 	now := l.location.Broker.Conn()
 	return l.committed.Load() >= 0 && now != nil && now != l.committedLink.Load()

@@ -15,8 +15,9 @@ type Consumer struct {
 	handleBatch BatchHandler // nil unless created by BatchConsumer
 }
 
-// Consumer joins a group and starts consuming in the background; see [Consumer.Ready]. It succeeds even if no server is reachable. It waits
-// for a server only to read the end offsets of the queues ([FromLast], [Broadcast]) and to check [ProgressOnServer].
+// Consumer creates a consumer that joins a group and starts consuming in the background; see [Consumer.Ready]. The call succeeds even if no
+// server is reachable. It waits for a server only to read the end offsets of the queues (with [FromLast] or [Broadcast]) and to check that
+// the group allows [ProgressOnServer].
 func (c *Client) Consumer(group string, handle Handler, opts ...ConsumerOption) (*Consumer, error) {
 	return c.startConsumer(group, &Consumer{handle: handle}, opts)
 }
@@ -24,7 +25,8 @@ func (c *Client) Consumer(group string, handle Handler, opts ...ConsumerOption) 
 // BatchConsumer is [Client.Consumer] for a handler that takes several messages at a time: see [BatchSize].
 func (c *Client) BatchConsumer(group string, handle BatchHandler, opts ...ConsumerOption) (*Consumer, error) {
 	k := &Consumer{handleBatch: handle}
-	if handle != nil { // used when an administrator asks this consumer to handle one message directly
+	// An administrator can ask a consumer to handle a single message, so a batch consumer needs a single-message handler too.
+	if handle != nil {
 		k.handle = func(ctx context.Context, d *Delivery) error { return handle.callAndSplitResult(ctx, []*Delivery{d})[0] }
 	}
 	return c.startConsumer(group, k, append(slices.Clip(opts), func(o *consumerOptions) { o.batched = true }))
@@ -56,7 +58,7 @@ func (c *Client) startConsumer(group string, k *Consumer, opts []ConsumerOption)
 	return k, nil
 }
 
-// Ready waits until the consumer's first queue assignment. If that does not happen, the error gives the cause.
+// Ready waits until queues have been assigned to the consumer for the first time. If ctx ends first, the error includes the cause.
 func (k *Consumer) Ready(ctx context.Context) error { return k.m.awaitReady(ctx) }
 
 // Close leaves the group. Running handlers get the [Grace] period to finish, and their results are committed. An error means that some
@@ -75,14 +77,14 @@ func (k *Consumer) Pause() { k.m.setPaused(true) }
 // Resume restarts fetching after Pause.
 func (k *Consumer) Resume() { k.m.setPaused(false) }
 
-// Seek continues a queue from the given offset, which is then committed. Errors: [ErrLost] if the queue is not assigned to this consumer,
-// [ErrInvalid] if the offset is negative or beyond the end of the queue.
+// Seek makes the consumer continue reading q at the given offset, and commits that offset. Errors: [ErrLost] if the queue is not assigned
+// to this consumer, [ErrInvalid] if the offset is negative or beyond the end of the queue.
 func (k *Consumer) Seek(q Queue, offset int64) error { return k.m.seek(q, offset) }
 
 // Lag returns the number of unconsumed messages in each assigned queue.
 func (k *Consumer) Lag(ctx context.Context) (map[Queue]int64, error) { return k.m.lag(ctx) }
 
-// restoreBodyAndHandle calls the handler with one message and returns its result.
+// restoreBodyAndHandle restores the original body of one message, calls the handler with the message, and returns the result.
 func (k *Consumer) restoreBodyAndHandle(l *assignedQueue, d *Delivery) error {
 	if err := k.restoreBody(l, d); err != nil {
 		return err
@@ -90,7 +92,8 @@ func (k *Consumer) restoreBodyAndHandle(l *assignedQueue, d *Delivery) error {
 	return k.callHandler(l.ctx, d)
 }
 
-// restoreBody restores a message's original body before the handler is called. The caller treats an error as a failure of the handler.
+// restoreBody decompresses the body of a message, and first downloads the body if it is stored separately. The caller treats an error as a
+// failure of the handler. If the body is permanently lost, the error makes the message a dead letter.
 func (k *Consumer) restoreBody(l *assignedQueue, d *Delivery) error {
 	err := d.restoreBody(l.ctx, k.m.c)
 	if errors.Is(err, ErrNoBody) {
@@ -99,7 +102,8 @@ func (k *Consumer) restoreBody(l *assignedQueue, d *Delivery) error {
 	return err
 }
 
-// recordHandlerFailure counts a failed message and logs the cause. A request to retry later that has no cause is not logged.
+// recordHandlerFailure counts a failed message and logs the error. It logs nothing if the handler only asked for a later retry without
+// giving a cause, as with Later.
 func (k *Consumer) recordHandlerFailure(d *Delivery, err error) {
 	k.m.stats.failed.Add(1)
 	if p, ok := errors.AsType[*retryLaterError](err); ok && p.cause == nil {

@@ -10,7 +10,8 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// namedOption wraps an option so that its name is recorded when it is applied. The validation tables below refer to options by these names.
+// namedOption wraps an option so that its name is recorded when it is applied. unsupportedOptionsByKind and conflictingOptions refer to
+// options by these names.
 func namedOption(name string, set ConsumerOption) ConsumerOption {
 	return func(o *consumerOptions) {
 		o.givenNames = append(o.givenNames, name)
@@ -18,7 +19,7 @@ func namedOption(name string, set ConsumerOption) ConsumerOption {
 	}
 }
 
-// unsupportedOptionsByKind lists the kinds of consumers, each with the options that it does not support.
+// unsupportedOptionsByKind gives, for each kind of consumer, its name in error messages and the options that it does not support.
 var unsupportedOptionsByKind = map[protocol.ConsumeType]struct {
 	name        string
 	unsupported []string
@@ -45,7 +46,7 @@ var conflictingOptions = []struct{ a, b, why string }{
 	{"FromLast", "FromTime", "a group begins in one place"},
 }
 
-// validate returns all errors in the options for a kind of consumer.
+// validate checks the options for the given kind of consumer, and returns all errors that it finds.
 func (o *consumerOptions) validate(kind protocol.ConsumeType) error {
 	errs, reader := o.errs, unsupportedOptionsByKind[kind]
 	has := func(name string) bool { return slices.Contains(o.givenNames, name) }
@@ -63,7 +64,8 @@ func (o *consumerOptions) validate(kind protocol.ConsumeType) error {
 		}
 	}
 	for _, name := range [...]string{"ProgressFile", "ProgressOnServer"} {
-		if has(name) && !o.broadcast && len(o.subs) > 0 { // a Puller without subscriptions shares no queues
+		// A Puller without subscriptions shares no queues with other members, so it may store its own offsets without Broadcast.
+		if has(name) && !o.broadcast && len(o.subs) > 0 {
 			errs = append(errs, invalidErrorf("%s needs Broadcast: members that share queues have to share their progress", name))
 		}
 	}
@@ -76,7 +78,8 @@ func (o *consumerOptions) validate(kind protocol.ConsumeType) error {
 	return errors.Join(errs...)
 }
 
-// checkTagExpression rejects likely typos in a tag expression, which would make the group skip the intended messages.
+// checkTagExpression rejects likely typos in a subscription's tag expression, such as "a | b", which would make the group skip the intended
+// messages.
 func checkTagExpression(sub *protocol.SubscriptionData) error {
 	isTypo := func(tag string) bool { return tag == protocol.SubscribeAll || strings.Contains(tag, "|") }
 	if sub.IsTag() && sub.SubString != protocol.SubscribeAll && (len(sub.TagsSet) == 0 || slices.ContainsFunc(sub.TagsSet, isTypo)) {
@@ -85,7 +88,8 @@ func checkTagExpression(sub *protocol.SubscriptionData) error {
 	return nil
 }
 
-// checkProgressOnServerOption rejects ProgressOnServer for a group that does not allow it, if the servers can be reached now.
+// checkProgressOnServerOption returns an error if ProgressOnServer is set and a broker reports that the group does not allow it. Brokers
+// that cannot be reached are skipped.
 func (m *groupMember) checkProgressOnServerOption() error {
 	if !m.o.progressServer {
 		return nil
@@ -95,7 +99,7 @@ func (m *groupMember) checkProgressOnServerOption() error {
 	for topic := range m.subs {
 		r, err := m.c.routes.Get(ctx, topic)
 		if err != nil {
-			continue // the check is repeated when each queue starts
+			continue // the topic's brokers are checked later, when the member starts to consume their queues
 		}
 		for _, p := range slices.Concat(r.Read, r.Write) {
 			if err := m.checkBrokerStoresMemberOffsets(ctx, p.Broker); errors.Is(err, ErrInvalid) {
@@ -106,8 +110,8 @@ func (m *groupMember) checkProgressOnServerOption() error {
 	return nil
 }
 
-// checkBrokerStoresMemberOffsets checks that a broker stores separate progress for each broadcast member. Otherwise members would overwrite each
-// other's offsets and skip messages.
+// checkBrokerStoresMemberOffsets checks, for a broadcast member with ProgressOnServer, that a broker stores separate offsets for each
+// member. Otherwise members would overwrite each other's offsets and skip messages.
 func (m *groupMember) checkBrokerStoresMemberOffsets(ctx context.Context, b *cluster.Broker) error {
 	if !m.o.progressServer || !m.o.broadcast {
 		return nil

@@ -9,7 +9,8 @@ import (
 	"sync"
 )
 
-// close leaves the group once. Every caller waits for that, except the member's own handlers.
+// close makes the member leave its group; only the first call does the work. Every call waits until the member has left, except a call from
+// one of the member's own handlers.
 func (m *groupMember) close() error {
 	if m.c.closeAsyncIfInHandler(m.close, m) {
 		return nil
@@ -40,7 +41,7 @@ func (m *groupMember) setPaused(paused bool) {
 	}
 }
 
-// findAssignedQueue looks up q among the queues assigned to the member.
+// findAssignedQueue returns the state of q, or ErrLost if q is not assigned to the member.
 func (m *groupMember) findAssignedQueue(q Queue) (*assignedQueue, error) {
 	for _, l := range m.allAssignedQueues() {
 		if l.queue == q {
@@ -58,7 +59,9 @@ func (m *groupMember) seek(q Queue, offset int64) error {
 	if err != nil {
 		return err
 	}
-	if offset > l.fetched.State().Next { // if this check fails, the broker corrects an invalid offset at the next pull
+	// Reject an offset beyond the end of the queue. If the end offset cannot be read, accept the seek: the broker corrects an invalid
+	// offset at the next pull.
+	if offset > l.fetched.State().Next {
 		if end, err := l.location.End(m.ctx); err == nil && offset > end {
 			return invalidErrorf("Seek: offset %d is beyond the end of %v, which is %d", offset, q, end)
 		}

@@ -38,7 +38,7 @@ type consumerOptions struct {
 	grace            time.Duration
 	invisible        time.Duration
 	renew            time.Duration
-	givenNames       []string // names of the applied options that check must validate
+	givenNames       []string // names of the options that the caller gave, recorded by namedOption
 	errs             []error
 }
 
@@ -62,8 +62,8 @@ func Ordered() ConsumerOption {
 }
 
 // Broadcast delivers every message to every member of the group. If the group has the attribute broadcast.retry=member, a failed message is
-// retried by this member only; otherwise it is dropped. A member without stored progress ([ProgressFile], [ProgressOnServer]) starts as
-// with [FromLast] by default.
+// retried by this member only; otherwise it is dropped. By default, a member that has no stored offsets (see [ProgressFile] and
+// [ProgressOnServer]) starts with new messages, as with [FromLast].
 func Broadcast() ConsumerOption {
 	return namedOption("Broadcast", func(o *consumerOptions) { o.broadcast = true })
 }
@@ -97,9 +97,9 @@ func FromFirst() ConsumerOption {
 	return namedOption("FromFirst", func(o *consumerOptions) { o.start.at = origin.First })
 }
 
-// FromLast makes a new group start with the messages sent after the consumer was created, also in topics and queues that appear later. The
-// constructor asks the brokers for the end offsets, and waits at most as long as [WithTimeout] allows. If that fails, the time of the call
-// is compared with the broker's clock instead.
+// FromLast makes a new group start with the messages sent after the consumer was created, also in topics and queues that appear later.
+// Creating the consumer asks the brokers for the end offsets of the queues, and waits at most as long as [WithTimeout] allows. If that
+// request fails, the group starts with the messages that the broker stored after the consumer's creation time, so clock differences matter.
 func FromLast() ConsumerOption {
 	return namedOption("FromLast", func(o *consumerOptions) { o.start.at = origin.Last })
 }
@@ -109,8 +109,9 @@ func FromTime(t time.Time) ConsumerOption {
 	return namedOption("FromTime", func(o *consumerOptions) { o.start.at, o.start.time = origin.Time, t })
 }
 
-// FromOwn calls progress for the start offset whenever a queue is assigned to this member. Use it if the application stores the group's
-// offsets itself, for example in its database. If progress returns known = false, the queue starts as it would without this option.
+// FromOwn lets the application supply its own start offsets: progress is called whenever a queue is assigned to this member. Use FromOwn if
+// the application stores the group's offsets itself, for example in its database. If progress returns known = false, the queue starts as it
+// would without this option.
 func FromOwn(progress func(ctx context.Context, q Queue) (offset int64, known bool, err error)) ConsumerOption {
 	return namedOption("FromOwn", func(o *consumerOptions) {
 		if progress == nil {
@@ -131,9 +132,12 @@ func MaxAttempts(n int) ConsumerOption {
 	return namedOption("MaxAttempts", func(o *consumerOptions) { o.attempts = requirePositive(&o.errs, "MaxAttempts", min(n, math.MaxInt32)) })
 }
 
-// Buffer limits prefetching for each queue. Defaults: 4,096 messages, 16 MiB, and a span of 8,192 offsets from the oldest unfinished
-// message to the newest. The span is also the most that can be redelivered after a crash. A [Receiver] does not prefetch; there, messages
-// limits how many received messages may be neither acknowledged nor postponed.
+// Buffer limits prefetching for each queue by the number of messages, by their bytes, and by the span, which is the distance in offsets
+// from the oldest unfinished message to the newest fetched one. Defaults: 4,096 messages, 16 MiB, and a span of 8,192. The span is also the
+// most that can be redelivered after a crash.
+//
+// A [Receiver] does not prefetch. For a Receiver, the argument messages limits the received messages that are neither acknowledged nor
+// postponed yet.
 func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 	return func(o *consumerOptions) {
 		o.buffer = requirePositive(&o.errs, "Buffer", messages)
@@ -142,9 +146,9 @@ func Buffer(messages int, bytes int64, span int64) ConsumerOption {
 	}
 }
 
-// BufferTotal limits the stored size, in bytes, of what a [Consumer] or [Puller] prefetches for all its queues together. Default: 256 MiB.
-// Each queue gets an equal share, but can still fetch one message that exceeds it. When more queues are assigned, the existing buffers
-// shrink to their new shares as they are consumed.
+// BufferTotal limits the bytes that a [Consumer] or [Puller] prefetches for all its queues together. Messages count with their size as
+// stored on the broker. Default: 256 MiB. Each queue gets an equal share of the limit, but can still fetch one message that exceeds its
+// share. When more queues are assigned, the existing buffers shrink to their new shares as they are consumed.
 func BufferTotal(bytes int64) ConsumerOption {
 	return namedOption("BufferTotal", func(o *consumerOptions) { o.totalBufferBytes = requirePositive(&o.errs, "BufferTotal", bytes) })
 }
@@ -198,8 +202,8 @@ func StuckAfter(d time.Duration) ConsumerOption {
 	return namedOption("StuckAfter", func(o *consumerOptions) { o.stuckAfter = requirePositive(&o.errs, "StuckAfter", d) })
 }
 
-// Grace sets how long running handlers may continue after Close or after their queue is reassigned. Then their contexts are canceled, and
-// their messages are redelivered. Default: 30 s.
+// Grace sets the grace period: how long running handlers may continue after Close or after their queue is reassigned. Then their contexts
+// are canceled, and their messages are redelivered. Default: 30 s.
 func Grace(d time.Duration) ConsumerOption {
 	return namedOption("Grace", func(o *consumerOptions) {
 		if d < 0 {
@@ -209,8 +213,8 @@ func Grace(d time.Duration) ConsumerOption {
 	})
 }
 
-// Invisible sets how long a message that a [Receiver] has received is hidden from the rest of the group. The time must be enough to process
-// all messages that are received together. Default: 30 s.
+// Invisible sets the invisibility time (visibility timeout): how long a message that a [Receiver] has received is hidden from the rest of
+// the group. The time must be enough to process all messages that are received together. Default: 30 s.
 func Invisible(d time.Duration) ConsumerOption {
 	return namedOption("Invisible", func(o *consumerOptions) {
 		if d < time.Millisecond {
@@ -221,7 +225,7 @@ func Invisible(d time.Duration) ConsumerOption {
 }
 
 // Renew makes a [Receiver] extend a message's [Invisible] time in the background while the application works on the message. Renewal stops
-// limit after the message was received, so that the message is redelivered if the application hangs.
+// when the duration limit has passed since the message was received, so that the message is redelivered if the application hangs.
 func Renew(limit time.Duration) ConsumerOption {
 	return namedOption("Renew", func(o *consumerOptions) { o.renew = requirePositive(&o.errs, "Renew", limit) })
 }

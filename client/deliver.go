@@ -23,11 +23,12 @@ var retryableCodes = []int32{
 // respNoSuchQueue is the response code for a queue ID that the topic does not have.
 const respNoSuchQueue = protocol.RespInvalidParameter
 
-// sendWithRetries repeats a send until it is stored, may not be retried, or times out. tried is the number of earlier attempts.
+// sendWithRetries makes attempts to send a message or batch until the server has stored it, an error forbids a retry, the retries are used
+// up, or ctx ends. tried is the number of earlier attempts.
 //
-// All sends share this retry loop. An asynchronous send starts a goroutine for it only if the first attempt fails or has to wait.
+// An asynchronous send runs this loop on a goroutine, and only if its first attempt has failed or cannot start at once.
 func (p *Producer) sendWithRetries(ctx context.Context, send *pendingSend, tried int) (Sent, error) {
-	var cause error // the error of the last attempt that ctx did not interrupt
+	var cause error // the error to report; an attempt that ctx interrupted does not replace an earlier error
 	for serverDown := false; ; p.stats.retried.Add(1) {
 		sent, err := p.attemptSend(ctx, send)
 		if err == nil {
@@ -41,7 +42,8 @@ func (p *Producer) sendWithRetries(ctx context.Context, send *pendingSend, tried
 		wait, wasDown := retryDelay(err, tried), serverDown
 		if serverDown = p.shouldAwaitServer(ctx, send, err); !serverDown {
 			tried++
-		} else if wasDown { // the first retry is quick, because another broker may be available; later ones wait
+		} else if wasDown {
+			// Two attempts in a row found no server, so wait longer. The first retry is quick, because another broker may be available.
 			wait = cluster.Redial / 2
 		}
 		if !p.isRetryable(err) || tried > p.o.retries || !p.sleepBeforeRetry(ctx, wait) {
@@ -55,7 +57,7 @@ func (p *Producer) sendWithRetries(ctx context.Context, send *pendingSend, tried
 	return Sent{}, send.err
 }
 
-// recordFinalFailure abandons a send and builds the error for its caller.
+// recordFinalFailure counts a send that will not be retried as failed, and returns the error for the application.
 func (p *Producer) recordFinalFailure(send *pendingSend, cause error) error {
 	if !send.shouldResendIndividually(cause) {
 		p.stats.failed.Add(send.count)
@@ -69,7 +71,7 @@ func (p *Producer) recordFinalFailure(send *pendingSend, cause error) error {
 	return fmt.Errorf("send to %s: %w", send.m.Topic, cause)
 }
 
-// sleepBeforeRetry waits between two attempts. It returns false if ctx has ended or the producer has been aborted.
+// sleepBeforeRetry sleeps for d between two attempts of a send. It returns false if ctx has ended or Shutdown has aborted the producer.
 func (p *Producer) sleepBeforeRetry(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
@@ -79,8 +81,9 @@ func (p *Producer) sleepBeforeRetry(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil && p.grace.Err() == nil
 }
 
-// sendAndReleaseCapacity is deliver for a call that has more to do after the send, such as a request or a transaction. It frees the send's
-// in-flight capacity on return, because the call may wait for other sends. Close still waits for the call.
+// sendAndReleaseCapacity calls sendWithRetries, and then releases the send's share of the MaxInFlight limit. Request and SendInTransaction
+// use it, because after the send they wait for a reply or a local transaction, which may depend on other sends that need the capacity.
+// Close still waits until the caller has called endRequestOrTransactionCall.
 func (p *Producer) sendAndReleaseCapacity(ctx context.Context, send *pendingSend) (Sent, error) {
 	defer p.gate.Stay(&send.reservation)
 	return p.sendWithRetries(ctx, send, 0)
@@ -95,11 +98,11 @@ func (p *Producer) shouldAwaitServer(ctx context.Context, send *pendingSend, err
 	case p.isClosingAndSendOverdue(send):
 		return false
 	}
-	return len(p.c.routes.All()) > 0 // if no broker was ever found, the address may be wrong, so fail at once
+	return len(p.c.routes.All()) > 0 // if the client has never found a broker, the server address may be wrong, so do not wait
 }
 
-// isClosingAndSendOverdue reports whether the producer is closing and the send is older than SendLimit. This keeps Close from waiting for a distant
-// deadline.
+// isClosingAndSendOverdue reports whether the producer is closing and the send is older than SendLimit. Such a send no longer waits for an
+// unavailable server, so that Close does not block until a distant deadline of the send's context.
 func (p *Producer) isClosingAndSendOverdue(send *pendingSend) bool {
 	return p.gate.IsClosed() && time.Since(time.UnixMilli(send.born)) > p.o.sendLimit
 }
@@ -128,7 +131,8 @@ func retryDelay(err error, try int) time.Duration {
 	return wait
 }
 
-// attemptSend writes the request of a send once and waits for the response. Afterwards send.link is nil if the request was never written.
+// attemptSend makes one attempt of a send: it chooses a queue, writes the request and waits for the response. Afterwards send.link is nil
+// if the request was never written.
 func (p *Producer) attemptSend(ctx context.Context, send *pendingSend) (Sent, error) {
 	ctx, cancel := remoting.Within(ctx, p.c.o.timeout)
 	defer cancel()
@@ -157,7 +161,8 @@ func (p *Producer) attemptSend(ctx context.Context, send *pendingSend) (Sent, er
 	return send.sent, send.err
 }
 
-// recordNoResponse records that a request was sent and got no response, so the message may have been stored. It returns the attempt's error.
+// recordNoResponse records that a request was sent and got no response, so the message may have been stored. It returns the attempt's
+// error.
 func (p *Producer) recordNoResponse(send *pendingSend, err error) error {
 	send.needsProbe, send.maybeStored = true, true
 	send.to.FailsOver(err)
@@ -165,13 +170,13 @@ func (p *Producer) recordNoResponse(send *pendingSend, err error) error {
 	return cluster.Unanswered(err)
 }
 
-// recordBrokerFailure records that a broker did not respond. The topic's route may have changed as well.
+// recordBrokerFailure records that an attempt has failed at the send's broker, and refreshes the topic's route, which may have changed.
 func (p *Producer) recordBrokerFailure(send *pendingSend) {
 	send.to.RecordFailure(time.Now())
 	p.c.routes.RefreshAsync(send.topic)
 }
 
-// parseResponse converts the response to an attempt into a result.
+// parseResponse converts the broker's response to a send request into a Sent or an error, and records the broker's success or failure.
 func (p *Producer) parseResponse(send *pendingSend, answer *protocol.Command) (Sent, error) {
 	k := send.link
 	switch answer.Code {
@@ -197,7 +202,9 @@ func (p *Producer) parseResponse(send *pendingSend, answer *protocol.Command) (S
 	}
 	_, spooled := answer.Ext.Get(protocol.FieldSpooled)
 	send.to.RecordSpool(k, spooled)
-	if send.createsTopic || spooled { // after a spooled send, another node may know a leader
+	// Refresh the route if the send has created the topic, or if the server only buffered (spooled) the message because it cannot reach a
+	// leader. Another server may be able to reach one.
+	if send.createsTopic || spooled {
 		p.c.routes.RefreshAsync(send.topic)
 	}
 	var h protocol.SendMessageResponse
@@ -215,12 +222,13 @@ func (p *Producer) parseResponse(send *pendingSend, answer *protocol.Command) (S
 	}, nil
 }
 
-// startAsyncSend begins the first attempt of a send, without waiting for the response. A send that cannot be written at once is passed to a
-// goroutine. If the send has a fixed queue, it waits in that broker's ordered sequence instead.
+// startAsyncSend begins the first attempt of an asynchronous send, without waiting for the response. If the request cannot be written at
+// once, a new goroutine continues the send. A send that must use a specific queue waits in a sendSequencer instead, to preserve the order.
 func (p *Producer) startAsyncSend(ctx context.Context, send *pendingSend) {
 	send.ctx = ctx
 	anyQueue := p.o.pick == nil && send.m.OrderKey == ""
-	if anyQueue && p.tryMergeIntoBatch(send, "") { // before a queue is chosen: joining a batch must not advance the round-robin index
+	// Try to add the message to a waiting batch before choosing a queue, because choosing advances the round-robin index.
+	if anyQueue && p.tryMergeIntoBatch(send, "") {
 		return
 	}
 	err := p.chooseQueue(ctx, send, send.attemptStart)
@@ -244,8 +252,8 @@ func (p *Producer) startAsyncSend(ctx context.Context, send *pendingSend) {
 	}
 }
 
-// awaitRoute retries choosing a queue while no name server responds. It blocks the caller to preserve the order of sends, because a send
-// cannot join an ordered sequence before its queue is known.
+// awaitRoute retries choosing a queue for a send while no name server responds. It blocks the caller of SendAsync to preserve the order of
+// sends: a sendSequencer can take over that task only when the send's broker is known.
 func (p *Producer) awaitRoute(ctx context.Context, send *pendingSend, err error) error {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
@@ -258,7 +266,7 @@ func (p *Producer) awaitRoute(ctx context.Context, send *pendingSend, err error)
 	return err
 }
 
-// attemptResult converts the response or error of the first attempt into a result.
+// attemptResult converts the response to an asynchronous send request, or the error that came instead of a response, into a result.
 func (send *pendingSend) attemptResult(answer *protocol.Command, err error) (Sent, error) {
 	if err != nil {
 		return Sent{}, send.p.recordNoResponse(send, err)
@@ -266,7 +274,7 @@ func (send *pendingSend) attemptResult(answer *protocol.Command, err error) (Sen
 	return send.p.parseResponse(send, answer)
 }
 
-// handleAsyncResponse handles the response to an asynchronous attempt.
+// handleAsyncResponse handles the response to an asynchronous send request: it reports a success, or retries or fails the send.
 func (send *pendingSend) handleAsyncResponse(answer *protocol.Command, err error) {
 	defer send.sequencer.endRequest()
 	sent, err := send.attemptResult(answer, err)
@@ -278,7 +286,7 @@ func (send *pendingSend) handleAsyncResponse(answer *protocol.Command, err error
 	send.p.finishAsyncSend(send, sent, nil)
 }
 
-// retryOrFailAsyncSend continues or abandons an asynchronous send whose first attempt has failed.
+// retryOrFailAsyncSend schedules a retry of an asynchronous send after a failed attempt. If no retry is allowed, it reports the failure.
 func (p *Producer) retryOrFailAsyncSend(send *pendingSend, err error) {
 	if p.o.retries > 0 && p.isRetryable(err) && p.grace.Err() == nil {
 		if send.sequencer == nil {
@@ -292,7 +300,7 @@ func (p *Producer) retryOrFailAsyncSend(send *pendingSend, err error) {
 	p.finishAsyncSend(send, Sent{}, p.recordFinalFailure(send, err))
 }
 
-// runRemainingAttempts makes the remaining attempts of an asynchronous send.
+// runRemainingAttempts runs the retry loop for an asynchronous send, and reports the result. tried is the number of earlier attempts.
 func (p *Producer) runRemainingAttempts(ctx context.Context, send *pendingSend, tried int) {
 	ctx, cancel := p.withSendLimit(ctx)
 	defer cancel()
@@ -300,7 +308,7 @@ func (p *Producer) runRemainingAttempts(ctx context.Context, send *pendingSend, 
 	p.finishAsyncSend(send, sent, err)
 }
 
-// finishAsyncSend reports the result of an asynchronous send.
+// finishAsyncSend records the final result of an asynchronous send, and schedules the application's callback.
 func (p *Producer) finishAsyncSend(send *pendingSend, sent Sent, err error) {
 	send.setResultAndNotify(sent, err)
 	if send.parts != nil {
@@ -311,7 +319,7 @@ func (p *Producer) finishAsyncSend(send *pendingSend, sent Sent, err error) {
 	p.gate.CallBack(&send.reservation)
 }
 
-// setResultAndNotify records the result of a send, and calls the send's internal completion hook, if any.
+// setResultAndNotify stores the result of a send, and passes the result to the internal callback send.notify, if there is one.
 func (send *pendingSend) setResultAndNotify(sent Sent, err error) {
 	send.sent, send.err = sent, err
 	if send.notify != nil {

@@ -33,7 +33,8 @@ func (d *Delivery) fillFromRecord(r *message.Record) {
 	d.born, d.stored, d.retried = r.BornTime, r.StoreTime, r.ReconsumeTimes
 }
 
-// restoreBody restores the original Body by fetching and decompressing it as needed.
+// restoreBody sets Body to the bytes that the producer sent. It downloads a body that is stored separately, and decompresses a compressed
+// body.
 func (d *Delivery) restoreBody(ctx context.Context, c *Client) error {
 	if d.raw != nil || largebody.Plain(d.sysFlag, d.props) {
 		return nil

@@ -49,6 +49,6 @@
 // # Goroutines
 //
 // Each client and each connection runs one goroutine. A consumer runs one (two if it is ordered or a Receiver), plus one for each running
-// handler. A batch consumer runs one more for each queue. A producer runs one while callbacks are due, more while callbacks block, and one
-// for each topic and broker whose ordered messages are waiting to be sent.
+// handler. A batch consumer runs one more for each queue. A producer runs one goroutine while there are send callbacks to call, and more if
+// callbacks block. It also runs one for each topic and broker whose ordered messages are waiting to be sent.
 package client

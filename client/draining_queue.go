@@ -2,17 +2,18 @@ package client
 
 import "github.com/metaqio/metaq/internal/transport/protocol"
 
-// An ordered queue has one handler at a time in the whole group, even if the queue is reassigned or its lock is lost while a handler
-// ignores its context. The queue is then retained until the handler returns: its lock is renewed, and this client does not restart
-// consuming it.
+// An ordered queue must have at most one running handler in the whole group. A handler that ignores its context can still be running after
+// its queue was reassigned or the queue's lock was lost. Such a queue is "draining" until the handler returns: this client keeps renewing
+// the queue's lock, and does not start consuming the queue again.
 
-// drainingQueueKey identifies a queue that is retained until its handler returns.
+// drainingQueueKey identifies an ordered queue that is no longer assigned to a group member, but whose handler may still be running.
 type drainingQueueKey struct {
 	group string
 	key   protocol.MessageQueue
 }
 
-// markQueueDraining reserves an ordered queue for its running handler after the queue's assignment has ended. releaseRetained undoes it.
+// markQueueDraining records that an ordered queue is no longer assigned, but must stay locked until its running handler returns.
+// unlockQueueIfDrained removes the record.
 func (m *groupMember) markQueueDraining(l *assignedQueue) {
 	if !m.o.ordered {
 		return
@@ -22,7 +23,8 @@ func (m *groupMember) markQueueDraining(l *assignedQueue) {
 	m.c.draining[drainingQueueKey{m.group, l.location.Key}] = l
 }
 
-// drainingQueues returns the queues that m retains for running handlers. The caller holds the client's mu.
+// drainingQueues returns the ordered queues that are no longer assigned to m, but stay locked for running handlers. The caller holds
+// m.c.mu.
 func (m *groupMember) drainingQueues() (assignedQueues []*assignedQueue) {
 	for _, l := range m.c.draining {
 		if l.m == m {
@@ -32,21 +34,22 @@ func (m *groupMember) drainingQueues() (assignedQueues []*assignedQueue) {
 	return assignedQueues
 }
 
-// isQueueDraining reports whether a handler still runs on a queue that this client has given up or lost, even a handler of a closed consumer.
+// isQueueDraining reports whether a handler from an earlier assignment of an ordered queue is still running in this client. The handler may
+// belong to a closed consumer of the same group.
 func (m *groupMember) isQueueDraining(key protocol.MessageQueue) bool {
 	m.c.mu.Lock()
 	defer m.c.mu.Unlock()
 	return m.c.draining[drainingQueueKey{m.group, key}] != nil
 }
 
-// unlockQueueIfDrained unlocks a retained queue, unless a handler still runs; the last handler to return calls it again. When its last queue is
-// released, a closed member leaves the group.
+// unlockQueueIfDrained unlocks an ordered queue that is no longer assigned. If a handler still runs, the queue stays locked, and the last
+// handler to return calls this method again. A closed member leaves the group when its last queue is unlocked.
 func (m *groupMember) unlockQueueIfDrained(l *assignedQueue) {
 	l.unlockAfterLastHandler.Store(true)
 	if l.runningHandlers.Load() > 0 {
 		return
 	}
-	m.remote.Unlock(&l.lock) // unlock first: once the entry is deleted, this client may lock the queue again
+	m.remote.Unlock(&l.lock) // unlock before deleting the queue from c.draining, which lets this client lock it again
 	c, id := m.c, drainingQueueKey{m.group, l.location.Key}
 	c.mu.Lock()
 	if c.draining[id] == l {
@@ -69,7 +72,8 @@ func (m *groupMember) unlockQueueIfDrained(l *assignedQueue) {
 	}
 }
 
-// commitAndUnlock commits and releases a retained queue when the last handler that outlived the grace period has returned.
+// commitAndUnlock commits the offset of an ordered queue that is no longer assigned, and unlocks the queue. It is called when the queue's
+// last handler returns late, after the member has stopped waiting for that handler.
 func (l *assignedQueue) commitAndUnlock() {
 	if err := l.commitFinalOffset(); err != nil {
 		l.m.c.o.log.Warn("cannot commit what a late handler has done: it comes again", "queue", l.queue, "error", err)

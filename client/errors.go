@@ -46,7 +46,7 @@ var (
 	ErrNoQueue = cluster.ErrNoQueue
 	// ErrFull means that the [MaxInFlight] limit is reached and [FailWhenFull] is set.
 	ErrFull = inflight.ErrFull
-	// ErrLost means that a queue is no longer assigned to this member, so its offset cannot be committed.
+	// ErrLost means that this group member has lost a queue: the queue is no longer assigned to it, so the offset cannot be committed.
 	ErrLost = errors.New("queue belongs to somebody else now")
 	// ErrExpired means that the [Invisible] time of a received message has passed. The message will be redelivered, or already was. Apache
 	// RocketMQ does not report this, and responds with success.
@@ -65,7 +65,7 @@ type ServerError struct {
 	// RetryAfter is how long to wait until a MetaQ rate limit would admit the request, or 0 if the server did not say.
 	RetryAfter time.Duration
 
-	detail error // the more specific error that the response's detail field names, or nil
+	detail error // a more specific error from MetaQ's detail field, such as cluster.ErrLeaderless, or nil
 }
 
 // Error returns a message with the response code, the remark and the server's address.
@@ -75,7 +75,7 @@ func (e *ServerError) Error() string {
 
 // Is reports whether target is [ErrRefused], or the error of this package that corresponds to e's response code.
 func (e *ServerError) Is(target error) bool {
-	if target == ErrTooLarge { // no response code means "too large", so check the remark
+	if target == ErrTooLarge { // RocketMQ has no response code for "too large", so check the error text
 		return e.Code == protocol.RespMessageIllegal && (strings.Contains(e.Remark, "bytes") || strings.Contains(e.Remark, "length"))
 	}
 	return target == ErrRefused || target == cluster.Code(e.Code) || errors.Is(e.sentinelError(), target) || errors.Is(e.detail, target)
@@ -88,7 +88,7 @@ func (e *ServerError) sentinelError() error {
 		return ErrNoTopic
 	case protocol.RespSubscriptionGroupNotExist:
 		return ErrNoGroup
-	case protocol.RespNoMessage: // the server's response to an expired receipt handle
+	case protocol.RespNoMessage: // servers use this code for a message whose invisibility time has expired
 		return ErrExpired
 	case protocol.RespNoPermission:
 		return ErrDenied
@@ -116,7 +116,7 @@ func (e *ServerError) sentinelError() error {
 // newServerError converts a server's error response into a *ServerError.
 func newServerError(request int32, server string, answer *protocol.Command) error {
 	text, _ := answer.Ext.Get(protocol.FieldRetryAfter)
-	ms, _ := strconv.ParseInt(string(text), 10, 64) // 0 if the field is missing
+	ms, _ := strconv.ParseInt(string(text), 10, 64) // 0 if the response has no retry-after field
 	return &ServerError{
 		Request: protocol.ReqName(request), Server: server, Code: int(answer.Code), Name: protocol.RespName(answer.Code), Remark: answer.Remark,
 		RetryAfter: time.Duration(ms) * time.Millisecond, detail: cluster.Detail(answer),

@@ -7,10 +7,11 @@ import (
 )
 
 // Flush sends the messages that are waiting because of [Linger]. It then waits until all earlier [Producer.SendAsync] calls have completed
-// and their callbacks have returned, so a callback must not call Flush. By then, brokers that are still connected have also read the
-// earlier one-way messages. Later sends are neither blocked nor waited for.
+// and their callbacks have returned, so a callback must not call Flush. When Flush returns, brokers that are still connected have also read
+// the messages of earlier [Producer.SendOneWay] calls. Later sends are neither blocked nor waited for.
 //
-// Errors: the context's error, and the first failure since the last Flush of a message without a callback.
+// Flush returns the context's error if ctx ends. It also returns the first error, since the previous Flush, of a SendAsync call that had no
+// callback.
 func (p *Producer) Flush(ctx context.Context) error {
 	cohorts := p.gate.Seal()
 	if p.linger != nil {

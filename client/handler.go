@@ -7,7 +7,8 @@ import (
 )
 
 // Handler consumes a message, and returns nil on success. After an error or a panic, the message is redelivered later: see [Later],
-// [Suspend], [DeadLetter] and [MaxAttempts]. ctx is canceled when the queue is lost, or when Close stops waiting.
+// [Suspend], [DeadLetter] and [MaxAttempts]. ctx is canceled when the consumer has lost the message's queue, or when Close stops waiting
+// for the handler.
 type Handler func(ctx context.Context, d *Delivery) error
 
 // Middleware wraps a handler, for example to add logging, a time limit or deduplication (the Handler method of package dedup).
@@ -50,7 +51,7 @@ type BatchError map[*Delivery]error
 // Error returns a message with the number of failures.
 func (e BatchError) Error() string { return fmt.Sprintf("%d messages of a batch have failed", len(e)) }
 
-// callAndSplitResult calls h and returns the result for each message.
+// callAndSplitResult calls h with the messages ds, and converts the handler's error or panic into one result for each message.
 func (h BatchHandler) callAndSplitResult(ctx context.Context, ds []*Delivery) []error {
 	err := callAndRecoverPanic(func() error { return h(ctx, slices.Clone(ds)) })
 	if some, ok := err.(BatchError); ok { //nolint:errorlint // an error that wraps a BatchError may concern the whole batch

@@ -74,12 +74,12 @@ type queueRunningInfo struct {
 	CachedMsgMinOffset int64 `json:"cachedMsgMinOffset"`
 	CachedMsgSizeInMiB int64 `json:"cachedMsgSizeInMiB"`
 	CommitOffset       int64 `json:"commitOffset"`
-	Dropped            bool  `json:"droped"` // RocketMQ's spelling
+	Dropped            bool  `json:"droped"` // the JSON name is misspelled in RocketMQ
 	Locked             bool  `json:"locked"`
 }
 
-// handleConsumeDirectlyRequest calls the handler with the message in an administrator's request, in the background, and replies with the result. No offset
-// changes.
+// handleConsumeDirectlyRequest calls the handler, in the background, with the message in an administrator's request, and replies with the
+// handler's result. The queue's offset does not change.
 func (m *groupMember) handleConsumeDirectlyRequest(conn *remoting.Client, cmd *protocol.Command) {
 	opaque := cmd.Opaque
 	reply := cmd.Reply(protocol.RespSuccess, "")
@@ -96,7 +96,7 @@ func (m *groupMember) handleConsumeDirectlyRequest(conn *remoting.Client, cmd *p
 	}
 	if err != nil {
 		reply.Code, reply.Remark = protocol.RespSystemError, fmt.Sprintf("it cannot be consumed here: %v", err)
-		_ = conn.Answer(opaque, reply) // on failure the requester sees a closed connection
+		_ = conn.Answer(opaque, reply) // if the reply cannot be written, the server sees that the connection is closed
 		return
 	}
 	if name, ok := cmd.Ext.Get("brokerName"); ok {
@@ -118,6 +118,6 @@ func (m *groupMember) handleConsumeDirectlyRequest(conn *remoting.Client, cmd *p
 		}
 		result.SpentTimeMills = time.Since(start).Milliseconds()
 		reply.Body = protocol.AppendStandardJSON(nil, &result)
-		_ = conn.Answer(opaque, reply) // on failure the requester sees a closed connection
+		_ = conn.Answer(opaque, reply) // if the reply cannot be written, the server sees that the connection is closed
 	})
 }

@@ -33,13 +33,16 @@ type BodyStore interface {
 // ErrNoBody means that a message's body is damaged, or missing from external storage. The message becomes a dead letter.
 var ErrNoBody error = largebody.ErrLost
 
-// maxBodyPiecesInFlight limits the pieces of a body that are in flight, so that each arrives before its timeout even on a slow link.
+// maxBodyPiecesInFlight limits how many pieces of one large body are sent at the same time, so that each piece arrives before its timeout
+// even on a slow network.
 const maxBodyPiecesInFlight = 4
 
-// minBytesToQuerySizeLimit is the body size from which each broker is asked, once, for its size limit.
+// minBytesToQuerySizeLimit is the message size from which the producer asks the brokers for their maximum message size. Each broker is
+// asked once.
 const minBytesToQuerySizeLimit = 256 << 10
 
-// enforceBodySizeLimit checks the body against the servers' size limit, and stores an oversized body separately if LargeBodies is set.
+// enforceBodySizeLimit checks a message body against the servers' size limit. A larger body is stored separately if LargeBodies is set, and
+// is otherwise rejected with ErrTooLarge.
 func (p *Producer) enforceBodySizeLimit(ctx context.Context, send *pendingSend) error {
 	if len(send.body)+len(send.props) < minBytesToQuerySizeLimit && (p.o.externalBodyThreshold == 0 || len(send.body) < p.o.externalBodyThreshold) {
 		return nil
@@ -48,7 +51,8 @@ func (p *Producer) enforceBodySizeLimit(ctx context.Context, send *pendingSend) 
 	if err != nil {
 		return err
 	}
-	if len(send.props) > message.MaxProperties { // oversized properties are stored in the body, so they count against its limit
+	// The server stores oversized properties inside the body, so they count against the body's size limit.
+	if len(send.props) > message.MaxProperties {
 		if len(send.props) > limit {
 			return tooLargeErrorf("Message.Properties: %d bytes are more than the %d that the servers take (setting maxMessageSize there)", len(send.props), limit)
 		}
@@ -71,9 +75,10 @@ func (p *Producer) enforceBodySizeLimit(ctx context.Context, send *pendingSend) 
 	return p.storeBodySeparately(ctx, send)
 }
 
-// storeBodySeparately stores the body separately and replaces it in the message with a reference.
+// storeBodySeparately writes a large body to the BodyStore or to the topic TopicBodies, and replaces the body in the message with a
+// reference.
 func (p *Producer) storeBodySeparately(ctx context.Context, send *pendingSend) error {
-	if send.sysFlag == 0 { // the body may still be uncompressed, as in a batch
+	if send.sysFlag == 0 { // compress the body if that has not happened yet, as for a message in a batch
 		var err error
 		if send.body, send.sysFlag, err = compress.Pack(send.body, compressionSysFlags[p.o.compression]); err != nil {
 			return err
@@ -97,7 +102,8 @@ func (p *Producer) storeBodySeparately(ctx context.Context, send *pendingSend) e
 	return nil
 }
 
-// sendBodyPieces sends a body in pieces, a few at a time.
+// sendBodyPieces splits a large body into pieces, sends each as a message to the topic TopicBodies, and returns where the pieces are
+// stored.
 func (p *Producer) sendBodyPieces(ctx context.Context, id string, body []byte) ([]largebody.Piece, error) {
 	n := (len(body) + largebody.PieceSize - 1) / largebody.PieceSize
 	pieces := make([]largebody.Piece, n)
@@ -113,7 +119,7 @@ func (p *Producer) sendBodyPieces(ctx context.Context, id string, body []byte) (
 			errs <- err
 			<-free
 		}
-		free <- struct{}{} // cannot block forever, because every started send completes
+		free <- struct{}{} // wait for a free slot; each piece frees its slot when its send succeeds or fails
 		if err := p.reserveCapacity(ctx, send); err != nil {
 			errs <- err
 			<-free
@@ -128,7 +134,7 @@ func (p *Producer) sendBodyPieces(ctx context.Context, id string, body []byte) (
 	return pieces, errors.Join(all...)
 }
 
-// readFromBodyStore reads a body from the application's store.
+// readFromBodyStore reads a large body from the store that was given to WithBodyStore.
 func (c *Client) readFromBodyStore(ctx context.Context, ref string) ([]byte, error) {
 	if c.o.bodies == nil {
 		return nil, invalidErrorf("the body is in a store outside of the servers: this client needs the option WithBodyStore")
@@ -136,7 +142,7 @@ func (c *Client) readFromBodyStore(ctx context.Context, ref string) ([]byte, err
 	return c.o.bodies.Get(ctx, ref)
 }
 
-// pullBodyPiece reads one record of [TopicBodies].
+// pullBodyPiece reads one piece of a large body from the topic [TopicBodies].
 func (c *Client) pullBodyPiece(ctx context.Context, at largebody.Piece) ([]byte, error) {
 	topic := c.o.ns.Wrap(TopicBodies)
 	b, err := c.routes.Of(ctx, topic, at.Broker)

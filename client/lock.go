@@ -7,8 +7,9 @@ import (
 	"github.com/metaqio/metaq/client/internal/group"
 )
 
-// renewLocks renews the locks of all queues until the member has left and no handler runs. A queue whose lock is lost is given up: its
-// handler's context is canceled, and the next rebalance starts it again.
+// renewLocks periodically renews the brokers' locks on the member's ordered queues, until the member has left the group and no handler
+// runs. If a lock is lost, the member stops consuming that queue and cancels its handler's context. The next rebalance starts the queue
+// again.
 func (m *groupMember) renewLocks() {
 	tick := time.NewTicker(group.LockRenew)
 	defer tick.Stop()
@@ -39,13 +40,13 @@ func (m *groupMember) renewLocks() {
 				if !l.Owns() {
 					m.handleLostLock(l)
 				}
-				l.fetched.Pull() // fetching stops while the lock is unconfirmed, so resume it
+				l.fetched.Pull() // fetching pauses while the queue's lock is expired, so resume it after the renewal
 			}
 		}
 	}
 }
 
-// handleLostLock gives up an ordered queue whose lock has been lost, and cancels its handler's context.
+// handleLostLock stops consuming an ordered queue whose lock has been lost, and cancels its handler's context.
 func (m *groupMember) handleLostLock(l *assignedQueue) {
 	m.mu.Lock()
 	mine := m.assignedQueues[l.location.Key] == l

@@ -21,15 +21,17 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// groupMember is this client's membership in a consumer group: its subscriptions and its assigned queues.
+// groupMember is this client's membership in a consumer group, with its subscriptions and assigned queues. Each Consumer, Puller and
+// Receiver has one.
 type groupMember struct {
-	c        *Client
-	o        consumerOptions
-	group    string // the group name, including the namespace
-	owner    interface{ Close() error }
-	sink     batchSink
-	kind     protocol.ConsumeType
-	discover func(context.Context) error           // finds what to consume: rebalance, or a Receiver's broker lookup
+	c     *Client
+	o     consumerOptions
+	group string // the group name, including the namespace
+	owner interface{ Close() error }
+	sink  batchSink
+	kind  protocol.ConsumeType
+	// discover finds what the member should consume. It is the method rebalance, or for a Receiver a lookup of the topics' brokers.
+	discover func(context.Context) error
 	subs     map[string]*protocol.SubscriptionData // keyed by topic name, including the namespace
 
 	remote   *group.Member // sends the member's requests to the brokers
@@ -45,29 +47,29 @@ type groupMember struct {
 	running           sync.WaitGroup
 	rebalanceNeeded   chan struct{} // signals that a rebalance is needed
 	offsetMoved       chan struct{} // signals that a seek or reset has moved a queue's offset, which must be committed
-	progressSupport   sync.Map      // *cluster.Broker to bool: whether the broker stores progress for each broadcast member
+	progressSupport   sync.Map      // maps *cluster.Broker to whether that broker stores offsets for each broadcast member
 	stopped           atomic.Bool   // Close was called, so no new handler starts
-	tag               stacktag.Tag  // marks the goroutines that call the application, so that Close can detect a call from a handler
+	tag               stacktag.Tag  // identifies the goroutines that run application code, so that Close can detect a call from a handler
 	stats             consumerStats
 	joined            time.Time
 	leaveOnce         sync.Once
 	leaveErr          error // the result of leaving the group, which every Close returns
-	alone             bool  // the group had no other member at the last check; used only by the rebalancing goroutine
-	waitedForHandover bool  // this rebalance has already waited for the queues' previous owners; used only by the rebalancing goroutine
+	alone             bool  // the group had no other member at the last rebalance; used only by the rebalancing goroutine
+	waitedForHandover bool  // the current rebalance has already slept in awaitQueueHandover; used only by the rebalancing goroutine
 
-	released     chan struct{} // closed when the member has left and retains no queue for a running handler
-	leavePending bool          // guarded by the client's mu: leave the group when no queue is retained any more
+	released     chan struct{} // closed when the member has been closed and has unlocked all its ordered queues
+	leavePending bool          // the member is closed, but stays in the group until its last ordered handler returns; guarded by c.mu
 
 	mu             sync.Mutex
-	assignedQueues map[protocol.MessageQueue]*assignedQueue // nil when the member has left
-	revokedQueues  map[protocol.MessageQueue]*assignedQueue // revoked queues whose final commit is pending
+	assignedQueues map[protocol.MessageQueue]*assignedQueue // nil after the member has left the group
+	revokedQueues  map[protocol.MessageQueue]*assignedQueue // queues that are no longer assigned and await their final commit
 	assigned       chan struct{}                            // closed after the first successful rebalance
 	rebalanceErr   error                                    // the error of the last rebalance, or nil
 }
 
-// batchSink receives the pulled batches of a member.
+// batchSink receives the batches of messages that a group member has fetched, and passes them to the application.
 type batchSink interface {
-	// acceptBatch passes on the messages of a queue. It is called by goroutines that read connections, and must not block.
+	// acceptBatch receives a batch of messages fetched from a queue. It is called by goroutines that read connections, and must not block.
 	acceptBatch(l *assignedQueue, b *fetchedBatch)
 }
 
@@ -143,8 +145,8 @@ func (m *groupMember) subscribeRetryTopic() {
 	}
 }
 
-// joinGroup registers m and starts rebalancing. It first waits for the queues' end offsets to be recorded where needed (FromLast), so that the
-// member misses no message that is sent after join returns.
+// joinGroup registers m with the client and starts its rebalance loop. If m starts at the end of its queues (FromLast), joinGroup waits
+// until their end offsets are recorded, so that m misses no message that is sent after joinGroup returns.
 func (m *groupMember) joinGroup() error {
 	offsetsRecorded := make(chan struct{})
 	err := m.registerAndStart(func() {
@@ -158,7 +160,7 @@ func (m *groupMember) joinGroup() error {
 	return err
 }
 
-// registerAndStart adds m to the client's members, and runs mainLoop on the member's goroutine.
+// registerAndStart adds m to the client's group members, and starts a goroutine that runs mainLoop.
 func (m *groupMember) registerAndStart(mainLoop func()) error {
 	c := m.c
 	c.mu.Lock()
@@ -192,7 +194,7 @@ func (m *groupMember) heartbeatEntry() protocol.ConsumerData {
 	return d
 }
 
-// The regular rebalance interval, and the first and longest delays before an incomplete rebalance is retried.
+// The interval between regular rebalances, and the shortest and longest delay before a failed rebalance is retried.
 const (
 	rebalanceInterval      = 20 * time.Second
 	minRebalanceRetryDelay = 100 * time.Millisecond
@@ -241,7 +243,7 @@ func (m *groupMember) runRebalanceAndCommitLoop() {
 	}
 }
 
-// markReady marks the member as ready, which wakes the callers of ready.
+// markReady records that the member can consume, and wakes the callers of awaitReady.
 func (m *groupMember) markReady() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -274,7 +276,7 @@ func isChannelClosed(ch chan struct{}) bool {
 // requestRebalance wakes the member's goroutine to rebalance, without waiting for the result.
 func (m *groupMember) requestRebalance() { trySignal(m.rebalanceNeeded) }
 
-// trySignal wakes the current or next receiver of a channel of capacity one, without blocking.
+// trySignal sends a wake-up signal on a channel of capacity one. It never blocks, and does nothing if a signal is already pending.
 func trySignal(ch chan<- struct{}) {
 	select {
 	case ch <- struct{}{}:
@@ -284,7 +286,8 @@ func trySignal(ch chan<- struct{}) {
 
 // awaitReady waits for the first successful rebalance.
 func (m *groupMember) awaitReady(ctx context.Context) error {
-	if m.ctx.Err() != nil { // checked first: select picks at random, so a closed Receiver could still get a message
+	// Check for Close before the select, which picks at random among its ready cases and could report a closed member as ready.
+	if m.ctx.Err() != nil {
 		return fmt.Errorf("consumer: %w", ErrClosed)
 	}
 	select {
@@ -302,14 +305,14 @@ func (m *groupMember) awaitReady(ctx context.Context) error {
 	}
 }
 
-// memberOfGroup returns the client's member of a group, or nil.
+// memberOfGroup returns this client's member of the given consumer group, or nil if there is none.
 func (c *Client) memberOfGroup(group string) *groupMember {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.members[group]
 }
 
-// handleMembersChanged requests a rebalance of a group whose members have changed.
+// handleMembersChanged handles a server's notification that members have joined or left a group, by requesting a rebalance.
 func (c *Client) handleMembersChanged(cmd *protocol.Command) {
 	group, _ := cmd.Ext.Get("consumerGroup")
 	m := c.memberOfGroup(string(group))
@@ -318,7 +321,7 @@ func (c *Client) handleMembersChanged(cmd *protocol.Command) {
 	}
 }
 
-// handleQueuesChanged requests a rebalance for a topic whose queues have changed.
+// handleQueuesChanged requests a rebalance of each group that subscribes to a topic whose queues have changed.
 func (c *Client) handleQueuesChanged(topic string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -329,7 +332,7 @@ func (c *Client) handleQueuesChanged(topic string) {
 	}
 }
 
-// leaveGroup gives up all queues after their running handlers finish, and leaves the group.
+// leaveGroup stops consuming all assigned queues, waits for their running handlers, commits their offsets, and leaves the group.
 func (m *groupMember) leaveGroup() error {
 	defer m.abort()
 	m.cancel()
@@ -351,7 +354,8 @@ func (m *groupMember) leaveGroup() error {
 		delete(m.c.members, m.group)
 	}
 	m.c.closedStats.addMember(m)
-	m.leavePending = len(m.drainingQueues()) > 0 // stay in the group, or others would take a queue whose handler still runs
+	// Stay in the group while a handler of an ordered queue still runs, so that no other member takes over that queue.
+	m.leavePending = len(m.drainingQueues()) > 0
 	late := m.leavePending
 	m.c.mu.Unlock()
 	if !late {

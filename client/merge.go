@@ -10,13 +10,14 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// mergedBatchEntry is one asynchronous send in a batch that the producer has merged automatically. The batch's first message has a pendingSend,
-// which chose the queue and connection; most others have none.
+// mergedBatchEntry is one message of a merged batch. A merged batch is one request into which a busy producer combines asynchronous sends
+// automatically, without the option Linger. The batch's first entry always has a pendingSend, which determines the queue and connection. In
+// most other entries send is nil, to save allocations.
 type mergedBatchEntry struct {
 	send          *pendingSend
 	ctx           context.Context //nolint:containedctx // used if the message is retried alone
 	done          func(Sent, error)
-	requiredQueue int // 1 + the index of the fixed queue that a retry must use, or 0 for any queue
+	requiredQueue int // 1-based index of the queue that a retry must use, or 0 for any queue
 }
 
 // topicAndBroker returns the topic and broker of the send's current attempt.
@@ -24,10 +25,12 @@ func (send *pendingSend) topicAndBroker() merge.Target {
 	return merge.Target{Topic: send.topic, Broker: send.to.Name}
 }
 
-// tryMergeFastPath tries to add a message to a waiting batch without allocating a pendingSend, and reports whether it did. It fails if the send would
-// have to wait, or if the message needs compression, a queue selector, tracing or observers.
+// tryMergeFastPath tries to add an asynchronously sent message to a batch that is waiting to be sent, without allocating a pendingSend. It
+// reports whether the message was added. It returns false if adding would block, or if the message needs compression, a custom Picker,
+// tracing or observers.
 func (p *Producer) tryMergeFastPath(ctx context.Context, m *Message, done func(Sent, error)) bool {
-	if !p.merger.Busy() || m == nil || len(m.Body) >= p.fastPathSizeLimit || m.checkFieldsExceptTopic() != nil { // the batch's topic is already validated
+	// The topic name needs no validation, because the message can only join a batch whose first message had the same, valid topic.
+	if !p.merger.Busy() || m == nil || len(m.Body) >= p.fastPathSizeLimit || m.checkFieldsExceptTopic() != nil {
 		return false
 	}
 	var properties [256]byte
@@ -46,7 +49,8 @@ func (p *Producer) tryMergeFastPath(ctx context.Context, m *Message, done func(S
 	})
 }
 
-// mergeFastPathSizeLimit returns the body size from which a message needs its own pendingSend.
+// mergeFastPathSizeLimit returns the body size, in bytes, from which tryMergeFastPath rejects a message. The result is 0 if the producer's
+// options rule out the fast path.
 func (p *Producer) mergeFastPathSizeLimit() int {
 	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 {
 		return 0
@@ -57,8 +61,9 @@ func (p *Producer) mergeFastPathSizeLimit() int {
 	return min(merge.MaxMessageBytes, p.o.compressThreshold)
 }
 
-// tryMergeIntoBatch offers a send to the merger, and reports whether the merger took it. If broker is not empty, the send may begin a new batch; the
-// send must then have a connection to that broker.
+// tryMergeIntoBatch tries to combine an asynchronous send with others into one request, and reports whether the send was added to a batch.
+// If broker is empty, the send can only join an existing batch. Otherwise the send may also begin a new batch, and must have a connection
+// to that broker.
 func (p *Producer) tryMergeIntoBatch(send *pendingSend, broker string) bool {
 	if !send.mergeable || p.linger != nil || send.sysFlag&message.FlagTransactionMask != 0 {
 		return false
@@ -72,7 +77,8 @@ func (p *Producer) tryMergeIntoBatch(send *pendingSend, broker string) bool {
 	return p.merger.Add(key, send.reservation.Cohort, broker, &msg, mergedBatchEntry{send: send})
 }
 
-// sendMergedBatch sends a merged batch once. After a failure, each message is retried alone, with its own context.
+// sendMergedBatch makes one attempt to send a batch of automatically merged asynchronous sends. After a failure, each message is retried
+// individually, with its own context.
 func (p *Producer) sendMergedBatch(b *merge.Batch[mergedBatchEntry]) {
 	first, count := b.Members[0].send, int64(len(b.Members))
 	if count == 1 {
@@ -96,7 +102,8 @@ func (p *Producer) sendMergedBatch(b *merge.Batch[mergedBatchEntry]) {
 	}
 }
 
-// handleMergedBatchResponse handles the response to a merged batch. After a failure, it retries or fails each message separately.
+// handleMergedBatchResponse handles the response to a batch of automatically merged sends. After a failure, it retries or fails each
+// message individually.
 func (p *Producer) handleMergedBatchResponse(batch *pendingSend, answer *protocol.Command, err error) {
 	defer batch.sequencer.endRequest()
 	if batch.sent, err = batch.attemptResult(answer, err); err == nil {
@@ -106,7 +113,8 @@ func (p *Producer) handleMergedBatchResponse(batch *pendingSend, answer *protoco
 		return
 	}
 	parts := p.splitMergedBatch(batch)
-	if cluster.Answered(err, protocol.RespMessageIllegal, respNoSuchQueue) { // the topic or server has changed: stop merging for them
+	// If the server rejects the batch, the topic or the server has changed. Stop merging sends for this topic and broker.
+	if cluster.Answered(err, protocol.RespMessageIllegal, respNoSuchQueue) {
 		p.merger.Learn(batch.topicAndBroker(), 0)
 		p.resendIndividually(batch, parts)
 	} else {
@@ -118,7 +126,7 @@ func (p *Producer) handleMergedBatchResponse(batch *pendingSend, answer *protoco
 	p.returnSendToPool(batch)
 }
 
-// resendIndividually sends the messages of a refused batch one by one, as if for the first time.
+// resendIndividually sends each message of a rejected batch in a request of its own. The rejected attempt does not count against Retries.
 func (p *Producer) resendIndividually(batch *pendingSend, parts []*pendingSend) {
 	for _, send := range parts {
 		send.mergeable = false
@@ -136,7 +144,7 @@ func (p *Producer) resendIndividually(batch *pendingSend, parts []*pendingSend) 
 	}()
 }
 
-// splitMergedBatch splits a merged batch into one pendingSend for each message.
+// splitMergedBatch splits a batch of automatically merged sends into one pendingSend for each message.
 func (p *Producer) splitMergedBatch(batch *pendingSend) (parts []*pendingSend) {
 	members := message.NewBatchReader(batch.body)
 	for i, s := range batch.merged.Members {
@@ -156,7 +164,8 @@ func (p *Producer) splitMergedBatch(batch *pendingSend) (parts []*pendingSend) {
 	return parts
 }
 
-// runNextMergedCallback runs the callback of the next message in a stored merged batch. It returns false if no message is left.
+// runNextMergedCallback runs the callback of the next message in a batch of merged sends that the server has stored. It returns false if
+// all callbacks have been started.
 func (send *pendingSend) runNextMergedCallback() bool {
 	i, id, offsetID := send.merged.Next()
 	if i < 0 {

@@ -29,8 +29,8 @@ type Message struct {
 	Delay time.Duration
 	// DeliverAt, if set, is when the message becomes visible.
 	DeliverAt time.Time
-	// DelayLevel, if positive, selects a delay from the server's list. By default, 1 is a second, 3 ten seconds, 5 a minute and 18
-	// two hours.
+	// DelayLevel, if positive, selects a delay from the server's list of delay levels. By default, level 1 is one second, level 3 is ten
+	// seconds, level 5 is one minute, and level 18 is two hours.
 	DelayLevel int
 	// Flag is an application-defined number that is passed to consumers unchanged.
 	Flag int32
@@ -39,8 +39,8 @@ type Message struct {
 	ID string
 }
 
-// reservedProperties maps each property that applications must not set directly to the Message field that sets it, or to "" if only the
-// client sets it.
+// reservedProperties lists the properties that applications must not put into Message.Properties. Each value names the Message field to use
+// instead, or is "" if only the client sets the property.
 var reservedProperties = map[string]string{
 	message.PropertyTags: "Tag", message.PropertyKeys: "Keys", message.PropertyShardingKey: "OrderKey", message.PropertyDelayLevel: "DelayLevel",
 	message.PropertyTimerDelayMs: "Delay", message.PropertyTimerDelaySec: "Delay", message.PropertyTimerDeliverMs: "DeliverAt",
@@ -61,7 +61,7 @@ func (m *Message) Check() error {
 	return m.checkFieldsExceptTopic()
 }
 
-// checkFieldsExceptTopic is Check without the topic.
+// checkFieldsExceptTopic validates all fields of m except Topic.
 func (m *Message) checkFieldsExceptTopic() error {
 	if m.Tag != "" && (strings.ContainsAny(m.Tag, "|\x01\x02") || !utf8.ValidString(m.Tag)) {
 		return invalidErrorf("Message.Tag: %q is not UTF-8, or has one of the characters that separate tags", m.Tag)
@@ -134,7 +134,7 @@ func (m *Message) appendProperties(dst []byte) []byte {
 	if m.OrderKey != "" {
 		dst = message.AppendProperty(dst, message.PropertyShardingKey, m.OrderKey)
 	}
-	if len(m.Properties) > 0 { // even ranging over an empty map costs time
+	if len(m.Properties) > 0 { // the test saves the cost of starting an iteration over an empty map
 		for name, value := range m.Properties {
 			dst = message.AppendProperty(dst, name, value)
 		}
@@ -163,15 +163,15 @@ func (q Queue) String() string { return group.Name(q).String() }
 // Sent is the result of a successful send. It says where the message is stored.
 type Sent struct {
 	ID       string // the message's unique ID, which consumers see too
-	OffsetID string // encodes the broker's address and the log position, for lookups by tools
+	OffsetID string // encodes the broker's address and the message's position in the commit log, for lookups by tools
 	Queue    Queue
-	Offset   int64 // offset in the queue; for a delayed message, in the queue where it waits
+	Offset   int64 // offset in the queue; for a delayed message, the offset in the server's internal delay queue
 	// Handle identifies a delayed message for [Producer.Recall]. It is empty with servers before RocketMQ 5.4.
 	Handle string
 	// Unsafe means that the message is stored, but was not flushed to disk or replicated in time.
 	Unsafe bool
-	// Spooled means that the node could not reach a leader and, because the topic is configured as available, buffered the message on its
-	// own disk. Offset is then -1.
+	// Spooled means that the server could not reach a leader, and has buffered the message on its own disk to store it in the topic later.
+	// Offset is then -1. This happens only in MetaQ topics that are configured as available, which accept sends without a leader.
 	Spooled bool
 }
 
@@ -191,7 +191,7 @@ type Delivery struct {
 	position int64      // byte position of the record in the broker's log
 	born     int64      // send time, in Unix milliseconds
 	stored   int64      // store time, in Unix milliseconds
-	raw      []byte     // the stored form of a compressed or separately stored Body; set once the body is decoded
+	raw      []byte     // Body as the broker stores it (compressed, or a reference); nil unless restoreBody replaced Body
 	lease    *pop.Lease // set only for messages from a Receiver
 }
 
@@ -239,7 +239,7 @@ func (d *Delivery) OrderKey() string { return d.Property(message.PropertyShardin
 // LastAttempt reports whether a failure of this attempt makes the message a dead letter. Only MetaQ provides this information.
 func (d *Delivery) LastAttempt() bool { return d.Property(message.PropertyLastAttempt) == "true" }
 
-// Born returns the time of the send, by the producer's clock.
+// Born returns the time at which the producer sent the message, by the producer's clock.
 func (d *Delivery) Born() time.Time { return time.UnixMilli(d.born) }
 
 // Stored returns the time at which the server stored the message.

@@ -31,7 +31,8 @@ func WithObserver(o Observer) Option {
 	}
 }
 
-// notifyObserversOfSend notifies the observers that a message is about to be sent, and collects the callbacks that want the result of the send.
+// notifyObserversOfSend tells the observers that a message is about to be sent, and saves their result callbacks, and the tracer's, in
+// send.resultObservers.
 func (send *pendingSend) notifyObserversOfSend(ctx context.Context, p *Producer) {
 	for _, o := range p.c.o.observers {
 		if done := o.Sending(ctx, p.o.group, send.m, send.setProperty); done != nil {
@@ -59,7 +60,8 @@ func (k *Consumer) callHandler(ctx context.Context, d *Delivery) error {
 	return err
 }
 
-// notifyObserversOfDelivery notifies the observers that the application gets a message. The caller must call done with the result.
+// notifyObserversOfDelivery tells the observers and the tracer that the application is about to get a message. The caller must call done
+// with the result of handling the message.
 func (m *groupMember) notifyObserversOfDelivery(ctx context.Context, d *Delivery) (inner context.Context, done func(error)) {
 	if len(m.c.o.observers) == 0 && m.c.tracer == nil {
 		return ctx, func(error) {}

@@ -66,8 +66,8 @@ func WithIntervals(heartbeat, routes time.Duration) Option {
 // process ID and a number.
 func WithName(name string) Option { return func(o *options) { o.name = name } }
 
-// WithNamespace prefixes topic and group names with a namespace, as RocketMQ's clients do: the servers see orders as NAMESPACE%orders.
-// Received messages have the names without the prefix.
+// WithNamespace prefixes topic and group names with a namespace, as RocketMQ's clients do: the servers see the topic "orders" as
+// "NAMESPACE%orders". Received messages have the names without the prefix.
 func WithNamespace(ns string) Option { return func(o *options) { o.ns = namespace.Name(ns) } }
 
 // WithCredentials signs all requests for servers with access control. The access key is the user's name. See also [Client.SetCredentials].
@@ -84,7 +84,7 @@ func WithTrace(topic string) Option {
 	return func(o *options) { o.traceTopic = cmp.Or(topic, message.TopicTrace) }
 }
 
-// requirePositive returns v, and appends an error about the option to errs unless v is positive.
+// requirePositive returns v. If v is zero or negative, it also appends an error that names the option to errs.
 func requirePositive[T ~int | ~int64](errs *[]error, option string, v T) T {
 	if v <= 0 {
 		*errs = append(*errs, invalidErrorf("%s: %v is not more than 0", option, v))

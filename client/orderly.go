@@ -10,7 +10,7 @@ import (
 // orderedDispatcher passes the messages of ordered queues to the handler. Each queue has at most one worker, which preserves the order.
 type orderedDispatcher struct {
 	c     *Consumer
-	slots chan struct{} // semaphore that limits running handlers
+	slots chan struct{} // semaphore that limits the number of concurrent handler calls
 }
 
 func (o *orderedDispatcher) acceptBatch(l *assignedQueue, _ *fetchedBatch) { o.startWorkerIfNeeded(l) }
@@ -28,7 +28,8 @@ func (o *orderedDispatcher) startWorkerIfNeeded(l *assignedQueue) {
 	}
 }
 
-// nextOrderedMessage returns the oldest unfinished message. If there is none, it clears the queue's busy flag, and the calling worker must exit.
+// nextOrderedMessage returns the oldest unfinished message of an ordered queue. If there is none, it returns the zero value and records
+// that the queue has no worker, so the calling worker must exit.
 func (l *assignedQueue) nextOrderedMessage() fetchedMessage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -39,7 +40,8 @@ func (l *assignedQueue) nextOrderedMessage() fetchedMessage {
 	return it
 }
 
-// runWorker handles the buffered messages of a queue in order. If a message must be retried, work returns, and a timer starts a new worker.
+// runWorker handles the fetched messages of one queue in order. If a message must be retried, runWorker returns, and a timer starts a new
+// worker after the retry delay.
 func (o *orderedDispatcher) runWorker(l *assignedQueue) {
 	for it := l.nextOrderedMessage(); it.Batch != nil; it = l.nextOrderedMessage() {
 		wait, goOn := o.handleMessage(l, it)
@@ -58,7 +60,8 @@ func (o *orderedDispatcher) runWorker(l *assignedQueue) {
 	}
 }
 
-// awaitQueueLock waits until the member is sure to own the queue's lock. It returns false if the queue's context ends first.
+// awaitQueueLock waits until the member has a valid broker lock on an ordered queue; an unordered queue needs no lock. It returns false if
+// the queue's context ends first.
 func (l *assignedQueue) awaitQueueLock() bool {
 	for !l.Owns() {
 		if !period.Sleep(l.ctx, minOrderedRetryDelay) {
@@ -75,7 +78,8 @@ const (
 	maxOrderedRetryDelay     = 30 * time.Second
 )
 
-// handleMessage passes one message to the handler. wait is the pause before the queue continues. goOn is false if the queue has been stopped.
+// handleMessage passes one message of an ordered queue to the handler and applies the result. wait is the delay before the worker may
+// continue with the queue. goOn is false if the queue has been stopped.
 func (o *orderedDispatcher) handleMessage(l *assignedQueue, it fetchedMessage) (wait time.Duration, goOn bool) {
 	select {
 	case o.slots <- struct{}{}:
@@ -91,13 +95,14 @@ func (o *orderedDispatcher) handleMessage(l *assignedQueue, it fetchedMessage) (
 		return 0, true
 	}
 	if !l.Owns() {
-		return minOrderedRetryDelay, true // the lock has expired; wait until it is renewed or the queue is given up
+		// The queue's lock has expired. Try again until the lock is renewed or the queue is stopped.
+		return minOrderedRetryDelay, true
 	}
 	return o.c.applyOrderedHandlerResult(l, it, o.c.restoreBodyAndHandle(l, it.Message()))
 }
 
-// applyOrderedHandlerResult acts on the handler's result for a message of an ordered queue. wait is the pause before the next attempt, or 0 if the
-// message is finished. goOn is false if the queue has been lost or stopped.
+// applyOrderedHandlerResult acts on the handler's result for a message of an ordered queue: the message is consumed, is retried, or becomes
+// a dead letter. wait is the delay before the retry, or 0 if there is none. goOn is false if the queue has been lost or stopped.
 func (k *Consumer) applyOrderedHandlerResult(l *assignedQueue, it fetchedMessage, err error) (wait time.Duration, goOn bool) {
 	d := it.Message()
 	if !l.awaitQueueLock() {

@@ -29,30 +29,30 @@ type pendingSend struct {
 	born           int64 // creation time in Unix milliseconds
 	count          int64 // number of messages
 	batch          bool
-	requiredQueue  int                   // index+1 of the queue that the send must use, or 0 if any queue will do
+	requiredQueue  int                   // 1-based index of the queue that the send must use, or 0 for any queue
 	to             cluster.QueueLocation // queue of the latest attempt; zero before the first attempt
-	createsTopic   bool                  // the topic does not exist yet
-	needsHeartbeat bool                  // the server needs a heartbeat first, so that it can send transaction checks or replies
+	createsTopic   bool                  // the topic does not exist yet, so this send makes the broker create it
+	needsHeartbeat bool                  // send a heartbeat first, so that the server can route transaction checks or replies here
 	code           int32                 // request code, or 0 for an ordinary send or batch
-	needsProbe     bool                  // an attempt got no response, so a new connection must first answer a heartbeat
+	needsProbe     bool                  // an attempt got no response, so a retry first tests its connection with a heartbeat
 	maybeStored    bool                  // a failed attempt may have stored the message
-	isBodyPiece    bool                  // the send is one piece of a large body, whose message has not been sent yet
-	mergeable      bool                  // the send is asynchronous and began among many others, so it may be merged
+	isBodyPiece    bool                  // the send carries one piece of a large body, not an application's message
+	mergeable      bool                  // the send is asynchronous and the producer is busy, so it may be merged into a batch
 	done           func(Sent, error)     // the application's callback
 	notify         func(Sent, error)     // internal result callback; must not block
-	messageCopy    Message               // copy of the caller's message, made by detach
-	bodyBuffer     []byte                // copy of the caller's body, made by detach
-	parts          []*pendingSend        // for a batch, the sends of its messages
+	messageCopy    Message               // copy of the caller's message, made by copyCallerMessage
+	bodyBuffer     []byte                // copy of the caller's body, made by copyCallerMessage
+	parts          []*pendingSend        // for a batch from SendBatch or Linger, one pendingSend for each message
 
 	reservation inflight.Send
-	merged      *merge.Batch[mergedBatchEntry] // used instead of parts for a merged batch
+	merged      *merge.Batch[mergedBatchEntry] // the messages of a batch of automatically merged sends; parts is then nil
 
-	// The following fields are for an asynchronous send with a fixed queue.
+	// The following fields preserve the order of asynchronous sends that must use a specific queue.
 	sequencer *sendSequencer
-	number    int64     // position in the sequence
-	attempts  int       // attempts that count against Retries
-	sendAlone bool      // the next attempt must be the only request of the sequence in flight
-	deadline  time.Time // the SendLimit deadline, counted from when the send first waited in its sequence
+	number    int64     // sequence number that the sequencer assigned to the send
+	attempts  int       // failed attempts that count against the option Retries
+	sendAlone bool      // the next attempt must be the sequencer's only request in flight
+	deadline  time.Time // when SendLimit expires, counted from when the sequencer first blocked the send
 
 	resultObservers []func(Sent, error) // result callbacks of the observers and the tracer
 	sent            Sent                // result of the send, if err is nil
@@ -61,10 +61,10 @@ type pendingSend struct {
 	p            *Producer
 	attemptStart time.Time      // start of the current attempt
 	link         *cluster.Link  // connection of the current attempt
-	signed       cluster.Signed // signature of the current attempt
+	signed       cluster.Signed // access-control signature of the current attempt's request
 	ctx          context.Context
-	onResponse   func(*protocol.Command, error) // the method value of answered, cached to avoid an allocation
-	parseResult  func(*protocol.Command)        // parses a response into sent and err; cached to avoid an allocation
+	onResponse   func(*protocol.Command, error) // handleAsyncResponse bound to this send; cached to avoid an allocation
+	parseResult  func(*protocol.Command)        // parses a response into the fields sent and err; cached to avoid an allocation
 }
 
 // setProperty adds a property to the encoded message. An invalid name or value is ignored.
@@ -78,22 +78,24 @@ func (send *pendingSend) sizeBytes() int64 {
 	return int64(len(send.body) + len(send.props) + len(send.topic))
 }
 
-// The largest property and body buffers that a pooled pendingSend keeps.
+// A pendingSend is returned to the pool only if its property buffer and its body buffer are at most this large.
 const (
 	maxPooledPropertiesBytes = 1 << 10
 	maxPooledBodyBytes       = 16 << 10
 )
 
-// copyCallerMessage copies the caller's message and memory, so that the send can outlive its call.
+// copyCallerMessage copies the caller's message and body into the send, so that the caller can reuse them while the send is in progress.
 func (send *pendingSend) copyCallerMessage() {
 	m, p := send.m, send.p
 	send.messageCopy, send.m = *m, &send.messageCopy
 	send.messageCopy.Body, send.messageCopy.Keys, send.messageCopy.Properties = nil, nil, nil
-	if len(m.Body) > 0 && &send.body[0] == &m.Body[0] { // the body is still the caller's: neither compressed nor stored separately
+	// The encoded body needs a copy only if it is still the caller's slice, that is, if it was neither compressed nor stored separately.
+	if len(m.Body) > 0 && &send.body[0] == &m.Body[0] {
 		send.bodyBuffer = append(send.bodyBuffer, m.Body...)
 		send.body, send.messageCopy.Body = send.bodyBuffer, send.bodyBuffer
 	}
-	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 { // only these three read the other fields later
+	// Only a custom Picker, the tracer and observers read the message's keys, properties and original body later.
+	if p.o.pick != nil || p.c.tracer != nil || len(p.c.o.observers) > 0 {
 		send.messageCopy.Keys, send.messageCopy.Properties = slices.Clone(m.Keys), maps.Clone(m.Properties)
 		if send.messageCopy.Body == nil {
 			send.messageCopy.Body = slices.Clone(m.Body)
@@ -101,7 +103,7 @@ func (send *pendingSend) copyCallerMessage() {
 	}
 }
 
-// hasMessageCopy reports whether the send has its own copy of the message; see detach.
+// hasMessageCopy reports whether copyCallerMessage has given the send its own copy of the caller's message.
 func (send *pendingSend) hasMessageCopy() bool { return send.m == &send.messageCopy }
 
 // dropBody drops the references to a body that will not be sent again, so that its memory can be freed before the callback runs.
@@ -139,7 +141,8 @@ func (p *Producer) newPendingSend(m *Message) *pendingSend {
 	return send
 }
 
-// returnSendToPool returns a finished pendingSend to the pool, unless an observer may have kept the function that sets its properties.
+// returnSendToPool resets a finished pendingSend and puts it into the pool. It does not pool a send with large buffers. It pools no send if
+// the client has observers, because an observer may have kept the send's setProperty function.
 func (p *Producer) returnSendToPool(send *pendingSend) {
 	if send.merged != nil {
 		p.merger.Reuse(send.merged)
@@ -152,7 +155,8 @@ func (p *Producer) returnSendToPool(send *pendingSend) {
 	p.sendPool.Put(send)
 }
 
-// CallNext implements inflight.Callbacks.
+// CallNext implements inflight.Callbacks: it passes the send's result to the application's callback and to the observers. For a batch of
+// merged sends, each call serves one message, and the result is false if no message is left.
 func (send *pendingSend) CallNext() bool {
 	if send.merged != nil {
 		return send.runNextMergedCallback()
@@ -164,17 +168,17 @@ func (send *pendingSend) CallNext() bool {
 	return true
 }
 
-// Release implements inflight.Callbacks.
+// Release implements inflight.Callbacks: it returns the send to the pool after all its callbacks have returned.
 func (send *pendingSend) Release() { send.p.returnSendToPool(send) }
 
-// largeBodyWarnSize is the body size from which the producer logs a warning, once for each topic. Topics share the server's commit log, so large
-// bodies slow down all of them.
+// largeBodyWarnSize is the body size from which the producer logs a warning, once for each topic. Topics share the server's commit log, so
+// large bodies slow down all of them.
 const largeBodyWarnSize = 16 << 10
 
-// prepareOptions contains the options of Producer.prepare.
+// prepareOptions contains the options of Producer.prepareSend.
 type prepareOptions struct {
 	batched     bool // the message will be part of a batch, so its body is not compressed
-	copyMessage bool // the call may return before the send ends, so the message is copied
+	copyMessage bool // the sending method may return before the send ends, so the message must be copied
 }
 
 // prepareSend validates m and encodes it for sending.
@@ -209,7 +213,7 @@ func (p *Producer) prepareSend(ctx context.Context, m *Message, how prepareOptio
 	return send, nil
 }
 
-// prepareAndReserveCapacity prepares m and reserves in-flight capacity for it.
+// prepareAndReserveCapacity validates and encodes m, and counts it against the MaxInFlight limit.
 func (p *Producer) prepareAndReserveCapacity(ctx context.Context, m *Message, how prepareOptions) (*pendingSend, error) {
 	send, err := p.prepareSend(ctx, m, how)
 	if err != nil {
@@ -218,7 +222,8 @@ func (p *Producer) prepareAndReserveCapacity(ctx context.Context, m *Message, ho
 	return send, p.reserveCapacity(ctx, send)
 }
 
-// reserveCapacity reserves in-flight capacity for a send. If that fails, it reports the error to the observers.
+// reserveCapacity counts a send against the MaxInFlight limit, and waits if the limit is reached, unless FailWhenFull is set. An error is
+// also reported to the observers.
 func (p *Producer) reserveCapacity(ctx context.Context, send *pendingSend) error {
 	send.reservation.Bytes, send.reservation.Messages = send.sizeBytes(), send.count
 	before, waited, err := p.gate.Enter(ctx, &send.reservation, send.hasMessageCopy())
@@ -232,21 +237,23 @@ func (p *Producer) reserveCapacity(ctx context.Context, send *pendingSend) error
 	return send.err
 }
 
-// endSyncSend frees a send's in-flight capacity, notifies the observers, and recycles the send. The caller must not use it afterwards.
+// endSyncSend releases a send's share of the MaxInFlight limit, reports the result to the observers, and returns the send to the pool. The
+// caller must not use the send afterwards.
 func (p *Producer) endSyncSend(send *pendingSend) {
 	p.gate.Leave(&send.reservation)
 	send.notifyObserversOfResult()
 	p.returnSendToPool(send)
 }
 
-// endRequestOrTransactionCall ends a send whose in-flight capacity is already free. It lets Close proceed, notifies the observers, and recycles the send.
+// endRequestOrTransactionCall ends a call of Request or SendInTransaction, after sendAndReleaseCapacity. It lets a waiting Close proceed,
+// reports the result to the observers, and returns the send to the pool.
 func (p *Producer) endRequestOrTransactionCall(send *pendingSend) {
 	p.gate.Depart()
 	send.notifyObserversOfResult()
 	p.returnSendToPool(send)
 }
 
-// newBatchSend makes a batch of messages of one topic.
+// newBatchSend combines the sends of several messages of one topic into one pendingSend, which is sent as a batch request.
 func (p *Producer) newBatchSend(parts []*pendingSend) *pendingSend {
 	size := 0
 	for _, send := range parts {
@@ -261,7 +268,8 @@ func (p *Producer) newBatchSend(parts []*pendingSend) *pendingSend {
 	return batch
 }
 
-// newBatchSendFromBody makes a batch whose members are encoded in body.
+// newBatchSendFromBody returns the pendingSend for a batch of count messages that are already encoded in body. first is the send of the
+// batch's first message.
 func (p *Producer) newBatchSendFromBody(first *pendingSend, count int64, body []byte) *pendingSend {
 	batch := p.allocSend()
 	batch.m, batch.topic, batch.id, batch.requiredQueue, batch.born, batch.attemptStart = first.m, first.topic, first.id, first.requiredQueue, first.born, first.attemptStart
@@ -288,20 +296,22 @@ func (send *pendingSend) AppendRequest(dst []byte, opaque, flag int32) []byte {
 	return append(send.appendHeader(dst, opaque, flag), send.body...)
 }
 
-// AppendHead implements remoting.GatherRequest. It never lends the caller's memory, because a call may end before its frame is written.
+// AppendHead implements remoting.GatherRequest. For a large body, it appends only the frame's header and returns the body, which the
+// connection writes without a copy. A body that still belongs to the application is always copied, because the sending method may return
+// before the frame is written.
 func (send *pendingSend) AppendHead(dst []byte, opaque, flag int32) ([]byte, remoting.Borrowed) {
 	switch {
 	case len(send.body) < remoting.MinBorrowed:
 	case send.merged != nil:
 		return send.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: send.body, Return: send.merged.Lend()}
 	case send.batch, send.sysFlag&message.FlagCompressed != 0, cap(send.bodyBuffer) > maxPooledBodyBytes && &send.bodyBuffer[:1][0] == &send.body[0]:
-		// The producer owns these bodies and never reuses their memory, so the connection need not return them.
+		// The producer allocated this body and never reuses the memory, so it needs no notification when the write is complete.
 		return send.appendHeader(dst, opaque, flag), remoting.Borrowed{Bytes: send.body}
 	}
 	return send.AppendRequest(dst, opaque, flag), remoting.Borrowed{}
 }
 
-// appendHeader appends the frame without its body.
+// appendHeader appends the frame of the send request to dst, without the body.
 func (send *pendingSend) appendHeader(dst []byte, opaque, flag int32) []byte {
 	code := int32(protocol.ReqSendMessageV2)
 	switch {
@@ -318,7 +328,7 @@ func (send *pendingSend) appendHeader(dst []byte, opaque, flag int32) []byte {
 	return dst
 }
 
-// appendHeaderFields appends the header's fields, except for the credentials.
+// appendHeaderFields appends the fields of the send request's header to dst, except for the credentials.
 func (send *pendingSend) appendHeaderFields(dst []byte) []byte {
 	dst = protocol.AppendField(dst, "a", send.group)
 	dst = protocol.AppendField(dst, "b", send.topic)

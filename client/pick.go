@@ -30,7 +30,8 @@ func (p *Producer) chooseQueue(ctx context.Context, send *pendingSend, now time.
 	return nil
 }
 
-// requiredQueueNumber returns index+1 of the queue to which m must go, or 0 if any queue will do.
+// requiredQueueNumber returns the 1-based index in r.Write of the queue to which m must go, or 0 if m may go to any queue. The queue is
+// chosen by the custom Picker, else by the OrderKey, else by the message ID if byID is true.
 func (p *Producer) requiredQueueNumber(m *Message, r *cluster.Route, byID bool) int {
 	switch {
 	case p.o.pick != nil:

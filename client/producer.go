@@ -30,11 +30,11 @@ type Producer struct {
 	sendPool          sync.Pool // pool of *pendingSend; halves the allocations of an asynchronous send
 	stats             producerStats
 
-	fastPathSizeLimit int // only smaller bodies may join a merged batch without a pendingSend of their own
+	fastPathSizeLimit int // body size in bytes from which tryMergeFastPath rejects a message
 	sequencers        sequencerTable
 
 	runningTransactions runningTransactionCounts
-	usedOneWay          atomic.Bool           // SendOneWay has been used, so Flush and Close need a round trip to the brokers
+	usedOneWay          atomic.Bool           // SendOneWay was used, so Flush and Close must confirm that the brokers read those messages
 	unreportedErr       atomic.Pointer[error] // first error of a send without a callback since the last Flush
 	closeOnce           sync.Once
 	grace               context.Context //nolint:containedctx // canceled when Shutdown stops waiting
@@ -98,8 +98,8 @@ func (p *Producer) close() {
 		p.c.closedStats.addProducer(p)
 	}
 	p.c.mu.Unlock()
-	// Unregister, so that brokers send transaction checks to other producers of the group. The response also proves that the broker has read
-	// the earlier one-way messages.
+	// Unregister, so that brokers send transaction checks to other producers of the group. A broker's response to this request also proves
+	// that the broker has read the earlier messages from SendOneWay.
 	if p.o.check != nil || p.usedOneWay.Load() {
 		p.c.routes.Unregister(&protocol.UnregisterClientRequest{ClientID: p.c.id, ProducerGroup: p.group})
 	}
@@ -135,7 +135,7 @@ func (p *Producer) shouldLinger(m *Message) bool {
 	return p.linger != nil && m != nil && !m.isDelayed()
 }
 
-// sendInLingerBatch sends a message as part of a linger batch and waits for its result.
+// sendInLingerBatch implements Send with the option Linger: it adds the message to a batch and waits for the result.
 func (p *Producer) sendInLingerBatch(ctx context.Context, m *Message) (Sent, error) {
 	type outcome struct {
 		sent Sent
@@ -160,10 +160,11 @@ func (p *Producer) sendInLingerBatch(ctx context.Context, m *Message) (Sent, err
 // limit is reached or the route of a new topic is fetched. m and its body may be reused as soon as SendAsync returns.
 //
 // MetaQ stores the messages of one [Message.OrderKey] in the order of the calls, even across reconnects and leader changes. A message is
-// overtaken only if the server refuses it and accepts a later one that was already in flight. Later messages do not fail with it.
+// overtaken only if the server refuses it and accepts a later one that was already in flight. The failure of one message does not make
+// later messages fail.
 //
-// done may send and may block. Callbacks run one at a time while they are quick, but concurrently with a slow one, so shared state needs a
-// lock. If done is nil, a failure is logged, and returned by the next [Producer.Flush].
+// done may send messages and may block. Callbacks normally run one at a time, but if one is slow, others run concurrently with it, so
+// shared state needs a lock. If done is nil, a failure is logged, and returned by the next [Producer.Flush].
 func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, error)) {
 	if done == nil {
 		done = p.defaultSendCallback
@@ -184,7 +185,7 @@ func (p *Producer) SendAsync(ctx context.Context, m *Message, done func(Sent, er
 	p.startAsyncSend(ctx, send)
 }
 
-// defaultSendCallback is the callback of asynchronous sends that have none. It logs an error, and saves the first one for Flush.
+// defaultSendCallback is the callback for a SendAsync call without one. It logs each failure, and saves the first for Flush to return.
 func (p *Producer) defaultSendCallback(_ Sent, err error) {
 	if err != nil {
 		p.unreportedErr.CompareAndSwap(nil, new(err))
@@ -265,7 +266,7 @@ func (p *Producer) sendBatchWithRetries(ctx context.Context, batch *pendingSend)
 	return all, nil
 }
 
-// reportResultToObservers tells the observers that the messages of a batch have failed.
+// reportResultToObservers reports err to the observers as the result of each send in parts. A nil err means success.
 func reportResultToObservers(parts []*pendingSend, err error) {
 	for _, send := range parts {
 		send.err = err

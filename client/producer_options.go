@@ -23,7 +23,7 @@ type producerOptions struct {
 	maxMessages           int64
 	failWhenFull          bool
 	largeBodies           bool
-	externalBodyThreshold int // body size from which bodies are stored separately; 0 means only above the servers' limit
+	externalBodyThreshold int // body size in bytes from which bodies are stored separately; if 0, the servers' size limit applies
 	linger                time.Duration
 	batchBytes            int
 	check                 func(ctx context.Context, half *Delivery) Decision
@@ -47,7 +47,7 @@ func Retries(n int) ProducerOption {
 	}
 }
 
-// SendLimit limits the total time of a send whose context has no deadline, including retries. Default: 30 s, which outlasts a broker
+// SendLimit sets the time limit, including retries, of a send whose context has no deadline. Default: 30 s, which outlasts a broker
 // restart.
 func SendLimit(d time.Duration) ProducerOption {
 	return func(o *producerOptions) { o.sendLimit = requirePositive(&o.errs, "SendLimit", d) }
@@ -56,8 +56,9 @@ func SendLimit(d time.Duration) ProducerOption {
 // Picker chooses the queue for a message. It returns an index into queues, which is sorted and not empty.
 type Picker func(m *Message, queues []Queue) int
 
-// Pick sets the function that chooses queues. A retry uses the same queue. By default, a message with a [Message.OrderKey] is routed by the
-// key's hash, as in the Java client. Other messages are distributed round-robin, singly or as merged batches.
+// Pick sets the function that chooses the queue for each message. A retry uses the same queue. By default, a message with a
+// [Message.OrderKey] is routed by the key's hash, as in the Java client. Other messages are distributed round-robin; messages that the
+// producer combines into one batch go to the same queue.
 func Pick(pick Picker) ProducerOption { return func(o *producerOptions) { o.pick = pick } }
 
 // PickFastest prefers the broker with the lowest recent latency, and occasionally sends to the others to measure theirs.
@@ -78,7 +79,8 @@ func Compress(with Compression, from int) ProducerOption {
 }
 
 // LargeBodies allows bodies that exceed the servers' size limit. Such a body is stored separately, in pieces in the topic [TopicBodies] or
-// in the store from [WithBodyStore]. If from is positive, so is any body of at least from bytes. The send waits until the body is stored.
+// in the store from [WithBodyStore]. If from is positive, every body of at least from bytes is stored separately too. The send waits until
+// the body is stored.
 //
 // Consumers of this package get the whole message; other clients get only a reference to the body. Bodies must be retained as long as their
 // messages may be consumed, so take long delays into account.
@@ -117,7 +119,8 @@ func Linger(d time.Duration, bytes int) ProducerOption {
 }
 
 // CheckTransactions sets the function that answers when a server asks for the outcome of a transaction whose producer died or did not
-// decide. half is the transaction's message. check is not called while this producer still runs the local transaction.
+// decide. half is the transaction's half message, which consumers cannot see yet. check is not called while this producer still runs the
+// local transaction.
 func CheckTransactions(check func(ctx context.Context, half *Delivery) Decision) ProducerOption {
 	return func(o *producerOptions) { o.check = check }
 }
@@ -141,12 +144,12 @@ type Compression int
 // The compression algorithms. Consumers decompress all of them automatically.
 const (
 	NoCompression Compression = iota
-	ZLIB                      // supported by every client
-	LZ4                       // fastest
-	ZSTD                      // smallest
+	ZLIB                      // supported by every RocketMQ client
+	LZ4                       // the fastest of the algorithms
+	ZSTD                      // gives the smallest bodies
 )
 
-// compressionSysFlags maps each algorithm to its sysFlag bits.
+// compressionSysFlags maps each compression algorithm to the bits that identify it in a message's system flags.
 var compressionSysFlags = map[Compression]int32{
 	ZLIB: message.FlagCompressed | message.FlagCompressionZLIB, LZ4: message.FlagCompressed | message.FlagCompressionLZ4,
 	ZSTD: message.FlagCompressed | message.FlagCompressionZSTD,

@@ -23,8 +23,8 @@ type Puller struct {
 	polled  []batchRange // messages that Poll has returned and that do not count as consumed yet
 }
 
-// batchRange is a range of messages in a batch. It refers to the batch and not to offsets, because after a seek or reset the same offsets are
-// fetched and consumed again.
+// batchRange identifies the messages with the indexes [from, to) in a fetched batch. Offsets would be ambiguous, because after a seek or an
+// offset reset the same offsets are fetched and consumed again.
 type batchRange struct {
 	batchWithQueue
 	from, to int
@@ -131,7 +131,8 @@ func (p *Puller) Poll(ctx context.Context, n int) ([]*Delivery, error) {
 	}
 }
 
-// takeBufferedMessages appends at most n buffered messages to spans, and returns their number.
+// takeBufferedMessages takes at most n fetched messages for Poll. It appends their ranges to the given slice, and returns the slice and the
+// number of messages.
 func (p *Puller) takeBufferedMessages(ranges []batchRange, n int) (_ []batchRange, count int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,8 +151,9 @@ func (p *Puller) takeBufferedMessages(ranges []batchRange, n int) (_ []batchRang
 	return ranges, count
 }
 
-// prepareDeliveries restores the original bodies of the messages in spans, and records the spans as returned by Poll. Messages whose body is lost are
-// omitted. If a body is temporarily unreadable, it returns an error, and all the messages are fetched again.
+// prepareDeliveries returns the messages in ranges with their original bodies, and records the ranges as returned by Poll. A message whose
+// body is permanently lost is omitted. If a body is temporarily unreadable, prepareDeliveries returns an error, and all the messages are
+// fetched again.
 func (p *Puller) prepareDeliveries(ctx context.Context, ranges []batchRange, count int) ([]*Delivery, error) {
 	deliveries := make([]*Delivery, 0, count)
 	for _, s := range ranges {
@@ -175,9 +177,10 @@ func (p *Puller) prepareDeliveries(ctx context.Context, ranges []batchRange, cou
 	return deliveries, nil
 }
 
-// refetchRanges rewinds the queues of spans, so that messages which were taken from the buffer but not returned by Poll are fetched again.
+// refetchRanges rewinds the queues of the given ranges, so that messages which were taken from the buffer but not returned by Poll are
+// fetched again.
 func refetchRanges(ranges []batchRange) {
-	for _, s := range ranges { // rewinding a queue's first span makes its later ranges stale, so those have no effect
+	for _, s := range ranges { // only the first range of each queue has an effect: Rewind ignores batches fetched before a rewind
 		s.assigned.fetched.Rewind(s.fetchedBatch, s.from)
 	}
 }
@@ -213,20 +216,22 @@ func (p *Puller) Commit(ctx context.Context) error {
 	return errors.Join(append(errs, p.m.progress.Flush())...)
 }
 
-// Seek continues an assigned queue from the given offset. The errors are those of [Consumer.Seek].
+// Seek makes the puller continue reading an assigned queue at the given offset. The errors are those of [Consumer.Seek].
 func (p *Puller) Seek(q Queue, offset int64) error {
 	err := p.m.seek(q, offset)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.polled = slices.DeleteFunc(p.polled, func(s batchRange) bool {
-		// Drop the spans that the caller wants to read again, so that the final commit of a reassigned queue does not skip them.
+		// If the seek failed because the queue was reassigned, forget the polled messages that the caller wants to read again, so that the
+		// queue's final commit does not skip them.
 		wanted := errors.Is(err, ErrLost) && s.assigned.queue == q && s.Messages[s.to-1].Offset >= offset
-		return wanted || s.assigned.fetched.IsStale(s.fetchedBatch) // a puller that never commits would otherwise keep stale ranges forever
+		// Also forget batches that were fetched before a seek. A puller that never commits would otherwise keep them forever.
+		return wanted || s.assigned.fetched.IsStale(s.fetchedBatch)
 	})
 	return err
 }
 
-// SeekTime continues an assigned queue from the first message stored at or after t.
+// SeekTime makes the puller continue reading an assigned queue at the first message stored at or after t.
 func (p *Puller) SeekTime(ctx context.Context, q Queue, t time.Time) error {
 	l, err := p.m.findAssignedQueue(q)
 	if err != nil {
@@ -239,7 +244,7 @@ func (p *Puller) SeekTime(ctx context.Context, q Queue, t time.Time) error {
 	return p.Seek(q, at)
 }
 
-// Ready waits until the puller's first queue assignment.
+// Ready waits until queues have been assigned to the puller for the first time.
 func (p *Puller) Ready(ctx context.Context) error { return p.m.awaitReady(ctx) }
 
 // Lag returns the number of unconsumed messages in each assigned queue.

@@ -13,8 +13,8 @@ import (
 	"github.com/metaqio/metaq/message"
 )
 
-// rebalance computes the member's assignment, gives up the queues that it lost, and starts the new ones. After an error, some information
-// was missing, and the caller should retry soon.
+// rebalance computes which queues are assigned to the member, stops consuming those that it has lost, and starts consuming the new ones. An
+// error means that the rebalance is incomplete, and the caller should retry soon.
 func (m *groupMember) rebalance(ctx context.Context) error {
 	var missing []error
 	m.waitedForHandover = false
@@ -29,7 +29,8 @@ func (m *groupMember) rebalance(ctx context.Context) error {
 		fresh[r] = m.unstartedQueues(mine)
 		count += len(fresh[r])
 	}
-	m.fetcher.SetOwned(len(m.allAssignedQueues()) + count) // divide the buffer limit before the first new queue starts fetching
+	// Divide the BufferTotal limit among all queues, including the new ones, before the first new queue starts fetching.
+	m.fetcher.SetOwned(len(m.allAssignedQueues()) + count)
 	for r, queues := range fresh {
 		missing = append(missing, m.startQueues(ctx, r, queues))
 	}
@@ -39,14 +40,14 @@ func (m *groupMember) rebalance(ctx context.Context) error {
 	return errors.Join(missing...)
 }
 
-// topicAssignment returns the queues of a topic that are assigned to the member.
+// topicAssignment returns the route of a topic, and the topic's queues that are assigned to the member.
 func (m *groupMember) topicAssignment(ctx context.Context, topic string) (*cluster.Route, []Queue, error) {
 	r, err := m.c.routes.Existing(ctx, topic)
 	if err != nil {
 		return nil, nil, err
 	}
 	if len(r.Read) == 0 {
-		m.c.routes.MarkStale(r.Topic) // the topic may be created at any moment
+		m.c.routes.MarkStale(r.Topic) // look the route up again next time, because the topic may be created at any moment
 		return nil, nil, fmt.Errorf("consume %s: %w", m.c.o.ns.Unwrap(r.Topic), ErrNoQueue)
 	}
 	queues := toPublicQueues(topic, r.Read)
@@ -61,7 +62,7 @@ func (m *groupMember) topicAssignment(ctx context.Context, topic string) (*clust
 func (m *groupMember) computeAssignment(ctx context.Context, r *cluster.Route, queues []Queue) ([]Queue, error) {
 	var problems []error
 	var last *cluster.Broker
-	for _, p := range r.Read { // brokers may briefly disagree about the members, so use the first broker that responds
+	for _, p := range r.Read { // brokers may briefly disagree about the group's members, so use only the first that responds
 		if p.Broker == last {
 			continue
 		}
@@ -127,14 +128,16 @@ func toProtocolQueue(q Queue) protocol.MessageQueue {
 	return protocol.MessageQueue{Topic: q.Topic, BrokerName: q.Broker, QueueId: int32(q.ID)}
 }
 
-// revokeQueues gives up the queues of a topic that are no longer assigned to this member.
+// revokeQueues stops consuming the queues of a topic that are not in mine, the member's new assignment. Their offsets are committed in the
+// background.
 func (m *groupMember) revokeQueues(topic string, mine []Queue) {
 	var lost []*assignedQueue
 	m.mu.Lock()
 	for key, l := range m.assignedQueues {
 		if key.Topic == topic && !slices.ContainsFunc(mine, func(q Queue) bool { return toProtocolQueue(q) == key }) {
 			lost = append(lost, l)
-			l.fetched.Stop() // Seek fails for this queue from now on, so no further message of it may be delivered
+			// Stop delivering the queue's messages at once, because from now on the application can no longer Seek in this queue.
+			l.fetched.Stop()
 			l.revoked.Store(true)
 			m.revokedQueues[key] = l
 			delete(m.assignedQueues, key)
@@ -164,13 +167,15 @@ func (m *groupMember) unstartedQueues(mine []Queue) []Queue {
 	return slices.DeleteFunc(slices.Clone(mine), func(q Queue) bool { return m.assignedQueues[toProtocolQueue(q)] != nil })
 }
 
-// queueHandoverDelay is how long a new owner lets the previous owners finish and commit their queues; uncommitted messages are delivered twice.
-// Servers notify all members at the same time. Ordered queues use locks instead, and need no wait.
+// queueHandoverDelay is how long a member waits before it consumes a newly assigned queue, so that the previous owner can finish and commit
+// its messages. Messages that are still uncommitted then are delivered twice. A short delay is enough, because servers notify all members
+// of a rebalance at the same time. Ordered queues use locks instead, and need no delay.
 const queueHandoverDelay = 200 * time.Millisecond
 
 // awaitQueueHandover gives the previous owners of newly assigned queues time to commit. It waits at most once in each rebalance.
 func (m *groupMember) awaitQueueHandover(ctx context.Context) error {
-	// Test subs first: Puller.Assign calls this method outside the rebalancing goroutine, which alone may read the fields after it.
+	// Test m.subs first. Puller.Assign, which has no subscriptions, calls this method on the application's goroutine, but only the
+	// rebalancing goroutine may read waitedForHandover and alone.
 	if len(m.subs) == 0 || m.waitedForHandover || m.alone || m.o.ordered || m.o.broadcast {
 		return nil
 	}
@@ -205,7 +210,9 @@ func (m *groupMember) startQueue(ctx context.Context, r *cluster.Route, q Queue)
 	m.mu.Lock()
 	before := m.revokedQueues[key]
 	m.mu.Unlock()
-	if before != nil && !m.o.ordered { // the queue has come back, and its old assignment must not commit after the new one
+	// If the queue was revoked and is now assigned again, make the old assignment's final commit first, so that it cannot overwrite a
+	// commit of the new assignment.
+	if before != nil && !m.o.ordered {
 		if err := before.commitFinalOffset(); err != nil {
 			m.c.o.log.Warn("cannot commit a queue that was given away: its last messages may come again", "queue", before.queue, "error", err)
 		}
@@ -216,7 +223,7 @@ func (m *groupMember) startQueue(ctx context.Context, r *cluster.Route, q Queue)
 	if m.assignedQueues == nil {
 		err = ErrClosed
 	}
-	if err == nil && m.assignedQueues[key] == nil { // a queue that is listed twice is consumed only once
+	if err == nil && m.assignedQueues[key] == nil { // if the assignment lists a queue twice, the queue is consumed only once
 		m.assignedQueues[key] = l
 	} else {
 		l.stopAndCancel()

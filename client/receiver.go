@@ -30,8 +30,9 @@ type Receiver struct {
 	pop *pop.Receiver
 }
 
-// Receiver creates a receiver and joins the group. It needs [Subscribe] or [SubscribeSQL]. A group that has not received yet starts at the
-// oldest message if the topic is young or [FromFirst] is set, and otherwise at the newest.
+// Receiver creates a receiver and joins the group. It needs [Subscribe] or [SubscribeSQL]. A group that has never received messages starts
+// at the oldest message if [FromFirst] is set, or if the server considers the topic new because its first message is still near the end of
+// the log. Otherwise the group starts at the newest message.
 func (c *Client) Receiver(group string, opts ...ConsumerOption) (*Receiver, error) {
 	m, err := c.newMember(group, protocol.ConsumePop, opts)
 	if err != nil {
@@ -73,9 +74,9 @@ func (r *Receiver) Receive(ctx context.Context, n int) ([]*Delivery, error) {
 	}
 }
 
-// toDeliveries converts leases to deliveries with their original bodies. A message whose body is temporarily unreadable is omitted and redelivered
-// later, as after a handler's failure; its error is returned if no other message is left. A message whose body is lost is omitted too, and
-// is redelivered until the server gives up.
+// toDeliveries converts leased messages to deliveries with their original bodies. A message whose body is temporarily unreadable is omitted
+// and redelivered later, as after a handler's failure; its error is returned if no other message is left. A message whose body is
+// permanently lost is omitted too, and is redelivered until it has used up its attempts.
 func (r *Receiver) toDeliveries(ctx context.Context, leases []*pop.Lease) ([]*Delivery, error) {
 	ds, readable := make([]Delivery, len(leases)), make([]*Delivery, 0, len(leases))
 	var problem error
@@ -101,7 +102,8 @@ func (r *Receiver) toDeliveries(ctx context.Context, leases []*pop.Lease) ([]*De
 	return nil, problem
 }
 
-// trackDeliveries counts the messages that Receive is about to return, notifies the observers, and starts tracking the leases. It returns got.
+// trackDeliveries counts the messages that Receive is about to return, notifies the observers, and starts tracking the leases. It returns
+// the same messages.
 func (r *Receiver) trackDeliveries(ctx context.Context, got []*Delivery) []*Delivery {
 	r.m.stats.received.Add(int64(len(got)))
 	for _, d := range got {
@@ -111,7 +113,8 @@ func (r *Receiver) trackDeliveries(ctx context.Context, got []*Delivery) []*Deli
 	return got
 }
 
-// leasesOf returns the leases of messages. The function is inlined, so a result of up to pop.MaxMessages leases can stay on the stack.
+// leasesOf returns the lease of each message. The function is inlined, so a result of up to pop.MaxMessages leases needs no heap
+// allocation.
 func leasesOf(ds []*Delivery) []*pop.Lease {
 	leases := make([]*pop.Lease, 0, pop.MaxMessages)
 	for _, d := range ds {
@@ -151,7 +154,7 @@ func (r *Receiver) Fail(ctx context.Context, m *Delivery, cause error) error {
 		report.After = failure.GiveUp
 	}
 	if level <= 0 {
-		level = m.Attempt + 2 // the delay level that the server would choose for a Consumer
+		level = m.Attempt + 2 // the delay level that a server chooses when a Consumer's handler fails this attempt
 	}
 	pause := retry.Levels[min(level, len(retry.Levels))-1]
 	if report.After > 0 {
@@ -169,7 +172,7 @@ func (r *Receiver) Extend(ctx context.Context, m *Delivery, d time.Duration) err
 	return r.changeInvisibility(ctx, m, d, failure.Report{})
 }
 
-// changeInvisibility makes a message invisible for d from now, and passes the failure report, which may be empty, to the server.
+// changeInvisibility makes a message invisible for d from now. report tells the server why the attempt has failed, and may be empty.
 func (r *Receiver) changeInvisibility(ctx context.Context, m *Delivery, d time.Duration, report failure.Report) error {
 	if d < 0 {
 		return invalidErrorf("%v is less than 0", d)

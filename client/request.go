@@ -18,7 +18,7 @@ type pendingReplies struct {
 	byCorrelationID map[string]chan *Delivery
 }
 
-// register registers a correlation ID, and returns the channel that will receive its reply.
+// register returns a new channel that will receive the reply with the given correlation ID.
 func (r *pendingReplies) register(id string) chan *Delivery {
 	ch := make(chan *Delivery, 1)
 	r.mu.Lock()
@@ -30,7 +30,7 @@ func (r *pendingReplies) register(id string) chan *Delivery {
 	return ch
 }
 
-// remove removes and returns the channel of a correlation ID, or nil if no call waits for that ID.
+// remove unregisters a correlation ID. It returns the reply channel for that ID, or nil if no call waits for the reply.
 func (r *pendingReplies) remove(id string) chan *Delivery {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,7 +51,7 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	deadline, _ := ctx.Deadline()
 	send.needsHeartbeat = true
 	correlation := send.id
-	if m.ID != "" { // an ID that the caller chose may not be unique
+	if m.ID != "" { // a message ID that the caller chose may not be unique, so it cannot be the correlation ID
 		correlation = message.NewUniqueKey()
 	}
 	send.props = message.AppendProperty(send.props, message.PropertyCorrelationID, correlation)
@@ -66,7 +66,7 @@ func (p *Producer) Request(ctx context.Context, m *Message) (*Delivery, error) {
 	if _, err := p.sendAndReleaseCapacity(ctx, send); err != nil {
 		return nil, err
 	}
-	defer send.link.Expect()() // the server pushes the reply as a request on this connection
+	defer send.link.Expect()() // the broker will push the reply on this connection, as a server-to-client request
 	select {
 	case <-p.grace.Done():
 		return nil, fmt.Errorf("request %s to %s: %w: %w", send.id, m.Topic, ErrNoReply, ErrClosed)
@@ -113,7 +113,7 @@ func (p *Producer) Reply(ctx context.Context, request *Delivery, m *Message) (er
 	send.to = cluster.QueueLocation{Broker: b, ID: 0}
 	for { // retrying is safe, because the requester ignores a duplicate reply
 		err = b.Repeat(ctx, send.attemptReply)
-		// Just after a leader change, a system error may only mean that the requester has not connected to the new leader yet.
+		// Retry a system error just after a leader change: it may only mean that the requester has not connected to the new leader yet.
 		if !cluster.Answered(err, protocol.RespSystemError) || !b.JustMoved(ctx) {
 			break
 		}

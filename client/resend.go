@@ -27,8 +27,8 @@ var deliveryMetadataProperties = []string{
 }
 
 // Message returns a new message with the content that the producer of d sent, for modifying or forwarding. The result shares the body with
-// d, and has no ID, delay or light queues. For a dead letter, the topic is the original topic including its namespace, or "" if that is
-// unknown. See also [Producer.Resend].
+// d. It has no ID and no delay, and lacks the property that also dispatches a message to RocketMQ's light message queues (LMQ). For a dead
+// letter, the topic is the original topic including its namespace, or "" if that is unknown. See also [Producer.Resend].
 func (d *Delivery) Message() *Message {
 	m := &Message{Topic: d.Topic, Body: d.Body, Tag: d.Tag(), Keys: d.Keys(), OrderKey: d.OrderKey(), Flag: d.Flag, Properties: map[string]string{}}
 	if message.IsDLQTopic(d.Topic) {
@@ -42,8 +42,8 @@ func (d *Delivery) Message() *Message {
 	return m
 }
 
-// Resend redelivers a dead letter, read from the topic %DLQ%GROUP, to its own group only. The copy has the same ID, and its attempt count
-// starts over. The dead letter is not removed, so a second call sends a second copy. A failed call is not retried.
+// Resend redelivers a dead letter, read from the topic %DLQ%GROUP, only to the group that failed to consume it. The copy has the same ID,
+// and its attempt count starts over. The dead letter is not removed, so a second call sends a second copy. A failed call is not retried.
 //
 // Errors: [ErrInvalid] if d is not a dead letter, [ErrUncertain], and errors.ErrUnsupported from Apache RocketMQ, where you can send
 // [Delivery.Message] instead.
@@ -63,7 +63,8 @@ func (p *Producer) Resend(ctx context.Context, d *Delivery) error {
 	return nil
 }
 
-// resendDeadLetter asks the broker that stores the dead letter d to redeliver it. topic is the dead-letter topic, with the namespace prefix.
+// resendDeadLetter asks the broker that stores the dead letter d to redeliver it. topic is the dead-letter topic, with the namespace
+// prefix.
 func (c *Client) resendDeadLetter(ctx context.Context, topic string, d *Delivery) error {
 	b, err := c.routes.Of(ctx, topic, d.Broker)
 	if err != nil {
@@ -73,7 +74,8 @@ func (c *Client) resendDeadLetter(ctx context.Context, topic string, d *Delivery
 	if err != nil {
 		return err
 	}
-	if d.Attempt > 1 { // d is a retry copy at another log position, so look up the dead letter itself
+	// A retried delivery is a copy of the dead letter at another log position, so look up the dead letter itself by its ID.
+	if d.Attempt > 1 {
 		answer, err := c.links.Ask(ctx, k, protocol.ReqQueryMessage, &protocol.QueryMessageRequest{
 			Topic: topic, Key: d.ID(), MaxNum: 1, EndTimestamp: math.MaxInt64, UniqueKeyQuery: true,
 		}, nil)

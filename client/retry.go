@@ -11,8 +11,8 @@ import (
 // retryLaterError is a handler's error that requests redelivery after a delay.
 type retryLaterError struct {
 	after time.Duration
-	exact bool  // the delay is not rounded to a delay level
-	cause error // may be nil
+	exact bool  // the delay is not rounded up to one of the server's delay levels
+	cause error // the handler's reason for the retry; may be nil
 }
 
 func (p *retryLaterError) Error() string {
@@ -24,9 +24,9 @@ func (p *retryLaterError) Error() string {
 
 func (p *retryLaterError) Unwrap() error { return p.cause }
 
-// RetryAfter returns an error with which a handler requests redelivery after d, up to the server's max-delay. cause may be nil; its text is
-// attached to the retry and to the dead letter, like any handler error. With other servers than MetaQ, and in ordered queues, it acts like
-// [Later].
+// RetryAfter returns an error with which a handler requests redelivery after d, limited by the server's setting max-delay. cause may be
+// nil; like the text of any handler error, its text is attached to the redelivered message and to the dead letter. With servers other than
+// MetaQ, and in ordered queues, RetryAfter acts like [Later].
 func RetryAfter(d time.Duration, cause error) error {
 	return &retryLaterError{max(d, time.Millisecond), true, cause}
 }
@@ -55,8 +55,8 @@ func DeadLetter(err error) error {
 	return permanentError{err}
 }
 
-// delayLevelOf returns the delay level for the retry after a handler's error. Level 0 lets the server choose by the number of attempts, and -1
-// makes the message a dead letter.
+// delayLevelOf returns the delay level for the retry after a handler's error. Level 0 lets the server choose by the number of attempts, and
+// -1 makes the message a dead letter.
 func delayLevelOf(err error) int32 {
 	if _, ok := errors.AsType[permanentError](err); ok {
 		return -1
@@ -80,8 +80,8 @@ func failureReportOf(err error) (r failure.Report) {
 	return r
 }
 
-// sendBackToBroker returns a failed message to the broker for a retry. An error means that the queue is lost, in which case the message is
-// redelivered anyway.
+// sendBackToBroker returns a failed message to the broker, which retries it after the given delay level, or makes it a dead letter if level
+// is -1. An error means that this member has lost the queue, whose next owner then gets the message.
 func (l *assignedQueue) sendBackToBroker(d *Delivery, level int32, cause error) error {
 	stored := retry.Message{
 		Body: d.Body, Properties: d.props, Flag: d.Flag, SysFlag: d.sysFlag, Born: d.born, Position: d.position, Retried: d.retried, Attempt: d.Attempt,

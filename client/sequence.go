@@ -15,31 +15,32 @@ import (
 	"github.com/metaqio/metaq/internal/transport/protocol"
 )
 
-// sendSequencer preserves the order of the asynchronous requests to fixed queues of one topic at one broker.
+// sendSequencer preserves the order of asynchronous sends that must use a specific queue, for example because of an OrderKey. A producer
+// has one sequencer for each pair of a topic and a broker.
 //
-// Normally it only numbers the requests, which are sent at once, because a connection preserves their order. It stalls when a request
-// cannot use the connection of the earlier ones, or must be retried. All requests are then blocked, and one goroutine waits for the
-// outstanding responses, delivers the oldest blocked request alone, and releases the others in order.
+// Normally the sequencer only numbers the sends and writes them at once, because one connection preserves their order. The sequencer stalls
+// when a send must be retried, or cannot use the same connection as the sends in flight. New sends are then blocked: they wait in a list.
+// One goroutine waits for the outstanding responses, completes the oldest blocked send alone, and then writes the others in order.
 type sendSequencer struct {
 	p *Producer
 
-	sending sync.Mutex // held while a request is numbered and passed to its connection; guards the next two fields
-	next    int64      // number of the next message
-	retired bool       // the sequence was idle and has been removed from the producer's table
+	sending sync.Mutex // held while a send is numbered and written to its connection; guards next and retired
+	next    int64      // sequence number for the next message
+	retired bool       // the sequencer was idle and has been removed from the producer's sequencerTable
 
 	mu           sync.Mutex    // guards the fields below
 	idle         sync.Cond     // signaled when no request is in flight any more
 	link         *cluster.Link // connection of the requests in flight
 	inFlight     int
-	blocked      []*blockedSend // sends that wait for drain, sorted by number
-	expired      int            // how many of the blocked sends have expired
-	stalled      bool           // the drain goroutine is running, and new sends must be blocked
-	newlyBlocked bool           // a send was blocked after drain last began to release sends, so no more may be released
-	topicExists  bool           // drain has delivered a message, so the topic exists
+	blocked      []*blockedSend // sends that wait for drainBlockedSends, sorted by sequence number
+	expired      int            // number of entries in blocked whose context has ended
+	stalled      bool           // drainBlockedSends is running, so new sends must wait in blocked
+	newlyBlocked bool           // a send was blocked since writeBlockedSends last began, so later sends must not be written
+	topicExists  bool           // drainBlockedSends has sent a message successfully, so the topic exists
 }
 
-// blockedSend is a send that waits in a stalled sequence. If stopExpiry returns true, its caller owns the send; otherwise the send has
-// already expired.
+// blockedSend is a send that waits in a sendSequencer for a connection or for earlier sends. The send fails (expires) when ctx ends.
+// stopExpiry prevents that; if it returns false, the send has already expired and must not be used.
 type blockedSend struct {
 	send       *pendingSend
 	number     int64
@@ -50,19 +51,20 @@ type blockedSend struct {
 	stopExpiry func() bool
 }
 
-// sequencerTable is a producer's table of sequences, one for each pair of a topic and a broker.
+// sequencerTable contains a producer's sendSequencers, one for each pair of a topic and a broker.
 type sequencerTable struct {
-	mu       sync.RWMutex // guards by
+	mu       sync.RWMutex // guards byTarget
 	byTarget map[merge.Target]*sendSequencer
 }
 
-// maxSequencers is the table size at which a producer removes its idle sequences.
+// maxSequencers is the number of sendSequencers at which a producer removes the idle ones.
 const maxSequencers = 1 << 14
 
-// errSendBlocked is the cause of failure for a blocked send that is given up and has no error from an earlier attempt.
+// errSendBlocked is the cause reported for a send that fails while it waits in a sendSequencer, unless an earlier attempt left an error.
 var errSendBlocked = fmt.Errorf("%w: the message has waited for a connection, or for earlier ones whose order it keeps", ErrUnavailable)
 
-// lockSequencer returns the sequence of a topic at a broker, with its sending lock held.
+// lockSequencer returns the sendSequencer for a topic and broker, and creates it if necessary. The caller must unlock the sequencer's mutex
+// named sending.
 func (p *Producer) lockSequencer(to merge.Target) *sendSequencer {
 	for {
 		p.sequencers.mu.RLock()
@@ -94,7 +96,8 @@ func (p *Producer) addSequencer(to merge.Target) *sendSequencer {
 	return s
 }
 
-// retireIfIdle marks the sequence as retired if it is idle, and reports whether it did.
+// retireIfIdle marks the sequencer as no longer usable if it has no blocked or in-flight sends, and reports whether it did. The caller then
+// removes the sequencer from the producer's table.
 func (s *sendSequencer) retireIfIdle() bool {
 	if !s.sending.TryLock() {
 		return false
@@ -106,8 +109,9 @@ func (s *sendSequencer) retireIfIdle() bool {
 	return s.retired
 }
 
-// writeOrEnqueueSend writes the first attempt of a send to send.link, which may be nil if the send has a fixed queue. If it returns false, the send is
-// blocked in its sequence, and answer is not called.
+// writeOrEnqueueSend writes the first request of an asynchronous send to the connection send.link, and returns true; answer then gets the
+// response. A send that must use a specific queue may instead have to wait for a connection (send.link is nil) or for earlier sends. It is
+// then queued in its sendSequencer, the result is false, and answer is never called.
 func (p *Producer) writeOrEnqueueSend(send *pendingSend, answer func(*protocol.Command, error)) bool {
 	if send.requiredQueue == 0 {
 		send.link.Go(p.signedRequest(send), answer)
@@ -116,7 +120,7 @@ func (p *Producer) writeOrEnqueueSend(send *pendingSend, answer func(*protocol.C
 	s := p.lockSequencer(send.topicAndBroker())
 	defer s.sending.Unlock()
 	send.sequencer, send.number = s, s.next
-	s.next += send.count // reserve a number for each message, in case the batch is split later
+	s.next += send.count // reserve a sequence number for each message, in case a batch is split later
 	switch {
 	case s.tryBeginRequest(send, false):
 		send.link.Go(p.signedRequest(send), answer)
@@ -132,15 +136,16 @@ func (p *Producer) writeOrEnqueueSend(send *pendingSend, answer func(*protocol.C
 	return false
 }
 
-// tryBeginRequest reports whether a send can be written now without overtaking an earlier one, and if so counts it as in flight. released means that
-// the send was blocked before.
+// tryBeginRequest reports whether a send can be written now without overtaking an earlier one, and if so counts it as in flight. wasBlocked
+// is true for a send that has already waited in s.blocked.
 func (s *sendSequencer) tryBeginRequest(send *pendingSend, wasBlocked bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.stalled && !wasBlocked, s.newlyBlocked, send.link == nil, s.inFlight > 0 && send.link != s.link:
 		return false
-	case send.createsTopic && !s.topicExists: // sends that wait for the creation of their topic may be stored in any order
+	// A server may reorder requests that wait for the creation of their topic, so such sends go one at a time until the topic exists.
+	case send.createsTopic && !s.topicExists:
 		return false
 	}
 	s.link = send.link
@@ -148,7 +153,8 @@ func (s *sendSequencer) tryBeginRequest(send *pendingSend, wasBlocked bool) bool
 	return true
 }
 
-// endRequest records that a request is no longer in flight. A send that will be retried must be blocked again first. s may be nil.
+// endRequest records that a request is no longer in flight. If its send will be retried, the caller must first pass the send to
+// enqueueBlockedSend, so that no later send overtakes it. s may be nil.
 func (s *sendSequencer) endRequest() {
 	if s == nil {
 		return
@@ -161,7 +167,8 @@ func (s *sendSequencer) endRequest() {
 	}
 }
 
-// enqueueBlockedSend queues a send until the earlier ones have been sent, or until its deadline.
+// enqueueBlockedSend makes a send wait until the earlier sends have been written, or until its deadline. It starts drainBlockedSends if
+// that goroutine is not running.
 func (s *sendSequencer) enqueueBlockedSend(send *pendingSend) {
 	h := &blockedSend{send: send, number: send.number, sendAlone: send.sendAlone, ctx: send.ctx, cancel: func() {}}
 	if _, ok := send.ctx.Deadline(); !ok {
@@ -181,7 +188,8 @@ func (s *sendSequencer) enqueueBlockedSend(send *pendingSend) {
 	}
 }
 
-// expireBlockedSend fails a blocked send whose context has ended. Expired entries are removed in bulk, once they are more than half of the list.
+// expireBlockedSend fails a waiting send whose context has ended. Expired entries are removed from s.blocked in bulk, once they make up
+// more than half of the list.
 func (s *sendSequencer) expireBlockedSend(h *blockedSend) {
 	s.mu.Lock()
 	h.expired = true
@@ -192,13 +200,14 @@ func (s *sendSequencer) expireBlockedSend(h *blockedSend) {
 	s.failBlockedSend(h, h.ctx.Err())
 }
 
-// failBlockedSend fails a blocked send without another attempt.
+// failBlockedSend fails a send that was waiting in the sequencer, without another attempt.
 func (s *sendSequencer) failBlockedSend(h *blockedSend, why error) {
 	h.cancel()
 	s.p.finishAsyncSend(h.send, Sent{}, s.p.recordFinalFailure(h.send, fmt.Errorf("%w: %w", why, cmp.Or(h.send.err, errSendBlocked))))
 }
 
-// drainBlockedSends delivers the oldest blocked send with retries and then releases the others, and repeats this until no send is blocked.
+// drainBlockedSends sends everything that waits in the sequencer. It completes the oldest waiting send alone, with retries, and then writes
+// the others in order. It repeats these two steps until no send is waiting.
 func (s *sendSequencer) drainBlockedSends() {
 	p := s.p
 	for failing, done := false, false; !done; done = s.writeBlockedSends() {
@@ -218,7 +227,7 @@ func (s *sendSequencer) drainBlockedSends() {
 	}
 }
 
-// takeOldestWhenIdle waits until nothing is in flight, then removes and returns the oldest blocked send, or nil if there is none.
+// takeOldestWhenIdle waits until no request is in flight. It then removes and returns the oldest waiting send, or nil if there is none.
 func (s *sendSequencer) takeOldestWhenIdle() *blockedSend {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -228,7 +237,8 @@ func (s *sendSequencer) takeOldestWhenIdle() *blockedSend {
 	return s.takeOldestBlockedSend(true)
 }
 
-// takeOldestBlockedSend removes and returns the oldest blocked send. One that must be sent alone is returned only if alone is true. The caller holds mu.
+// takeOldestBlockedSend removes and returns the oldest waiting send that has not expired, or nil if there is none. It also returns nil if
+// that send must be the only request in flight and the argument alone is false. The caller holds s.mu.
 func (s *sendSequencer) takeOldestBlockedSend(alone bool) *blockedSend {
 	for len(s.blocked) > 0 && (alone || !s.blocked[0].sendAlone) {
 		h := s.blocked[0]
@@ -240,8 +250,8 @@ func (s *sendSequencer) takeOldestBlockedSend(alone bool) *blockedSend {
 	return nil
 }
 
-// writeBlockedSends sends the blocked requests without waiting for responses, as far as that preserves their order. It reports whether the stall has
-// ended.
+// writeBlockedSends writes the waiting sends in order, without waiting for responses, and stops at the first one that cannot be written
+// safely. It returns true if no send is waiting any more.
 func (s *sendSequencer) writeBlockedSends() (done bool) {
 	s.sending.Lock()
 	defer s.sending.Unlock()
@@ -272,11 +282,13 @@ func (s *sendSequencer) writeBlockedSends() (done bool) {
 	}
 }
 
-// enqueueRetry queues a failed send for another attempt, and reports whether a retry is allowed.
+// enqueueRetry queues a failed send for another attempt. It returns false, and queues nothing, if the send has used up its retries.
 func (s *sendSequencer) enqueueRetry(send *pendingSend, err error) bool {
 	if !s.p.shouldAwaitServer(send.ctx, send, err) {
 		send.attempts++
-		send.sendAlone = errors.Is(err, ErrRefused) && cluster.Transient(err) // of several, the server might again take only some
+		// After a temporary refusal, retry the send with no other request in flight. Otherwise the server might again refuse this send and
+		// accept a later one.
+		send.sendAlone = errors.Is(err, ErrRefused) && cluster.Transient(err)
 	}
 	if send.attempts > s.p.o.retries {
 		return false

@@ -34,8 +34,8 @@ func (p *Puller) Shutdown(ctx context.Context) error { return shutdown(ctx, p.Cl
 // Shutdown is [Receiver.Close], but waits for the servers only until ctx ends.
 func (r *Receiver) Shutdown(ctx context.Context) error { return shutdown(ctx, r.Close, r.m.abort) }
 
-// closeAsyncIfInHandler reports whether the caller is a handler of one of the members. A handler cannot wait for its own end, so in that case the members
-// stop starting handlers, and finish runs in the background.
+// closeAsyncIfInHandler reports whether the caller is a message handler of one of the members. If so, it stops the members from starting
+// new handlers, and calls finish on a new goroutine, because finish waits for the calling handler to return.
 func (c *Client) closeAsyncIfInHandler(finish func() error, members ...*groupMember) bool {
 	tag := stacktag.Current()
 	if !slices.ContainsFunc(members, func(m *groupMember) bool { return m.tag == tag }) {
@@ -52,8 +52,9 @@ func (c *Client) closeAsyncIfInHandler(finish func() error, members ...*groupMem
 	return true
 }
 
-// shutdownAsyncIfInHandler is like shutdown, but is safe to call from a handler of one of the members. It then returns nil at once, and continues in the
-// background with only the deadline of ctx, because a handler often cancels ctx when it returns.
+// shutdownAsyncIfInHandler is like shutdown, but is safe to call from a message handler of one of the members. In that case it returns nil
+// at once, and shuts down in the background. The background work keeps the deadline of ctx but ignores its cancellation, because a handler
+// often cancels ctx when it returns.
 func (c *Client) shutdownAsyncIfInHandler(ctx context.Context, members []*groupMember, closeGracefully func() error, abortSteps ...func()) error {
 	if c.closeAsyncIfInHandler(func() error {
 		deadline, ok := ctx.Deadline()
@@ -69,10 +70,12 @@ func (c *Client) shutdownAsyncIfInHandler(ctx context.Context, members []*groupM
 	return shutdown(ctx, closeGracefully, abortSteps...)
 }
 
-// abortStepWait is how long shutdown waits for final commits and callbacks after each abort step, since the process may exit right afterwards.
+// abortStepWait is how long the function shutdown waits for closing to complete after each of its abortSteps. The wait lets final commits
+// and callbacks finish, since the process may exit as soon as shutdown returns.
 const abortStepWait = 100 * time.Millisecond
 
-// shutdown runs the graceful close and waits for it. If ctx ends first, it calls the increasingly forceful abort steps in order.
+// shutdown calls closeGracefully and waits for it. If ctx ends first, shutdown calls abortSteps one by one, from the mildest to the most
+// forceful, until closeGracefully returns.
 func shutdown(ctx context.Context, closeGracefully func() error, abortSteps ...func()) error {
 	done := make(chan error, 1)
 	go func() { done <- closeGracefully() }()

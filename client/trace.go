@@ -34,7 +34,7 @@ func (c *Client) initTracer() error {
 // sendEvents sends a batch of encoded trace events in the background.
 func (t *tracer) sendEvents(body []byte, keys []string) {
 	m := &Message{Topic: t.topic, Body: body, Keys: keys}
-	t.p.c.running.Go(func() { // the traced call must not wait for the route of the trace topic
+	t.p.c.running.Go(func() { // on a goroutine, so that the traced send or handler does not wait for the trace topic's route
 		t.p.SendAsync(remoting.FailFast(t.p.c.ctx), m, func(_ Sent, err error) {
 			if err != nil {
 				t.p.c.o.log.Debug("traces are lost", "topic", t.topic, "error", err)
@@ -79,7 +79,8 @@ func (t *tracer) traceSend(p *Producer, send *pendingSend, s Sent, err error, st
 	t.Sent(send.traceMessage(host, kind), len(send.m.Body), start, s.OffsetID, err == nil)
 }
 
-// traceMessage returns the description of the message for a trace event.
+// traceMessage returns the description of the send's message for a trace event. host is the broker's address, and kind is a message type of
+// package trace.
 func (send *pendingSend) traceMessage(host string, kind int) trace.Message {
 	return trace.Message{Group: send.p.o.group, Topic: send.m.Topic, ID: send.id, Tag: send.m.Tag, Keys: send.m.Keys, Host: host, Kind: kind}
 }

@@ -15,14 +15,14 @@ import (
 // Decision is the outcome of a transaction, which determines whether its message is delivered.
 type Decision int
 
-// The possible decisions.
+// The possible outcomes of a transaction.
 const (
-	Undecided Decision = iota // the server asks again later
+	Undecided Decision = iota // the outcome is not known yet, so the server asks again later
 	Commit                    // consumers get the message
 	Rollback                  // the message is discarded
 )
 
-// decisionFlags maps each Decision to its flag in END_TRANSACTION.
+// decisionFlags maps each Decision to its flag in an END_TRANSACTION request.
 var decisionFlags = map[Decision]int32{Undecided: 0, Commit: message.FlagTransactionCommit, Rollback: message.FlagTransactionRollback}
 
 // ErrUndecided means that the outcome of a local transaction is not known yet, so the server will ask later. It may be wrapped.
@@ -32,7 +32,8 @@ var ErrUndecided = errors.New("undecided")
 // was rolled back or abandoned meanwhile. The error also wraps a [ServerError] with the reason. Do not repeat the local transaction.
 var ErrCommitRefused = errors.New("the local transaction has succeeded, but the server refuses to commit its message")
 
-// runningTransactionCounts counts a producer's running transactions by message ID. A server that checks one of them gets the answer Undecided.
+// runningTransactionCounts counts a producer's running transactions by message ID. If a server asks for the outcome of a running
+// transaction, the producer answers Undecided.
 type runningTransactionCounts struct {
 	mu   sync.Mutex
 	byID map[string]int
@@ -84,7 +85,8 @@ func (p *Producer) SendInTransaction(ctx context.Context, m *Message, local func
 		return Sent{}, err
 	}
 	defer p.endRequestOrTransactionCall(half)
-	p.runningTransactions.add(half.id, 1) // before the send, because the server's check may arrive before its response
+	// Record the transaction before the send, because the server may ask for its outcome before the send's response arrives.
+	p.runningTransactions.add(half.id, 1)
 	defer p.runningTransactions.add(half.id, -1)
 	sent, err := p.sendAndReleaseCapacity(send, half)
 	if err != nil {
@@ -104,7 +106,8 @@ func (p *Producer) commitOrRollback(ctx context.Context, half *pendingSend, sent
 	}
 	err := p.endTransaction(ctx, half, sent, decision)
 	_, answered := errors.AsType[*ServerError](err)
-	// A transient error is not a refusal: either the decision was stored anyway, or the server will ask for it.
+	// Only a permanent error from the server counts as a refusal. After a temporary error, either the commit or rollback was stored anyway,
+	// or the server will ask for the outcome.
 	switch refused := answered && !cluster.Transient(err); {
 	case refused && decision == Commit:
 		half.err = fmt.Errorf("message %s: %w: %w", half.id, ErrCommitRefused, err)
@@ -153,7 +156,7 @@ func (c *Client) handleTransactionCheck(conn *remoting.Client, cmd *protocol.Com
 	p := c.producers[group]
 	c.mu.Unlock()
 	if p == nil || p.o.check == nil {
-		return // the server will ask again, perhaps another producer of the group
+		return // the server will repeat its question, perhaps to another producer of the group
 	}
 	half.Topic = c.o.ns.Unwrap(half.Property(message.PropertyRealTopic))
 	if half.Topic == "" {
@@ -162,8 +165,8 @@ func (c *Client) handleTransactionCheck(conn *remoting.Client, cmd *protocol.Com
 	go p.answerTransactionCheck(conn, half, h)
 }
 
-// determineTransactionOutcome calls the CheckTransactions function for a half message. It returns Undecided if the local transaction is still running, the
-// producer is closed, or the check fails.
+// determineTransactionOutcome calls the CheckTransactions function for a half message. It returns Undecided if the local transaction is
+// still running, the producer is closed, or the check fails.
 func (p *Producer) determineTransactionOutcome(half *Delivery) Decision {
 	if p.runningTransactions.has(half.ID()) || !p.gate.Visit() {
 		return Undecided
@@ -213,7 +216,8 @@ func (p *Producer) Recall(ctx context.Context, handle string) error {
 		return err
 	})
 	switch {
-	case maybeStored && errors.Is(err, cluster.ErrRecalled): // an earlier attempt that got no response has recalled the message
+	// "Already recalled" counts as success if an earlier attempt of this call got no response and may have recalled the message.
+	case maybeStored && errors.Is(err, cluster.ErrRecalled):
 		return nil
 	case maybeStored && err != nil:
 		return fmt.Errorf("%w: %w", ErrUncertain, err)

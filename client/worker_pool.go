@@ -2,7 +2,8 @@ package client
 
 import "sync"
 
-// workerPool handles messages concurrently, in no order. Workers start when there is work and exit when there is none.
+// workerPool passes messages to the handler concurrently, in no particular order. Worker goroutines start when messages arrive, and exit
+// when none is waiting.
 type workerPool struct {
 	c       *Consumer
 	mu      sync.Mutex
@@ -17,7 +18,7 @@ func (w *workerPool) acceptBatch(l *assignedQueue, b *fetchedBatch) {
 	w.mu.Unlock()
 }
 
-// startWorker starts a worker unless the limit is reached. The caller holds mu.
+// startWorker starts a worker goroutine unless the Workers limit is reached. The caller holds w.mu.
 func (w *workerPool) startWorker() {
 	if w.workers < w.c.m.o.workers {
 		w.workers++
@@ -52,10 +53,11 @@ func (w *workerPool) runWorker() {
 	}
 }
 
-// handleMessage passes one message to the handler and acts on the result, unless the queue has been stopped or the message is stale.
+// handleMessage passes one message to the handler and applies the result. It skips the message if the queue has been stopped, or if the
+// message was fetched before the latest seek or offset reset.
 func (w *workerPool) handleMessage(l *assignedQueue, it fetchedMessage) {
 	if !l.tryBeginHandler() {
-		return // the queue's next owner will get the message
+		return // the queue is stopped, and its next owner will get the message
 	}
 	defer l.endHandler()
 	if l.fetched.IsStale(it.Batch) {
@@ -64,7 +66,8 @@ func (w *workerPool) handleMessage(l *assignedQueue, it fetchedMessage) {
 	w.c.applyUnorderedHandlerResult(l, it, w.c.restoreBodyAndHandle(l, it.Message()))
 }
 
-// applyUnorderedHandlerResult finishes an unordered message, and sends it back for a retry if it failed.
+// applyUnorderedHandlerResult acts on the handler's result for a message of an unordered queue. It returns a failed message to the broker
+// for a retry, and then lets the committed offset pass the message.
 func (k *Consumer) applyUnorderedHandlerResult(l *assignedQueue, it fetchedMessage, err error) {
 	if err != nil {
 		d := it.Message()
