@@ -28,21 +28,21 @@ type Conn struct {
 	tasks                     panics.Tasks
 	input                     *bufio.Reader
 
-	signInTimer *time.Timer  // closes the connection after SignInTime; may be nil
-	anonymous   atomic.Bool  // the client must sign in, and has not yet
-	interrupted atomic.Bool  // Interrupt has been called
-	reported    atomic.Bool  // the cause of the connection's end has been logged, or needs no line
-	released    atomic.Bool  // Release has been called
-	unanswered  atomic.Int32 // number of frames that have been read and not yet released
+	signInTimer  *time.Timer  // closes the connection after SignInTimeout; may be nil
+	anonymous    atomic.Bool  // the client must sign in, and has not yet
+	interrupted  atomic.Bool  // Interrupt has been called
+	reported     atomic.Bool  // the cause of the connection's end has been logged, or needs no line
+	unregistered atomic.Bool  // Unregister has been called
+	unanswered   atomic.Int32 // number of frames that have been read and not yet released
 }
 
 // Open wraps a connection from [Listener.Accept], counts it as open and applies the sign-in limits. The caller must call [Conn.Close], or
-// [Conn.Release] if the caller closes raw directly.
+// [Conn.Unregister] if the caller closes raw directly.
 func (l *Listener) Open(raw net.Conn) *Conn {
 	name, problem := remoting.CertifiedName(remoting.WithConn(context.Background(), raw))
 	c := &Conn{Conn: raw, listener: l, identity: admission.ConnectionIdentity(l.protocol.Name, AddrPort(raw.RemoteAddr()), name, problem)}
 	l.open.Add(1)
-	c.expectSignIn()
+	c.applySignInLimits()
 	return c
 }
 
@@ -65,25 +65,25 @@ func (c *Conn) serve(stopping, work context.Context, handle func(*Conn) error) {
 	c.waitCtx, c.cancelWaits = context.WithCancel(stopping)
 	defer context.AfterFunc(stopping, func() { c.SetReadDeadline(time.Now()) })()
 	defer context.AfterFunc(work, c.Interrupt)()
-	c.run(func() error { return handle(c) })
-	c.end(nil)
+	c.runOrEnd(func() error { return handle(c) })
+	c.cancelWaitsAndAbort(nil)
 	c.tasks.Wait()
 }
 
-// run calls f, and ends the connection if f fails or panics.
-func (c *Conn) run(f func() error) {
+// runOrEnd calls f, and ends the connection if f fails or panics.
+func (c *Conn) runOrEnd(f func() error) {
 	defer func() {
 		if c.listener.ReportPanic(recover()) {
-			c.end(nil)
+			c.cancelWaitsAndAbort(nil)
 		}
 	}()
 	if err := f(); err != nil {
-		c.end(err)
+		c.cancelWaitsAndAbort(err)
 	}
 }
 
-// end cancels the connection's blocking waits and aborts the connection. cause may be nil.
-func (c *Conn) end(cause error) {
+// cancelWaitsAndAbort cancels the connection's blocking waits and aborts the connection. cause may be nil.
+func (c *Conn) cancelWaitsAndAbort(cause error) {
 	c.cancelWaits()
 	c.Abort(cause)
 	c.reported.Store(true) // the reads and writes that now fail have not timed out
@@ -91,7 +91,7 @@ func (c *Conn) end(cause error) {
 
 // Go calls f in a new goroutine. An error or a panic of f ends the connection. [Listener.Serve] waits for f before it closes the
 // connection.
-func (c *Conn) Go(f func() error) { c.tasks.Go(c.listener.Log, func() { c.run(f) }) }
+func (c *Conn) Go(f func() error) { c.tasks.Go(c.listener.Log, func() { c.runOrEnd(f) }) }
 
 // WaitContext returns the context for blocking waits, such as long polls. The context ends when the client disconnects or shutdown begins.
 func (c *Conn) WaitContext() context.Context { return c.waitCtx }
@@ -121,9 +121,9 @@ func (c *Conn) Interrupt() {
 	c.SetDeadline(time.Now())
 }
 
-// Release removes the connection from the listener's counts and stops its sign-in timer, without closing it. Repeated calls do nothing.
-func (c *Conn) Release() {
-	if !c.released.Swap(true) {
+// Unregister removes the connection from the listener's counts and stops its sign-in timer, without closing it. Repeated calls do nothing.
+func (c *Conn) Unregister() {
+	if !c.unregistered.Swap(true) {
 		c.MarkSignedIn()
 		c.listener.open.Add(-1)
 	}
@@ -131,6 +131,6 @@ func (c *Conn) Release() {
 
 // Close releases and closes the connection.
 func (c *Conn) Close() error {
-	c.Release()
+	c.Unregister()
 	return c.Conn.Close()
 }

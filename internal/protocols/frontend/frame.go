@@ -16,8 +16,8 @@ import (
 
 const (
 	readBufferBytes = 4 << 10
-	// Reading or writing a frame may take baseTransferTime, plus one second for each minBytesPerSecond bytes.
-	baseTransferTime, minBytesPerSecond = 30 * time.Second, 64 << 10
+	// Reading or writing a frame may take baseTransferTimeout, plus one second for each minTransferBytesPerSecond bytes.
+	baseTransferTimeout, minTransferBytesPerSecond = 30 * time.Second, 64 << 10
 )
 
 // Framing tells [Conn.ReadFrame] how to find the length of a protocol's frames.
@@ -74,28 +74,28 @@ func (c *Conn) ReadFrame(framing Framing) (f Frame, err error) {
 			c.cancelWaits()
 		}
 	}()
-	head, err := c.awaitHead(framing.HeadBytes)
+	head, err := c.peekFrameHead(framing.HeadBytes)
 	if err != nil {
-		return f, c.explainTimeout(err, idleTimeout, c.listener.IdleTime())
+		return f, c.toTimeoutError(err, idleTimeout, c.listener.IdleTime())
 	}
 	size, err := framing.Measure(head)
 	switch {
 	case err != nil:
 		return f, BadRequest(err)
-	case size.Bytes > MaxAnonymousBytes+framing.HeadBytes && c.MustSignIn():
-		return f, fmt.Errorf("%w; its request has %d bytes, the limit is %d", ErrNotSignedIn, size.Bytes, MaxAnonymousBytes)
+	case size.Bytes > MaxAnonymousRequestBytes+framing.HeadBytes && c.MustSignIn():
+		return f, fmt.Errorf("%w; its request has %d bytes, the limit is %d", ErrNotSignedIn, size.Bytes, MaxAnonymousRequestBytes)
 	}
 	f = Frame{conn: c, Memory: c.listener.Gateway.Memory().Begin(c.workCtx, c.identity.Addr.Addr(), c)}
 	c.unanswered.Add(1)
-	if err := c.reserveAndRead(&f, size); err != nil {
+	if err := c.reserveMemoryAndRead(&f, size); err != nil {
 		f.Release()
 		return Frame{}, err
 	}
 	return f, nil
 }
 
-// awaitHead waits for the first bytes of a frame. The idle timeout does not apply while a request is unanswered.
-func (c *Conn) awaitHead(bytes int) ([]byte, error) {
+// peekFrameHead waits for the first bytes of a frame. The idle timeout does not apply while a request is unanswered.
+func (c *Conn) peekFrameHead(bytes int) ([]byte, error) {
 	if c.input == nil {
 		c.input = bufio.NewReaderSize(c, readBufferBytes)
 	}
@@ -108,7 +108,7 @@ func (c *Conn) awaitHead(bytes int) ([]byte, error) {
 	}
 }
 
-func (c *Conn) reserveAndRead(f *Frame, size FrameSize) error {
+func (c *Conn) reserveMemoryAndRead(f *Frame, size FrameSize) error {
 	switch err := f.Memory.Take(c.waitCtx, size.Memory); {
 	case errors.Is(err, memory.ErrExhausted):
 		return BadRequest(err)
@@ -119,28 +119,28 @@ func (c *Conn) reserveAndRead(f *Frame, size FrameSize) error {
 	default:
 		f.Bytes = make([]byte, size.Bytes)
 	}
-	c.setReadTimeout(timeToTransfer(size.Bytes))
+	c.setReadTimeout(transferTimeout(size.Bytes))
 	f.Memory.Transfer(size.Bytes)
 	defer f.Memory.Transferred()
 	_, err := io.ReadFull(c.input, f.Bytes)
-	return c.explainTimeout(err, readTimeout, timeToTransfer(size.Bytes))
+	return c.toTimeoutError(err, readTimeout, transferTimeout(size.Bytes))
 }
 
 // WriteFrame writes a frame, with a deadline that depends on the frame's size. reservation is the memory of the request, and may be nil.
 // While other requests wait for that memory, a client that does not read is interrupted before the deadline.
 func (c *Conn) WriteFrame(reservation *memory.Reservation, frame []byte) error {
-	c.SetWriteDeadline(time.Now().Add(timeToTransfer(len(frame))))
+	c.SetWriteDeadline(time.Now().Add(transferTimeout(len(frame))))
 	if c.interrupted.Load() { // the new deadline may have replaced the one that Interrupt set
-		return c.explainTimeout(os.ErrDeadlineExceeded, writeTimeout, 0)
+		return c.toTimeoutError(os.ErrDeadlineExceeded, writeTimeout, 0)
 	}
 	reservation.Transfer(len(frame))
 	defer reservation.Transferred()
 	_, err := c.Write(frame)
-	return c.explainTimeout(err, writeTimeout, timeToTransfer(len(frame)))
+	return c.toTimeoutError(err, writeTimeout, transferTimeout(len(frame)))
 }
 
-func timeToTransfer(bytes int) time.Duration {
-	return baseTransferTime + time.Duration(bytes/minBytesPerSecond)*time.Second
+func transferTimeout(bytes int) time.Duration {
+	return baseTransferTimeout + time.Duration(bytes/minTransferBytesPerSecond)*time.Second
 }
 
 // setReadTimeout sets the read deadline to d from now. After an interruption or the start of shutdown, the deadline stays expired.

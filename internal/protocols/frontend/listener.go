@@ -19,9 +19,9 @@ type Listener struct {
 	protocol Protocol
 
 	anonymous anonymousConns
-	open      atomic.Int64                   // number of open connections
-	closed    [len(reasonNames)]atomic.Int64 // connections closed for a violation, indexed by violationReason
-	panics    atomic.Int64                   // number of recovered panics
+	open      atomic.Int64                            // number of open connections
+	closed    [len(violationReasonNames)]atomic.Int64 // connections closed for a violation, indexed by violationReason
+	panics    atomic.Int64                            // number of recovered panics
 }
 
 // NewListener returns the listener of a protocol. The caller passes new connections to the listener's Put method.
@@ -74,7 +74,7 @@ type Stats struct {
 // Stats returns the current counts.
 func (l *Listener) Stats() Stats {
 	s := Stats{Protocol: l.protocol.Name, Open: l.open.Load(), Closed: map[string]int64{}, Panics: l.panics.Load()}
-	for reason, name := range reasonNames {
+	for reason, name := range violationReasonNames {
 		s.Closed[name] = l.closed[reason].Load()
 	}
 	return s

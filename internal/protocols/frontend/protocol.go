@@ -21,8 +21,8 @@ type Protocol struct {
 	PortHelp string
 	// IdleTime is how long a connection may be idle, unless idle-timeout is longer.
 	IdleTime time.Duration
-	// OwnSignInTime turns off the [SignInTime] timer, for a protocol whose own timeouts close connections that do not sign in.
-	OwnSignInTime bool
+	// HasOwnSignInTimeout turns off the [SignInTimeout] timer, for a protocol whose own timeouts close connections that do not sign in.
+	HasOwnSignInTimeout bool
 	// Open creates the protocol's server on a listener.
 	Open func(*Listener) Server
 }

@@ -17,33 +17,33 @@ import (
 
 // These limits apply to a connection that has not presented valid credentials, while require-authentication is true.
 const (
-	SignInTime        = remoting.DefaultSignInTime
-	MaxAnonymousBytes = 64 << 10
-	MaxAnonymousConns = 1024 // per protocol, so that a flood on one port closes no connections on another
+	SignInTimeout            = remoting.DefaultSignInTime
+	MaxAnonymousRequestBytes = 64 << 10
+	MaxAnonymousConns        = 1024 // per protocol, so that a flood on one port closes no connections on another
 )
 
-// expectSignIn applies the sign-in limits to a new connection, unless authentication is optional or the client has a valid certificate.
-func (c *Conn) expectSignIn() {
+// applySignInLimits applies the sign-in limits to a new connection, unless authentication is optional or the client has a valid certificate.
+func (c *Conn) applySignInLimits() {
 	l := c.listener
 	if !l.requiresAuthentication() || l.Gateway.Catalog().Authenticated(&c.identity) {
 		return
 	}
 	c.anonymous.Store(true)
-	if !l.protocol.OwnSignInTime {
-		c.signInTimer = panics.AfterFunc(l.Log, SignInTime, func() {
+	if !l.protocol.HasOwnSignInTimeout {
+		c.signInTimer = panics.AfterFunc(l.Log, SignInTimeout, func() {
 			if c.MustSignIn() {
-				c.Abort(fmt.Errorf("%w; the time limit is %v", ErrNotSignedIn, SignInTime))
+				c.Abort(fmt.Errorf("%w; the time limit is %v", ErrNotSignedIn, SignInTimeout))
 			}
 		})
 	}
 	if oldest := l.anonymous.add(c); oldest != nil {
-		oldest.evict()
+		oldest.closeAsOldestAnonymous()
 	}
 }
 
-// evict closes an anonymous connection to admit a newer one. evict avoids Interrupt, because an HTTP handler would take the expired read
+// closeAsOldestAnonymous closes an anonymous connection to admit a newer one. It avoids Interrupt, because an HTTP handler would take the expired read
 // deadline for a timeout and report the wrong cause.
-func (c *Conn) evict() {
+func (c *Conn) closeAsOldestAnonymous() {
 	c.reportViolation(fmt.Errorf("%w; it is the oldest of more than %d such connections", ErrNotSignedIn, MaxAnonymousConns))
 	c.SetWriteDeadline(time.Now()) // so that closing a TLS connection does not wait for a write
 	c.Conn.Close()

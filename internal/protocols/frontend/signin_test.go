@@ -39,7 +39,7 @@ func TestTheReaderOfAnEvictedConnectionGetsNoTimeout(t *testing.T) {
 			require.Nil(t, l.anonymous.add(new(Conn)))
 		}
 		require.Same(t, first, l.anonymous.add(new(Conn)))
-		first.evict()
+		first.closeAsOldestAnonymous()
 		require.ErrorIs(t, <-read, io.ErrClosedPipe)
 		require.EqualValues(t, 1, l.Stats().Closed["not-signed-in"])
 	})

@@ -33,8 +33,8 @@ func (e timeoutError) Error() string {
 	return fmt.Sprintf("%s: the limit is %v", e.kind, e.limit)
 }
 
-// explainTimeout gives an expired deadline its cause, unless that is the shutdown. Any other error, or nil, is returned as it is.
-func (c *Conn) explainTimeout(err error, kind timeoutKind, limit time.Duration) error {
+// toTimeoutError gives an expired deadline its cause, unless that is the shutdown. Any other error, or nil, is returned as it is.
+func (c *Conn) toTimeoutError(err error, kind timeoutKind, limit time.Duration) error {
 	switch {
 	case !errors.Is(err, os.ErrDeadlineExceeded) || c.stopCtx.Err() != nil:
 		return err

@@ -6,12 +6,12 @@ import "errors"
 type violationReason byte
 
 const (
-	plainText violationReason = iota
-	notSignedIn
-	badRequest
+	violationPlainText violationReason = iota
+	violationNotSignedIn
+	violationBadRequest
 )
 
-var reasonNames = [...]string{plainText: "plain-text", notSignedIn: "not-signed-in", badRequest: "bad-request"}
+var violationReasonNames = [...]string{violationPlainText: "plain-text", violationNotSignedIn: "not-signed-in", violationBadRequest: "bad-request"}
 
 // violationError reports that a client has broken a connection rule. The connection is closed, and the violation is logged and counted.
 type violationError struct {
@@ -20,13 +20,13 @@ type violationError struct {
 }
 
 var (
-	errPlainText = violationError{errors.New("it is not encrypted, and tls-mode is enforcing"), plainText}
+	errPlainText = violationError{errors.New("it is not encrypted, and tls-mode is enforcing"), violationPlainText}
 	// ErrNotSignedIn closes a connection that has exceeded one of the limits on anonymous connections.
-	ErrNotSignedIn error = violationError{errors.New("it has not signed in, and require-authentication is on"), notSignedIn}
+	ErrNotSignedIn error = violationError{errors.New("it has not signed in, and require-authentication is on"), violationNotSignedIn}
 )
 
 // BadRequest wraps cause in an error that closes the connection without a response, and is counted as a violation.
-func BadRequest(cause error) error { return violationError{cause, badRequest} }
+func BadRequest(cause error) error { return violationError{cause, violationBadRequest} }
 
 // Abort interrupts the connection. If cause is a violation, such as [BadRequest] or [ErrNotSignedIn], Abort also logs and counts it.
 // A timeout is only logged.

@@ -59,7 +59,7 @@ func (c *connection) Read(b []byte) (int, error) {
 	if !c.MustSignIn() {
 		return c.Conn.Read(b)
 	}
-	if c.anonymousBytes > frontend.MaxAnonymousBytes {
+	if c.anonymousBytes > frontend.MaxAnonymousRequestBytes {
 		c.Abort(frontend.ErrNotSignedIn)
 	}
 	n, err := c.Conn.Read(b)

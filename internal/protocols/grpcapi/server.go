@@ -74,7 +74,7 @@ func New(o Options) *Server {
 		grpc.UnaryInterceptor(s.interceptUnary), grpc.StreamInterceptor(s.interceptStream),
 		grpc.MaxRecvMsgSize(int(s.maxRequest)), grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxCalls),
 		grpc.ReadBufferSize(readBufferBytes), grpc.StaticStreamWindowSize(callWindowBytes), grpc.StaticConnWindowSize(windowBytes),
-		grpc.ConnectionTimeout(frontend.SignInTime),
+		grpc.ConnectionTimeout(frontend.SignInTimeout),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingTime, Timeout: pingTime, MaxConnectionIdle: l.IdleTime()}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: time.Millisecond, PermitWithoutStream: true}),
 	)

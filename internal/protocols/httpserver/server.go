@@ -28,7 +28,7 @@ const (
 )
 
 // Protocol describes HTTP in the server's table of protocols.
-var Protocol = frontend.Protocol{Name: admission.HTTP, IdleTime: 2 * time.Minute, OwnSignInTime: true}
+var Protocol = frontend.Protocol{Name: admission.HTTP, IdleTime: 2 * time.Minute, HasOwnSignInTimeout: true}
 
 var errStopping = refusal.New(refusal.Unavailable, "the server is shutting down")
 

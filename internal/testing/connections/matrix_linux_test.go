@@ -83,7 +83,7 @@ func lateSignIn(c *cell) {
 	require.NoError(c, signedIn.send([]byte("before")))
 	conn, err := c.from(attacker, c.row)()
 	require.NoError(c, err)
-	conn.SetDeadline(time.Now().Add(3 * frontend.SignInTime)) // less than any idle time
+	conn.SetDeadline(time.Now().Add(3 * frontend.SignInTimeout)) // less than any idle time
 	_, err = conn.Write(c.greeting)
 	require.NoError(c, err)
 	c.requireClosed(conn)
