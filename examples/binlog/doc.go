@@ -1,4 +1,4 @@
-// Binlog copies row changes to a replica, in order for each row, while consumers join and leave the group.
+// Binlog is an example that copies database row changes to a replica, in order for each row, while consumers join and leave the group.
 //
 //	go run ./examples/binlog
 //
@@ -7,11 +7,11 @@
 //
 // The final table shows which changes of a row each member has applied.
 //
-//	customers/1   first 1-461, second 462-949     the row's queue was reassigned when the second joined, or when the first left
+//	customers/1   first 1-461, second 462-949     the first member applied changes 1 to 461; then the row's queue was reassigned
 //	…
 //	8 rows, 7592 changes, none missing, none out of order; 0 came twice
 //
-// A change arrives twice if it was not committed before its queue was reassigned. The replica detects duplicates by their numbers,
+// A change arrives twice if its offset was not committed before its queue was reassigned. The replica detects duplicates by their numbers,
 // and counts them.
 //
 // The example starts its own server in a temporary folder. With -server host:port it uses your server.

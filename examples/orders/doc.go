@@ -1,11 +1,12 @@
-// Orders is a shop that takes orders while its message server is down, and bills each order once.
+// Orders is an example shop that takes orders while its message server is down, and bills each order once.
 //
 //	go run ./examples/orders
 //
-// An order is a row in the shop's database. The message about the order is written to an outbox in the same transaction. Billing is a
-// consumer whose handler takes effect once for each message. shop.go has both parts; main.go runs them and stops the server for a while.
+// An order is a row in the shop's database. The message about the order is written to an outbox table in the same database transaction, and
+// is sent from there. Billing is a consumer whose handler takes effect once for each message. shop.go has both parts; main.go runs them and
+// stops the server for a while.
 //
-// Look at these lines:
+// The important lines of the output are:
 //
 //	the server is stopped
 //	orders 4, 5 and 6 are taken, 3 messages wait     the shop does not notice

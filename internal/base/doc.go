@@ -1,3 +1,3 @@
-// Package base contains small libraries that know nothing of brokers: counters, timers, units, text files, disks, buckets and memory
-// budgets. Every other folder may import them.
+// Package base groups small libraries that do not depend on the broker: counters, timers, units, text files, disk access, S3 buckets and
+// memory budgets. Every other package may import these libraries.
 package base

@@ -24,9 +24,9 @@
 //   - [QuietScheduler] reduces thread wake-ups in a node of a cluster.
 //   - [Group] starts services in order, and stops them in reverse.
 //
-// With the setting spare-processor, a node gives Go's runtime one processor more than GOMAXPROCS, and a sleeping goroutine occupies that
-// processor while the node is busy. Otherwise the runtime's monitor thread causes half of the node's context switches. An embedded server
-// leaves the runtime alone.
+// With the setting spare-processor, a node raises GOMAXPROCS by one, and keeps the extra scheduler processor (P) occupied with a sleeping
+// goroutine while the node is busy. Without this, the Go runtime's monitor thread (sysmon) causes half of the node's context switches. A
+// server that is embedded in another program does not change the runtime's settings.
 //
 // Goroutines: one each in Signals and QuietScheduler until their stop functions are called; one for each service while Group.Run runs.
 // Files: writes "LOCK" and "node" in the data folder, and the ready file; reads the configuration files.

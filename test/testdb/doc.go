@@ -11,5 +11,5 @@
 //
 // Each test has its own schema, which is dropped when the test ends.
 //
-// Goroutines: those of the drivers, until the test ends. Files: the test's.
+// Goroutines: those of the drivers, until the test ends. Files: the temporary SQLite file of each test.
 package testdb

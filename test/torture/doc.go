@@ -1,5 +1,7 @@
-// Package torture runs MetaQ's features together under faults, and checks the promises of docs/operations/guarantees.md.
+// Package torture is a randomized test that uses many of MetaQ's features at once while it injects faults, and checks the guarantees in
+// docs/operations/guarantees.md.
 //
-// [Run] plays one seed on a [Cluster], which is the simulation of test/sim or real processes. Producers, consumers and operators record what they
-// see in a history, and the checker reads nothing else. Each feature is one file that calls register; see README.md.
+// [Run] runs the test for one random seed on a [Cluster], which is either simulated (test/sim) or made of real processes. The test's
+// producers, consumers and administrators record what they observe in a history, and the guarantees are checked against that history alone.
+// Each tested feature has one file, which calls the function register; see README.md.
 package torture

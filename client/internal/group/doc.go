@@ -1,5 +1,7 @@
-// Package group contains what the parts of a consumer share. A [Member] asks brokers for the group's members, for its queue assignment, and
-// for the locks of ordered queues. A [Queue] asks its broker for offsets.
+// Package group makes the broker requests that all kinds of consumer need. A [Member] is a client's identity in a consumer group. A Member
+// asks brokers for the list of the group's members, for its assigned queues, and for the queue locks that ordered consumption needs. A
+// [Queue] asks its broker for offsets.
 //
-// The packages fetch, pop, progress, origin and retry each do one job for a Member.
+// The sibling packages build on Member: fetch (pulling), pop (receiving with a lease), progress (committed offsets), origin (start offsets)
+// and retry (failed messages).
 package group

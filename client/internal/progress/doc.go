@@ -1,3 +1,3 @@
-// Package progress reads and writes the committed offsets of a member of a consumer group. They are on the servers, or, for a broadcast
-// consumer, in a local JSON file that is replaced atomically.
+// Package progress reads and writes the committed offsets of a member of a consumer group. The offsets are stored on the servers. A
+// broadcast consumer, which reads all queues itself, keeps its offsets in a local JSON file that is replaced atomically.
 package progress

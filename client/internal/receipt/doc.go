@@ -1,3 +1,3 @@
-// Package receipt parses the receipts (POP_CK) that identify the leases of received messages, and builds the requests that refer to those
-// leases.
+// Package receipt parses receipts, and builds the requests that contain them. A receipt (RocketMQ's POP_CK) is the string that identifies a
+// consumer's lease of a received message.
 package receipt

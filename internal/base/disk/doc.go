@@ -1,3 +1,3 @@
-// Package disk hides the differences between operating systems and file systems: interrupted calls, file locks, free space and open files
-// that are removed.
+// Package disk hides how operating systems and file systems differ in interrupted system calls, file locks, free space, and the removal of
+// files that are still open.
 package disk

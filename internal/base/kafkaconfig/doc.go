@@ -1,5 +1,6 @@
 // Package kafkaconfig describes the topic settings of Apache Kafka 4.4: their names, types, defaults and valid values.
 //
-// It also gives each setting a topic attribute, kafka.NAME, which keeps a value that MetaQ's own attributes cannot express. Package kafka
-// decides what a setting does.
+// MetaQ stores a topic's configuration as attributes (name-value pairs). If MetaQ's own attributes cannot express the value of the Kafka
+// setting NAME, the value is stored in the attribute kafka.NAME, which this package defines. Package kafka implements the effects of the
+// settings.
 package kafkaconfig

@@ -1,6 +1,6 @@
-// Package pagecache queries and advises the kernel about the cached pages of a file, reads cached pages through a memory map, and paces
-// disk reads.
+// Package pagecache works with the kernel's page cache: it finds out which pages of a file are cached, gives the kernel caching hints, and
+// reads cached pages through a memory map. The package also limits the rate of disk reads.
 package pagecache
 
-// Extent is a range of a file.
+// Extent is a range of bytes in a file. From is the offset of the first byte, and To is the offset after the last byte.
 type Extent struct{ From, To int64 }

@@ -1,3 +1,3 @@
-// Package period aligns periodic work to the wall clock. Timers of all shards then expire together, and an idle process wakes once for all
-// of them.
+// Package period runs periodic work at wall-clock times that are multiples of the period. Timers of all shards then expire together, and an
+// idle process wakes once for all of them.
 package period

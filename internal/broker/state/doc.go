@@ -1,3 +1,4 @@
-// Package state groups the broker's packages that give access to a shard's state: transactions on its indexes and tables, small typed
-// tables in the log, topics created on demand, and connected clients.
+// Package state groups the broker's packages that give access to a shard's state: reading and changing its indexes (store), small typed
+// tables (records), the automatic creation of topics and groups (registry), partition numbers (partitions), and connected clients
+// (clients).
 package state

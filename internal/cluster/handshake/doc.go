@@ -1,3 +1,3 @@
-// Package handshake opens a connection between nodes, or from a command-line tool to a node: both sides prove that they have the cluster
-// secret, and agree on TLS.
+// Package handshake opens a connection between nodes, or from a command-line tool to a node: both sides prove that they know the cluster's
+// shared secret, and negotiate whether to use TLS.
 package handshake

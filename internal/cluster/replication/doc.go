@@ -5,12 +5,16 @@
 //
 //   - A goroutine that has up to 64 KiB for an idle connection writes them itself, without waiting. The connection's own goroutine writes
 //     the rest.
-//   - The goroutine that reads entries or confirmations also appends and applies them, all that have arrived together.
-//   - With async durability (acknowledgement before the disk sync), a follower that the next commit does not need gets its entries up to 5
-//     ms later, in one piece. If the faster follower stalls, a commit is late by that much, and the two followers swap roles.
+//   - The goroutine that reads Raft messages from a connection also appends and applies the log entries, in one batch for all messages that
+//     have arrived together.
+//   - With async durability (acknowledgement before the disk sync), the leader sends entries at once only to the followers that it needs
+//     for a majority. Another follower gets the entries up to 5 ms later, in one write. If a needed follower stalls, a commit is up to 5 ms
+//     late, and the two followers swap roles.
 //   - Entries for another region are collected for up to 25 ms, because each write costs the leader processor time.
 //
-// To wake fewer threads, the event loops of a cluster's node wait in Go's poller, where they share their threads with these goroutines.
+// Also to wake fewer threads, the event loops that serve a node's clients wait in the Go runtime's network poller, and so share threads
+// with the goroutines of this package.
 //
-// An outbox has a limit. It drops what does not fit, and what was queued when its connection failed. Raft sends those messages again.
+// An outbox has a size limit. The outbox drops messages that do not fit, and the messages that were queued when its connection failed. Raft
+// sends those messages again.
 package replication

@@ -1,6 +1,6 @@
-// Package wire is the protocol on the connections between nodes, and from an operator to a node.
+// Package wire is the protocol on the connections between nodes, and from an administration command to a node.
 //
-// A connection begins with the mutual challenge of package handshake. The dialer then names the purpose of the stream in a [Hello], and the
+// A connection begins with mutual authentication (package handshake). The dialer then names the purpose of the stream in a [Hello], and the
 // acceptor accepts or refuses it. A stream with [PurposeCall] carries one [Request] and its answer.
 //
 // After the handshake everything travels in chunks: a length (u32, big-endian) and that many bytes. Hellos, requests and answers are one

@@ -15,11 +15,12 @@
 // is TRUE.
 //
 // The length, the depth and the number of operators of an expression are limited, and there are no loops or wildcards. Each operator scans
-// the properties at most once, so [Expression.Weight] times their length bounds the work for one message.
+// the properties at most once, so the work for one message is at most [Expression.Weight] multiplied by the length of the message's
+// properties.
 //
 // An Expression is safe for concurrent use.
 package sql
 
-// The rename keeps a concurrent build from reading a partly written parser.
+// goyacc writes a temporary file that is then renamed, so that a concurrent build never reads a partly written parser.
 //go:generate env GOWORK=off go tool -modfile=../../../tools/go.mod goyacc -l -v "" -o parser.tmp grammar.y
 //go:generate mv parser.tmp zz_generated_parser.go

@@ -21,23 +21,23 @@ type Conn struct {
 	listener *Listener
 	identity broker.Identity
 
-	// Listener.Serve sets these fields. stopCtx ends when shutdown begins, and workCtx DrainTime later; waitCtx is described at
-	// [Conn.WaitContext].
+	// These contexts are set only for connections of [Listener.Serve]. stopCtx ends when the server's shutdown begins, and workCtx ends
+	// [DrainTime] later. waitCtx ends when shutdown begins or the client disconnects.
 	stopCtx, workCtx, waitCtx context.Context
 	cancelWaits               context.CancelFunc
 	tasks                     panics.Tasks
 	input                     *bufio.Reader
 
-	signInTimer  *time.Timer  // closes the connection after SignInTimeout; may be nil
+	signInTimer  *time.Timer  // closes the connection unless the client signs in within SignInTimeout; may be nil
 	anonymous    atomic.Bool  // the client must sign in, and has not yet
 	interrupted  atomic.Bool  // Interrupt has been called
-	reported     atomic.Bool  // the cause of the connection's end has been logged, or needs no line
+	reported     atomic.Bool  // the reason for closing the connection has been logged, or must not be logged
 	unregistered atomic.Bool  // Unregister has been called
-	unanswered   atomic.Int32 // number of frames that have been read and not yet released
+	unanswered   atomic.Int32 // number of requests in progress: read by ReadFrame, and awaiting Frame.Release
 }
 
-// Open wraps a connection from [Listener.Accept], counts it as open and applies the sign-in limits. The caller must call [Conn.Close], or
-// [Conn.Unregister] if the caller closes raw directly.
+// Open wraps a connection from [Listener.Accept], counts it as open and applies the limits on connections that have not signed in. The
+// caller must call [Conn.Close], or [Conn.Unregister] if the caller closes raw directly.
 func (l *Listener) Open(raw net.Conn) *Conn {
 	name, problem := remoting.CertifiedName(remoting.WithConn(context.Background(), raw))
 	c := &Conn{Conn: raw, listener: l, identity: admission.ConnectionIdentity(l.protocol.Name, AddrPort(raw.RemoteAddr()), name, problem)}
@@ -46,7 +46,7 @@ func (l *Listener) Open(raw net.Conn) *Conn {
 	return c
 }
 
-// AddrPort returns the IP address and port of a TCP address, or 0.0.0.0:0 for any other.
+// AddrPort returns the IP address and port of a TCP address, or 0.0.0.0:0 for any other kind of address.
 func AddrPort(a net.Addr) netip.AddrPort {
 	if tcp, ok := a.(*net.TCPAddr); ok && tcp.AddrPort().IsValid() {
 		return netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
@@ -82,11 +82,11 @@ func (c *Conn) runOrEnd(f func() error) {
 	}
 }
 
-// cancelWaitsAndAbort cancels the connection's blocking waits and aborts the connection. cause may be nil.
+// cancelWaitsAndAbort cancels the context of [Conn.WaitContext], and passes cause, which may be nil, to [Conn.Abort].
 func (c *Conn) cancelWaitsAndAbort(cause error) {
 	c.cancelWaits()
 	c.Abort(cause)
-	c.reported.Store(true) // the reads and writes that now fail have not timed out
+	c.reported.Store(true) // Abort makes pending reads and writes fail; do not log those failures as timeouts
 }
 
 // Go calls f in a new goroutine. An error or a panic of f ends the connection. [Listener.Serve] waits for f before it closes the
@@ -99,15 +99,16 @@ func (c *Conn) WaitContext() context.Context { return c.waitCtx }
 // Identity returns the client's identity as given by its address and TLS certificate, without any later sign-in.
 func (c *Conn) Identity() broker.Identity { return c.identity }
 
-// LacksTLS reports whether the connection is in plain text although tls-mode is enforcing.
+// LacksTLS reports whether the connection is in plain text although the setting tls-mode requires TLS.
 func (c *Conn) LacksTLS() bool { return c.listener.RequireTLS && !remoting.Encrypted(c.Conn) }
 
-// Endpoints returns, by node ID, the host:port at which this client can reach the connection's protocol.
+// Endpoints maps the ID of each node to the host:port at which this client can reach that node with the connection's protocol.
 func (c *Conn) Endpoints() map[uint64]string {
 	return c.listener.Endpoints(c.listener.protocol.Name, AddrPort(c.LocalAddr()))
 }
 
-// Read implements [net.Conn]. Read fails after [Conn.Interrupt], even if a library has cleared the deadline since then.
+// Read implements [net.Conn]. After [Conn.Interrupt], Read always fails, even if a library such as net/http has cleared the read deadline
+// that Interrupt set.
 func (c *Conn) Read(b []byte) (int, error) {
 	if c.interrupted.Load() {
 		return 0, os.ErrDeadlineExceeded
@@ -121,7 +122,8 @@ func (c *Conn) Interrupt() {
 	c.SetDeadline(time.Now())
 }
 
-// Unregister removes the connection from the listener's counts and stops its sign-in timer, without closing it. Repeated calls do nothing.
+// Unregister removes the connection from the listener's counts and stops its sign-in timer, without closing the socket. Repeated calls do
+// nothing.
 func (c *Conn) Unregister() {
 	if !c.unregistered.Swap(true) {
 		c.MarkSignedIn()
@@ -129,7 +131,7 @@ func (c *Conn) Unregister() {
 	}
 }
 
-// Close releases and closes the connection.
+// Close calls [Conn.Unregister], and closes the socket.
 func (c *Conn) Close() error {
 	c.Unregister()
 	return c.Conn.Close()

@@ -35,18 +35,19 @@ type FrameSize struct {
 	Pooled bool  // the request keeps no reference to the frame's bytes, so a pooled buffer can be used
 }
 
-// Frame is one undecoded request with its memory reservation. The receiver must call [Frame.Release].
+// Frame is one undecoded request with its memory reservation. The caller of [Conn.ReadFrame] must call [Frame.Release].
 type Frame struct {
 	Bytes []byte
-	// Memory is the request's memory reservation. It also serves as the context of a request that changes state, because neither a
-	// disconnect nor the start of shutdown cancels it.
+	// Memory is the request's memory reservation. The reservation is also a context.Context. Requests that change state use that context,
+	// because neither a disconnect nor the start of shutdown cancels it.
 	Memory *memory.Reservation
 
 	conn    *Conn
 	buffers buffers.Set
 }
 
-// ReleaseBuffer returns the buffer of Bytes to the pool, which may happen before the request is answered. Bytes is nil afterwards.
+// ReleaseBuffer returns the buffer behind f.Bytes to the buffer pool, and sets f.Bytes to nil. It may be called before the request is
+// answered.
 func (f *Frame) ReleaseBuffer() {
 	f.Bytes = nil
 	f.buffers.Release()
@@ -94,7 +95,8 @@ func (c *Conn) ReadFrame(framing Framing) (f Frame, err error) {
 	return f, nil
 }
 
-// peekFrameHead waits for the first bytes of a frame. The idle timeout does not apply while a request is unanswered.
+// peekFrameHead waits for the first bytes of the next frame, and returns them without consuming them. The idle timeout does not apply while
+// a request is unanswered.
 func (c *Conn) peekFrameHead(bytes int) ([]byte, error) {
 	if c.input == nil {
 		c.input = bufio.NewReaderSize(c, readBufferBytes)
@@ -126,11 +128,12 @@ func (c *Conn) reserveMemoryAndRead(f *Frame, size FrameSize) error {
 	return c.toTimeoutError(err, readTimeout, transferTimeout(size.Bytes))
 }
 
-// WriteFrame writes a frame, with a deadline that depends on the frame's size. reservation is the memory of the request, and may be nil.
-// While other requests wait for that memory, a client that does not read is interrupted before the deadline.
+// WriteFrame writes a frame, with a deadline that depends on the frame's size. reservation is the memory reservation of the request that
+// the frame answers, and may be nil. If other requests are waiting for memory and the client reads too slowly, the write is interrupted
+// before the deadline.
 func (c *Conn) WriteFrame(reservation *memory.Reservation, frame []byte) error {
 	c.SetWriteDeadline(time.Now().Add(transferTimeout(len(frame))))
-	if c.interrupted.Load() { // the new deadline may have replaced the one that Interrupt set
+	if c.interrupted.Load() { // checked last, because SetWriteDeadline may have overwritten the deadline that Interrupt set
 		return c.toTimeoutError(os.ErrDeadlineExceeded, writeTimeout, 0)
 	}
 	reservation.Transfer(len(frame))
@@ -143,7 +146,8 @@ func transferTimeout(bytes int) time.Duration {
 	return baseTransferTimeout + time.Duration(bytes/minTransferBytesPerSecond)*time.Second
 }
 
-// setReadTimeout sets the read deadline to d from now. After an interruption or the start of shutdown, the deadline stays expired.
+// setReadTimeout sets the read deadline to d from now. After [Conn.Interrupt] or the start of shutdown, it sets an expired deadline
+// instead, so that reads keep failing.
 func (c *Conn) setReadTimeout(d time.Duration) {
 	c.SetReadDeadline(time.Now().Add(d))
 	if c.mustStopReading() {
@@ -154,8 +158,8 @@ func (c *Conn) setReadTimeout(d time.Duration) {
 func (c *Conn) mustStopReading() bool { return c.interrupted.Load() || c.waitCtx.Err() != nil }
 
 // ServeInOrder calls answer for one frame at a time, and releases each frame afterwards. The next frame is read meanwhile, so that a
-// blocked request ends when the client disconnects. answer may return a pause to make before the next request. ServeInOrder returns when
-// the connection ends or the server stops.
+// blocked request ends when the client disconnects. If answer returns a pause, ServeInOrder sleeps that long before it serves the next
+// frame. ServeInOrder returns when the connection ends or the server stops.
 func (c *Conn) ServeInOrder(stopping context.Context, framing Framing, answer func(*Frame) (pause time.Duration, _ error)) error {
 	frames, done := make(chan Frame), make(chan struct{})
 	defer close(done)
@@ -164,7 +168,7 @@ func (c *Conn) ServeInOrder(stopping context.Context, framing Framing, answer fu
 		defer close(frames)
 		for {
 			f, err := c.ReadFrame(framing)
-			if err != nil { // returning err here would abort the previous request before its response
+			if err != nil { // returning err would abort the connection while the previous request may still be unanswered
 				readErr = err
 				return nil
 			}

@@ -20,7 +20,7 @@ type Listener struct {
 
 	anonymous anonymousConns
 	open      atomic.Int64                            // number of open connections
-	closed    [len(violationReasonNames)]atomic.Int64 // connections closed for a violation, indexed by violationReason
+	closed    [len(violationReasonNames)]atomic.Int64 // connections closed for breaking a rule, by violationReason
 	panics    atomic.Int64                            // number of recovered panics
 }
 
@@ -43,7 +43,7 @@ func (l *Listener) requiresAuthentication() bool {
 func (l *Listener) Serve(ctx context.Context, handle func(*Conn) error) {
 	work, abort := context.WithCancel(context.WithoutCancel(ctx))
 	defer abort()
-	defer context.AfterFunc(ctx, func() { _ = l.Close() })() // Close never fails
+	defer context.AfterFunc(ctx, func() { _ = l.Close() })() // ends the Accept loop at shutdown; Close never fails
 	var conns panics.Tasks
 	for raw, err := l.Accept(); err == nil; raw, err = l.Accept() {
 		conns.Go(l.Log, func() { l.Open(raw).serve(ctx, work, handle) })
@@ -67,11 +67,11 @@ func (l *Listener) ReportPanic(recovered any) bool {
 type Stats struct {
 	Protocol string
 	Open     int64
-	Closed   map[string]int64 // connections that the server closed for a violation, by reason
+	Closed   map[string]int64 // connections closed because the client broke a rule, by reason, such as "bad-request"
 	Panics   int64
 }
 
-// Stats returns the current counts.
+// Stats returns the listener's current connection counters.
 func (l *Listener) Stats() Stats {
 	s := Stats{Protocol: l.protocol.Name, Open: l.open.Load(), Closed: map[string]int64{}, Panics: l.panics.Load()}
 	for reason, name := range violationReasonNames {

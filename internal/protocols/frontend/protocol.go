@@ -17,9 +17,9 @@ type Protocol struct {
 	Name string
 	// Traits tell the broker how to treat the protocol's clients. Package admission defines the traits of the built-in protocols.
 	Traits admission.Traits
-	// PortHelp is the help text of the setting NAME-port.
+	// PortHelp is the help text of the server setting that chooses the protocol's port.
 	PortHelp string
-	// IdleTime is how long a connection may be idle, unless idle-timeout is longer.
+	// IdleTime is how long a connection may be idle, unless the setting idle-timeout is longer.
 	IdleTime time.Duration
 	// HasOwnSignInTimeout turns off the [SignInTimeout] timer, for a protocol whose own timeouts close connections that do not sign in.
 	HasOwnSignInTimeout bool
@@ -38,13 +38,15 @@ const DrainTime = 2 * time.Second
 
 // Options contains the dependencies and settings that all protocols of a node share.
 type Options struct {
-	// Gateway is nil while the node is starting and has no broker yet. Connections need not sign in during that time.
+	// Gateway is the cluster's messaging API. It is nil while the node is starting and has no broker yet. Connections need not sign in
+	// during that time.
 	Gateway *gateway.Gateway
 	// Failures counts the failed sign-ins of the whole node. If it is nil, the listener counts only its own.
 	Failures    *admission.Failures
 	RequireTLS  bool
 	IdleTimeout time.Duration
-	// Endpoints returns, by node ID, the host:port at which a client reaches a protocol. local is the address that the client connected to.
+	// Endpoints maps the ID of each node to the host:port at which a client reaches the named protocol on that node. local is the address
+	// that the client connected to.
 	Endpoints func(protocol string, local netip.AddrPort) map[uint64]string
 	Log       *slog.Logger // default: nothing is logged
 }

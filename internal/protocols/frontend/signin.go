@@ -15,14 +15,15 @@ import (
 	"github.com/metaqio/metaq/internal/transport/remoting"
 )
 
-// These limits apply to a connection that has not presented valid credentials, while require-authentication is true.
+// These limits apply to a connection that has not presented valid credentials, while the setting require-authentication is true.
 const (
 	SignInTimeout            = remoting.DefaultSignInTime
 	MaxAnonymousRequestBytes = 64 << 10
 	MaxAnonymousConns        = 1024 // per protocol, so that a flood on one port closes no connections on another
 )
 
-// applySignInLimits applies the sign-in limits to a new connection, unless authentication is optional or the client has a valid certificate.
+// applySignInLimits starts the sign-in timer of a new connection, and counts the connection towards [MaxAnonymousConns]. It does nothing if
+// authentication is optional or the client has a valid certificate.
 func (c *Conn) applySignInLimits() {
 	l := c.listener
 	if !l.requiresAuthentication() || l.Gateway.Catalog().Authenticated(&c.identity) {
@@ -41,8 +42,8 @@ func (c *Conn) applySignInLimits() {
 	}
 }
 
-// closeAsOldestAnonymous closes an anonymous connection to admit a newer one. It avoids Interrupt, because an HTTP handler would take the expired read
-// deadline for a timeout and report the wrong cause.
+// closeAsOldestAnonymous closes a connection that has not signed in, because there are more than [MaxAnonymousConns] such connections. It
+// does not use [Conn.Interrupt], because an HTTP handler would mistake the expired read deadline for a timeout, and report the wrong cause.
 func (c *Conn) closeAsOldestAnonymous() {
 	c.reportViolation(fmt.Errorf("%w; it is the oldest of more than %d such connections", ErrNotSignedIn, MaxAnonymousConns))
 	c.SetWriteDeadline(time.Now()) // so that closing a TLS connection does not wait for a write
@@ -75,19 +76,20 @@ func (l *Listener) ThrottleGuesses(ctx context.Context, from netip.Addr, failed 
 	}
 }
 
-// SignInWithSecret checks a secret that the client has sent verbatim, and passes the result to [Conn.SignIn].
+// SignInWithSecret signs in a client that has sent the secret of an access key itself, as a password. It looks up the key with that secret,
+// and calls [Conn.SignIn].
 func (c *Conn) SignInWithSecret(user, secret string) broker.Identity {
 	return c.SignIn(c.listener.Gateway.Catalog().KeyWith(user, secret))
 }
 
-// SignIn records the result of a sign-in, and returns the identity for the connection's later requests. key is the ID of the key that the
-// client has authenticated with. An empty key means that the sign-in failed; the identity is then anonymous.
+// SignIn records the result of a sign-in, and returns the identity for the connection's later requests. key is the ID of the access key
+// that the client has authenticated with. An empty key means that the sign-in failed; the identity is then anonymous.
 func (c *Conn) SignIn(user, key string) broker.Identity {
 	l, id := c.listener, broker.Identity{Protocol: c.identity.Protocol, Addr: c.identity.Addr}
 	l.ThrottleGuesses(c.waitCtx, id.Addr.Addr(), key == "")
 	if key == "" {
 		id.Failure, id.Claimed = admission.WrongKey, user
-		// Admit records the failed sign-in.
+		// The authorization check is called only so that it records the failed sign-in; its refusal is expected.
 		_ = l.Gateway.Catalog().Admit(&broker.Caller{Identity: id}, admission.Connect, admission.Client.Any())
 		return id
 	}

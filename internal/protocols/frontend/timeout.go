@@ -14,14 +14,14 @@ const (
 	idleTimeout  timeoutKind = "it has sent no request within the idle time"
 	readTimeout  timeoutKind = "it has not sent the rest of a request in time"
 	writeTimeout timeoutKind = "it has not read a response in time"
-	// memoryTimeout is an interruption by the node's memory budget.
+	// memoryTimeout means that a slow client was interrupted early, because other requests were waiting for the memory of its request.
 	memoryTimeout timeoutKind = "it sends or reads too slowly while other requests wait for request-memory-bytes"
 )
 
-// timeoutError is an expired deadline with its cause.
+// timeoutError reports that a connection's read or write deadline has expired, and says what the client failed to do in time.
 type timeoutError struct {
 	kind  timeoutKind
-	limit time.Duration // 0: none applies
+	limit time.Duration // the time limit that was exceeded, or 0 if there was no fixed limit
 }
 
 func (e timeoutError) Unwrap() error { return os.ErrDeadlineExceeded }
@@ -33,18 +33,20 @@ func (e timeoutError) Error() string {
 	return fmt.Sprintf("%s: the limit is %v", e.kind, e.limit)
 }
 
-// toTimeoutError gives an expired deadline its cause, unless that is the shutdown. Any other error, or nil, is returned as it is.
+// toTimeoutError converts os.ErrDeadlineExceeded into a timeoutError of the given kind and limit. It returns err unchanged if err is nil or
+// another error, or if the server is shutting down.
 func (c *Conn) toTimeoutError(err error, kind timeoutKind, limit time.Duration) error {
 	switch {
 	case !errors.Is(err, os.ErrDeadlineExceeded) || c.stopCtx.Err() != nil:
 		return err
-	case c.interrupted.Load(): // any other interruption has been reported already
+	case c.interrupted.Load(): // assume that the memory budget called Interrupt; if Abort has logged another cause, this error is not logged
 		return timeoutError{kind: memoryTimeout}
 	}
 	return timeoutError{kind, limit}
 }
 
-// reportTimeout logs cause if it is a timeout that ends the connection. Idle connections are common, so their message is throttled apart.
+// reportTimeout logs cause if it is a timeoutError and no reason for closing the connection has been logged yet. Idle connections are
+// common, so they have their own log message, whose rate limit does not suppress the warnings about slow connections.
 func (c *Conn) reportTimeout(cause error) {
 	timeout, ok := errors.AsType[timeoutError](cause)
 	if !ok || c.reported.Swap(true) {

@@ -2,7 +2,7 @@ package frontend
 
 import "errors"
 
-// violationReason classifies a violation for the metrics.
+// violationReason says which connection rule a client has broken. Metrics count closed connections by this reason.
 type violationReason byte
 
 const (
@@ -21,22 +21,23 @@ type violationError struct {
 
 var (
 	errPlainText = violationError{errors.New("it is not encrypted, and tls-mode is enforcing"), violationPlainText}
-	// ErrNotSignedIn closes a connection that has exceeded one of the limits on anonymous connections.
+	// ErrNotSignedIn is the reason for closing a connection that has exceeded one of the limits that apply before the client signs in.
 	ErrNotSignedIn error = violationError{errors.New("it has not signed in, and require-authentication is on"), violationNotSignedIn}
 )
 
-// BadRequest wraps cause in an error that closes the connection without a response, and is counted as a violation.
+// BadRequest marks cause as the client's violation of the protocol. If a handler returns the result, or passes it to [Conn.Abort], the
+// connection is closed without a response, and the violation is logged and counted.
 func BadRequest(cause error) error { return violationError{cause, violationBadRequest} }
 
-// Abort interrupts the connection. If cause is a violation, such as [BadRequest] or [ErrNotSignedIn], Abort also logs and counts it.
-// A timeout is only logged.
+// Abort makes all reads and writes of the connection fail. If cause is a violation, such as [BadRequest] or [ErrNotSignedIn], Abort also
+// logs and counts it. A timeout is only logged.
 func (c *Conn) Abort(cause error) {
 	c.reportViolation(cause)
 	c.reportTimeout(cause)
 	c.Interrupt()
 }
 
-// reportViolation logs and counts cause if it is the connection's first violation.
+// reportViolation logs and counts cause if it is a violationError and no reason for closing the connection has been logged yet.
 func (c *Conn) reportViolation(cause error) {
 	if v, ok := errors.AsType[violationError](cause); ok && !c.reported.Swap(true) {
 		l := c.listener

@@ -3,12 +3,13 @@
 // console and, in a cluster, forwards the administrative requests of both API and console to the leader of the control shard, which stores
 // the cluster's metadata.
 //
-// Each subject has a file with its routes, which is registered in routes.go. The routes are built at the first request, to keep startup
+// Each area of the API has a file with its routes, and routes.go registers them. The routes are built at the first request, to keep startup
 // fast.
 //
-// The node that receives a request checks the request's origin. That node serves sends, receives and acknowledgements itself, through
-// package gateway, and authenticates them against its own replica of the control shard. A change to a user or a topic waits up to 1 s for
-// these replicas. If a node's replica lags, or the leader has not confirmed it for 10 s, the node forwards messaging requests too.
+// The node that receives a request refuses cross-origin changes from browsers. That node serves sends, receives and acknowledgements
+// itself, through package gateway, and authenticates them against its own replica of the control shard. A change to a user or a topic waits
+// up to 1 s until the nodes' replicas have applied the change. If a node's replica lags, or the leader has not confirmed for 10 s that the
+// replica is current, the node forwards messaging requests to the leader too.
 //
 // The metaq commands use the same API. Commands that also work with Apache RocketMQ wrap the HTTP request in a request of RocketMQ's
 // classic protocol (code CALL_API). The classic request carries a token or a signature, or else has the same rights as an unsigned

@@ -10,7 +10,7 @@
 //	/metrics          handled by Options.Metrics
 //	/healthz          200 while the process runs and its shard has not failed, else 503 with the reason
 //	/readyz           200 while sends are accepted, else 503 with the reason
-//	/transactions     open transactions, selected by the parameters group, after (a position) and limit
+//	/transactions     open transactions, selected by the parameters group, after (a log position) and limit
 //	/timers           delayed messages that are not yet delivered
 //	/debug/pprof/…    profiles, only for clients on the same machine and with the setting profiling
 //

@@ -5,5 +5,6 @@
 // A connection's requests are served one at a time, as in Kafka, because the responses must keep their order. The next request is read
 // meanwhile, so that a blocked request ends when the client disconnects.
 //
-// Responses contain no leader epochs and no fetch sessions. Clients then work without both.
+// The server supports neither Kafka's leader epochs nor its incremental fetch sessions. Clients see that in the responses, and work without
+// these features.
 package kafka

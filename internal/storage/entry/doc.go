@@ -11,11 +11,11 @@
 // An entry is atomic: "publish these messages and commit this offset" is one entry. Its records are applied to the views (the indexes and
 // tables computed from the log) before its commands.
 //
-// A command contains everything that is needed to apply it, so all replicas get the same result; the time is the frame's timestamp. A
-// command from an administrator also names that administrator.
+// A command contains everything that is needed to apply it, so all replicas get the same result. A command that needs the current time uses
+// the frame's timestamp. A command from an administrator also names that administrator.
 //
 // The package contains only data and its encoding. All commands implement [Command], [Append] encodes one, and [Reader] decodes a sequence.
 // docs/formats/entries.md lists all fields.
 //
-// The commands are encoded by hand. They are few and small, so a generator would cost more than it saves.
+// The commands' encoders and decoders are not generated: the commands are too few and too small to justify a protobuf generator.
 package entry

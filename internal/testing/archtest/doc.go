@@ -5,21 +5,21 @@
 //
 //   - a package imports its own layer or a higher one, or is missing from the table of layers (layers_test.go);
 //   - a top-level folder of internal imports one that comes later in the list in folders_test.go;
-//   - a large library is imported by a package that libraries_test.go does not name as its owner, or a public package depends on the
-//     library;
+//   - a large third-party library is imported by a package that libraries_test.go does not allow to import it, or by a public package, even
+//     indirectly;
 //   - go.mod requires what the product does not need, or a test file is outside the modules of go.work;
 //   - a package has no doc.go with a package comment;
-//   - an if statement has an initializer that its condition does not test;
-//   - the broker compares the name of a protocol, or a protocol starts a goroutine without package panics;
+//   - an if statement has an init statement whose result its condition does not use;
+//   - the broker's code branches on the name of a protocol, or a protocol's code starts a goroutine without using base/panics;
 //   - a file of any kind has more than 1 MiB, in the work tree, the index or a commit, unless git ignores it;
 //   - a test calls time.Sleep, or a comment flags unfinished work;
 //   - the API of a public package differs from docs/api.txt (-update rewrites that file);
 //   - the encoding of an operation between nodes differs from testdata/operations.txt (-update adds lines, and removes none);
-//   - testdata/cases.md, the list of other brokers' bug reports that tests reproduce, names a test that does not exist or omits such a
-//     test.
+//   - testdata/cases.md, which maps bug reports of other brokers to the tests that reproduce them, names a test that does not exist or
+//     omits such a test.
 //
-// The tests do not check style (`make lint` does) or modules outside go.work (tools, official clients).
-// Test files may import any package, except that the owners of large libraries still apply.
+// The tests do not check style (`make lint` does) or modules outside go.work (tools, official clients). Test files may import any package,
+// but the restrictions on large libraries apply to them too.
 //
 // The rules are plain functions over a list of packages, and are tested themselves against made-up packages (rules_test.go).
 // To add a package: give it a line in the table of layers_test.go, a doc.go, and a line in docs/ARCHITECTURE.md.

@@ -5,5 +5,5 @@
 // of its own that requires authentication. Clients that must not share limits connect from different loopback addresses, so the test runs
 // only on Linux.
 //
-// Package archtest checks in addition that the protocols start all their goroutines with package panics.
+// Package archtest checks in addition that the protocols start all their goroutines through base/panics, which recovers panics.
 package connections

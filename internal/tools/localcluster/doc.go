@@ -6,9 +6,9 @@
 //   - A [Process] is one run of a node, or of any other program. It can be stopped, killed and frozen, and its log can be read.
 //   - A [Network] has a Linux network namespace for each node, so that the links between nodes can be cut.
 //
-// The package knows only the server's flags, its ready file (which lists the ports once the server serves) and its log. Callers ask a
-// client for the state of shards and leaders.
+// The package knows only the server's flags, its ready file (which lists the ports once the server serves) and its log. To learn the state
+// of shards and leaders, callers query the servers themselves.
 //
-// Freezing and networks need Linux; elsewhere they return [errors.ErrUnsupported]. On Linux, the kernel also kills the processes when their
-// parent ends.
+// Freezing (suspending) a process and creating a [Network] need Linux; elsewhere they return [errors.ErrUnsupported]. On Linux, the kernel
+// also kills the processes when their parent ends.
 package localcluster

@@ -1,5 +1,5 @@
 // Package sizing estimates the nodes, cores, disks and network that a load needs.
 //
-// Its constants were measured on three nodes. docs/operations/sizing.md has the formulas, and test/cluster compares their results with real
-// clusters of five and seven nodes.
+// The constants of the formulas were measured on three nodes. docs/operations/sizing.md has the formulas, and test/cluster compares their
+// results with real clusters of five and seven nodes.
 package sizing

@@ -4,10 +4,10 @@
 // # Main types
 //
 //   - [Poll] is a level-triggered epoll set, with an eventfd through which any goroutine can end a blocking wait. Callers poll without
-//     blocking first ([Poll.Ready]), and block only if nothing was ready ([Poll.Block]): a blocking call gives up the processor, and a busy
-//     server rarely needs one.
+//     blocking first ([Poll.Ready]), and block only if nothing was ready ([Poll.Block]): a blocking system call makes the thread release
+//     its Go scheduler processor (P), and a busy server rarely needs to block.
 //   - [Socket] is one connected stream socket in a Poll. Its reads and writes are raw system calls on a non-blocking descriptor. Each takes
-//     about 0.2 µs less than through the runtime, and the thread keeps its processor.
+//     about 0.2 µs less than through the runtime, and the thread keeps its P.
 //   - [Detach] takes the descriptor out of a net.Conn, so that accepting stays ordinary code. [Poll.Conn] turns a socket back into a
 //     net.Conn, for a connection that uses another protocol.
 //
@@ -15,7 +15,7 @@
 // may be called concurrently.
 //
 // While a single connection sends request after request, [Poll.Wait] polls for up to 0.1 ms before it sleeps, because waking the thread is
-// a large part of such a round trip. It yields between polls, since a local client may need the processor.
+// a large part of such a round trip. Wait yields the CPU between polls, since a client on the same machine may need it.
 //
 // # Files
 //

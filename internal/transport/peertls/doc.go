@@ -2,5 +2,6 @@
 // peer that has this key. The keys of each connection come from an ephemeral exchange, so recorded traffic stays unreadable if the secret
 // becomes known later.
 //
-// [Conn] needs few system calls and can write without waiting, so the load generator (package tools/bench) uses it too.
+// [Conn] needs few system calls and has non-blocking writes, so the load generator (package tools/bench) also uses Conn for its TLS
+// connections.
 package peertls

@@ -1,3 +1,3 @@
-// Package definitions has the declarative form of topics and groups that files and imports use. A definition describes a whole topic or
-// group, and omits fields that have their default values.
+// Package definitions defines the declarative description of a topic or group, as used in the files of `metaq definitions` and in imports.
+// A definition describes a whole topic or group, and omits fields that have their default values.
 package definitions

@@ -1,3 +1,4 @@
-// Command sender is a producer of package client with default settings, which test/floods/run also builds in the tree of an earlier release.
-// It executes the commands start and send of test/interop/grpc. The name server is NAMESRV_ADDR.
+// Command sender is a test producer that uses package client with default settings. The script test/floods/run also builds it against an
+// earlier release. The program reads the JSON commands "start" and "send" from standard input, as test/interop/grpc/doc.go describes. The
+// environment variable NAMESRV_ADDR has the name server's address.
 package main

@@ -1,3 +1,3 @@
-// Package approvalcmd implements the commands that request and approve resources: `metaq environment`, `metaq apply`, `metaq approve` and
-// `metaq application`.
+// Package approvalcmd implements the commands of the approval workflow for topics and groups: `metaq environment` sets whether approval is
+// required, `metaq apply` requests a topic or group, `metaq approve` decides a request, and `metaq application` manages the requests.
 package approvalcmd

@@ -1,3 +1,4 @@
-// Package archivecmd implements `metaq archive`, which shows the status of the archive (old messages in object storage), verifies the
-// archive, changes which server owns it, recovers topics from it, and reads its objects without a server.
+// Package archivecmd implements `metaq archive`. The archive is the object storage to which a server uploads old messages. The subcommands
+// show the archive's status, verify its objects, choose the server that may delete objects (the owner), recover topics, and read objects
+// without a server.
 package archivecmd

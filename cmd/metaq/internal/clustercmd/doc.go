@@ -1,3 +1,4 @@
-// Package clustercmd implements `metaq cluster`, with a file for each subcommand. The subcommands show and config work with any broker. The
-// subcommands that operate a cluster call its nodes, with the cluster secret or with a user's login.
+// Package clustercmd implements `metaq cluster`, with a file for each subcommand. `metaq cluster show` and `metaq cluster config` work with
+// any broker. The subcommands that administer a MetaQ cluster call the cluster's nodes, and authenticate with the secret that the nodes
+// share or with a user's login.
 package clustercmd

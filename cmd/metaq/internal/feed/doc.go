@@ -1,5 +1,6 @@
 // Package feed sends a series of message bodies to a topic, pipelined and in order, for `metaq message send`. After a failure, it reports
 // which messages were stored.
 //
-// Goroutines: one reads the source. That goroutine ends at the end of the source, or when its first read returns after sending has stopped.
+// Goroutines: one reads the input. That goroutine ends at the end of the input. If sending stops earlier, the goroutine ends as soon as its
+// current read returns.
 package feed

@@ -1,3 +1,4 @@
-// Package lettercmd implements the commands for dead letters: list, resend and dismiss. The commands call the server's administration API.
-// If a server does not track the states of dead letters, resend sends the letters one by one, and the other commands fail.
+// Package lettercmd implements the commands "list", "resend" and "dismiss" for dead letters, which are messages that a consumer group has
+// failed to process and no longer retries. The commands call the server's administration API. If a server does not track which dead letters
+// were resent or dismissed, "resend" sends the messages one by one, and the other commands fail.
 package lettercmd

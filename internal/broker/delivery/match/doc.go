@@ -1,7 +1,9 @@
-// Package match selects the messages of a queue that match a filter, for pulls and pops (receives with a lease), with a bounded amount of
-// work.
+// Package match selects the messages of a queue that match a consumer's filter. Pulls and pops (receives with a lease) use the package. The
+// work for one request is limited.
 //
-// The package compares tag hashes and then tags, or evaluates the SQL92 condition. A pull that matches nothing returns how far it has
-// scanned. Filters run at pull time, because precomputed bitmaps would slow every send and help only the consumers that were known at that
-// time.
+// For a tag filter, the package compares the tag hashes in the queue index, and then the tags themselves. For an SQL92 filter, it evaluates
+// the condition. A pull that matches nothing returns the offset up to which it has scanned.
+//
+// Filters are evaluated when a consumer reads. Evaluating them when a message is stored, into a bitmap of matching consumers, would slow
+// every send and would help only the consumers that were known at that time.
 package match

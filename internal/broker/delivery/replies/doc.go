@@ -1,3 +1,3 @@
 // Package replies implements request-reply messaging: it delivers a consumer's reply to the client that sent the request. A delivery may
-// take seconds, so each has its own goroutine: see [Callbacks].
+// take seconds, so each delivery has its own goroutine: see [Callbacks].
 package replies

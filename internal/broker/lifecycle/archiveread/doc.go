@@ -5,9 +5,10 @@
 // consumer starts to read a chunk, the next chunk is fetched in the background. The shards of a node share one [Cache] of tables, chunks
 // and decompressed blocks.
 //
-// Requests to the bucket have their own budget, which is shared among groups as disk reads are (package diskbudget). A reader releases its
-// permit to read the disk before it waits for the bucket, so a slow bucket never delays readers of the log.
+// Requests to the bucket have their own limit, which is shared among consumer groups in the same way as the limit on disk reads (package
+// diskbudget). A reader releases its permit for disk reads before it waits for the bucket, so a slow bucket never delays consumers that
+// read the local log.
 //
-// This package reports a message as deleted only if the shard's own list of archived objects says so. A missing or damaged object stops its
-// readers, so that they do not skip messages.
+// This package reports a message as deleted only if the shard's own list of archived objects says so. If an object is missing or damaged,
+// consumers stop at that object instead of skipping its messages.
 package archiveread

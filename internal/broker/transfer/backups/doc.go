@@ -1,3 +1,3 @@
-// Package backups defines the records in the cluster's metadata that describe the latest backup and, if the cluster was restored from a
-// backup, that restore.
+// Package backups defines two records in the cluster's metadata. One describes the latest backup. The other exists if the cluster was
+// restored from a backup, and describes the restore.
 package backups

@@ -4,5 +4,5 @@
 // things, whether the request may be repeated at a new leader. The handlers and the packages auth and proxy all read this one table, so
 // they cannot disagree. A code may have a rule and no handler; it is then refused as not supported.
 //
-// [Refusal] turns a refusal of the broker into the answer that RocketMQ's clients expect.
+// [Refusal] converts the error with which the broker has refused a request into the response that RocketMQ's clients expect.
 package codes

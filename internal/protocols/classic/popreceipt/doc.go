@@ -3,5 +3,6 @@
 //
 //	start offset, time of the pop, invisible time, revive queue, kind of topic, broker, queue, offset
 //
-// The fields are separated by single spaces. They suffice to find the message on any node that has the log.
+// The invisible time is the duration of the lease. The revive queue is a RocketMQ internal that MetaQ uses only to mark ordered pops. The
+// fields are separated by single spaces, and suffice to find the message on any node that has the log.
 package popreceipt

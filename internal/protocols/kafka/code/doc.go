@@ -1,5 +1,5 @@
 // Package code has the error codes of Kafka's protocol that MetaQ answers with.
 //
-// Clients decide by the code whether to repeat a request, to look up the leader again, or to give up. Most responses have no field for a
-// text.
+// A client decides by the code whether to retry a request, to look up the leader again, or to fail. Most Kafka responses have no field for
+// an error message.
 package code

@@ -1,4 +1,5 @@
-// Package coordinator is the server's side of Kafka's two group protocols. A group changes its protocol only while it is empty.
+// Package coordinator is the group coordinator for Kafka's consumer groups. It implements both of Kafka's rebalance protocols, "classic"
+// and "consumer". A group changes its protocol only while it is empty.
 //
 // In the classic protocol, members join, one of them assigns the partitions, and the coordinator hands out the assignments and watches the
 // heartbeats.
@@ -8,8 +9,8 @@
 //	                        └──────────── a member joins, changes, leaves or expires ────────────────────┘
 //
 // In the consumer protocol (KIP-848), members send only heartbeats. Each change of members or topics raises the group's epoch, and an
-// assignor computes a target for each member. A member first gives up the partitions that are not in its target. It then gets the group's
-// epoch, and each further partition once the former owner has given that partition up.
+// assignor computes a target assignment for each member. A member first revokes the partitions that are not in its target. The member then
+// advances to the group's epoch, and gets each new partition once the former owner has revoked that partition.
 //
 //	Empty ──heartbeat──▶ Assigning ──next heartbeat──▶ Reconciling ──each member has its target──▶ Stable
 //

@@ -2,13 +2,13 @@
 // decided ones.
 //
 // An undecided message, called a half message, is an ordinary record in the system topic RMQ_SYS_TRANS_HALF_TOPIC, with its destination in
-// its properties. The record is never rewritten. The command CheckTransaction records each check with the producer, and EndTransaction
-// records the decision, in the same entry as the resulting message. The view applies the record and both commands. It indexes open
-// transactions by log position and, for each producer group, by the time of the next check. The leader's broker sends the checks and
-// abandons transactions; this package does not.
+// its properties. The record is never rewritten. The command CheckTransaction records each time that the broker asks the producer for its
+// decision (a check), and EndTransaction records the decision, in the same entry as the resulting message. The view applies the record and
+// both commands. It indexes open transactions by log position and, for each producer group, by the time of the next check. The leader's
+// broker sends the checks and abandons transactions; this package does not.
 //
-// Decisions are remembered for a bounded time and number, so that a second decision gets a clear answer. Correctness does not depend on
-// that, because only an open transaction can be committed.
+// A limited number of decisions is remembered for a limited time, so that a second commit or rollback of a transaction can be told the
+// first outcome. Correctness does not depend on that, because only an open transaction can be committed.
 //
 // Readers must hold the shard's state lock for reading. The shard holds that lock for writing while it applies log entries.
 package txn
